@@ -12,7 +12,7 @@ import { shardKeyOf, shardOfSlot } from "../models/documents/placement.ts";
 import type { BucketShardLayout } from "../models/documents/placement.ts";
 import type { ShardKey } from "../mql/divided/shard-key.ts";
 import { parseFilter } from "../mql/filter/parse-filter.ts";
-import { directOperationPattern } from "../protocols/grpc/messages/direct-calls.ts";
+import { directShardOperationPattern } from "../protocols/grpc/messages/direct-calls.ts";
 import type { DataRequest } from "../protocols/grpc/messages/messages.ts";
 
 const documentName = Buffer.from("document");
@@ -33,7 +33,7 @@ export function routingKeyOfCall(request: DataRequest): CallRoutingKey | undefin
     namespace,
     arguments: [first, second],
   } = request;
-  if (!directOperationPattern.test(operation)) return undefined;
+  if (!directShardOperationPattern.test(operation)) return undefined;
   if (operation.startsWith("zmap.")) return ["map", namespace, ""];
   if (operation.startsWith("bucket.")) {
     return ["bucket", namespace, first?.text ?? "", second?.bytes];

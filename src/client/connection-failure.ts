@@ -3,7 +3,7 @@ import { status } from "@grpc/grpc-js";
 import type { StatusObject } from "@grpc/grpc-js";
 import {
   isConnectionFailure,
-  stripEmptyResolutionNote,
+  trimGrpcErrorMessage,
 } from "../protocols/grpc/messages/grpc-status.ts";
 
 /**
@@ -14,7 +14,7 @@ const abandonedConnectMessage = "Channel closed before call started";
 /** Adds the address to the message of a connection failure. Database errors are left unchanged. */
 export function addAddressToConnectionError(failure: StatusObject, address: string): void {
   if (!isConnectionFailure(failure)) return;
-  const text = stripEmptyResolutionNote(failure.details);
+  const text = trimGrpcErrorMessage(failure.details);
   // Use UNAVAILABLE for every connection failure. The gRPC library reports some with other codes.
   failure.code = status.UNAVAILABLE;
   if (text === abandonedConnectMessage)

@@ -5,7 +5,7 @@ import { Channel, Server } from "@grpc/grpc-js";
 import { serveDatabase } from "../../test/support/grpc-database.ts";
 import { until } from "../../test/support/until.ts";
 import { must } from "../base/assert.ts";
-import { exchangePath } from "../protocols/grpc/envelopes/envelope.ts";
+import { exchangeRpcPath } from "../protocols/grpc/envelopes/envelope.ts";
 import { connect } from "./connect.ts";
 import type { RemoteDatabase } from "./connect.ts";
 import type { RemoteTransaction } from "../engine/library/async-transaction-api.ts";
@@ -43,7 +43,7 @@ test("calls, transactions, queries and workers share one stream", async (t) => {
 test("with a server of an earlier release each call has its own stream", async (t) => {
   const { register } = Server.prototype;
   t.mock.method(Server.prototype, "register", function (this: Server, ...args: unknown[]) {
-    return args[0] === exchangePath || Reflect.apply(register, this, args);
+    return args[0] === exchangeRpcPath || Reflect.apply(register, this, args);
   });
   const { remote } = await serveDatabase(t);
   const streams = watchStreams(t);

@@ -5,8 +5,8 @@
 import { Channel, connectivityState, Metadata, status } from "@grpc/grpc-js";
 import type { ChannelCredentials, ChannelOptions, Client } from "@grpc/grpc-js";
 import type { Clock } from "../ports/clock.ts";
-import { exchangePath } from "../protocols/grpc/envelopes/envelope.ts";
-import { processTokenHeader } from "../protocols/grpc/messages/direct-calls.ts";
+import { exchangeRpcPath } from "../protocols/grpc/envelopes/envelope.ts";
+import { servingProcessTokenHeader } from "../protocols/grpc/messages/direct-calls.ts";
 import type { GrpcCallStream } from "./enveloped-call.ts";
 import { ClientCallMultiplexer } from "./exchange.ts";
 
@@ -47,7 +47,7 @@ export class MultiplexingChannel extends Channel {
 
   /** Connects and sets `token`, without sending a password. Resolves even if connecting fails. */
   identify(signal: AbortSignal): Promise<void> {
-    const call = this.#plainCall(exchangePath);
+    const call = this.#plainCall(exchangeRpcPath);
     const end = (): void => call.cancelWithStatus(status.CANCELLED, "Cancelled on client");
     signal.addEventListener("abort", end);
     return new Promise((resolve) => {
@@ -94,7 +94,7 @@ export class MultiplexingChannel extends Channel {
   }
 
   #accepted(headers: Metadata): void {
-    this.token = headers.get(processTokenHeader)[0]?.toString();
+    this.token = headers.get(servingProcessTokenHeader)[0]?.toString();
   }
 
   /** Creates an ordinary gRPC call, with its own HTTP/2 stream. */

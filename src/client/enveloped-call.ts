@@ -4,7 +4,7 @@
  */
 import { Metadata, status } from "@grpc/grpc-js";
 import type { experimental, StatusObject } from "@grpc/grpc-js";
-import { afterPromises, onNextTick } from "../ports/machine-time.ts";
+import { runAfterMicrotasks, runOnNextLoopTick } from "../ports/machine-time.ts";
 import { CallFlowControl } from "../protocols/grpc/envelopes/call-flow.ts";
 import {
   decodeMetadata,
@@ -110,7 +110,7 @@ export class MultiplexedCall implements GrpcCallStream {
     this.#status = { code, details, metadata: new Metadata() };
     this.#flow.close();
     this.#sharedStream.onEnded(this.#id);
-    return afterPromises(() => this.#passStatus());
+    return runAfterMicrotasks(() => this.#passStatus());
   }
 
   getPeer(): string {
@@ -202,7 +202,8 @@ export class MultiplexedCall implements GrpcCallStream {
 
   onEnd(): void {
     // Defer a failure by one tick, or the stream would emit it ahead of its buffered messages.
-    if (this.#hasMessages && this.#status?.code !== status.OK) onNextTick(() => this.#passStatus());
+    if (this.#hasMessages && this.#status?.code !== status.OK)
+      runOnNextLoopTick(() => this.#passStatus());
     else this.#passStatus();
   }
 

@@ -18,12 +18,12 @@ import { plainDataEventOperations } from "../engine/operations/event-operations.
 import { checkGroupLimits } from "../models/events/groups/group-limits.ts";
 import {
   groupInfoFromMessage,
-  groupLimitsMessage,
+  groupLimitsToMessage,
 } from "../protocols/grpc/messages/convert-groups.ts";
 import {
   changedEventsFromCounts,
-  configureTopicRequest,
-  createScheduleRequest,
+  topicSettingsToRequest,
+  scheduleInputToRequest,
   deadLetterFromMessage,
   partitionInfoFromMessage,
   scheduleFromMessage,
@@ -154,7 +154,7 @@ const rows: Rows = {
     (answer: PurgeDeadLettersResponse) => answer.purged_count,
   ),
 
-  schedule: schedules("CreateSchedule", createScheduleRequest, scheduleFromMessage),
+  schedule: schedules("CreateSchedule", scheduleInputToRequest, scheduleFromMessage),
   listSchedules: schedules(
     "ListSchedules",
     (topic) => ({ topic }),
@@ -182,7 +182,7 @@ const rows: Rows = {
     (answer: PreviewScheduleResponse) => answer.run_ts,
   ),
 
-  configureTopic: topics("ConfigureTopic", configureTopicRequest, topicInfoFromMessage),
+  configureTopic: topics("ConfigureTopic", topicSettingsToRequest, topicInfoFromMessage),
   listTopics: topics(
     "ListTopics",
     () => ({}),
@@ -208,7 +208,7 @@ const rows: Rows = {
     (group, topic, limits) => {
       // Validate here, because a limit of 0 is invalid but would mean "no limit" on the wire.
       checkGroupLimits(limits);
-      return { group_id: group, topic, limits: groupLimitsMessage(limits) };
+      return { group_id: group, topic, limits: groupLimitsToMessage(limits) };
     },
     groupInfoFromMessage,
   ),

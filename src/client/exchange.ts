@@ -12,7 +12,7 @@ import { toCronosError } from "../base/errors.ts";
 import type { Clock, Timer } from "../ports/clock.ts";
 import {
   EnvelopeReader,
-  exchangePath,
+  exchangeRpcPath,
   envelopeKinds,
 } from "../protocols/grpc/envelopes/envelope.ts";
 import type { Envelope } from "../protocols/grpc/envelopes/envelope.ts";
@@ -44,7 +44,7 @@ export class ClientCallMultiplexer implements SharedCallStream {
 
   constructor(options: ClientCallMultiplexerOptions) {
     this.#options = options;
-    const outer = options.plainCall(exchangePath);
+    const outer = options.plainCall(exchangeRpcPath);
     this.outer = outer;
     this.outbox = new EnvelopeOutbox({
       write: (message, callback) => outer.sendMessageWithContext({ callback }, message),

@@ -2,7 +2,7 @@
  * Counts the calls in progress on a connection, so that close() can wait for them. The count
  * includes publishes that are waiting to be merged into a batch.
  */
-import { afterPromises } from "../ports/machine-time.ts";
+import { runAfterMicrotasks } from "../ports/machine-time.ts";
 
 export class InFlightCallTracker {
   #count = 0;
@@ -15,7 +15,7 @@ export class InFlightCallTracker {
    */
   hold(call: () => Promise<void>): void {
     this.#count++;
-    if (this.#deferred.push(call) === 1) afterPromises(this.release);
+    if (this.#deferred.push(call) === 1) runAfterMicrotasks(this.release);
   }
 
   /** Starts the calls that hold() deferred. */

@@ -8,7 +8,7 @@
 import { isCronosError } from "../base/errors.ts";
 import type { ReplayOptions, StoredEvent } from "../engine/events/events-api.ts";
 import { eventFromMessage } from "../protocols/grpc/messages/convert-messages.ts";
-import { convertGrpcError } from "../protocols/grpc/messages/grpc-status.ts";
+import { grpcErrorToCronosError } from "../protocols/grpc/messages/grpc-status.ts";
 import type { ReplayEventMessage } from "../protocols/grpc/messages/messages.ts";
 import type { RpcClient } from "./rpc-client.ts";
 
@@ -28,7 +28,7 @@ export async function* replayRemoteEvents(
       }
       return;
     } catch (failure) {
-      const error = convertGrpcError(failure);
+      const error = grpcErrorToCronosError(failure);
       if (!isCronosError(error) || !(await retries.waitForRetry(error))) throw error;
     } finally {
       stream.cancel();

@@ -13,12 +13,12 @@ import type {
   SeriesBackendQuery,
   SeriesBackendStreamRequest,
 } from "../engine/series/statements/series-api.ts";
-import { convertGrpcError } from "../protocols/grpc/messages/grpc-status.ts";
+import { grpcErrorToCronosError } from "../protocols/grpc/messages/grpc-status.ts";
 import {
   queryEventFromMessage,
   streamItemFromMessage,
-  queryMessage,
-  startTokenHeader,
+  queryToMessage,
+  initialResumeTokenHeader,
 } from "../protocols/grpc/messages/series-messages.ts";
 import type {
   QuerySeriesPartMessage,
@@ -48,7 +48,7 @@ async function* runQuery(
   const rpc = { service: "DataService", name: "QuerySeries" } as const;
   const options = { signal, isRepeatable: !isWritingQuery(request.text, request.params) };
   try {
-    for await (const part of calls.responses(rpc, queryMessage(request), options)) {
+    for await (const part of calls.responses(rpc, queryToMessage(request), options)) {
       yield queryEventFromMessage(part as QuerySeriesPartMessage);
     }
   } catch (error) {
@@ -61,13 +61,13 @@ async function* runQuery(
  * server is too old to send one, it resolves with the token of the request, or "".
  */
 function callStream(calls: RpcClient, { token = "", ...query }: SeriesBackendStreamRequest) {
-  const stream = calls.read("DataService", "StreamSeries", { query: queryMessage(query), token });
+  const stream = calls.read("DataService", "StreamSeries", { query: queryToMessage(query), token });
   const parts: AsyncIterator<object> = stream[Symbol.asyncIterator]();
   // Start reading now, so that an error before the caller's first read is not lost.
   const early = [parts.next()];
   early[0]?.catch(() => {});
   const opened = once(stream, "metadata").then(([metadata]) => {
-    return String((metadata as Metadata).get(startTokenHeader)[0] ?? token);
+    return String((metadata as Metadata).get(initialResumeTokenHeader)[0] ?? token);
   });
   opened.catch(() => {});
   return { opened, cancel: () => stream.cancel(), next: () => early.pop() ?? parts.next() };
@@ -83,7 +83,7 @@ async function openStream(
 ): Promise<AsyncIterableIterator<SeriesBackendStreamItem, undefined>> {
   const first = callStream(calls, request);
   let token = await first.opened.catch((failure: unknown) => {
-    throw convertGrpcError(failure);
+    throw grpcErrorToCronosError(failure);
   });
   const retries = calls.retries();
   const open = () => {

@@ -27,7 +27,10 @@ import { RealRandom } from "../ports/real-random.ts";
 import { errorFromStatus } from "../protocols/grpc/messages/grpc-status.ts";
 import type { SubscribeRequest } from "../protocols/grpc/messages/messages.ts";
 import { messageCodecByName } from "../protocols/grpc/messages/proto-file.ts";
-import { byPriorityHeader, warningHeader } from "../protocols/grpc/services/subscribe.ts";
+import {
+  priorityOrderConfirmedHeader,
+  warningHeader,
+} from "../protocols/grpc/services/subscribe.ts";
 import type { ConnectionLossReporter } from "./connection-warnings.ts";
 import { decodeSingleDelivery } from "./decode-delivery.ts";
 import { PrefetchBuffer } from "./prefetch-buffer.ts";
@@ -282,7 +285,7 @@ export class RemoteSubscription implements PullSubscription {
     this.#credits = 0;
     this.#isByPriority = false;
     stream.on("metadata", (metadata: Metadata) => {
-      this.#isByPriority = metadata.get(byPriorityHeader).length > 0;
+      this.#isByPriority = metadata.get(priorityOrderConfirmedHeader).length > 0;
       const [warning] = metadata.get(warningHeader);
       if (warning !== undefined && !this.#wasOpen) this.#parts.warn(warning.toString());
       this.#wasOpen = true;

@@ -1,6 +1,6 @@
 /** Wraps a response stream so that it reopens after a lost connection, if retries are enabled. */
 import { isCronosError } from "../base/errors.ts";
-import { convertGrpcError } from "../protocols/grpc/messages/grpc-status.ts";
+import { grpcErrorToCronosError } from "../protocols/grpc/messages/grpc-status.ts";
 import type { RpcClient } from "./rpc-client.ts";
 
 export interface StreamCall {
@@ -40,7 +40,7 @@ export function createResumableStream<Item>(resumption: Resumption<Item>, first?
         return done === true || hasEnded ? end() : { done: false, value: decode(value) };
       } catch (failure) {
         if (hasEnded) return end();
-        const error = convertGrpcError(failure);
+        const error = grpcErrorToCronosError(failure);
         if (
           canResume?.() === false ||
           !isCronosError(error) ||

@@ -14,7 +14,7 @@ import type {
 } from "@grpc/grpc-js";
 import { CronosError } from "../base/errors.ts";
 import { wasNotRun } from "../base/outcome.ts";
-import { directCallPath } from "../protocols/grpc/messages/direct-calls.ts";
+import { directShardCallPath } from "../protocols/grpc/messages/direct-calls.ts";
 import type { DataRequest } from "../protocols/grpc/messages/messages.ts";
 import {
   errorFromStatus,
@@ -391,7 +391,7 @@ export class RpcClient {
 /** Returns the request for a direct connection, where DataService.Call has a different path. */
 function direct(rpc: string, unaryRequest: UnaryRequest): UnaryRequest {
   return rpc === "Call"
-    ? { ...unaryRequest, method: { ...unaryRequest.method, path: directCallPath } }
+    ? { ...unaryRequest, method: { ...unaryRequest.method, path: directShardCallPath } }
     : unaryRequest;
 }
 

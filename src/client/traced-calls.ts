@@ -5,10 +5,10 @@
 import { SpanKind, trace } from "@opentelemetry/api";
 import type { Metadata } from "@grpc/grpc-js";
 import { activeTraceFields } from "../ports/trace-context.ts";
-import { inSpan, isTracing } from "../ports/tracing.ts";
+import { runInSpan, isTracing } from "../ports/tracing.ts";
 import { fullServiceName } from "../protocols/grpc/messages/proto-file.ts";
 import type { ServiceName } from "../protocols/grpc/messages/proto-file.ts";
-import { rpcAttributes } from "../protocols/grpc/messages/rpc-attributes.ts";
+import { rpcSpanAttributes } from "../protocols/grpc/messages/rpc-attributes.ts";
 
 export interface TracedRpc {
   readonly service: ServiceName;
@@ -21,7 +21,7 @@ export interface TracedRpc {
 export function runInClientSpan<T>(rpc: TracedRpc, call: () => Promise<T>): Promise<T> {
   if (!isTracing() || trace.getActiveSpan() === undefined) return call();
   const name = `${fullServiceName(rpc.service)}/${rpc.name}`;
-  return inSpan(name, { kind: SpanKind.CLIENT, attributes: rpcAttributes(name) }, call);
+  return runInSpan(name, { kind: SpanKind.CLIENT, attributes: rpcSpanAttributes(name) }, call);
 }
 
 /** Returns the metadata plus the context of the active span, if there is one. */

@@ -1,7 +1,7 @@
 /** Stores a small piece of node state in a JSON file that is replaced atomically. */
 import { systemErrorCode } from "../base/any-realm.ts";
 import type { Disk } from "../ports/disk.ts";
-import { changeAndSync, readWholeFile } from "../ports/whole-file.ts";
+import { modifyFileAndSync, readWholeFile } from "../ports/whole-file.ts";
 
 export interface StateFile<T> {
   /** Returns the state, or undefined if the file does not exist. */
@@ -21,7 +21,7 @@ export function createStateFile<T>(disk: Disk, directory: string, name: string):
       return JSON.parse((await readWholeFile(disk, path)).toString()) as T;
     },
     write: async (state) => {
-      await changeAndSync(disk, `${path}.new`, async (file) => {
+      await modifyFileAndSync(disk, `${path}.new`, async (file) => {
         await file.truncate(0);
         await file.write([Buffer.from(JSON.stringify(state))], 0);
       });

@@ -8,7 +8,7 @@ import {
 } from "../bson/compare.ts";
 import type { StringComparator } from "../bson/compare.ts";
 import type { BsonArray, BsonDocument, BsonValue } from "../bson/types.ts";
-import { runInterruptibly } from "./large-values.ts";
+import { runGeneratorInterruptibly } from "./large-values.ts";
 import { shouldYieldToEventLoop } from "./pauses.ts";
 import type { Pausable } from "./steps.ts";
 
@@ -36,7 +36,8 @@ export function compareInterruptibly(
   compareText?: StringComparator,
 ): number {
   return (
-    compareValuesIfCheap(a, b, compareText) ?? runInterruptibly(compareParts(a, b, compareText))
+    compareValuesIfCheap(a, b, compareText) ??
+    runGeneratorInterruptibly(compareParts(a, b, compareText))
   );
 }
 

@@ -9,11 +9,11 @@ import { compileExpression } from "./expression/compile-expression.ts";
 import type { Expression } from "./expression/expression.ts";
 import { compileFilter } from "./filter/compile-filter.ts";
 import { createMetadataGetter } from "./meta-number.ts";
-import type { MetaContext } from "./meta-number.ts";
-import { toEncoded, topLevelValue } from "./mql-document.ts";
+import type { MetaOperatorContext } from "./meta-number.ts";
+import { toEncodedDocument, topLevelValue } from "./mql-document.ts";
 import type { MqlDocument } from "./mql-document.ts";
 import { mongoCodeOf, mqlError } from "./mql-error.ts";
-import { withField } from "./pipeline/field-path.ts";
+import { withTopLevelField } from "./pipeline/field-path.ts";
 import type { FieldPath } from "./pipeline/field-path.ts";
 import {
   getOrCreateChild,
@@ -21,12 +21,12 @@ import {
   createProjector,
 } from "./pipeline/projection-tree.ts";
 import type { ProjectionKind, ProjectionNode } from "./pipeline/projection-tree.ts";
-import { positionalTransform, sliceTransform } from "./projection-arrays.ts";
-import type { ValueTransform } from "./projection-arrays.ts";
+import { createPositionalProjector, createSliceProjector } from "./projection-arrays.ts";
+import type { ArrayProjector } from "./projection-arrays.ts";
 import { parseProjection } from "./projection-spec.ts";
-import type { ProjectionPart, ProjectionSpec } from "./projection-spec.ts";
+import type { ProjectionEntry, ProjectionSpec } from "./projection-spec.ts";
 import type { Projection } from "./projection.ts";
-import { showValue } from "./show-value.ts";
+import { formatValueForError } from "./show-value.ts";
 
 /**
  * Returns undefined for an empty projection. The positional operator "$" refers to the element that
@@ -34,7 +34,7 @@ import { showValue } from "./show-value.ts";
  */
 export function compileProjection(
   spec: BsonDocument,
-  context: MetaContext,
+  context: MetaOperatorContext,
 ): Projection | undefined {
   if (spec.size === 0) return undefined;
   return new FindProjection(parseProjection(spec), context);
@@ -46,18 +46,18 @@ export function compileProjection(
  */
 interface ArrayChange {
   readonly path: FieldPath;
-  changeOf(original: Buffer): ValueTransform;
+  changeOf(original: Buffer): ArrayProjector;
 }
 
 class FindProjection implements Projection {
   readonly hasExpressions: boolean;
-  readonly #context: MetaContext;
+  readonly #context: MetaOperatorContext;
   readonly #steps: readonly ((document: MqlDocument) => MqlDocument)[];
   readonly #changes: readonly ArrayChange[];
   /** The current input document. Computed fields read it in its unprojected form. */
   #original: Buffer = Buffer.alloc(0);
 
-  constructor({ type, parts }: ProjectionSpec, context: MetaContext) {
+  constructor({ type, parts }: ProjectionSpec, context: MetaOperatorContext) {
     this.#context = context;
     this.hasExpressions = parts.some(({ kind }) => kind === "expression");
     const listed = newProjectionNode();
@@ -90,16 +90,17 @@ class FindProjection implements Projection {
     this.#original = document;
     let projected: MqlDocument = document;
     for (const step of this.#steps) projected = step(projected);
-    let bytes = toEncoded(projected);
+    let bytes = toEncodedDocument(projected);
     for (const { path, changeOf } of this.#changes) {
       const [top = "", ...rest] = path;
       const value = readField(bytes, top);
-      if (value !== undefined) bytes = withField(bytes, top, changeOf(document)(value, rest));
+      if (value !== undefined)
+        bytes = withTopLevelField(bytes, top, changeOf(document)(value, rest));
     }
     return bytes;
   }
 
-  #computed(part: ProjectionPart): Expression | undefined {
+  #computed(part: ProjectionEntry): Expression | undefined {
     switch (part.kind) {
       case "expression":
         return this.#expression(part.expression, part.noSlice);
@@ -129,7 +130,7 @@ class FindProjection implements Projection {
       if (noSlice === undefined || code === undefined) throw error;
       const parts = [
         "Invalid $slice syntax. The given syntax",
-        showValue(expression),
+        formatValueForError(expression),
         "did not match the find() syntax because ::",
         noSlice,
         ":: The given syntax did not match the expression $slice syntax. :: caused by ::",
@@ -143,9 +144,9 @@ class FindProjection implements Projection {
     return { evaluate: () => evaluate(this.#original), isConstant: false, fields: undefined };
   }
 
-  #arrayChange(part: ProjectionPart): ArrayChange | undefined {
+  #arrayChange(part: ProjectionEntry): ArrayChange | undefined {
     if (part.kind === "slice") {
-      const change = sliceTransform(part.slice);
+      const change = createSliceProjector(part.slice);
       return { path: part.path, changeOf: () => change };
     }
     if (part.kind !== "position") return undefined;
@@ -155,7 +156,7 @@ class FindProjection implements Projection {
     }
     return {
       path: part.path,
-      changeOf: (original) => positionalTransform(filter.positionIn(original)),
+      changeOf: (original) => createPositionalProjector(filter.positionIn(original)),
     };
   }
 }

@@ -5,26 +5,26 @@ import { toDescendingKey } from "../bson/ordered-key.ts";
 import { isDocument, isNumeric } from "../bson/types.ts";
 import type { BsonArray, BsonDocument, BsonValue } from "../bson/types.ts";
 import {
-  encodeIfSmall,
-  encodeInSteps,
-  runInterruptibly,
+  encodeDocumentIfSmall,
+  encodeDocumentInSteps,
+  runGeneratorInterruptibly,
   LARGE_VALUE_BYTES,
-  readInSteps,
+  decodeValueInSteps,
 } from "./large-values.ts";
-import { isMetaName, createMetadataGetter } from "./meta-number.ts";
-import type { MetadataGetter, MetaContext } from "./meta-number.ts";
-import { toEncoded } from "./mql-document.ts";
+import { isMetaOperatorKeyword, createMetadataGetter } from "./meta-number.ts";
+import type { MetadataGetter, MetaOperatorContext } from "./meta-number.ts";
+import { toEncodedDocument } from "./mql-document.ts";
 import type { MqlDocument } from "./mql-document.ts";
 import { mqlError } from "./mql-error.ts";
 import { parseFieldPath } from "./pipeline/field-path.ts";
-import { showField, showValue } from "./show-value.ts";
+import { formatFieldForError, formatValueForError } from "./show-value.ts";
 import {
   readSortKey,
   readSortKeyInSteps,
-  toOrderedKeyPart,
-  toOrderedKeyPartInSteps,
-  toDecodedKeyPart,
-  readTopLevelKeyPart,
+  toSortableString,
+  toSortableStringInSteps,
+  toDecodedSortValue,
+  readTopLevelSortValue,
   parseSortPath,
 } from "./sort-order-keys.ts";
 import type { SortKeyReader } from "./sort-order-keys.ts";
@@ -40,7 +40,7 @@ interface Part {
   readonly meta: MetadataGetter | undefined;
 }
 
-export function compileSort(spec: BsonDocument, context: MetaContext): SortOrder {
+export function compileSort(spec: BsonDocument, context: MetaOperatorContext): SortOrder {
   if (spec.size > FIELDS_MAX) throw mqlError(13103, "too many compound keys");
   const parts = [...spec].map(([name, value]) => parsePart(name, value, { spec, context }));
   const compare = keyComparator(parts, context);
@@ -48,29 +48,29 @@ export function compileSort(spec: BsonDocument, context: MetaContext): SortOrder
   const paths = own.map(({ field }) => field.path);
   const reader: SortKeyReader = {
     paths: paths.map(parseSortPath),
-    keep: context.collation === undefined ? toOrderedKeyPart : toDecodedKeyPart,
-    keepLarge: context.collation === undefined ? toOrderedKeyPartInSteps : readInSteps,
+    keep: context.collation === undefined ? toSortableString : toDecodedSortValue,
+    keepLarge: context.collation === undefined ? toSortableStringInSteps : decodeValueInSteps,
     compare: keyComparator(own, context),
   };
   const readFields = fieldReader(reader);
   const tops = own.length < parts.length ? undefined : new Set(paths.map(topOf));
   const withMeta = (values: readonly unknown[], document: MqlDocument): BsonArray => {
     if (tops !== undefined) return values as BsonArray;
-    const bytes = toEncoded(document);
+    const bytes = toEncodedDocument(document);
     let next = 0;
     return parts.map(({ meta }) => (meta?.(bytes) ?? values[next++]) as BsonValue);
   };
   function* largeKey(document: MqlDocument): Pausable<BsonArray> {
-    return (yield* readSortKeyInSteps(yield* encodeInSteps(document), reader)) as BsonArray;
+    return (yield* readSortKeyInSteps(yield* encodeDocumentInSteps(document), reader)) as BsonArray;
   }
   return {
     fields: parts.map(({ field }) => field),
     keyOf: (document) => {
       const needed = tops === undefined ? document : withOnly(tops, document);
-      const bytes = encodeIfSmall(needed);
+      const bytes = encodeDocumentIfSmall(needed);
       const isSmall = bytes !== undefined && bytes.length <= LARGE_VALUE_BYTES;
       // Computing a $meta distance can be interrupted, so it must happen outside of the generator.
-      const values = isSmall ? readFields(bytes) : runInterruptibly(largeKey(needed));
+      const values = isSmall ? readFields(bytes) : runGeneratorInterruptibly(largeKey(needed));
       return withMeta(values, bytes ?? needed);
     },
     compare,
@@ -110,7 +110,10 @@ function topOf(path: string): string {
 type Compare = (a: unknown, b: unknown) => number;
 
 /** Returns a function that compares sort keys field by field. */
-function keyComparator(parts: readonly Part[], context: MetaContext): SortKeyReader["compare"] {
+function keyComparator(
+  parts: readonly Part[],
+  context: MetaOperatorContext,
+): SortKeyReader["compare"] {
   const orders = parts.map((part) => partOrder(part, context));
   return (a, b) => {
     for (let at = 0; at < orders.length; at++) {
@@ -121,7 +124,7 @@ function keyComparator(parts: readonly Part[], context: MetaContext): SortKeyRea
   };
 }
 
-function partOrder({ field, meta }: Part, { collation }: MetaContext): Compare {
+function partOrder({ field, meta }: Part, { collation }: MetaOperatorContext): Compare {
   const sign = field.isDescending ? -1 : 1;
   if (meta !== undefined) return (a, b) => sign * ((a as number) - (b as number));
   if (collation !== undefined) {
@@ -140,7 +143,7 @@ function fieldReader(reader: SortKeyReader): (document: Buffer) => readonly unkn
   return (bytes) => {
     const key: unknown[] = [];
     for (const path of paths) {
-      const value = readTopLevelKeyPart(bytes, path, keep);
+      const value = readTopLevelSortValue(bytes, path, keep);
       if (value === undefined) return readSortKey(bytes, reader);
       key.push(value);
     }
@@ -150,14 +153,17 @@ function fieldReader(reader: SortKeyReader): (document: Buffer) => readonly unkn
 
 interface SortPartContext {
   readonly spec: BsonDocument;
-  readonly context: MetaContext;
+  readonly context: MetaOperatorContext;
 }
 
 function parsePart(name: string, value: BsonValue, { spec, context }: SortPartContext): Part {
   if (name === "$natural") return naturalPart(value, spec);
   if (isDocument(value)) return metaPart(value, context);
   if (!isNumeric(value)) {
-    throw mqlError(15974, `Illegal key in $sort specification: ${showField(name, value)}`);
+    throw mqlError(
+      15974,
+      `Illegal key in $sort specification: ${formatFieldForError(name, value)}`,
+    );
   }
   const direction = isWholeNumber(value) ? truncateToInt64(value) : undefined;
   if (direction !== 1n && direction !== -1n) {
@@ -170,7 +176,7 @@ function parsePart(name: string, value: BsonValue, { spec, context }: SortPartCo
 /** Parses $natural, which sorts documents in input order or in reverse input order. */
 function naturalPart(value: BsonValue, spec: BsonDocument): Part {
   if (spec.size > 1) {
-    const shown = showValue(spec);
+    const shown = formatValueForError(spec);
     throw mqlError("BadValue", `Cannot include '$natural' in compound sort: ${shown}`);
   }
   const direction = isWholeNumber(value) ? truncateToInt64(value) : undefined;
@@ -188,7 +194,7 @@ function naturalPart(value: BsonValue, spec: BsonDocument): Part {
  * Parses a $meta sort field. The best match sorts first: the highest score or the shortest
  * distance.
  */
-function metaPart(argument: BsonDocument, context: MetaContext): Part {
+function metaPart(argument: BsonDocument, context: MetaOperatorContext): Part {
   const [[operator, name] = ["", null]] = argument;
   if (operator !== "$meta") {
     throw mqlError(17312, "$meta is the only expression supported by $sort right now");
@@ -196,7 +202,8 @@ function metaPart(argument: BsonDocument, context: MetaContext): Part {
   if (argument.size > 1) {
     throw mqlError("FailedToParse", "Cannot have additional keys in a $meta sort specification");
   }
-  if (!isMetaName(name)) throw mqlError(31138, `Illegal $meta sort: ${showField("$meta", name)}`);
+  if (!isMetaOperatorKeyword(name))
+    throw mqlError(31138, `Illegal $meta sort: ${formatFieldForError("$meta", name)}`);
   const field = { path: `$meta.${String(name)}`, isDescending: name !== "geoNearDistance" };
   return { field, meta: createMetadataGetter(name, context) };
 }

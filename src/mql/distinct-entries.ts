@@ -7,9 +7,9 @@ import type { BsonValue } from "../bson/types.ts";
 import type { Collation } from "./collation.ts";
 import { LARGE_VALUE_BYTES } from "./large-values.ts";
 import { shouldYieldToEventLoop } from "./pauses.ts";
-import { groupKeyIfSmall, groupKeyInSteps } from "./pipeline/group-key.ts";
-import type { Steps } from "./steps.ts";
-import { valuesAt, valuesAtInSteps } from "./values-at.ts";
+import { encodeGroupKeyIfSmall, encodeGroupKeyInSteps } from "./pipeline/group-key.ts";
+import type { PausableIterable } from "./steps.ts";
+import { valuesAtPath, valuesAtPathInSteps } from "./values-at.ts";
 
 export interface ValueWithDedupKey {
   readonly key: string;
@@ -21,21 +21,21 @@ const ENTRY_WORK = 8;
 
 /** Yields every value at `path` with its key. The caller removes duplicates. */
 export function* pathValuesWithDedupKeys(
-  documents: Steps<Buffer>,
+  documents: PausableIterable<Buffer>,
   path: string,
   collation: Collation | undefined,
-): Steps<ValueWithDedupKey> {
+): PausableIterable<ValueWithDedupKey> {
   for (const document of documents) {
     countCpuWork(ENTRY_WORK + ((document?.length ?? 0) >> 5));
     if (document === undefined || shouldYieldToEventLoop()) yield undefined;
     if (document === undefined) continue;
-    const read = document.length > LARGE_VALUE_BYTES ? valuesAtInSteps : valuesAt;
+    const read = document.length > LARGE_VALUE_BYTES ? valuesAtPathInSteps : valuesAtPath;
     for (const value of read(document, path)) {
       countCpuWork(ENTRY_WORK);
       if (value === undefined || shouldYieldToEventLoop()) yield undefined;
       if (value === undefined) continue;
       const own = typeof value === "string" ? collation : undefined;
-      const key = groupKeyIfSmall(value, own) ?? (yield* groupKeyInSteps(value, own));
+      const key = encodeGroupKeyIfSmall(value, own) ?? (yield* encodeGroupKeyInSteps(value, own));
       yield { key, value };
     }
   }

@@ -8,7 +8,7 @@
  * hashing.
  */
 const FIRST_KEYS = 16_384;
-const PART_BITS = 8;
+const SUB_MAP_BITS = 8;
 /** The number of trailing characters of a key that are hashed to select its Map. */
 const HASHED_MAX = 64;
 
@@ -22,7 +22,7 @@ export class LargeMap<T> {
 
   get(key: string): T | undefined {
     const first = this.#first.get(key);
-    return first === undefined ? this.#later?.parts[partOf(key)]?.get(key) : first;
+    return first === undefined ? this.#later?.parts[subMapIndexOf(key)]?.get(key) : first;
   }
 
   /** Adds an entry. The key must be new, and the value must not be undefined. */
@@ -31,8 +31,11 @@ export class LargeMap<T> {
       this.#first.set(key, value);
       return;
     }
-    this.#later ??= { parts: Array.from({ length: 2 ** PART_BITS }, () => new Map()), values: [] };
-    this.#later.parts[partOf(key)]?.set(key, value);
+    this.#later ??= {
+      parts: Array.from({ length: 2 ** SUB_MAP_BITS }, () => new Map()),
+      values: [],
+    };
+    this.#later.parts[subMapIndexOf(key)]?.set(key, value);
     this.#later.values.push(value);
   }
 
@@ -44,10 +47,10 @@ export class LargeMap<T> {
 }
 
 /** Selects the Map for a key with the FNV-1a hash. */
-function partOf(key: string): number {
+function subMapIndexOf(key: string): number {
   let hash = 0x811c9dc5;
   for (let at = Math.max(0, key.length - HASHED_MAX); at < key.length; at++) {
     hash = Math.imul(hash ^ key.charCodeAt(at), 0x01000193);
   }
-  return hash >>> (32 - PART_BITS);
+  return hash >>> (32 - SUB_MAP_BITS);
 }

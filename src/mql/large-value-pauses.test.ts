@@ -15,7 +15,7 @@ import { compareInSteps } from "./compare-large.ts";
 import { pathValuesWithDedupKeys } from "./distinct-entries.ts";
 import { compileFilter } from "./filter/compile-filter.ts";
 import { runWithinWorkBudget, WORK_UNITS_PER_SLICE } from "./pauses.ts";
-import { valuesAt } from "./values-at.ts";
+import { valuesAtPath } from "./values-at.ts";
 
 const numbers = Array.from({ length: LARGE_VALUE_LENGTH }, (_, at) => at);
 const fields = Object.fromEntries(numbers.map((at) => [`f${at}`, at]));
@@ -44,7 +44,7 @@ test("$sort and distinct pause between the elements of a long array", () => {
     const found = runAssertingPauses(pathValuesWithDedupKeys(documents, path, undefined), path);
     assert.deepEqual(
       found.map(({ value }) => value),
-      documents.flatMap((d) => valuesAt(d, path)),
+      documents.flatMap((d) => valuesAtPath(d, path)),
     );
   }
 });

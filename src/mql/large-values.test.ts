@@ -2,7 +2,11 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { documentOf } from "../../test/support/documents-fixture.ts";
 import { encodeDocument } from "../bson/write.ts";
-import { encodeIfSmall, encodeInSteps, decodeInSteps } from "./large-values.ts";
+import {
+  encodeDocumentIfSmall,
+  encodeDocumentInSteps,
+  decodeDocumentInSteps,
+} from "./large-values.ts";
 import type { Pausable } from "./steps.ts";
 
 function run<T>(steps: Pausable<T>): { readonly value: T; readonly pauses: number } {
@@ -15,10 +19,10 @@ function run<T>(steps: Pausable<T>): { readonly value: T; readonly pauses: numbe
 test("a large document is encoded and decoded with pauses", () => {
   const rows = Array.from({ length: 30_000 }, (_, at) => ({ at, text: "x" }));
   const document = documentOf({ first: 1, inner: { rows, empty: [] }, last: [rows] });
-  assert.equal(encodeIfSmall(document), undefined);
-  const encoded = run(encodeInSteps(document));
+  assert.equal(encodeDocumentIfSmall(document), undefined);
+  const encoded = run(encodeDocumentInSteps(document));
   assert.ok(encoded.value.equals(encodeDocument(document)));
-  const decoded = run(decodeInSteps(encoded.value));
+  const decoded = run(decodeDocumentInSteps(encoded.value));
   assert.ok(encodeDocument(decoded.value).equals(encoded.value));
   assert.ok(Math.min(encoded.pauses, decoded.pauses) > 10);
 });

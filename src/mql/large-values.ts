@@ -8,13 +8,13 @@ import type { RawValue } from "../bson/read.ts";
 import { bsonTypes, isArray, isDocument } from "../bson/types.ts";
 import type { BsonArray, BsonDocument, BsonValue } from "../bson/types.ts";
 import { BsonWriter } from "../bson/write.ts";
-import { toEncoded, isDecoded, toDecoded } from "./mql-document.ts";
+import { toEncodedDocument, isDecoded, toDecodedDocument } from "./mql-document.ts";
 import type { MqlDocument } from "./mql-document.ts";
 import { mqlError } from "./mql-error.ts";
 import {
   interruptibleLoop,
-  finishInterruptibly,
-  withResumeFrame,
+  finishOperatorInterruptibly,
+  makeOperatorResumable,
   shouldYieldToEventLoop,
 } from "./pauses.ts";
 import type { Pausable } from "./steps.ts";
@@ -22,7 +22,7 @@ import type { Pausable } from "./steps.ts";
 /** BSON up to this size is decoded without yielding to the event loop. */
 export const LARGE_VALUE_BYTES = 64 * 1024;
 /** A value with up to this many nested values is encoded without yielding to the event loop. */
-const LARGE_PARTS = 8_192;
+const LARGE_NESTED_VALUE_COUNT = 8_192;
 /**
  * When the size of a value is estimated, every 2^5 = 32 characters of a string count as one more
  * nested value.
@@ -36,13 +36,15 @@ const SHORT_LENGTH = 16;
  */
 const ENCODED_BYTES_MAX = 512 * 1024 * 1024;
 
-export function* readInSteps(raw: RawValue): Pausable<BsonValue> {
-  if (!isLargeRaw(raw)) return readValue(raw);
+export function* decodeValueInSteps(raw: RawValue): Pausable<BsonValue> {
+  if (!isLargeRawValue(raw)) return readValue(raw);
   const elements = new ElementCursor(raw.bytes, raw.at);
   const array: BsonValue[] = [];
   const document = new Map<string, BsonValue>();
   while (elements.next()) {
-    const value = isLargeRaw(elements) ? yield* readInSteps(elements) : readValue(elements);
+    const value = isLargeRawValue(elements)
+      ? yield* decodeValueInSteps(elements)
+      : readValue(elements);
     if (raw.type === bsonTypes.array) array.push(value);
     else document.set(elements.name, value);
     if (shouldYieldToEventLoop()) yield undefined;
@@ -50,13 +52,13 @@ export function* readInSteps(raw: RawValue): Pausable<BsonValue> {
   return raw.type === bsonTypes.array ? array : document;
 }
 
-export function isLargeRaw({ type, at, end }: RawValue): boolean {
+export function isLargeRawValue({ type, at, end }: RawValue): boolean {
   return end - at > LARGE_VALUE_BYTES && (type === bsonTypes.array || type === bsonTypes.document);
 }
 
 /** Works like readValue(), but can be interrupted; see pauses.ts. */
-export function readValueInterruptibly(raw: RawValue): BsonValue {
-  return isLargeRaw(raw) ? runInterruptibly(readInSteps(raw)) : readValue(raw);
+export function decodeValueInterruptibly(raw: RawValue): BsonValue {
+  return isLargeRawValue(raw) ? runGeneratorInterruptibly(decodeValueInSteps(raw)) : readValue(raw);
 }
 
 /**
@@ -64,8 +66,8 @@ export function readValueInterruptibly(raw: RawValue): BsonValue {
  * continues the generator of the first call. Generators must use `yield*` instead, because an
  * interruption would terminate them.
  */
-export function runInterruptibly<T extends BsonValue>(steps: Pausable<T>): T {
-  return withResumeFrame(() => finishInterruptibly(steps))(undefined) as T;
+export function runGeneratorInterruptibly<T extends BsonValue>(steps: Pausable<T>): T {
+  return makeOperatorResumable(() => finishOperatorInterruptibly(steps))(undefined) as T;
 }
 
 /** Maps the elements with `change` and drops undefined results. The loop can be interrupted. */
@@ -79,7 +81,7 @@ export function mapElementsInterruptibly(
     if (result !== undefined) results.push(result);
   };
   if (array.length > SHORT_LENGTH) {
-    return withResumeFrame(() => interruptibleLoop(array.length, visit, () => results))(
+    return makeOperatorResumable(() => interruptibleLoop(array.length, visit, () => results))(
       undefined,
     ) as BsonArray;
   }
@@ -88,25 +90,30 @@ export function mapElementsInterruptibly(
   return results;
 }
 
-/** Works like toDecoded(), but yields to the event loop while it processes a large document. */
-export function* decodeInSteps(document: MqlDocument): Pausable<BsonDocument> {
-  if (isDecoded(document) || document.length <= LARGE_VALUE_BYTES) return toDecoded(document);
+/**
+ * Works like toDecodedDocument(), but yields to the event loop while it processes a large document.
+ */
+export function* decodeDocumentInSteps(document: MqlDocument): Pausable<BsonDocument> {
+  if (isDecoded(document) || document.length <= LARGE_VALUE_BYTES)
+    return toDecodedDocument(document);
   const raw = { bytes: document, type: bsonTypes.document, at: 0, end: document.length };
-  return (yield* readInSteps(raw)) as BsonDocument;
+  return (yield* decodeValueInSteps(raw)) as BsonDocument;
 }
 
-/** Works like toDecoded(), but can be interrupted; see pauses.ts. */
-export function decodeInterruptibly(document: MqlDocument): BsonDocument {
+/** Works like toDecodedDocument(), but can be interrupted; see pauses.ts. */
+export function decodeDocumentInterruptibly(document: MqlDocument): BsonDocument {
   const isSmall = isDecoded(document) || document.length <= LARGE_VALUE_BYTES;
-  return isSmall ? toDecoded(document) : runInterruptibly(decodeInSteps(document));
+  return isSmall
+    ? toDecodedDocument(document)
+    : runGeneratorInterruptibly(decodeDocumentInSteps(document));
 }
 
 /**
- * Works like toEncoded(), but returns undefined if the document is large enough to need
- * encodeInSteps().
+ * Works like toEncodedDocument(), but returns undefined if the document is large enough to need
+ * encodeDocumentInSteps().
  */
-export function encodeIfSmall(document: MqlDocument): Buffer | undefined {
-  return isDecoded(document) && isLargeValue(document) ? undefined : toEncoded(document);
+export function encodeDocumentIfSmall(document: MqlDocument): Buffer | undefined {
+  return isDecoded(document) && isLargeValue(document) ? undefined : toEncodedDocument(document);
 }
 
 /**
@@ -114,33 +121,33 @@ export function encodeIfSmall(document: MqlDocument): Buffer | undefined {
  * event loop.
  */
 export function isLargeValue(value: BsonValue | undefined): value is BsonArray | BsonDocument {
-  return typeof value === "object" && partsLeft(value, LARGE_PARTS) < 0;
+  return typeof value === "object" && subtractNestedValues(value, LARGE_NESTED_VALUE_COUNT) < 0;
 }
 
 /**
  * Subtracts the number of nested values from `count`, stopping early once the result is negative.
  */
-function partsLeft(value: BsonValue, count: number): number {
+function subtractNestedValues(value: BsonValue, count: number): number {
   let left = count;
   if (isArray(value)) {
     left -= value.length;
     for (let at = 0; at < value.length && left >= 0; at++) {
       const each = value[at] as BsonValue;
-      if (typeof each === "object") left = partsLeft(each, left);
+      if (typeof each === "object") left = subtractNestedValues(each, left);
       else if (typeof each === "string") left -= each.length >> TEXT_PART_BITS;
     }
   } else if (isDocument(value)) {
     left -= value.size;
     for (const each of value.values()) {
       if (left < 0) break;
-      if (typeof each === "object") left = partsLeft(each, left);
+      if (typeof each === "object") left = subtractNestedValues(each, left);
       else if (typeof each === "string") left -= each.length >> TEXT_PART_BITS;
     }
   }
   return left;
 }
 
-export function* encodeInSteps(document: MqlDocument): Pausable<Buffer> {
+export function* encodeDocumentInSteps(document: MqlDocument): Pausable<Buffer> {
   if (!isDecoded(document)) return document;
   const writer = new BsonWriter();
   yield* writeParts(writer, document);

@@ -7,8 +7,8 @@ import { createCollationFunctions } from "./collation-equality.ts";
 import { collationLevels } from "./collation-order.ts";
 import type { CollationOptions } from "./collation-order.ts";
 import type { Collation } from "./collation.ts";
-import { invalidChoiceError, mqlError } from "./mql-error.ts";
-import { showValue } from "./show-value.ts";
+import { invalidEnumValueError, mqlError } from "./mql-error.ts";
+import { formatValueForError } from "./show-value.ts";
 import { isWholeNumber, truncateToInt64 } from "./whole-number.ts";
 
 /**
@@ -29,11 +29,11 @@ export function makeCollation(spec: BsonDocument): Collation | undefined {
   if (locale === "simple") {
     if (spec.size === 1) return undefined;
     const text = "If locale is 'simple', no other fields should be present in:";
-    throw mqlError("FailedToParse", `${text} ${showValue(spec)}`);
+    throw mqlError("FailedToParse", `${text} ${formatValueForError(spec)}`);
   }
   const tag = tagOf(locale as string);
   if (tag === undefined) {
-    throw mqlError("BadValue", `Field 'locale' is invalid in: ${showValue(spec)}`);
+    throw mqlError("BadValue", `Field 'locale' is invalid in: ${formatValueForError(spec)}`);
   }
   const options = allOptions(spec, tag);
   const name = JSON.stringify(options);
@@ -142,8 +142,8 @@ function choice<T extends string>(spec: BsonDocument, name: string, choices: rea
 }
 
 function notValid(name: string, value: BsonValue): Error {
-  const shown = typeof value === "string" ? value : showValue(value);
-  return invalidChoiceError(`collation.${name}`, shown);
+  const shown = typeof value === "string" ? value : formatValueForError(value);
+  return invalidEnumValueError(`collation.${name}`, shown);
 }
 
 const STRENGTH = 3;

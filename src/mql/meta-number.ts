@@ -6,9 +6,9 @@ import type { BsonValue } from "../bson/types.ts";
 import type { Filter } from "./filter/filter.ts";
 import { mqlError } from "./mql-error.ts";
 import type { QueryContext } from "./query-context.ts";
-import { showValue } from "./show-value.ts";
+import { formatValueForError } from "./show-value.ts";
 
-export interface MetaContext extends QueryContext {
+export interface MetaOperatorContext extends QueryContext {
   /** The query's filter, which provides the $text score and the $near distance. */
   readonly filter?: Filter | undefined;
 }
@@ -21,22 +21,22 @@ const shownNames = {
   randVal: "random value",
 } as const;
 
-export type MetaName = keyof typeof shownNames;
+export type MetaOperatorKeyword = keyof typeof shownNames;
 
-export function isMetaName(name: BsonValue): name is MetaName {
+export function isMetaOperatorKeyword(name: BsonValue): name is MetaOperatorKeyword {
   return typeof name === "string" && Object.hasOwn(shownNames, name);
 }
 
 export function createMetadataGetter(
   name: BsonValue,
-  { filter, random }: MetaContext,
+  { filter, random }: MetaOperatorContext,
 ): MetadataGetter {
-  if (!isMetaName(name)) {
-    const shown = typeof name === "string" ? name : showValue(name);
+  if (!isMetaOperatorKeyword(name)) {
+    const shown = typeof name === "string" ? name : formatValueForError(name);
     throw mqlError(17308, `Unsupported argument to $meta: ${shown}`);
   }
   const distance = filter?.distance;
-  const known: Readonly<Record<MetaName, MetadataGetter | undefined>> = {
+  const known: Readonly<Record<MetaOperatorKeyword, MetadataGetter | undefined>> = {
     textScore: filter?.textScore,
     geoNearDistance: distance && ((document) => distance(document) ?? Number.POSITIVE_INFINITY),
     randVal: random,

@@ -17,10 +17,10 @@ export function topLevelValue(document: MqlDocument, name: string): BsonValue | 
   return found === undefined ? undefined : readValue(found);
 }
 
-export function toEncoded(document: MqlDocument): Buffer {
+export function toEncodedDocument(document: MqlDocument): Buffer {
   return isDecoded(document) ? encodeDocument(document) : document;
 }
 
-export function toDecoded(document: MqlDocument): BsonDocument {
+export function toDecodedDocument(document: MqlDocument): BsonDocument {
   return isDecoded(document) ? document : readDocument(document);
 }

@@ -6,7 +6,7 @@ import { CronosError, isCronosError } from "../base/errors.ts";
 import type { ErrorCode } from "../base/errors.ts";
 
 /** MongoDB's codes by their names. */
-export const mongoCodes = {
+export const mongoErrorCodes = {
   InternalError: 1,
   BadValue: 2,
   NoSuchKey: 4,
@@ -126,10 +126,10 @@ export const mongoCodes = {
   NotARetryableWriteCommand: 50768,
 } as const;
 
-export type MongoCodeName = keyof typeof mongoCodes;
+export type MongoCodeName = keyof typeof mongoErrorCodes;
 
 const namesByCode: ReadonlyMap<number, string> = new Map(
-  Object.entries(mongoCodes).map(([name, code]) => [code, name]),
+  Object.entries(mongoErrorCodes).map(([name, code]) => [code, name]),
 );
 
 /** Returns the name of a code. An unnamed code becomes "Location" followed by its number. */
@@ -150,7 +150,7 @@ export function mqlError(
   message: string,
   { details, kind = "INVALID_ARGUMENT" }: MqlErrorOptions = {},
 ): CronosError {
-  const mongoCode = typeof code === "number" ? code : mongoCodes[code];
+  const mongoCode = typeof code === "number" ? code : mongoErrorCodes[code];
   return new CronosError(kind, message, { details: { ...details, mongoCode } });
 }
 
@@ -162,7 +162,7 @@ export function mongoCodeOf(error: unknown): number | undefined {
 }
 
 /** The error for a value that is not one of the choices of a field. */
-export function invalidChoiceError(field: string, value: string): CronosError {
+export function invalidEnumValueError(field: string, value: string): CronosError {
   const text = `Enumeration value '${value}' for field '${field}' is not a valid value.`;
   return mqlError("BadValue", text);
 }

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { documentOf, encodeObject } from "../../test/support/documents-fixture.ts";
 import { cpuWorkMeter } from "../base/work-meter.ts";
 import { compileFilter } from "./filter/compile-filter.ts";
-import { SYNC_ATTEMPT_WORK_MAX, computeYieldingIfSlow, withYieldingEnabled } from "./pauses.ts";
+import { UNYIELDING_WORK_UNITS_MAX, computeYieldingIfSlow, withYieldingEnabled } from "./pauses.ts";
 
 const bits = Array.from({ length: 20_000 }, (_, at) => ((at * at) % 8_191).toString(2)).join("");
 const long = `${"é word ".repeat(300_000)}needle`;
@@ -35,7 +35,7 @@ test("a search pauses, and other searches can use its pattern meanwhile", () => 
     for (let pauses = 0; ; pauses++) {
       const before = cpuWorkMeter.done;
       const { done, value } = withYieldingEnabled(undefined, () => steps.next());
-      assert.ok(cpuWorkMeter.done - before < 8 * SYNC_ATTEMPT_WORK_MAX, JSON.stringify(given));
+      assert.ok(cpuWorkMeter.done - before < 8 * UNYIELDING_WORK_UNITS_MAX, JSON.stringify(given));
       matches(other);
       if (done !== true) continue;
       assert.deepEqual([value, pauses > 1], [expected, true], JSON.stringify(given));

@@ -9,21 +9,21 @@ import type { BsonRegex } from "../bson/types.ts";
 import { mqlError } from "./mql-error.ts";
 import {
   runWithinWorkBudget,
-  finishInterruptibly,
-  withResumeFrame,
+  finishOperatorInterruptibly,
+  makeOperatorResumable,
   isInResumableCall,
 } from "./pauses.ts";
-import { isRegular, requiredLiteral, withoutGroups } from "./regex/analyze.ts";
+import { isMatchableByAutomaton, requiredLiteral, withoutCaptureGroups } from "./regex/analyze.ts";
 import { Backtracker } from "./regex/backtracker.ts";
 import { Dfa } from "./regex/dfa.ts";
-import { findLinearly } from "./regex/find-linearly.ts";
+import { findMatchInLinearTime } from "./regex/find-linearly.ts";
 import { parsePattern } from "./regex/parse-pattern.ts";
 import { compileProgram } from "./regex/program.ts";
-import type { Program } from "./regex/program.ts";
+import type { RegexProgram } from "./regex/program.ts";
 import { RegexSubject } from "./regex/subject.ts";
 import { invalidPatternError } from "./regex/syntax.ts";
 import type { ParsedPattern } from "./regex/syntax.ts";
-import type { Steps, Pausable } from "./steps.ts";
+import type { PausableIterable, Pausable } from "./steps.ts";
 
 /**
  * The CPU cost, in `cpuWorkMeter` units, of compiling a pattern and building the first states of
@@ -89,9 +89,9 @@ export class CompiledRegex {
   /** The approximate number of instructions, with repetitions unrolled. */
   readonly size: number;
   readonly #parsed: ParsedPattern;
-  readonly #program: Program;
+  readonly #program: RegexProgram;
   readonly #required: Buffer;
-  #tester: Dfa | Program | undefined;
+  #tester: Dfa | RegexProgram | undefined;
 
   constructor(parsed: ParsedPattern) {
     const program = compileProgram(parsed, "backtracking");
@@ -114,7 +114,10 @@ export class CompiledRegex {
    */
   occursIn(subject: RegexSubject): boolean {
     if (!isInResumableCall()) return runWithinWorkBudget(this.search(subject));
-    return withResumeFrame(() => finishInterruptibly(this.search(subject)))(undefined) === true;
+    return (
+      makeOperatorResumable(() => finishOperatorInterruptibly(this.search(subject)))(undefined) ===
+      true
+    );
   }
 
   /**
@@ -134,24 +137,24 @@ export class CompiledRegex {
   }
 
   /** Yields all non-overlapping matches. Each result is valid only until the next is requested. */
-  *matchesIn(subject: RegexSubject): Steps<MatchOffsets> {
+  *matchesIn(subject: RegexSubject): PausableIterable<MatchOffsets> {
     const { start, end } = subject;
     const parsed = this.#parsed;
     if (!this.#mayOccur(subject)) return;
     const isLong = end - start >= LONG_TEXT_BYTES;
-    if (isLong && isRegular(parsed.root) && !(yield* this.search(subject))) return;
+    if (isLong && isMatchableByAutomaton(parsed.root) && !(yield* this.search(subject))) return;
     const backtracker = new Backtracker(this.#program, subject);
-    let automaton: Program | undefined;
+    let automaton: RegexProgram | undefined;
     function* find(from: number): Pausable<MatchOffsets | undefined> {
       try {
         if (automaton === undefined) return yield* backtracker.find(from);
       } catch (error) {
-        if (isCronosError(error) && isRegular(parsed.root)) {
+        if (isCronosError(error) && isMatchableByAutomaton(parsed.root)) {
           automaton = compileProgram(parsed, "automaton");
         }
         if (automaton === undefined) throw error;
       }
-      return yield* findLinearly(automaton, subject, from);
+      return yield* findMatchInLinearTime(automaton, subject, from);
     }
     // No search starts at the end of the subject, unless the subject is empty.
     for (let from = start; from === start || from < end;) {
@@ -169,10 +172,12 @@ export class CompiledRegex {
     return this.#required.length === 0 || bytes.subarray(start, end).includes(this.#required);
   }
 
-  #makeTester(): Dfa | Program {
+  #makeTester(): Dfa | RegexProgram {
     if (this.#parsed.hasReferences) return this.#program;
-    const plain = { ...this.#parsed, root: withoutGroups(this.#parsed.root), groupCount: 0 };
-    const automaton = isRegular(plain.root) ? compileProgram(plain, "automaton") : undefined;
+    const plain = { ...this.#parsed, root: withoutCaptureGroups(this.#parsed.root), groupCount: 0 };
+    const automaton = isMatchableByAutomaton(plain.root)
+      ? compileProgram(plain, "automaton")
+      : undefined;
     if (automaton !== undefined) return new Dfa(automaton);
     return compileProgram(plain, "backtracking") ?? this.#program;
   }

@@ -8,14 +8,14 @@ import { cpuWorkMeter } from "../base/work-meter.ts";
 import type { BsonArray, BsonDocument } from "../bson/types.ts";
 import { encodeDocument } from "../bson/write.ts";
 import { makeCollation } from "./make-collation.ts";
-import { toEncoded } from "./mql-document.ts";
-import { SYNC_ATTEMPT_WORK_MAX, withYieldingEnabled } from "./pauses.ts";
+import { toEncodedDocument } from "./mql-document.ts";
+import { UNYIELDING_WORK_UNITS_MAX, withYieldingEnabled } from "./pauses.ts";
 import { compilePipeline } from "./pipeline/compile-pipeline.ts";
-import { InnerPipeline } from "./pipeline/inner-pipeline.ts";
+import { SubPipelineRunner } from "./pipeline/inner-pipeline.ts";
 import type { QueryContext } from "./query-context.ts";
 
 /** This is about 12 ms of work, enough for an abandoned attempt and the work before it. */
-const WORK_MAX = 4 * SYNC_ATTEMPT_WORK_MAX;
+const WORK_MAX = 4 * UNYIELDING_WORK_UNITS_MAX;
 const LENGTH = 6_000;
 
 const documents = Array.from({ length: 2 }, (_, id) => {
@@ -144,10 +144,10 @@ function run(stages: readonly unknown[], context: QueryContext, onPause = () => 
   };
   try {
     const compiled = compilePipeline(bson(stages) as BsonArray, context);
-    const pipeline = new InnerPipeline(compiled, context);
+    const pipeline = new SubPipelineRunner(compiled, context);
     for (const step of pipeline.runOn(documents, sources)) {
       if (step === undefined) pause();
-      else results.push(toEncoded(step));
+      else results.push(toEncodedDocument(step));
     }
   } catch (error) {
     assert.ok(isCronosError(error), error as Error);
@@ -203,6 +203,6 @@ test("only a few $rand and collation calls run between two pauses", () => {
       withYieldingEnabled(undefined, () => run(stages, context, onPause)).results.length,
       1,
     );
-    assert.ok(most <= SYNC_ATTEMPT_WORK_MAX, `${most} calls in ${Object.keys(a)}`);
+    assert.ok(most <= UNYIELDING_WORK_UNITS_MAX, `${most} calls in ${Object.keys(a)}`);
   }
 });

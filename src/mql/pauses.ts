@@ -28,7 +28,7 @@ type Value = BsonValue | undefined;
 /** The number of work units between two yields to the event loop: about a millisecond of work. */
 export const WORK_UNITS_PER_SLICE = 16_384;
 /** The number of work units after which tryWithoutYielding() abandons a call. */
-export const SYNC_ATTEMPT_WORK_MAX = 4 * WORK_UNITS_PER_SLICE;
+export const UNYIELDING_WORK_UNITS_MAX = 4 * WORK_UNITS_PER_SLICE;
 /**
  * The memory limit for the intermediate values of one call. It applies even if queries have no
  * memory limit.
@@ -45,7 +45,7 @@ const MEASURED_WORK = 64;
 const NEVER = Number.POSITIVE_INFINITY;
 
 /** The saved state of an operator in progress. */
-class Frame {
+class OperatorResumeFrame {
   readonly results: Value[] = [];
   /**
    * `count` is the number of saved operand results, and `used` is how many of them the current call
@@ -59,7 +59,7 @@ class Frame {
    */
   task: (() => Value) | undefined;
   /** The frame of the operand in progress. The object is reused for the next operand. */
-  inner: Frame | undefined;
+  inner: OperatorResumeFrame | undefined;
   isOpen = false;
   beganAt = 0;
   /** The memory used by the saved results, and the memory that the task retains. */
@@ -78,7 +78,7 @@ interface State {
   mayPause: boolean;
   memory: SharedMemoryBudget | undefined;
   /** The current frame. It is only set inside computeInSlices(). */
-  frame: Frame | undefined;
+  frame: OperatorResumeFrame | undefined;
   /** The work meter reading at which the call is interrupted. */
   stopAt: number;
   /**
@@ -105,7 +105,7 @@ const state: State = {
 const interruption = new Error("Evaluation was interrupted for a pause");
 
 /** The value that tryWithoutYielding() returns if it abandoned the call. */
-export const unfinished: unique symbol = Symbol("unfinished");
+export const workBudgetExceeded: unique symbol = Symbol("unfinished");
 
 /**
  * Enables interruptions during `run`, which must consume generators and really pause when they
@@ -138,33 +138,33 @@ export function shouldYieldToEventLoop(): boolean {
 }
 
 /** Whether the running call can be interrupted, and so needs no limit. */
-export function isInterruptible(): boolean {
+export function isCurrentCallInterruptible(): boolean {
   return state.stopAt !== NEVER || state.frame !== undefined;
 }
 
 /**
  * Returns whether the call runs inside computeInSlices(), where operators must use
- * withResumeFrame().
+ * makeOperatorResumable().
  */
 export function isInResumableCall(): boolean {
   return state.frame !== undefined;
 }
 
 /**
- * Calls `compute` with a work limit. Returns `unfinished` if the limit is exceeded, in which case
- * the caller must use computeInSlices().
+ * Calls `compute` with a work limit. Returns `workBudgetExceeded` if the limit is exceeded, in
+ * which case the caller must use computeInSlices().
  */
 export function tryWithoutYielding<A, R>(
   compute: (argument: A) => R,
   argument: A,
-  workMax = SYNC_ATTEMPT_WORK_MAX,
-): R | typeof unfinished {
-  if (!state.mayPause || isInterruptible()) return compute(argument);
+  workMax = UNYIELDING_WORK_UNITS_MAX,
+): R | typeof workBudgetExceeded {
+  if (!state.mayPause || isCurrentCallInterruptible()) return compute(argument);
   state.stopAt = cpuWorkMeter.done + workMax;
   try {
     return compute(argument);
   } catch (error) {
-    if (error === interruption) return unfinished;
+    if (error === interruption) return workBudgetExceeded;
     throw error;
   } finally {
     state.stopAt = NEVER;
@@ -176,7 +176,7 @@ export function tryWithoutYielding<A, R>(
  * returns a result.
  */
 export function* computeInSlices<A, R>(compute: (argument: A) => R, argument: A): Pausable<R> {
-  const root = new Frame();
+  const root = new OperatorResumeFrame();
   const part = new MemoryReservation(state.memory);
   try {
     for (;;) {
@@ -210,10 +210,10 @@ export function* computeYieldingIfSlow<A, R>(
 ): Pausable<R> {
   if (shouldYieldToEventLoop()) yield undefined;
   const result = tryWithoutYielding(compute, argument);
-  return result === unfinished ? yield* computeInSlices(compute, argument) : result;
+  return result === workBudgetExceeded ? yield* computeInSlices(compute, argument) : result;
 }
 
-function heldBytes(root: Frame): number {
+function heldBytes(root: OperatorResumeFrame): number {
   let bytes = root.resultBytes;
   for (let frame = root.inner; frame?.isOpen === true; frame = frame.inner) {
     bytes += frame.resultBytes + frame.keptBytes;
@@ -226,14 +226,17 @@ function heldBytes(root: Frame): number {
 /**
  * Runs unrelated code, such as compilation, outside the frames and work limit of the current call.
  */
-export function runOutsideResumableCall<T>(run: () => T, workMax = NEVER): T | typeof unfinished {
+export function runOutsideResumableCall<T>(
+  run: () => T,
+  workMax = NEVER,
+): T | typeof workBudgetExceeded {
   const { frame, stopAt } = state;
   state.frame = undefined;
   state.stopAt = cpuWorkMeter.done + workMax;
   try {
     return run();
   } catch (error) {
-    if (error === interruption) return unfinished;
+    if (error === interruption) return workBudgetExceeded;
     throw error;
   } finally {
     state.frame = frame;
@@ -269,7 +272,7 @@ export function createInterruptibleLazy<T extends object>(begin: () => Pausable<
   let value: T | undefined;
   // A getter created inside an interruptible call would be recreated after a pause and lose its
   // progress, so it must not pause.
-  if (isInterruptible())
+  if (isCurrentCallInterruptible())
     return () => (value ??= runOutsideResumableCall(() => runWithinWorkBudget(begin())) as T);
   let paused: Pausable<T> | undefined;
   const compute = (): T => {
@@ -301,7 +304,7 @@ function beginSlice(): void {
  * Wraps an operator so that its result is saved across interruptions until the enclosing operator
  * has finished.
  */
-export function withResumeFrame<D, V>(
+export function makeOperatorResumable<D, V>(
   evaluate: (document: D, variables?: V) => Value,
 ): (document: D, variables?: V) => Value {
   return (document, variables) => {
@@ -316,8 +319,8 @@ export function withResumeFrame<D, V>(
   };
 }
 
-function enter(outer: Frame): Frame {
-  const frame = (outer.inner ??= new Frame());
+function enter(outer: OperatorResumeFrame): OperatorResumeFrame {
+  const frame = (outer.inner ??= new OperatorResumeFrame());
   if (state.repeatsFrom >= 0) {
     beginSlice();
     if (!frame.isOpen) state.repeatsFrom = -1;
@@ -331,7 +334,7 @@ function enter(outer: Frame): Frame {
   return frame;
 }
 
-function leave(outer: Frame, frame: Frame, value: Value): void {
+function leave(outer: OperatorResumeFrame, frame: OperatorResumeFrame, value: Value): void {
   const work = cpuWorkMeter.done - frame.beganAt;
   if (work > MEASURED_WORK) {
     outer.resultBytes += Math.min(estimateValueMemory(value), work * BYTES_PER_WORK);
@@ -398,7 +401,7 @@ function eachIndexInFrame(
  * Runs a generator as the interruptible last step of an operator, which must return the result
  * directly. The generator must not evaluate operands.
  */
-export function finishInterruptibly(steps: Pausable<Value>): Value {
+export function finishOperatorInterruptibly(steps: Pausable<Value>): Value {
   return asTask(() => {
     for (;;) {
       const step = steps.next();

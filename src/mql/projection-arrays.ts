@@ -8,16 +8,16 @@ import type { FieldPath } from "./pipeline/field-path.ts";
 import type { SliceSpec } from "./projection-spec.ts";
 
 /** Transforms the value of a top-level field at the remaining path `rest`. */
-export type ValueTransform = (value: BsonValue, rest: FieldPath) => BsonValue;
+export type ArrayProjector = (value: BsonValue, rest: FieldPath) => BsonValue;
 
 /** Returns a transformation that slices every array at the path. */
-export function sliceTransform({ skip, limit }: SliceSpec): ValueTransform {
+export function createSliceProjector({ skip, limit }: SliceSpec): ArrayProjector {
   const cut = (array: BsonArray): BsonArray => {
     if (skip === undefined) return limit < 0 ? array.slice(limit) : array.slice(0, limit);
     const start = skip < 0 ? Math.max(0, array.length + skip) : skip;
     return array.slice(start, start + limit);
   };
-  const change: ValueTransform = (value, rest) => {
+  const change: ArrayProjector = (value, rest) => {
     if (isArray(value)) {
       return rest.length === 0 ? cut(value) : value.map((each) => change(each, rest));
     }
@@ -30,8 +30,8 @@ export function sliceTransform({ skip, limit }: SliceSpec): ValueTransform {
  * Returns a transformation that keeps only the element at `index`. An undefined index means that
  * the filter matched no element.
  */
-export function positionalTransform(index: number | undefined): ValueTransform {
-  const change: ValueTransform = (value, rest) => {
+export function createPositionalProjector(index: number | undefined): ArrayProjector {
+  const change: ArrayProjector = (value, rest) => {
     if (isArray(value)) {
       if (index === undefined) {
         const text = "positional operator '.$' couldn't find a matching element in the array";
@@ -49,7 +49,7 @@ export function positionalTransform(index: number | undefined): ValueTransform {
 function changeField(
   document: BsonDocument,
   [name = "", ...rest]: FieldPath,
-  change: ValueTransform,
+  change: ArrayProjector,
 ): BsonDocument {
   const value = document.get(name);
   return value === undefined ? document : new Map(document).set(name, change(value, rest));

@@ -9,7 +9,7 @@ import { isTruthy } from "./filter/parse-conditions.ts";
 import { mqlError } from "./mql-error.ts";
 import { parseFieldPath } from "./pipeline/field-path.ts";
 import type { FieldPath } from "./pipeline/field-path.ts";
-import { showField } from "./show-value.ts";
+import { formatFieldForError } from "./show-value.ts";
 
 /** The arguments of $slice. Negative numbers count from the end of the array. */
 export interface SliceSpec {
@@ -17,7 +17,7 @@ export interface SliceSpec {
   readonly limit: number;
 }
 
-export type ProjectionPart =
+export type ProjectionEntry =
   | { readonly kind: "flag"; readonly path: FieldPath; readonly isIncluded: boolean }
   | {
       readonly kind: "expression";
@@ -34,7 +34,7 @@ export type ProjectionPart =
 
 export interface ProjectionSpec {
   readonly type: "inclusion" | "exclusion";
-  readonly parts: readonly ProjectionPart[];
+  readonly parts: readonly ProjectionEntry[];
 }
 
 export function parseProjection(spec: BsonDocument): ProjectionSpec {
@@ -46,7 +46,7 @@ export function parseProjection(spec: BsonDocument): ProjectionSpec {
 const isPositional = /\.\$(?:\.|$)/;
 
 class ProjectionParser {
-  readonly #parts: ProjectionPart[] = [];
+  readonly #parts: ProjectionEntry[] = [];
   #type: ProjectionSpec["type"] | undefined;
   /** The paths seen so far and their prefixes, which are used to detect collisions. */
   readonly #ends = new Set<string>();
@@ -64,7 +64,7 @@ class ProjectionParser {
       this.#addFlag(path, name, isTruthy(value));
     } else {
       if (this.#type === "exclusion") {
-        const shown = showField(name, value);
+        const shown = formatFieldForError(name, value);
         throw mqlError(31310, `Cannot use an expression ${shown} in an exclusion projection`);
       }
       this.#type = "inclusion";
@@ -85,7 +85,7 @@ class ProjectionParser {
     return isIdIncluded ? "inclusion" : "exclusion";
   }
 
-  #push(part: ProjectionPart): void {
+  #push(part: ProjectionEntry): void {
     const { path } = part;
     const full = path.join(".");
     for (let length = 1; length < path.length; length++) {

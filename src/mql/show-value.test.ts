@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { parseDecimal } from "../bson/decimal-text.ts";
 import { Binary, BsonDate, BsonRegex, toBsonDouble, minKey, Timestamp } from "../bson/types.ts";
 import type { BsonValue } from "../bson/types.ts";
-import { showField, showValue } from "./show-value.ts";
+import { formatFieldForError, formatValueForError } from "./show-value.ts";
 
 const cases: readonly (readonly [value: BsonValue | undefined, shown: string])[] = [
   [undefined, "MISSING"],
@@ -33,12 +33,12 @@ const cases: readonly (readonly [value: BsonValue | undefined, shown: string])[]
   [new Map([["a", new Map([["b", true]])]]), "{ a: { b: true } }"],
 ];
 
-test("showValue() shows values as MongoDB's messages do", () => {
-  for (const [value, shown] of cases) assert.equal(showValue(value), shown);
-  assert.equal(showField("a", "x"), 'a: "x"');
+test("formatValueForError() shows values as MongoDB's messages do", () => {
+  for (const [value, shown] of cases) assert.equal(formatValueForError(value), shown);
+  assert.equal(formatFieldForError("a", "x"), 'a: "x"');
 });
 
-test("showValue() truncates long values", () => {
-  assert.ok(showValue("x".repeat(10_000)).length < 300);
-  assert.ok(showValue(Array.from({ length: 10_000 }, (_, at) => at)).endsWith("…"));
+test("formatValueForError() truncates long values", () => {
+  assert.ok(formatValueForError("x".repeat(10_000)).length < 300);
+  assert.ok(formatValueForError(Array.from({ length: 10_000 }, (_, at) => at)).endsWith("…"));
 });

@@ -22,12 +22,12 @@ import type { BsonValue } from "../bson/types.ts";
 const LENGTH_MAX = 200;
 
 /** Formats a field with its value, as in `a: "x"`. */
-export function showField(name: string, value: BsonValue): string {
-  return `${name}: ${showValue(value)}`;
+export function formatFieldForError(name: string, value: BsonValue): string {
+  return `${name}: ${formatValueForError(value)}`;
 }
 
 /** A missing value (undefined) is shown as MISSING. */
-export function showValue(value: BsonValue | undefined, lengthMax = LENGTH_MAX): string {
+export function formatValueForError(value: BsonValue | undefined, lengthMax = LENGTH_MAX): string {
   if (value === undefined) return "MISSING";
   const text = show(value);
   return text.length <= lengthMax ? text : `${text.slice(0, lengthMax)}…`;
@@ -48,7 +48,9 @@ function show(value: BsonValue): string {
   if (isArray(value)) return `[ ${value.slice(0, LENGTH_MAX).map(show).join(", ")} ]`;
   if (!isDocument(value)) return showRare(value);
   if (value.size === 0) return "{}";
-  const fields = [...value].slice(0, LENGTH_MAX).map(([name, each]) => showField(name, each));
+  const fields = [...value]
+    .slice(0, LENGTH_MAX)
+    .map(([name, each]) => formatFieldForError(name, each));
   return `{ ${fields.join(", ")} }`;
 }
 

@@ -5,8 +5,12 @@
 import { Heap } from "../base/heap.ts";
 import type { BsonArray } from "../bson/types.ts";
 import type { MqlDocument } from "./mql-document.ts";
-import { tryWithoutYielding, computeInSlices, unfinished } from "./pauses.ts";
-import { estimateDocumentMemory, spillSettingsOf, stageBytesMax } from "./pipeline/stage-memory.ts";
+import { tryWithoutYielding, computeInSlices, workBudgetExceeded } from "./pauses.ts";
+import {
+  estimateDocumentMemory,
+  spillSettingsOf,
+  stageMemoryLimitBytes,
+} from "./pipeline/stage-memory.ts";
 import { shouldYieldAfterDocument } from "./pipeline/stage.ts";
 import type { SharedMemoryBudget } from "./query-context.ts";
 import { MemoryReservation } from "./memory-reservation.ts";
@@ -14,7 +18,7 @@ import type { SortKey, SortOrder } from "./sort-order.ts";
 import { ExternalSort } from "./spill/external-sort.ts";
 import { byteKeyOrder, valueKeyOrder } from "./spill/key-order.ts";
 import type { KeyOrder } from "./spill/key-order.ts";
-import type { Steps, Pausable } from "./steps.ts";
+import type { PausableIterable, Pausable } from "./steps.ts";
 import { measureValueMemory } from "./value-memory.ts";
 
 export interface SortLimits {
@@ -35,10 +39,10 @@ const ITEM_BYTES = 64;
  * QueryExceededMemoryLimitNoDiskUseAllowed if the sort must spill but cannot use the disk.
  */
 export function sortDocuments<T extends MqlDocument>(
-  documents: Steps<T>,
+  documents: PausableIterable<T>,
   order: SortOrder,
   limits: SortLimits,
-): Steps<T | Buffer> {
+): PausableIterable<T | Buffer> {
   const { bytesOf } = order;
   const steps =
     bytesOf === undefined
@@ -48,7 +52,7 @@ export function sortDocuments<T extends MqlDocument>(
           limits,
         )
       : sorted(documents, { order, keys: byteKeyOrder, convert: bytesOf }, limits);
-  return steps as Steps<T | Buffer>;
+  return steps as PausableIterable<T | Buffer>;
 }
 
 interface Sorting<K> {
@@ -58,10 +62,10 @@ interface Sorting<K> {
 }
 
 function* sorted<K>(
-  documents: Steps<MqlDocument>,
+  documents: PausableIterable<MqlDocument>,
   { order, keys, convert }: Sorting<K>,
   { count, memory }: SortLimits,
-): Steps<MqlDocument> {
+): PausableIterable<MqlDocument> {
   const all = new ExternalSort("$sort", keys, memory);
   let left = count ?? Number.POSITIVE_INFINITY;
   let first = count === undefined ? undefined : new TopDocuments(order, count, memory);
@@ -70,7 +74,7 @@ function* sorted<K>(
       if (document === undefined || shouldYieldAfterDocument(document)) yield undefined;
       if (document === undefined) continue;
       let key = tryWithoutYielding(order.keyOf, document);
-      if (key === unfinished) key = yield* computeInSlices(order.keyOf, document);
+      if (key === workBudgetExceeded) key = yield* computeInSlices(order.keyOf, document);
       if (first === undefined) {
         if (all.add(convert(key), document)) yield* all.flush();
       } else if (!first.add(key, document)) {
@@ -106,7 +110,7 @@ class TopDocuments {
   readonly #order: SortOrder;
   readonly #countMax: number;
   readonly #bytesMax: number;
-  readonly #part: MemoryReservation;
+  readonly #reservation: MemoryReservation;
   /** The best documents so far, with the one that sorts last on top. */
   readonly #items: Heap<Item>;
   #bytes = 0;
@@ -116,8 +120,9 @@ class TopDocuments {
     this.#order = order;
     this.#countMax = countMax;
     const spilling = spillSettingsOf(memory);
-    this.#bytesMax = spilling === undefined ? stageBytesMax(memory) : spilling.afterBytes / 2;
-    this.#part = new MemoryReservation(memory);
+    this.#bytesMax =
+      spilling === undefined ? stageMemoryLimitBytes(memory) : spilling.afterBytes / 2;
+    this.#reservation = new MemoryReservation(memory);
     this.#items = new Heap((a, b) => (order.compare(a.key, b.key) || a.place - b.place) > 0);
   }
 
@@ -132,7 +137,7 @@ class TopDocuments {
     const item = { document, key, place: this.#nextPosition++, bytes };
     if (isFull) items.replace(item);
     else items.push(item);
-    this.#part.set((this.#bytes += bytes - (worst?.bytes ?? 0)));
+    this.#reservation.set((this.#bytes += bytes - (worst?.bytes ?? 0)));
     return this.#bytes <= this.#bytesMax;
   }
 
@@ -147,6 +152,6 @@ class TopDocuments {
   }
 
   end(): void {
-    this.#part.end();
+    this.#reservation.end();
   }
 }

@@ -7,17 +7,17 @@ import type { BsonValue } from "../bson/types.ts";
 import { encodeDocument } from "../bson/write.ts";
 import {
   readSortKey,
-  toOrderedKeyPart,
-  toOrderedKeyPartInSteps,
-  readTopLevelKeyPart,
+  toSortableString,
+  toSortableStringInSteps,
+  readTopLevelSortValue,
   parseSortPath,
 } from "./sort-order-keys.ts";
 
 function keyOf(paths: string, document: string): readonly unknown[] {
   return readSortKey(encodeDocument(parseExtendedDocument(document)), {
     paths: paths.split(" ").map(parseSortPath),
-    keep: toOrderedKeyPart,
-    keepLarge: toOrderedKeyPartInSteps,
+    keep: toSortableString,
+    keepLarge: toSortableStringInSteps,
     compare: (a, b) => {
       const x = a.join();
       const y = b.join();
@@ -51,7 +51,7 @@ test("readSortKey() is the first key of an index on the same paths", () => {
   assert.throws(() => keyOf("a b", '{"a": [1], "b": [1]}'), /parallel arrays/);
 });
 
-test("readTopLevelKeyPart() leaves arrays and paths with dots to readSortKey()", () => {
+test("readTopLevelSortValue() leaves arrays and paths with dots to readSortKey()", () => {
   const document = encodeDocument(
     new Map<string, BsonValue>([
       ["a", 1],
@@ -59,7 +59,7 @@ test("readTopLevelKeyPart() leaves arrays and paths with dots to readSortKey()",
     ]),
   );
   const keys = ["a", "b", "c", "a.b"].map((path) =>
-    readTopLevelKeyPart(document, parseSortPath(path), toOrderedKeyPart),
+    readTopLevelSortValue(document, parseSortPath(path), toSortableString),
   );
   assert.deepEqual(keys, [encodeOrderedKey(1), undefined, encodeOrderedKey(null), undefined]);
 });

@@ -12,10 +12,10 @@ import { ElementCursor, findElement, readValue } from "../bson/read.ts";
 import type { RawValue } from "../bson/read.ts";
 import { bsonTypes, undefinedValue } from "../bson/types.ts";
 import type { BsonValue } from "../bson/types.ts";
-import { isLargeRaw, readInSteps } from "./large-values.ts";
+import { isLargeRawValue, decodeValueInSteps } from "./large-values.ts";
 import { mqlError } from "./mql-error.ts";
 import { shouldYieldToEventLoop } from "./pauses.ts";
-import { groupKeyInSteps } from "./pipeline/group-key.ts";
+import { encodeGroupKeyInSteps } from "./pipeline/group-key.ts";
 import type { Pausable } from "./steps.ts";
 
 /**
@@ -42,23 +42,23 @@ export function parseSortPath(path: string): SortPath {
 }
 
 /** Converts a value to a part of a sort key. The argument is undefined for a missing value. */
-export type ToKeyPart = (value: RawValue | undefined) => unknown;
+export type SortKeyFieldConverter = (value: RawValue | undefined) => unknown;
 
 const emptyArrayKey = encodeOrderedKey(undefinedValue);
 
 /** Converts a value to an order-preserving string. */
-export const toOrderedKeyPart: ToKeyPart = (value) => {
+export const toSortableString: SortKeyFieldConverter = (value) => {
   if (value === undefined) return missingValueKey;
   return value === emptyArray ? emptyArrayKey : orderedKeyOfRaw(value);
 };
 
-/** Works like toOrderedKeyPart(), but yields to the event loop while it processes a large value. */
-export function* toOrderedKeyPartInSteps(value: RawValue): Pausable<string> {
-  return yield* groupKeyInSteps(yield* readInSteps(value));
+/** Works like toSortableString(), but yields to the event loop while it processes a large value. */
+export function* toSortableStringInSteps(value: RawValue): Pausable<string> {
+  return yield* encodeGroupKeyInSteps(yield* decodeValueInSteps(value));
 }
 
 /** Decodes a value, so that it can be compared under a collation. */
-export const toDecodedKeyPart: ToKeyPart = (value): BsonValue => {
+export const toDecodedSortValue: SortKeyFieldConverter = (value): BsonValue => {
   return value === undefined ? null : readValue(value);
 };
 
@@ -79,7 +79,7 @@ interface PathPosition {
 
 export interface SortKeyReader {
   readonly paths: readonly SortPath[];
-  readonly keep: ToKeyPart;
+  readonly keep: SortKeyFieldConverter;
   readonly keepLarge: (value: RawValue) => Pausable<unknown>;
   compare(a: readonly unknown[], b: readonly unknown[]): number;
 }
@@ -106,22 +106,26 @@ function startPositions(bytes: Buffer, { paths }: SortKeyReader): readonly PathP
  * The fast path for a top-level field that is not an array. Returns undefined if readSortKey() is
  * needed.
  */
-export function readTopLevelKeyPart(bytes: Buffer, { names }: SortPath, keep: ToKeyPart): unknown {
+export function readTopLevelSortValue(
+  bytes: Buffer,
+  { names }: SortPath,
+  keep: SortKeyFieldConverter,
+): unknown {
   if (names.length > 1) return undefined;
   const found = findElement(bytes, 0, names[0] as Buffer);
   return found?.type === bsonTypes.array ? undefined : keep(found);
 }
 
-function firstOf(places: readonly PathPosition[], reader: SortKeyReader): readonly unknown[] {
-  countCpuWork(ELEMENT_WORK * places.length);
-  const array = arrayIn(places);
-  if (array === undefined) return places.map((place) => keptAt(place, reader));
+function firstOf(positions: readonly PathPosition[], reader: SortKeyReader): readonly unknown[] {
+  countCpuWork(ELEMENT_WORK * positions.length);
+  const array = arrayIn(positions);
+  if (array === undefined) return positions.map((position) => sortValueAt(position, reader));
   const elements = new ElementCursor(array.bytes, array.at);
   let first: readonly unknown[] | undefined;
   while (elements.next()) {
     const element = elements.toRawValue();
     const key = firstOf(
-      places.map((place) => inElement(place, element)),
+      positions.map((position) => inElement(position, element)),
       reader,
     );
     if (first === undefined || reader.compare(key, first) < 0) first = key;
@@ -129,7 +133,7 @@ function firstOf(places: readonly PathPosition[], reader: SortKeyReader): readon
   return (
     first ??
     firstOf(
-      places.map((place) => inElement(place, emptyArray)),
+      positions.map((position) => inElement(position, emptyArray)),
       reader,
     )
   );
@@ -139,18 +143,18 @@ function* firstInSteps(
   reached: readonly PathPosition[],
   reader: SortKeyReader,
 ): Pausable<readonly unknown[]> {
-  const places: PathPosition[] = [];
-  for (const place of reached) {
-    if (isArray(place) || !needsSteps(place)) places.push(place);
-    else places.push({ ...place, kept: yield* reader.keepLarge(place.value as RawValue) });
+  const positions: PathPosition[] = [];
+  for (const position of reached) {
+    if (isArray(position) || !needsSteps(position)) positions.push(position);
+    else positions.push({ ...position, kept: yield* reader.keepLarge(position.value as RawValue) });
   }
-  const array = arrayIn(places);
-  if (array === undefined || !isLargeRaw(array)) return firstOf(places, reader);
+  const array = arrayIn(positions);
+  if (array === undefined || !isLargeRawValue(array)) return firstOf(positions, reader);
   const elements = new ElementCursor(array.bytes, array.at);
   let first: readonly unknown[] | undefined;
   while (elements.next()) {
     const element = elements.toRawValue();
-    const inner = places.map((place) => inElement(place, element));
+    const inner = positions.map((position) => inElement(position, element));
     const isLarge = inner.some(needsSteps);
     const key = isLarge ? yield* firstInSteps(inner, reader) : firstOf(inner, reader);
     if (first === undefined || reader.compare(key, first) < 0) first = key;
@@ -160,10 +164,10 @@ function* firstInSteps(
 }
 
 function needsSteps({ value, kept }: PathPosition): boolean {
-  return kept === undefined && value !== undefined && isLargeRaw(value);
+  return kept === undefined && value !== undefined && isLargeRawValue(value);
 }
 
-function keptAt({ value, kept }: PathPosition, reader: SortKeyReader): unknown {
+function sortValueAt({ value, kept }: PathPosition, reader: SortKeyReader): unknown {
   return kept ?? reader.keep(value);
 }
 
@@ -171,9 +175,9 @@ function keptAt({ value, kept }: PathPosition, reader: SortKeyReader): unknown {
  * Returns the array at which the paths have stopped, if any. Throws if they stopped at different
  * arrays.
  */
-function arrayIn(places: readonly PathPosition[]): RawValue | undefined {
-  const array = places.find(isArray)?.value;
-  if (array && places.some((place) => isArray(place) && place.value?.at !== array.at)) {
+function arrayIn(positions: readonly PathPosition[]): RawValue | undefined {
+  const array = positions.find(isArray)?.value;
+  if (array && positions.some((position) => isArray(position) && position.value?.at !== array.at)) {
     throw mqlError("BadValue", "cannot sort with keys that are parallel arrays");
   }
   return array;
@@ -184,13 +188,13 @@ function isArray({ value, isEnd }: PathPosition): boolean {
 }
 
 /** Continues a path that stopped at an array into one of the array's elements. */
-function inElement(place: PathPosition, element: RawValue): PathPosition {
-  if (!isArray(place)) return place;
-  const { path, step } = place;
-  if (step === path.names.length) return { ...place, value: element, isEnd: true };
+function inElement(position: PathPosition, element: RawValue): PathPosition {
+  if (!isArray(position)) return position;
+  const { path, step } = position;
+  if (step === path.names.length) return { ...position, value: element, isEnd: true };
   // Directly nested arrays are not traversed.
   const value = element.type === bsonTypes.document ? element : undefined;
-  return follow({ ...place, value });
+  return follow({ ...position, value });
 }
 
 /**

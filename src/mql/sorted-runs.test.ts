@@ -1,13 +1,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { sortedInSteps } from "./sorted-runs.ts";
+import { mergeSortInSteps } from "./sorted-runs.ts";
 
-test("sortedInSteps() sorts as toSorted() does, with few comparisons in each step", () => {
+test("mergeSortInSteps() sorts as toSorted() does, with few comparisons in each step", () => {
   for (const length of [0, 1, 2_048, 2_049, 4_096, 20_000]) {
     const items = Array.from({ length }, (_, place) => ({ key: (place * 7_919) % 101, place }));
     let compared = 0;
     let most = 0;
-    const steps = sortedInSteps(items, (a, b) => {
+    const steps = mergeSortInSteps(items, (a, b) => {
       most = Math.max(most, ++compared);
       return a.key - b.key;
     });

@@ -11,7 +11,7 @@ import type { Pausable } from "./steps.ts";
 type Compare<T> = (a: T, b: T) => MaybePausableComparison;
 
 /** Works like toSorted(), but yields to the event loop. A short sort does not yield. */
-export function* sortedInSteps<T>(items: readonly T[], compare: Compare<T>): Pausable<T[]> {
+export function* mergeSortInSteps<T>(items: readonly T[], compare: Compare<T>): Pausable<T[]> {
   const sort = new MergeSort(items, compare);
   let ends = yield* sort.findRuns();
   while (ends.length > 1) ends = yield* sort.mergePairs(ends);

@@ -5,7 +5,7 @@
  *
  * Code that transforms steps must forward every undefined.
  */
-export type Steps<T> = Iterable<T | undefined>;
+export type PausableIterable<T> = Iterable<T | undefined>;
 
 /**
  * A computation that yields undefined wherever the event loop may run, and then returns one result.
@@ -13,16 +13,16 @@ export type Steps<T> = Iterable<T | undefined>;
 export type Pausable<T> = Generator<undefined, T, undefined>;
 
 /** Yields only the results, skipping the undefined steps at which the event loop could run. */
-export function* skipYieldPoints<T>(steps: Steps<T>): Iterable<T> {
+export function* skipYieldPoints<T>(steps: PausableIterable<T>): Iterable<T> {
   for (const step of steps) if (step !== undefined) yield step;
 }
 
 /** Skips the first `skip` results, then yields at most `limit` results. */
 export function* skipAndLimit<T>(
-  steps: Steps<T>,
+  steps: PausableIterable<T>,
   skip: number,
   limit: number | undefined,
-): Steps<T> {
+): PausableIterable<T> {
   let skipped = 0;
   let count = 0;
   for (const step of steps) {

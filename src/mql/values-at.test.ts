@@ -4,9 +4,9 @@ import { documentOf } from "../../test/support/documents-fixture.ts";
 import { encodeDocument } from "../bson/write.ts";
 import { LARGE_VALUE_BYTES } from "./large-values.ts";
 import { skipYieldPoints } from "./steps.ts";
-import { valuesAt, valuesAtInSteps } from "./values-at.ts";
+import { valuesAtPath, valuesAtPathInSteps } from "./values-at.ts";
 
-test("valuesAt() and valuesAtInSteps() follow a path through documents and arrays", () => {
+test("valuesAtPath() and valuesAtPathInSteps() follow a path through documents and arrays", () => {
   const padding = "x".repeat(LARGE_VALUE_BYTES);
   const rows = [{ a: [1, [2]], padding }, { a: null }, [{ a: 3 }], 4];
   const document = encodeDocument(documentOf({ rows }));
@@ -16,7 +16,7 @@ test("valuesAt() and valuesAtInSteps() follow a path through documents and array
     ["rows.3", [4]],
     ["rows.none", []],
   ] as const) {
-    assert.deepEqual(valuesAt(document, path), expected);
-    assert.deepEqual([...skipYieldPoints(valuesAtInSteps(document, path))], expected);
+    assert.deepEqual(valuesAtPath(document, path), expected);
+    assert.deepEqual([...skipYieldPoints(valuesAtPathInSteps(document, path))], expected);
   }
 });

@@ -7,27 +7,29 @@ import { ElementCursor, findElement, readValue } from "../bson/read.ts";
 import type { RawValue } from "../bson/read.ts";
 import { bsonTypes, isArray } from "../bson/types.ts";
 import type { BsonValue } from "../bson/types.ts";
-import { isLargeRaw, readInSteps } from "./large-values.ts";
+import { isLargeRawValue, decodeValueInSteps } from "./large-values.ts";
 import { shouldYieldToEventLoop } from "./pauses.ts";
-import type { Steps, Pausable } from "./steps.ts";
+import type { PausableIterable, Pausable } from "./steps.ts";
 
 /** The CPU cost, in `cpuWorkMeter` units, of following a path into one array element. */
 const ELEMENT_WORK = 4;
 
-export function valuesAt(document: Buffer, path: string): readonly BsonValue[] {
-  return unexpandedValuesAt(document, path).flatMap((value) => (isArray(value) ? value : [value]));
+export function valuesAtPath(document: Buffer, path: string): readonly BsonValue[] {
+  return unexpandedValuesAtPath(document, path).flatMap((value) =>
+    isArray(value) ? value : [value],
+  );
 }
 
-/** Works like valuesAt(), but does not expand arrays at the end of the path. */
-export function unexpandedValuesAt(document: Buffer, path: string): readonly BsonValue[] {
+/** Works like valuesAtPath(), but does not expand arrays at the end of the path. */
+export function unexpandedValuesAtPath(document: Buffer, path: string): readonly BsonValue[] {
   const names = path.split(".").map((name) => Buffer.from(name, "utf8"));
   const values: BsonValue[] = [];
   follow({ bytes: document, type: bsonTypes.document, at: 0, end: document.length }, names, values);
   return values;
 }
 
-/** Works like valuesAt(), but yields to the event loop while it processes a large document. */
-export function* valuesAtInSteps(document: Buffer, path: string): Steps<BsonValue> {
+/** Works like valuesAtPath(), but yields to the event loop while it processes a large document. */
+export function* valuesAtPathInSteps(document: Buffer, path: string): PausableIterable<BsonValue> {
   const names = path.split(".").map((name) => Buffer.from(name, "utf8"));
   const values: BsonValue[] = [];
   const start = { bytes: document, type: bsonTypes.document, at: 0, end: document.length };
@@ -40,10 +42,10 @@ function* followInSteps(
   names: readonly Buffer[],
   into: BsonValue[],
 ): Pausable<void> {
-  if (!isLargeRaw(raw)) return follow(raw, names, into);
+  if (!isLargeRawValue(raw)) return follow(raw, names, into);
   const [name, ...rest] = names;
   if (name === undefined) {
-    into.push(yield* readInSteps(raw));
+    into.push(yield* decodeValueInSteps(raw));
     return;
   }
   const named = findElement(raw.bytes, raw.at, name);
@@ -66,7 +68,7 @@ function follow(value: RawValue, names: readonly Buffer[], values: BsonValue[]):
   if (value.type === bsonTypes.array) {
     const element = findElement(value.bytes, value.at, name);
     if (element !== undefined) follow(element.toRawValue(), rest, values);
-    for (const each of elementsOf(value)) {
+    for (const each of rawArrayElements(value)) {
       if (each.type === bsonTypes.document) follow(each, names, values);
     }
     return;
@@ -76,7 +78,7 @@ function follow(value: RawValue, names: readonly Buffer[], values: BsonValue[]):
   if (field !== undefined) follow(field.toRawValue(), rest, values);
 }
 
-export function elementsOf(array: RawValue): RawValue[] {
+export function rawArrayElements(array: RawValue): RawValue[] {
   const values: RawValue[] = [];
   const elements = new ElementCursor(array.bytes, array.at);
   while (elements.next()) values.push(elements.toRawValue());

@@ -2,7 +2,7 @@
 import { readFileSync } from "node:fs";
 import { tryOrUndefined } from "../base/or-undefined.ts";
 
-export interface AddressSpace {
+export interface AddressSpaceUsage {
   /** The size of the address space in bytes, or Infinity if it is unknown. */
   readonly limit: number;
   /** Whether `ulimit -v` sets the limit, rather than the processor and the kernel. */
@@ -17,11 +17,11 @@ export interface ProcFileContents {
   readonly stat: string;
 }
 
-export function readAddressSpace(): AddressSpace {
+export function readAddressSpace(): AddressSpaceUsage {
   return parseAddressSpace({ limits: read("limits"), status: read("status"), stat: read("stat") });
 }
 
-export function parseAddressSpace({ limits, status, stat }: ProcFileContents): AddressSpace {
+export function parseAddressSpace({ limits, status, stat }: ProcFileContents): AddressSpaceUsage {
   const allowed = Number(/^Max address space +(\d+)/m.exec(limits)?.[1] ?? Infinity);
   // Field 28 is the address of the stack, which is at the top: near 2^39 on a Raspberry Pi.
   const top = Number(stat.slice(stat.lastIndexOf(")") + 2).split(" ")[25]) || Infinity;

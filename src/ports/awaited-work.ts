@@ -12,7 +12,7 @@
  * and nothing has happened for several ticks.
  */
 import { AsyncLocalStorage } from "node:async_hooks";
-import { onNextTick, sleep } from "./machine-time.ts";
+import { runOnNextLoopTick, sleep } from "./machine-time.ts";
 
 /**
  * The number of event loop ticks in one round. Each tick drains the promise queue, so one would be
@@ -97,11 +97,11 @@ export class PendingWorkTracker {
   }
 
   /** Resolves when all work has finished or been abandoned. */
-  async idle(patienceMs: number): Promise<void> {
+  async idle(timeoutMs: number): Promise<void> {
     for (;;) {
       const stepsBefore = this.#steps;
       await waitSeveralTicks();
-      const next = this.next(patienceMs);
+      const next = this.next(timeoutMs);
       if (next !== undefined) {
         await next;
       } else if (this.#steps === stepsBefore) {
@@ -117,12 +117,12 @@ export class PendingWorkTracker {
    * Resolves when some work finishes, pauses or is abandoned. Returns undefined if nothing is
    * running.
    */
-  next(patienceMs: number): Promise<void> | undefined {
+  next(timeoutMs: number): Promise<void> | undefined {
     const running = [...this.#handlers].filter((each) => !each.isGivenUp && each.pauses === 0);
     if (this.#writes === 0 && running.length === 0) return undefined;
     return new Promise((resolve) => {
-      const patience = sleep(
-        patienceMs,
+      const timeout = sleep(
+        timeoutMs,
         () => {
           for (const handler of running) handler.isGivenUp = true;
           if (this.#writes === 0) resolve();
@@ -130,7 +130,7 @@ export class PendingWorkTracker {
         { keepsAlive: true },
       );
       this.#changed = () => {
-        patience.cancel();
+        timeout.cancel();
         resolve();
       };
     });
@@ -145,8 +145,8 @@ export class PendingWorkTracker {
 /** Waits for several event loop ticks, so that pending callbacks and their follow-ups can run. */
 export function waitSeveralTicks(): Promise<void> {
   return new Promise((resolve) => {
-    let turns = 0;
-    const pass = (): void => (turns++ < TICKS_PER_ROUND ? onNextTick(pass) : resolve());
+    let ticks = 0;
+    const pass = (): void => (ticks++ < TICKS_PER_ROUND ? runOnNextLoopTick(pass) : resolve());
     pass();
   });
 }

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { backoffMs, retry } from "./backoff.ts";
-import type { RetryRule } from "./backoff.ts";
+import type { RetryPolicy } from "./backoff.ts";
 import { SimulatedClock } from "./simulated-clock.ts";
 
 test("backoffMs() doubles up to the maximum, and is constant without one", () => {
@@ -20,7 +20,7 @@ test("backoffMs() doubles up to the maximum, and is constant without one", () =>
 });
 
 /** The fifth attempt succeeds. Earlier attempts throw their attempt number. */
-const rules: readonly (readonly [string, Partial<RetryRule>, string, readonly number[]])[] = [
+const rules: readonly (readonly [string, Partial<RetryPolicy>, string, readonly number[]])[] = [
   ["repeats a call until it succeeds", {}, "done", [0, 10, 30, 60, 90]],
   ["stops at a final error", { isTransient: (e) => String(e) === "Error: 0" }, "Error: 1", [0, 10]],
   ["stops at the first error after its deadline", { forMs: 30 }, "Error: 3", [0, 10, 30, 60]],

@@ -9,7 +9,7 @@ export interface Backoff {
   readonly maxMs?: number;
 }
 
-export interface RetryRule extends Backoff {
+export interface RetryPolicy extends Backoff {
   /** How long to keep retrying, measured from the first attempt. Default: no limit. */
   readonly forMs?: number;
   /** Whether another attempt may succeed. */
@@ -30,7 +30,7 @@ export function backoffMs({ firstMs, maxMs = firstMs }: Backoff, retries: number
  */
 export async function retry<T>(
   clock: Clock,
-  rule: RetryRule,
+  rule: RetryPolicy,
   attempt: (retries: number) => Promise<T>,
 ): Promise<T> {
   const deadline = clock.monotonic() + (rule.forMs ?? Infinity);

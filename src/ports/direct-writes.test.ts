@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { DirectWritePolicy } from "./direct-writes.ts";
+import { BlockingWritePolicy } from "./direct-writes.ts";
 
-function after(...durationsMs: number[]): DirectWritePolicy {
-  const writes = new DirectWritePolicy();
+function after(...durationsMs: number[]): BlockingWritePolicy {
+  const writes = new BlockingWritePolicy();
   for (const ms of durationsMs) writes.recordWrite(ms, 400);
   return writes;
 }

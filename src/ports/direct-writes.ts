@@ -19,7 +19,7 @@ const TRUST_MAX = 8;
 /** A single write that takes this long disables direct writes immediately. */
 const STALL_MS = 10;
 
-export class DirectWritePolicy {
+export class BlockingWritePolicy {
   #trust = 0;
   #isOn = false;
   /** Whether the previous write was large, which suggests that many callers are still active. */

@@ -2,12 +2,12 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate as turn } from "node:timers/promises";
 import { must } from "../base/assert.ts";
-import { LocalNetwork } from "./local-network.ts";
+import { InProcessNetwork } from "./local-network.ts";
 import type { Channel } from "./network.ts";
 import { RealClock } from "./real-clock.ts";
 
-test("LocalNetwork delivers asynchronously and in order, and notifies both ends once on close", async () => {
-  const network = new LocalNetwork(new RealClock());
+test("InProcessNetwork delivers asynchronously and in order, and notifies both ends once on close", async () => {
+  const network = new InProcessNetwork(new RealClock());
   const accepted: Channel[] = [];
   const heard: string[] = [];
   const listening = await network.listen("0", (channel) => void accepted.push(channel));

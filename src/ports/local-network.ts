@@ -4,7 +4,7 @@
 import type { Clock } from "./clock.ts";
 import type { Channel, ChannelReader, NetworkListener, Network } from "./network.ts";
 
-export class LocalNetwork implements Network {
+export class InProcessNetwork implements Network {
   readonly #clock: Clock;
   readonly #listeners = new Map<string, (channel: Channel) => void>();
 
@@ -27,14 +27,14 @@ export class LocalNetwork implements Network {
   }
 }
 
-function channelOf(coming: Pipe, going: Pipe): Channel {
+function channelOf(incoming: Pipe, outgoing: Pipe): Channel {
   return {
     get waitingBytes() {
-      return going.waitingBytes;
+      return outgoing.waitingBytes;
     },
-    read: (reader) => coming.read(reader),
-    write: (bytes) => going.write(bytes),
-    close: () => [coming, going].forEach((pipe) => pipe.close()),
+    read: (reader) => incoming.read(reader),
+    write: (bytes) => outgoing.write(bytes),
+    close: () => [incoming, outgoing].forEach((pipe) => pipe.close()),
   };
 }
 

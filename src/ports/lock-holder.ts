@@ -48,7 +48,7 @@ export async function lockTextForThisProcess(socket: string | undefined): Promis
  * Shortens the lock text so that it fits into a symbolic link that needs no disk block (59 bytes on
  * ext4). The socket name is enough to check whether the holder is alive.
  */
-export function shortLockText(text: string): string {
+export function shortenLockTextForSymlink(text: string): string {
   const { pid, socket } = parseLockHolder(text) ?? {};
   return socket === undefined ? text : JSON.stringify({ pid, started: "", socket });
 }

@@ -27,8 +27,8 @@ async function checkTime(time: MachineTime): Promise<void> {
   time.sleep(5, () => order.push("never")).cancel();
   await Promise.all([
     done("slept", (resolve) => time.sleep(20, resolve, { keepsAlive: true })),
-    done("turn", time.onNextTick),
-    done("promises", time.afterPromises),
+    done("turn", time.runOnNextLoopTick),
+    done("promises", time.runAfterMicrotasks),
     done("promise", (resolve) => void Promise.resolve().then(resolve)),
   ]);
   assert.deepEqual(order.toSorted(), ["promise", "promises", "slept", "turn"]);

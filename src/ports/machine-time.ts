@@ -53,13 +53,13 @@ export function monotonicTime(): number {
 }
 
 /** Runs `run` in the next tick of the event loop, like setImmediate(). */
-export const onNextTick: (run: Run) => void = areTimersReal
+export const runOnNextLoopTick: (run: Run) => void = areTimersReal
   ? setImmediate
   : (run) => void yieldTurn.call(scheduler).then(run);
 
 /** Runs `run` once the microtask queue is empty, normally before any timer or I/O callback. */
-export function afterPromises(run: Run): void {
-  void resolved.then(() => (nextTick === undefined ? onNextTick(run) : nextTick(run)));
+export function runAfterMicrotasks(run: Run): void {
+  void resolved.then(() => (nextTick === undefined ? runOnNextLoopTick(run) : nextTick(run)));
 }
 
 /** Runs `wake` after `ms`, or up to 1 ms earlier. Keeps the process alive only on request. */
@@ -144,7 +144,7 @@ interface Planned {
 
 function plan(run: Run): Planned {
   const planned: Planned = { run };
-  onNextTick(() => {
+  runOnNextLoopTick(() => {
     if (planned.run !== undefined) withRealTimers(planned.run);
   });
   return planned;

@@ -17,10 +17,16 @@
 import { wallTimeMs } from "../base/ids.ts";
 import type { WallTimeMs } from "../base/ids.ts";
 import type { Clock, Timer } from "./clock.ts";
-import { afterPromises, monotonicTime, onNextTick, sleep, wallTime } from "./machine-time.ts";
+import {
+  runAfterMicrotasks,
+  monotonicTime,
+  runOnNextLoopTick,
+  sleep,
+  wallTime,
+} from "./machine-time.ts";
 import type { SleepHandle } from "./machine-time.ts";
 import { TimerQueue } from "./timer-queue.ts";
-import { untraced } from "./tracing.ts";
+import { detachFromTrace } from "./tracing.ts";
 
 /** The longest sleep: the 250 ms that Clock.at() promises, minus a margin for late wake-ups. */
 const sleepMsMax = 240;
@@ -63,19 +69,19 @@ export class RealClock implements Clock {
   }
 
   soon(run: () => void): void {
-    onNextTick(untraced(run));
+    runOnNextLoopTick(detachFromTrace(run));
   }
 
   afterPromises(run: () => void): void {
-    afterPromises(untraced(run));
+    runAfterMicrotasks(detachFromTrace(run));
   }
 
   keepAlive(): Timer {
-    return new KeptAlive();
+    return new KeepAliveTimer();
   }
 
   after(delayMs: number, fire: () => void): Timer {
-    return new DelayTimer(monotonicTime() + delayMs, untraced(fire));
+    return new DelayTimer(monotonicTime() + delayMs, detachFromTrace(fire));
   }
 
   handle<T>(run: () => T): T {
@@ -89,12 +95,12 @@ export class RealClock implements Clock {
     const due = this.#waiting.nextDue();
     if (due === undefined) return;
     const now = this.#wallTime();
-    const wake = untraced(() => this.#wake());
+    const wake = detachFromTrace(() => this.#wake());
     if (due <= now) {
       // The timer is already due, so wake in the next tick. The process is kept alive only until
       // then.
       let isCancelled = false;
-      onNextTick(() => {
+      runOnNextLoopTick(() => {
         if (!isCancelled) wake();
       });
       this.#sleep = { wakeAt: due, cancel: () => (isCancelled = true) };
@@ -158,7 +164,7 @@ class DelayTimer implements Timer {
   }
 }
 
-class KeptAlive implements Timer {
+class KeepAliveTimer implements Timer {
   #sleep = this.#arm();
 
   cancel(): void {

@@ -39,8 +39,8 @@ export function createPrivateTempDirectory(parents = tempDirectoryCandidates()):
  */
 function tempDirectoryCandidates(): string[] {
   if (currentPlatform().hasNamedPipes) return [tmpdir()];
-  const places = [tmpdir(), "/tmp", "/dev/shm"];
-  return places.filter((place) => Buffer.byteLength(place) <= TEMPORARY_BYTES_MAX);
+  const candidates = [tmpdir(), "/tmp", "/dev/shm"];
+  return candidates.filter((candidate) => Buffer.byteLength(candidate) <= TEMPORARY_BYTES_MAX);
 }
 
 /** Removes a directory recursively. Does nothing if the directory is missing. */

@@ -26,7 +26,7 @@ import {
   parseLockHolder,
   readFileIfExists,
   throwIfHolderAlive,
-  shortLockText,
+  shortenLockTextForSymlink,
 } from "./lock-holder.ts";
 import { listenOnLockSocket } from "./lock-socket.ts";
 import { isOutOfDescriptors } from "./open-files.ts";
@@ -132,7 +132,7 @@ async function createAtomically(path: string, text: string): Promise<boolean> {
     const code = systemErrorCode(error);
     if (code === "EEXIST") return false;
     if (code !== "ENOSPC" && code !== "EDQUOT") throw error;
-    return await createLink(path, shortLockText(text));
+    return await createLink(path, shortenLockTextForSymlink(text));
   } finally {
     await fs.rm(draft, { force: true });
   }
@@ -163,7 +163,7 @@ async function takeOver(
         return false;
       }
       await fs.rename(claim, path);
-      await removeRemains(resolve(directory), { dead, claims });
+      await removeLeftoverFiles(resolve(directory), { dead, claims });
       return true;
     }
     const successor = await readFileIfExists(claim);
@@ -175,7 +175,7 @@ async function takeOver(
   return false;
 }
 
-async function removeRemains(
+async function removeLeftoverFiles(
   directory: string,
   { dead, claims }: { readonly dead: readonly string[]; readonly claims: readonly string[] },
 ): Promise<void> {
@@ -187,7 +187,7 @@ async function removeRemains(
 async function release(path: string, { text, end }: HolderIdentity): Promise<void> {
   try {
     const found = await readFileIfExists(path);
-    if (found === text || found === shortLockText(text)) await fs.unlink(path);
+    if (found === text || found === shortenLockTextForSymlink(text)) await fs.unlink(path);
   } finally {
     // Closing the socket makes the lock stale even if the file could not be removed, as on EMFILE.
     await end();

@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { isCronosError } from "../base/errors.ts";
-import { DirectWritePolicy } from "./direct-writes.ts";
+import { BlockingWritePolicy } from "./direct-writes.ts";
 import { listenOnLockSocket } from "./lock-socket.ts";
 import { lockDirectory } from "./real-disk-lock.ts";
 import { RealDisk } from "./real-disk.ts";
@@ -163,7 +163,7 @@ test("a durable file has the same bytes, however they are written", async (conte
   const file = await new RealDisk().open(path, { mode: "write", durableWrites: true });
   const expected = Buffer.alloc(10_001, "abc");
   await file.write([expected.subarray(0, 5), expected.subarray(5)], 0, { pieceBytes: 4096 });
-  const allows = context.mock.method(DirectWritePolicy.prototype, "allows", () => false);
+  const allows = context.mock.method(BlockingWritePolicy.prototype, "allows", () => false);
   await file.write([Buffer.from("po"), Buffer.from("ol")], 100);
   allows.mock.mockImplementation(() => true);
   await file.write([Buffer.from("dir"), Buffer.from("ect")], 4094);

@@ -9,7 +9,7 @@ import * as fs from "node:fs";
 import * as paths from "node:path";
 import { systemErrorCode } from "../base/any-realm.ts";
 import { CronosError } from "../base/errors.ts";
-import { DirectWritePolicy } from "./direct-writes.ts";
+import { BlockingWritePolicy } from "./direct-writes.ts";
 import type { Disk, DiskFile, FileReader, FileWriter, OpenOptions, WriteHint } from "./disk.ts";
 import { monotonicTime } from "./machine-time.ts";
 import { currentPlatform } from "./platform.ts";
@@ -135,7 +135,7 @@ class RealFile implements DiskFile {
   /**
    * The policy for writing on the event loop. It is set only if the file was opened with O_DSYNC.
    */
-  readonly #direct: DirectWritePolicy | undefined;
+  readonly #direct: BlockingWritePolicy | undefined;
   #inFlight = 0;
   #closing: Promise<void> | undefined;
   #onIdle: (() => void) | undefined;
@@ -148,7 +148,7 @@ class RealFile implements DiskFile {
     this.path = path;
     this.#descriptor = options.descriptor;
     this.#syncEachWrite = options.durableWrites && !options.hasFlag;
-    this.#direct = options.hasFlag ? new DirectWritePolicy() : undefined;
+    this.#direct = options.hasFlag ? new BlockingWritePolicy() : undefined;
   }
 
   async write(chunks: readonly Uint8Array[], position: number, hint?: WriteHint): Promise<void> {
@@ -166,7 +166,7 @@ class RealFile implements DiskFile {
   }
 
   async #writeDurably(
-    direct: DirectWritePolicy,
+    direct: BlockingWritePolicy,
     chunks: readonly Uint8Array[],
     position: number,
   ): Promise<void> {

@@ -18,7 +18,7 @@ import { wallTimeMs } from "../base/ids.ts";
 import type { WallTimeMs } from "../base/ids.ts";
 import { PendingWorkTracker, waitSeveralTicks } from "./awaited-work.ts";
 import type { Clock, Timer } from "./clock.ts";
-import { afterPromises, onNextTick } from "./machine-time.ts";
+import { runAfterMicrotasks, runOnNextLoopTick } from "./machine-time.ts";
 import { TimerQueue } from "./timer-queue.ts";
 
 /** If this many timers fire at one instant, they are assumed to be re-arming themselves forever. */
@@ -62,14 +62,14 @@ export class SimulatedClock implements Clock {
   }
 
   soon(run: () => void): void {
-    onNextTick(() => {
+    runOnNextLoopTick(() => {
       this.#work.step();
       run();
     });
   }
 
   afterPromises(run: () => void): void {
-    afterPromises(run);
+    runAfterMicrotasks(run);
   }
 
   /** A no-op: a program that waits for simulated time without moving it would never end. */
@@ -134,12 +134,12 @@ export class SimulatedClock implements Clock {
   step(ms: number): void {
     assert(Number.isSafeInteger(ms), "Step of the wall clock must be a whole number of ms");
     this.#wallOffset += ms;
-    if (ms < 0) onNextTick(() => this.#watches.forEach((watch) => watch()));
+    if (ms < 0) runOnNextLoopTick(() => this.#watches.forEach((watch) => watch()));
     this.#planDueRun();
   }
 
-  async #advance(ms: number, patienceMs: number): Promise<void> {
-    await this.#settle(patienceMs);
+  async #advance(ms: number, timeoutMs: number): Promise<void> {
+    await this.#settle(timeoutMs);
     const target = this.#monotonic + ms;
     let firesAtInstant = 0;
     for (;;) {
@@ -149,14 +149,14 @@ export class SimulatedClock implements Clock {
       this.#monotonic = Math.max(this.#monotonic, due);
       firesAtInstant += this.#fireDue();
       assert(firesAtInstant < firesAtOneInstantMax, "Timers keep re-arming at the same instant");
-      await this.#settle(patienceMs);
+      await this.#settle(timeoutMs);
     }
     this.#monotonic = target;
-    await this.#settle(patienceMs);
+    await this.#settle(timeoutMs);
   }
 
-  #settle(patienceMs: number): Promise<void> {
-    return patienceMs > 0 ? this.#work.idle(patienceMs) : waitSeveralTicks();
+  #settle(timeoutMs: number): Promise<void> {
+    return timeoutMs > 0 ? this.#work.idle(timeoutMs) : waitSeveralTicks();
   }
 
   /** Monotonic time at which the next timer of either kind is due. */
@@ -181,7 +181,7 @@ export class SimulatedClock implements Clock {
     const due = this.#nextDue();
     if (due === undefined || due > this.#monotonic) return;
     this.#dueRunPlanned = true;
-    onNextTick(() => {
+    runOnNextLoopTick(() => {
       this.#dueRunPlanned = false;
       try {
         this.#fireDue();

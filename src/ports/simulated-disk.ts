@@ -326,7 +326,11 @@ export class SimulatedDisk implements Disk {
   }
 
   async yieldMicrotasks(): Promise<void> {
-    for (let turns = 1 + this.#random.below(operationMicrotasksMax); turns > 0; turns--) {
+    for (
+      let microtasks = 1 + this.#random.below(operationMicrotasksMax);
+      microtasks > 0;
+      microtasks--
+    ) {
       await Promise.resolve();
     }
   }

@@ -22,7 +22,7 @@ export interface FileChange {
 }
 
 /** A byte array that grows. */
-class Image {
+class GrowableBuffer {
   bytes = Buffer.alloc(0);
   size = 0;
 
@@ -47,8 +47,8 @@ class Image {
 }
 
 export class SimulatedFileData {
-  readonly #seen = new Image();
-  #durable = new Image();
+  readonly #visible = new GrowableBuffer();
+  #durable = new GrowableBuffer();
   /**
    * The pending changes, oldest first. The first is always unsynced, as synced ones move to
    * #durable.
@@ -56,13 +56,13 @@ export class SimulatedFileData {
   #changes: FileChange[] = [];
 
   get size(): number {
-    return this.#seen.size;
+    return this.#visible.size;
   }
 
   read(into: Uint8Array, position: number): number {
-    const end = Math.min(this.#seen.size, position + into.length);
+    const end = Math.min(this.#visible.size, position + into.length);
     if (end <= position) return 0;
-    into.set(this.#seen.bytes.subarray(position, end));
+    into.set(this.#visible.bytes.subarray(position, end));
     return end - position;
   }
 
@@ -106,14 +106,14 @@ export class SimulatedFileData {
       if (change.kind === "write" && change.state === "unsynced") change.state = "failed";
     }
     this.#changes = this.#changes.flatMap((change) => {
-      return change.state === "failed" ? partsLeft(change, random) : [change];
+      return change.state === "failed" ? pickSurvivingChanges(change, random) : [change];
     });
     this.#applySettled();
   }
 
   flipBit(offset: number, bit: number): void {
-    assert(offset < this.#seen.size, "Bit to flip must be inside the file");
-    flip(this.#seen.bytes, offset, bit);
+    assert(offset < this.#visible.size, "Bit to flip must be inside the file");
+    flip(this.#visible.bytes, offset, bit);
     if (offset < this.#durable.size) flip(this.#durable.bytes, offset, bit);
     for (const { position, bytes } of this.#changes) {
       const at = offset - position;
@@ -128,12 +128,12 @@ export class SimulatedFileData {
       else applyMaybe(this.#durable, change, random);
     }
     this.#changes = [];
-    this.#seen.truncate(0);
-    this.#seen.write(this.#durable.bytes.subarray(0, this.#durable.size), 0);
+    this.#visible.truncate(0);
+    this.#visible.write(this.#durable.bytes.subarray(0, this.#durable.size), 0);
   }
 
   #change(change: FileChange): FileChange {
-    apply(this.#seen, change);
+    apply(this.#visible, change);
     this.#changes.push(change);
     return change;
   }
@@ -141,13 +141,13 @@ export class SimulatedFileData {
 
 const noBytes = Buffer.alloc(0);
 
-function apply(image: Image, change: FileChange): void {
+function apply(image: GrowableBuffer, change: FileChange): void {
   if (change.kind === "truncate") image.truncate(change.position);
   else if (change.bytes.length > 0) image.write(change.bytes, change.position);
 }
 
-function applyMaybe(image: Image, change: FileChange, random: Random): void {
-  for (const part of partsLeft(change, random)) apply(image, part);
+function applyMaybe(image: GrowableBuffer, change: FileChange, random: Random): void {
+  for (const part of pickSurvivingChanges(change, random)) apply(image, part);
   if (change.kind === "truncate") return;
   // The new file size may have become durable without the data, which then reads as zeros.
   const end = change.position + change.bytes.length;
@@ -157,7 +157,7 @@ function applyMaybe(image: Image, change: FileChange, random: Random): void {
 /**
  * Randomly picks the part of an unsynced change that became durable: none, all, or some sectors.
  */
-function partsLeft(change: FileChange, random: Random): FileChange[] {
+function pickSurvivingChanges(change: FileChange, random: Random): FileChange[] {
   const fate = random.below(3);
   if (fate === 0) return [];
   if (fate === 1 || change.kind === "truncate") return [{ ...change, state: "settled" }];

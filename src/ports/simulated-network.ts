@@ -75,7 +75,7 @@ class Endpoint implements Channel {
   other: Endpoint | undefined;
   readonly #wires: SimulatedNetworkDependencies;
   /** The chunks in flight to this endpoint. An undefined entry marks the close of the channel. */
-  readonly #coming: (Buffer | undefined)[] = [];
+  readonly #incoming: (Buffer | undefined)[] = [];
   #reader: ChannelReader | undefined;
   #isPlanned = false;
   #isClosed = false;
@@ -85,7 +85,7 @@ class Endpoint implements Channel {
   }
 
   get waitingBytes(): number {
-    const coming = this.other === undefined ? [] : this.other.#coming;
+    const coming = this.other === undefined ? [] : this.other.#incoming;
     return coming.reduce((sum, bytes) => sum + (bytes?.length ?? 0), 0);
   }
 
@@ -98,7 +98,7 @@ class Endpoint implements Channel {
     if (this.#isClosed || this.other === undefined) return;
     const cut = this.#wires.random.below(2 * bytes.length + 1);
     const pieces = [bytes.subarray(0, cut), bytes.subarray(cut)];
-    this.other.#coming.push(...pieces.filter(({ length }) => length > 0));
+    this.other.#incoming.push(...pieces.filter(({ length }) => length > 0));
     this.other.#plan();
   }
 
@@ -106,14 +106,14 @@ class Endpoint implements Channel {
     if (this.#isClosed || this.other === undefined) return;
     for (const end of [this, this.other]) {
       end.#isClosed = true;
-      end.#coming.length = end === this ? 0 : this.#wires.random.below(end.#coming.length + 1);
-      end.#coming.push(undefined);
+      end.#incoming.length = end === this ? 0 : this.#wires.random.below(end.#incoming.length + 1);
+      end.#incoming.push(undefined);
       end.#plan();
     }
   }
 
   #plan(): void {
-    if (this.#isPlanned || this.#reader === undefined || this.#coming.length === 0) return;
+    if (this.#isPlanned || this.#reader === undefined || this.#incoming.length === 0) return;
     this.#isPlanned = true;
     const { clock, random, delayMsMax } = this.#wires;
     if (delayMsMax === 0) clock.soon(() => this.#arrive());
@@ -122,8 +122,8 @@ class Endpoint implements Channel {
 
   #arrive(): void {
     this.#isPlanned = false;
-    for (let count = this.#coming.length; count > 0 && this.#coming.length > 0; count--) {
-      const bytes = this.#coming.shift();
+    for (let count = this.#incoming.length; count > 0 && this.#incoming.length > 0; count--) {
+      const bytes = this.#incoming.shift();
       if (bytes === undefined) this.#reader?.closed();
       else this.#reader?.data(bytes);
     }

@@ -22,10 +22,10 @@ class Entry implements QueuedTimer {
    */
   fire: (() => void) | undefined;
 
-  constructor(queue: TimerQueue, place: { due: number; sequence: number }, fire: () => void) {
+  constructor(queue: TimerQueue, position: { due: number; sequence: number }, fire: () => void) {
     this.#queue = queue;
-    this.due = place.due;
-    this.sequence = place.sequence;
+    this.due = position.due;
+    this.sequence = position.sequence;
     this.fire = fire;
   }
 

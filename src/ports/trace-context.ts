@@ -85,7 +85,7 @@ export function activeTraceFields(): TraceFields | undefined {
 /**
  * Returns a context that has only this parent span and inherits nothing from the active context.
  */
-export function contextWithParent(parent: SpanContext | undefined): Context {
+export function contextWithParentSpan(parent: SpanContext | undefined): Context {
   return parent === undefined ? ROOT_CONTEXT : trace.setSpanContext(ROOT_CONTEXT, parent);
 }
 
@@ -102,13 +102,13 @@ export function startRequestSpan(
   sent: TraceCarrier = {},
 ): RequestSpan {
   const caller = parseTraceContext(sent);
-  const parent = contextWithParent(caller);
+  const parent = contextWithParentSpan(caller);
   const span = startSpan(name, { kind: SpanKind.SERVER, ...options }, parent);
   const inside = trace.setSpan(parent, span).setValue(isCallerTracing, caller !== undefined);
   return { span, within: (run) => context.with(inside, run) };
 }
 
 /** Returns whether the caller is running inside a traced server request. */
-export function isInServerRequest(): boolean {
+export function isInTracedServerRequest(): boolean {
   return context.active().getValue(isCallerTracing) !== undefined;
 }

@@ -3,20 +3,26 @@ import { test } from "node:test";
 import { spanErrorType, RecordedSpans } from "../../test/support/recorded-spans.ts";
 import { CronosError } from "../base/errors.ts";
 import { RealClock } from "./real-clock.ts";
-import { inSpan, bindToCurrentTrace, isTracing, activeRecordingSpan, untraced } from "./tracing.ts";
+import {
+  runInSpan,
+  bindToCurrentTrace,
+  isTracing,
+  activeRecordingSpan,
+  detachFromTrace,
+} from "./tracing.ts";
 
 test("callbacks are not wrapped when there is no provider", () => {
   const run = (): void => {};
   assert.equal(isTracing(), false);
-  assert.equal(untraced(run), run);
+  assert.equal(detachFromTrace(run), run);
   assert.equal(bindToCurrentTrace(run), run);
 });
 
-test("inSpan() records the type of an error but not its message", async (t) => {
+test("runInSpan() records the type of an error but not its message", async (t) => {
   const spans = new RecordedSpans(t);
   for (const error of [new CronosError("NOT_FOUND", "secret"), new TypeError("secret"), "secret"]) {
     await assert.rejects(
-      inSpan("a", {}, () => Promise.reject(error)),
+      runInSpan("a", {}, () => Promise.reject(error)),
       (got) => got === error,
     );
   }

@@ -62,7 +62,7 @@ export function errorTypeOf(error: unknown): string {
 }
 
 /** Runs `work` in a new span, and ends the span when the work settles. */
-export async function inSpan<T>(
+export async function runInSpan<T>(
   name: string,
   { parent = context.active(), ...options }: SpanOptions & { readonly parent?: Context },
   work: (span: Span) => T,
@@ -89,7 +89,7 @@ export function activeRecordingSpan(): Span | undefined {
  * Wraps shared work so that it is not attributed to the trace of the request that happens to start
  * it.
  */
-export function untraced<T>(run: () => T): () => T {
+export function detachFromTrace<T>(run: () => T): () => T {
   return isTracing() ? () => context.with(ROOT_CONTEXT, run) : run;
 }
 

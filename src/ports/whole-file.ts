@@ -23,7 +23,7 @@ export function readWholeFile(disk: Disk, path: string): Promise<Buffer> {
 }
 
 /** Opens or creates a file for `change`, and syncs it afterwards. Its directory is not synced. */
-export async function changeAndSync<T>(
+export async function modifyFileAndSync<T>(
   disk: Disk,
   path: string,
   change: (file: DiskFile) => Promise<T>,

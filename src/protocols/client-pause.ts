@@ -17,7 +17,7 @@ interface Pause {
   readonly timer: Timer;
 }
 
-export class ClientPause {
+export class ClientPauseGate {
   readonly #clock: Clock;
   #pause: Pause | undefined;
   #over: Promise<void> | undefined;

@@ -12,11 +12,11 @@ import type { UserChange, UserStore } from "../engine/auth/users.ts";
 import type { LimitEnforcer } from "../engine/limits/limits.ts";
 import type { Clock } from "../ports/clock.ts";
 import type { InteractiveTransaction } from "../shard/interactive.ts";
-import { ClientPause } from "./client-pause.ts";
+import { ClientPauseGate } from "./client-pause.ts";
 import { RateMeter } from "./resp/rate-meter.ts";
 import { CommandStats } from "./resp/command-stats.ts";
 import { LatencyMonitor } from "./resp/latency-monitor.ts";
-import { Monitors } from "./resp/monitors.ts";
+import { MonitorBroadcaster } from "./resp/monitors.ts";
 import { SlowLog } from "./slow-log.ts";
 
 /** The reason for cancelling a blocked command: a disconnect, or the mode of CLIENT UNBLOCK. */
@@ -25,7 +25,7 @@ export type UnblockReason = "gone" | "timeout" | "error";
 export type ClientProtocol = "resp" | "grpc" | "http" | "mongo";
 
 /** A topic whose events a client is consuming. */
-export interface ConsumedTopic {
+export interface ClientSubscriptionInfo {
   readonly topic: string;
   /** The consumer group, or undefined for a standalone consumer. */
   readonly group?: string | undefined;
@@ -45,7 +45,7 @@ export interface Client {
   readonly isSubscribed: boolean;
   /** The client's interactive transaction, if any, even if the server has already aborted it. */
   readonly transaction: InteractiveTransaction | undefined;
-  readonly consumes: Iterable<ConsumedTopic>;
+  readonly consumes: Iterable<ClientSubscriptionInfo>;
   /** The CLIENT LIST fields that differ from their defaults, such as the command, call or route. */
   readonly facts: Readonly<Record<string, string | number>>;
   /**
@@ -94,7 +94,7 @@ export function abortIfPermissionsLost(
 }
 
 export class ClientRegistry {
-  readonly pause: ClientPause;
+  readonly pause: ClientPauseGate;
   readonly slowLog: SlowLog;
   /**
    * The latency spikes that the LATENCY command reports. Like `stats` and `monitors`, this covers
@@ -102,7 +102,7 @@ export class ClientRegistry {
    */
   readonly latency: LatencyMonitor;
   readonly stats = new CommandStats();
-  readonly monitors: Monitors;
+  readonly monitors: MonitorBroadcaster;
   /** The RESP connection and traffic counters. */
   readonly counts = initialClientCounters();
   readonly rate = new RateMeter();
@@ -122,9 +122,9 @@ export class ClientRegistry {
     users?: Pick<UserStore, "onChange">,
     limits?: Pick<LimitEnforcer, "onChange">,
   ) {
-    this.pause = new ClientPause(clock);
+    this.pause = new ClientPauseGate(clock);
     this.slowLog = new SlowLog(clock);
-    this.monitors = new Monitors(clock);
+    this.monitors = new MonitorBroadcaster(clock);
     this.latency = new LatencyMonitor(clock);
     users?.onChange((change) => {
       for (const client of this.#clients.values()) {

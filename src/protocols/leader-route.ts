@@ -7,23 +7,23 @@ import type { FollowerRefreshScope } from "../engine/engine.ts";
 import type { RelayedConnection } from "./open-port.ts";
 
 /** The local and remote addresses of a client's connection, and any state saved in a handover. */
-export type ConnectionEnds = Pick<
+export type ConnectionAddresses = Pick<
   RelayedConnection,
   "remoteAddress" | "remotePort" | "localAddress" | "localPort" | "clientState"
 >;
 
 /** The route from a shard's process to the meta shard, which serves the requests that it cannot. */
-export interface MetaShardRoute {
+export interface MetaShardConnector {
   /** Forwards a client's connection to the meta shard's process. Rejects with UNAVAILABLE. */
-  connect(ends: ConnectionEnds): Promise<Duplex>;
+  connect(ends: ConnectionAddresses): Promise<Duplex>;
 }
 
-export interface LeaderRoute {
+export interface LeaderConnector {
   /**
    * Forwards a client's connection to the corresponding port of the leader. Waits a few seconds if
    * there is no leader, then rejects with UNAVAILABLE.
    */
-  connect(ends: ConnectionEnds): Promise<RelayedConnection>;
+  connect(ends: ConnectionAddresses): Promise<RelayedConnection>;
   /** The "host:port" at which clients can reach the leader directly, if it is known. */
   readonly address: string | undefined;
   /** Whether this node has a replica that can serve reads. */

@@ -14,7 +14,7 @@ export interface MessageCodec {
 const forms = { longs: Number, enums: String, defaults: true, arrays: true, objects: true };
 
 /** Creates a codec for the type that `find` returns. The type is looked up on first use. */
-export function messageCodec(find: () => Type): MessageCodec {
+export function createMessageCodec(find: () => Type): MessageCodec {
   let found: Type | undefined;
   const type = (): Type => (found ??= find());
   return {

@@ -31,7 +31,7 @@ export interface ConnectionAcceptor {
   acceptRelayed(connection: RelayedConnection): void;
 }
 
-export interface OpenedPort {
+export interface ListeningPort {
   readonly host: string;
   readonly port: number;
   /** Stops accepting connections, and resolves when all are closed and the port is free. */
@@ -47,7 +47,7 @@ export interface PortAddress {
 /**
  * Holds suspended connections until the port's next listener resumes them. See served-socket.ts.
  */
-export interface ConnectionHandover {
+export interface SuspendedConnectionStore {
   /** Whether the socket should be kept for the next listener. A closing listener calls this. */
   keeps(socket: ClientSocket): boolean;
   /** Takes over a suspended socket, and resolves when the handover may continue. */
@@ -55,9 +55,9 @@ export interface ConnectionHandover {
 }
 
 export interface PortOpener {
-  (address: PortAddress, acceptor: ConnectionAcceptor): Promise<OpenedPort>;
+  (address: PortAddress, acceptor: ConnectionAcceptor): Promise<ListeningPort>;
   /** Holds connections during a handover. It is set only on a cluster node. */
-  readonly keeper?: ConnectionHandover | undefined;
+  readonly keeper?: SuspendedConnectionStore | undefined;
 }
 
 /** Opens a TCP port. Rejects with the system's error, such as EADDRINUSE. */

@@ -5,12 +5,12 @@
  */
 import type { SuspendedClient } from "../cluster/node-stream.ts";
 import type { Clock } from "../ports/clock.ts";
-import type { ConnectionHandover, ClientSocket, RelayedConnection } from "./open-port.ts";
+import type { SuspendedConnectionStore, ClientSocket, RelayedConnection } from "./open-port.ts";
 
 /** How long a client may keep its end open after the leader has closed the other. */
 const LINGER_MS = 5_000;
 
-export interface SocketEvents {
+export interface SocketEventHandlers {
   readonly data: (chunk: Buffer) => void;
   readonly end: () => void;
   readonly close: () => void;
@@ -21,19 +21,23 @@ export interface SocketEvents {
   readonly error?: () => void;
 }
 
-export class ServedSocket {
+export class SuspendableSocket {
   /**
    * Whether a handover has begun. Reading has stopped, and suspend() must follow the last reply.
    */
   isHandingOver = false;
   readonly #socket: ClientSocket;
-  readonly #events: SocketEvents;
-  readonly #keeper: ConnectionHandover | undefined;
+  readonly #events: SocketEventHandlers;
+  readonly #suspendedStore: SuspendedConnectionStore | undefined;
 
-  constructor(socket: ClientSocket, events: SocketEvents, keeper: ConnectionHandover | undefined) {
+  constructor(
+    socket: ClientSocket,
+    events: SocketEventHandlers,
+    suspendedStore: SuspendedConnectionStore | undefined,
+  ) {
     this.#socket = socket;
     this.#events = events;
-    this.#keeper = keeper;
+    this.#suspendedStore = suspendedStore;
     socket.off("error", ignore).on("error", ignore);
     for (const [name, listener] of Object.entries(events)) socket.on(name, listener);
     if (socket.clientState === undefined) return;
@@ -44,7 +48,7 @@ export class ServedSocket {
 
   /** Starts the handover when the listener closes. Returns false if no listener will take over. */
   beginHandover(): boolean {
-    this.isHandingOver = this.#keeper?.keeps(this.#socket) === true;
+    this.isHandingOver = this.#suspendedStore?.keeps(this.#socket) === true;
     if (this.isHandingOver) this.#socket.pause();
     return this.isHandingOver;
   }
@@ -62,7 +66,7 @@ export class ServedSocket {
     const socket = this.#socket;
     const closeLeader = (): void => void leader.destroy();
     this.#release();
-    if (this.#keeper !== undefined) leader.allowReturn?.();
+    if (this.#suspendedStore !== undefined) leader.allowReturn?.();
     socket.once("close", closeLeader).pipe(leader).pipe(socket, { end: false });
     leader.once("end", () => leader.returned ?? socket.end());
     leader.once("close", () => {
@@ -78,7 +82,7 @@ export class ServedSocket {
   async #handOver(client: SuspendedClient): Promise<void> {
     const socket = this.#socket;
     if (socket.destroyed || socket.readableEnded) return socket.destroySoon();
-    return this.#keeper?.keep(restoreSuspendedClient(socket.pause(), client));
+    return this.#suspendedStore?.keep(restoreSuspendedClient(socket.pause(), client));
   }
 
   #release(): void {

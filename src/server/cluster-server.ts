@@ -15,7 +15,7 @@ import type { RunningClusterNode, OpenNodeOptions } from "../engine/open/open-no
 import { sleep, awaitWithTimeout } from "../ports/sleep.ts";
 import { processesNeeded } from "../sharding/placement/plan.ts";
 import { clusterJoinOptions } from "./cluster-join-options.ts";
-import type { LeaderRoute } from "../protocols/leader-route.ts";
+import type { LeaderConnector } from "../protocols/leader-route.ts";
 import { standaloneClusterView } from "../protocols/http/route.ts";
 import type { ClusterConfig, ServerConfig } from "./config/server-config.ts";
 import { LeaderRoutes } from "./leader-routes.ts";
@@ -243,7 +243,7 @@ export class ClusterServer {
     const { config, parts, shards } = this.#options;
     let engine: Engine | undefined;
     let copy: ServedReplica | undefined;
-    const refresh: LeaderRoute["refresh"] = (what) => must(engine).refresh(what);
+    const refresh: LeaderConnector["refresh"] = (what) => must(engine).refresh(what);
     const isPartial = (): boolean => {
       refresh("keys");
       this.#storedShardCount = this.#shardCount;

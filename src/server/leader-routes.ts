@@ -9,7 +9,7 @@ import type { ClusterView } from "../cluster/cluster-view.ts";
 import type { RunningClusterNode } from "../engine/open/open-node.ts";
 import type { Clock } from "../ports/clock.ts";
 import { sleep } from "../ports/sleep.ts";
-import type { ConnectionEnds, LeaderRoute } from "../protocols/leader-route.ts";
+import type { ConnectionAddresses, LeaderConnector } from "../protocols/leader-route.ts";
 import type { RelayedConnection } from "../protocols/open-port.ts";
 import type { ListenerName } from "./config/listen-address.ts";
 
@@ -43,9 +43,9 @@ export class LeaderRoutes {
 
   to(
     port: ListenerName,
-    reading: Pick<LeaderRoute, "refresh" | "hasRows" | "refreshAllShards">,
+    reading: Pick<LeaderConnector, "refresh" | "hasRows" | "refreshAllShards">,
     isPartial: () => boolean,
-  ): LeaderRoute {
+  ): LeaderConnector {
     const cluster = this.#cluster;
     return {
       connect: (ends) => this.#connect(port, ends),
@@ -60,7 +60,7 @@ export class LeaderRoutes {
     };
   }
 
-  async #connect(port: ListenerName, ends: ConnectionEnds): Promise<RelayedConnection> {
+  async #connect(port: ListenerName, ends: ConnectionAddresses): Promise<RelayedConnection> {
     const node = await this.#node;
     const since = this.#clock.monotonic();
     while (this.#clock.monotonic() - since < this.#waitMs) {

@@ -2,7 +2,7 @@
 import { must } from "../base/assert.ts";
 import { withoutUndefined } from "../base/without-undefined.ts";
 import { RealRandom } from "../ports/real-random.ts";
-import type { CallObservation } from "../protocols/grpc/services/call-tracking.ts";
+import type { FinishedCallMetrics } from "../protocols/grpc/services/call-tracking.ts";
 import type { HttpOptions } from "../protocols/http/http-server.ts";
 import type { HttpBackend } from "../protocols/http/route.ts";
 import type { RespListener } from "../protocols/resp/listen.ts";
@@ -11,7 +11,7 @@ import type { ListenAddress, ListenerName } from "./config/listen-address.ts";
 import { listenLazily } from "./listen-lazily.ts";
 import { listenForMongo } from "./listen-mongo.ts";
 import type { ListenContext, Listener, StartListener } from "./server.ts";
-import type { ConnectionlessCommands } from "../protocols/resp/connectionless-commands.ts";
+import type { ConnectionlessCommandRunner } from "../protocols/resp/connectionless-commands.ts";
 import type { RespServerOptions } from "../protocols/resp/resp-server.ts";
 import { webSettings } from "./web-settings.ts";
 import { createDroppedSamplesReporter } from "./dropped-samples.ts";
@@ -30,9 +30,9 @@ const grpcFaults: ReadonlySet<string> = new Set(["INTERNAL", "DATA_LOSS", "UNKNO
 
 export function grpcCallObserver(
   log: ListenContext["log"],
-  count: (call: CallObservation) => void,
+  count: (call: FinishedCallMetrics) => void,
 ) {
-  return (call: CallObservation): void => {
+  return (call: FinishedCallMetrics): void => {
     count(call);
     if (grpcFaults.has(call.code)) log.error(call, "A call failed");
   };
@@ -148,12 +148,12 @@ export function respServerOptions(context: CommandContext): Omit<RespServerOptio
   };
 }
 
-async function loadCommands(context: ListenContext): Promise<ConnectionlessCommands> {
+async function loadCommands(context: ListenContext): Promise<ConnectionlessCommandRunner> {
   const [lone, { commandTable: table }] = await Promise.all([
     import("../protocols/resp/connectionless-commands.ts"),
     import("../protocols/resp/commands.ts"),
   ]);
-  return new lone.ConnectionlessCommands({ ...respServerOptions(context), table });
+  return new lone.ConnectionlessCommandRunner({ ...respServerOptions(context), table });
 }
 
 async function startMongo(address: ListenAddress, context: ListenContext): Promise<Listener> {
@@ -193,12 +193,15 @@ async function listen(
   address: ListenAddress,
   context: ListenContext,
 ): Promise<Listener> {
-  const [{ listenHttp }, { HttpDocuments }, { createLibraryDatabase: libraryDatabase }] =
-    await Promise.all([
-      import("../protocols/http/http-server.ts"),
-      import("../protocols/http/documents/http-documents.ts"),
-      import("../jobs/with-jobs.ts"),
-    ]);
+  const [
+    { listenHttp },
+    { HttpDocumentService: HttpDocuments },
+    { createLibraryDatabase: libraryDatabase },
+  ] = await Promise.all([
+    import("../protocols/http/http-server.ts"),
+    import("../protocols/http/documents/http-documents.ts"),
+    import("../jobs/with-jobs.ts"),
+  ]);
   const { engine, clock } = context;
   const documents = new HttpDocuments({ engine, clock, random: new RealRandom() });
   const library = engine.data && libraryDatabase(engine.data);
@@ -220,7 +223,7 @@ async function listen(
 
 function backend(context: ListenContext): HttpBackend {
   const { engine, metrics, clock, notReady, cluster, transfer, brokers } = context;
-  let commands: Promise<ConnectionlessCommands> | undefined;
+  let commands: Promise<ConnectionlessCommandRunner> | undefined;
   return {
     commands: () => (commands ??= loadCommands(context)),
     monitors: engine.monitors,

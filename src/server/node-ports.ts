@@ -15,9 +15,9 @@ import type { Clock } from "../ports/clock.ts";
 import { openPort } from "../protocols/open-port.ts";
 import type {
   ConnectionAcceptor,
-  ConnectionHandover,
+  SuspendedConnectionStore,
   ClientSocket,
-  OpenedPort,
+  ListeningPort,
   PortOpener,
   RelayedConnection,
 } from "../protocols/open-port.ts";
@@ -88,7 +88,7 @@ export class NodePorts {
   opener(name: ListenerName, leads: boolean): PortOpener | undefined {
     const port = this.#ports.get(name);
     if (port === undefined) return undefined;
-    const keeper: ConnectionHandover = {
+    const keeper: SuspendedConnectionStore = {
       keeps: (socket) => {
         const { isOn, isStaying } = this.handover();
         return isOn && (socket instanceof InterNodeStream ? socket.isReturnable : isStaying);
@@ -126,7 +126,7 @@ export class NodePorts {
 class NodePort {
   readonly #clock: Clock;
   readonly #waitMs: number;
-  #opened: OpenedPort | undefined;
+  #opened: ListeningPort | undefined;
   #serving: { readonly acceptor: ConnectionAcceptor; readonly leads: boolean } | undefined;
   readonly #waiting = new Set<WaitingConnection>();
   readonly #sockets = new Set<ClientSocket>();
@@ -155,7 +155,7 @@ class NodePort {
   }
 
   /** Hands the port and its waiting connections to a Server, replacing the previous Server. */
-  serve(acceptor: ConnectionAcceptor, leads: boolean): OpenedPort {
+  serve(acceptor: ConnectionAcceptor, leads: boolean): ListeningPort {
     const serving = { acceptor, leads };
     this.#serving = serving;
     for (const waiting of this.#waiting) {

@@ -13,7 +13,7 @@ import type { ListenAddresses } from "../engine/open/listen-options.ts";
 import { resolveMetricsAndWarn } from "../engine/open/open.ts";
 import type { OpenOptions } from "../engine/open/open.ts";
 import { RealClock } from "../ports/real-clock.ts";
-import { untraced } from "../ports/tracing.ts";
+import { detachFromTrace } from "../ports/tracing.ts";
 import { openEmbedded } from "../sharding/open-embedded.ts";
 import { isLoopback } from "./config/listen-address.ts";
 import {
@@ -57,9 +57,11 @@ export async function openWithListeners(
       return opened;
     },
   };
-  const server = await untraced(() => Server.start(config, parts))().catch((error: unknown) => {
-    throw libraryError(error);
-  });
+  const server = await detachFromTrace(() => Server.start(config, parts))().catch(
+    (error: unknown) => {
+      throw libraryError(error);
+    },
+  );
   const engine = must(opened);
   engine.closeListeners = () => server.stopListening();
   warnOfLimitations(config, warn);

@@ -14,7 +14,7 @@ import { listenAddressesOf } from "../protocols/http/tls-connections.ts";
 import { openPort } from "../protocols/open-port.ts";
 import type {
   ConnectionAcceptor,
-  OpenedPort,
+  ListeningPort,
   PortOpener,
   PortAddress,
 } from "../protocols/open-port.ts";
@@ -34,7 +34,7 @@ export class ProbePort {
    * has claimed the port.
    */
   #address: PortAddress | undefined;
-  #opened: Promise<OpenedPort | undefined> = Promise.resolve(undefined);
+  #opened: Promise<ListeningPort | undefined> = Promise.resolve(undefined);
   #acceptor: ConnectionAcceptor | undefined;
   #responder: ProbeResponder | undefined;
 
@@ -91,7 +91,7 @@ export class ProbePort {
     this.#waiting.clear();
   }
 
-  #claim(): Promise<OpenedPort | undefined> {
+  #claim(): Promise<ListeningPort | undefined> {
     this.#address = undefined;
     return this.#opened;
   }
@@ -119,7 +119,7 @@ export class ProbePort {
    * Binds each address of a host such as "localhost". As in the HTTP listener, only the first must
    * work.
    */
-  async #listen({ host, port }: PortAddress): Promise<OpenedPort> {
+  async #listen({ host, port }: PortAddress): Promise<ListeningPort> {
     const acceptor: ConnectionAcceptor = {
       accept: (socket) => this.admit(socket, () => this.#acceptor?.accept(socket)),
       acceptRelayed: (connection) => this.#acceptor?.acceptRelayed(connection),

@@ -5,8 +5,8 @@ import { createServer } from "node:http";
 import type { IncomingMessage } from "node:http";
 import type { Socket } from "node:net";
 import type { Clock } from "../ports/clock.ts";
-import { withoutPrefix } from "../protocols/http/console/web-settings.ts";
-import { TlsConnections } from "../protocols/http/tls-connections.ts";
+import { stripUrlPrefix } from "../protocols/http/console/web-settings.ts";
+import { TlsConnectionAcceptor } from "../protocols/http/tls-connections.ts";
 import type { ListenerTls } from "../protocols/tls-port.ts";
 
 /** Each connection has one request, and is closed after this time at the latest. */
@@ -40,7 +40,7 @@ export function createProbeResponder(options: ProbeResponderOptions): ProbeRespo
   });
   // Resume each socket, because sockets that the supervisor passes on arrive paused.
   server.on("connection", (socket: Socket) => socket.resume());
-  const secured = tls && new TlsConnections(server, { tls, clock });
+  const secured = tls && new TlsConnectionAcceptor(server, { tls, clock });
   const sockets = new Set<Socket>();
   return {
     answer(socket) {
@@ -64,7 +64,7 @@ function responseTo(
   { url = "/" }: IncomingMessage,
   { phase, prefix }: ProbeResponderOptions,
 ): [status: number, body: string | object] {
-  const [path] = withoutPrefix(url, prefix).split("?", 1);
+  const [path] = stripUrlPrefix(url, prefix).split("?", 1);
   const reason = `The server is ${phase}`;
   if (path === "/health/live") return [200, `${phase}\n`];
   // Return 503 for /health, because scripts take a 200 as the signal that they can connect.

@@ -27,8 +27,8 @@ import type { EngineSettings } from "../engine/common/settings.ts";
 import type { Clock } from "../ports/clock.ts";
 import { ClientRegistry } from "../protocols/clients.ts";
 import type { ServerControl } from "../protocols/http/server-control.ts";
-import type { LeaderRoute } from "../protocols/leader-route.ts";
-import type { RelayLink } from "../protocols/mongo/relay-link.ts";
+import type { LeaderConnector } from "../protocols/leader-route.ts";
+import type { CommandRelayChannel } from "../protocols/mongo/relay-link.ts";
 import type { PortOpener } from "../protocols/open-port.ts";
 import type { ListenerTls } from "../protocols/tls-port.ts";
 import { formatListenAddress, listenerNames } from "./config/listen-address.ts";
@@ -50,8 +50,12 @@ import type { WebhookManager } from "../engine/webhooks/webhooks.ts";
 import { createWebhookSender } from "./post-webhooks.ts";
 import type { AdminService } from "../engine/admin/admin-service.ts";
 import type { ShardControl } from "../sharding/shard-control.ts";
-import { RequestTracker } from "../protocols/http/influx/request-tracker.ts";
-import type { RespStaleReads, RespEngine, RespRouting } from "../protocols/resp/command.ts";
+import { ClientRequestCounter } from "../protocols/http/influx/request-tracker.ts";
+import type {
+  StaleReadHandler,
+  RespEngine,
+  RespRoutingServices,
+} from "../protocols/resp/command.ts";
 
 interface DocumentsOfNamespaces {
   documentsIn(namespace: string): BucketCallExecutor;
@@ -114,13 +118,13 @@ export interface ListenContext {
   readonly log: ServerLog;
   /** The client registry that all listeners share. */
   readonly clients: ClientRegistry;
-  readonly requests: RequestTracker;
+  readonly requests: ClientRequestCounter;
   /** The TLS settings. If omitted, TLS is disabled. */
   readonly tls?: ListenerTls | undefined;
   /** Opens the listener's port. If omitted, the listener binds the port itself. */
   readonly openPort?: PortOpener | undefined;
   /** The route to the leader. It is set only on a follower. */
-  readonly leader?: LeaderRoute | undefined;
+  readonly leader?: LeaderConnector | undefined;
   /** Returns the state of the cluster. It is set only on a cluster node. */
   readonly cluster?: (() => ClusterView) | undefined;
   readonly isRoleChange?: boolean | undefined;
@@ -128,9 +132,9 @@ export interface ListenContext {
   readonly verify?: ((after?: string) => Promise<ReplicaVerification>) | undefined;
   readonly brokers?: (() => Promise<BrokerReport>) | undefined;
   /** The routing of RESP commands to shards. It is set only with several shards. */
-  readonly routing?: RespRouting | undefined;
-  readonly oldReads?: RespStaleReads | undefined;
-  readonly relayLink?: RelayLink | undefined;
+  readonly routing?: RespRoutingServices | undefined;
+  readonly oldReads?: StaleReadHandler | undefined;
+  readonly relayLink?: CommandRelayChannel | undefined;
   readonly shards?: ShardControl | undefined;
   readonly others?: MultiShardServices["others"] | undefined;
   readonly backup: ServerBackups["create"];
@@ -172,9 +176,9 @@ export interface ServerDependencies {
 }
 
 export interface MultiShardServices {
-  readonly routing: RespRouting;
-  readonly oldReads?: RespStaleReads | undefined;
-  readonly relayLink: RelayLink;
+  readonly routing: RespRoutingServices;
+  readonly oldReads?: StaleReadHandler | undefined;
+  readonly relayLink: CommandRelayChannel;
   readonly control: ShardControl;
   /**
    * Returns the function that opens a port that all processes share, or undefined for any other
@@ -201,9 +205,9 @@ export interface ClusterNodeServices {
   notReady?(): string | undefined;
   openPort(name: ListenerName): PortOpener | undefined;
   /** Returns the route to a port of the leader. It is set only on a follower. */
-  leader?(name: ListenerName): LeaderRoute;
+  leader?(name: ListenerName): LeaderConnector;
   /** Returns the service for stale reads on a follower with several shards. */
-  oldReads?(): RespStaleReads | undefined;
+  oldReads?(): StaleReadHandler | undefined;
   readonly cluster: () => ClusterView;
   /** Transfers leadership, and resolves with the new leader's name. */
   transfer?(to?: string): Promise<string>;
@@ -329,7 +333,7 @@ export class Server {
       clock,
       log,
       clients: new ClientRegistry(clock, this.#engine.users, this.#engine.limits),
-      requests: new RequestTracker(clock),
+      requests: new ClientRequestCounter(clock),
       tls,
       backup: this.#backups.create,
       notReady: () => this.#notReady(),

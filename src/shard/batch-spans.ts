@@ -7,7 +7,7 @@
  *   log append       ├─ the batch is open, or queued ─────────┤
  *   log sync                              ├─ write and fsync ─┤
  */
-import { contextWithParent } from "../ports/trace-context.ts";
+import { contextWithParentSpan } from "../ports/trace-context.ts";
 import { endSpan, spanTimestampNow, startSpan } from "../ports/tracing.ts";
 
 /**
@@ -63,5 +63,5 @@ export class BatchTraceSpans {
 }
 
 function childContextOf(parent: WaitingTraceSpan) {
-  return contextWithParent(parent.spanContext());
+  return contextWithParentSpan(parent.spanContext());
 }

@@ -20,7 +20,7 @@ import type { Epoch, LogIndex } from "../base/ids.ts";
 import type { Log } from "../log/log.ts";
 import { MutationArena } from "../log/mutation-arena.ts";
 import type { Clock } from "../ports/clock.ts";
-import { untraced } from "../ports/tracing.ts";
+import { detachFromTrace } from "../ports/tracing.ts";
 import { BatchTraceSpans } from "./batch-spans.ts";
 import type { WaitingTraceSpan } from "./batch-spans.ts";
 import { Batch } from "./batch.ts";
@@ -198,7 +198,7 @@ export class GroupCommit {
   #appendWaiting(): void {
     while (this.#inFlight < this.#sealed.length && this.#inFlight < this.#log.inFlightMax) {
       const batch = this.#sealed[this.#inFlight++] as Batch;
-      untraced(() => this.#append(batch))();
+      detachFromTrace(() => this.#append(batch))();
     }
   }
 

@@ -11,7 +11,7 @@
 import { must } from "../base/assert.ts";
 import { CronosError, toCronosError } from "../base/errors.ts";
 import { META_SHARD } from "../cluster/slot-map.ts";
-import { LocalNetwork } from "../ports/local-network.ts";
+import { InProcessNetwork } from "../ports/local-network.ts";
 import { RealClock } from "../ports/real-clock.ts";
 import { RealDisk } from "../ports/real-disk.ts";
 import type { Engine } from "../engine/engine.ts";
@@ -117,7 +117,7 @@ class Consolidation {
     this.#dataDir = dataDir;
     this.#engines = engines;
     this.#meta = must(engines.get(META_SHARD));
-    const network = new LocalNetwork(this.#meta.shardParts.clock);
+    const network = new InProcessNetwork(this.#meta.shardParts.clock);
     const onFault = (error: unknown): void => void (this.#fault ??= toCronosError(error));
     this.#all = Array.from(engines, ([own, engine]) => {
       return new Shards(engine, { own, network, addressOf: String, onFault });

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Redis } from "ioredis";
-import { categoriesOf, commandsAndSubcommands } from "../../src/protocols/resp/categories.ts";
+import { aclCategoriesOf, commandsAndSubcommands } from "../../src/protocols/resp/categories.ts";
 import { commandTable } from "../../src/protocols/resp/commands.ts";
 import { redisAclCategories } from "../../src/engine/operations/redis-categories.ts";
 import { startRedisServer } from "../support/redis-server.ts";
@@ -22,7 +22,7 @@ function categoriesIn(told: readonly Told[]): ReadonlyMap<string, readonly strin
   );
 }
 
-test("categoriesOf() agrees with redis-server", async (t) => {
+test("aclCategoriesOf() agrees with redis-server", async (t) => {
   const port = await startRedisServer(t);
   if (port === undefined) return;
   const redis = new Redis(port, "127.0.0.1");
@@ -31,7 +31,7 @@ test("categoriesOf() agrees with redis-server", async (t) => {
   const all = commandsAndSubcommands(commandTable);
   const compared = all.filter(({ name }) => theirs.has(name) && !newer.has(name));
   assert.ok(compared.length > 150, `${compared.length} commands`);
-  const ours = compared.map((spec) => [spec.name, [...categoriesOf(spec)].toSorted()]);
+  const ours = compared.map((spec) => [spec.name, [...aclCategoriesOf(spec)].toSorted()]);
   assert.deepEqual(
     ours,
     compared.map(({ name }) => [name, theirs.get(name)]),

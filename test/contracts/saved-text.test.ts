@@ -12,7 +12,7 @@ import type { TestContext } from "node:test";
 import type { DatabaseWithoutJobs } from "../../src/engine/library/database-api.ts";
 import { open } from "../../src/engine/open/open.ts";
 import { jsonToLineProtocol } from "../../src/protocols/http/influx/json-points.ts";
-import { parseJson } from "../../src/protocols/http/read-body.ts";
+import { parseJsonBody } from "../../src/protocols/http/read-body.ts";
 import { UdpListener } from "../../src/protocols/udp/listen.ts";
 import { readSettings } from "../../src/server/config/read-settings.ts";
 import { serveDatabase } from "../support/grpc-database.ts";
@@ -131,7 +131,7 @@ test("line protocol: UDP handles every encoding", async (t) => {
 const json = '{\n  "node-id": "node-7", "data-dir": "Köln",\n  "max-retries": 7\n}\n';
 
 test("JSON: HTTP bodies are handled in every encoding", async () => {
-  await checkSaved(json, async (bytes) => parseJson(bytes));
+  await checkSaved(json, async (bytes) => parseJsonBody(bytes));
   const points = '[\n{"name": "m", "columns": ["ö"],\n "points": [[1.5]]}\n]';
   const read = async (bytes: Buffer) => [...jsonToLineProtocol(bytes, "ms")].filter(Boolean);
   await checkSaved(points, read);

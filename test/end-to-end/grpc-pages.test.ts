@@ -4,7 +4,7 @@ import { test } from "node:test";
 import fc from "fast-check";
 import type { StoredEvent } from "../../src/engine/events/events-api.ts";
 import { estimateEventResponseBytes } from "../../src/models/events/topics/page-size.ts";
-import { eventMessage } from "../../src/protocols/grpc/messages/convert-messages.ts";
+import { eventToMessage } from "../../src/protocols/grpc/messages/convert-messages.ts";
 import { messageCodecByName } from "../../src/protocols/grpc/messages/proto-file.ts";
 import type { GrpcCaller } from "../support/grpc-caller.ts";
 import { serveDatabase } from "../support/grpc-database.ts";
@@ -83,7 +83,7 @@ test("estimateEventResponseBytes() never underestimates the size of an event in 
   });
   fc.assert(
     fc.property(event, (listed: StoredEvent) => {
-      const answer = serialize({ events: [eventMessage(listed)], next_page_token: "" });
+      const answer = serialize({ events: [eventToMessage(listed)], next_page_token: "" });
       assert.ok(answer.length <= estimateEventResponseBytes(listed), `${answer.length} bytes`);
     }),
   );

@@ -7,7 +7,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { must } from "../../src/base/assert.ts";
-import { mongoCodes } from "../../src/mql/mql-error.ts";
+import { mongoErrorCodes } from "../../src/mql/mql-error.ts";
 import { sleep, awaitWithTimeout } from "../../src/ports/sleep.ts";
 import {
   cursorBatchOf,
@@ -116,7 +116,7 @@ class Clients {
     const answer = this.#pick([true, false, false])
       ? await this.#transact(command, next)
       : await this.#driver.retried({ ...command, ...next() });
-    if (answer === undefined || outcomeOf(answer) === mongoCodes.DuplicateKey) return;
+    if (answer === undefined || outcomeOf(answer) === mongoErrorCodes.DuplicateKey) return;
     assert.equal(outcomeOf(answer), 1);
     assert.equal(this.#isLocked, false, "The lock must have one holder");
     this.#isLocked = true;
@@ -188,7 +188,7 @@ class Clients {
 /** The number of documents that a write has matched, or its error. */
 function outcomeOf(answer: PlainDocument): unknown {
   const [failure = answer] = (answer["writeErrors"] ?? []) as PlainDocument[];
-  if (failure["code"] === mongoCodes.DuplicateKey) return failure["code"];
+  if (failure["code"] === mongoErrorCodes.DuplicateKey) return failure["code"];
   return failure["errmsg"] ?? answer["n"];
 }
 

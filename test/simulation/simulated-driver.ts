@@ -1,5 +1,5 @@
 /** Sends MongoDB commands to random processes of simulated shards, and retries as a driver does. */
-import { mongoCodes } from "../../src/mql/mql-error.ts";
+import { mongoErrorCodes } from "../../src/mql/mql-error.ts";
 import { sleep, awaitWithTimeout } from "../../src/ports/sleep.ts";
 import type { BucketShards, PlainDocument } from "../support/sharded-buckets.ts";
 
@@ -14,7 +14,7 @@ export class SimulatedDriver {
   async retried(command: PlainDocument): Promise<PlainDocument> {
     for (; ; await sleep(this.#db.all.time, 20)) {
       const answer = await this.send(command);
-      const isLost = answer["code"] === mongoCodes.HostUnreachable;
+      const isLost = answer["code"] === mongoErrorCodes.HostUnreachable;
       if (!isLost && !String(answer["errorLabels"]).includes("RetryableWrite")) return answer;
     }
   }
@@ -26,7 +26,7 @@ export class SimulatedDriver {
     const sent = this.#db.send(command, process);
     for (;;) {
       const answer = await awaitWithTimeout(time, 50, sent);
-      if (lives[process] !== life) return { code: mongoCodes.HostUnreachable };
+      if (lives[process] !== life) return { code: mongoErrorCodes.HostUnreachable };
       if (answer !== undefined) return answer;
     }
   }

@@ -12,7 +12,7 @@ import { compileFilter } from "../../src/mql/filter/compile-filter.ts";
 import { mongoCodeOf } from "../../src/mql/mql-error.ts";
 import type { QueryContext } from "../../src/mql/query-context.ts";
 import { compileUpdate } from "../../src/mql/update/compile-update.ts";
-import type { ChangedDocument, Update } from "../../src/mql/update/update.ts";
+import type { ChangedDocument, CompiledUpdate } from "../../src/mql/update/update.ts";
 
 export interface UpdateOptions extends Partial<QueryContext> {
   readonly filter?: string;
@@ -22,7 +22,7 @@ export interface UpdateOptions extends Partial<QueryContext> {
 /** The current time in these tests: 2024-01-31 at noon UTC. */
 export const updateTestTime = Date.UTC(2024, 0, 31, 12);
 
-export function compileJsonUpdate(update: string, options: UpdateOptions = {}): Update {
+export function compileJsonUpdate(update: string, options: UpdateOptions = {}): CompiledUpdate {
   const { filter = "{}", arrayFilters, ...context } = options;
   const query = { now: updateTestTime, ...context };
   return compileUpdate(parseExtendedJson(update) as BsonDocument | BsonArray, {

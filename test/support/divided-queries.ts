@@ -10,7 +10,7 @@ import { compiledRulesOfBucket } from "../../src/models/documents/bucket-rules.t
 import { BucketCatalog } from "../../src/models/documents/catalog.ts";
 import { toGenericIndexDefinition } from "../../src/models/documents/vector/vector-index.ts";
 import { skipYieldPoints } from "../../src/mql/steps.ts";
-import type { Steps } from "../../src/mql/steps.ts";
+import type { PausableIterable } from "../../src/mql/steps.ts";
 import { planShardedFind } from "../../src/mql/divided/split-find.ts";
 import type { CrossShardFindRequest } from "../../src/mql/divided/split-find.ts";
 import { planShardedPipeline } from "../../src/mql/divided/split-pipeline.ts";
@@ -26,7 +26,7 @@ const parts = ["p0", "p1", "p2"];
 const indexes = [{ words: "text" }, { place: "2d" }].map((key) => ({ key: documentOf(key) }));
 const vector = { name: "v", field: "place", dimensions: 2, distance: "euclidean" } as const;
 
-function shown(steps: Steps<Buffer>): unknown[] {
+function shown(steps: PausableIterable<Buffer>): unknown[] {
   return Array.from(skipYieldPoints(steps), (row) => toPlain(readDocument(row)));
 }
 

@@ -11,7 +11,7 @@ import type {
   PublishReceipt,
   ReplayOptions,
 } from "../../src/engine/events/events-api.ts";
-import { eventMessage } from "../../src/protocols/grpc/messages/convert-messages.ts";
+import { eventToMessage } from "../../src/protocols/grpc/messages/convert-messages.ts";
 import type { EventMessage } from "../../src/protocols/grpc/messages/messages.ts";
 import { messageCodecByName } from "../../src/protocols/grpc/messages/proto-file.ts";
 import { FakeEvents } from "./fake-events.ts";
@@ -50,7 +50,7 @@ export class FakeEncodedEvents extends FakeEvents implements EncodedEventsApi {
     const { serialize } = messageCodecByName("Event");
     for await (const event of this.replay(options)) {
       const { partition, offset, createdAt } = event;
-      yield { bytes: serialize(eventMessage(event)), partition, offset, createdAt };
+      yield { bytes: serialize(eventToMessage(event)), partition, offset, createdAt };
     }
   }
 

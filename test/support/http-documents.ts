@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { openEngineWithTestLayout } from "./layout-engine.ts";
 import { RealClock } from "../../src/ports/real-clock.ts";
 import { RealRandom } from "../../src/ports/real-random.ts";
-import { HttpDocuments } from "../../src/protocols/http/documents/http-documents.ts";
+import { HttpDocumentService } from "../../src/protocols/http/documents/http-documents.ts";
 import { listenHttp } from "../../src/protocols/http/http-server.ts";
 import { routes } from "../../src/protocols/http/routes.ts";
 
@@ -17,7 +17,7 @@ export interface DocumentRequestOptions {
 export async function serveHttpDocuments() {
   const clock = new RealClock();
   const { engine } = await openEngineWithTestLayout(clock);
-  const documents = new HttpDocuments({ engine, clock, random: new RealRandom() });
+  const documents = new HttpDocumentService({ engine, clock, random: new RealRandom() });
   const listener = await listenHttp({
     host: "127.0.0.1",
     port: 0,

@@ -5,7 +5,7 @@ import fastify from "fastify";
 import type { SeriesAccessControl } from "../../src/engine/operations/series-access.ts";
 import type { UserStore } from "../../src/engine/auth/users.ts";
 import { influxQueryRoutes } from "../../src/protocols/http/influx/query-routes.ts";
-import { RequestTracker } from "../../src/protocols/http/influx/request-tracker.ts";
+import { ClientRequestCounter } from "../../src/protocols/http/influx/request-tracker.ts";
 import { serveInflux } from "../../src/protocols/http/influx/serve-influx.ts";
 import { influxWriteRoutes } from "../../src/protocols/http/influx/write-routes.ts";
 import type { SimulatedClock } from "../../src/ports/simulated-clock.ts";
@@ -26,7 +26,7 @@ export async function influxServer(limits: Parameters<typeof openQueryFixture>[2
   const onDropped = (samples: DroppedSamples): void => void dropped.push(samples);
   serveInflux(server, {
     routes: [...influxWriteRoutes, ...influxQueryRoutes],
-    backend: { writes, queries, access, requests: new RequestTracker(clock), onDropped },
+    backend: { writes, queries, access, requests: new ClientRequestCounter(clock), onDropped },
     onFault: (fault) => assert.fail(fault),
   });
   const post = async (url: string, body: string | Buffer, headers = {}): Promise<string> => {

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { pathValuesWithDedupKeys } from "../../src/mql/distinct-entries.ts";
 import { makeCollation } from "../../src/mql/make-collation.ts";
 import { runWithinWorkBudget } from "../../src/mql/pauses.ts";
-import { groupKey, groupKeyInSteps } from "../../src/mql/pipeline/group-key.ts";
+import { encodeGroupKey, encodeGroupKeyInSteps } from "../../src/mql/pipeline/group-key.ts";
 import { bson, documentOf, encodeObject } from "./documents-fixture.ts";
 import { runAssertingPauses, runPipelineAssertingPauses } from "./paused-steps.ts";
 
@@ -46,5 +46,8 @@ export function assertQueriesPause(make: (end: number) => unknown, locale = "sim
   );
   assert.equal(new Set(entries.map(({ key }) => key)).size, 2);
   const value = bson(make(1));
-  assert.ok(runWithinWorkBudget(groupKeyInSteps(value, collation)) === groupKey(value, collation));
+  assert.ok(
+    runWithinWorkBudget(encodeGroupKeyInSteps(value, collation)) ===
+      encodeGroupKey(value, collation),
+  );
 }

@@ -4,7 +4,7 @@ import { must } from "../../src/base/assert.ts";
 import type { Engine } from "../../src/engine/engine.ts";
 import { shardDirectory } from "../../src/engine/layout/directories.ts";
 import { open as openEngine } from "../../src/engine/open/open.ts";
-import { LocalNetwork } from "../../src/ports/local-network.ts";
+import { InProcessNetwork } from "../../src/ports/local-network.ts";
 import { RealClock } from "../../src/ports/real-clock.ts";
 import { Shards } from "../../src/sharding/shards.ts";
 
@@ -14,7 +14,7 @@ export async function runShards(
   work: (meta: Engine, shards: Shards, engines: readonly Engine[]) => Promise<void>,
 ): Promise<void> {
   const clock = new RealClock();
-  const network = new LocalNetwork(clock);
+  const network = new InProcessNetwork(clock);
   const alive = clock.keepAlive();
   const engines: Engine[] = [];
   const all: Shards[] = [];

@@ -3,10 +3,10 @@ import type { Engine } from "../../src/engine/engine.ts";
 import type { Clock } from "../../src/ports/clock.ts";
 import { ConnectedClient } from "../../src/protocols/resp/client.ts";
 import { commandTable } from "../../src/protocols/resp/commands.ts";
-import { dispatch } from "../../src/protocols/resp/dispatch.ts";
-import { errorText } from "../../src/protocols/resp/reply-error.ts";
+import { dispatchRespCommand } from "../../src/protocols/resp/dispatch.ts";
+import { errorReplyText } from "../../src/protocols/resp/reply-error.ts";
 import { ReplyWriter } from "../../src/protocols/resp/reply-writer.ts";
-import { ListeningServer } from "../../src/protocols/resp/resp-server.ts";
+import { RespServerState } from "../../src/protocols/resp/resp-server.ts";
 import { readReplies } from "./resp-reader.ts";
 import type { Reply } from "./resp-reader.ts";
 
@@ -18,7 +18,7 @@ export class LocalRespClient {
   readonly #reply = new ReplyWriter();
 
   constructor(engine: Engine, clock: Clock) {
-    const server = new ListeningServer({
+    const server = new RespServerState({
       engine,
       clock,
       table: commandTable,
@@ -49,12 +49,12 @@ export class LocalRespClient {
   async call(...words: readonly string[]): Promise<DecodedReply> {
     const [name = Buffer.alloc(0), ...args] = words.map((word) => Buffer.from(word, "latin1"));
     const request = { name, args, spec: commandTable.find(name) };
-    await dispatch(this.#client, request, this.#reply);
+    await dispatchRespCommand(this.#client, request, this.#reply);
     const bytes = this.#reply.take() ?? Buffer.alloc(0);
     try {
       await this.#client.session.settled();
     } catch (error) {
-      return `-${errorText(error)}`;
+      return `-${errorReplyText(error)}`;
     }
     const [reply] = readReplies(bytes.toString("latin1"));
     if (reply === undefined) throw new Error(`No reply to ${words.join(" ")}`);

@@ -2,10 +2,10 @@
 import type { Engine } from "../../src/engine/engine.ts";
 import { RealClock } from "../../src/ports/real-clock.ts";
 import { commandTable } from "../../src/protocols/resp/commands.ts";
-import { ConnectionlessCommands } from "../../src/protocols/resp/connectionless-commands.ts";
+import { ConnectionlessCommandRunner } from "../../src/protocols/resp/connectionless-commands.ts";
 
-export function createCommandRunner(engine: Engine): ConnectionlessCommands {
-  return new ConnectionlessCommands({
+export function createCommandRunner(engine: Engine): ConnectionlessCommandRunner {
+  return new ConnectionlessCommandRunner({
     engine,
     clock: new RealClock(),
     table: commandTable,

@@ -9,7 +9,7 @@ import type { RpcClient } from "../../src/client/rpc-client.ts";
 import type { EncodedEventsApi } from "../../src/engine/events/encoded-events.ts";
 import { ackHandler } from "../../src/protocols/grpc/services/ack.ts";
 import { encodeDelivery } from "../../src/protocols/grpc/messages/encode-delivery.ts";
-import { LongLivedCalls } from "../../src/protocols/grpc/services/long-lived-calls.ts";
+import { LongLivedCallRegistry } from "../../src/protocols/grpc/services/long-lived-calls.ts";
 import { messageCodecByName } from "../../src/protocols/grpc/messages/proto-file.ts";
 import { subscribeHandler } from "../../src/protocols/grpc/services/subscribe.ts";
 
@@ -18,13 +18,13 @@ type Message = Parameters<typeof encodeDelivery>[0] | Buffer;
 /** An in-memory network between clients and one server that can go up and down. */
 export class LoopbackNetwork {
   #events: EncodedEventsApi | undefined;
-  #live = new LongLivedCalls();
+  #live = new LongLivedCallRegistry();
   readonly #calls = new Set<Call>();
 
   /** Makes a server with the given backend reachable. */
   up(events: EncodedEventsApi): void {
     this.#events = events;
-    this.#live = new LongLivedCalls();
+    this.#live = new LongLivedCallRegistry();
   }
 
   /** Simulates the exit of the server, which breaks all open calls. */
@@ -81,7 +81,7 @@ class Call {
     this.#clientEnd.on("error", () => {});
   }
 
-  begin(events: EncodedEventsApi | undefined, live: LongLivedCalls): void {
+  begin(events: EncodedEventsApi | undefined, live: LongLivedCallRegistry): void {
     if (events === undefined) {
       setImmediate(() => this.breakOff());
       return;

@@ -8,20 +8,23 @@ import { skipYieldPoints } from "../../src/mql/steps.ts";
 import { Backtracker } from "../../src/mql/regex/backtracker.ts";
 import { parsePattern } from "../../src/mql/regex/parse-pattern.ts";
 import { compileProgram } from "../../src/mql/regex/program.ts";
-import type { Program } from "../../src/mql/regex/program.ts";
+import type { RegexProgram } from "../../src/mql/regex/program.ts";
 import { RegexSubject } from "../../src/mql/regex/subject.ts";
 
 export function regexSubject(text: string): RegexSubject {
   return new RegexSubject(Buffer.from(text));
 }
 
-export function compileRegexProgram(pattern: string, use: "automaton" | "backtracking"): Program {
-  return compileProgram(parsePattern(pattern, ""), use) as Program;
+export function compileRegexProgram(
+  pattern: string,
+  use: "automaton" | "backtracking",
+): RegexProgram {
+  return compileProgram(parsePattern(pattern, ""), use) as RegexProgram;
 }
 
 /** Reports whether backtracking exceeds its limit, so that it cannot serve as a reference. */
 export function exceedsBacktrackLimit(pattern: string, text: string, options = ""): boolean {
-  const program = compileProgram(parsePattern(pattern, options), "backtracking") as Program;
+  const program = compileProgram(parsePattern(pattern, options), "backtracking") as RegexProgram;
   try {
     runWithinWorkBudget(new Backtracker(program, regexSubject(text)).find(0));
     return false;

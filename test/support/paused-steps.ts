@@ -4,27 +4,27 @@ import { cpuWorkMeter } from "../../src/base/work-meter.ts";
 import type { BsonArray } from "../../src/bson/types.ts";
 import type { Collation } from "../../src/mql/collation.ts";
 import { compileFilterNode } from "../../src/mql/filter/compile-filter.ts";
-import { toEncoded, topLevelValue } from "../../src/mql/mql-document.ts";
+import { toEncodedDocument, topLevelValue } from "../../src/mql/mql-document.ts";
 import type { MqlDocument } from "../../src/mql/mql-document.ts";
 import {
-  SYNC_ATTEMPT_WORK_MAX,
+  UNYIELDING_WORK_UNITS_MAX,
   WORK_UNITS_PER_SLICE,
   withYieldingEnabled,
 } from "../../src/mql/pauses.ts";
 import { compilePipeline } from "../../src/mql/pipeline/compile-pipeline.ts";
-import { InnerPipeline } from "../../src/mql/pipeline/inner-pipeline.ts";
+import { SubPipelineRunner } from "../../src/mql/pipeline/inner-pipeline.ts";
 import { filterDocuments } from "../../src/mql/pipeline/stages/match.ts";
-import type { Steps } from "../../src/mql/steps.ts";
+import type { PausableIterable } from "../../src/mql/steps.ts";
 import { bson } from "./documents-fixture.ts";
 import { testContext } from "./pipeline-cases.ts";
 
 /** The number of elements in a large test value. */
 export const LARGE_VALUE_LENGTH = 40_000;
 /** Allows for one abandoned attempt and one non-allocating pass, such as measuring a size. */
-const WORK_MAX = SYNC_ATTEMPT_WORK_MAX + 2 * WORK_UNITS_PER_SLICE + LARGE_VALUE_LENGTH;
+const WORK_MAX = UNYIELDING_WORK_UNITS_MAX + 2 * WORK_UNITS_PER_SLICE + LARGE_VALUE_LENGTH;
 
 export function runAssertingPauses<T>(
-  steps: Steps<T>,
+  steps: PausableIterable<T>,
   name: string,
   workMax = WORK_MAX,
 ): readonly T[] {
@@ -52,9 +52,9 @@ export function runPipelineAssertingPauses(
 ): readonly unknown[] {
   const context = { ...testContext, collation };
   const compiled = compilePipeline(bson(stages) as BsonArray, context);
-  const steps = new InnerPipeline(compiled, context).runOn(documents, {
+  const steps = new SubPipelineRunner(compiled, context).runOn(documents, {
     find(_, filter) {
-      const all = documents.map(toEncoded);
+      const all = documents.map(toEncodedDocument);
       return filter ? filterDocuments(all, compileFilterNode(filter, context)) : all;
     },
   });

@@ -5,15 +5,15 @@ import { parseExtendedJson, printExtendedValue } from "../../src/bson/extended-j
 import type { BsonArray, BsonDocument } from "../../src/bson/types.ts";
 import { encodeDocument } from "../../src/bson/write.ts";
 import { compileFilterNode } from "../../src/mql/filter/compile-filter.ts";
-import { toDecoded } from "../../src/mql/mql-document.ts";
+import { toDecodedDocument } from "../../src/mql/mql-document.ts";
 import type { MqlDocument } from "../../src/mql/mql-document.ts";
 import { mongoCodeOf } from "../../src/mql/mql-error.ts";
 import type { QueryContext } from "../../src/mql/query-context.ts";
-import type { Steps } from "../../src/mql/steps.ts";
+import type { PausableIterable } from "../../src/mql/steps.ts";
 import { skipYieldPoints } from "../../src/mql/steps.ts";
 import { compilePipeline } from "../../src/mql/pipeline/compile-pipeline.ts";
-import { InnerPipeline } from "../../src/mql/pipeline/inner-pipeline.ts";
-import type { PipelineSources } from "../../src/mql/pipeline/pipeline.ts";
+import { SubPipelineRunner } from "../../src/mql/pipeline/inner-pipeline.ts";
+import type { ForeignCollectionReader } from "../../src/mql/pipeline/pipeline.ts";
 import { filterDocuments } from "../../src/mql/pipeline/stages/match.ts";
 
 /**
@@ -58,7 +58,7 @@ export function checkPipelineCases(
 }
 
 export interface PipelineEnvironment {
-  readonly sources: PipelineSources;
+  readonly sources: ForeignCollectionReader;
   readonly context: QueryContext;
 }
 
@@ -67,8 +67,10 @@ export function runPipeline(
   documents: Iterable<MqlDocument>,
   { sources, context }: PipelineEnvironment,
 ): readonly BsonDocument[] {
-  const pipeline = new InnerPipeline(compilePipeline(stages, context), context);
-  return [...skipYieldPoints(pipeline.runOn(interleavePauses(documents), sources))].map(toDecoded);
+  const pipeline = new SubPipelineRunner(compilePipeline(stages, context), context);
+  return [...skipYieldPoints(pipeline.runOn(interleavePauses(documents), sources))].map(
+    toDecodedDocument,
+  );
 }
 
 export function runStagesSeparately(
@@ -82,7 +84,7 @@ export function runStagesSeparately(
 }
 
 /** Yields the documents with a pause before each one. */
-function* interleavePauses(documents: Iterable<MqlDocument>): Steps<MqlDocument> {
+function* interleavePauses(documents: Iterable<MqlDocument>): PausableIterable<MqlDocument> {
   for (const document of documents) {
     yield undefined;
     yield document;
@@ -92,7 +94,7 @@ function* interleavePauses(documents: Iterable<MqlDocument>): Steps<MqlDocument>
 export function pipelineSourcesOf(
   collections: Readonly<Record<string, string>>,
   context: QueryContext = testContext,
-): PipelineSources {
+): ForeignCollectionReader {
   const parsed = new Map(
     Object.entries(collections).map(([name, documents]) => {
       return [name, (parseExtendedJson(documents) as readonly BsonDocument[]).map(encodeDocument)];
@@ -102,7 +104,7 @@ export function pipelineSourcesOf(
     find({ collection }, filter) {
       const all = parsed.get(collection) ?? [];
       if (filter === undefined) return all;
-      return filterDocuments(all, compileFilterNode(filter, context)) as Steps<Buffer>;
+      return filterDocuments(all, compileFilterNode(filter, context)) as PausableIterable<Buffer>;
     },
   };
 }

@@ -9,7 +9,7 @@ import {
   TracerProvider,
 } from "@opentelemetry/sdk-trace";
 import type { ReadableSpan } from "@opentelemetry/sdk-trace";
-import { inSpan } from "../../src/ports/tracing.ts";
+import { runInSpan } from "../../src/ports/tracing.ts";
 import { until } from "./until.ts";
 
 /** The example trace context from the W3C Trace Context specification. */
@@ -46,7 +46,7 @@ export class RecordedSpans {
 
   /** Runs `work` inside an application span and returns that span. */
   async around(name: string, work: () => unknown): Promise<ReadableSpan> {
-    await inSpan(name, {}, work);
+    await runInSpan(name, {}, work);
     return this.all.findLast((span) => span.name === name) ?? assert.fail(`No span ${name}`);
   }
 

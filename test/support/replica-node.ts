@@ -14,7 +14,7 @@ import type { PortOpener } from "../../src/protocols/open-port.ts";
 import { commandTable as table } from "../../src/protocols/resp/commands.ts";
 import { listenResp } from "../../src/protocols/resp/listen.ts";
 import type { RespServerOptions } from "../../src/protocols/resp/resp-server.ts";
-import { RespReplicaReads } from "../../src/protocols/resp/routing/stale-reads.ts";
+import { ReplicaReadHandler } from "../../src/protocols/resp/routing/stale-reads.ts";
 import { openMemoryTree } from "../../src/store/memory/memory-tree.ts";
 import { PipeClient } from "./pipe-client.ts";
 import type { SimulatedShards } from "./simulated-shards.ts";
@@ -51,7 +51,7 @@ export class ReplicaNode {
       const clients = new ClientRegistry(clock, engine.users);
       const about = { nodeName: "n", memoryBytes: () => 0, onFault };
       const resp = { ...about, engine, clock, table, clients };
-      const oldReads = new RespReplicaReads(copies, resp, () => engine.refresh("keys"));
+      const oldReads = new ReplicaReadHandler(copies, resp, () => engine.refresh("keys"));
       node.#copies.push({ engine, copies, catchUp, resp: { ...resp, oldReads } });
       await copies.start();
       t.after(() => copies.close());

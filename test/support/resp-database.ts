@@ -3,7 +3,7 @@ import { connect } from "node:net";
 import type { Engine } from "../../src/engine/engine.ts";
 import type { Clock } from "../../src/ports/clock.ts";
 import { RealClock } from "../../src/ports/real-clock.ts";
-import type { RespRouting } from "../../src/protocols/resp/command.ts";
+import type { RespRoutingServices } from "../../src/protocols/resp/command.ts";
 import { commandTable } from "../../src/protocols/resp/commands.ts";
 import { listenResp } from "../../src/protocols/resp/listen.ts";
 import { openEngineWithTestLayout } from "./layout-engine.ts";
@@ -16,7 +16,7 @@ export async function respDatabase(clock: Clock = new RealClock()) {
 }
 
 /** Serves the given engine over RESP. The returned close() also closes the engine. */
-export async function serveResp(engine: Engine, clock: Clock, routing?: RespRouting) {
+export async function serveResp(engine: Engine, clock: Clock, routing?: RespRoutingServices) {
   const listener = await listenResp({
     host: "127.0.0.1",
     port: 0,

@@ -11,7 +11,7 @@ import { connectionCommands } from "../../src/protocols/resp/commands/connection
 import { pubsubCommands } from "../../src/protocols/resp/commands/pubsub.ts";
 import { serverCommands } from "../../src/protocols/resp/commands/server.ts";
 import { sessionCommands } from "../../src/protocols/resp/commands/session.ts";
-import { commandCommands } from "../../src/protocols/resp/commands/command.ts";
+import { commandIntrospectionCommands } from "../../src/protocols/resp/commands/command.ts";
 import { configCommands } from "../../src/protocols/resp/commands/config.ts";
 import { infoCommands } from "../../src/protocols/resp/commands/info.ts";
 import { ReplyError } from "../../src/protocols/resp/reply-error.ts";
@@ -100,7 +100,7 @@ export async function respFixture({ documentForm = "bson" as "bson" | "json" } =
       clientCommands,
       pubsubCommands,
       serverCommands,
-      commandCommands,
+      commandIntrospectionCommands,
       configCommands,
       infoCommands,
       sessionCommands,

@@ -7,10 +7,10 @@ import { RealClock } from "../../src/ports/real-clock.ts";
 import { SeededRandom } from "../../src/ports/seeded-random.ts";
 import { ConnectedClient } from "../../src/protocols/resp/client.ts";
 import { commandTable } from "../../src/protocols/resp/commands.ts";
-import { dispatch } from "../../src/protocols/resp/dispatch.ts";
+import { dispatchRespCommand } from "../../src/protocols/resp/dispatch.ts";
 import { ProtocolError, RequestParser } from "../../src/protocols/resp/parser.ts";
-import { ReplySlab, ReplyWriter } from "../../src/protocols/resp/reply-writer.ts";
-import { ListeningServer } from "../../src/protocols/resp/resp-server.ts";
+import { SharedReplyBuffer, ReplyWriter } from "../../src/protocols/resp/reply-writer.ts";
+import { RespServerState } from "../../src/protocols/resp/resp-server.ts";
 import { encodeRespRequest } from "./resp-connection.ts";
 import { readReplies } from "./resp-reader.ts";
 
@@ -67,7 +67,7 @@ export async function fuzzResp(seed: number, inputs: number): Promise<void> {
   for (let done = 0; done < inputs; done += INPUTS_PER_DATABASE) {
     const engine = await open(":memory:", { warn: () => {} });
     const faults: unknown[] = [];
-    const server = new ListeningServer({
+    const server = new RespServerState({
       engine,
       clock: new RealClock(),
       table: commandTable,
@@ -133,7 +133,7 @@ function mutate(bytes: Buffer, pick: Pick): Buffer {
 }
 
 /** Feeds the bytes to a new connection in random chunks and checks that the replies parse. */
-function feed(server: ListeningServer, bytes: Buffer, pick: Pick): void {
+function feed(server: RespServerState, bytes: Buffer, pick: Pick): void {
   const pushed: Buffer[] = [];
   let isOpen = true;
   const close = (): void => {
@@ -157,7 +157,7 @@ function feed(server: ListeningServer, bytes: Buffer, pick: Pick): void {
   });
   server.add(client);
   const parser = new RequestParser();
-  const reply = new ReplyWriter(new ReplySlab());
+  const reply = new ReplyWriter(new SharedReplyBuffer());
   try {
     for (let at = 0; at < bytes.length && isOpen;) {
       const size = 1 + pick(40);
@@ -165,7 +165,11 @@ function feed(server: ListeningServer, bytes: Buffer, pick: Pick): void {
       at += size;
       while (isOpen && parser.next()) {
         const { name, args } = parser;
-        const done = dispatch(client, { name, args, spec: server.table.find(name) }, reply);
+        const done = dispatchRespCommand(
+          client,
+          { name, args, spec: server.table.find(name) },
+          reply,
+        );
         // The command is blocked, so a real connection would not run any further commands.
         if (done !== undefined) isOpen = false;
       }

@@ -11,10 +11,13 @@ import { BucketCatalog } from "../../src/models/documents/catalog.ts";
 import { shardOfDocument } from "../../src/models/documents/placement.ts";
 import { documentRowPrefix, rowRangeOfPrefix } from "../../src/models/documents/rows.ts";
 import { globalNamespaceId } from "../../src/models/namespaces/rows.ts";
-import { mongoCodes } from "../../src/mql/mql-error.ts";
+import { mongoErrorCodes } from "../../src/mql/mql-error.ts";
 import { MongoClient } from "../../src/protocols/mongo/client.ts";
 import { mongoCommands } from "../../src/protocols/mongo/commands.ts";
-import { dispatch, startRelay } from "../../src/protocols/mongo/dispatch.ts";
+import {
+  dispatchMongoCommand,
+  startInterProcessRelay,
+} from "../../src/protocols/mongo/dispatch.ts";
 import { MongoServer } from "../../src/protocols/mongo/mongo-server.ts";
 import type { MongoIsolation } from "../../src/protocols/mongo/sessions/isolation.ts";
 import { documentOf, encodeObject, toPlain } from "./documents-fixture.ts";
@@ -62,11 +65,15 @@ export class BucketShards {
     const server = this.all.processes.map((life) => life?.relayLink && this.#serverOf(life))[
       process
     ];
-    if (server === undefined) return { code: mongoCodes.HostUnreachable };
+    if (server === undefined) return { code: mongoErrorCodes.HostUnreachable };
     const body = encodeObject({ ...command, $db: command["$db"] ?? "global" });
     const head = { requestId: 1, isOld: false, database: undefined, wantsAnswer: true };
     const client = new MongoClient(server, connection);
-    const reply = await dispatch(client, { ...head, body, sequences: new Map() }, mongoCommands);
+    const reply = await dispatchMongoCommand(
+      client,
+      { ...head, body, sequences: new Map() },
+      mongoCommands,
+    );
     const answer = await Promise.resolve(reply.settled).then(() => reply.document, reply.instead);
     return toPlain(readDocument(answer)) as PlainDocument;
   }
@@ -163,7 +170,7 @@ export class BucketShards {
       const onFault = (fault: unknown) => lives.includes(life) && faults.push(fault);
       const parts = { engine, relayLink, random, clock: life.clock, isolation: this.#isolation };
       const server = new MongoServer({ ...parts, onFault, memoryBytes: () => 0 });
-      startRelay(server, mongoCommands);
+      startInterProcessRelay(server, mongoCommands);
       return server;
     });
   }

@@ -10,7 +10,7 @@ import type { Engine } from "../../src/engine/engine.ts";
 import { openDirectory } from "../../src/engine/open/open.ts";
 import type { PointSender } from "../../src/engine/series/standing/subscription-sender.ts";
 import type { EngineSettings } from "../../src/engine/common/settings.ts";
-import type { RelayLink } from "../../src/protocols/mongo/relay-link.ts";
+import type { CommandRelayChannel } from "../../src/protocols/mongo/relay-link.ts";
 import type { BalancerMode } from "../../src/sharding/placement/load-balancer.ts";
 import type { Shards } from "../../src/sharding/shards.ts";
 import { countAllKeys } from "../../src/models/keys/keys.ts";
@@ -29,7 +29,7 @@ import { NodeClock } from "./node-clock.ts";
 import { PipeClient } from "./pipe-client.ts";
 import type { CrashKind } from "./simulated-node.ts";
 import type { Disk } from "../../src/ports/disk.ts";
-import type { RespShardRouting } from "../../src/protocols/resp/routing/routing.ts";
+import type { RespShardRoutingService } from "../../src/protocols/resp/routing/routing.ts";
 
 const SHARED_PORT = 5484;
 /** The simulated time after which until() reports a hang. */
@@ -62,8 +62,8 @@ export interface SimulatedShardProcess {
   readonly clients: PipeClient[];
   engine?: Engine;
   shards?: Shards;
-  routing?: RespShardRouting;
-  relayLink?: RelayLink;
+  routing?: RespShardRoutingService;
+  relayLink?: CommandRelayChannel;
 }
 
 export class SimulatedShards {

@@ -1,16 +1,19 @@
 /** Declares the types of the server responses that the shell reads. */
-import type { StoredScheduleBody } from "../../protocols/http/event-json.ts";
-import type { lifecycleFields, NoticeBody } from "../../protocols/http/monitor/monitor-json.ts";
+import type { StoredScheduleSchema } from "../../protocols/http/event-json.ts";
+import type {
+  eventLifecycleFieldSchemas,
+  TopicActivitySchema,
+} from "../../protocols/http/monitor/monitor-json.ts";
 import type { GroupSchema } from "../../protocols/http/routes/group-routes.ts";
-import type { TaskBody } from "../../protocols/http/routes/task-routes.ts";
-import type { DeadLetterErrorBody } from "../../protocols/http/routes/monitor-routes.ts";
+import type { BulkTaskSchema } from "../../protocols/http/routes/task-routes.ts";
+import type { DeadLetterErrorSchema } from "../../protocols/http/routes/monitor-routes.ts";
 import type { TopicSchema } from "../../protocols/http/routes/topic-routes.ts";
 import type { WorkflowSchema } from "../../protocols/http/routes/workflow-routes.ts";
-import type { ValueOf } from "../../protocols/http/schema.ts";
+import type { InferSchemaValue } from "../../protocols/http/schema.ts";
 
 /** The response type of schema `S`, in which only the fields `Needed` are required. */
-type PartialResponse<S, Needed extends keyof ValueOf<S>> = Partial<ValueOf<S>> &
-  Pick<ValueOf<S>, Needed>;
+type PartialResponse<S, Needed extends keyof InferSchemaValue<S>> = Partial<InferSchemaValue<S>> &
+  Pick<InferSchemaValue<S>, Needed>;
 
 export type TopicResponse = PartialResponse<typeof TopicSchema, "topic" | "paused" | "pending">;
 export type GroupResponse = Omit<
@@ -20,12 +23,15 @@ export type GroupResponse = Omit<
   readonly members?: readonly { readonly credits: number }[];
 };
 export type ScheduleResponse = Pick<
-  ValueOf<typeof StoredScheduleBody>,
+  InferSchemaValue<typeof StoredScheduleSchema>,
   "topic" | "name" | "cron" | "timeZone" | "paused" | "nextAt" | "runs"
 > & { readonly lastRun?: { readonly outcome: string } };
-export type DeadLetterErrorResponse = Omit<ValueOf<typeof DeadLetterErrorBody>, "example">;
-export type TaskResponse = ValueOf<typeof TaskBody>;
-export type WorkflowResponse = ValueOf<typeof WorkflowSchema>;
+export type DeadLetterErrorResponse = Omit<
+  InferSchemaValue<typeof DeadLetterErrorSchema>,
+  "example"
+>;
+export type TaskResponse = InferSchemaValue<typeof BulkTaskSchema>;
+export type WorkflowResponse = InferSchemaValue<typeof WorkflowSchema>;
 export type TopicBacklogStats = Pick<
   TopicResponse,
   "waiting" | "retrying" | "out" | "dead" | "oldestDueAt"
@@ -53,11 +59,13 @@ export interface DeadLetterResponse extends EventResponse {
 }
 
 /** An entry in an event's history, or a notification sent to the watchers of a topic. */
-export type EventLifecycleEntry = Omit<ValueOf<typeof NoticeBody>, "id"> & { readonly id?: string };
+export type EventLifecycleEntry = Omit<InferSchemaValue<typeof TopicActivitySchema>, "id"> & {
+  readonly id?: string;
+};
 
 export interface EventHistoryResponse extends EventResponse {
   readonly state: string;
-  readonly groups: ValueOf<typeof lifecycleFields.groups>;
+  readonly groups: InferSchemaValue<typeof eventLifecycleFieldSchemas.groups>;
   readonly history: readonly EventLifecycleEntry[];
 }
 

@@ -7,7 +7,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { rounds, seeds } from "../../../test/support/torture.ts";
 import { isCronosError } from "../../base/errors.ts";
-import { splitWords } from "../../protocols/resp/parser.ts";
+import { splitInlineCommand } from "../../protocols/resp/parser.ts";
 import { escapeBytes } from "./safe-text.ts";
 import { classifyLine, withoutComment } from "./statement.ts";
 import { tokenize, quoteToken } from "./tokens.ts";
@@ -33,7 +33,7 @@ for (const seed of seeds(1, 20)) {
 
   test(`tokenize() agrees with the inline commands of the server, seed ${seed}`, () => {
     const agrees = (line: string): void => {
-      const expected = splitWords(Buffer.from(line));
+      const expected = splitInlineCommand(Buffer.from(line));
       if (expected === undefined) assert.throws(() => tokenize(line), isCronosError);
       else
         assert.deepEqual(

@@ -9,7 +9,7 @@
  */
 import { parseJsonFragment } from "../../base/plain-json.ts";
 import { formatLineAndColumn } from "../../base/plain-text.ts";
-import { splitWords } from "../../protocols/resp/parser.ts";
+import { splitInlineCommand } from "../../protocols/resp/parser.ts";
 import { usageError } from "./failures.ts";
 
 export interface Token {
@@ -34,7 +34,7 @@ export function tokenize(line: string): Token[] {
     const json = jsonAt(line, at);
     const typed = json ?? line.slice(at, endOfToken(line, at));
     const [bytes] =
-      json === undefined ? (splitWords(Buffer.from(typed)) ?? []) : [Buffer.from(json)];
+      json === undefined ? (splitInlineCommand(Buffer.from(typed)) ?? []) : [Buffer.from(json)];
     if (bytes === undefined)
       throw usageError(`The quote in ${formatLineAndColumn(line, at)} is not closed`);
     tokens.push({ bytes, text: bytes.toString(), isQuoted: /^["']/.test(typed) });

@@ -7,12 +7,12 @@ import { bucketMovedError, isOnlyOnShard } from "../../models/documents/placemen
 import { compileFilterNode } from "../../mql/filter/compile-filter.ts";
 import type { Filter } from "../../mql/filter/filter.ts";
 import type { TextAndGeoIndexes } from "../../mql/filter/search-indexes.ts";
-import { toEncoded } from "../../mql/mql-document.ts";
+import { toEncodedDocument } from "../../mql/mql-document.ts";
 import { mqlError } from "../../mql/mql-error.ts";
 import { compilePipeline } from "../../mql/pipeline/compile-pipeline.ts";
-import type { Pipeline, PipelineSources } from "../../mql/pipeline/pipeline.ts";
+import type { Pipeline, ForeignCollectionReader } from "../../mql/pipeline/pipeline.ts";
 import { filterDocuments } from "../../mql/pipeline/stages/match.ts";
-import type { Steps } from "../../mql/steps.ts";
+import type { PausableIterable } from "../../mql/steps.ts";
 import { compiledRulesOfBucket } from "../../models/documents/bucket-rules.ts";
 import type { Bucket } from "../../models/documents/bucket.ts";
 import { parseCappedLimits } from "../../models/documents/capped.ts";
@@ -48,7 +48,7 @@ export function runAggregation(
   const { maxTimeMs, pipeline: stages } = request;
   const { bucket, environment, pipeline } = compileAggregate(parts, context, request);
   const run = new PipelineRun(parts, context, { request, bucket, environment, pipeline });
-  const open = (view: ReadView): Steps<Buffer> => run.documents(view);
+  const open = (view: ReadView): PausableIterable<Buffer> => run.documents(view);
   const reader = new TimeSlicedReader<Buffer>({ ...parts, context, open, maxTimeMs });
   const { end } = pipeline;
   if (end === undefined || stages.length === 0)
@@ -86,7 +86,7 @@ export function scanDocuments(
   request: ScanRequest,
 ): DocumentCursor {
   const known = parts.buckets.find(context.view(), context, request.bucket);
-  const open = (view: ReadView): Steps<Buffer> => {
+  const open = (view: ReadView): PausableIterable<Buffer> => {
     const bucket = known && parts.buckets.catalog.reload(view, known);
     if (bucket === undefined) return [];
     const environment = createQueryContext(parts, bucket, request);
@@ -105,7 +105,7 @@ function matchesIn(
     filter,
     environment,
   }: { readonly filter: Filter | undefined; readonly environment: QueryContextWithCounters },
-): Steps<Buffer> {
+): PausableIterable<Buffer> {
   const { collation, examined: counts = { keys: 0, documents: 0 } } = environment;
   const { read } = choosePlan({ bucket, filter: filter?.node ?? { kind: "always" }, collation });
   return executeReadPlan(read, { view, bucketId: bucket.id, filter, counts });
@@ -155,7 +155,7 @@ interface ViewRun {
   readonly bucket: Bucket | undefined;
   readonly pipeline: BsonArray;
   readonly filter: Filter | undefined;
-  readonly sources: PipelineSources;
+  readonly sources: ForeignCollectionReader;
 }
 
 interface RunOptions extends Omit<CompiledAggregate, "asked"> {
@@ -175,7 +175,7 @@ class PipelineRun {
     this.#bucket = options.bucket;
   }
 
-  *documents(view: ReadView): Steps<Buffer> {
+  *documents(view: ReadView): PausableIterable<Buffer> {
     const { pipeline, bucket } = this.#options;
     // Reload the bucket's definition, because its indexes may have changed since the pipeline was
     // compiled.
@@ -184,11 +184,11 @@ class PipelineRun {
       this.#bucket = catalog.reload(view, bucket);
     }
     for (const document of pipeline.run(this.#input(view), this.#sources(view, 0))) {
-      yield document && toEncoded(document);
+      yield document && toEncodedDocument(document);
     }
   }
 
-  #input(view: ReadView): Steps<Buffer | BsonDocument> {
+  #input(view: ReadView): PausableIterable<Buffer | BsonDocument> {
     const { environment, request, pipeline } = this.#options;
     const { start } = pipeline;
     if (start.kind === "none") return [];
@@ -210,7 +210,7 @@ class PipelineRun {
    * Gives stages such as $lookup access to other buckets. `depth` is the number of enclosing views,
    * and `own` is the database to use if a stage names none.
    */
-  #sources(view: ReadView, depth: number, own?: string): PipelineSources {
+  #sources(view: ReadView, depth: number, own?: string): ForeignCollectionReader {
     return {
       searchVectors: ({ database = own, collection: name }, query) => {
         const namespace = this.#namespaceOf(view, database);
@@ -251,17 +251,20 @@ class PipelineRun {
   }
 
   /** Yields the documents of a view that a stage such as $lookup reads. */
-  *#viewDocuments(view: ReadView, { bucket, pipeline, filter, sources }: ViewRun): Steps<Buffer> {
+  *#viewDocuments(
+    view: ReadView,
+    { bucket, pipeline, filter, sources }: ViewRun,
+  ): PausableIterable<Buffer> {
     const environment = { ...this.#options.environment, searchIndexes: indexesOf(bucket) };
     const { start, run } = compilePipeline(pipeline, environment);
-    let input: Steps<Buffer | BsonDocument> = [];
+    let input: PausableIterable<Buffer | BsonDocument> = [];
     if (start.kind === "documents")
       input = new DocumentQueryExecutor(bucket, start, environment).documents(view);
     if (start.kind === "vectors")
       input = runVectorSearchStage(view, start.query, { bucket, environment });
     const documents = run(input, sources);
     for (const document of filter === undefined ? documents : filterDocuments(documents, filter)) {
-      yield document && toEncoded(document);
+      yield document && toEncodedDocument(document);
     }
   }
 
@@ -272,7 +275,7 @@ class PipelineRun {
   }
 
   /** Runs $collStats or $indexStats, which describe the bucket instead of reading its documents. */
-  #statsStage(view: ReadView, stage: string, argument: BsonValue): Steps<BsonDocument> {
+  #statsStage(view: ReadView, stage: string, argument: BsonValue): PausableIterable<BsonDocument> {
     const { request } = this.#options;
     const bucket = this.#bucket;
     const fullName = `${this.#context.namespaceName}.${request.bucket}`;

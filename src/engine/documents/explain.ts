@@ -7,7 +7,7 @@ import { isInSortOrder } from "../../models/documents/plan/source.ts";
 import type { CandidateSource } from "../../models/documents/plan/source.ts";
 import { isTextKeyPattern } from "../../models/documents/text-definition.ts";
 import type { VectorQuery } from "../../mql/pipeline/pipeline.ts";
-import type { Steps } from "../../mql/steps.ts";
+import type { PausableIterable } from "../../mql/steps.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { SessionCallContext } from "../sessions/call-context.ts";
 import { compileAggregate, isCountOnlyPipeline } from "./aggregate-documents.ts";
@@ -39,7 +39,7 @@ export function explainDocumentQuery(
   const { clock } = parts;
   const began = clock.monotonic();
   let documentsReturned = 0;
-  const open = (view: ReadView): Steps<unknown> => {
+  const open = (view: ReadView): PausableIterable<unknown> => {
     if (vectors !== undefined) return runVectorSearchStage(view, vectors.query, vectors);
     if (distinctPath !== undefined) return selection.withDistinct(view, distinctPath);
     return isCount ? selection.matches(view) : selection.documents(view);

@@ -5,8 +5,8 @@ import { compileProjection } from "../../mql/compile-projection.ts";
 import { compileFilter } from "../../mql/filter/compile-filter.ts";
 import { mqlError } from "../../mql/mql-error.ts";
 import type { VectorQuery } from "../../mql/pipeline/pipeline.ts";
-import { scoredDocument } from "../../mql/pipeline/stages/vector-search.ts";
-import type { Steps } from "../../mql/steps.ts";
+import { wrapDocumentWithScore } from "../../mql/pipeline/stages/vector-search.ts";
+import type { PausableIterable } from "../../mql/steps.ts";
 import type { Bucket, Index } from "../../models/documents/bucket.ts";
 import { normalizeVectorForMetric } from "../../models/documents/vector/distance.ts";
 import { searchVectors } from "../../models/documents/vector/search-vectors.ts";
@@ -98,12 +98,12 @@ export function* runVectorSearchStage(
   view: ReadView,
   query: VectorQuery,
   { bucket, environment, current }: VectorStageContext,
-): Steps<BsonDocument> {
+): PausableIterable<BsonDocument> {
   const found = bucket && findVectorSearchIndex(bucket, query);
   if (bucket === undefined || found === undefined) return;
   const search = searchIn({ bucket, environment, ...found }, query);
   for (const match of searchVectors(view, current ? withCachedVectors(search, current) : search)) {
-    yield match && scoredDocument(match.score, match.document);
+    yield match && wrapDocumentWithScore(match.score, match.document);
   }
 }
 

@@ -14,7 +14,7 @@
 import { asBuffer } from "../../base/as-buffer.ts";
 import { CronosError, isCronosError } from "../../base/errors.ts";
 import { isOnlyOnShard } from "../../models/documents/placement.ts";
-import { mongoCodeOf, mongoCodes, mqlError } from "../../mql/mql-error.ts";
+import { mongoCodeOf, mongoErrorCodes, mqlError } from "../../mql/mql-error.ts";
 import {
   withIndexBuildOutcome,
   indexStoresEntryRows,
@@ -255,7 +255,8 @@ export class IndexBuilder {
         return false;
       }
     } catch (error) {
-      const isDuplicate = isCronosError(error) && mongoCodeOf(error) === mongoCodes.DuplicateKey;
+      const isDuplicate =
+        isCronosError(error) && mongoCodeOf(error) === mongoErrorCodes.DuplicateKey;
       if (!isDuplicate || !wasInUse(index)) throw error;
       duplicate = error.message.slice(0, ERROR_LENGTH_MAX);
       const warning = `Unique index ${this.#nameOf(buildTarget)} ${HAS_DUPLICATES}: ${duplicate}`;

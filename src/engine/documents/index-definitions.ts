@@ -6,7 +6,7 @@ import { areEqual } from "../../bson/compare.ts";
 import { isDocument } from "../../bson/types.ts";
 import type { BsonDocument } from "../../bson/types.ts";
 import { isOnlyOnShard, placementOf } from "../../models/documents/placement.ts";
-import { mongoCodeOf, mongoCodes, mqlError } from "../../mql/mql-error.ts";
+import { mongoCodeOf, mongoErrorCodes, mqlError } from "../../mql/mql-error.ts";
 import {
   INLINE_INDEX_BUILD_BYTES_MAX,
   INLINE_INDEX_BUILD_DOCUMENTS_MAX,
@@ -155,7 +155,7 @@ async function buildInTransaction(
     await must(buckets.router).calls.fillIndexes(context, request);
   } catch (error) {
     if (transaction.endedBy !== undefined) throw error;
-    const isTooLarge = mongoCodeOf(error) === mongoCodes.OperationNotSupportedInTransaction;
+    const isTooLarge = mongoCodeOf(error) === mongoErrorCodes.OperationNotSupportedInTransaction;
     const isKept = keepsFailed && isPerDocumentError(error) && !isTooLarge;
     const left = added.reduce((now, index) => {
       if (!isKept) return withoutIndex(now, index.id);

@@ -11,8 +11,8 @@ import { cpuWorkMeter } from "../../base/work-meter.ts";
 import { encodeOrderedKey } from "../../bson/ordered-key.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import { mongoCodeOf, mqlError } from "../../mql/mql-error.ts";
-import { tryWithoutYielding, unfinished, withYieldingEnabled } from "../../mql/pauses.ts";
-import type { Steps } from "../../mql/steps.ts";
+import { tryWithoutYielding, workBudgetExceeded, withYieldingEnabled } from "../../mql/pauses.ts";
+import type { PausableIterable } from "../../mql/steps.ts";
 import type { Bucket } from "../../models/documents/bucket.ts";
 import { readDocumentByIdKey, documentIdKey } from "../../models/documents/bucket-writer.ts";
 import type { BucketWriter } from "../../models/documents/bucket-writer.ts";
@@ -184,7 +184,7 @@ interface Bounds {
 
 function collect(
   { isMulti }: UpdateOrDeleteTask,
-  documents: Steps<Buffer>,
+  documents: PausableIterable<Buffer>,
   { isLate, isTooMuch }: Bounds,
 ): readonly Buffer[] {
   const found: Buffer[] = [];
@@ -215,8 +215,9 @@ function quickMatches(
   const workMax = cpuWorkMeter.done + OPERATION_WORK_UNITS_MAX;
   const own = (document: Buffer): MatchedDocument => precomputeUpdate(rules, document);
   return documents.map((document) => {
-    const match = cpuWorkMeter.done > workMax ? unfinished : tryWithoutYielding(own, document);
-    if (match === unfinished) throw new TimeSliceExceeded();
+    const match =
+      cpuWorkMeter.done > workMax ? workBudgetExceeded : tryWithoutYielding(own, document);
+    if (match === workBudgetExceeded) throw new TimeSliceExceeded();
     return match;
   });
 }
@@ -369,7 +370,7 @@ class TimeSlicedUpdateOrDelete {
   #reader(): TimeSlicedReader<Buffer> {
     const { namespace, bucket: name, prepare, maxTimeMs, isDeletion } = this.#modification;
     let isInOrder = false;
-    const open = (view: ReadView): Steps<Buffer> => {
+    const open = (view: ReadView): PausableIterable<Buffer> => {
       const bucket = this.#parts.buckets.findIn(view, namespace, name);
       if (bucket === undefined) return [];
       const { selection } = prepare(bucket);
@@ -451,8 +452,8 @@ class TimeSlicedUpdateOrDelete {
         this.#missing?.delete(key);
         const isFull = bytes + document.length > bytesMax && matches.length > 0;
         const isOver = isFull || cpuWorkMeter.done > workMax;
-        const match = isOver ? unfinished : this.#evaluator.evaluate(document, judge);
-        if (match === unfinished) {
+        const match = isOver ? workBudgetExceeded : this.#evaluator.evaluate(document, judge);
+        if (match === workBudgetExceeded) {
           done = at;
           break;
         }

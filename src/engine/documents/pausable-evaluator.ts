@@ -6,12 +6,12 @@
 import type { DocumentValidator } from "../../models/documents/validator.ts";
 import {
   tryWithoutYielding,
-  SYNC_ATTEMPT_WORK_MAX,
+  UNYIELDING_WORK_UNITS_MAX,
   computeInSlices,
-  unfinished,
+  workBudgetExceeded,
   withYieldingEnabled,
 } from "../../mql/pauses.ts";
-import type { ChangedDocument, Update } from "../../mql/update/update.ts";
+import type { ChangedDocument, CompiledUpdate } from "../../mql/update/update.ts";
 import type { DocumentQueryExecutor } from "./selection.ts";
 import { CONTENDED_SYNC_WORK_UNITS_MAX, runInTimeSlices } from "./slow-values.ts";
 import type { TimeSlicingDependencies } from "./slow-values.ts";
@@ -22,7 +22,7 @@ import type { TimeSlicingDependencies } from "./slow-values.ts";
  */
 const UNCONTENDED_TRIES = 3;
 /** The `cpuWorkMeter` units that the expressions of one operation may use. */
-export const OPERATION_WORK_UNITS_MAX = 4 * SYNC_ATTEMPT_WORK_MAX;
+export const OPERATION_WORK_UNITS_MAX = 4 * UNYIELDING_WORK_UNITS_MAX;
 
 /** A document that matches the write's filter. */
 export interface MatchedDocument {
@@ -37,7 +37,7 @@ export interface MatchedDocument {
 export interface CompiledUpdateOrDelete {
   readonly selection: DocumentQueryExecutor;
   /** The update to apply. If omitted, the documents are deleted. */
-  readonly update?: Update | undefined;
+  readonly update?: CompiledUpdate | undefined;
   readonly validator?: DocumentValidator | undefined;
 }
 
@@ -75,21 +75,21 @@ export class PausableEvaluator<T> {
   }
 
   /**
-   * Evaluates a document. If the result is `unfinished`, the caller must await finish() and call
-   * again.
+   * Evaluates a document. If the result is `workBudgetExceeded`, the caller must await finish() and
+   * call again.
    */
-  evaluate(document: Buffer, judge: Evaluate<T>): T | typeof unfinished {
+  evaluate(document: Buffer, judge: Evaluate<T>): T | typeof workBudgetExceeded {
     const known = this.#known;
     if (known?.document.equals(document) === true) {
       this.#tries = 0;
       return known.verdict;
     }
     const workMax =
-      this.#tries < UNCONTENDED_TRIES ? SYNC_ATTEMPT_WORK_MAX : CONTENDED_SYNC_WORK_UNITS_MAX;
+      this.#tries < UNCONTENDED_TRIES ? UNYIELDING_WORK_UNITS_MAX : CONTENDED_SYNC_WORK_UNITS_MAX;
     const verdict = withYieldingEnabled(this.#parts.memory, () =>
       tryWithoutYielding(judge, document, workMax),
     );
-    if (verdict === unfinished) this.#slow = { document, judge };
+    if (verdict === workBudgetExceeded) this.#slow = { document, judge };
     else this.#tries = 0;
     return verdict;
   }

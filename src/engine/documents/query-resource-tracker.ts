@@ -3,7 +3,7 @@
  * When query memory runs out, the longest-idle cursor that holds memory is evicted.
  */
 import { mqlError } from "../../mql/mql-error.ts";
-import { STAGE_BYTES_MAX } from "../../mql/pipeline/stage-memory.ts";
+import { STAGE_MEMORY_BYTES_MAX } from "../../mql/pipeline/stage-memory.ts";
 import type { SharedMemoryBudget, SpillSettings } from "../../mql/query-context.ts";
 import type { ExaminedCounts } from "../../models/documents/plan/scan.ts";
 import type { Clock } from "../../ports/clock.ts";
@@ -49,7 +49,7 @@ export class QueryResourceTracker {
   readonly #clock: Clock;
   readonly #memory: QueryResourceTrackerDependencies["memory"];
   readonly #spillFiles: SpillFileManager | undefined;
-  #stageBytesMax = STAGE_BYTES_MAX;
+  #stageBytesMax = STAGE_MEMORY_BYTES_MAX;
   #spilling: SpillSettings | undefined;
   /** The idle cursors, oldest first, with the monotonic time of their last read. */
   readonly #idleCursors = new Map<IdleCursor, number>();
@@ -74,7 +74,7 @@ export class QueryResourceTracker {
     const files = this.#spillFiles;
     const bytesMax = queryMemoryBytes || Number.POSITIVE_INFINITY;
     this.#spilling = files && {
-      afterBytes: Math.min(STAGE_BYTES_MAX, bytesMax * SPILL_FRACTION),
+      afterBytes: Math.min(STAGE_MEMORY_BYTES_MAX, bytesMax * SPILL_FRACTION),
       isMemoryScarce: () => (this.#memory?.held ?? 0) > bytesMax * LOW_MEMORY_FRACTION,
       open: () => files.create(),
     };
@@ -132,11 +132,11 @@ export class QueryResourceTracker {
 
 /**
  * Returns the memory limit of a stage that cannot spill: half of total query memory, but at least
- * `STAGE_BYTES_MAX`.
+ * `STAGE_MEMORY_BYTES_MAX`.
  */
 function shareOfStage(queryMemoryBytes: number): number {
   if (queryMemoryBytes === 0) return Number.POSITIVE_INFINITY;
-  return Math.max(STAGE_BYTES_MAX, Math.floor(queryMemoryBytes / 2));
+  return Math.max(STAGE_MEMORY_BYTES_MAX, Math.floor(queryMemoryBytes / 2));
 }
 
 class CursorMemoryBudget implements SharedMemoryBudget {

@@ -11,7 +11,7 @@ import { mqlError } from "../../mql/mql-error.ts";
 import { mapDocuments } from "../../mql/pipeline/each-document.ts";
 import type { Projection } from "../../mql/projection.ts";
 import type { QueryContext } from "../../mql/query-context.ts";
-import type { Steps } from "../../mql/steps.ts";
+import type { PausableIterable } from "../../mql/steps.ts";
 import type { Bucket } from "../../models/documents/bucket.ts";
 import { DOCUMENT_BYTES_MAX } from "../../models/documents/bucket-writer.ts";
 import { trySingleRangePlan } from "../../models/documents/plan/single-range-plan.ts";
@@ -111,7 +111,7 @@ function findWithFilter(
     parts.use?.recordReturned(few.length);
     return new InMemoryCursor(projection ? few.map((document) => projection.apply(document)) : few);
   }
-  const open = (view: ReadView): Steps<Buffer> => {
+  const open = (view: ReadView): PausableIterable<Buffer> => {
     const documents = selectionIn(view).documents(view);
     return projection === undefined ? documents : projected(documents, projection);
   };
@@ -186,7 +186,10 @@ function projectionOf(
   });
 }
 
-function projected(documents: Steps<Buffer>, projection: Projection): Steps<Buffer> {
+function projected(
+  documents: PausableIterable<Buffer>,
+  projection: Projection,
+): PausableIterable<Buffer> {
   return mapDocuments(documents, (document) => projection.apply(document));
 }
 
@@ -216,7 +219,8 @@ export function distinctValues(
   const compiled = compileFindQuery(parts, context, request);
   const selectionIn = selections(parts, request, compiled);
   const { path, maxTimeMs } = request;
-  const open = (view: ReadView): Steps<Buffer> => selectionIn(view).withDistinct(view, path);
+  const open = (view: ReadView): PausableIterable<Buffer> =>
+    selectionIn(view).withDistinct(view, path);
   const { collation } = compiled.environment;
   return collectDistinctValues({ ...parts, context, maxTimeMs }, open, { path, collation });
 }
@@ -224,7 +228,7 @@ export function distinctValues(
 /** Returns the distinct values at a path in any source of documents. */
 export function collectDistinctValues(
   parts: ReduceDependencies,
-  open: (view: ReadView) => Steps<Buffer>,
+  open: (view: ReadView) => PausableIterable<Buffer>,
   { path, collation }: { readonly path: string; readonly collation: Collation | undefined },
 ): MaybePromise<BsonArray> {
   const values = new DistinctValueCollector(path, collation);
@@ -271,7 +275,7 @@ class DistinctValueCollector {
     return this.#values.values();
   }
 
-  entriesOf(documents: Steps<Buffer>): Steps<ValueWithDedupKey> {
+  entriesOf(documents: PausableIterable<Buffer>): PausableIterable<ValueWithDedupKey> {
     return pathValuesWithDedupKeys(documents, this.#path, this.#collation);
   }
 
@@ -294,7 +298,7 @@ type ReduceDependencies = DocumentReadDependencies & {
 };
 
 interface Reduction<T, R> {
-  readonly open: (view: ReadView) => Steps<T>;
+  readonly open: (view: ReadView) => PausableIterable<T>;
   readonly add: (item: T) => void;
   readonly clear: () => void;
   readonly result: () => R;

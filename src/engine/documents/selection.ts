@@ -14,12 +14,12 @@ import type { Filter } from "../../mql/filter/filter.ts";
 import { evaluateLetVariables } from "../../mql/let-values.ts";
 import { makeCollation } from "../../mql/make-collation.ts";
 import { mqlError } from "../../mql/mql-error.ts";
-import { DOCUMENTS_PER_SLICE } from "../../mql/pipeline/stage.ts";
+import { DOCUMENTS_PER_TIME_SLICE } from "../../mql/pipeline/stage.ts";
 import type { QueryContext, SharedMemoryBudget } from "../../mql/query-context.ts";
 import { sortDocuments } from "../../mql/sort-documents.ts";
 import type { SortField, SortOrder } from "../../mql/sort-order.ts";
 import { skipAndLimit } from "../../mql/steps.ts";
-import type { Steps } from "../../mql/steps.ts";
+import type { PausableIterable } from "../../mql/steps.ts";
 import { compiledRulesOfBucket } from "../../models/documents/bucket-rules.ts";
 import type { CompiledIndexRules } from "../../models/documents/bucket-rules.ts";
 import type { Bucket } from "../../models/documents/bucket.ts";
@@ -186,7 +186,7 @@ export class DocumentQueryExecutor {
   }
 
   /** Returns the matching documents, with sort, skip and limit applied. */
-  documents(view: ReadView): Steps<Buffer> {
+  documents(view: ReadView): PausableIterable<Buffer> {
     const plan = this.plan();
     const bucket = this.#bucket;
     if (plan === undefined || bucket === undefined) return [];
@@ -194,7 +194,7 @@ export class DocumentQueryExecutor {
     const { skip = 0, limit } = this.#request;
     const sort =
       order &&
-      ((unsorted: Steps<Buffer>): Steps<Buffer> => {
+      ((unsorted: PausableIterable<Buffer>): PausableIterable<Buffer> => {
         const count = limit && limit + skip;
         const { memory } = this.#context;
         return sortDocuments(unsorted, order, { count, memory });
@@ -242,7 +242,7 @@ export class DocumentQueryExecutor {
   }
 
   /** Returns a subset of the matching documents that contains every distinct value at `path`. */
-  withDistinct(view: ReadView, path: string): Steps<Buffer> {
+  withDistinct(view: ReadView, path: string): PausableIterable<Buffer> {
     const plan = this.distinctPlan(path);
     if (plan === undefined || this.#bucket === undefined) return this.documents(view);
     return scanForDistinctValues(plan, narrowReadSetToMatches(this.#scan(view, this.#bucket)));
@@ -260,7 +260,7 @@ export class DocumentQueryExecutor {
    * Counts the matching documents and yields the count last. Before that it yields undefined
    * wherever the event loop may run.
    */
-  *count(view: ReadView): Steps<number> {
+  *count(view: ReadView): PausableIterable<number> {
     const plan = this.countPlan();
     if (plan.kind === "figures") return yield this.#countFromStatistics(view);
     let count = 0;
@@ -275,11 +275,11 @@ export class DocumentQueryExecutor {
    * Yields one item for each result, for callers that only count. The items may be empty documents,
    * in any order.
    */
-  matches(view: ReadView): Steps<Buffer> {
+  matches(view: ReadView): PausableIterable<Buffer> {
     return this.#matchesBy(this.countPlan(), view);
   }
 
-  #matchesBy(plan: CountPlan, view: ReadView): Steps<Buffer> {
+  #matchesBy(plan: CountPlan, view: ReadView): PausableIterable<Buffer> {
     if (plan.kind === "figures") return blanks(this.#countFromStatistics(view));
     const bucket = this.#bucket;
     if (plan.plan === undefined || bucket === undefined) return [];
@@ -302,14 +302,14 @@ export class DocumentQueryExecutor {
   }
 }
 
-function* blanks(count: number): Steps<Buffer> {
+function* blanks(count: number): PausableIterable<Buffer> {
   for (let at = 1; at <= count; at++) {
     yield blank;
-    if (at % DOCUMENTS_PER_SLICE === 0) yield undefined;
+    if (at % DOCUMENTS_PER_TIME_SLICE === 0) yield undefined;
   }
 }
 
-function* blanksFor(items: Steps<unknown>): Steps<Buffer> {
+function* blanksFor(items: PausableIterable<unknown>): PausableIterable<Buffer> {
   for (const item of items) yield item === undefined ? undefined : blank;
 }
 

@@ -7,9 +7,9 @@
 import { mqlError } from "../../mql/mql-error.ts";
 import {
   tryWithoutYielding,
-  SYNC_ATTEMPT_WORK_MAX,
+  UNYIELDING_WORK_UNITS_MAX,
   computeInSlices,
-  unfinished,
+  workBudgetExceeded,
   withYieldingEnabled,
 } from "../../mql/pauses.ts";
 import type { SharedMemoryBudget } from "../../mql/query-context.ts";
@@ -30,7 +30,7 @@ const UNCONTENDED_RUNS = 5;
  * concurrently: about 50 ms. A longer expression is retried until the document stays the same, as
  * in MongoDB after a write conflict.
  */
-export const CONTENDED_SYNC_WORK_UNITS_MAX = 16 * SYNC_ATTEMPT_WORK_MAX;
+export const CONTENDED_SYNC_WORK_UNITS_MAX = 16 * UNYIELDING_WORK_UNITS_MAX;
 
 export interface TimeSlicingDependencies {
   readonly clock: Clock;
@@ -71,11 +71,11 @@ export class SlowExpressionCache {
     if (isKnown === true) return known?.value as T;
     const keep = (): void => void this.#known.set(name, { input, value: compute() });
     const workMax =
-      this.#runs > UNCONTENDED_RUNS ? CONTENDED_SYNC_WORK_UNITS_MAX : SYNC_ATTEMPT_WORK_MAX;
+      this.#runs > UNCONTENDED_RUNS ? CONTENDED_SYNC_WORK_UNITS_MAX : UNYIELDING_WORK_UNITS_MAX;
     if (
       withYieldingEnabled(this.#parts.memory, () =>
         tryWithoutYielding(keep, undefined, workMax),
-      ) === unfinished
+      ) === workBudgetExceeded
     ) {
       throw new SlowExpressionInterrupt(computeInSlices(keep, undefined));
     }

@@ -10,7 +10,7 @@ import { CronosError } from "../../base/errors.ts";
 import { mqlError } from "../../mql/mql-error.ts";
 import { withYieldingEnabled } from "../../mql/pauses.ts";
 import type { SharedMemoryBudget } from "../../mql/query-context.ts";
-import type { Steps } from "../../mql/steps.ts";
+import type { PausableIterable } from "../../mql/steps.ts";
 import type { Clock } from "../../ports/clock.ts";
 import { awaitWithTimeout } from "../../ports/sleep.ts";
 import type { Shard } from "../../shard/shard.ts";
@@ -44,7 +44,7 @@ export interface TimeSlicedReaderDependencies {
   readonly clock: Clock;
   readonly context: SessionCallContext;
   /** Starts the query on a view. It is called again if the query restarts. */
-  readonly open: (view: ReadView) => Steps<unknown>;
+  readonly open: (view: ReadView) => PausableIterable<unknown>;
   /** The query memory that large intermediate values of expressions count against. */
   readonly memory?: SharedMemoryBudget | undefined;
   readonly maxTimeMs?: number | undefined;

@@ -6,7 +6,7 @@ import { compileProjection } from "../../mql/compile-projection.ts";
 import type { QueryContext } from "../../mql/query-context.ts";
 import { mqlError } from "../../mql/mql-error.ts";
 import { compileUpdate, isReplacement } from "../../mql/update/compile-update.ts";
-import type { Update } from "../../mql/update/update.ts";
+import type { CompiledUpdate } from "../../mql/update/update.ts";
 import { checkUpsertFilter } from "../../mql/update/upsert-fields.ts";
 import type { Bucket } from "../../models/documents/bucket.ts";
 import { validatorOf } from "../../models/documents/bucket-rules.ts";
@@ -281,7 +281,7 @@ class UpdateOrDeleteExecution {
     const { update } = this.#compile(bucket);
     let generated: BsonValue | undefined;
     const newId = (): BsonValue => (generated = this.#parts.buckets.localIdGenerator(bucket)());
-    const compute = (): Buffer => withIdFirst((update as Update).insert(newId), newId);
+    const compute = (): Buffer => withIdFirst((update as CompiledUpdate).insert(newId), newId);
     const document = this.#parts.slowValues?.getOrCompute("upsert", compute) ?? compute();
     const isGenerated = generated !== undefined && areEqual(documentIdOf(document), generated);
     return { document, isGenerated };
@@ -320,7 +320,7 @@ interface Compiled {
   inserted?: NewDocument;
   readonly environment: QueryContext;
   readonly selection: DocumentQueryExecutor;
-  readonly update: Update | undefined;
+  readonly update: CompiledUpdate | undefined;
 }
 
 function compile(

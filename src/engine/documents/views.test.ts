@@ -4,7 +4,7 @@ import { drainCursor, documentOf, encodeObject } from "../../../test/support/doc
 import { documentsDatabase, hasMongoCode } from "../../../test/support/documents-database.ts";
 import type { DocumentsDatabase } from "../../../test/support/documents-database.ts";
 import { cpuWorkMeter } from "../../base/work-meter.ts";
-import { SYNC_ATTEMPT_WORK_MAX } from "../../mql/pauses.ts";
+import { UNYIELDING_WORK_UNITS_MAX } from "../../mql/pauses.ts";
 import { RealClock } from "../../ports/real-clock.ts";
 
 type Fields = Readonly<Record<string, unknown>>;
@@ -144,5 +144,5 @@ test("distinct on a view can pause inside of a large value", async (t) => {
   });
   clock.monotonic();
   assert.equal(values.length, 1);
-  assert.ok(most < SYNC_ATTEMPT_WORK_MAX, `${most} units`);
+  assert.ok(most < UNYIELDING_WORK_UNITS_MAX, `${most} units`);
 });

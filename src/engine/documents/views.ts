@@ -6,7 +6,7 @@ import { areEqual } from "../../bson/compare.ts";
 import type { BsonArray, BsonDocument, BsonValue } from "../../bson/types.ts";
 import { readDocument } from "../../bson/read.ts";
 import { withCollationDefaults } from "../../mql/full-collation.ts";
-import { mongoCodeOf, mongoCodes, mqlError } from "../../mql/mql-error.ts";
+import { mongoCodeOf, mongoErrorCodes, mqlError } from "../../mql/mql-error.ts";
 import { compilePipeline } from "../../mql/pipeline/compile-pipeline.ts";
 import type { Bucket } from "../../models/documents/bucket.ts";
 import type { ReadView } from "../../store/base-tree.ts";
@@ -85,7 +85,7 @@ export function expandView(
 
 /** Whether a request was refused because its bucket is a view. */
 export function isNotSupportedOnView(error: unknown): boolean {
-  return mongoCodeOf(error) === mongoCodes.CommandNotSupportedOnView;
+  return mongoCodeOf(error) === mongoErrorCodes.CommandNotSupportedOnView;
 }
 
 /** Converts a find request to an aggregation, and appends the stages in `last`. */

@@ -10,10 +10,10 @@ import { isArray, isDocument } from "../../bson/types.ts";
 import type { BsonArray, BsonDocument, BsonValue } from "../../bson/types.ts";
 import { encodeDocument } from "../../bson/write.ts";
 import { compileExpression } from "../../mql/expression/compile-expression.ts";
-import { topLevelValue, toDecoded } from "../../mql/mql-document.ts";
+import { topLevelValue, toDecodedDocument } from "../../mql/mql-document.ts";
 import { mqlError } from "../../mql/mql-error.ts";
-import { computeYieldingIfSlow, unfinished } from "../../mql/pauses.ts";
-import type { PipelineEnd } from "../../mql/pipeline/pipeline.ts";
+import { computeYieldingIfSlow, workBudgetExceeded } from "../../mql/pauses.ts";
+import type { PipelineOutputSpec } from "../../mql/pipeline/pipeline.ts";
 import type { QueryContext } from "../../mql/query-context.ts";
 import type { Pausable } from "../../mql/steps.ts";
 import { compileUpdate } from "../../mql/update/compile-update.ts";
@@ -43,7 +43,7 @@ const DROP_RETRY_MS = 500;
 
 export interface PipelineOutput {
   readonly reader: TimeSlicedReader<Buffer>;
-  readonly end: PipelineEnd;
+  readonly end: PipelineOutputSpec;
   readonly environment: QueryContext;
   readonly skipsValidator: boolean | undefined;
   readonly newIds?: IdUniquenessCheck | undefined;
@@ -157,7 +157,7 @@ class OutWriter implements ResultWriter {
   #filled = "";
   #settings = defaultBucketSettings;
 
-  constructor(target: Target, { into }: PipelineEnd) {
+  constructor(target: Target, { into }: PipelineOutputSpec) {
     this.#target = target;
     this.#name = into.collection;
   }
@@ -252,7 +252,7 @@ class MergeWriter implements ResultWriter {
   readonly #argument: BsonDocument;
   readonly #on: readonly string[];
 
-  constructor(target: Target, { into, argument }: PipelineEnd) {
+  constructor(target: Target, { into, argument }: PipelineOutputSpec) {
     this.#target = target;
     this.#name = into.collection;
     this.#argument = argument;
@@ -339,7 +339,7 @@ class MergeWriter implements ResultWriter {
       if (result) validatorOf(bucket, skipsValidator)?.prepare(result.document, replaced);
       return result;
     });
-    if (merged === unfinished) return false;
+    if (merged === workBudgetExceeded) return false;
     if (merged === undefined) return true;
     if (replaced === undefined) {
       writer.insert(merged.document);
@@ -351,7 +351,7 @@ class MergeWriter implements ResultWriter {
   #filterFor(document: Buffer): BsonDocument {
     const filter = new Map<string, BsonValue>();
     for (const path of this.#on) {
-      let value: BsonValue | undefined = toDecoded(document);
+      let value: BsonValue | undefined = toDecodedDocument(document);
       for (const name of path.split(".")) value = isDocument(value) ? value.get(name) : undefined;
       if (value === undefined || value === null || isArray(value)) {
         const text =
@@ -378,7 +378,7 @@ class MergeWriter implements ResultWriter {
     const id = topLevelValue(old, "_id") as BsonValue;
     if (isArray(action)) {
       const { environment } = this.#target;
-      const own = { ...this.#variables(document), new: toDecoded(document) };
+      const own = { ...this.#variables(document), new: toDecodedDocument(document) };
       const variables = new Map([...(environment.variables ?? []), ...Object.entries(own)]);
       const update = compileUpdate(action as BsonArray, {
         ...environment,
@@ -389,8 +389,8 @@ class MergeWriter implements ResultWriter {
     }
     const ownId = topLevelValue(given, "_id");
     if (ownId !== undefined && !areEqual(ownId, id)) throw mqlError("ImmutableField", changedId);
-    const base = action === "replace" ? new Map<string, BsonValue>() : toDecoded(old);
-    const merged = new Map([["_id", id] as const, ...base, ...toDecoded(document)]);
+    const base = action === "replace" ? new Map<string, BsonValue>() : toDecodedDocument(old);
+    const merged = new Map([["_id", id] as const, ...base, ...toDecodedDocument(document)]);
     merged.set("_id", id);
     return { document: encodeDocument(merged) };
   }

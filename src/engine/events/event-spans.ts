@@ -6,11 +6,11 @@ import { SpanKind } from "@opentelemetry/api";
 import type { Attributes } from "@opentelemetry/api";
 import { TOPIC_CHARACTERS_MAX } from "../../models/events/messages/event-error.ts";
 import {
-  contextWithParent,
-  isInServerRequest,
+  contextWithParentSpan,
+  isInTracedServerRequest,
   parseTraceContext,
 } from "../../ports/trace-context.ts";
-import { inSpan, isTracing } from "../../ports/tracing.ts";
+import { runInSpan, isTracing } from "../../ports/tracing.ts";
 import type { AnyEventInput, EventDelivery } from "./events-api.ts";
 
 /** Runs a publish in a producer span, except on a server, where the request already has a span. */
@@ -18,14 +18,14 @@ export function runInPublishSpan<T>(
   given: AnyEventInput | readonly AnyEventInput[],
   publish: () => Promise<T>,
 ): Promise<T> {
-  if (!isTracing() || isInServerRequest()) return publish();
+  if (!isTracing() || isInTracedServerRequest()) return publish();
   const topic = topicOf([given].flat());
   const attributes = {
     ...messaging("send", topic),
     ...(Array.isArray(given) && { "messaging.batch.message_count": given.length }),
   };
   const name = topic === undefined ? "send" : `send ${topic}`;
-  return inSpan(name, { kind: SpanKind.PRODUCER, attributes }, publish);
+  return runInSpan(name, { kind: SpanKind.PRODUCER, attributes }, publish);
 }
 
 /** Runs a handler in a span, which continues the trace of the event's publish if it has one. */
@@ -45,11 +45,11 @@ export function runInHandlerSpan(
   const links = published === undefined ? [] : [{ context: published }];
   const options = {
     kind: SpanKind.CONSUMER,
-    parent: contextWithParent(published),
+    parent: contextWithParentSpan(published),
     attributes,
     links,
   };
-  return inSpan(`process ${event.topic}`, options, handle);
+  return runInSpan(`process ${event.topic}`, options, handle);
 }
 
 function messaging(operation: "send" | "process", topic: string | undefined): Attributes {

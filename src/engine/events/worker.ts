@@ -15,7 +15,7 @@ import {
 import { WORKER_GROUP_NAME_DEFAULT } from "../../models/events/results/event-results.ts";
 import { checkTextSize, RESULT_BYTES_MAX } from "../../models/events/results/result-row.ts";
 import type { Clock, Timer } from "../../ports/clock.ts";
-import { isTracing, untraced } from "../../ports/tracing.ts";
+import { isTracing, detachFromTrace } from "../../ports/tracing.ts";
 import { checkShape, objectWithFields, numberShape, optional } from "../common/shape.ts";
 import { checkDelay } from "./check-delay.ts";
 import type { PullSubscription, InProgressDelivery } from "./event-source.ts";
@@ -68,8 +68,8 @@ export class Worker implements EventWorker {
     this.#parts = parts;
     this.#concurrency = checkOptions(options, handler);
     // The worker outlives the caller's trace span, so it must not inherit it.
-    this.#source = untraced(() => this.#subscribe())();
-    this.done = untraced(() => this.#work())();
+    this.#source = detachFromTrace(() => this.#subscribe())();
+    this.done = detachFromTrace(() => this.#work())();
   }
 
   get running(): number {

@@ -6,7 +6,7 @@ import type { Key } from "../../base/key.ts";
 import { findLiveKeyHeader } from "../../models/keys/keys.ts";
 import type { KeyOperationContext } from "../../models/keys/keys.ts";
 import type { Clock } from "../../ports/clock.ts";
-import { onNextTick } from "../../ports/machine-time.ts";
+import { runOnNextLoopTick } from "../../ports/machine-time.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
@@ -68,7 +68,7 @@ async function* scan(target: Target, options: KeyScanOptions): AsyncGenerator<Bu
     yield* page.keys;
     from = page.next;
     // Reading rows from memory never waits, so yield to the event loop after each page.
-    if (from !== undefined) await new Promise<void>((resolve) => onNextTick(resolve));
+    if (from !== undefined) await new Promise<void>((resolve) => runOnNextLoopTick(resolve));
   }
 }
 

@@ -7,7 +7,7 @@
  * by failing after the transaction function has returned.
  */
 import { CronosError } from "../../base/errors.ts";
-import { afterPromises } from "../../ports/machine-time.ts";
+import { runAfterMicrotasks } from "../../ports/machine-time.ts";
 
 /** The promise of one call, which records whether it has been awaited. */
 class AwaitTrackingPromise<T> extends Promise<T> {
@@ -100,7 +100,7 @@ export class TransactionCallTracker {
       await Promise.all(Array.from(this.#open, (one) => one.settled()));
       // Let pending promise callbacks run, because an async helper that awaited these calls may
       // make another.
-      await new Promise<void>(afterPromises);
+      await new Promise<void>(runAfterMicrotasks);
     }
     if (this.#failure !== undefined) throw this.#failure.reason;
   }

@@ -22,7 +22,7 @@ import { RealClock } from "../../ports/real-clock.ts";
 import { RealDisk } from "../../ports/real-disk.ts";
 import { RealRandom } from "../../ports/real-random.ts";
 import { SimulatedClock } from "../../ports/simulated-clock.ts";
-import { untraced } from "../../ports/tracing.ts";
+import { detachFromTrace } from "../../ports/tracing.ts";
 import type { BaseTree, ReadView } from "../../store/base-tree.ts";
 import { openMemoryTree } from "../../store/memory/memory-tree.ts";
 import { SpillFileManager } from "../common/spill-files.ts";
@@ -105,9 +105,10 @@ export async function open(path: string, options: OpenOptions = {}): Promise<Eng
     const text = `Clock must be "real" or "simulated": got ${String(time)}`;
     throw new CronosError("INVALID_ARGUMENT", text);
   }
-  if (time === "real") return untraced(() => openWithClock(new RealClock(), path, options))();
+  if (time === "real")
+    return detachFromTrace(() => openWithClock(new RealClock(), path, options))();
   const clock = new SimulatedClock(new RealClock().now());
-  const engine = await untraced(() => openWithClock(clock, path, options))();
+  const engine = await detachFromTrace(() => openWithClock(clock, path, options))();
   return Object.assign(engine, { clock });
 }
 

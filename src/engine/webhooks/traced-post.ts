@@ -8,7 +8,7 @@ import {
   formatTraceFields,
 } from "../../ports/trace-context.ts";
 import type { TraceCarrier } from "../../ports/trace-context.ts";
-import { inSpan, isTracing } from "../../ports/tracing.ts";
+import { runInSpan, isTracing } from "../../ports/tracing.ts";
 import type { WebhookSender, WebhookHttpRequest, WebhookHttpResponse } from "./webhook.ts";
 
 export function postWithTraceContext(
@@ -31,7 +31,7 @@ export function postWithTraceContext(
     "server.address": hostname,
     "server.port": Number(port || (protocol === "https:" ? 443 : 80)),
   };
-  return inSpan("POST", { kind: SpanKind.CLIENT, attributes }, async (span) => {
+  return runInSpan("POST", { kind: SpanKind.CLIENT, attributes }, async (span) => {
     const answer = await send();
     span.setAttribute("http.response.status_code", answer.status);
     if (answer.status < 300) return answer;

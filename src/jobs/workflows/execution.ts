@@ -12,7 +12,7 @@ import { checkIdFormat } from "../../engine/events/batch-queries.ts";
 import type { EventDelivery } from "../../engine/events/events-api.ts";
 import type { DatabaseClock } from "../../engine/library/database-api.ts";
 import { INDEFINITE_DUE_TIME } from "../../models/events/messages/schedule-time.ts";
-import { afterPromises } from "../../ports/machine-time.ts";
+import { runAfterMicrotasks } from "../../ports/machine-time.ts";
 import type { Awaitable, JobStore, JobTransaction } from "../job-store.ts";
 import { resolveAwaitables, chainAwaitable } from "../job-store.ts";
 import { fromJson } from "../json-values.ts";
@@ -101,7 +101,7 @@ export class WorkflowExecution {
     const runner = this.#runner;
     const startedAt = this.#now();
     for (;;) {
-      await new Promise<void>((resolve) => afterPromises(resolve));
+      await new Promise<void>((resolve) => runAfterMicrotasks(resolve));
       this.#hasChanged = false;
       this.#parts.event.signal.throwIfAborted();
       const outcome = this.#outcome;

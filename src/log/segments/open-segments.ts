@@ -4,7 +4,7 @@
  */
 import type { Disk } from "../../ports/disk.ts";
 import { epoch } from "../../base/ids.ts";
-import { changeAndSync, withReadOnlyFile } from "../../ports/whole-file.ts";
+import { modifyFileAndSync, withReadOnlyFile } from "../../ports/whole-file.ts";
 import { isAllZeros } from "../record.ts";
 import { checkLogNotTruncated, LogEndFile, readLogEndIndex } from "./log-end.ts";
 import {
@@ -184,7 +184,7 @@ async function resume(
   if (tail.isTorn) {
     tornTail = { file: path, offset, bytesCut };
     size = offset;
-    await changeAndSync(disk, path, (file) => file.truncate(offset));
+    await modifyFileAndSync(disk, path, (file) => file.truncate(offset));
   }
   const segmentFile = { path, header, offset, size };
   const writer = await SegmentWriter.resume(disk, segmentFile, found.writer);

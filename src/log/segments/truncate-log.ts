@@ -12,7 +12,7 @@
  */
 import type { Disk } from "../../ports/disk.ts";
 import type { Random } from "../../ports/random.ts";
-import { changeAndSync } from "../../ports/whole-file.ts";
+import { modifyFileAndSync } from "../../ports/whole-file.ts";
 import { createEmptyLogAfter } from "./begin-log.ts";
 import { listSegmentFiles } from "./log-directory.ts";
 import { LogEndFile, describeMissingLogEnd, readLogEndIndex } from "./log-end.ts";
@@ -131,5 +131,5 @@ async function removeFrom(
     await disk.syncDirectory(directory);
     if (path === file) return;
   }
-  await changeAndSync(disk, file, (cut) => cut.truncate(offset));
+  await modifyFileAndSync(disk, file, (cut) => cut.truncate(offset));
 }

@@ -13,7 +13,7 @@ import { asBuffer } from "../../base/as-buffer.ts";
 import { keyFromBytes, keyToBytes, encodeKeyU48, readKeyU48 } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
 import type { BsonDocument } from "../../bson/types.ts";
-import type { Steps } from "../../mql/steps.ts";
+import type { PausableIterable } from "../../mql/steps.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import { indexDirectionOf } from "./bucket.ts";
@@ -79,7 +79,7 @@ export function* idsInInsertionOrder(
   view: ReadView,
   bucketId: number,
   reverse = false,
-): Steps<Key> {
+): PausableIterable<Key> {
   const state = stateOf(view, bucketId);
   const head = cappedOrderPrefix(bucketId);
   if (!reverse) yield* oldIds(view, bucketId, { ...state, reverse });
@@ -97,7 +97,7 @@ function* oldIds(
   view: ReadView,
   bucketId: number,
   { oldCount, oldFrom, reverse }: State & { readonly reverse: boolean },
-): Steps<Key> {
+): PausableIterable<Key> {
   if (oldCount === 0) return;
   const head = documentRowPrefix(bucketId);
   const positions = cappedPositionPrefix(bucketId);

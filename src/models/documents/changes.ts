@@ -7,7 +7,7 @@ import { ElementCursor, readDocument, readField } from "../../bson/read.ts";
 import { Binary, BsonDate, isDocument } from "../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../bson/types.ts";
 import { encodeDocument } from "../../bson/write.ts";
-import type { PathParts } from "../../mql/update/described-path.ts";
+import type { PathSegments } from "../../mql/update/described-path.ts";
 import type { UpdateDescription } from "../../mql/update/update.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
@@ -252,7 +252,7 @@ function descriptionOf(value: BsonValue | undefined): UpdateDescription | undefi
     BsonDocument,
     readonly string[],
     readonly (readonly [string, number])[],
-    ReadonlyMap<string, PathParts>?,
+    ReadonlyMap<string, PathSegments>?,
   ];
   return {
     updatedFields: isDocument(updated) ? updated : new Map(),

@@ -5,7 +5,7 @@
 import { asBuffer } from "../../base/as-buffer.ts";
 import type { Key } from "../../base/key.ts";
 import { computeYieldingIfSlow } from "../../mql/pauses.ts";
-import type { Steps } from "../../mql/steps.ts";
+import type { PausableIterable } from "../../mql/steps.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import { compiledRulesOfBucket } from "./bucket-rules.ts";
 import type { CompiledIndexRules } from "./bucket-rules.ts";
@@ -46,7 +46,10 @@ interface Expected {
 }
 
 /** Checks a bucket incrementally and yields the result as the last step. */
-export function* checkBucketIntegrity(view: ReadView, bucket: Bucket): Steps<BucketCheckResult> {
+export function* checkBucketIntegrity(
+  view: ReadView,
+  bucket: Bucket,
+): PausableIterable<BucketCheckResult> {
   const rules = compiledRulesOfBucket(bucket);
   const expected = rules.withEntries
     .filter(({ index }) => index.state === "ready")

@@ -5,7 +5,7 @@ import { compileFilter } from "../../mql/filter/compile-filter.ts";
 import type { FilterNode } from "../../mql/filter/filter-node.ts";
 import { withCollationDefaults } from "../../mql/full-collation.ts";
 import { mqlError } from "../../mql/mql-error.ts";
-import { showValue } from "../../mql/show-value.ts";
+import { formatValueForError } from "../../mql/show-value.ts";
 import { indexDirectionOf, indexFieldsOf } from "./bucket.ts";
 import type { Bucket, Index } from "./bucket.ts";
 import { hasIdenticalIndex } from "./index-conflict.ts";
@@ -134,7 +134,7 @@ function checkKey(key: BsonDocument): void {
     if (number === undefined || number === 0 || Number.isNaN(number)) {
       const text = "Values in v:2 index key pattern cannot be of type";
       const allowed = "Only numbers > 0, numbers < 0, and strings are allowed.";
-      const shown = `${text} ${showValue(direction)} for ${path}. ${allowed}`;
+      const shown = `${text} ${formatValueForError(direction)} for ${path}. ${allowed}`;
       throw mqlError("CannotCreateIndex", shown);
     }
   }
@@ -143,7 +143,10 @@ function checkKey(key: BsonDocument): void {
 function checkExpiry(key: BsonDocument, seconds: number): void {
   if (key.size > 1) {
     const text = "TTL indexes are single-field indexes, compound indexes do not support TTL.";
-    throw mqlError("CannotCreateIndex", `${text} Error in specification ${showValue(key)}`);
+    throw mqlError(
+      "CannotCreateIndex",
+      `${text} Error in specification ${formatValueForError(key)}`,
+    );
   }
   if (seconds >= 0 && seconds <= EXPIRE_MAX) return;
   const text = `TTL index 'expireAfterSeconds' must be from 0 to ${EXPIRE_MAX}: it is ${seconds}`;
@@ -152,7 +155,7 @@ function checkExpiry(key: BsonDocument, seconds: number): void {
 
 function checkTextCollation(collation: BsonDocument | undefined): void {
   if (collation === undefined) return;
-  const shown = showValue(withCollationDefaults(collation), SHOWN_MAX);
+  const shown = formatValueForError(withCollationDefaults(collation), SHOWN_MAX);
   throw mqlError("CannotCreateIndex", `Index type 'text' does not support collation: ${shown}`);
 }
 
@@ -163,7 +166,7 @@ function checkPartial({ partialFilter, isSparse }: IndexDefinition): void {
   }
   const { node } = compileFilter(partialFilter as BsonDocument, { now: 0 });
   if (canBePartial(node)) return;
-  const shown = showValue(partialFilter as BsonDocument);
+  const shown = formatValueForError(partialFilter as BsonDocument);
   throw mqlError("CannotCreateIndex", `Expression not supported in partial index: ${shown}`);
 }
 

@@ -6,7 +6,7 @@
 import { must } from "../../base/assert.ts";
 import type { Key } from "../../base/key.ts";
 import { readField } from "../../bson/read.ts";
-import { showValue } from "../../mql/show-value.ts";
+import { formatValueForError } from "../../mql/show-value.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import { namespacePathsById } from "../namespaces/namespaces.ts";
 import { readDocumentByIdKey } from "./bucket-writer.ts";
@@ -41,7 +41,7 @@ export function bucketsDividedByNonIdKey(meta: ReadView): Bucket[] {
 }
 
 export function formatDocumentId(document: Buffer): string {
-  return showValue(readField(document, "_id") ?? null);
+  return formatValueForError(readField(document, "_id") ?? null);
 }
 
 /**

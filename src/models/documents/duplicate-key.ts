@@ -2,7 +2,7 @@
 import type { CronosError } from "../../base/errors.ts";
 import type { BsonDocument, BsonValue } from "../../bson/types.ts";
 import { mqlError } from "../../mql/mql-error.ts";
-import { showValue } from "../../mql/show-value.ts";
+import { formatValueForError } from "../../mql/show-value.ts";
 
 export interface DuplicateEntry {
   readonly index: string;
@@ -19,7 +19,7 @@ export function duplicateKeyError(
   let at = 0;
   for (const path of pattern.keys()) keyValue.set(path, values[at++] ?? null);
   const text = `E11000 duplicate key error collection: ${collection} index: ${index}`;
-  const shown = showValue(keyValue, Number.POSITIVE_INFINITY);
+  const shown = formatValueForError(keyValue, Number.POSITIVE_INFINITY);
   return mqlError("DuplicateKey", `${text} dup key: ${shown}`, {
     kind: "ALREADY_EXISTS",
     details: { index, keyPattern: pattern, keyValue },

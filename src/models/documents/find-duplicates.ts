@@ -2,7 +2,7 @@
 import type { Key } from "../../base/key.ts";
 import { readField } from "../../bson/read.ts";
 import type { BsonValue } from "../../bson/types.ts";
-import type { Steps } from "../../mql/steps.ts";
+import type { PausableIterable } from "../../mql/steps.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import { readDocumentByIdKey } from "./bucket-writer.ts";
 import { indexEntryPrefix, idKeyOffsetInIndexEntry, rowRangeOfPrefix } from "./rows.ts";
@@ -19,7 +19,7 @@ export interface DuplicateKeyDocument {
 export function* findDuplicates(
   view: ReadView,
   { bucketId, indexId }: { readonly bucketId: number; readonly indexId: number },
-): Steps<DuplicateKeyDocument> {
+): PausableIterable<DuplicateKeyDocument> {
   const duplicate = (idKey: Key, isFirst: boolean): DuplicateKeyDocument => {
     const document = readDocumentByIdKey(view, bucketId, idKey);
     return { id: (document && readField(document, "_id")) ?? null, isFirst };

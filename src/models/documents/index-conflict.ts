@@ -6,7 +6,7 @@ import type { BsonDocument, BsonValue } from "../../bson/types.ts";
 import { withCollationDefaults } from "../../mql/full-collation.ts";
 import { mqlError } from "../../mql/mql-error.ts";
 import type { MongoCodeName } from "../../mql/mql-error.ts";
-import { showValue } from "../../mql/show-value.ts";
+import { formatValueForError } from "../../mql/show-value.ts";
 import type { Bucket, Index } from "./bucket.ts";
 import { isTextKeyPattern } from "./text-definition.ts";
 
@@ -101,5 +101,5 @@ function formatIndex(index: NewIndex): string {
   const specification: BsonDocument = new Map(
     Object.entries(fields).filter((field): field is [string, BsonValue] => field[1] !== undefined),
   );
-  return showValue(specification, SHOWN_MAX);
+  return formatValueForError(specification, SHOWN_MAX);
 }

@@ -1,6 +1,6 @@
 /** The checks that keep each document of a bucket on exactly one shard. */
 import { mqlError } from "../../mql/mql-error.ts";
-import { showValue } from "../../mql/show-value.ts";
+import { formatValueForError } from "../../mql/show-value.ts";
 import type { Bucket } from "./bucket.ts";
 import { bucketMovedError, placementOf, shardKeyOf, shardOfSlot } from "./placement.ts";
 import type { BucketShardLayout } from "./placement.ts";
@@ -25,7 +25,7 @@ export function checkBucketShardLayout(bucket: Bucket, layout: BucketShardLayout
   if (layout.key === undefined) return;
   const key = shardKeyOf(layout);
   if (key.paths.length > 1 && key.paths.includes("_id")) {
-    const text = `Invalid shard key ${showValue(layout.key)}: _id must be its only field`;
+    const text = `Invalid shard key ${formatValueForError(layout.key)}: _id must be its only field`;
     throw mqlError("BadValue", text);
   }
   for (const index of indexes) if (index.isUnique || index.preparesUnique) key.checkUnique(index);

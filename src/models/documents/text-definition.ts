@@ -5,9 +5,9 @@
 import { toDouble } from "../../bson/arithmetic.ts";
 import { isDocument, isNumeric, typeNameOfValue } from "../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../bson/types.ts";
-import { isLanguage } from "../../mql/filter/text/words.ts";
+import { isTextSearchLanguage } from "../../mql/filter/text/words.ts";
 import { mqlError } from "../../mql/mql-error.ts";
-import { showValue } from "../../mql/show-value.ts";
+import { formatValueForError } from "../../mql/show-value.ts";
 
 interface Definition {
   readonly key: BsonDocument;
@@ -88,14 +88,14 @@ export function checkTextIndex({ key, others }: Definition): void {
   }
   checkWeights(others?.get("weights"), key.has("_fts"));
   const options = normalizeIndexDefinition({ key, others }).others as BsonDocument;
-  if (!isLanguage(String(options.get("default_language")))) {
+  if (!isTextSearchLanguage(String(options.get("default_language")))) {
     throw refuse("default_language is not valid");
   }
   const field = String(options.get("language_override"));
   if (field === "" || field.startsWith("$")) throw refuse("language_override is not valid");
   const version = options.get("textIndexVersion") as BsonValue;
   if (isNumeric(version) && [1, 2, 3].includes(toDouble(version))) return;
-  throw refuse(`bad textIndexVersion: ${showValue(version)}`);
+  throw refuse(`bad textIndexVersion: ${formatValueForError(version)}`);
 }
 
 function checkWeights(weights: BsonValue | undefined, isNeeded: boolean): void {
@@ -112,7 +112,7 @@ function checkWeights(weights: BsonValue | undefined, isNeeded: boolean): void {
     const number = toDouble(weight);
     if (!(number > 0 && number < WEIGHT_MAX)) {
       const text = `text index weight must be in the exclusive interval (0,${WEIGHT_MAX})`;
-      throw refuse(`${text} but found: ${showValue(weight)}`);
+      throw refuse(`${text} but found: ${formatValueForError(weight)}`);
     }
     if (path !== "$**" && path.split(".").some((name) => name.startsWith("$"))) {
       throw refuse("weight cannot have path component with $ prefix");

@@ -10,7 +10,7 @@ import { findElement } from "../../bson/read.ts";
 import { computeYieldingIfSlow } from "../pauses.ts";
 import { shouldYieldAfterDocument } from "../pipeline/stage.ts";
 import type { SortKey, SortOrder } from "../sort-order.ts";
-import type { Steps, Pausable } from "../steps.ts";
+import type { PausableIterable, Pausable } from "../steps.ts";
 
 type Part = Iterator<Buffer | undefined>;
 
@@ -39,9 +39,9 @@ const idName = Buffer.from("_id");
 const ID_BYTES_MAX = 1024;
 
 export function* mergeShardResults(
-  parts: readonly Steps<Buffer>[],
+  parts: readonly PausableIterable<Buffer>[],
   { order, isReversed = false }: ShardResultSortOrder,
-): Steps<Buffer> {
+): PausableIterable<Buffer> {
   const sign = isReversed ? -1 : 1;
   const heads = new Heap<Head>((a, b) => {
     return (order?.compare(a.key, b.key) || sign * compareKeys(a.id, b.id)) < 0;

@@ -18,7 +18,7 @@ import type { Collation } from "../collation.ts";
 import type { FilterNode } from "../filter/filter-node.ts";
 import { mqlError } from "../mql-error.ts";
 import { parseFieldPath } from "../pipeline/field-path.ts";
-import { showValue } from "../show-value.ts";
+import { formatValueForError } from "../show-value.ts";
 
 /** The maximum number of fields in a shard key, which is the same as for an index. */
 const FIELDS_MAX = 32;
@@ -39,7 +39,7 @@ export class ShardKey {
     const areValid = [...spec.values()].every((kind) => kind === "hashed" || areEqual(kind, 1));
     if (!areValid || spec.size === 0 || spec.size > FIELDS_MAX) {
       const expected = `expected 1 to ${FIELDS_MAX} fields, each with 1 or "hashed"`;
-      throw mqlError("BadValue", `Invalid shard key ${showValue(spec)}: ${expected}`);
+      throw mqlError("BadValue", `Invalid shard key ${formatValueForError(spec)}: ${expected}`);
     }
     this.#spec = spec;
     this.paths = [...spec.keys()];
@@ -88,8 +88,8 @@ export class ShardKey {
     const fields = [...index.key.keys()];
     const begins = this.paths.every((path, at) => fields[at] === path);
     if (begins && index.collation === undefined) return;
-    const rule = `must begin with the shard key ${showValue(this.#spec)} and have no collation`;
-    throw mqlError("CannotCreateIndex", `Unique index ${showValue(index.key)} ${rule}`);
+    const rule = `must begin with the shard key ${formatValueForError(this.#spec)} and have no collation`;
+    throw mqlError("CannotCreateIndex", `Unique index ${formatValueForError(index.key)} ${rule}`);
   }
 }
 

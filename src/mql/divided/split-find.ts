@@ -10,10 +10,10 @@ import { compileSort } from "../compile-sort.ts";
 import { compileFilter } from "../filter/compile-filter.ts";
 import type { FilterNode } from "../filter/filter-node.ts";
 import { mapDocuments } from "../pipeline/each-document.ts";
-import { topLevelName } from "../pipeline/filter-fields.ts";
+import { topLevelFieldName } from "../pipeline/filter-fields.ts";
 import type { QueryContext } from "../query-context.ts";
 import { skipAndLimit } from "../steps.ts";
-import type { Steps } from "../steps.ts";
+import type { PausableIterable } from "../steps.ts";
 import { mergeShardResults } from "./merge-parts.ts";
 
 export interface ShardFindRequest {
@@ -34,7 +34,7 @@ export interface ShardedFindPlan {
   readonly part: ShardFindRequest;
   /** The parsed filter, from which ShardKey.slotsOf() selects the hash slots to query. */
   readonly filter: FilterNode;
-  readonly merge: (parts: readonly Steps<Buffer>[]) => Steps<Buffer>;
+  readonly merge: (parts: readonly PausableIterable<Buffer>[]) => PausableIterable<Buffer>;
 }
 
 const byDistance = bsonDocumentFromFields({
@@ -79,7 +79,7 @@ function projectionOf(
   fields: ReadonlySet<string>,
   sort: BsonDocument = new Map(),
 ): BsonDocument | undefined {
-  const names = ["_id", ...fields, ...Array.from(sort.keys(), topLevelName)];
+  const names = ["_id", ...fields, ...Array.from(sort.keys(), topLevelFieldName)];
   const hasMetadata = [...sort.values()].some(isDocument);
   if (hasMetadata || names.some((name) => /^$|^\$|[.\0]/.test(name))) return undefined;
   return new Map(names.map((name) => [name, 1]));

@@ -11,32 +11,36 @@ import { bsonDocumentFromFields } from "../../bson/types.ts";
 import type { BsonArray, BsonDocument, BsonValue } from "../../bson/types.ts";
 import { compileFilter } from "../filter/compile-filter.ts";
 import type { FilterNode } from "../filter/filter-node.ts";
-import { toEncoded } from "../mql-document.ts";
+import { toEncodedDocument } from "../mql-document.ts";
 import type { MqlDocument } from "../mql-document.ts";
 import { compilePipeline } from "../pipeline/compile-pipeline.ts";
 import { hasTextSearch } from "../pipeline/filter-fields.ts";
 import { parseStages } from "../pipeline/parse-stages.ts";
-import type { Pipeline, PipelineEnd, PipelineSources } from "../pipeline/pipeline.ts";
-import { scoredDocument } from "../pipeline/stages/vector-search.ts";
+import type {
+  Pipeline,
+  PipelineOutputSpec,
+  ForeignCollectionReader,
+} from "../pipeline/pipeline.ts";
+import { wrapDocumentWithScore } from "../pipeline/stages/vector-search.ts";
 import type { QueryContext } from "../query-context.ts";
-import type { Steps } from "../steps.ts";
+import type { PausableIterable } from "../steps.ts";
 import { splitGroupStage } from "./partial-group.ts";
 import { planShardedFind } from "./split-find.ts";
 import type { ShardFindRequest, CrossShardFindRequest } from "./split-find.ts";
 
-type Parts = readonly Steps<Buffer>[];
+type Parts = readonly PausableIterable<Buffer>[];
 
 export interface ShardedPipelinePlan {
   /** The request for each shard. */
   readonly part: ShardFindRequest | { readonly pipeline: BsonArray };
   /** The parsed filter, from which ShardKey.slotsOf() selects the hash slots to query. */
   readonly filter: FilterNode;
-  readonly end: PipelineEnd | undefined;
-  readonly merge: (parts: Parts, sources: PipelineSources) => Steps<Buffer>;
+  readonly end: PipelineOutputSpec | undefined;
+  readonly merge: (parts: Parts, sources: ForeignCollectionReader) => PausableIterable<Buffer>;
 }
 
 interface Halves extends Pick<ShardedPipelinePlan, "part"> {
-  readonly input: (parts: Parts) => Steps<MqlDocument>;
+  readonly input: (parts: Parts) => PausableIterable<MqlDocument>;
   readonly rest: Pipeline;
 }
 
@@ -66,7 +70,8 @@ export function planShardedPipeline(
     end,
     filter: compileFilter(filter, context).node,
     *merge(parts, sources) {
-      for (const document of rest.run(input(parts), sources)) yield document && toEncoded(document);
+      for (const document of rest.run(input(parts), sources))
+        yield document && toEncodedDocument(document);
     },
   };
 }
@@ -134,5 +139,5 @@ function splitVectorSearch(
 function unwrapped(result: Buffer): BsonDocument {
   const { at, end } = findElement(result, 0, Buffer.from("found")) as RawValue;
   const score = toDouble(readField(result, "score") as BsonNumber);
-  return scoredDocument(score, result.subarray(at, end));
+  return wrapDocumentWithScore(score, result.subarray(at, end));
 }

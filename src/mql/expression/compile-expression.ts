@@ -9,7 +9,7 @@ import { mqlError } from "../mql-error.ts";
 import { runOutsideResumableCall, interruptIfOverBudget, isInResumableCall } from "../pauses.ts";
 import { checkFieldName } from "../pipeline/field-path.ts";
 import type { QueryContext } from "../query-context.ts";
-import { showValue } from "../show-value.ts";
+import { formatValueForError } from "../show-value.ts";
 import type { Expression } from "./expression.ts";
 import { createCompositeExpression, constantExpression } from "./operator.ts";
 import type { OperatorCompiler } from "./operator.ts";
@@ -75,7 +75,7 @@ function compileDocument(value: BsonDocument, scope: ExpressionScope): Expressio
   if (first?.[0].startsWith("$") === true) {
     if (value.size === 1) return compileOperator(first[0], first[1], scope);
     const text = "An object representing an expression must have exactly one field";
-    throw mqlError(15983, `${text}: ${showValue(value)}`);
+    throw mqlError(15983, `${text}: ${formatValueForError(value)}`);
   }
   const fields = [...value].map(([name, each]) => {
     checkName(name);

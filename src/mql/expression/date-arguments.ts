@@ -3,7 +3,7 @@ import { ZONED_TIME_MS_MAX } from "../../base/time-zone.ts";
 import type { TimeZone } from "../../base/time-zone.ts";
 import { BsonDate, ObjectId, Timestamp, typeNameOfValue } from "../../bson/types.ts";
 import { mqlError } from "../mql-error.ts";
-import { showValue } from "../show-value.ts";
+import { formatValueForError } from "../show-value.ts";
 import type { ValueOrMissing } from "./scope.ts";
 import { timeZoneOf } from "./time-zone.ts";
 
@@ -82,5 +82,5 @@ export function parseWeekdayArgument(value: ValueOrMissing, operator: string): n
   const weekday = weekdays.findIndex((day) => day === name || day.slice(0, 3) === name);
   if (weekday >= 0) return weekday;
   const text = `${operator} parameter 'startOfWeek' value cannot be recognized as a day of a week`;
-  throw mqlError(5439016, `${text}: ${showValue(value)}`);
+  throw mqlError(5439016, `${text}: ${formatValueForError(value)}`);
 }

@@ -4,7 +4,7 @@ import { toExactBigInt } from "../../bson/arithmetic.ts";
 import { isDocument, isNumeric } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import { mqlError } from "../mql-error.ts";
-import { showValue } from "../show-value.ts";
+import { formatValueForError } from "../show-value.ts";
 import type { Expression } from "./expression.ts";
 import type { ValueOrMissing } from "./scope.ts";
 
@@ -17,12 +17,12 @@ export const nAndInputParameterSpec = {
 export function parseElementCount(value: ValueOrMissing): number {
   if (!isNumeric(value)) {
     const text = "Value for 'n' must be of integral type, but found";
-    throw mqlError(5787902, `${text} ${showValue(value)}`);
+    throw mqlError(5787902, `${text} ${formatValueForError(value)}`);
   }
   const count = toExactBigInt(value);
   if (count === undefined || !isInt64(count)) {
     const text = "Value for 'n' must be of integral type, but found";
-    throw mqlError(5787903, `${text} ${showValue(value)}`);
+    throw mqlError(5787903, `${text} ${formatValueForError(value)}`);
   }
   if (count > 0n) return Number(count);
   throw mqlError(5787908, `'n' must be greater than 0, found ${count}`);

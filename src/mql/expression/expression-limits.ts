@@ -13,7 +13,11 @@ import {
 import { isArray } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import { mqlError } from "../mql-error.ts";
-import { interruptIfOverBudget, isInterruptible, trackRetainedBytes } from "../pauses.ts";
+import {
+  interruptIfOverBudget,
+  isCurrentCallInterruptible,
+  trackRetainedBytes,
+} from "../pauses.ts";
 
 /**
  * The maximum number of loop iterations per document when evaluation cannot yield to the event
@@ -80,7 +84,7 @@ export class ExpressionIterationBudget {
     interruptIfOverBudget();
     if (!this.#isCounted) return;
     this.#left -= rounds;
-    if (this.#left < 0 && !isInterruptible()) {
+    if (this.#left < 0 && !isCurrentCallInterruptible()) {
       throw mqlError("ExceededMemoryLimit", `Expression needs more than ${ITERATIONS_MAX} steps`);
     }
   }

@@ -9,12 +9,16 @@ import { bsonTypes, isArray, isDocument } from "../../bson/types.ts";
 import type { BsonArray, BsonDocument, BsonValue } from "../../bson/types.ts";
 import {
   mapElementsInterruptibly,
-  isLargeRaw,
+  isLargeRawValue,
   LARGE_VALUE_BYTES,
-  readInSteps,
+  decodeValueInSteps,
 } from "../large-values.ts";
 import type { MqlDocument } from "../mql-document.ts";
-import { interruptIfOverBudget, finishInterruptibly, shouldYieldToEventLoop } from "../pauses.ts";
+import {
+  interruptIfOverBudget,
+  finishOperatorInterruptibly,
+  shouldYieldToEventLoop,
+} from "../pauses.ts";
 import type { Pausable } from "../steps.ts";
 import type { ValueOrMissing } from "./scope.ts";
 
@@ -31,7 +35,7 @@ export class FieldPathReader {
     interruptIfOverBudget();
     if (!Buffer.isBuffer(document)) return this.#inDocument(document, 0);
     if (document.length > LARGE_VALUE_BYTES)
-      return finishInterruptibly(this.#inLarge(document, 0, 0));
+      return finishOperatorInterruptibly(this.#inLarge(document, 0, 0));
     return this.#inBytes(document, 0, 0);
   }
 
@@ -95,15 +99,15 @@ export class FieldPathReader {
     const found = findElement(bytes, at, this.#keys[depth] as Buffer);
     // Count the skipped bytes as work, because findElement() may have scanned many small fields.
     countCpuWork(((found?.at ?? bytes.length) - at) >> 6);
-    if (found === undefined || !isLargeRaw(found)) return this.#inBytes(bytes, at, depth);
-    if (depth === this.#names.length - 1) return yield* readInSteps(found);
+    if (found === undefined || !isLargeRawValue(found)) return this.#inBytes(bytes, at, depth);
+    if (depth === this.#names.length - 1) return yield* decodeValueInSteps(found);
     if (found.type === bsonTypes.document) return yield* this.#inLarge(bytes, found.at, depth + 1);
     const values: BsonValue[] = [];
     const elements = new ElementCursor(bytes, found.at);
     while (elements.next()) {
       if (shouldYieldToEventLoop()) yield undefined;
       if (elements.type !== bsonTypes.document) continue;
-      const value = isLargeRaw(elements)
+      const value = isLargeRawValue(elements)
         ? yield* this.#inLarge(bytes, elements.at, depth + 1)
         : this.#inBytes(bytes, elements.at, depth + 1);
       if (value !== undefined) values.push(value);

@@ -9,7 +9,7 @@ import type { Decimal128 } from "../../bson/types.ts";
 import { toBsonDouble } from "../../bson/types.ts";
 import { mqlError } from "../mql-error.ts";
 import { shouldYieldToEventLoop } from "../pauses.ts";
-import type { Steps } from "../steps.ts";
+import type { PausableIterable } from "../steps.ts";
 
 export interface InterpolationSeries {
   readonly count: number;
@@ -20,7 +20,9 @@ export interface InterpolationSeries {
 /**
  * Yields the values of a series, replacing each null between two numbers by linear interpolation.
  */
-export function* interpolateNulls(series: InterpolationSeries): Steps<BsonNumber | null> {
+export function* interpolateNulls(
+  series: InterpolationSeries,
+): PausableIterable<BsonNumber | null> {
   let left = -1;
   for (let right = 0; right < series.count; right++) {
     if (shouldYieldToEventLoop()) yield undefined;

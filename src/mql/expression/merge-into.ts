@@ -3,7 +3,7 @@ import { countCpuWork } from "../../base/work-meter.ts";
 import { isDocument, typeNameOfValue } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import { mqlError } from "../mql-error.ts";
-import { showValue } from "../show-value.ts";
+import { formatValueForError } from "../show-value.ts";
 import { isNullish } from "./scope.ts";
 import type { ValueOrMissing } from "./scope.ts";
 
@@ -18,7 +18,10 @@ export function mergeDocumentFieldsInto(
   if (isNullish(value)) return;
   if (!isDocument(value)) {
     const text = "$mergeObjects requires object inputs, but input";
-    throw mqlError(40400, `${text} ${showValue(value)} is of type ${typeNameOfValue(value)}`);
+    throw mqlError(
+      40400,
+      `${text} ${formatValueForError(value)} is of type ${typeNameOfValue(value)}`,
+    );
   }
   countCpuWork(2 * value.size);
   for (const [name, field] of value) result.set(name, field);

@@ -14,7 +14,7 @@ import { isCronosError } from "../../base/errors.ts";
 import { isArray, isDocument, typeNameOfValue } from "../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../bson/types.ts";
 import { mqlError } from "../mql-error.ts";
-import { runOutsideResumableCall, unfinished } from "../pauses.ts";
+import { runOutsideResumableCall, workBudgetExceeded } from "../pauses.ts";
 import type { Expression, Variables } from "./expression.ts";
 import type { MqlDocument } from "../mql-document.ts";
 import type { ExpressionScope, ValueOrMissing } from "./scope.ts";
@@ -73,7 +73,7 @@ export function createCompositeExpression(
   if (!isConstant) return { evaluate, isConstant, fields: fieldsReadBy(parts) };
   try {
     const value = runOutsideResumableCall(() => evaluate(noDocument, undefined), FOLDING_WORK);
-    if (value !== unfinished) return constantExpression(value);
+    if (value !== workBudgetExceeded) return constantExpression(value);
   } catch (error) {
     if (!isCronosError(error)) throw error;
   }

@@ -3,7 +3,7 @@ import { toDouble } from "../../bson/arithmetic.ts";
 import { toBsonDouble, isArray, isDocument, isNumeric, typeNameOfValue } from "../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../bson/types.ts";
 import { mqlError } from "../mql-error.ts";
-import { showValue } from "../show-value.ts";
+import { formatValueForError } from "../show-value.ts";
 import { OrderStatisticList } from "./ranked-numbers.ts";
 import type { ExpressionScope, ValueOrMissing } from "./scope.ts";
 import type { ValueAccumulator } from "./value-accumulators.ts";
@@ -27,7 +27,7 @@ export function parsePercentileSpec(
 ): PercentileSpec {
   if (!isDocument(argument)) {
     const text = `specification must be an object; found ${name}`;
-    throw mqlError(7436100, `${text}: ${showValue(argument)}`);
+    throw mqlError(7436100, `${text}: ${formatValueForError(argument)}`);
   }
   const isMedian = name === "$median";
   const names = isMedian ? ["input", "method"] : ["input", "p", "method"];
@@ -59,13 +59,16 @@ function wantedOf(value: BsonValue, scope: ExpressionScope): readonly number[] {
   const list = expression.isConstant ? expression.evaluate(new Map()) : undefined;
   if (!isArray(list) || list.length === 0) {
     const text = "The $percentile 'p' field must be an array of constant values";
-    throw mqlError(7750300, `${text}, but found value: ${showValue(value)}.`);
+    throw mqlError(7750300, `${text}, but found value: ${formatValueForError(value)}.`);
   }
   return list.map((each) => {
     const wanted = isNumeric(each) ? toDouble(each) : Number.NaN;
     if (wanted >= 0 && wanted <= 1) return wanted;
     const text = "The $percentile 'p' field must be an array of numbers from [0.0, 1.0]";
-    throw mqlError(7750303, `${text}, but found: ${showValue(each)} (${typeNameOfValue(each)})`);
+    throw mqlError(
+      7750303,
+      `${text}, but found: ${formatValueForError(each)} (${typeNameOfValue(each)})`,
+    );
   });
 }
 

@@ -3,10 +3,10 @@
  */
 import { BsonDate } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
-import { LARGE_VALUE_BYTES, decodeInSteps } from "../large-values.ts";
-import { isDecoded, toDecoded } from "../mql-document.ts";
+import { LARGE_VALUE_BYTES, decodeDocumentInSteps } from "../large-values.ts";
+import { isDecoded, toDecodedDocument } from "../mql-document.ts";
 import { mqlError } from "../mql-error.ts";
-import { interruptIfOverBudget, finishInterruptibly } from "../pauses.ts";
+import { interruptIfOverBudget, finishOperatorInterruptibly } from "../pauses.ts";
 import { parseFieldPath } from "../pipeline/field-path.ts";
 import type { Expression } from "./expression.ts";
 import { FieldPathReader } from "./field-reader.ts";
@@ -20,7 +20,9 @@ export const wholeDocumentExpression: Expression = {
   evaluate(document) {
     interruptIfOverBudget();
     const isLarge = !isDecoded(document) && document.length > LARGE_VALUE_BYTES;
-    return isLarge ? finishInterruptibly(decodeInSteps(document)) : toDecoded(document);
+    return isLarge
+      ? finishOperatorInterruptibly(decodeDocumentInSteps(document))
+      : toDecodedDocument(document);
   },
   isConstant: false,
   fields: undefined,

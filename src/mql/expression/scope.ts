@@ -2,7 +2,7 @@
 import { minKey, undefinedValue } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import { compareInterruptibly } from "../compare-large.ts";
-import { interruptIfOverBudget, withResumeFrame } from "../pauses.ts";
+import { interruptIfOverBudget, makeOperatorResumable } from "../pauses.ts";
 import type { QueryContext } from "../query-context.ts";
 import type { Expression } from "./expression.ts";
 import { ExpressionIterationBudget } from "./expression-limits.ts";
@@ -47,12 +47,12 @@ export class ExpressionScope {
   }
 
   /**
-   * Wraps a compiled subexpression with withResumeFrame() if this scope is interruptible, and
+   * Wraps a compiled subexpression with makeOperatorResumable() if this scope is interruptible, and
    * caches its value if it is constant.
    */
   operand(expression: Expression): Expression {
     if (expression.isImmediate === true) return expression;
-    const own = this.#hasFrames ? withResumeFrame(expression.evaluate) : expression.evaluate;
+    const own = this.#hasFrames ? makeOperatorResumable(expression.evaluate) : expression.evaluate;
     const evaluate = expression.isConstant ? once(own) : own;
     return evaluate === expression.evaluate ? expression : { ...expression, evaluate };
   }
@@ -90,9 +90,9 @@ export class ExpressionScope {
  */
 function once(evaluate: Expression["evaluate"]): Expression["evaluate"] {
   let known: { readonly value: ValueOrMissing } | undefined;
-  // The cached value still goes through withResumeFrame(), because a resumed call must evaluate the
-  // same sequence of operands as before.
-  const remembered = withResumeFrame(() => known?.value);
+  // The cached value still goes through makeOperatorResumable(), because a resumed call must
+  // evaluate the same sequence of operands as before.
+  const remembered = makeOperatorResumable(() => known?.value);
   return (document, variables) => {
     if (known !== undefined) return remembered(document);
     known = { value: evaluate(document, variables) };

@@ -4,7 +4,7 @@ import { memoize } from "../../base/maps.ts";
 import { fixedOffsetZone, findTimeZone, utc } from "../../base/time-zone.ts";
 import type { TimeZone } from "../../base/time-zone.ts";
 import { mqlError } from "../mql-error.ts";
-import { showValue } from "../show-value.ts";
+import { formatValueForError } from "../show-value.ts";
 
 /** The maximum number of cached time zones. The argument can differ for each document. */
 const ZONES_MAX = 2000;
@@ -13,7 +13,7 @@ const ZONES_MAX = 2000;
 export const timeZoneOf = memoize(ZONES_MAX, (name): TimeZone => {
   const zone = zoneOfOffset(name) ?? findTimeZone(name);
   if (zone === undefined) {
-    throw mqlError(40485, `unrecognized time zone identifier: ${showValue(name)}`);
+    throw mqlError(40485, `unrecognized time zone identifier: ${formatValueForError(name)}`);
   }
   return zone;
 });

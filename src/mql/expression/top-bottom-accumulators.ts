@@ -7,9 +7,9 @@ import type { BsonArray, BsonValue } from "../../bson/types.ts";
 import { compileSort } from "../compile-sort.ts";
 import type { MqlDocument } from "../mql-document.ts";
 import { mqlError } from "../mql-error.ts";
-import { withResumeFrame } from "../pauses.ts";
+import { makeOperatorResumable } from "../pauses.ts";
 import type { QueryContext } from "../query-context.ts";
-import { showValue } from "../show-value.ts";
+import { formatValueForError } from "../show-value.ts";
 import type { SortKey } from "../sort-order.ts";
 import type { CompiledAccumulator } from "./accumulator.ts";
 import { TopNByKey } from "./bounded-values.ts";
@@ -46,9 +46,9 @@ export function compileTopOrBottom(
   const compare = isTop ? order.compare : (a: SortKey, b: SortKey) => order.compare(b, a) || -1;
   const tops = order.fields.map(({ path }) => path.split(".")[0] as string);
   const readsAll = expression.fields === undefined || tops.includes("$meta");
-  // Checks whether a document would be kept. withResumeFrame() saves the result, so that large keys
-  // are not compared again after each later interruption.
-  const takes = withResumeFrame((document: MqlDocument, chosen?: TopNByKey<SortKey>) => {
+  // Checks whether a document would be kept. makeOperatorResumable() saves the result, so that
+  // large keys are not compared again after each later interruption.
+  const takes = makeOperatorResumable((document: MqlDocument, chosen?: TopNByKey<SortKey>) => {
     return chosen?.wouldKeep(order.keyOf(document));
   });
   return {
@@ -90,7 +90,7 @@ interface Parts {
 function partsOf(name: TopOrBottomName, argument: BsonValue): Parts {
   if (!isDocument(argument)) {
     const text = `specification must be an object; found ${name}`;
-    throw mqlError(5788001, `${text}: ${showValue(argument)}`);
+    throw mqlError(5788001, `${text}: ${formatValueForError(argument)}`);
   }
   const hasCount = name.endsWith("N");
   for (const each of argument.keys()) {

@@ -11,7 +11,7 @@ import type { Collation } from "../collation.ts";
 import { compareInSteps } from "../compare-large.ts";
 import { LargeMap } from "../large-map.ts";
 import type { MqlDocument } from "../mql-document.ts";
-import { groupKey, groupKeyInSteps, isSlowToCompare } from "../pipeline/group-key.ts";
+import { encodeGroupKey, encodeGroupKeyInSteps, isSlowToCompare } from "../pipeline/group-key.ts";
 import type { Pausable } from "../steps.ts";
 import { measureValueMemory } from "../value-memory.ts";
 import { TopNByKey, LastNValuesBuffer } from "./bounded-values.ts";
@@ -238,11 +238,11 @@ class ValueSet implements ValueAccumulator {
   }
 
   add(value: ValueOrMissing): void {
-    if (value !== undefined) this.#keep(groupKey(value, this.#collation), value);
+    if (value !== undefined) this.#keep(encodeGroupKey(value, this.#collation), value);
   }
 
   *addInSteps(value: BsonValue): Pausable<void> {
-    this.#keep(yield* groupKeyInSteps(value, this.#collation), value);
+    this.#keep(yield* encodeGroupKeyInSteps(value, this.#collation), value);
   }
 
   #keep(key: string, value: BsonValue): void {

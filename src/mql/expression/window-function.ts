@@ -3,7 +3,7 @@
  * of a partition in sort order.
  */
 import type { BsonValue } from "../../bson/types.ts";
-import type { Steps } from "../steps.ts";
+import type { PausableIterable } from "../steps.ts";
 import type { Expression } from "./expression.ts";
 import type { ValueOrMissing } from "./scope.ts";
 
@@ -39,5 +39,5 @@ export interface WindowFunction {
   /** Throws if the function cannot be used with these options. The stage calls it once per use. */
   checkUse(use: WindowFunctionCallSite): void;
   /** Lazily yields one result for each document. */
-  evaluate(partition: WindowPartitionInputs): Steps<BsonValue>;
+  evaluate(partition: WindowPartitionInputs): PausableIterable<BsonValue>;
 }

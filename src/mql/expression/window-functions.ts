@@ -6,7 +6,7 @@ import type { BsonValue } from "../../bson/types.ts";
 import { mqlError } from "../mql-error.ts";
 import { shouldYieldToEventLoop } from "../pauses.ts";
 import type { QueryContext } from "../query-context.ts";
-import { showValue } from "../show-value.ts";
+import { formatValueForError } from "../show-value.ts";
 import { compileExpression } from "./compile-expression.ts";
 import { interpolateNulls, updateExpMovingAverage } from "./interpolation.ts";
 import { isNullish } from "./scope.ts";
@@ -101,7 +101,7 @@ function compileShift(argument: BsonValue, context: QueryContext, name: string):
   if (distance === undefined) {
     throw mqlError(
       "FailedToParse",
-      `$shift: 'by' field must be an integer, but found ${showValue(by)}`,
+      `$shift: 'by' field must be an integer, but found ${formatValueForError(by)}`,
     );
   }
   const fallback = compileExpression(given.get("default") ?? null, context);
@@ -156,12 +156,12 @@ function weightOf(given: ReadonlyMap<string, BsonValue>): number | Decimal128 {
     const weight = isNumeric(alpha) ? toDouble(alpha) : Number.NaN;
     if (weight > 0 && weight < 1) return alpha instanceof Decimal128 ? alpha : weight;
     const text = "'alpha' must be between 0 and 1 (exclusive), found";
-    throw mqlError("FailedToParse", `${text} alpha: ${showValue(alpha)}`);
+    throw mqlError("FailedToParse", `${text} alpha: ${formatValueForError(alpha)}`);
   }
   const whole = isNumeric(count) ? toExactBigInt(count) : undefined;
   if (whole !== undefined && whole > 0n) return 2 / (Number(whole) + 1);
   const text = "'N' field must be an integer greater than zero, but found N";
-  throw mqlError("FailedToParse", `${text}: ${showValue(count)}`);
+  throw mqlError("FailedToParse", `${text}: ${formatValueForError(count)}`);
 }
 
 function compileLastValue(

@@ -8,7 +8,7 @@ import type { BsonValue } from "../../bson/types.ts";
 import { mqlError } from "../mql-error.ts";
 import { shouldYieldToEventLoop } from "../pauses.ts";
 import type { QueryContext } from "../query-context.ts";
-import type { Steps } from "../steps.ts";
+import type { PausableIterable } from "../steps.ts";
 import { compileExpression } from "./compile-expression.ts";
 import type { Expression } from "./expression.ts";
 import { isNullish } from "./scope.ts";
@@ -146,7 +146,7 @@ function* slide(
   partition: WindowPartitionInputs,
   content: SlidingState,
   result: () => BsonValue,
-): Steps<BsonValue> {
+): PausableIterable<BsonValue> {
   let start = 0;
   let end = 0;
   for (let index = 0; index < partition.count; index++) {

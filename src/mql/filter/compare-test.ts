@@ -22,7 +22,7 @@ import {
 import type { BsonValue } from "../../bson/types.ts";
 import { FOLD_CHUNK_CHARACTERS } from "../collation-pieces.ts";
 import { compareInSteps } from "../compare-large.ts";
-import { runInterruptibly, isLargeRaw } from "../large-values.ts";
+import { runGeneratorInterruptibly, isLargeRawValue } from "../large-values.ts";
 import type { Pausable } from "../steps.ts";
 import type { CompareOperator } from "./filter-node.ts";
 import {
@@ -182,7 +182,7 @@ function collatedTest(
   return (bytes, type, at) => {
     if (!isStringType(type)) return false;
     if (text.length > FOLD_CHUNK_CHARACTERS && int32At(bytes, at) > FOLD_CHUNK_CHARACTERS) {
-      return accepts(runInterruptibly(compareLong(bytes, at)));
+      return accepts(runGeneratorInterruptibly(compareLong(bytes, at)));
     }
     return accepts(compareText(textAt(bytes, at), text));
   };
@@ -216,7 +216,7 @@ function otherTest({ operator, value, compareText }: Comparison): ValueTest {
   return (bytes, type, at) => {
     if (type === MISSING_TYPE || typeSortRankOf(type) !== wanted) return false;
     const raw = { bytes, type, at, end: endOfValue(bytes, type, at) };
-    if (isLargeRaw(raw)) return accepts(compareRawToValue(raw, value, compareText));
+    if (isLargeRawValue(raw)) return accepts(compareRawToValue(raw, value, compareText));
     const found = readValue(raw);
     if (wanted === typeSortRanks.number && isNaNNumber(found)) return false;
     return accepts(compareValues(found, value, compareText));

@@ -12,9 +12,9 @@ import type { BsonArray, BsonValue } from "../../bson/types.ts";
 import { FOLD_CHUNK_CHARACTERS } from "../collation-pieces.ts";
 import type { Collation } from "../collation.ts";
 import { comparePausablyIfLarge } from "../compare-large.ts";
-import { isLargeRaw, isLargeValue } from "../large-values.ts";
+import { isLargeRawValue, isLargeValue } from "../large-values.ts";
 import { shouldYieldToEventLoop, createInterruptibleLazy } from "../pauses.ts";
-import { sortedInSteps } from "../sorted-runs.ts";
+import { mergeSortInSteps } from "../sorted-runs.ts";
 import type { Pausable } from "../steps.ts";
 import { toExactDouble } from "./compare-test.ts";
 import { rawValueComparator, isStringType, MISSING_TYPE, textAt } from "./value-test.ts";
@@ -58,7 +58,7 @@ export function compileMembershipTest(values: BsonArray, collation?: Collation):
 type Sorted = () => BsonArray;
 
 function sortedBy(values: BsonArray, collation: Collation | undefined): Pausable<BsonArray> {
-  return sortedInSteps(values, (a, b) => comparePausablyIfLarge(a, b, collation?.compareText));
+  return mergeSortInSteps(values, (a, b) => comparePausablyIfLarge(a, b, collation?.compareText));
 }
 
 /** Collects the keys of the values, skipping values for which `keyOf` returns undefined. */
@@ -156,7 +156,7 @@ function* othersTest(
   return (bytes, type, at) => {
     const raw = { bytes, type, at, end: endOfValue(bytes, type, at) };
     const isScalar = type !== bsonTypes.document && type !== bsonTypes.array;
-    if (isScalar || (hasAllKeys && !isLargeRaw(raw))) return keys.has(orderedKeyOfRaw(raw));
+    if (isScalar || (hasAllKeys && !isLargeRawValue(raw))) return keys.has(orderedKeyOfRaw(raw));
     // Use a binary search instead of a key lookup, because building a key reads the whole value,
     // while a comparison ends at the first difference.
     return hasEqual(sorted(), rawValueComparator(raw, compareText));

@@ -11,7 +11,7 @@ import {
 import type { BsonValue } from "../../bson/types.ts";
 import { mqlError } from "../mql-error.ts";
 import type { MongoCodeName } from "../mql-error.ts";
-import { showField, showValue } from "../show-value.ts";
+import { formatFieldForError, formatValueForError } from "../show-value.ts";
 import { isWholeNumber, truncateToInt64 } from "../whole-number.ts";
 
 function argumentError(operator: string, code: MongoCodeName, message: string): Error {
@@ -53,12 +53,12 @@ function typesOf(value: BsonValue): readonly number[] {
 }
 
 function showNumber(value: BsonValue): string {
-  return showValue(value).replace(/\.0$/, "");
+  return formatValueForError(value).replace(/\.0$/, "");
 }
 
 /** Parses a non-negative 32-bit integer. */
 export function parseNonNegativeInt(operator: string, value: BsonValue): number {
-  const shown = showField(operator, value);
+  const shown = formatFieldForError(operator, value);
   const failed = (reason: string) => {
     return argumentError(operator, "BadValue", `Failed to parse ${operator}. ${reason}: ${shown}`);
   };
@@ -98,7 +98,7 @@ export function parseBitPositions(
       (at) => (((bytes[at >> 3] ?? 0) >> (at & 7)) & 1) === 1,
     );
   }
-  const shown = showField(operator, value);
+  const shown = formatFieldForError(operator, value);
   if (!isNumeric(value)) {
     const expected = "takes an Array, a number, or a BinData but received";
     throw argumentError(operator, "BadValue", `${path} ${expected}: ${shown}`);
@@ -125,7 +125,7 @@ interface Position {
 }
 
 function bitPosition(operator: string, { name, value }: Position): number {
-  const shown = showField(name, value);
+  const shown = formatFieldForError(name, value);
   const failed = (reason: string) => {
     return argumentError(operator, "BadValue", `Failed to parse bit position. ${reason}: ${shown}`);
   };

@@ -13,7 +13,7 @@ import { endOfValue, int32At, readValue } from "../../bson/read.ts";
 import type { RawValue } from "../../bson/read.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import { bsonTypes } from "../../bson/types.ts";
-import { isLargeRaw } from "../large-values.ts";
+import { isLargeRawValue } from "../large-values.ts";
 
 export type ValueTest = (bytes: Buffer, type: number, at: number) => boolean;
 
@@ -39,7 +39,7 @@ export function rawValueComparator(
   raw: RawValue,
   compareText?: StringComparator,
 ): (other: BsonValue) => number {
-  if (isLargeRaw(raw)) return (other) => compareRawToValue(raw, other, compareText);
+  if (isLargeRawValue(raw)) return (other) => compareRawToValue(raw, other, compareText);
   const value = readValue(raw);
   return (other) => compareValues(value, other, compareText);
 }

@@ -3,13 +3,13 @@ import type { BsonDate, BsonValue } from "../../bson/types.ts";
 import { compileExpression } from "../expression/compile-expression.ts";
 import type { QueryContext } from "../query-context.ts";
 
-export type AddTime = (date: BsonDate, amount: BsonValue) => BsonDate;
+export type DateAdder = (date: BsonDate, amount: BsonValue) => BsonDate;
 
 /**
  * Returns a function that adds an amount of `unit` to a date. That function throws if the unit is
  * unknown.
  */
-export function createTimeAdder(unit: string, context: QueryContext): AddTime {
+export function createDateAdder(unit: string, context: QueryContext): DateAdder {
   const argument = new Map<string, BsonValue>([
     ["startDate", "$date"],
     ["unit", unit],

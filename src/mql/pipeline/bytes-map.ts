@@ -37,17 +37,17 @@ export class BytesMap<T> {
     if (2 * ++this.#size > this.#slots.length) this.#grow();
     const { bytes, type, at, end } = key;
     const own = Buffer.from(bytes.subarray(at, end));
-    place(this.#slots, { hash: hashOf(key), type, key: own, value });
+    insertEntry(this.#slots, { hash: hashOf(key), type, key: own, value });
   }
 
   #grow(): void {
     const old = this.#slots;
     this.#slots = new Array(2 * old.length).fill(undefined);
-    for (const entry of old) if (entry !== undefined) place(this.#slots, entry);
+    for (const entry of old) if (entry !== undefined) insertEntry(this.#slots, entry);
   }
 }
 
-function place<T>(slots: (Entry<T> | undefined)[], entry: Entry<T>): void {
+function insertEntry<T>(slots: (Entry<T> | undefined)[], entry: Entry<T>): void {
   const mask = slots.length - 1;
   let slot = entry.hash & mask;
   while (slots[slot] !== undefined) slot = (slot + 1) & mask;

@@ -6,7 +6,7 @@
 import { areEqual } from "../../bson/compare.ts";
 import { bsonDocumentFromFields, isArray, isDocument } from "../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../bson/types.ts";
-import { metadataNames } from "./metadata.ts";
+import { availableMetaKeywords } from "./metadata.ts";
 import { parseStages } from "./parse-stages.ts";
 import type { StageSpec } from "./parse-stages.ts";
 
@@ -19,11 +19,11 @@ const fieldPreservingStages = [
   ..."$addFields $limit $match $project $set $skip $unset $unwind".split(" "),
 ];
 
-export function withMetadataInTempField(specs: Specs): Specs {
-  return metadataNames(specs[0]).reduce(withCarried, specs);
+export function rewriteMetaToTempField(specs: Specs): Specs {
+  return availableMetaKeywords(specs[0]).reduce(storeMetaInTempField, specs);
 }
 
-function withCarried(specs: Specs, meta: string): Specs {
+function storeMetaInTempField(specs: Specs, meta: string): Specs {
   const rest = specs.slice(1);
   const isNeeded = untilLastUse(rest, meta).some(({ name }) => {
     return name === "$facet" || (meta === "vectorSearchScore" && bufferingStages.includes(name));
@@ -32,14 +32,14 @@ function withCarried(specs: Specs, meta: string): Specs {
   const added = bsonDocumentFromFields({
     $set: new Map([[fieldOf(meta), bsonDocumentFromFields({ $meta: meta })]]),
   });
-  return [...specs.slice(0, 1), ...parseStages([added], undefined), ...carrying(rest, meta)];
+  return [...specs.slice(0, 1), ...parseStages([added], undefined), ...rewriteMetaUses(rest, meta)];
 }
 
 /**
  * Rewrites stages to read the temporary field instead of $meta, and removes the field after its
  * last use.
  */
-function carrying(specs: Specs, meta: string): Specs {
+function rewriteMetaUses(specs: Specs, meta: string): Specs {
   const between = untilLastUse(specs, meta);
   return [
     ...between.map((spec) => ({ ...spec, argument: readingField(spec, meta) })),
@@ -53,19 +53,21 @@ function untilLastUse(specs: Specs, meta: string): Specs {
   const kept = specs.findIndex(({ name }) => !fieldPreservingStages.includes(name));
   const reached = specs.slice(0, kept < 0 ? undefined : kept + 1);
   const last = reached.findLastIndex(({ name, argument }) => {
-    return name !== "$unionWith" && has(argument, (value) => isUse(value, meta));
+    return name !== "$unionWith" && has(argument, (value) => isMetaUse(value, meta));
   });
   const between = specs.slice(0, last + 1);
   // Check for references to the whole document, which would expose the temporary metadata field.
-  const isShown = between.some(({ name, argument }) => name !== "$facet" && has(argument, isWhole));
+  const isShown = between.some(
+    ({ name, argument }) => name !== "$facet" && has(argument, isRootVariable),
+  );
   return isShown ? [] : between;
 }
 
 function readingField({ name, argument }: StageSpec, meta: string): BsonValue {
-  if (!isDocument(argument) || isUse(argument, meta)) return replaced(argument, meta);
+  if (!isDocument(argument) || isMetaUse(argument, meta)) return replaced(argument, meta);
   const entries = Array.from(argument, ([key, value]): [string, BsonValue] => {
-    if (name === "$sort" && isUse(value, meta)) return [fieldOf(meta), -1];
-    if (name === "$facet") return [key, carryingFacet(value, meta)];
+    if (name === "$sort" && isMetaUse(value, meta)) return [fieldOf(meta), -1];
+    if (name === "$facet") return [key, rewriteFacetMetaUses(value, meta)];
     // Leave the sub-pipeline of $lookup unchanged, because it has metadata of its own.
     return [key, name === "$lookup" && key === "pipeline" ? value : replaced(value, meta)];
   });
@@ -73,10 +75,10 @@ function readingField({ name, argument }: StageSpec, meta: string): BsonValue {
   return new Map(entries);
 }
 
-function carryingFacet(stages: BsonValue, meta: string): BsonValue {
+function rewriteFacetMetaUses(stages: BsonValue, meta: string): BsonValue {
   // An invalid pipeline is left unchanged, so that $facet reports the error.
   if (!isArray(stages) || !stages.every(isDocument)) return stages;
-  const specs = carrying(parseStages(stages, "$facet"), meta);
+  const specs = rewriteMetaUses(parseStages(stages, "$facet"), meta);
   return specs.map(({ name, argument }) => new Map([[name, argument]]));
 }
 
@@ -92,7 +94,7 @@ function isExcluded(value: BsonValue): boolean {
 }
 
 function replaced(value: BsonValue, meta: string): BsonValue {
-  if (isUse(value, meta)) return `$${fieldOf(meta)}`;
+  if (isMetaUse(value, meta)) return `$${fieldOf(meta)}`;
   if (isArray(value)) return value.map((each) => replaced(each, meta));
   if (!isDocument(value) || value.has("$literal")) return value;
   return new Map(Array.from(value, ([name, each]) => [name, replaced(each, meta)]));
@@ -102,11 +104,11 @@ function fieldOf(meta: string): string {
   return `\u0001${meta}`;
 }
 
-function isUse(value: BsonValue, meta: string): boolean {
+function isMetaUse(value: BsonValue, meta: string): boolean {
   return isDocument(value) && value.size === 1 && value.get("$meta") === meta;
 }
 
-function isWhole(value: BsonValue): boolean {
+function isRootVariable(value: BsonValue): boolean {
   return value === "$$ROOT" || value === "$$CURRENT";
 }
 

@@ -1,18 +1,18 @@
 /** Validates, optimizes and compiles aggregation pipelines. */
 import { assert } from "../../base/assert.ts";
 import type { BsonArray } from "../../bson/types.ts";
-import { encodeIfSmall, encodeInSteps } from "../large-values.ts";
+import { encodeDocumentIfSmall, encodeDocumentInSteps } from "../large-values.ts";
 import type { MqlDocument } from "../mql-document.ts";
 import { mqlError } from "../mql-error.ts";
 import type { QueryContext } from "../query-context.ts";
-import type { Steps } from "../steps.ts";
-import { withMetadataInTempField } from "./carried-score.ts";
-import { extractLeadingStages } from "./documents-start.ts";
-import { setUpMetadata } from "./metadata.ts";
+import type { PausableIterable } from "../steps.ts";
+import { rewriteMetaToTempField } from "./carried-score.ts";
+import { extractPushedDownStages } from "./documents-start.ts";
+import { setUpMetaOperator } from "./metadata.ts";
 import { moveMatchesEarlier } from "./move-matches.ts";
 import type { PlannedStage } from "./move-matches.ts";
 import { parseStages } from "./parse-stages.ts";
-import type { Pipeline, PipelineEnd, PipelineStart } from "./pipeline.ts";
+import type { Pipeline, PipelineOutputSpec, PipelineInputSpec } from "./pipeline.ts";
 import type { SourceStage } from "./stage-table.ts";
 import type { EnclosingStage, Stage, StageContext } from "./stage.ts";
 import { unionOfFields } from "./stage.ts";
@@ -35,9 +35,12 @@ export function compilePipeline(stages: BsonArray, context: QueryContext): Pipel
   };
 }
 
-function* encoded(documents: Steps<MqlDocument>): Steps<Buffer> {
+function* encoded(documents: PausableIterable<MqlDocument>): PausableIterable<Buffer> {
   for (const document of documents) {
-    yield document && withinLimit(encodeIfSmall(document) ?? (yield* encodeInSteps(document)));
+    yield (
+      document &&
+      withinLimit(encodeDocumentIfSmall(document) ?? (yield* encodeDocumentInSteps(document)))
+    );
   }
 }
 
@@ -63,16 +66,16 @@ function compileAt(given: BsonArray, query: QueryContext, { place, depth }: Posi
     const text = `Maximum number of nested sub-pipelines exceeded. Limit is ${DEPTH_MAX}`;
     throw mqlError("MaxSubPipelineDepthExceeded", text);
   }
-  const specs = withMetadataInTempField(parseStages(given, place));
-  const metadata = setUpMetadata(specs, query);
+  const specs = rewriteMetaToTempField(parseStages(given, place));
+  const metadata = setUpMetaOperator(specs, query);
   const context: StageContext = {
     ...(metadata?.context ?? query),
-    compileInner: (inner, innerPlace, own = query) => {
-      return compileAt(inner, own, { place: innerPlace, depth: depth + 1 });
+    compileInner: (inner, enclosingStage, own = query) => {
+      return compileAt(inner, own, { place: enclosingStage, depth: depth + 1 });
     },
   };
   let opening: SourceStage | undefined;
-  let end: PipelineEnd | undefined;
+  let end: PipelineOutputSpec | undefined;
   const stages: PlannedStage[] = [];
   for (const spec of specs) {
     const { rule, argument } = spec;
@@ -89,9 +92,9 @@ function planned(
   stages: readonly PlannedStage[],
   opening: SourceStage | undefined,
   context: StageContext,
-): { readonly start: PipelineStart; readonly stages: readonly Stage[] } {
+): { readonly start: PipelineInputSpec; readonly stages: readonly Stage[] } {
   const moved = moveMatchesEarlier(stages);
-  const taken = opening === undefined ? extractLeadingStages(moved) : undefined;
+  const taken = opening === undefined ? extractPushedDownStages(moved) : undefined;
   const rest = moved.slice(taken?.count ?? 0);
   const own = rest.map(({ name, argument, rule, stage }, at) => {
     // $sort is compiled again, because the number of documents it must keep depends on the stages
@@ -102,7 +105,7 @@ function planned(
   });
   if (taken !== undefined) return { start: { ...taken.start, fields: fieldsOf(own) }, stages: own };
   const all = opening?.stage === undefined ? own : [opening.stage, ...own];
-  return { start: opening?.start as PipelineStart, stages: all };
+  return { start: opening?.start as PipelineInputSpec, stages: all };
 }
 
 function runnerOf(stages: readonly Stage[]): Pipeline["run"] {

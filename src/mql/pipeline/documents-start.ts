@@ -5,18 +5,18 @@
 import type { BsonDocument } from "../../bson/types.ts";
 import { andFilters } from "./move-matches.ts";
 import type { StageSpec } from "./parse-stages.ts";
-import type { PipelineStart } from "./pipeline.ts";
+import type { PipelineInputSpec } from "./pipeline.ts";
 import { parseLimitArgument, parseSkipArgument } from "./stages/limit.ts";
 
-type DocumentsStart = Extract<PipelineStart, { readonly kind: "documents" }>;
+type DocumentsStart = Extract<PipelineInputSpec, { readonly kind: "documents" }>;
 
-export interface LeadingStages {
+export interface PushedDownStages {
   readonly start: DocumentsStart;
   /** The number of stages that were merged into `start`. */
   readonly count: number;
 }
 
-export function extractLeadingStages(stages: readonly StageSpec[]): LeadingStages {
+export function extractPushedDownStages(stages: readonly StageSpec[]): PushedDownStages {
   const filters: BsonDocument[] = [];
   let sort: BsonDocument | undefined;
   let skip = 0;

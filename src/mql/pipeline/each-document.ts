@@ -1,7 +1,7 @@
 /** The loop shared by stages that turn each input document into one output document. */
 import type { MqlDocument } from "../mql-document.ts";
-import { tryWithoutYielding, computeInSlices, unfinished } from "../pauses.ts";
-import type { Steps } from "../steps.ts";
+import { tryWithoutYielding, computeInSlices, workBudgetExceeded } from "../pauses.ts";
+import type { PausableIterable } from "../steps.ts";
 import { shouldYieldAfterDocument } from "./stage.ts";
 
 /**
@@ -9,13 +9,13 @@ import { shouldYieldAfterDocument } from "./stage.ts";
  * see pauses.ts.
  */
 export function* mapDocuments<D extends MqlDocument, R>(
-  documents: Steps<D>,
+  documents: PausableIterable<D>,
   change: (document: D) => R,
-): Steps<R> {
+): PausableIterable<R> {
   for (const document of documents) {
     if (document === undefined || shouldYieldAfterDocument(document)) yield undefined;
     if (document === undefined) continue;
     const result = tryWithoutYielding(change, document);
-    yield result === unfinished ? yield* computeInSlices(change, document) : result;
+    yield result === workBudgetExceeded ? yield* computeInSlices(change, document) : result;
   }
 }

@@ -3,8 +3,13 @@ import { test } from "node:test";
 import { parseExtendedDocument, printExtendedValue } from "../../bson/extended-json.ts";
 import { encodeDocument } from "../../bson/write.ts";
 import { mongoCodeOf } from "../mql-error.ts";
-import { toDecoded } from "../mql-document.ts";
-import { parseFieldPath, valueAtPath, withDocumentsAt, withValueAt } from "./field-path.ts";
+import { toDecodedDocument } from "../mql-document.ts";
+import {
+  parseFieldPath,
+  valueAtPath,
+  withDocumentArrayAtPath,
+  withValueAtPath,
+} from "./field-path.ts";
 
 test("parseFieldPath() rejects invalid field names", () => {
   const cases = [
@@ -44,20 +49,25 @@ test("paths are read and set the same way in encoded and decoded documents", () 
     for (const form of [document, encodeDocument(document)]) {
       const found = valueAtPath(form, path);
       assert.equal(found === undefined ? "" : printExtendedValue(found), value, text);
-      assert.equal(printExtendedValue(toDecoded(withValueAt(form, path, 9))), set);
-      assert.equal(printExtendedValue(toDecoded(withValueAt(form, path, undefined))), removed);
+      assert.equal(printExtendedValue(toDecodedDocument(withValueAtPath(form, path, 9))), set);
+      assert.equal(
+        printExtendedValue(toDecodedDocument(withValueAtPath(form, path, undefined))),
+        removed,
+      );
     }
   }
 });
 
-test("withDocumentsAt() embeds both encoded and decoded documents", () => {
+test("withDocumentArrayAtPath() embeds both encoded and decoded documents", () => {
   const a = parseExtendedDocument(`{"x":1}`);
   const b = parseExtendedDocument(`{"y":[2]}`);
   const document = parseExtendedDocument(`{"a":1,"b":2}`);
   for (const form of [document, encodeDocument(document)]) {
     const results = ["a", "c", "c.d"].map((path) => {
       return printExtendedValue(
-        toDecoded(withDocumentsAt(form, parseFieldPath(path), [encodeDocument(a), b])),
+        toDecodedDocument(
+          withDocumentArrayAtPath(form, parseFieldPath(path), [encodeDocument(a), b]),
+        ),
       );
     });
     const array = `[{"x":1},{"y":[2]}]`;

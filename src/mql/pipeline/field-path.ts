@@ -9,7 +9,7 @@ import { bsonTypes, isDocument } from "../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../bson/types.ts";
 import { buildBsonDocument } from "../../bson/write.ts";
 import type { BsonWriter } from "../../bson/write.ts";
-import { toEncoded, isDecoded, toDecoded } from "../mql-document.ts";
+import { toEncodedDocument, isDecoded, toDecodedDocument } from "../mql-document.ts";
 import type { MqlDocument } from "../mql-document.ts";
 import { mqlError } from "../mql-error.ts";
 
@@ -72,7 +72,7 @@ export function elementAtPath(bytes: Buffer, path: FieldPath): ElementCursor | u
  * Returns a copy of the document with `value` at a path. An undefined value removes the field.
  * Setting a value replaces any non-document along the path with a document.
  */
-export function withValueAt(
+export function withValueAtPath(
   document: MqlDocument,
   path: FieldPath,
   value: BsonValue | undefined,
@@ -80,7 +80,7 @@ export function withValueAt(
   const [name = "", ...rest] = path;
   if (!isDecoded(document)) {
     const own = rest.length === 0 ? value : nestedValue(document, path, value);
-    return withField(document, name, own);
+    return withTopLevelField(document, name, own);
   }
   return changed(document, path, value);
 }
@@ -89,16 +89,16 @@ export function withValueAt(
  * Returns a copy of the document with an array of documents at a path. Encoded documents are copied
  * without decoding where possible.
  */
-export function withDocumentsAt(
+export function withDocumentArrayAtPath(
   document: MqlDocument,
   path: FieldPath,
   documents: readonly MqlDocument[],
 ): MqlDocument {
   const [name = ""] = path;
   if (isDecoded(document) || path.length > 1) {
-    return withValueAt(document, path, documents.map(toDecoded));
+    return withValueAtPath(document, path, documents.map(toDecodedDocument));
   }
-  const values = documents.map(toEncoded);
+  const values = documents.map(toEncodedDocument);
   const key = Buffer.from(name, "utf8");
   const found = findElement(document, 0, key);
   const last = document.length - 1;
@@ -156,7 +156,11 @@ function changed(
  * Returns a copy of an encoded document with a top-level field set or removed. An existing field
  * keeps its position.
  */
-export function withField(bytes: Buffer, name: string, value: BsonValue | undefined): Buffer {
+export function withTopLevelField(
+  bytes: Buffer,
+  name: string,
+  value: BsonValue | undefined,
+): Buffer {
   return replaced(bytes, name, (writer) => {
     if (value !== undefined) writer.field(name, value);
   });

@@ -12,7 +12,7 @@ import { unionOfFields, noFields } from "./stage.ts";
  * Returns the top-level fields that a filter reads, or undefined if it may read any field. $expr
  * can only be analyzed if `context` is given.
  */
-export function fieldsOfFilter(
+export function fieldsReadByFilter(
   node: FilterNode,
   context?: QueryContext,
 ): ReadonlySet<string> | undefined {
@@ -20,9 +20,9 @@ export function fieldsOfFilter(
     case "and":
     case "or":
     case "nor":
-      return unionOfFields(node.filters.map((each) => fieldsOfFilter(each, context)));
+      return unionOfFields(node.filters.map((each) => fieldsReadByFilter(each, context)));
     case "not":
-      return fieldsOfFilter(node.filter, context);
+      return fieldsReadByFilter(node.filter, context);
     case "always":
     case "never":
       return noFields;
@@ -33,12 +33,12 @@ export function fieldsOfFilter(
     case "text":
       return undefined;
     default:
-      return new Set([topLevelName(node.path)]);
+      return new Set([topLevelFieldName(node.path)]);
   }
 }
 
 /** Returns the first component of a dotted path. */
-export function topLevelName(path: string): string {
+export function topLevelFieldName(path: string): string {
   const dot = path.indexOf(".");
   return dot < 0 ? path : path.slice(0, dot);
 }

@@ -3,11 +3,11 @@ import { test } from "node:test";
 import { parseExtendedJson } from "../../bson/extended-json.ts";
 import type { BsonDocument } from "../../bson/types.ts";
 import { compileFilterNode } from "../filter/compile-filter.ts";
-import { toEncoded, topLevelValue } from "../mql-document.ts";
+import { toEncodedDocument, topLevelValue } from "../mql-document.ts";
 import { testContext } from "../../../test/support/pipeline-cases.ts";
 import type { Pausable } from "../steps.ts";
-import { joinBatch } from "./foreign-join.ts";
-import { buildJoinFilter, joinValuesAt } from "./join-values.ts";
+import { findJoinMatchesForBatch } from "./foreign-join.ts";
+import { buildJoinFilter, joinKeysAtPath } from "./join-values.ts";
 import { filterDocuments } from "./stages/match.ts";
 
 const documents =
@@ -23,7 +23,7 @@ function resultOf<T>(work: Pausable<T>): T {
   }
 }
 
-test("joinBatch() finds the same matches as one query per document", () => {
+test("findJoinMatchesForBatch() finds the same matches as one query per document", () => {
   const find = (filter: Parameters<typeof compileFilterNode>[0]) => {
     return filterDocuments(documents, compileFilterNode(filter, testContext));
   };
@@ -31,13 +31,13 @@ test("joinBatch() finds the same matches as one query per document", () => {
     for (const foreign of [["a"], ["a", "b"], ["a", "0"]]) {
       const rule = { local, foreign, context: testContext };
       const search = { find, bytesMax: 100_000 };
-      const all = resultOf(joinBatch(documents, rule, search)) ?? [];
+      const all = resultOf(findJoinMatchesForBatch(documents, rule, search)) ?? [];
       documents.forEach((document, at) => {
         const filter = compileFilterNode(
-          buildJoinFilter(foreign.join("."), joinValuesAt(document, local)),
+          buildJoinFilter(foreign.join("."), joinKeysAtPath(document, local)),
           testContext,
         );
-        const wanted = documents.filter((each) => filter.matches(toEncoded(each)));
+        const wanted = documents.filter((each) => filter.matches(toEncodedDocument(each)));
         const ids = (found: readonly unknown[] = []) => {
           return found.map((each) => topLevelValue(each as BsonDocument, "_id"));
         };
@@ -47,15 +47,15 @@ test("joinBatch() finds the same matches as one query per document", () => {
   }
 });
 
-test("joinBatch() gives up when the matches exceed the size limit", () => {
+test("findJoinMatchesForBatch() gives up when the matches exceed the size limit", () => {
   const rule = { local: ["a"], foreign: ["a"], context: testContext };
   assert.equal(
-    resultOf(joinBatch(documents, rule, { find: () => documents, bytesMax: 10 })),
+    resultOf(findJoinMatchesForBatch(documents, rule, { find: () => documents, bytesMax: 10 })),
     undefined,
   );
 });
 
-test("joinBatch() splits very many values into several queries, and finds each document once", () => {
+test("findJoinMatchesForBatch() splits very many values into several queries, and finds each document once", () => {
   const values = Array.from({ length: 40_000 }, (_, at) => (at % 20_000 === 0 ? 1 : at));
   const others = parseExtendedJson(`[{"a":1},{"a":[2,39999]},{"a":30001},{"a":-1},{"a":"x"},{}]`);
   let queries = 0;
@@ -68,7 +68,8 @@ test("joinBatch() splits very many values into several queries, and finds each d
   };
   const rule = { local: ["a"], foreign: ["a"], context: testContext };
   const local = [new Map([["a", [...values, null]]])];
-  const [found = []] = resultOf(joinBatch(local, rule, { find, bytesMax: 100_000 })) ?? [];
+  const [found = []] =
+    resultOf(findJoinMatchesForBatch(local, rule, { find, bytesMax: 100_000 })) ?? [];
   assert.deepEqual(
     found.map((each) => topLevelValue(each, "a")),
     [1, [2, 39_999], 30_001, undefined],

@@ -12,22 +12,32 @@ import type { BsonValue } from "../../bson/types.ts";
 import { compileFilterNode } from "../filter/compile-filter.ts";
 import type { FilterNode } from "../filter/filter-node.ts";
 import type { Filter } from "../filter/filter.ts";
-import { isLargeRaw, isLargeValue, LARGE_VALUE_BYTES } from "../large-values.ts";
+import { isLargeRawValue, isLargeValue, LARGE_VALUE_BYTES } from "../large-values.ts";
 import type { MqlDocument } from "../mql-document.ts";
-import { toEncoded, isDecoded } from "../mql-document.ts";
+import { toEncodedDocument, isDecoded } from "../mql-document.ts";
 import {
   tryWithoutYielding,
   shouldYieldToEventLoop,
   computeInSlices,
-  unfinished,
+  workBudgetExceeded,
 } from "../pauses.ts";
 import type { QueryContext } from "../query-context.ts";
 import type { MemoryReservation } from "../memory-reservation.ts";
-import type { Steps, Pausable } from "../steps.ts";
+import type { PausableIterable, Pausable } from "../steps.ts";
 import type { FieldPath } from "./field-path.ts";
-import { groupKey, groupKeyIfSmall, groupKeyInSteps, isSlowToCompare } from "./group-key.ts";
+import {
+  encodeGroupKey,
+  encodeGroupKeyIfSmall,
+  encodeGroupKeyInSteps,
+  isSlowToCompare,
+} from "./group-key.ts";
 import { estimateDocumentMemory } from "./stage-memory.ts";
-import { isArrayIndex, buildJoinFilter, joinValuesAt, joinValuesInSteps } from "./join-values.ts";
+import {
+  isArrayIndex,
+  buildJoinFilter,
+  joinKeysAtPath,
+  joinKeysAtPathInSteps,
+} from "./join-values.ts";
 import { shouldYieldAfterDocument } from "./stage.ts";
 
 /**
@@ -43,15 +53,15 @@ const KEY_WORK = 8;
 const TEST_WORK = 4;
 
 /** Returns the foreign documents that match a filter. */
-export type FindForeignDocuments = (filter: FilterNode) => Steps<MqlDocument>;
+export type FindForeignDocuments = (filter: FilterNode) => PausableIterable<MqlDocument>;
 
-export interface JoinRule {
+export interface JoinCondition {
   readonly local: FieldPath;
   readonly foreign: FieldPath;
   readonly context: QueryContext;
 }
 
-export interface JoinSearch {
+export interface ForeignSearchOptions {
   readonly find: FindForeignDocuments;
   readonly bytesMax: number;
   readonly part?: MemoryReservation | undefined;
@@ -61,18 +71,18 @@ export interface JoinSearch {
  * Returns the matching foreign documents for each local document, or undefined if the batch has too
  * many values or its matches exceed `bytesMax`.
  */
-export function* joinBatch(
+export function* findJoinMatchesForBatch(
   documents: readonly MqlDocument[],
-  rule: JoinRule,
-  search: JoinSearch,
+  rule: JoinCondition,
+  search: ForeignSearchOptions,
 ): Pausable<readonly MqlDocument[][] | undefined> {
   const { find, bytesMax, part } = search;
   const sought = new JoinValueIndex(rule);
   for (const [at, document] of documents.entries()) {
     const isLarge = !isDecoded(document) && document.length > LARGE_VALUE_BYTES;
     const values = isLarge
-      ? yield* joinValuesInSteps(document, rule.local)
-      : joinValuesAt(document, rule.local);
+      ? yield* joinKeysAtPathInSteps(document, rule.local)
+      : joinKeysAtPath(document, rule.local);
     if (sought.count + values.length > VALUES_MAX) {
       return documents.length > 1 ? undefined : yield* joinInParts(values, rule, search);
     }
@@ -85,9 +95,10 @@ export function* joinBatch(
   for (const found of find(sought.filter)) {
     if (found === undefined || shouldYieldAfterDocument(found)) yield undefined;
     if (found === undefined) continue;
-    const places = sought.matchingIndexesFromBytes(found) ?? (yield* sought.matchingIndexes(found));
-    for (const at of places) results[at]?.push(found);
-    held += places.length * estimateDocumentMemory(found);
+    const localIndexes =
+      sought.matchingIndexesFromBytes(found) ?? (yield* sought.matchingIndexes(found));
+    for (const at of localIndexes) results[at]?.push(found);
+    held += localIndexes.length * estimateDocumentMemory(found);
     if (held > bytesMax) return undefined;
     part?.set(held);
   }
@@ -97,8 +108,8 @@ export function* joinBatch(
 /** Joins one document that has too many values for one query. */
 function* joinInParts(
   values: readonly BsonValue[],
-  rule: JoinRule,
-  { find, bytesMax, part }: JoinSearch,
+  rule: JoinCondition,
+  { find, bytesMax, part }: ForeignSearchOptions,
 ): Pausable<readonly MqlDocument[][] | undefined> {
   const sought = new JoinValueIndex(rule);
   const parts: (readonly BsonValue[])[] = [];
@@ -127,7 +138,9 @@ function* joinInParts(
 function* keysOf(values: readonly BsonValue[], { collation }: QueryContext): Pausable<string[]> {
   const keys: string[] = [];
   for (const value of values) {
-    keys.push(groupKeyIfSmall(value, collation) ?? (yield* groupKeyInSteps(value, collation)));
+    keys.push(
+      encodeGroupKeyIfSmall(value, collation) ?? (yield* encodeGroupKeyInSteps(value, collation)),
+    );
     countCpuWork(KEY_WORK);
     if (shouldYieldToEventLoop()) yield undefined;
   }
@@ -141,7 +154,7 @@ const noIndexes: readonly number[] = [];
  * matches.
  */
 class JoinValueIndex {
-  readonly #rule: JoinRule;
+  readonly #rule: JoinCondition;
   readonly #path: string;
   readonly #isPlain: boolean;
   /**
@@ -161,7 +174,7 @@ class JoinValueIndex {
   readonly #withNull: number[] = [];
   #nullFilter: Filter | undefined;
 
-  constructor(rule: JoinRule) {
+  constructor(rule: JoinCondition) {
     const { foreign, context } = rule;
     this.#rule = rule;
     this.#path = foreign.join(".");
@@ -192,10 +205,10 @@ class JoinValueIndex {
     } else if (this.#isPlain && own.every((each) => each !== null && !isArray(each))) {
       for (let each = 0; each < own.length; each++) {
         const value = own[each] as BsonValue;
-        const key = keys?.[each] ?? groupKey(value, context.collation);
-        const places = this.#byKey.get(key);
-        if (places === undefined) this.#values.push(value);
-        if (places?.at(-1) !== at) pushToMapList(this.#byKey, key, at);
+        const key = keys?.[each] ?? encodeGroupKey(value, context.collation);
+        const localIndexes = this.#byKey.get(key);
+        if (localIndexes === undefined) this.#values.push(value);
+        if (localIndexes?.at(-1) !== at) pushToMapList(this.#byKey, key, at);
       }
     } else {
       this.#tests.push({
@@ -213,17 +226,20 @@ class JoinValueIndex {
     const { foreign, context } = this.#rule;
     const { collation } = context;
     const equal = new Set<number>();
-    for (const value of this.#byKey.size === 0 ? [] : yield* joinValuesInSteps(found, foreign)) {
-      const key = groupKeyIfSmall(value, collation) ?? (yield* groupKeyInSteps(value, collation));
+    for (const value of this.#byKey.size === 0
+      ? []
+      : yield* joinKeysAtPathInSteps(found, foreign)) {
+      const key =
+        encodeGroupKeyIfSmall(value, collation) ?? (yield* encodeGroupKeyInSteps(value, collation));
       for (const at of this.#byKey.get(key) ?? noIndexes) equal.add(at);
       countCpuWork(KEY_WORK);
       if (shouldYieldToEventLoop()) yield undefined;
     }
     if (this.#tests.length === 0) return this.#withNulls(found, [...equal]);
-    const bytes = toEncoded(found);
+    const bytes = toEncodedDocument(found);
     for (const { at, filter } of this.#tests) {
       const result = tryWithoutYielding(filter.matches, bytes);
-      if (result === unfinished ? yield* computeInSlices(filter.matches, bytes) : result)
+      if (result === workBudgetExceeded ? yield* computeInSlices(filter.matches, bytes) : result)
         equal.add(at);
       countCpuWork(TEST_WORK);
       if (shouldYieldToEventLoop()) yield undefined;
@@ -239,15 +255,15 @@ class JoinValueIndex {
     if (this.#name === undefined || this.#tests.length > 0 || isDecoded(found)) return undefined;
     const raw = findElement(found, 0, this.#name);
     if (raw === undefined) return this.#withNulls(found, noIndexes);
-    if (raw.type === bsonTypes.array || isLargeRaw(raw)) return undefined;
+    if (raw.type === bsonTypes.array || isLargeRawValue(raw)) return undefined;
     return this.#withNulls(found, this.#byKey.get(orderedKeyOfRaw(raw)) ?? noIndexes);
   }
 
   /** Adds the local documents without a join value, if the foreign document matches null. */
   #withNulls(found: MqlDocument, equal: readonly number[]): readonly number[] {
-    const isNull = this.#nullFilter?.matches(toEncoded(found)) === true;
-    const places = isNull ? equal.concat(this.#withNull) : equal;
-    countCpuWork(places.length);
-    return places;
+    const isNull = this.#nullFilter?.matches(toEncodedDocument(found)) === true;
+    const localIndexes = isNull ? equal.concat(this.#withNull) : equal;
+    countCpuWork(localIndexes.length);
+    return localIndexes;
   }
 }

@@ -4,7 +4,7 @@ import { toDouble } from "../../bson/arithmetic.ts";
 import { decimalFromBigInt } from "../../bson/decimal-arithmetic.ts";
 import { packDecimal128 } from "../../bson/decimal.ts";
 import { Decimal128 } from "../../bson/types.ts";
-import { granularityNamed } from "./granularity.ts";
+import { findGranularityRounder } from "./granularity.ts";
 
 test("granularities round to the next number above and below", () => {
   const cases = [
@@ -20,17 +20,17 @@ test("granularities round to the next number above and below", () => {
     ["R80", 0, 0, 0],
   ] as const;
   for (const [name, value, up, down] of cases) {
-    const granularity = granularityNamed(name);
+    const granularity = findGranularityRounder(name);
     const near = (a: unknown, b: number) => Math.abs(toDouble(a as number) - b) < 1e-9 * (1 + b);
     assert.ok(near(granularity?.up(value), up), `${name} up from ${value}`);
     assert.ok(near(granularity?.down(value), down), `${name} down from ${value}`);
   }
 });
 
-test("granularityNamed() accepts only known series, and preserves the decimal type", () => {
+test("findGranularityRounder() accepts only known series, and preserves the decimal type", () => {
   for (const name of ["R6", "r5", "constructor", ""])
-    assert.equal(granularityNamed(name), undefined);
-  const rounded = granularityNamed("R5")?.up(packDecimal128(decimalFromBigInt(7n)));
+    assert.equal(findGranularityRounder(name), undefined);
+  const rounded = findGranularityRounder("R5")?.up(packDecimal128(decimalFromBigInt(7n)));
   assert.ok(rounded instanceof Decimal128);
   assert.equal(toDouble(rounded), 10);
 });

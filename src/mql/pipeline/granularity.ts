@@ -52,7 +52,7 @@ const series: ReadonlyMap<string, string> = new Map([
 ]);
 
 /** Rounds numbers that are not negative; 0 stays 0. */
-export interface Granularity {
+export interface GranularityRounder {
   /** The next number of the series above a value. */
   up(value: BsonNumber): BsonNumber;
   /** The next number of the series below a value. */
@@ -60,7 +60,7 @@ export interface Granularity {
 }
 
 /** Returns undefined if there is no series with this name. */
-export function granularityNamed(name: string): Granularity | undefined {
+export function findGranularityRounder(name: string): GranularityRounder | undefined {
   if (name === "POWERSOF2") {
     return {
       up: rounding((value) => 2 ** (Math.floor(Math.log2(value)) + 1)),

@@ -4,17 +4,17 @@ import { parseExtendedDocument, printExtendedValue } from "../../bson/extended-j
 import type { BsonValue } from "../../bson/types.ts";
 import { encodeDocument } from "../../bson/write.ts";
 import { testContext } from "../../../test/support/pipeline-cases.ts";
-import { GroupFields, referencedTopLevelField } from "./group-fields.ts";
+import { GroupAccumulatorFields, referencedTopLevelField } from "./group-fields.ts";
 
 const context = {
   ...testContext,
   compileInner: () => assert.fail("groups have no pipelines"),
 };
 
-test("GroupFields accumulates plain fields, constants and expressions", () => {
+test("GroupAccumulatorFields accumulates plain fields, constants and expressions", () => {
   const spec = `{"s":{"$sum":"$a"},"n":{"$sum":2},"c":{"$count":{}},"p":{"$push":{"$add":["$a",1]}},
     "f":{"$first":"$b"}}`;
-  const fields = new GroupFields(parseExtendedDocument(spec), context, "k");
+  const fields = new GroupAccumulatorFields(parseExtendedDocument(spec), context, "k");
   assert.deepEqual([...(fields.reads ?? [])].sort(), ["a", "b"]);
   const slots = fields.slots();
   const values = fields.create();

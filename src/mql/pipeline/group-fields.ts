@@ -41,7 +41,7 @@ export interface AccumulatorInputs {
   readonly into: ValueOrMissing[];
 }
 
-export class GroupFields {
+export class GroupAccumulatorFields {
   /** The top-level fields that the accumulators read, or undefined if they may read any field. */
   readonly reads: ReadonlySet<string> | undefined;
   /** Whether any accumulator grows with its input and can be emptied by drain(). */

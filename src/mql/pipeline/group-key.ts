@@ -11,7 +11,7 @@ import type { BsonValue } from "../../bson/types.ts";
 import { checkCombiningMarkLimit } from "../collation-limits.ts";
 import { FOLD_CHUNK_CHARACTERS } from "../collation-pieces.ts";
 import type { Collation } from "../collation.ts";
-import { runInterruptibly, isLargeValue } from "../large-values.ts";
+import { runGeneratorInterruptibly, isLargeValue } from "../large-values.ts";
 import { shouldYieldToEventLoop } from "../pauses.ts";
 import type { Pausable } from "../steps.ts";
 
@@ -25,7 +25,7 @@ const PART_WORK = 6;
 /**
  * Returns a string that is the same for all equal values. A missing value has the same key as null.
  */
-export function groupKey(value: BsonValue | undefined, collation?: Collation): string {
+export function encodeGroupKey(value: BsonValue | undefined, collation?: Collation): string {
   if (value === undefined) return missingValueKey;
   return encodeOrderedKey(collation === undefined ? value : folded(value, collation));
 }
@@ -39,27 +39,31 @@ export function isSlowToCompare(value: BsonValue): boolean {
 }
 
 /**
- * Works like groupKey(), but returns undefined if the value is large enough to need
- * groupKeyInSteps().
+ * Works like encodeGroupKey(), but returns undefined if the value is large enough to need
+ * encodeGroupKeyInSteps().
  */
-export function groupKeyIfSmall(value: BsonValue, collation?: Collation): string | undefined {
-  return isSlowToCompare(value) ? undefined : groupKey(value, collation);
+export function encodeGroupKeyIfSmall(value: BsonValue, collation?: Collation): string | undefined {
+  return isSlowToCompare(value) ? undefined : encodeGroupKey(value, collation);
 }
 
-/** Works like groupKey(), but can be interrupted; see pauses.ts. */
-export function interruptibleGroupKey(value: BsonValue, collation?: Collation): string {
-  return groupKeyIfSmall(value, collation) ?? runInterruptibly(groupKeyInSteps(value, collation));
+/** Works like encodeGroupKey(), but can be interrupted; see pauses.ts. */
+export function encodeGroupKeyInterruptibly(value: BsonValue, collation?: Collation): string {
+  return (
+    encodeGroupKeyIfSmall(value, collation) ??
+    runGeneratorInterruptibly(encodeGroupKeyInSteps(value, collation))
+  );
 }
 
-export function* groupKeyInSteps(value: BsonValue, collation?: Collation): Pausable<string> {
+export function* encodeGroupKeyInSteps(value: BsonValue, collation?: Collation): Pausable<string> {
   if (typeof value === "string" && collation?.foldInSteps !== undefined) {
     return encodeOrderedKey(yield* collation.foldInSteps(value));
   }
-  if (!isLargeValue(value)) return groupKey(value, collation);
+  if (!isLargeValue(value)) return encodeGroupKey(value, collation);
   const joined: string[] = [];
   const parts: string[] = [];
   for (const [name, each] of value.entries()) {
-    const key = groupKeyIfSmall(each, collation) ?? (yield* groupKeyInSteps(each, collation));
+    const key =
+      encodeGroupKeyIfSmall(each, collation) ?? (yield* encodeGroupKeyInSteps(each, collation));
     parts.push(typeof name === "string" ? orderedKeyOfField(name, key) : key);
     if (parts.length === JOINED_PARTS) joined.push(parts.splice(0).join(""));
     countCpuWork(PART_WORK + (key.length >> 6));

@@ -12,23 +12,23 @@ import type { Expression } from "../expression/expression.ts";
 import type { ValueOrMissing } from "../expression/scope.ts";
 import type { ValueAccumulator } from "../expression/value-accumulators.ts";
 import { LargeMap } from "../large-map.ts";
-import { decodeInSteps } from "../large-values.ts";
+import { decodeDocumentInSteps } from "../large-values.ts";
 import type { MqlDocument } from "../mql-document.ts";
 import {
   tryWithoutYielding,
   shouldYieldToEventLoop,
   computeInSlices,
-  unfinished,
+  workBudgetExceeded,
 } from "../pauses.ts";
 import type { SpillSettings } from "../query-context.ts";
 import { ExternalSort } from "../spill/external-sort.ts";
 import { byteKeyOrder } from "../spill/key-order.ts";
-import type { Steps, Pausable } from "../steps.ts";
+import type { PausableIterable, Pausable } from "../steps.ts";
 import { measureValueMemory } from "../value-memory.ts";
 import { BytesMap } from "./bytes-map.ts";
-import { GroupFields } from "./group-fields.ts";
+import { GroupAccumulatorFields } from "./group-fields.ts";
 import type { GroupAccumulators, AccumulatorInputs } from "./group-fields.ts";
-import { interruptibleGroupKey, isSlowToCompare } from "./group-key.ts";
+import { encodeGroupKeyInterruptibly, isSlowToCompare } from "./group-key.ts";
 import { StageMemoryTracker, spillSettingsOf } from "./stage-memory.ts";
 import { shouldYieldAfterDocument, variablesOf } from "./stage.ts";
 import type { StageContext } from "./stage.ts";
@@ -37,7 +37,7 @@ export interface GroupPlan {
   readonly id: Expression;
   /** The name of the field, if the group key is a plain top-level field. */
   readonly keyField: string | undefined;
-  readonly fields: GroupFields;
+  readonly fields: GroupAccumulatorFields;
   readonly context: StageContext;
 }
 
@@ -68,16 +68,17 @@ const SCARCE_PART = 1 / 16;
 const VALUE_WORK = 8;
 
 export function* groupDocuments(
-  documents: Steps<MqlDocument>,
+  documents: PausableIterable<MqlDocument>,
   plan: GroupPlan,
-): Steps<MqlDocument> {
-  const groups = new Groups(plan);
+): PausableIterable<MqlDocument> {
+  const groups = new GroupTable(plan);
   const { read } = groups;
   try {
     for (const document of documents) {
       if (document === undefined || shouldYieldAfterDocument(document)) yield undefined;
       if (document === undefined) continue;
-      if (tryWithoutYielding(read, document) === unfinished) yield* computeInSlices(read, document);
+      if (tryWithoutYielding(read, document) === workBudgetExceeded)
+        yield* computeInSlices(read, document);
       const rest = groups.add();
       if (rest !== undefined) yield* rest;
     }
@@ -87,9 +88,9 @@ export function* groupDocuments(
   }
 }
 
-class Groups {
+class GroupTable {
   readonly #plan: GroupPlan;
-  readonly #held: StageMemoryTracker;
+  readonly #memoryTracker: StageMemoryTracker;
   readonly #spilling: SpillSettings | undefined;
   readonly #groups = new LargeMap<Group>();
   /** Groups indexed by the encoded bytes of their key, so that most keys need not be decoded. */
@@ -109,7 +110,7 @@ class Groups {
 
   constructor(plan: GroupPlan) {
     this.#plan = plan;
-    this.#held = new StageMemoryTracker("$group", plan.context.memory, true);
+    this.#memoryTracker = new StageMemoryTracker("$group", plan.context.memory, true);
     this.#spilling = spillSettingsOf(plan.context.memory);
     this.#inputs = { slots: plan.fields.slots(), values: undefined, into: [] };
   }
@@ -131,7 +132,7 @@ class Groups {
     const known = isShort ? this.#byBytes.get(raw) : undefined;
     if (known !== undefined) return known;
     this.#id = isShort ? slots.value(0) : id.evaluate(document, variablesOf(context));
-    this.#key = interruptibleGroupKey(this.#id ?? null, context.collation);
+    this.#key = encodeGroupKeyInterruptibly(this.#id ?? null, context.collation);
     const group = this.#groups.get(this.#key);
     const isRemembered = isShort && group !== undefined && this.#byBytes.size < RAW_KEYS_MAX;
     if (isRemembered) this.#byBytes.add(raw, group);
@@ -148,7 +149,7 @@ class Groups {
     if (group === undefined) {
       const id = this.#id ?? null;
       if (this.#sort !== undefined) {
-        const isFull = this.#sort.add(this.#key, GroupFields.pack(inputs).set("id", id));
+        const isFull = this.#sort.add(this.#key, GroupAccumulatorFields.pack(inputs).set("id", id));
         return isFull ? this.#sort.flush() : undefined;
       }
       group = this.#create(this.#key, id);
@@ -157,12 +158,12 @@ class Groups {
     if (this.#plan.fields.hasLarge(group.values, inputs)) return this.#addLarge(group, inputs);
     const more = this.#plan.fields.add(group.values, inputs);
     if (more === 0 && group === this.#group) return undefined;
-    this.#held.add(more);
+    this.#memoryTracker.add(more);
     return this.#isOverBudget() ? this.#spill() : undefined;
   }
 
   *#addLarge({ values }: Group, inputs: readonly ValueOrMissing[]): Pausable<void> {
-    this.#held.add(yield* this.#plan.fields.addInSteps(values, inputs));
+    this.#memoryTracker.add(yield* this.#plan.fields.addInSteps(values, inputs));
     if (this.#isOverBudget()) yield* this.#spill();
   }
 
@@ -170,7 +171,7 @@ class Groups {
     const { fields } = this.#plan;
     const values = fields.create(id);
     const bytes = GROUP_BYTES + fields.emptyBytes + bytesIn(values);
-    this.#held.add(bytes + key.length + measureValueMemory(id));
+    this.#memoryTracker.add(bytes + key.length + measureValueMemory(id));
     return { key, id, values, isSplit: false };
   }
 
@@ -178,7 +179,7 @@ class Groups {
     const spilling = this.#spilling;
     // Never spill a single group to disk, because it must fit in memory at the end anyway.
     if (spilling === undefined || this.#groups.size === 1) return false;
-    const more = this.#held.bytes - this.#keptBytes;
+    const more = this.#memoryTracker.bytes - this.#keptBytes;
     if (more <= spilling.afterBytes * SCARCE_PART) return false;
     return more > spilling.afterBytes * TABLE_PART || spilling.isMemoryScarce();
   }
@@ -188,7 +189,7 @@ class Groups {
     if (this.#plan.fields.canDrain) {
       for (const group of this.#groups.values()) yield* this.#drain(group, this.#sort);
     }
-    this.#keptBytes = this.#held.bytes;
+    this.#keptBytes = this.#memoryTracker.bytes;
   }
 
   *#drain(group: Group, sort: ExternalSort<string>): Pausable<void> {
@@ -202,12 +203,12 @@ class Groups {
         if (shouldYieldAfterDocument(record)) yield undefined;
       }
     }
-    this.#held.add(bytesIn(group.values) - before);
+    this.#memoryTracker.add(bytesIn(group.values) - before);
     countCpuWork(VALUE_WORK);
     if (shouldYieldToEventLoop()) yield undefined;
   }
 
-  *results(): Steps<MqlDocument> {
+  *results(): PausableIterable<MqlDocument> {
     const sort = this.#sort;
     for (const group of this.#groups.values()) {
       if (sort !== undefined && group.isSplit) yield* this.#drain(group, sort);
@@ -220,9 +221,9 @@ class Groups {
     if (sort !== undefined) yield* this.#sortedResults(sort);
   }
 
-  *#sortedResults(sort: ExternalSort<string>): Steps<MqlDocument> {
+  *#sortedResults(sort: ExternalSort<string>): PausableIterable<MqlDocument> {
     let group: Group | undefined;
-    const tableBytes = this.#held.bytes;
+    const tableBytes = this.#memoryTracker.bytes;
     for (const entry of sort.sorted()) {
       if (entry === undefined) {
         yield undefined;
@@ -230,13 +231,13 @@ class Groups {
       }
       if (group !== undefined && group.key !== entry.key) {
         yield this.#resultOf(group);
-        this.#held.add(tableBytes - this.#held.bytes);
+        this.#memoryTracker.add(tableBytes - this.#memoryTracker.bytes);
         group = undefined;
       }
-      const record = yield* decodeInSteps(entry.document);
+      const record = yield* decodeDocumentInSteps(entry.document);
       const id = record.get("id");
       group ??= id === undefined ? this.#groups.get(entry.key) : this.#create(entry.key, id);
-      this.#held.add(yield* this.#addRecord(group as Group, record));
+      this.#memoryTracker.add(yield* this.#addRecord(group as Group, record));
     }
     if (group !== undefined) yield this.#resultOf(group);
   }
@@ -272,7 +273,7 @@ class Groups {
   }
 
   close(): void {
-    this.#held.end();
+    this.#memoryTracker.end();
     this.#sort?.close();
   }
 }

@@ -3,9 +3,9 @@ import { test } from "node:test";
 import { parseExtendedDocument } from "../../bson/extended-json.ts";
 import { parseFilter } from "../filter/parse-filter.ts";
 import { testContext } from "../../../test/support/pipeline-cases.ts";
-import { indexableFilter } from "./indexable-filter.ts";
+import { extractIndexableFilter } from "./indexable-filter.ts";
 
-test("indexableFilter() keeps what an index can serve, with the values of variables", () => {
+test("extractIndexableFilter() keeps what an index can serve, with the values of variables", () => {
   const context = {
     ...testContext,
     variables: new Map([["x", 5]]),
@@ -24,7 +24,7 @@ test("indexableFilter() keeps what an index can serve, with the values of variab
     [`{"$or":[{"a":1},{"$expr":{"$eq":["$a",1]}}]}`, undefined],
   ] as const;
   for (const [filter, expected] of cases) {
-    const found = indexableFilter(parseFilter(parseExtendedDocument(filter)), context);
+    const found = extractIndexableFilter(parseFilter(parseExtendedDocument(filter)), context);
     const wanted = expected && parseFilter(parseExtendedDocument(expected));
     assert.deepEqual(found, wanted, filter);
   }

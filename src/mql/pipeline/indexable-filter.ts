@@ -14,10 +14,13 @@ import type { FilterNode } from "../filter/filter-node.ts";
 import type { QueryContext } from "../query-context.ts";
 
 /** Returns the indexable part of a filter, or undefined if there is none. */
-export function indexableFilter(node: FilterNode, context: QueryContext): FilterNode | undefined {
+export function extractIndexableFilter(
+  node: FilterNode,
+  context: QueryContext,
+): FilterNode | undefined {
   if (node.kind === "expression") return filterFromExpression(node.expression, context);
   if (node.kind === "and") {
-    return allOf(node.filters.map((each) => indexableFilter(each, context)));
+    return allOf(node.filters.map((each) => extractIndexableFilter(each, context)));
   }
   return hasExpression(node) ? undefined : node;
 }
@@ -61,19 +64,19 @@ function filterFromExpression(
 
 function filterFromEq(field: BsonValue, other: BsonValue, context: QueryContext) {
   const path = pathOf(field);
-  const known = path === undefined ? undefined : knownValue(other, context);
-  if (path === undefined || known === undefined || !isSought(known.value)) return undefined;
+  const known = path === undefined ? undefined : evaluateIfConstant(other, context);
+  if (path === undefined || known === undefined || !isIndexableValue(known.value)) return undefined;
   return { kind: "compare", path, operator: "eq", value: known.value } as const;
 }
 
 function filterFromIn(field: BsonValue, other: BsonValue, context: QueryContext) {
   const path = pathOf(field);
-  const values = path === undefined ? undefined : knownValue(other, context)?.value;
-  if (path === undefined || !isArray(values) || !values.every(isSought)) return undefined;
+  const values = path === undefined ? undefined : evaluateIfConstant(other, context)?.value;
+  if (path === undefined || !isArray(values) || !values.every(isIndexableValue)) return undefined;
   return { kind: "in", path, values, regexes: [] } as const;
 }
 
-function isSought(value: BsonValue): boolean {
+function isIndexableValue(value: BsonValue): boolean {
   return !isArray(value) && value !== undefinedValue;
 }
 
@@ -85,7 +88,7 @@ function pathOf(value: BsonValue): string | undefined {
  * Evaluates an expression that does not depend on the document, with missing converted to null.
  * Returns undefined for other expressions.
  */
-function knownValue(
+function evaluateIfConstant(
   value: BsonValue,
   context: QueryContext,
 ): { readonly value: BsonValue } | undefined {

@@ -10,15 +10,15 @@ import type { MqlDocument } from "../mql-document.ts";
 import type { QueryContext } from "../query-context.ts";
 import { sortDocuments } from "../sort-documents.ts";
 import type { SortOrder } from "../sort-order.ts";
-import type { Steps } from "../steps.ts";
-import { fieldsOfFilter, topLevelName } from "./filter-fields.ts";
-import { indexableFilter } from "./indexable-filter.ts";
-import type { CollectionName, Pipeline, PipelineSources } from "./pipeline.ts";
+import type { PausableIterable } from "../steps.ts";
+import { fieldsReadByFilter, topLevelFieldName } from "./filter-fields.ts";
+import { extractIndexableFilter } from "./indexable-filter.ts";
+import type { CollectionName, Pipeline, ForeignCollectionReader } from "./pipeline.ts";
 import { unionOfFields, noFields } from "./stage.ts";
 import { limitDocuments, skipDocuments } from "./stages/limit.ts";
 import { filterDocuments } from "./stages/match.ts";
 
-export class InnerPipeline {
+export class SubPipelineRunner {
   readonly #pipeline: Pipeline;
   readonly #context: QueryContext;
   readonly #filter: Filter | undefined;
@@ -46,13 +46,13 @@ export class InnerPipeline {
     const { start } = this.#pipeline;
     if (start.kind !== "documents" || start.fields === undefined) return undefined;
     const filter =
-      this.#filter === undefined ? noFields : fieldsOfFilter(this.#filter.node, this.#context);
-    const sort = this.#order?.fields.map(({ path }) => topLevelName(path));
+      this.#filter === undefined ? noFields : fieldsReadByFilter(this.#filter.node, this.#context);
+    const sort = this.#order?.fields.map(({ path }) => topLevelFieldName(path));
     return unionOfFields([start.fields, filter, new Set(sort)]);
   }
 
   /** Runs the pipeline on the documents of a collection. */
-  runFrom(from: CollectionName, sources: PipelineSources): Steps<MqlDocument> {
+  runFrom(from: CollectionName, sources: ForeignCollectionReader): PausableIterable<MqlDocument> {
     if (this.isSource) return this.runAlone(sources);
     const { start } = this.#pipeline;
     if (start.kind === "vectors") {
@@ -62,11 +62,14 @@ export class InnerPipeline {
   }
 
   /** Runs the pipeline on the given documents. */
-  runOn(documents: Steps<MqlDocument>, sources: PipelineSources): Steps<MqlDocument> {
+  runOn(
+    documents: PausableIterable<MqlDocument>,
+    sources: ForeignCollectionReader,
+  ): PausableIterable<MqlDocument> {
     return this.#pipeline.run(this.#started(documents), sources);
   }
 
-  runAlone(sources: PipelineSources): Steps<MqlDocument> {
+  runAlone(sources: ForeignCollectionReader): PausableIterable<MqlDocument> {
     return this.#pipeline.run([], sources);
   }
 
@@ -74,10 +77,10 @@ export class InnerPipeline {
   #indexable(): FilterNode | undefined {
     return this.#filter === undefined
       ? undefined
-      : indexableFilter(this.#filter.node, this.#context);
+      : extractIndexableFilter(this.#filter.node, this.#context);
   }
 
-  #started(documents: Steps<MqlDocument>): Steps<MqlDocument> {
+  #started(documents: PausableIterable<MqlDocument>): PausableIterable<MqlDocument> {
     const { start } = this.#pipeline;
     if (start.kind !== "documents") return documents;
     const { skip, limit } = start;

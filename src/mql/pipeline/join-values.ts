@@ -3,7 +3,7 @@ import { findElement } from "../../bson/read.ts";
 import { isArray, isDocument } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import type { FilterNode } from "../filter/filter-node.ts";
-import { LARGE_VALUE_BYTES, readInSteps } from "../large-values.ts";
+import { LARGE_VALUE_BYTES, decodeValueInSteps } from "../large-values.ts";
 import { topLevelValue, isDecoded } from "../mql-document.ts";
 import type { MqlDocument } from "../mql-document.ts";
 import type { Pausable } from "../steps.ts";
@@ -13,20 +13,23 @@ import type { FieldPath } from "./field-path.ts";
  * Returns all values at a path, traversing arrays. An array at the end contributes its elements,
  * and missing values are skipped.
  */
-export function joinValuesAt(document: MqlDocument, [top = "", ...rest]: FieldPath): BsonValue[] {
+export function joinKeysAtPath(document: MqlDocument, [top = "", ...rest]: FieldPath): BsonValue[] {
   const values: BsonValue[] = [];
   collect(topLevelValue(document, top), rest, values);
   return values;
 }
 
-/** Works like joinValuesAt(), but decodes a large field while yielding to the event loop. */
-export function* joinValuesInSteps(document: MqlDocument, path: FieldPath): Pausable<BsonValue[]> {
+/** Works like joinKeysAtPath(), but decodes a large field while yielding to the event loop. */
+export function* joinKeysAtPathInSteps(
+  document: MqlDocument,
+  path: FieldPath,
+): Pausable<BsonValue[]> {
   if (isDecoded(document) || document.length <= LARGE_VALUE_BYTES)
-    return joinValuesAt(document, path);
+    return joinKeysAtPath(document, path);
   const [top = "", ...rest] = path;
   const found = findElement(document, 0, Buffer.from(top, "utf8"));
   const values: BsonValue[] = [];
-  if (found !== undefined) collect(yield* readInSteps(found), rest, values);
+  if (found !== undefined) collect(yield* decodeValueInSteps(found), rest, values);
   return values;
 }
 

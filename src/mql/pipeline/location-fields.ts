@@ -4,22 +4,26 @@ import type { BsonDocument, BsonValue } from "../../bson/types.ts";
 import type { FieldPath } from "./field-path.ts";
 
 /** Returns all locations at a path, traversing arrays. */
-export function locationsAt(value: BsonValue | undefined, path: FieldPath): readonly BsonValue[] {
+export function geoLocationsAtPath(
+  value: BsonValue | undefined,
+  path: FieldPath,
+): readonly BsonValue[] {
   const [name, ...rest] = path;
   if (name === undefined) {
     if (value !== undefined && isLocation(value)) return [value];
     return isArray(value) ? value.filter(isLocation) : [];
   }
-  if (isArray(value)) return value.filter(isDocument).flatMap((each) => locationsAt(each, path));
-  return isDocument(value) ? locationsAt(value.get(name), rest) : [];
+  if (isArray(value))
+    return value.filter(isDocument).flatMap((each) => geoLocationsAtPath(each, path));
+  return isDocument(value) ? geoLocationsAtPath(value.get(name), rest) : [];
 }
 
 /** Returns the locations in the first field that has any, including fields of subdocuments. */
-export function firstLocations(document: BsonDocument): readonly BsonValue[] {
+export function locationsOfFirstGeoField(document: BsonDocument): readonly BsonValue[] {
   for (const value of document.values()) {
-    const own = locationsAt(value, []);
+    const own = geoLocationsAtPath(value, []);
     if (own.length > 0) return own;
-    const inner = isDocument(value) ? firstLocations(value) : [];
+    const inner = isDocument(value) ? locationsOfFirstGeoField(value) : [];
     if (inner.length > 0) return inner;
   }
   return [];

@@ -12,7 +12,7 @@ import { toBsonDouble, isArray, isDocument } from "../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../bson/types.ts";
 import { compileFilter } from "../filter/compile-filter.ts";
 import type { Filter } from "../filter/filter.ts";
-import { toEncoded } from "../mql-document.ts";
+import { toEncodedDocument } from "../mql-document.ts";
 import { mqlError } from "../mql-error.ts";
 import type { QueryContext } from "../query-context.ts";
 import { hasTextSearch } from "./filter-fields.ts";
@@ -29,7 +29,7 @@ const shownNames: ReadonlyMap<string, string> = new Map([
 ]);
 
 /** The initial stages that set metadata variables themselves, with the names that they set. */
-const givenByStages: ReadonlyMap<string | undefined, readonly string[]> = new Map([
+const metaKeywordsByStage: ReadonlyMap<string | undefined, readonly string[]> = new Map([
   ["$geoNear", ["geoNearDistance", "geoNearPoint"]],
   ["$vectorSearch", ["vectorSearchScore"]],
 ]);
@@ -49,7 +49,7 @@ const streaming: ReadonlySet<string> = new Set([
   "$unwind",
 ]);
 
-export interface PipelineMetadata {
+export interface MetaOperatorSetup {
   /** The context with which the stages must be compiled. */
   readonly context: QueryContext & { readonly filter?: Filter };
   /** A stage that sets the metadata variables. It must run first. */
@@ -59,21 +59,21 @@ export interface PipelineMetadata {
 /**
  * Returns the names of the $meta values that documents have if the pipeline begins with `first`.
  */
-export function metadataNames(first: StageSpec | undefined): readonly string[] {
+export function availableMetaKeywords(first: StageSpec | undefined): readonly string[] {
   if (first?.name === "$match" && hasTextSearch(first.argument)) return ["textScore"];
-  return givenByStages.get(first?.name) ?? [];
+  return metaKeywordsByStage.get(first?.name) ?? [];
 }
 
 /**
  * Sets up the metadata of a pipeline, or returns undefined if it has none. Throws if a stage uses
  * unavailable metadata.
  */
-export function setUpMetadata(
+export function setUpMetaOperator(
   specs: readonly StageSpec[],
   query: QueryContext,
-): PipelineMetadata | undefined {
+): MetaOperatorSetup | undefined {
   const [first] = specs;
-  const names = metadataNames(first);
+  const names = availableMetaKeywords(first);
   checkUses(specs, names);
   if (names.length === 0) return undefined;
   const values = new Map(query.variables);
@@ -82,7 +82,7 @@ export function setUpMetadata(
     for (const [name, value] of variablesOf(query))
       if (value !== undefined) values.set(name, value);
   };
-  if (givenByStages.has(first?.name)) {
+  if (metaKeywordsByStage.has(first?.name)) {
     return {
       context,
       stage: {
@@ -105,7 +105,7 @@ export function setUpMetadata(
       *run(documents) {
         begin();
         for (const document of documents) {
-          const score = document && filter.textScore?.(toEncoded(document));
+          const score = document && filter.textScore?.(toEncodedDocument(document));
           if (score !== undefined) values.set("meta.textScore", toBsonDouble(score));
           yield document;
         }
@@ -128,7 +128,7 @@ function checkUses(specs: readonly StageSpec[], given: readonly string[]): void 
       if (shown === undefined || available.includes(used)) continue;
       throw mqlError(40218, `query requires ${shown} metadata, but it is not available`);
     }
-    const isEarly = givenByStages.has(name) || (name === "$sort" && spec === first);
+    const isEarly = metaKeywordsByStage.has(name) || (name === "$sort" && spec === first);
     if (!isEarly && !streaming.has(name)) available = [];
   }
 }

@@ -6,7 +6,7 @@
 import { isArray, isDocument } from "../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../bson/types.ts";
 import { parseFilter } from "../filter/parse-filter.ts";
-import { fieldsOfFilter } from "./filter-fields.ts";
+import { fieldsReadByFilter } from "./filter-fields.ts";
 import type { StageSpec } from "./parse-stages.ts";
 import type { Stage } from "./stage.ts";
 
@@ -28,7 +28,9 @@ export function moveMatchesEarlier(stages: readonly PlannedStage[]): readonly Pl
   const result: (PlannedStage | Conditions)[] = [];
   for (const each of stages) {
     if (each.name !== "$match") result.push(each);
-    else for (const part of partsOf(each.argument as BsonDocument)) place(part, each, result);
+    else
+      for (const part of partsOf(each.argument as BsonDocument))
+        insertCondition(part, each, result);
   }
   return result.map((each) => {
     if (!("match" in each)) return each;
@@ -42,8 +44,12 @@ export function andFilters(filters: readonly BsonDocument[]): BsonDocument {
   return filters.length === 1 && first !== undefined ? first : new Map([["$and", filters]]);
 }
 
-function place(part: BsonDocument, match: StageSpec, stages: (PlannedStage | Conditions)[]): void {
-  const fields = fieldsOfFilter(parseFilter(part));
+function insertCondition(
+  part: BsonDocument,
+  match: StageSpec,
+  stages: (PlannedStage | Conditions)[],
+): void {
+  const fields = fieldsReadByFilter(parseFilter(part));
   let at = stages.length;
   // A random condition must stay at its original position.
   const first = isRandom(part) ? at : 0;

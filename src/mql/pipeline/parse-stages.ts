@@ -3,30 +3,39 @@ import { isDocument } from "../../bson/types.ts";
 import type { BsonArray, BsonValue } from "../../bson/types.ts";
 import { mqlError } from "../mql-error.ts";
 import { hasTextSearch } from "./filter-fields.ts";
-import { stageRules } from "./stage-table.ts";
-import type { StageRule } from "./stage-table.ts";
+import { stageDefinitions } from "./stage-table.ts";
+import type { StageDefinition } from "./stage-table.ts";
 import type { EnclosingStage } from "./stage.ts";
 
 export interface StageSpec {
   readonly name: string;
   readonly argument: BsonValue;
-  readonly rule: StageRule;
+  readonly rule: StageDefinition;
 }
 
 const STAGES_MAX = 1000;
 
 /**
- * `place` names the enclosing stage of a sub-pipeline, and is undefined for a top-level pipeline.
+ * `enclosingStage` names the enclosing stage of a sub-pipeline, and is undefined for a top-level
+ * pipeline.
  */
-export function parseStages(stages: BsonArray, place: EnclosingStage | undefined): StageSpec[] {
+export function parseStages(
+  stages: BsonArray,
+  enclosingStage: EnclosingStage | undefined,
+): StageSpec[] {
   if (stages.length > STAGES_MAX) {
     throw mqlError(7749501, `Pipeline length must be no longer than ${STAGES_MAX} stages`);
   }
   const specs = stages.map(parseStage);
   specs.forEach((spec, at) => {
     const { name, rule } = spec;
-    if (place !== undefined && rule.barredIn?.includes(place) === true) throw barred(name, place);
-    if (name === "$match" && (at > 0 || place === "$facet") && hasTextSearch(spec.argument)) {
+    if (enclosingStage !== undefined && rule.barredIn?.includes(enclosingStage) === true)
+      throw stageNotAllowedError(name, enclosingStage);
+    if (
+      name === "$match" &&
+      (at > 0 || enclosingStage === "$facet") &&
+      hasTextSearch(spec.argument)
+    ) {
       throw mqlError(17313, "$match with $text is only allowed as the first pipeline stage");
     }
     if (rule.kind === "start" && at > 0) {
@@ -50,7 +59,7 @@ function parseStage(stage: BsonValue): StageSpec {
     throw mqlError(40323, text);
   }
   const [name, argument] = entry;
-  const rule = stageRules.get(name);
+  const rule = stageDefinitions.get(name);
   if (rule === undefined && searchStages.has(name)) {
     const text = `${name} needs Atlas Search, which is not supported: use $text or $vectorSearch`;
     throw mqlError(31082, text);
@@ -67,12 +76,12 @@ const searchStages: ReadonlySet<string> = new Set([
   "$searchMeta",
 ]);
 
-function barred(name: string, place: EnclosingStage): Error {
-  if (place === "$facet") {
+function stageNotAllowedError(name: string, enclosingStage: EnclosingStage): Error {
+  if (enclosingStage === "$facet") {
     return mqlError(40600, `${name} is not allowed to be used within a $facet stage`);
   }
-  const code = place === "$lookup" ? 51047 : 31441;
-  return mqlError(code, `${name} is not allowed within a ${place}'s sub-pipeline`);
+  const code = enclosingStage === "$lookup" ? 51047 : 31441;
+  return mqlError(code, `${name} is not allowed within a ${enclosingStage}'s sub-pipeline`);
 }
 
 const changeStreamStages: ReadonlySet<string> = new Set([

@@ -2,7 +2,7 @@
 import type { BsonDocument, BsonValue } from "../../bson/types.ts";
 import type { FilterNode } from "../filter/filter-node.ts";
 import type { MqlDocument } from "../mql-document.ts";
-import type { Steps } from "../steps.ts";
+import type { PausableIterable } from "../steps.ts";
 
 /** A collection, in the database of the pipeline unless it names another one. */
 export interface CollectionName {
@@ -11,17 +11,17 @@ export interface CollectionName {
 }
 
 /** The documents of other collections, for $lookup, $unionWith and $graphLookup. */
-export interface PipelineSources {
+export interface ForeignCollectionReader {
   /**
    * Returns the documents that match a filter, in any order, using an index if possible. The filter
    * must not contain variables. A missing collection is treated as empty.
    */
-  find(from: CollectionName, filter?: FilterNode): Steps<Buffer>;
+  find(from: CollectionName, filter?: FilterNode): PausableIterable<Buffer>;
   /**
    * Returns the input of a pipeline that begins with $vectorSearch. It is omitted if there are no
    * vector indexes.
    */
-  searchVectors?(from: CollectionName, query: VectorQuery): Steps<BsonDocument>;
+  searchVectors?(from: CollectionName, query: VectorQuery): PausableIterable<BsonDocument>;
 }
 
 /** The parameters of a $vectorSearch stage. */
@@ -34,7 +34,7 @@ export interface VectorQuery {
 }
 
 /** Describes the input that the caller must supply to a pipeline. */
-export type PipelineStart =
+export type PipelineInputSpec =
   | {
       readonly kind: "documents";
       /**
@@ -48,7 +48,7 @@ export type PipelineStart =
       /** The top-level fields that run() reads, or undefined if it may read any field. */
       readonly fields?: ReadonlySet<string> | undefined;
     }
-  /** The input is the results of a vector search, each wrapped by scoredDocument(). */
+  /** The input is the results of a vector search, each wrapped by wrapDocumentWithScore(). */
   | { readonly kind: "vectors"; readonly query: VectorQuery }
   /** The pipeline begins with $documents and needs no input. */
   | { readonly kind: "none" }
@@ -56,7 +56,7 @@ export type PipelineStart =
   | { readonly kind: "special"; readonly stage: string; readonly argument: BsonValue };
 
 /** A final $out or $merge stage, which writes the results to a collection. */
-export interface PipelineEnd {
+export interface PipelineOutputSpec {
   readonly stage: "$out" | "$merge";
   readonly into: CollectionName;
   /** The remaining options of $merge, already validated. */
@@ -64,8 +64,11 @@ export interface PipelineEnd {
 }
 
 export interface Pipeline {
-  readonly start: PipelineStart;
-  readonly end: PipelineEnd | undefined;
+  readonly start: PipelineInputSpec;
+  readonly end: PipelineOutputSpec | undefined;
   /** Runs all stages between `start` and `end`. */
-  run(input: Steps<MqlDocument>, sources: PipelineSources): Steps<MqlDocument>;
+  run(
+    input: PausableIterable<MqlDocument>,
+    sources: ForeignCollectionReader,
+  ): PausableIterable<MqlDocument>;
 }

@@ -3,9 +3,9 @@ import { test } from "node:test";
 import { parseExtendedDocument, printExtendedValue } from "../../bson/extended-json.ts";
 import { encodeDocument } from "../../bson/write.ts";
 import { compileExpression } from "../expression/compile-expression.ts";
-import { toDecoded } from "../mql-document.ts";
+import { toDecodedDocument } from "../mql-document.ts";
 import { testContext } from "../../../test/support/pipeline-cases.ts";
-import { fieldsOfNode, newProjectionNode, createProjector } from "./projection-tree.ts";
+import { fieldsUsedByProjection, newProjectionNode, createProjector } from "./projection-tree.ts";
 import type { ProjectionKind } from "./projection-tree.ts";
 
 /**
@@ -35,11 +35,11 @@ test("createProjector() gives the same result for encoded and decoded documents"
   for (const [kind, isComputing, expected] of cases) {
     const project = createProjector(kind, tree(isComputing), new Map());
     for (const form of [document, encodeDocument(document)]) {
-      assert.equal(printExtendedValue(toDecoded(project(form))), expected);
+      assert.equal(printExtendedValue(toDecodedDocument(project(form))), expected);
     }
   }
 });
 
-test("fieldsOfNode() returns the top-level fields that are read", () => {
-  assert.deepEqual([...(fieldsOfNode(tree(true)) ?? [])].sort(), ["a", "b", "c"]);
+test("fieldsUsedByProjection() returns the top-level fields that are read", () => {
+  assert.deepEqual([...(fieldsUsedByProjection(tree(true)) ?? [])].sort(), ["a", "b", "c"]);
 });

@@ -19,10 +19,10 @@ import { buildBsonDocument } from "../../bson/write.ts";
 import type { Expression, Variables } from "../expression/expression.ts";
 import {
   mapElementsInterruptibly,
-  decodeInterruptibly,
+  decodeDocumentInterruptibly,
   isLargeValue,
   LARGE_VALUE_BYTES,
-  readValueInterruptibly,
+  decodeValueInterruptibly,
 } from "../large-values.ts";
 import { topLevelValue, isDecoded } from "../mql-document.ts";
 import type { MqlDocument } from "../mql-document.ts";
@@ -59,7 +59,7 @@ function computes({ computed, children }: ProjectionNode): boolean {
  * Returns the top-level fields that a tree names or reads. Fields that are only kept implicitly are
  * not included.
  */
-export function fieldsOfNode(node: ProjectionNode): ReadonlySet<string> | undefined {
+export function fieldsUsedByProjection(node: ProjectionNode): ReadonlySet<string> | undefined {
   const own = new Set([...node.listed, ...node.children.keys()]);
   return unionOfFields([own, ...expressionsOf(node).map(({ fields }) => fields)]);
 }
@@ -80,13 +80,14 @@ export function createProjector(
   const pick = isPicking && names.size <= PICKED_FIELDS_MAX ? createFieldPicker(names) : undefined;
   return (document) => {
     if (pick !== undefined && !isDecoded(document)) return pick(document);
-    const apply = new Application(kind, document, variables);
+    const apply = new DocumentProjector(kind, document, variables);
     if (isDecoded(document)) return apply.toDocument(node, document);
     const bytes = document;
     if (bytes.length > LARGE_VALUE_BYTES && node.children.size > 0) {
       // A large document is decoded first, because the paths that work on bytes cannot yield to the
       // event loop.
-      const values = kind === "inclusion" ? fieldsNamed(bytes, names) : decodeInterruptibly(bytes);
+      const values =
+        kind === "inclusion" ? fieldsNamed(bytes, names) : decodeDocumentInterruptibly(bytes);
       return apply.toDocument(node, values);
     }
     if (kind === "addition") return apply.addToBytes(node, bytes);
@@ -101,7 +102,7 @@ function fieldsNamed(bytes: Buffer, names: ReadonlySet<string>): BsonDocument {
   const elements = new ElementCursor(bytes);
   while (fields.size < names.size && elements.next()) {
     const { name } = elements;
-    if (names.has(name)) fields.set(name, readValueInterruptibly(elements));
+    if (names.has(name)) fields.set(name, decodeValueInterruptibly(elements));
   }
   return fields;
 }
@@ -121,7 +122,7 @@ function withFields(
 const empty: BsonDocument = new Map();
 
 /** Applies a projection tree to one document, which is also the input of the tree's expressions. */
-class Application {
+class DocumentProjector {
   readonly #kind: ProjectionKind;
   readonly #root: MqlDocument;
   readonly #variables: Variables;
@@ -210,7 +211,7 @@ class Application {
     }
     // With large values, the result stays decoded, so that it can later be encoded while yielding
     // to the event loop.
-    if (isLarge) return withFields(decodeInterruptibly(bytes), values);
+    if (isLarge) return withFields(decodeDocumentInterruptibly(bytes), values);
     const elements = new ElementCursor(bytes);
     return buildBsonDocument((writer) => {
       let copied = 4;

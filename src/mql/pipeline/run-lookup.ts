@@ -1,19 +1,19 @@
 /** Executes $lookup, which joins on fields, through a sub-pipeline, or both. */
 import type { FilterNode } from "../filter/filter-node.ts";
-import { encodeIfSmall, encodeInSteps } from "../large-values.ts";
+import { encodeDocumentIfSmall, encodeDocumentInSteps } from "../large-values.ts";
 import type { MqlDocument } from "../mql-document.ts";
 import { mqlError } from "../mql-error.ts";
 import type { SharedMemoryBudget } from "../query-context.ts";
 import { MemoryReservation } from "../memory-reservation.ts";
-import type { Steps, Pausable } from "../steps.ts";
-import { withDocumentsAt } from "./field-path.ts";
+import type { PausableIterable, Pausable } from "../steps.ts";
+import { withDocumentArrayAtPath } from "./field-path.ts";
 import type { FieldPath } from "./field-path.ts";
-import { joinBatch } from "./foreign-join.ts";
-import type { JoinRule } from "./foreign-join.ts";
-import { estimateDocumentMemory, STAGE_BYTES_MAX } from "./stage-memory.ts";
-import type { InnerPipeline } from "./inner-pipeline.ts";
+import { findJoinMatchesForBatch } from "./foreign-join.ts";
+import type { JoinCondition } from "./foreign-join.ts";
+import { estimateDocumentMemory, STAGE_MEMORY_BYTES_MAX } from "./stage-memory.ts";
+import type { SubPipelineRunner } from "./inner-pipeline.ts";
 import type { LetVariables } from "./let-variables.ts";
-import type { CollectionName, PipelineSources } from "./pipeline.ts";
+import type { CollectionName, ForeignCollectionReader } from "./pipeline.ts";
 import { shouldYieldAfterDocument } from "./stage.ts";
 
 export interface LookupPlan {
@@ -22,17 +22,17 @@ export interface LookupPlan {
    * The local and foreign fields, or undefined if only the sub-pipeline selects the foreign
    * documents.
    */
-  readonly join: JoinRule | undefined;
+  readonly join: JoinCondition | undefined;
   readonly variables: LetVariables;
   /** The foreign collection, or undefined if the sub-pipeline produces its own documents. */
   readonly from: CollectionName | undefined;
-  readonly pipeline: InnerPipeline | undefined;
+  readonly pipeline: SubPipelineRunner | undefined;
   /**
    * Whether the sub-pipeline reads no variables, so that its result is the same for all documents.
    */
   readonly isFixed: boolean;
   readonly memory: SharedMemoryBudget | undefined;
-  find(filter: FilterNode, sources: PipelineSources): Steps<MqlDocument>;
+  find(filter: FilterNode, sources: ForeignCollectionReader): PausableIterable<MqlDocument>;
 }
 
 /**
@@ -45,16 +45,16 @@ const BATCH_BYTES_MAX = 8 * 1024 * 1024;
 const FOUND_BYTES_MAX = 32 * 1024 * 1024;
 
 interface LookupResources {
-  readonly sources: PipelineSources;
+  readonly sources: ForeignCollectionReader;
   /** The memory reservation for the current matches, held until the next lookup. */
   readonly part: MemoryReservation;
 }
 
 export function* runLookup(
-  documents: Steps<MqlDocument>,
+  documents: PausableIterable<MqlDocument>,
   lookup: LookupPlan,
-  sources: PipelineSources,
-): Steps<MqlDocument> {
+  sources: ForeignCollectionReader,
+): PausableIterable<MqlDocument> {
   const run =
     lookup.join !== undefined ? joined : lookup.isFixed ? uncorrelatedLookup : correlatedLookup;
   const part = new MemoryReservation(lookup.memory);
@@ -67,10 +67,10 @@ export function* runLookup(
 
 /** Runs the sub-pipeline once and attaches its result to every document. */
 function* uncorrelatedLookup(
-  documents: Steps<MqlDocument>,
+  documents: PausableIterable<MqlDocument>,
   lookup: LookupPlan,
-  places: LookupResources,
-): Steps<MqlDocument> {
+  resources: LookupResources,
+): PausableIterable<MqlDocument> {
   let found: readonly MqlDocument[] | undefined;
   for (const document of documents) {
     if (document === undefined) {
@@ -79,38 +79,41 @@ function* uncorrelatedLookup(
     }
     if (found === undefined) {
       yield* lookup.variables.set(document);
-      found = yield* collected(pipelineOf(lookup, places.sources), lookup, places.part);
+      found = yield* collected(pipelineOf(lookup, resources.sources), lookup, resources.part);
     }
-    yield withDocumentsAt(document, lookup.as, found);
+    yield withDocumentArrayAtPath(document, lookup.as, found);
     if (shouldYieldAfterDocument(document)) yield undefined;
   }
 }
 
 /** Runs the sub-pipeline separately for each document. */
 function* correlatedLookup(
-  documents: Steps<MqlDocument>,
+  documents: PausableIterable<MqlDocument>,
   lookup: LookupPlan,
-  places: LookupResources,
-): Steps<MqlDocument> {
+  resources: LookupResources,
+): PausableIterable<MqlDocument> {
   for (const document of documents) {
     if (document === undefined) {
       yield undefined;
       continue;
     }
     yield* lookup.variables.set(document);
-    const found = yield* collected(pipelineOf(lookup, places.sources), lookup, places.part);
-    yield withDocumentsAt(document, lookup.as, found);
+    const found = yield* collected(pipelineOf(lookup, resources.sources), lookup, resources.part);
+    yield withDocumentArrayAtPath(document, lookup.as, found);
     if (shouldYieldAfterDocument(document)) yield undefined;
   }
 }
 
-function pipelineOf({ pipeline, from }: LookupPlan, sources: PipelineSources): Steps<MqlDocument> {
+function pipelineOf(
+  { pipeline, from }: LookupPlan,
+  sources: ForeignCollectionReader,
+): PausableIterable<MqlDocument> {
   if (pipeline === undefined) return [];
   return from === undefined ? pipeline.runAlone(sources) : pipeline.runFrom(from, sources);
 }
 
 function* collected(
-  found: Steps<MqlDocument>,
+  found: PausableIterable<MqlDocument>,
   { from }: LookupPlan,
   part?: MemoryReservation,
 ): Pausable<readonly MqlDocument[]> {
@@ -119,9 +122,9 @@ function* collected(
   for (const each of found) {
     if (each === undefined || shouldYieldAfterDocument(each)) yield undefined;
     if (each === undefined) continue;
-    const document = encodeIfSmall(each) ?? (yield* encodeInSteps(each));
+    const document = encodeDocumentIfSmall(each) ?? (yield* encodeDocumentInSteps(each));
     bytes += estimateDocumentMemory(document);
-    if (bytes > STAGE_BYTES_MAX) throw tooLarge(from);
+    if (bytes > STAGE_MEMORY_BYTES_MAX) throw tooLarge(from);
     part?.set(bytes);
     all.push(document);
   }
@@ -130,16 +133,16 @@ function* collected(
 
 function tooLarge(from: CollectionName | undefined): Error {
   const text = `Total size of documents in ${from?.collection ?? "$documents"} matching pipeline's`;
-  return mqlError(4568, `${text} $lookup stage exceeds ${STAGE_BYTES_MAX} bytes`, {
+  return mqlError(4568, `${text} $lookup stage exceeds ${STAGE_MEMORY_BYTES_MAX} bytes`, {
     kind: "TOO_LARGE",
   });
 }
 
 function* joined(
-  documents: Steps<MqlDocument>,
+  documents: PausableIterable<MqlDocument>,
   lookup: LookupPlan,
-  places: LookupResources,
-): Steps<MqlDocument> {
+  resources: LookupResources,
+): PausableIterable<MqlDocument> {
   let size = 1;
   let bytes = 0;
   let batch: MqlDocument[] = [];
@@ -151,37 +154,37 @@ function* joined(
     batch.push(document);
     bytes += estimateDocumentMemory(document);
     if (batch.length < size && bytes < BATCH_BYTES_MAX) continue;
-    yield* joinedBatch(batch, lookup, places);
+    yield* joinedBatch(batch, lookup, resources);
     size = Math.min(2 * size, BATCH_MAX);
     batch = [];
     bytes = 0;
   }
-  if (batch.length > 0) yield* joinedBatch(batch, lookup, places);
+  if (batch.length > 0) yield* joinedBatch(batch, lookup, resources);
 }
 
 function* joinedBatch(
   batch: readonly MqlDocument[],
   lookup: LookupPlan,
-  places: LookupResources,
-): Steps<MqlDocument> {
+  resources: LookupResources,
+): PausableIterable<MqlDocument> {
   const { join, as, from } = lookup;
-  const { sources, part } = places;
+  const { sources, part } = resources;
   if (join === undefined) return;
   const find = (filter: FilterNode) => lookup.find(filter, sources);
-  const bytesMax = batch.length === 1 ? STAGE_BYTES_MAX : FOUND_BYTES_MAX;
-  const found = yield* joinBatch(batch, join, { find, bytesMax, part });
+  const bytesMax = batch.length === 1 ? STAGE_MEMORY_BYTES_MAX : FOUND_BYTES_MAX;
+  const found = yield* findJoinMatchesForBatch(batch, join, { find, bytesMax, part });
   if (found === undefined) {
     if (batch.length === 1) throw tooLarge(from);
     const half = batch.length >> 1;
-    yield* joinedBatch(batch.slice(0, half), lookup, places);
-    yield* joinedBatch(batch.slice(half), lookup, places);
+    yield* joinedBatch(batch.slice(0, half), lookup, resources);
+    yield* joinedBatch(batch.slice(half), lookup, resources);
     return;
   }
   for (let at = 0; at < batch.length; at++) {
     const document = batch[at] as MqlDocument;
     const own = found[at] ?? [];
     const all = lookup.pipeline && (yield* piped(own, document, { lookup, sources }));
-    yield withDocumentsAt(document, as, all ?? own);
+    yield withDocumentArrayAtPath(document, as, all ?? own);
     if (shouldYieldAfterDocument(document)) yield undefined;
   }
 }
@@ -190,7 +193,7 @@ function* joinedBatch(
 function* piped(
   found: readonly MqlDocument[],
   document: MqlDocument,
-  { lookup, sources }: { readonly lookup: LookupPlan; readonly sources: PipelineSources },
+  { lookup, sources }: { readonly lookup: LookupPlan; readonly sources: ForeignCollectionReader },
 ): Pausable<readonly MqlDocument[]> {
   const { pipeline, variables } = lookup;
   if (pipeline === undefined) return found;

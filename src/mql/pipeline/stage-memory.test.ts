@@ -5,7 +5,7 @@ import type { BsonArray, BsonDocument, BsonValue } from "../../bson/types.ts";
 import { encodeDocument } from "../../bson/write.ts";
 import { testContext } from "../../../test/support/pipeline-cases.ts";
 import { compilePipeline } from "./compile-pipeline.ts";
-import { InnerPipeline } from "./inner-pipeline.ts";
+import { SubPipelineRunner } from "./inner-pipeline.ts";
 
 const documents: readonly BsonDocument[] = Array.from({ length: 30 }, (_, at) => {
   return new Map<string, BsonValue>([
@@ -43,7 +43,7 @@ test("stages charge buffered documents to the shared query memory until they end
       };
       const context = { ...testContext, memory };
       const pipeline = parseExtendedJson(`[${stage}]`) as BsonArray;
-      const inner = new InnerPipeline(compilePipeline(pipeline, context), context);
+      const inner = new SubPipelineRunner(compilePipeline(pipeline, context), context);
       let count = 0;
       for (const each of inner.runOn(documents, sources)) {
         if (each !== undefined && ++count === wanted) break;

@@ -4,15 +4,15 @@ import type { MqlDocument } from "../mql-document.ts";
 import { mqlError } from "../mql-error.ts";
 import type { QueryContext, SharedMemoryBudget, SpillSettings } from "../query-context.ts";
 import { MemoryReservation } from "../memory-reservation.ts";
-import type { Steps } from "../steps.ts";
+import type { PausableIterable } from "../steps.ts";
 import { measureValueMemory } from "../value-memory.ts";
 
 /** The memory that MongoDB allows a stage before it spills to disk. */
-export const STAGE_BYTES_MAX = 100 * 1024 * 1024;
+export const STAGE_MEMORY_BYTES_MAX = 100 * 1024 * 1024;
 
 /** Returns the memory limit of one sort or stage. */
-export function stageBytesMax(memory: SharedMemoryBudget | undefined): number {
-  return memory?.stageBytesMax ?? STAGE_BYTES_MAX;
+export function stageMemoryLimitBytes(memory: SharedMemoryBudget | undefined): number {
+  return memory?.stageBytesMax ?? STAGE_MEMORY_BYTES_MAX;
 }
 
 /** Returns the spill settings, or undefined if the query may not use the disk. */
@@ -42,7 +42,7 @@ const DOCUMENT_BYTES = 96;
 /** Tracks the memory of one run of a stage, and charges it to the budget that all queries share. */
 export class StageMemoryTracker {
   readonly #stage: string;
-  readonly #part: MemoryReservation;
+  readonly #reservation: MemoryReservation;
   readonly #bytesMax: number;
   readonly #isRefused: boolean;
   #bytes = 0;
@@ -53,11 +53,11 @@ export class StageMemoryTracker {
    */
   constructor(stage: string, memory: SharedMemoryBudget | undefined, canSpill = false) {
     this.#stage = stage;
-    this.#part = new MemoryReservation(memory);
+    this.#reservation = new MemoryReservation(memory);
     // A stage that spills gets twice the limit, because the data left in memory, such as a single
     // group, cannot be split.
     const isSpilling = canSpill && spillSettingsOf(memory) !== undefined;
-    this.#bytesMax = stageBytesMax(memory) * (isSpilling ? 2 : 1);
+    this.#bytesMax = stageMemoryLimitBytes(memory) * (isSpilling ? 2 : 1);
     this.#isRefused = canSpill && memory?.spilling === "refused";
   }
 
@@ -74,11 +74,11 @@ export class StageMemoryTracker {
     if (this.#bytes > this.#bytesMax) {
       throw memoryLimitError(this.#stage, this.#bytesMax, this.#isRefused);
     }
-    this.#part.set(this.#bytes);
+    this.#reservation.set(this.#bytes);
   }
 
   end(): void {
-    this.#part.end();
+    this.#reservation.end();
   }
 }
 
@@ -89,8 +89,8 @@ export class StageMemoryTracker {
 export function* withMemoryTracker<T>(
   stage: string,
   { memory }: Pick<QueryContext, "memory">,
-  run: (held: StageMemoryTracker) => Steps<T>,
-): Steps<T> {
+  run: (held: StageMemoryTracker) => PausableIterable<T>,
+): PausableIterable<T> {
   const held = new StageMemoryTracker(stage, memory);
   try {
     yield* run(held);

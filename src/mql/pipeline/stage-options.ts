@@ -7,7 +7,7 @@ import { mqlError } from "../mql-error.ts";
  * `path` names the options document in error messages. It is the stage name, optionally followed by
  * a field.
  */
-export class StageOptions {
+export class StageOptionReader {
   readonly #path: string;
   readonly #given: BsonDocument;
 

@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { stageRules } from "./stage-table.ts";
+import { stageDefinitions } from "./stage-table.ts";
 
-test("stageRules marks the stages that must come first or last", () => {
+test("stageDefinitions marks the stages that must come first or last", () => {
   const named = (kind: string) => {
-    return [...stageRules]
+    return [...stageDefinitions]
       .filter(([, rule]) => rule.kind === kind)
       .map(([name]) => name)
       .sort();

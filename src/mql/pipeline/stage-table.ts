@@ -1,6 +1,6 @@
 /** The table of all pipeline stages, with the positions in which each is allowed. */
 import type { BsonValue } from "../../bson/types.ts";
-import type { PipelineEnd, PipelineStart } from "./pipeline.ts";
+import type { PipelineOutputSpec, PipelineInputSpec } from "./pipeline.ts";
 import type { EnclosingStage, Stage, StageCompiler, StageContext } from "./stage.ts";
 import { compileAddFields, compileSet } from "./stages/add-fields.ts";
 import { compileBucket, compileSortByCount } from "./stages/bucket.ts";
@@ -23,18 +23,18 @@ import { compileReplaceRoot, compileReplaceWith } from "./stages/replace-root.ts
 import { compileSample } from "./stages/sample.ts";
 import { compileSetWindowFields } from "./stages/set-window-fields.ts";
 import { compileSortStage } from "./stages/sort.ts";
-import { compileEngineSource, engineSourceStages } from "./stages/special-start.ts";
+import { compileEngineSourceStage, engineSourceStageNames } from "./stages/special-start.ts";
 import { compileUnionWith } from "./stages/union-with.ts";
 import { compileUnwind } from "./stages/unwind.ts";
 import { compileVectorSearch } from "./stages/vector-search.ts";
 
 /** A compiled first stage. It defines the pipeline's input, and may also process that input. */
 export interface SourceStage {
-  readonly start: PipelineStart;
+  readonly start: PipelineInputSpec;
   readonly stage?: Stage;
 }
 
-export type StageRule = {
+export type StageDefinition = {
   /** The stages in whose sub-pipelines this stage is not allowed. */
   readonly barredIn?: readonly EnclosingStage[];
 } & (
@@ -47,22 +47,25 @@ export type StageRule = {
   /** A stage that must come last. */
   | {
       readonly kind: "end";
-      readonly compile: (argument: BsonValue, context: StageContext) => PipelineEnd;
+      readonly compile: (argument: BsonValue, context: StageContext) => PipelineOutputSpec;
     }
 );
 
 const everywhere: readonly EnclosingStage[] = ["$lookup", "$unionWith", "$facet"];
 
-function stage(compile: StageCompiler, barredIn: readonly EnclosingStage[] = []): StageRule {
+function stage(compile: StageCompiler, barredIn: readonly EnclosingStage[] = []): StageDefinition {
   return { kind: "stage", compile, barredIn };
 }
 
-const special = engineSourceStages.map((name): readonly [string, StageRule] => {
-  const compile = (argument: BsonValue) => ({ start: compileEngineSource(name, argument) });
+const special = engineSourceStageNames.map((name): readonly [string, StageDefinition] => {
+  const compile = (argument: BsonValue) => ({ start: compileEngineSourceStage(name, argument) });
   return [name, { kind: "start", compile, barredIn: everywhere }];
 });
 
-export const stageRules: ReadonlyMap<string, StageRule> = new Map<string, StageRule>([
+export const stageDefinitions: ReadonlyMap<string, StageDefinition> = new Map<
+  string,
+  StageDefinition
+>([
   ["$addFields", stage(compileAddFields)],
   ["$bucket", stage(compileBucket)],
   ["$bucketAuto", stage(compileBucketAuto)],

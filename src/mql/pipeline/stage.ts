@@ -9,12 +9,15 @@ import { isDecoded } from "../mql-document.ts";
 import { mqlError } from "../mql-error.ts";
 import { shouldYieldToEventLoop, WORK_UNITS_PER_SLICE } from "../pauses.ts";
 import type { QueryContext } from "../query-context.ts";
-import type { Steps } from "../steps.ts";
-import type { Pipeline, PipelineSources } from "./pipeline.ts";
+import type { PausableIterable } from "../steps.ts";
+import type { Pipeline, ForeignCollectionReader } from "./pipeline.ts";
 
 /** A stage that is ready to run, any number of times. */
 export interface Stage {
-  run(documents: Steps<MqlDocument>, sources: PipelineSources): Steps<MqlDocument>;
+  run(
+    documents: PausableIterable<MqlDocument>,
+    sources: ForeignCollectionReader,
+  ): PausableIterable<MqlDocument>;
   /** The top-level input fields that the stage reads, or undefined if it may read any field. */
   readonly fields: ReadonlySet<string> | undefined;
   /**
@@ -49,7 +52,7 @@ export type StageCompiler = (
 ) => Stage;
 
 /** The maximum number of documents that a stage processes between two yields to the event loop. */
-export const DOCUMENTS_PER_SLICE = 256;
+export const DOCUMENTS_PER_TIME_SLICE = 256;
 
 /**
  * Counts the work for one document, and returns true if the stage must yield to the event loop.
@@ -58,7 +61,8 @@ export const DOCUMENTS_PER_SLICE = 256;
  */
 export function shouldYieldAfterDocument(document: MqlDocument): boolean {
   countCpuWork(
-    WORK_UNITS_PER_SLICE / DOCUMENTS_PER_SLICE + (isDecoded(document) ? 0 : document.length >> 5),
+    WORK_UNITS_PER_SLICE / DOCUMENTS_PER_TIME_SLICE +
+      (isDecoded(document) ? 0 : document.length >> 5),
   );
   return shouldYieldToEventLoop();
 }

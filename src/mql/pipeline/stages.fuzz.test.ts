@@ -12,7 +12,7 @@ import {
   pipelineSourcesOf,
   testContext,
 } from "../../../test/support/pipeline-cases.ts";
-import { stageRules } from "./stage-table.ts";
+import { stageDefinitions } from "./stage-table.ts";
 
 /** The option names of stages whose argument is a document. */
 const options: Readonly<Record<string, string>> = {
@@ -87,7 +87,7 @@ function mapOf(fields: Readonly<Record<string, BsonValue>>): BsonValue {
   return new Map(Object.entries(fields));
 }
 
-const stages = fc.constantFrom(...stageRules.keys()).chain((name) => {
+const stages = fc.constantFrom(...stageDefinitions.keys()).chain((name) => {
   const own = options[name]?.split(" ");
   const given =
     own === undefined

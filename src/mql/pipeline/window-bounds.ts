@@ -17,9 +17,9 @@ import {
 import type { BsonDocument, BsonValue } from "../../bson/types.ts";
 import { compileExpression } from "../expression/compile-expression.ts";
 import { mqlError } from "../mql-error.ts";
-import { showValue } from "../show-value.ts";
+import { formatValueForError } from "../show-value.ts";
 import type { SortField } from "../sort-order.ts";
-import { createTimeAdder } from "./add-time.ts";
+import { createDateAdder } from "./add-time.ts";
 import type { StageContext } from "./stage.ts";
 import { variablesOf } from "./stage.ts";
 
@@ -30,16 +30,16 @@ type Window = readonly [start: number, end: number];
  * Takes the ordered sort values of a partition, and returns a function that maps a document's index
  * to its window.
  */
-export type WindowBounds = (
+export type WindowBoundsResolver = (
   sortValues: readonly SortValue[],
   count: number,
 ) => (at: number) => Window;
 
-export const wholePartitionBounds: WindowBounds = (_, count) => () => [0, count];
+export const wholePartitionBounds: WindowBoundsResolver = (_, count) => () => [0, count];
 
 type Bound = "unbounded" | BsonNumber;
 
-export interface WindowContext {
+export interface WindowCompileContext {
   readonly sortBy: readonly SortField[];
   readonly context: StageContext;
 }
@@ -48,7 +48,10 @@ function failed(text: string): Error {
   return mqlError("FailedToParse", text);
 }
 
-export function compileWindowBounds(window: BsonValue, place: WindowContext): WindowBounds {
+export function compileWindowBounds(
+  window: BsonValue,
+  windowContext: WindowCompileContext,
+): WindowBoundsResolver {
   if (!isDocument(window)) throw failed("'window' field must be an object");
   const [documents, range, unit] = ["documents", "range", "unit"].map((name) => window.get(name));
   if (documents !== undefined && range !== undefined) {
@@ -59,9 +62,9 @@ export function compileWindowBounds(window: BsonValue, place: WindowContext): Wi
   }
   if (documents !== undefined) {
     checkSize(window, 1, "'window' field that specifies documents cannot have other fields");
-    return documentsRule(boundsOf(documents, place, documentBound), place);
+    return documentsRule(boundsOf(documents, windowContext, documentBound), windowContext);
   }
-  if (range !== undefined) return rangeRule(window, range, place);
+  if (range !== undefined) return rangeRule(window, range, windowContext);
   const text =
     "'window' field can only contain 'documents' as the only argument or 'range' with an";
   checkSize(window, 0, `${text} optional 'unit' field`);
@@ -74,15 +77,15 @@ function checkSize(window: BsonDocument, size: number, text: string): void {
 
 function boundsOf(
   given: BsonValue,
-  place: WindowContext,
+  windowContext: WindowCompileContext,
   check: (value: BsonValue) => BsonNumber,
 ): readonly [Bound, Bound] {
   if (!isArray(given) || given.length !== 2) {
-    throw failed(`Window bounds must be a 2-element array: ${showValue(given)}`);
+    throw failed(`Window bounds must be a 2-element array: ${formatValueForError(given)}`);
   }
-  const [lower, upper] = given.map((each) => boundOf(each, place, check)) as [Bound, Bound];
+  const [lower, upper] = given.map((each) => boundOf(each, windowContext, check)) as [Bound, Bound];
   if (lower !== "unbounded" && upper !== "unbounded" && compareValues(lower, upper) > 0) {
-    const shown = `[${showValue(lower)}, ${showValue(upper)}]`;
+    const shown = `[${formatValueForError(lower)}, ${formatValueForError(upper)}]`;
     throw mqlError(5339900, `Lower bound must not exceed upper bound: ${shown}`);
   }
   return [lower, upper];
@@ -91,7 +94,7 @@ function boundsOf(
 /** Parses one bound. "current" is the same as an offset of 0. */
 function boundOf(
   given: BsonValue,
-  { context }: WindowContext,
+  { context }: WindowCompileContext,
   check: (value: BsonValue) => BsonNumber,
 ): Bound {
   if (given === "unbounded") return given;
@@ -112,33 +115,37 @@ function documentBound(value: BsonValue): BsonNumber {
 
 function documentsRule(
   [lower, upper]: readonly [Bound, Bound],
-  { sortBy }: WindowContext,
-): WindowBounds {
+  { sortBy }: WindowCompileContext,
+): WindowBoundsResolver {
   if (lower === "unbounded" && upper === "unbounded") return wholePartitionBounds;
   if (sortBy.length === 0) throw mqlError(5339901, "Document-based bounds require a sortBy");
   const before = Number(lower);
-  const behind = Number(upper);
+  const upperOffset = Number(upper);
   return (_, count) => (at) => {
     const start = lower === "unbounded" ? 0 : Math.min(Math.max(0, at + before), count);
-    const end = upper === "unbounded" ? count : Math.min(Math.max(0, at + behind + 1), count);
+    const end = upper === "unbounded" ? count : Math.min(Math.max(0, at + upperOffset + 1), count);
     return [start, Math.max(start, end)];
   };
 }
 
-function rangeRule(window: BsonDocument, range: BsonValue, place: WindowContext): WindowBounds {
+function rangeRule(
+  window: BsonDocument,
+  range: BsonValue,
+  windowContext: WindowCompileContext,
+): WindowBoundsResolver {
   const unit = window.get("unit");
   const rest = unit === undefined ? "'unit'" : "'range'";
   const given = unit === undefined ? "range" : "unit";
   const text = `'window' field that specifies ${given} cannot have other fields besides ${rest}`;
   checkSize(window, unit === undefined ? 1 : 2, text);
   if (unit !== undefined && typeof unit !== "string") throw failed("'unit' must be a string");
-  const [lower, upper] = boundsOf(range, place, (value) => {
+  const [lower, upper] = boundsOf(range, windowContext, (value) => {
     if (!isNumeric(value)) throw failed("Range-based bounds expression must be a number");
     if (unit === undefined || isInteger(value) || toExactBigInt(value) !== undefined) return value;
     throw failed("With 'unit', range-based bounds must be an integer");
   });
-  const [sorted] = place.sortBy;
-  if (sorted === undefined || place.sortBy.length > 1) {
+  const [sorted] = windowContext.sortBy;
+  if (sorted === undefined || windowContext.sortBy.length > 1) {
     throw mqlError(5339902, "Range-based bounds require sortBy a single field");
   }
   if (sorted.path.startsWith("$meta")) {
@@ -147,7 +154,7 @@ function rangeRule(window: BsonDocument, range: BsonValue, place: WindowContext)
   if (sorted.isDescending) {
     throw mqlError(8947401, "Range-based bounds require an ascending sortBy");
   }
-  const move = unit === undefined ? moveNumber : dateMover(unit, place.context);
+  const move = unit === undefined ? moveNumber : dateMover(unit, windowContext.context);
   return (sortValues, count) => (at) => {
     const value = sortValues[at];
     const start = lower === "unbounded" ? 0 : firstFrom(sortValues, move(value, lower), 0);
@@ -163,7 +170,7 @@ function moveNumber(value: SortValue, distance: BsonNumber): BsonValue {
 }
 
 function dateMover(unit: string, context: StageContext) {
-  const addTime = createTimeAdder(unit, context);
+  const addTime = createDateAdder(unit, context);
   return (value: SortValue, distance: BsonNumber): BsonValue => {
     if (value instanceof BsonDate) return addTime(value, distance);
     const text = "Invalid range: Expected the sortBy field to be a Date, but it was";

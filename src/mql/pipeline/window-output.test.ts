@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { parseExtendedJson } from "../../bson/extended-json.ts";
 import { testContext } from "../../../test/support/pipeline-cases.ts";
 import { skipYieldPoints } from "../steps.ts";
-import { compileWindowOutput } from "./window-output.ts";
+import { compileWindowOutputField } from "./window-output.ts";
 
 const context = {
   ...testContext,
@@ -13,7 +13,7 @@ const place = { sortBy: [{ path: "t", isDescending: false }], context };
 
 /** Returns the result for each document, and the number of times an input was read. */
 function run(spec: string, numbers: readonly number[]) {
-  const output = compileWindowOutput("a", parseExtendedJson(spec), place);
+  const output = compileWindowOutputField("a", parseExtendedJson(spec), place);
   let reads = 0;
   const steps = output.run({
     count: numbers.length,
@@ -28,7 +28,7 @@ function run(spec: string, numbers: readonly number[]) {
   return { values: [...skipYieldPoints(steps)], reads };
 }
 
-test("compileWindowOutput() accumulates incrementally while a window grows", () => {
+test("compileWindowOutputField() accumulates incrementally while a window grows", () => {
   const numbers = Array.from({ length: 100 }, (_, at) => at);
   const growing = run(`{"$sum":"$v","window":{"documents":["unbounded","current"]}}`, numbers);
   assert.deepEqual(growing, { values: numbers.map((at) => (at * (at + 1)) / 2), reads: 100 });
@@ -36,7 +36,7 @@ test("compileWindowOutput() accumulates incrementally while a window grows", () 
   assert.deepEqual(sliding.values, [[0], [0, 1], [1, 2]]);
 });
 
-test("compileWindowOutput() supports functions over whole partitions", () => {
+test("compileWindowOutputField() supports functions over whole partitions", () => {
   assert.deepEqual(run(`{"$shift":{"output":"$v","by":1}}`, [1, 2, 3]).values, [2, 3, null]);
 });
 

@@ -9,43 +9,44 @@ import type { Expression } from "../expression/expression.ts";
 import type { WindowPartitionInputs } from "../expression/window-function.ts";
 import { compileWindowFunction } from "../expression/window-functions.ts";
 import { mongoCodeOf, mqlError } from "../mql-error.ts";
-import type { Steps } from "../steps.ts";
+import type { PausableIterable } from "../steps.ts";
 import { createSlidingAccumulator } from "./sliding-values.ts";
 import { wholePartitionBounds, compileWindowBounds } from "./window-bounds.ts";
-import type { WindowContext, WindowBounds } from "./window-bounds.ts";
+import type { WindowCompileContext, WindowBoundsResolver } from "./window-bounds.ts";
 import { accumulateWindows, firstOrLastOfWindows } from "./window-values.ts";
 import type { WindowAccumulator } from "./window-values.ts";
 
-export interface WindowOutput {
+export interface WindowOutputField {
   /** The expressions that must be evaluated for each document. */
   readonly inputs: readonly Expression[];
-  readonly rule: WindowBounds;
+  readonly rule: WindowBoundsResolver;
   /** Yields one result for each document. The partition's windows must come from `rule`. */
-  run(partition: WindowPartitionInputs): Steps<BsonValue>;
+  run(partition: WindowPartitionInputs): PausableIterable<BsonValue>;
 }
 
 /** The accumulators that cannot be used as window functions. */
 const groupOnly: ReadonlySet<string> = new Set(["$accumulator", "$mergeObjects"]);
 
-export function compileWindowOutput(
+export function compileWindowOutputField(
   name: string,
   spec: BsonValue,
-  place: WindowContext,
-): WindowOutput {
+  windowContext: WindowCompileContext,
+): WindowOutputField {
   if (!isDocument(spec)) {
     throw mqlError("FailedToParse", `The field '${name}' must be an object`);
   }
   const [operator, argument] = functionOf(spec);
   const window = spec.get("window");
-  const rule = window === undefined ? wholePartitionBounds : compileWindowBounds(window, place);
-  const own = compileWindowFunction(operator, argument, place.context);
+  const rule =
+    window === undefined ? wholePartitionBounds : compileWindowBounds(window, windowContext);
+  const own = compileWindowFunction(operator, argument, windowContext.context);
   if (own !== undefined) {
     checkArguments(operator, spec);
-    own.checkUse({ sortFields: place.sortBy.length, hasWindow: window !== undefined });
+    own.checkUse({ sortFields: windowContext.sortBy.length, hasWindow: window !== undefined });
     return { inputs: own.inputs, rule, run: own.evaluate };
   }
   if (groupOnly.has(operator)) throw unknownFunction(operator);
-  const accumulator = accumulatorOf(operator, argument, place);
+  const accumulator = accumulatorOf(operator, argument, windowContext);
   checkArguments(operator, spec);
   const inputs = [accumulator.rule.input];
   if (operator === "$first" || operator === "$last") {
@@ -70,7 +71,7 @@ const UNKNOWN_GROUP_OPERATOR = 15952;
 function accumulatorOf(
   operator: string,
   argument: BsonValue,
-  { context }: WindowContext,
+  { context }: WindowCompileContext,
 ): WindowAccumulator {
   try {
     const rule = compileAccumulator(operator, argument, context);

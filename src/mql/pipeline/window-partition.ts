@@ -12,20 +12,20 @@ import {
   tryWithoutYielding,
   shouldYieldToEventLoop,
   computeInSlices,
-  unfinished,
+  workBudgetExceeded,
 } from "../pauses.ts";
 import { SpillingDocumentBuffer } from "../spill/document-buffer.ts";
-import type { Steps, Pausable } from "../steps.ts";
+import type { PausableIterable, Pausable } from "../steps.ts";
 import { measureValueMemory } from "../value-memory.ts";
 import { StageMemoryTracker } from "./stage-memory.ts";
 import { shouldYieldAfterDocument, variablesOf } from "./stage.ts";
 import type { StageContext } from "./stage.ts";
-import type { WindowOutput } from "./window-output.ts";
+import type { WindowOutputField } from "./window-output.ts";
 
 export interface WindowPlan {
   /** The expression for the first sortBy field. */
   readonly sortValue: Expression | undefined;
-  readonly outputs: readonly WindowOutput[];
+  readonly outputs: readonly WindowOutputField[];
   /** Returns the document with the output fields set. `values` is in the order of `outputs`. */
   withValues(document: MqlDocument, values: readonly BsonValue[]): MqlDocument;
   readonly context: StageContext;
@@ -76,7 +76,8 @@ export class WindowPartition {
       const evaluate = (own: MqlDocument): ValueOrMissing =>
         sortValue.evaluate(own, variablesOf(context));
       const first = tryWithoutYielding(evaluate, document);
-      const value = first === unfinished ? yield* computeInSlices(evaluate, document) : first;
+      const value =
+        first === workBudgetExceeded ? yield* computeInSlices(evaluate, document) : first;
       this.#sortValues.push(value);
       bytes += measureValueMemory(value);
     }
@@ -85,7 +86,8 @@ export class WindowPartition {
         if (shouldYieldToEventLoop()) yield undefined;
         try {
           const first = tryWithoutYielding(evaluate, document);
-          const value = first === unfinished ? yield* computeInSlices(evaluate, document) : first;
+          const value =
+            first === workBudgetExceeded ? yield* computeInSlices(evaluate, document) : first;
           cells.push(value);
           bytes += measureValueMemory(value);
         } catch (error) {
@@ -100,7 +102,7 @@ export class WindowPartition {
   }
 
   /** Yields the documents with their new fields. Call it after the last add(). */
-  *results(): Steps<MqlDocument> {
+  *results(): PausableIterable<MqlDocument> {
     const runs = this.#plan.outputs.map((output, at) => this.#run(output, at)[Symbol.iterator]());
     for (const document of this.#spool.documents()) {
       const values: BsonValue[] = [];
@@ -112,12 +114,12 @@ export class WindowPartition {
       if (shouldYieldToEventLoop()) yield undefined;
       const complete = (own: MqlDocument): MqlDocument => this.#plan.withValues(own, values);
       const result = tryWithoutYielding(complete, document);
-      yield result === unfinished ? yield* computeInSlices(complete, document) : result;
+      yield result === workBudgetExceeded ? yield* computeInSlices(complete, document) : result;
       if (shouldYieldAfterDocument(document)) yield undefined;
     }
   }
 
-  #run(output: WindowOutput, at: number): Steps<BsonValue> {
+  #run(output: WindowOutputField, at: number): PausableIterable<BsonValue> {
     const sortValues = this.#sortValues;
     const ties = this.#ties;
     const columns = this.#columns[at] as readonly Column[];

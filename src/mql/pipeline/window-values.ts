@@ -5,7 +5,7 @@ import type { CompiledAccumulator } from "../expression/accumulator.ts";
 import { accumulatePausablyIfLarge } from "../expression/value-accumulators.ts";
 import type { WindowPartitionInputs } from "../expression/window-function.ts";
 import { shouldYieldToEventLoop } from "../pauses.ts";
-import type { Steps, Pausable } from "../steps.ts";
+import type { PausableIterable, Pausable } from "../steps.ts";
 import type { SlidingAccumulator } from "./sliding-values.ts";
 
 export interface WindowAccumulator {
@@ -27,7 +27,7 @@ const VALUE_WORK = 4;
 export function* accumulateWindows(
   { rule, createSliding }: WindowAccumulator,
   { count, windowOf, inputAt }: WindowPartitionInputs,
-): Steps<BsonValue> {
+): PausableIterable<BsonValue> {
   const moving =
     createSliding() && new MovingWindow(createSliding as () => SlidingAccumulator, inputAt);
   // This accumulator is reused as long as the window only grows.
@@ -114,7 +114,7 @@ class MovingWindow {
 export function* firstOrLastOfWindows(
   which: "$first" | "$last",
   { count, windowOf, inputAt }: WindowPartitionInputs,
-): Steps<BsonValue> {
+): PausableIterable<BsonValue> {
   for (let index = 0; index < count; index++) {
     const [start, end] = windowOf(index);
     yield (end > start ? inputAt(which === "$first" ? start : end - 1) : undefined) ?? null;

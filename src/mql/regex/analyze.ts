@@ -5,7 +5,7 @@ import { childrenOf, someNode } from "./syntax.ts";
 import type { LookaroundNode, PatternNode } from "./syntax.ts";
 
 /** Returns whether a finite automaton can match the pattern. */
-export function isRegular(root: PatternNode): boolean {
+export function isMatchableByAutomaton(root: PatternNode): boolean {
   return !someNode(root, (node) => {
     if (node.kind === "repeat") return node.greed === "possessive";
     return node.kind === "look" || node.kind === "atomic" || node.kind === "reference";
@@ -91,12 +91,12 @@ export function requiredLiteral(node: PatternNode): string {
 }
 
 /** A single character, optionally preceded by a lookaround (its guard), as in `(?!spam).`. */
-export interface GuardedChar {
+export interface CharWithLookaround {
   readonly set: CharSet;
   readonly guard?: LookaroundNode;
 }
 
-export function asGuardedChar(node: PatternNode): GuardedChar | undefined {
+export function asCharWithLookaround(node: PatternNode): CharWithLookaround | undefined {
   if (node.kind === "char") return { set: node.set };
   const [guard, char, ...rest] = node.kind === "sequence" ? node.parts : [];
   if (guard?.kind !== "look" || char?.kind !== "char" || rest.length > 0) return undefined;
@@ -121,8 +121,8 @@ export function leadingRepeatedCharSet(node: PatternNode): CharSet | undefined {
 }
 
 /** Removes the capture groups from a pattern, for searches that only test for a match. */
-export function withoutGroups(node: PatternNode): PatternNode {
-  if (node.kind === "group") return withoutGroups(node.body);
-  if ("parts" in node) return { ...node, parts: node.parts.map(withoutGroups) };
-  return "body" in node ? { ...node, body: withoutGroups(node.body) } : node;
+export function withoutCaptureGroups(node: PatternNode): PatternNode {
+  if (node.kind === "group") return withoutCaptureGroups(node.body);
+  if ("parts" in node) return { ...node, parts: node.parts.map(withoutCaptureGroups) };
+  return "body" in node ? { ...node, body: withoutCaptureGroups(node.body) } : node;
 }

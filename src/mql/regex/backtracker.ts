@@ -8,16 +8,17 @@
  *                                    `bound`, or, if it is lazy, take `bound` more
  *   ~register, value, -1             a register's previous value
  *
- * The matcher does not recurse: each lookaround or atomic group in progress is a Body. A search can
- * therefore pause before any instruction, and inside instructions that read many characters.
+ * The matcher does not recurse: each lookaround or atomic group in progress is a MatchScope. A
+ * search can therefore pause before any instruction, and inside instructions that read many
+ * characters.
  *
  * Methods that return the next instruction, or FAILED, leave the subject position in #position.
  */
 import { countCpuWork } from "../../base/work-meter.ts";
 import type { Pausable } from "../steps.ts";
 import { ASCII_END, caseVariantsOf } from "./char-set.ts";
-import { Op } from "./program.ts";
-import type { Instruction, Program } from "./program.ts";
+import { RegexOpcode } from "./program.ts";
+import type { Instruction, RegexProgram } from "./program.ts";
 import type { RegexSubject } from "./subject.ts";
 
 /** The step limit is a base amount plus an amount per byte of the subject, up to STEPS_MAX. */
@@ -46,10 +47,10 @@ const firstStack = new Int32Array(FRAME * 1024);
 const Entry = { fresh: 0, continued: 1, allowed: 2, forbidden: 3 } as const;
 
 /** The whole pattern, or a look-around or atomic group in progress. */
-class Body {
-  readonly outer: Body | undefined;
+class MatchScope {
+  readonly outer: MatchScope | undefined;
   /** The object that is reused for each directly nested body. */
-  inner: Body | undefined;
+  inner: MatchScope | undefined;
   /**
    * The instruction that opened this body, and the subject position and stack height at that time.
    */
@@ -70,13 +71,13 @@ class Body {
   spare = 0;
   least = 0;
 
-  constructor(outer?: Body) {
+  constructor(outer?: MatchScope) {
     this.outer = outer;
   }
 }
 
 export class Backtracker {
-  readonly #program: Program;
+  readonly #program: RegexProgram;
   readonly #subject: RegexSubject;
   readonly #registers: number[];
   readonly #stepsMax: number;
@@ -90,14 +91,14 @@ export class Backtracker {
    * Caches the result of each (?=.*x) lookahead, with the range of positions for which it is valid.
    */
   #lookaheadCache: Map<number, { from: number; to: number; isFound: boolean }> | undefined;
-  #body = new Body();
+  #body = new MatchScope();
   #entry: number = Entry.fresh;
   /** The position in the captured group up to which the current backreference has been compared. */
   #repeated = 0;
   #position = 0;
   #pausedAt = 0;
 
-  constructor(program: Program, subject: RegexSubject) {
+  constructor(program: RegexProgram, subject: RegexSubject) {
     this.#program = program;
     this.#subject = subject;
     this.#registers = Array<number>(program.registerCount);
@@ -152,9 +153,14 @@ export class Backtracker {
    */
   #lastExcluded(at: number): number {
     const { code } = this.#program;
-    for (let pc = 0, look = code[0]; look?.op === Op.look; look = code[(pc = look.target)]) {
+    for (
+      let pc = 0, lookaround = code[0];
+      lookaround?.op === RegexOpcode.look;
+      lookaround = code[(pc = lookaround.target)]
+    ) {
       const known = this.#lookaheadCache?.get(pc);
-      if (known?.isFound === look.isNegative && known.from <= at && at <= known.to) return known.to;
+      if (known?.isFound === lookaround.isNegative && known.from <= at && at <= known.to)
+        return known.to;
     }
     return at;
   }
@@ -185,15 +191,15 @@ export class Backtracker {
       this.#spend(1);
       const each = code[pc] as Instruction;
       const { op } = each;
-      if (op === Op.char) {
+      if (op === RegexOpcode.char) {
         at = at < subject.end && each.set.has(subject.pointAt(at)) ? at + subject.width : FAILED;
         pc++;
-      } else if (op === Op.split || op === Op.jump) {
-        if (op === Op.split) this.#push(each.other, at, -1);
+      } else if (op === RegexOpcode.split || op === RegexOpcode.jump) {
+        if (op === RegexOpcode.split) this.#push(each.other, at, -1);
         pc = each.target;
-      } else if (op === Op.progress) {
+      } else if (op === RegexOpcode.progress) {
         pc = this.#registers[each.register] === at ? each.target : pc + 1;
-      } else if (op === Op.accept && this.#body.outer === undefined) {
+      } else if (op === RegexOpcode.accept && this.#body.outer === undefined) {
         return at;
       } else {
         pc = this.#execute(each, pc, at);
@@ -210,24 +216,24 @@ export class Backtracker {
   #execute(each: Instruction, pc: number, at: number): number {
     this.#position = at;
     switch (each.op) {
-      case Op.run:
+      case RegexOpcode.run:
         if (this.#entry === Entry.fresh) this.#beginRun(each.min, each.max - each.min);
         return this.#run(each, pc);
-      case Op.save:
+      case RegexOpcode.save:
         this.#set(each.register, at);
         return pc + 1;
-      case Op.close:
+      case RegexOpcode.close:
         this.#set(2 * each.other, this.#registers[each.register] as number);
         this.#set(2 * each.other + 1, at);
         return pc + 1;
-      case Op.assert:
+      case RegexOpcode.assert:
         return this.#subject.holds(each.assertion, at, this.#program.word) ? pc + 1 : FAILED;
-      case Op.look:
-      case Op.atomic:
+      case RegexOpcode.look:
+      case RegexOpcode.atomic:
         return this.#open(each, pc);
-      case Op.accept:
+      case RegexOpcode.accept:
         return this.#close(true);
-      case Op.reach:
+      case RegexOpcode.reach:
         return this.#registers[each.register] === at ? pc + 1 : FAILED;
       default:
         return this.#matchBackreference(each, pc);
@@ -350,7 +356,7 @@ export class Backtracker {
     const { bytes } = this.#subject;
     const next = code[run.target] as Instruction;
     let at = this.#subject.before(from);
-    if (next.op === Op.char) {
+    if (next.op === RegexOpcode.char) {
       const { ascii } = next.set;
       const stop = Math.max(bound, at - SCAN_BYTES);
       while (at > stop && (bytes[at] as number) < ASCII_END && ascii[bytes[at] as number] === 0) {
@@ -371,7 +377,7 @@ export class Backtracker {
       const isKnown = known !== undefined && known.from <= at && at <= known.to;
       if (isKnown) return this.#after(pc, known.isFound);
     } else if (!this.#mayBegin(opening, at)) return this.#after(pc, false);
-    const body = (this.#body = this.#body.inner ??= new Body(this.#body));
+    const body = (this.#body = this.#body.inner ??= new MatchScope(this.#body));
     body.pc = pc;
     body.base = this.#top;
     body.from = body.at = at;
@@ -435,13 +441,13 @@ export class Backtracker {
   #close(isFound: boolean): number {
     const { pc, from, at, base, outer } = this.#body;
     const { op, look } = this.#program.code[pc] as Instruction;
-    this.#body = outer as Body;
+    this.#body = outer as MatchScope;
     // A guard or a (?=.*x) has no capture groups, so it leaves no registers to restore.
     if (look === "seek" || this.#isGuard(pc)) this.#top = base;
     else this.#dropAlternatives(base);
     // One scan decides (?=.*x) for all positions up to the x, or up to the end of the line.
     if (look === "seek") (this.#lookaheadCache ??= new Map()).set(pc, { from, to: at, isFound });
-    if (op === Op.look) this.#position = from;
+    if (op === RegexOpcode.look) this.#position = from;
     return this.#after(pc, isFound);
   }
 
@@ -456,7 +462,7 @@ export class Backtracker {
 
   #isGuard(pc: number): boolean {
     const before = pc > 0 ? this.#program.code[pc - 1] : undefined;
-    return before?.op === Op.run && before.other === pc;
+    return before?.op === RegexOpcode.run && before.other === pc;
   }
 
   /**

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { caseVariantsOf, createRangeTest, unicodePropertyTest } from "./char-set.ts";
+import { caseVariantsOf, createRangeTest, charTestForUnicodeProperty } from "./char-set.ts";
 
 test("createRangeTest() joins ranges that overlap or touch", () => {
   const has = createRangeTest([
@@ -20,8 +20,8 @@ test("caseVariantsOf() returns all case variants of a letter, given any of them"
   }
 });
 
-test("unicodePropertyTest() accepts only property names", () => {
+test("charTestForUnicodeProperty() accepts only property names", () => {
   const names = ["L", "Ll", "Greek", "greek", "sc:Greek", "Xan", "Lu", "Han", "L}|.{1", "Nope"];
-  const found = names.map((name) => unicodePropertyTest(name)?.(0x3b1));
+  const found = names.map((name) => charTestForUnicodeProperty(name)?.(0x3b1));
   assert.deepEqual(found, [true, true, true, true, true, true, false, false, undefined, undefined]);
 });

@@ -44,7 +44,7 @@ export class CharSet {
 }
 
 export const anyChar = new CharSet(() => true);
-export const notLineFeed = new CharSet((point) => point !== LINE_FEED);
+export const anyCharExceptLineFeed = new CharSet((point) => point !== LINE_FEED);
 
 export function createRangeTest(given: readonly CodePointRange[]): CharTest {
   const bounds: number[] = [];
@@ -100,12 +100,12 @@ const vertical = spans("\n\r\x85\x85\u2028\u2029");
 /**
  * Returns the test for \d, \s, \w, \h or \v. `isUnicode` is true if the pattern starts with (*UCP).
  */
-export function classEscapeTest(letter: string, isUnicode: boolean): CharTest | undefined {
+export function charTestForClassEscape(letter: string, isUnicode: boolean): CharTest | undefined {
   if (letter === "h") return horizontal;
   if (letter === "v") return vertical;
   const names = { d: ["digit", "Nd"], s: ["space", "Xsp"], w: ["word", "Xwd"] }[letter];
   const [posix = "", property = ""] = names ?? [];
-  return names && (isUnicode ? unicodePropertyTest(property) : posixClasses.get(posix));
+  return names && (isUnicode ? charTestForUnicodeProperty(property) : posixClasses.get(posix));
 }
 
 const specialProperties: ReadonlyMap<string, RegExp> = new Map([
@@ -122,7 +122,7 @@ const properties = new Map<string, CharTest>();
  * Returns the test for a Unicode category, script or property. It uses the tables of JavaScript's
  * RegExp, which only receives a validated name and single characters.
  */
-export function unicodePropertyTest(name: string): CharTest | undefined {
+export function charTestForUnicodeProperty(name: string): CharTest | undefined {
   const known = properties.get(name);
   if (known !== undefined) return known;
   const regex = specialProperties.get(name) ?? propertyRegex(name);

@@ -8,9 +8,9 @@ import { countCpuWork } from "../../base/work-meter.ts";
 import type { Pausable } from "../steps.ts";
 import { ASCII_END, LINE_FEED } from "./char-set.ts";
 import type { CharSet } from "./char-set.ts";
-import { Op } from "./program.ts";
-import type { Instruction, Program } from "./program.ts";
-import { assertionHolds, NeighbourKind, neighbourKindOf } from "./subject.ts";
+import { RegexOpcode } from "./program.ts";
+import type { Instruction, RegexProgram } from "./program.ts";
+import { assertionHolds, AdjacentCharKind, adjacentCharKindOf } from "./subject.ts";
 import type { RegexSubject } from "./subject.ts";
 
 /**
@@ -61,7 +61,7 @@ interface State {
 }
 
 export class Dfa {
-  readonly #program: Program;
+  readonly #program: RegexProgram;
   readonly #sets: readonly CharSet[];
   #table = new Uint16Array(16 << ROW_BITS);
   #states: State[] = [];
@@ -76,9 +76,9 @@ export class Dfa {
   /** The position at which the last #scan() stopped. */
   #reached = 0;
 
-  constructor(program: Program) {
+  constructor(program: RegexProgram) {
     this.#program = program;
-    const chars = program.code.filter(({ op }) => op === Op.char);
+    const chars = program.code.filter(({ op }) => op === RegexOpcode.char);
     this.#sets = [...new Set([program.word, ...chars.map(({ set }) => set)])];
     this.#visited = new Uint32Array(program.code.length);
     this.#reset();
@@ -156,7 +156,7 @@ export class Dfa {
     let name = "";
     for (const [at, set] of this.#sets.entries()) {
       if (set.has(point)) name += `${at},`;
-      countAutomatonSteps(subject, 4 * set.cost);
+      chargeAutomatonSteps(subject, 4 * set.cost);
     }
     const column = this.#classes.get(name) ?? Math.min(ASCII_END + this.#classes.size, NO_COLUMN);
     if (column !== NO_COLUMN) this.#classes.set(name, column);
@@ -168,12 +168,12 @@ export class Dfa {
   #add(subject: RegexSubject, from: number, input: { column: number; point: number }): number {
     const { column, point } = input;
     const { code, word, isAnchored } = this.#program;
-    const side = neighbourKindOf(point, word);
+    const side = adjacentCharKindOf(point, word);
     const after =
       column === END
-        ? NeighbourKind.edge
+        ? AdjacentCharKind.edge
         : column === LAST_LINE_FEED
-          ? NeighbourKind.lastLineFeed
+          ? AdjacentCharKind.lastLineFeed
           : side;
     const reached = this.#reach(subject, this.#states[from - START] as State, after);
     const waiting = isAnchored ? [] : [0];
@@ -206,13 +206,14 @@ export class Dfa {
       if (visited[pc] === visit) continue;
       visited[pc] = visit;
       const { op, target, other, assertion } = code[pc] as Instruction;
-      if (op === Op.accept) return undefined;
-      if (op === Op.char) reached.push(pc);
-      else if (op === Op.split) open.push(other, target);
-      else if (op === Op.jump) open.push(target);
-      else if (op !== Op.assert || assertionHolds(assertion, before, after)) open.push(pc + 1);
+      if (op === RegexOpcode.accept) return undefined;
+      if (op === RegexOpcode.char) reached.push(pc);
+      else if (op === RegexOpcode.split) open.push(other, target);
+      else if (op === RegexOpcode.jump) open.push(target);
+      else if (op !== RegexOpcode.assert || assertionHolds(assertion, before, after))
+        open.push(pc + 1);
     }
-    countAutomatonSteps(subject, steps);
+    chargeAutomatonSteps(subject, steps);
     return reached;
   }
 
@@ -237,17 +238,17 @@ export class Dfa {
     this.#numbers.clear();
     this.#members = 0;
     for (const before of [
-      NeighbourKind.edge,
-      NeighbourKind.lineFeed,
-      NeighbourKind.word,
-      NeighbourKind.other,
+      AdjacentCharKind.edge,
+      AdjacentCharKind.lineFeed,
+      AdjacentCharKind.word,
+      AdjacentCharKind.other,
     ]) {
       this.#numberOf({ waiting: [0], before });
     }
   }
 }
 
-export function countAutomatonSteps(subject: RegexSubject, steps: number): void {
+export function chargeAutomatonSteps(subject: RegexSubject, steps: number): void {
   subject.steps += steps;
   if (subject.steps > AUTOMATON_STEPS_MAX) throw subject.exceeded(`${AUTOMATON_STEPS_MAX} steps`);
 }

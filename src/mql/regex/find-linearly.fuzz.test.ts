@@ -12,9 +12,9 @@ import {
 import { rounds } from "../../../test/support/torture.ts";
 import { runWithinWorkBudget } from "../pauses.ts";
 import { Backtracker } from "./backtracker.ts";
-import { findLinearly } from "./find-linearly.ts";
+import { findMatchInLinearTime } from "./find-linearly.ts";
 
-test("findLinearly() finds the match and the groups that backtracking finds", () => {
+test("findMatchInLinearTime() finds the match and the groups that backtracking finds", () => {
   const property = fc.property(commonPatterns(true), patternTexts, (pattern, text) => {
     fc.pre(!exceedsBacktrackLimit(pattern, text));
     const count = 2 * (pattern.match(/\((?!\?)/g)?.length ?? 0) + 2;
@@ -24,7 +24,7 @@ test("findLinearly() finds the match and the groups that backtracking finds", ()
     );
     const wanted = runWithinWorkBudget(backtracker.find(0));
     const found = runWithinWorkBudget(
-      findLinearly(compileRegexProgram(pattern, "automaton"), regexSubject(text), 0),
+      findMatchInLinearTime(compileRegexProgram(pattern, "automaton"), regexSubject(text), 0),
     );
     assert.deepEqual(found?.slice(0, count), wanted?.slice(0, count));
   });

@@ -4,9 +4,9 @@
  * slower than backtracking for most patterns, but never exponential.
  */
 import type { Pausable } from "../steps.ts";
-import { countAutomatonSteps } from "./dfa.ts";
-import { Op } from "./program.ts";
-import type { Instruction, Program } from "./program.ts";
+import { chargeAutomatonSteps } from "./dfa.ts";
+import { RegexOpcode } from "./program.ts";
+import type { Instruction, RegexProgram } from "./program.ts";
 import type { RegexSubject } from "./subject.ts";
 
 interface Thread {
@@ -15,15 +15,15 @@ interface Thread {
 }
 
 /** Returns the registers of the first match at or after `from`. */
-export function* findLinearly(
-  program: Program,
+export function* findMatchInLinearTime(
+  program: RegexProgram,
   subject: RegexSubject,
   from: number,
 ): Pausable<readonly number[] | undefined> {
   const { code, isAnchored, registerCount } = program;
   const empty = Array<number>(registerCount).fill(-1);
   const visitedAt = new Int32Array(code.length).fill(-1);
-  countAutomatonSteps(subject, code.length >> 4);
+  chargeAutomatonSteps(subject, code.length >> 4);
   let best: readonly number[] | undefined;
   let threads: Thread[] = [];
   for (let at = from; ; at = subject.after(at)) {
@@ -36,19 +36,22 @@ export function* findLinearly(
     for (let thread = open.pop(); thread !== undefined; thread = open.pop()) {
       const { pc, registers } = thread;
       const each = code[pc] as Instruction;
-      countAutomatonSteps(subject, 1 + (registerCount >> 4));
+      chargeAutomatonSteps(subject, 1 + (registerCount >> 4));
       // Threads must not be merged at a progress instruction, because they may differ in whether
       // the loop has advanced.
-      if (visitedAt[pc] === at && each.op !== Op.progress) continue;
+      if (visitedAt[pc] === at && each.op !== RegexOpcode.progress) continue;
       visitedAt[pc] = at;
-      if (each.op === Op.accept) {
+      if (each.op === RegexOpcode.accept) {
         best = registers.with(1, at);
         break;
       }
-      if (each.op === Op.char) {
+      if (each.op === RegexOpcode.char) {
         const fits = at < subject.end && each.set.has(subject.pointAt(at));
         if (fits) threads.push({ pc: pc + 1, registers });
-      } else if (each.op !== Op.assert || subject.holds(each.assertion, at, program.word)) {
+      } else if (
+        each.op !== RegexOpcode.assert ||
+        subject.holds(each.assertion, at, program.word)
+      ) {
         open.push(...successors(each, thread, at));
       }
     }
@@ -64,13 +67,14 @@ export function* findLinearly(
 function successors(each: Instruction, { pc, registers }: Thread, at: number): readonly Thread[] {
   const { op, target, other, register } = each;
   const saved = registers[register] as number;
-  if (op === Op.split)
+  if (op === RegexOpcode.split)
     return [
       { pc: other, registers },
       { pc: target, registers },
     ];
-  if (op === Op.jump || (op === Op.progress && saved === at)) return [{ pc: target, registers }];
-  if (op === Op.save) return [{ pc: pc + 1, registers: registers.with(register, at) }];
-  if (op !== Op.close) return [{ pc: pc + 1, registers }];
+  if (op === RegexOpcode.jump || (op === RegexOpcode.progress && saved === at))
+    return [{ pc: target, registers }];
+  if (op === RegexOpcode.save) return [{ pc: pc + 1, registers: registers.with(register, at) }];
+  if (op !== RegexOpcode.close) return [{ pc: pc + 1, registers }];
   return [{ pc: pc + 1, registers: registers.with(2 * other, saved).with(2 * other + 1, at) }];
 }

@@ -3,9 +3,9 @@ import {
   anyChar,
   caseVariantsOf,
   CharSet,
-  classEscapeTest,
+  charTestForClassEscape,
   createRangeTest,
-  notLineFeed,
+  anyCharExceptLineFeed,
 } from "./char-set.ts";
 import type { CharTest } from "./char-set.ts";
 import { PatternReader } from "./pattern-reader.ts";
@@ -24,9 +24,9 @@ const assertions: Readonly<Record<string, Assertion>> = {
   B: "notBoundary",
 };
 
-const asciiWord = new CharSet(classEscapeTest("w", false) as CharTest);
-const unicodeWord = new CharSet(classEscapeTest("w", true) as CharTest);
-const vertical = new CharSet(classEscapeTest("v", false) as CharTest);
+const asciiWord = new CharSet(charTestForClassEscape("w", false) as CharTest);
+const unicodeWord = new CharSet(charTestForClassEscape("w", true) as CharTest);
+const vertical = new CharSet(charTestForClassEscape("v", false) as CharTest);
 
 /** Parses a pattern with option letters such as "i". Throws an mqlError if it is invalid. */
 export function parsePattern(pattern: string, options: string): ParsedPattern {
@@ -134,7 +134,8 @@ class PatternParser {
     if (reader.take("(")) return this.#group();
     if (reader.take("\\")) return this.#escape();
     if (reader.take("[")) return { kind: "char", set: reader.bracketClass(this.#has("i")) };
-    if (reader.take(".")) return { kind: "char", set: this.#has("s") ? anyChar : notLineFeed };
+    if (reader.take("."))
+      return { kind: "char", set: this.#has("s") ? anyChar : anyCharExceptLineFeed };
     const isMultiline = this.#has("m");
     if (reader.take("^")) return asserting(isMultiline ? "lineStart" : "textStart");
     if (reader.take("$")) return asserting(isMultiline ? "lineEnd" : "lastLineEnd");
@@ -160,7 +161,7 @@ class PatternParser {
     const assertion = assertions[reader.match(/[AGzZbB]/y)?.[0] ?? ""];
     if (assertion !== undefined) return asserting(assertion);
     if (reader.take("K")) return { kind: "keep" };
-    if (reader.match(/N(?!\{U\+)/y)) return { kind: "char", set: notLineFeed };
+    if (reader.match(/N(?!\{U\+)/y)) return { kind: "char", set: anyCharExceptLineFeed };
     if (reader.take("R")) return this.#lineBreak();
     const group = this.#referredGroup();
     if (group !== undefined) return { kind: "reference", group, ignoresCase: this.#has("i") };

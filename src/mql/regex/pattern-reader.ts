@@ -1,11 +1,11 @@
 /** Reads the characters, escapes and bracketed classes of a pattern as PCRE2 does. */
 import {
   CharSet,
-  classEscapeTest,
+  charTestForClassEscape,
   toCaseInsensitiveTest,
   createRangeTest,
   posixClasses,
-  unicodePropertyTest,
+  charTestForUnicodeProperty,
 } from "./char-set.ts";
 import type { CharTest, CodePointRange } from "./char-set.ts";
 import { invalidPatternError } from "./syntax.ts";
@@ -71,7 +71,7 @@ export class PatternReader {
     if (!/^[a-z]$/i.test(letter)) return point;
     const small = letter.toLowerCase();
     const test =
-      small === "p" ? this.#property(ignoresCase) : classEscapeTest(small, this.isUnicode);
+      small === "p" ? this.#property(ignoresCase) : charTestForClassEscape(small, this.isUnicode);
     if (test !== undefined) return small === letter ? test : (each) => !test(each);
     const control = controls[letter];
     if (control !== undefined) return control;
@@ -141,7 +141,7 @@ export class PatternReader {
     const [, negation, long, short] = this.match(/\{(\^?)([^}]{0,90})\}|([a-zA-Z])/y) ?? [];
     const name = long ?? short;
     if (name === undefined) throw invalidPatternError(String.raw`malformed \P or \p sequence`);
-    const test = unicodePropertyTest(ignoresCase && /^L[lut]$/.test(name) ? "L&" : name);
+    const test = charTestForUnicodeProperty(ignoresCase && /^L[lut]$/.test(name) ? "L&" : name);
     if (test === undefined) throw invalidPatternError(`unknown property after \\P or \\p: ${name}`);
     return negation === "^" ? (point) => !test(point) : test;
   }

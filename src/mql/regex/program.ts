@@ -8,7 +8,7 @@
  */
 import {
   possibleFirstBytes,
-  asGuardedChar,
+  asCharWithLookaround,
   isAnchored,
   isCaptureFree,
   leadingRepeatedCharSet,
@@ -31,7 +31,7 @@ import type {
  */
 export const INSTRUCTIONS_MAX = 100_000;
 
-export const Op = {
+export const RegexOpcode = {
   /** Matches one character of `set`. */
   char: 0,
   /** Tries `target`, then `other`. */
@@ -89,7 +89,7 @@ export class Instruction {
   }
 }
 
-export interface Program {
+export interface RegexProgram {
   readonly code: readonly Instruction[];
   readonly registerCount: number;
   readonly word: CharSet;
@@ -106,11 +106,11 @@ export interface Program {
 export function compileProgram(
   pattern: ParsedPattern,
   use: "automaton" | "backtracking",
-): Program | undefined {
+): RegexProgram | undefined {
   const { root, word, hasReferences } = pattern;
   const compiler = new Compiler(pattern, use === "automaton");
   compiler.node(root);
-  compiler.emit(Op.accept);
+  compiler.emit(RegexOpcode.accept);
   if (compiler.isTooLong) return undefined;
   const { code, registerCount } = compiler;
   const run = hasReferences ? undefined : leadingRepeatedCharSet(root);
@@ -132,7 +132,7 @@ class Compiler {
   /** The number of nodes compiled, including nodes that emit no instruction, as in (?:){9999}. */
   #nodes = 0;
   /** Caches the analysis of each lookaround for its unrolled copies. */
-  readonly #looks = new Map<LookaroundNode, readonly [Partial<Instruction>, PatternNode]>();
+  readonly #lookarounds = new Map<LookaroundNode, readonly [Partial<Instruction>, PatternNode]>();
 
   constructor(pattern: ParsedPattern, isAutomaton: boolean) {
     this.#pattern = pattern;
@@ -153,31 +153,31 @@ class Compiler {
   node(node: PatternNode): void {
     this.#nodes++;
     if (this.isTooLong) return;
-    if (node.kind === "char") this.emit(Op.char, { set: node.set });
+    if (node.kind === "char") this.emit(RegexOpcode.char, { set: node.set });
     else if (node.kind === "sequence") for (const part of node.parts) this.node(part);
     else if (node.kind === "choice") this.#choice(node.parts);
     else if (node.kind === "repeat") this.#repeat(node);
-    else if (node.kind === "assert") this.emit(Op.assert, { assertion: node.assertion });
-    else if (node.kind === "keep") this.emit(Op.save, { register: 0 });
-    else if (node.kind === "look") this.#look(node);
-    else if (node.kind === "atomic") this.#enclose(this.emit(Op.atomic), node.body);
+    else if (node.kind === "assert") this.emit(RegexOpcode.assert, { assertion: node.assertion });
+    else if (node.kind === "keep") this.emit(RegexOpcode.save, { register: 0 });
+    else if (node.kind === "look") this.#lookaround(node);
+    else if (node.kind === "atomic") this.#enclose(this.emit(RegexOpcode.atomic), node.body);
     else if (node.kind === "group") {
-      const { register } = this.emit(Op.save, { register: this.registerCount++ });
+      const { register } = this.emit(RegexOpcode.save, { register: this.registerCount++ });
       this.node(node.body);
-      this.emit(Op.close, { register, other: node.group });
+      this.emit(RegexOpcode.close, { register, other: node.group });
     } else if (node.kind === "reference") {
       const { group, ignoresCase } = node;
       const other = typeof group === "number" ? group : (this.#pattern.names.get(group) as number);
-      this.emit(Op.reference, { other, ignoresCase });
+      this.emit(RegexOpcode.reference, { other, ignoresCase });
     }
   }
 
   #choice(parts: readonly PatternNode[]): void {
     const ends: Instruction[] = [];
     for (const part of parts.slice(0, -1)) {
-      const split = this.emit(Op.split, { target: this.code.length + 1 });
+      const split = this.emit(RegexOpcode.split, { target: this.code.length + 1 });
       this.node(part);
-      ends.push(this.emit(Op.jump));
+      ends.push(this.emit(RegexOpcode.jump));
       split.other = this.code.length;
     }
     this.node(parts.at(-1) as PatternNode);
@@ -186,21 +186,21 @@ class Compiler {
 
   #repeat(node: RepeatNode): void {
     const { body, min, max, greed } = node;
-    const char = this.#isAutomaton ? undefined : asGuardedChar(body);
+    const char = this.#isAutomaton ? undefined : asCharWithLookaround(body);
     if (char !== undefined) {
       const other = char.guard === undefined ? -1 : this.code.length + 1;
-      const run = this.emit(Op.run, { set: char.set, min, max, greed, other });
-      if (char.guard !== undefined) this.#look(char.guard);
+      const run = this.emit(RegexOpcode.run, { set: char.set, min, max, greed, other });
+      if (char.guard !== undefined) this.#lookaround(char.guard);
       run.target = this.code.length;
     } else if (greed === "possessive") {
-      this.#enclose(this.emit(Op.atomic), { ...node, greed: "greedy" });
+      this.#enclose(this.emit(RegexOpcode.atomic), { ...node, greed: "greedy" });
     } else if (max === Infinity) this.#loop(node);
     else {
       this.#copies(body, min);
       const splits: number[] = [];
       while (splits.length < max - min && !this.isTooLong) {
         splits.push(this.code.length);
-        this.emit(Op.split);
+        this.emit(RegexOpcode.split);
         this.node(body);
       }
       for (const at of splits) this.#branch(at, at + 1, greed);
@@ -210,14 +210,14 @@ class Compiler {
   #loop({ body, min, greed }: RepeatNode): void {
     this.#copies(body, min - 1);
     const entry = this.code.length;
-    if (min === 0) this.emit(Op.split);
+    if (min === 0) this.emit(RegexOpcode.split);
     const start = this.code.length;
     const mayBeEmpty = matchLengthRange(body)[0] === 0;
     const register = mayBeEmpty ? this.registerCount++ : 0;
-    if (mayBeEmpty) this.emit(Op.save, { register });
+    if (mayBeEmpty) this.emit(RegexOpcode.save, { register });
     this.node(body);
-    if (mayBeEmpty) this.emit(Op.progress, { register, target: this.code.length + 2 });
-    this.emit(Op.split);
+    if (mayBeEmpty) this.emit(RegexOpcode.progress, { register, target: this.code.length + 2 });
+    this.emit(RegexOpcode.split);
     this.#branch(this.code.length - 1, start, greed);
     if (min === 0) this.#branch(entry, start, greed);
   }
@@ -233,18 +233,18 @@ class Compiler {
     [split.target, split.other] = greed === "lazy" ? [end, body] : [body, end];
   }
 
-  #look(node: LookaroundNode): void {
-    const known = this.#looks.get(node) ?? describeLook(node);
-    this.#looks.set(node, known);
-    const look = this.emit(Op.look, known[0]);
-    if (node.isBehind) look.register = this.registerCount++;
-    this.#enclose(look, known[1]);
+  #lookaround(node: LookaroundNode): void {
+    const known = this.#lookarounds.get(node) ?? describeLookaround(node);
+    this.#lookarounds.set(node, known);
+    const lookaround = this.emit(RegexOpcode.look, known[0]);
+    if (node.isBehind) lookaround.register = this.registerCount++;
+    this.#enclose(lookaround, known[1]);
   }
 
   #enclose(opening: Instruction, body: PatternNode): void {
     this.node(body);
-    if (opening.look === "behind") this.emit(Op.reach, { register: opening.register });
-    this.emit(Op.accept);
+    if (opening.look === "behind") this.emit(RegexOpcode.reach, { register: opening.register });
+    this.emit(RegexOpcode.accept);
     opening.target = this.code.length;
   }
 }
@@ -252,7 +252,7 @@ class Compiler {
 /**
  * Returns the instruction fields for a lookaround, and the body to compile after the instruction.
  */
-function describeLook(node: LookaroundNode): readonly [Partial<Instruction>, PatternNode] {
+function describeLookaround(node: LookaroundNode): readonly [Partial<Instruction>, PatternNode] {
   const { body, isBehind, isNegative } = node;
   if (isBehind) {
     const [min, max] = matchLengthRange(body);

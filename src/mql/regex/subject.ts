@@ -14,31 +14,37 @@ const SLICE_STEPS = 32_768;
 const STEPS_PER_WORK = 4;
 
 /** The kinds of neighbour that a position can have, as needed by assertions such as ^ and \b. */
-export const NeighbourKind = { edge: 0, lineFeed: 1, word: 2, other: 3, lastLineFeed: 4 } as const;
+export const AdjacentCharKind = {
+  edge: 0,
+  lineFeed: 1,
+  word: 2,
+  other: 3,
+  lastLineFeed: 4,
+} as const;
 
-export function neighbourKindOf(point: number, word: CharSet): number {
-  if (point === LINE_FEED) return NeighbourKind.lineFeed;
-  return word.has(point) ? NeighbourKind.word : NeighbourKind.other;
+export function adjacentCharKindOf(point: number, word: CharSet): number {
+  if (point === LINE_FEED) return AdjacentCharKind.lineFeed;
+  return word.has(point) ? AdjacentCharKind.word : AdjacentCharKind.other;
 }
 
 export function assertionHolds(assertion: Assertion, before: number, after: number): boolean {
   switch (assertion) {
     case "textStart":
-      return before === NeighbourKind.edge;
+      return before === AdjacentCharKind.edge;
     case "lineStart":
       return (
-        before === NeighbourKind.edge ||
-        (before === NeighbourKind.lineFeed && after !== NeighbourKind.edge)
+        before === AdjacentCharKind.edge ||
+        (before === AdjacentCharKind.lineFeed && after !== AdjacentCharKind.edge)
       );
     case "textEnd":
-      return after === NeighbourKind.edge;
+      return after === AdjacentCharKind.edge;
     case "lastLineEnd":
-      return after === NeighbourKind.edge || after === NeighbourKind.lastLineFeed;
+      return after === AdjacentCharKind.edge || after === AdjacentCharKind.lastLineFeed;
     case "lineEnd":
-      return after !== NeighbourKind.word && after !== NeighbourKind.other;
+      return after !== AdjacentCharKind.word && after !== AdjacentCharKind.other;
     default:
       return (
-        ((before === NeighbourKind.word) !== (after === NeighbourKind.word)) ===
+        ((before === AdjacentCharKind.word) !== (after === AdjacentCharKind.word)) ===
         (assertion === "boundary")
       );
   }
@@ -100,10 +106,13 @@ export class RegexSubject {
 
   holds(assertion: Assertion, at: number, word: CharSet): boolean {
     const before =
-      at === this.start ? NeighbourKind.edge : neighbourKindOf(this.pointAt(this.before(at)), word);
-    const after = at === this.end ? NeighbourKind.edge : neighbourKindOf(this.pointAt(at), word);
-    const isLast = after === NeighbourKind.lineFeed && at === this.end - 1;
-    return assertionHolds(assertion, before, isLast ? NeighbourKind.lastLineFeed : after);
+      at === this.start
+        ? AdjacentCharKind.edge
+        : adjacentCharKindOf(this.pointAt(this.before(at)), word);
+    const after =
+      at === this.end ? AdjacentCharKind.edge : adjacentCharKindOf(this.pointAt(at), word);
+    const isLast = after === AdjacentCharKind.lineFeed && at === this.end - 1;
+    return assertionHolds(assertion, before, isLast ? AdjacentCharKind.lastLineFeed : after);
   }
 
   /** The error for a search that has used up `limit`, such as "100 steps". */

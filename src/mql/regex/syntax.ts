@@ -29,7 +29,7 @@ export interface RepeatNode {
   readonly greed: Greediness;
 }
 
-export interface ReferenceNode {
+export interface BackreferenceNode {
   readonly kind: "reference";
   /**
    * The number or name of the group. Names are resolved after the whole pattern has been parsed.
@@ -52,7 +52,7 @@ export type PatternNode =
   | { readonly kind: "keep" }
   | LookaroundNode
   | RepeatNode
-  | ReferenceNode;
+  | BackreferenceNode;
 
 export interface ParsedPattern {
   readonly root: PatternNode;

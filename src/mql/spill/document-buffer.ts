@@ -2,25 +2,25 @@
  * Buffers documents to be read back once in the same order, and spills them to disk if there are
  * many.
  */
-import { encodeIfSmall, encodeInSteps } from "../large-values.ts";
+import { encodeDocumentIfSmall, encodeDocumentInSteps } from "../large-values.ts";
 import type { MqlDocument } from "../mql-document.ts";
 import { estimateDocumentMemory } from "../pipeline/stage-memory.ts";
 import type { SharedMemoryBudget } from "../query-context.ts";
 import type { Pausable } from "../steps.ts";
-import { RunReader, RunStore, RunWriter } from "./run-store.ts";
+import { SpillRunReader, SpillRunStore, SpillRunWriter } from "./run-store.ts";
 
 /** The first documents are kept as they are, without packing, until they use this much memory. */
 const FIRST_BYTES = 256 * 1024;
 
 export class SpillingDocumentBuffer {
-  readonly #store: RunStore;
+  readonly #store: SpillRunStore;
   readonly #first: MqlDocument[] = [];
   #firstBytes = 0;
-  #writer: RunWriter | undefined;
+  #writer: SpillRunWriter | undefined;
 
   /** The caller must call close() when done. `stage` names the stage in error messages. */
   constructor(stage: string, memory: SharedMemoryBudget | undefined) {
-    this.#store = new RunStore(stage, memory);
+    this.#store = new SpillRunStore(stage, memory);
   }
 
   *add(document: MqlDocument): Pausable<void> {
@@ -29,15 +29,15 @@ export class SpillingDocumentBuffer {
       this.#firstBytes += estimateDocumentMemory(document);
       return;
     }
-    const bytes = encodeIfSmall(document) ?? (yield* encodeInSteps(document));
-    (this.#writer ??= new RunWriter(this.#store)).add("", bytes);
+    const bytes = encodeDocumentIfSmall(document) ?? (yield* encodeDocumentInSteps(document));
+    (this.#writer ??= new SpillRunWriter(this.#store)).add("", bytes);
   }
 
   /** Yields all documents in order. Call it after the last add(). */
   *documents(): Iterable<MqlDocument> {
     yield* this.#first;
     if (this.#writer === undefined) return;
-    const reader = new RunReader(this.#store, this.#writer.finish());
+    const reader = new SpillRunReader(this.#store, this.#writer.finish());
     while (reader.next()) yield reader.document();
   }
 

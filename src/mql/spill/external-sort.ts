@@ -6,22 +6,22 @@
  */
 import { Heap } from "../../base/heap.ts";
 import { countCpuWork } from "../../base/work-meter.ts";
-import { encodeIfSmall, encodeInSteps } from "../large-values.ts";
+import { encodeDocumentIfSmall, encodeDocumentInSteps } from "../large-values.ts";
 import type { MqlDocument } from "../mql-document.ts";
 import { shouldYieldToEventLoop } from "../pauses.ts";
 import {
   estimateDocumentMemory,
   spillSettingsOf,
-  stageBytesMax,
+  stageMemoryLimitBytes,
 } from "../pipeline/stage-memory.ts";
 import { shouldYieldAfterDocument } from "../pipeline/stage.ts";
 import type { SharedMemoryBudget } from "../query-context.ts";
 import { MemoryReservation } from "../memory-reservation.ts";
-import { sortedInSteps } from "../sorted-runs.ts";
-import type { Steps, Pausable } from "../steps.ts";
+import { mergeSortInSteps } from "../sorted-runs.ts";
+import type { PausableIterable, Pausable } from "../steps.ts";
 import type { KeyOrder } from "./key-order.ts";
-import { RunReader, RunStore, RunWriter } from "./run-store.ts";
-import type { StoredRun } from "./run-store.ts";
+import { SpillRunReader, SpillRunStore, SpillRunWriter } from "./run-store.ts";
+import type { SpillRun } from "./run-store.ts";
 
 /**
  * The limits of a run. Runs are short, so that their objects die young and are cheap to
@@ -40,7 +40,7 @@ export interface SortEntry<K> {
 }
 
 interface Head<K> {
-  readonly reader: RunReader;
+  readonly reader: SpillRunReader;
   /** The index of the run. For equal keys, the earlier run comes first. */
   readonly place: number;
   key: K;
@@ -51,14 +51,14 @@ export class ExternalSort<K> {
   readonly #order: KeyOrder<K>;
   readonly #memory: SharedMemoryBudget | undefined;
   /** The memory reservation for the buffered entries, and later for the blocks being merged. */
-  readonly #part: MemoryReservation;
+  readonly #reservation: MemoryReservation;
   readonly #budget: number;
   /**
    * The stores of the runs. During a merge pass, a second store receives the merged runs of the
    * first.
    */
-  #stores: RunStore[] = [];
-  #runs: StoredRun[] = [];
+  #stores: SpillRunStore[] = [];
+  #runs: SpillRun[] = [];
   #open: SortEntry<K>[] = [];
   #openBytes = 0;
   #count = 0;
@@ -68,8 +68,8 @@ export class ExternalSort<K> {
     this.#stage = stage;
     this.#order = order;
     this.#memory = memory;
-    this.#part = new MemoryReservation(memory);
-    this.#budget = (spillSettingsOf(memory)?.afterBytes ?? stageBytesMax(memory)) / 2;
+    this.#reservation = new MemoryReservation(memory);
+    this.#budget = (spillSettingsOf(memory)?.afterBytes ?? stageMemoryLimitBytes(memory)) / 2;
   }
 
   get count(): number {
@@ -81,18 +81,18 @@ export class ExternalSort<K> {
     this.#count++;
     this.#open.push({ key, document });
     this.#openBytes += ENTRY_BYTES + this.#order.bytesOf(key) + estimateDocumentMemory(document);
-    this.#part.set(this.#openBytes);
+    this.#reservation.set(this.#openBytes);
     const bytesMax = Math.min(RUN_BYTES_MAX, this.#budget);
     return this.#open.length === RUN_ENTRIES || this.#openBytes > bytesMax;
   }
 
   /** Sorts the buffered entries and writes them as a run. */
   *flush(): Pausable<void> {
-    const store = (this.#stores[0] ??= new RunStore(this.#stage, this.#memory));
-    const writer = new RunWriter(store);
+    const store = (this.#stores[0] ??= new SpillRunStore(this.#stage, this.#memory));
+    const writer = new SpillRunWriter(store);
     for (const { key, document } of yield* this.#takeOpen()) {
       if (shouldYieldToEventLoop()) yield undefined;
-      const bytes = encodeIfSmall(document) ?? (yield* encodeInSteps(document));
+      const bytes = encodeDocumentIfSmall(document) ?? (yield* encodeDocumentInSteps(document));
       const large = this.#order.encodeLarge?.(key);
       writer.add(large ? yield* large : this.#order.encode(key), bytes);
       countCpuWork(ENTRY_WORK);
@@ -106,11 +106,11 @@ export class ExternalSort<K> {
     const { compare } = this.#order;
     const open = this.#open;
     this.#open = [];
-    return sortedInSteps(open, (a, b) => compare(a.key, b.key));
+    return mergeSortInSteps(open, (a, b) => compare(a.key, b.key));
   }
 
   /** Yields all entries in order. Call it after the last add(). */
-  *sorted(): Steps<SortEntry<K>> {
+  *sorted(): PausableIterable<SortEntry<K>> {
     if (this.#runs.length === 0) {
       for (const entry of yield* this.#takeOpen()) {
         yield entry;
@@ -134,19 +134,19 @@ export class ExternalSort<K> {
     if (spillSettingsOf(this.#memory) === undefined) return runs.length;
     let bytes = 0;
     for (let at = from; at < runs.length; at++) {
-      bytes += (runs[at] as StoredRun).readerBytes;
+      bytes += (runs[at] as SpillRun).readerBytes;
       if (bytes > this.#budget && at - from >= 2) return at;
     }
     return runs.length;
   }
 
   *#pass(): Pausable<void> {
-    const store = new RunStore(this.#stage, this.#memory);
+    const store = new SpillRunStore(this.#stage, this.#memory);
     this.#stores.push(store);
-    const longer: StoredRun[] = [];
+    const longer: SpillRun[] = [];
     for (let from = 0; from < this.#runs.length;) {
       const end = this.#mergeEnd(from);
-      const writer = new RunWriter(store);
+      const writer = new SpillRunWriter(store);
       for (const entry of this.#merged(this.#runs.slice(from, end))) {
         if (entry === undefined) yield undefined;
         if (entry === undefined) continue;
@@ -160,17 +160,17 @@ export class ExternalSort<K> {
     this.#runs = longer;
   }
 
-  *#merged(runs: readonly StoredRun[]): Steps<SortEntry<K>> {
+  *#merged(runs: readonly SpillRun[]): PausableIterable<SortEntry<K>> {
     const { compare, decode, decodeLarge } = this.#order;
     const heads = new Heap<Head<K>>((a, b) => (compare(a.key, b.key) || a.place - b.place) < 0);
     let bytes = 0;
     for (const [place, run] of runs.entries()) {
-      const reader = new RunReader(this.#stores[0] as RunStore, run);
+      const reader = new SpillRunReader(this.#stores[0] as SpillRunStore, run);
       if (reader.next()) {
         const large = decodeLarge?.(reader.key);
         heads.push({ reader, place, key: large ? yield* large : decode(reader.key) });
       }
-      this.#part.set((bytes += run.readerBytes));
+      this.#reservation.set((bytes += run.readerBytes));
       if (shouldYieldToEventLoop()) yield undefined;
     }
     for (let head = heads.peek(); head !== undefined; head = heads.peek()) {
@@ -188,7 +188,7 @@ export class ExternalSort<K> {
 
   /** Releases the sort's memory and deletes its files. */
   close(): void {
-    this.#part.end();
+    this.#reservation.end();
     for (const store of this.#stores.splice(0)) store.close();
   }
 }

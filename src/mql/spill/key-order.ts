@@ -2,7 +2,12 @@
 import { readArray } from "../../bson/read.ts";
 import type { BsonArray } from "../../bson/types.ts";
 import { buildBsonDocument } from "../../bson/write.ts";
-import { encodeInSteps, isLargeValue, LARGE_VALUE_BYTES, decodeInSteps } from "../large-values.ts";
+import {
+  encodeDocumentInSteps,
+  isLargeValue,
+  LARGE_VALUE_BYTES,
+  decodeDocumentInSteps,
+} from "../large-values.ts";
 import type { SortKey } from "../sort-order.ts";
 import type { Pausable } from "../steps.ts";
 import { measureValueMemory } from "../value-memory.ts";
@@ -52,10 +57,10 @@ export function valueKeyOrder<K extends SortKey>(compare: (a: K, b: K) => number
 
 function* encodeValues(key: SortKey): Pausable<string> {
   const fields = new Map(key.map((each, at) => [String(at), each ?? null]));
-  return (yield* encodeInSteps(fields)).toString("latin1");
+  return (yield* encodeDocumentInSteps(fields)).toString("latin1");
 }
 
 function* decodeValues<K extends SortKey>(text: string): Pausable<K> {
-  const fields = yield* decodeInSteps(Buffer.from(text, "latin1"));
+  const fields = yield* decodeDocumentInSteps(Buffer.from(text, "latin1"));
   return [...fields.values()] as SortKey as K;
 }

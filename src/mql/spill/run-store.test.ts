@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { encodeObject } from "../../../test/support/documents-fixture.ts";
 import { tinyMemory } from "../../../test/support/tiny-memory.ts";
-import { RunReader, RunStore, RunWriter } from "./run-store.ts";
+import { SpillRunReader, SpillRunStore, SpillRunWriter } from "./run-store.ts";
 
 test("a run returns records of any size, from memory and from disk", () => {
   const lengths = [0, 10, 32_740, 32_760, 100_000, 5, 20_000, 20_000, 1];
@@ -10,10 +10,10 @@ test("a run returns records of any size, from memory and from disk", () => {
     return ["\0\xff".repeat(at), encodeObject({ text: "x".repeat(length) })] as const;
   });
   const { memory, counts } = tinyMemory(140_000);
-  const store = new RunStore("$sort", memory);
-  const writer = new RunWriter(store);
+  const store = new SpillRunStore("$sort", memory);
+  const writer = new SpillRunWriter(store);
   for (const [key, document] of records) writer.add(key, document);
-  const reader = new RunReader(store, writer.finish());
+  const reader = new SpillRunReader(store, writer.finish());
   const found: unknown[] = [];
   while (reader.next()) found.push([reader.key, reader.document()]);
   assert.deepEqual(found, records);

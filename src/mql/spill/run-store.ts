@@ -8,7 +8,11 @@
 import { isCronosError } from "../../base/errors.ts";
 import { countCpuWorkForBytes } from "../../base/work-meter.ts";
 import { int32At } from "../../bson/read.ts";
-import { memoryLimitError, spillSettingsOf, stageBytesMax } from "../pipeline/stage-memory.ts";
+import {
+  memoryLimitError,
+  spillSettingsOf,
+  stageMemoryLimitBytes,
+} from "../pipeline/stage-memory.ts";
 import type { SharedMemoryBudget, SpillFile } from "../query-context.ts";
 import { MemoryReservation } from "../memory-reservation.ts";
 
@@ -18,17 +22,17 @@ const BLOCK_BYTES = 32 * 1024;
 /** A block's bytes in memory, or its location in the temporary file. */
 type Block = Buffer | { readonly position: number; readonly length: number };
 
-export interface StoredRun {
+export interface SpillRun {
   /** The blocks of the run. Each is replaced by undefined once it has been read. */
   readonly blocks: (Block | undefined)[];
   /** The size of the largest block, which is the memory that a reader needs. */
   readonly readerBytes: number;
 }
 
-export class RunStore {
+export class SpillRunStore {
   readonly #stage: string;
   readonly #memory: SharedMemoryBudget | undefined;
-  readonly #part: MemoryReservation;
+  readonly #reservation: MemoryReservation;
   #file: SpillFile | undefined;
   #bytes = 0;
   /** The DISK_FULL error that stopped spilling, if there was one. */
@@ -38,7 +42,7 @@ export class RunStore {
   constructor(stage: string, memory: SharedMemoryBudget | undefined) {
     this.#stage = stage;
     this.#memory = memory;
-    this.#part = new MemoryReservation(memory);
+    this.#reservation = new MemoryReservation(memory);
   }
 
   put(block: Buffer): Block {
@@ -57,13 +61,13 @@ export class RunStore {
    * be spilled.
    */
   #hold(bytes: number): void {
-    const bytesMax = stageBytesMax(this.#memory);
+    const bytesMax = stageMemoryLimitBytes(this.#memory);
     const isRefused = this.#memory?.spilling === "refused";
     if ((this.#bytes += bytes) > bytesMax) {
       throw this.#diskFull ?? memoryLimitError(this.#stage, bytesMax, isRefused);
     }
     try {
-      this.#part.set(this.#bytes);
+      this.#reservation.set(this.#bytes);
     } catch (error) {
       throw (
         this.#diskFull ?? (isRefused ? memoryLimitError(this.#stage, this.#bytes, true) : error)
@@ -77,8 +81,8 @@ export class RunStore {
     if (spilling === undefined || this.#diskFull !== undefined) return undefined;
     // Keep blocks in memory up to half of the budget. The other half is for the records that are
     // being sorted or merged.
-    const hasRoom = this.#bytes + block.length <= spilling.afterBytes / 2;
-    if (hasRoom && !spilling.isMemoryScarce()) return undefined;
+    const fitsInMemory = this.#bytes + block.length <= spilling.afterBytes / 2;
+    if (fitsInMemory && !spilling.isMemoryScarce()) return undefined;
     try {
       this.#file ??= spilling.open();
       return { position: this.#file.append(block), length: block.length };
@@ -96,25 +100,25 @@ export class RunStore {
     if (!Buffer.isBuffer(block)) {
       return (this.#file as SpillFile).read(block.position, block.length);
     }
-    this.#part.set((this.#bytes -= block.length));
+    this.#reservation.set((this.#bytes -= block.length));
     return block;
   }
 
   close(): void {
-    this.#part.end();
+    this.#reservation.end();
     this.#file?.close();
     this.#file = undefined;
   }
 }
 
-export class RunWriter {
-  readonly #store: RunStore;
+export class SpillRunWriter {
+  readonly #store: SpillRunStore;
   readonly #blocks: Block[] = [];
   #readerBytes = 0;
   #bytes = Buffer.allocUnsafe(BLOCK_BYTES);
   #at = 0;
 
-  constructor(store: RunStore) {
+  constructor(store: SpillRunStore) {
     this.#store = store;
   }
 
@@ -137,7 +141,7 @@ export class RunWriter {
     this.#at = 0;
   }
 
-  finish(): StoredRun {
+  finish(): SpillRun {
     this.#endBlock();
     return { blocks: this.#blocks, readerBytes: this.#readerBytes };
   }
@@ -145,17 +149,17 @@ export class RunWriter {
 
 const nothing = Buffer.alloc(0);
 
-export class RunReader {
+export class SpillRunReader {
   /** The key of the current record. */
   key = "";
-  readonly #store: RunStore;
-  readonly #blocks: StoredRun["blocks"];
+  readonly #store: SpillRunStore;
+  readonly #blocks: SpillRun["blocks"];
   #nextBlock = 0;
   #bytes: Buffer = nothing;
   #at = 0;
   #end = 0;
 
-  constructor(store: RunStore, { blocks }: StoredRun) {
+  constructor(store: SpillRunStore, { blocks }: SpillRun) {
     this.#store = store;
     this.#blocks = blocks;
   }

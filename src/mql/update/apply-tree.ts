@@ -7,24 +7,24 @@ import type { RawValue } from "../../bson/read.ts";
 import { readValue } from "../../bson/read.ts";
 import { bsonTypes } from "../../bson/types.ts";
 import { mqlError } from "../mql-error.ts";
-import { showField } from "../show-value.ts";
-import { checkNesting, checkTopLevelNames } from "./check-document.ts";
+import { formatFieldForError } from "../show-value.ts";
+import { checkNestingDepth, rejectDollarPrefixedFields } from "./check-document.ts";
 import { parseFieldName } from "./field-name.ts";
 import type { FieldName } from "./field-name.ts";
-import type { Modifier, FieldLocation } from "./modifier.ts";
+import type { FieldModifier, FieldErrorContext } from "./modifier.ts";
 import { createSetModifier } from "./operators/set.ts";
 import { encodePatchedValue, nullValue, PatchedDocument } from "./patched-document.ts";
 import type { PatchEntry } from "./patched-document.ts";
 import { mergeChildren, mergeNodes } from "./update-tree.ts";
 import type {
   UpdateAction,
-  UpdateChild,
-  ElementsNode,
-  FieldsNode,
+  NamedUpdateNode,
+  ArrayUpdateNode,
+  ObjectUpdateNode,
   UpdateNode,
 } from "./update-tree.ts";
 
-export interface ApplyOptions {
+export interface ApplyUpdateOptions {
   /** Whether the document is being inserted by an upsert. */
   readonly isInsert: boolean;
   /**
@@ -35,9 +35,9 @@ export interface ApplyOptions {
 }
 
 export function applyUpdateTree(
-  tree: FieldsNode,
+  tree: ObjectUpdateNode,
   document: PatchedDocument,
-  options: ApplyOptions,
+  options: ApplyUpdateOptions,
 ): void {
   new TreeWalk(document, options).start(tree);
 }
@@ -55,12 +55,12 @@ type PathTarget =
 
 const idName = parseFieldName("_id");
 
-class TreeWalk implements FieldLocation {
+class TreeWalk implements FieldErrorContext {
   readonly #root: PatchedDocument;
-  readonly #options: ApplyOptions;
+  readonly #options: ApplyUpdateOptions;
   readonly #path: string[] = [];
 
-  constructor(root: PatchedDocument, options: ApplyOptions) {
+  constructor(root: PatchedDocument, options: ApplyUpdateOptions) {
     this.#root = root;
     this.#options = options;
   }
@@ -78,11 +78,11 @@ class TreeWalk implements FieldLocation {
     return entry === undefined ? "no id" : showEntry(entry as Present);
   }
 
-  start(tree: FieldsNode): void {
+  start(tree: ObjectUpdateNode): void {
     this.#children(tree, (name) => targetIn(this.#root, name, () => ""));
   }
 
-  #children(node: FieldsNode, spotOf: (name: FieldName) => PathTarget): void {
+  #children(node: ObjectUpdateNode, spotOf: (name: FieldName) => PathTarget): void {
     const children = node.positional === undefined ? node.children : this.#withPositional(node);
     for (const { name, node: child } of children) {
       this.#path.push(name.text);
@@ -92,7 +92,7 @@ class TreeWalk implements FieldLocation {
   }
 
   /** Returns a node's children with "$" resolved to the index that the filter matched. */
-  #withPositional({ children, positional }: FieldsNode): readonly UpdateChild[] {
+  #withPositional({ children, positional }: ObjectUpdateNode): readonly NamedUpdateNode[] {
     const position = this.#options.position();
     if (position === undefined || positional === undefined) {
       const message = "The positional operator did not find the match needed from the query.";
@@ -118,14 +118,14 @@ class TreeWalk implements FieldLocation {
   }
 
   /** Creates a missing subdocument, but only if the update adds a field to it. */
-  #make(node: FieldsNode, { parent, name }: PathTarget & { readonly kind: "missing" }): void {
+  #make(node: ObjectUpdateNode, { parent, name }: PathTarget & { readonly kind: "missing" }): void {
     const made = PatchedDocument.empty();
     this.#children(node, (inner) => targetIn(made, inner, () => ""));
     if (made.isChanged) parent.add(name, made);
   }
 
   /** Applies "$[]" and "$[name]" to the array elements that their filters match. */
-  #elements(node: ElementsNode, spot: PathTarget): void {
+  #elements(node: ArrayUpdateNode, spot: PathTarget): void {
     if (spot.kind !== "present") {
       const message = `The path '${this.path}' must exist in the document in order to apply array updates.`;
       throw mqlError("BadValue", message);
@@ -159,7 +159,7 @@ class TreeWalk implements FieldLocation {
   }
 
   /** Returns the update for an element, merged from all array filters that match it. */
-  #matching({ children }: ElementsNode, element: RawValue): UpdateNode | undefined {
+  #matching({ children }: ArrayUpdateNode, element: RawValue): UpdateNode | undefined {
     let node: UpdateNode | undefined;
     for (const { test, node: child } of children) {
       if (test !== undefined && !test(element)) continue;
@@ -173,7 +173,7 @@ class TreeWalk implements FieldLocation {
     else if (action.kind === "move") this.#move(action, spot);
   }
 
-  #modify(modifier: Modifier, spot: PathTarget): void {
+  #modify(modifier: FieldModifier, spot: PathTarget): void {
     if (modifier.isForInsert === true && !this.#options.isInsert) return;
     if (spot.kind === "present") {
       this.#change(modifier, spot);
@@ -195,7 +195,10 @@ class TreeWalk implements FieldLocation {
     }
   }
 
-  #change(modifier: Modifier, { parent, entry }: PathTarget & { readonly kind: "present" }): void {
+  #change(
+    modifier: FieldModifier,
+    { parent, entry }: PathTarget & { readonly kind: "present" },
+  ): void {
     const { part } = entry;
     assert(!(part instanceof PatchedDocument), "Operators have paths of their own");
     const change = modifier.change(part, this);
@@ -207,7 +210,7 @@ class TreeWalk implements FieldLocation {
     } else if ("appended" in change) {
       const array = parent.open(entry);
       for (const value of change.appended) {
-        checkNesting(value, this.#path.length + 1);
+        checkNestingDepth(value, this.#path.length + 1);
         array.append(value);
       }
       if (change.isToldWhole) parent.markReportedWhole(entry);
@@ -219,10 +222,10 @@ class TreeWalk implements FieldLocation {
 
   #checkNewValue(value: RawValue): void {
     const [top = ""] = this.#path;
-    checkNesting(value, this.#path.length);
+    checkNestingDepth(value, this.#path.length);
     if (top.startsWith("$") && !this.#options.isInsert) {
       if (this.#path.length === 1 || this.#root.find(parseFieldName(top)) === undefined) {
-        checkTopLevelNames([top]);
+        rejectDollarPrefixedFields([top]);
       }
     }
   }
@@ -234,7 +237,7 @@ class TreeWalk implements FieldLocation {
 
   #idGrows(grown: PatchedDocument): Error {
     const path = this.#path.slice(0, -1);
-    const shown = showField(path.at(-1) ?? "", readValue(encodePatchedValue(grown)));
+    const shown = formatFieldForError(path.at(-1) ?? "", readValue(encodePatchedValue(grown)));
     const message = `Updating the path '${path.join(".")}' to ${shown} would modify the immutable field '_id'`;
     return mqlError("ImmutableField", message);
   }
@@ -314,7 +317,7 @@ function isNested({ part }: Present): boolean {
 }
 
 function showEntry({ name, part }: Present): string {
-  return showField(
+  return formatFieldForError(
     name,
     readValue(part instanceof PatchedDocument ? encodePatchedValue(part) : part),
   );

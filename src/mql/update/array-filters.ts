@@ -11,10 +11,10 @@ import type { FilterNode } from "../filter/filter-node.ts";
 import { parseFilter } from "../filter/parse-filter.ts";
 import { mongoCodeOf, mqlError } from "../mql-error.ts";
 import type { QueryContext } from "../query-context.ts";
-import type { ArrayFilters, ElementTest } from "./update-tree.ts";
+import type { ArrayFilters, ArrayElementPredicate } from "./update-tree.ts";
 
 export function parseArrayFilters(filters: BsonArray, context: QueryContext): ArrayFilters {
-  const tests = new Map<string, ElementTest>();
+  const tests = new Map<string, ArrayElementPredicate>();
   for (const [at, filter] of filters.entries()) {
     if (!isDocument(filter)) {
       const message =
@@ -35,9 +35,9 @@ export function parseArrayFilters(filters: BsonArray, context: QueryContext): Ar
 function parseArrayFilter(
   filter: BsonDocument,
   context: QueryContext,
-): { readonly name: string; readonly test: ElementTest } {
+): { readonly name: string; readonly test: ArrayElementPredicate } {
   let name: string | undefined;
-  let test: ElementTest;
+  let test: ArrayElementPredicate;
   try {
     const node = parseFilter(filter);
     name = fieldOf(node);

@@ -9,7 +9,7 @@ import { mqlError } from "../mql-error.ts";
 const LEVEL_BYTES = 7;
 
 /** Throws if a value would be nested too deeply; fields of the document itself have the depth 1. */
-export function checkNesting({ bytes, type, at, end }: RawValue, depth: number): void {
+export function checkNestingDepth({ bytes, type, at, end }: RawValue, depth: number): void {
   const isScope = type === bsonTypes.codeWithScope;
   if (type !== bsonTypes.document && type !== bsonTypes.array && !isScope) return;
   if (depth >= BSON_DEPTH_MAX) {
@@ -17,13 +17,13 @@ export function checkNesting({ bytes, type, at, end }: RawValue, depth: number):
   }
   if (depth + (end - at) / LEVEL_BYTES < BSON_DEPTH_MAX) return;
   const elements = new ElementCursor(bytes, isScope ? at + 8 + int32At(bytes, at + 4) : at);
-  while (elements.next()) checkNesting(elements, depth + 1);
+  while (elements.next()) checkNestingDepth(elements, depth + 1);
 }
 
 const references = new Set(["$ref", "$id", "$db"]);
 
 /** Throws if a top-level field name starts with "$", unless it belongs to a well-formed DBRef. */
-export function checkTopLevelNames(names: readonly string[]): void {
+export function rejectDollarPrefixedFields(names: readonly string[]): void {
   for (const [at, name] of names.entries()) {
     if (!name.startsWith("$")) continue;
     if (!references.has(name)) throw refusedName(name);

@@ -8,12 +8,15 @@ import { compileOperatorUpdate } from "./operator-update.ts";
 import { compilePipelineUpdate } from "./pipeline-update.ts";
 import { compileReplacement } from "./replacement.ts";
 import type { UpdateContext } from "./update-context.ts";
-import type { Update } from "./update.ts";
+import type { CompiledUpdate } from "./update.ts";
 
 export type { UpdateContext } from "./update-context.ts";
 
 /** Throws an mqlError for an update that is not valid. */
-export function compileUpdate(update: BsonDocument | BsonArray, context: UpdateContext): Update {
+export function compileUpdate(
+  update: BsonDocument | BsonArray,
+  context: UpdateContext,
+): CompiledUpdate {
   if (isArray(update)) return compilePipelineUpdate(update, context);
   return isReplacement(update)
     ? compileReplacement(update, context)

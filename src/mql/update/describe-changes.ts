@@ -4,7 +4,7 @@
 import { readValue } from "../../bson/read.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import { UpdateDescriptionPath } from "./described-path.ts";
-import type { PathParts } from "./described-path.ts";
+import type { PathSegments } from "./described-path.ts";
 import { encodePatchedValue, PatchedDocument } from "./patched-document.ts";
 import type { PatchedValue } from "./patched-document.ts";
 import type { UpdateDescription } from "./update.ts";
@@ -12,7 +12,7 @@ import type { UpdateDescription } from "./update.ts";
 export function describeChanges(document: PatchedDocument): UpdateDescription {
   const updatedFields = new Map<string, BsonValue>();
   const removedFields: string[] = [];
-  const ambiguousPaths = new Map<string, PathParts>();
+  const ambiguousPaths = new Map<string, PathSegments>();
   const describe = (changed: PatchedDocument, parent?: UpdateDescriptionPath): void => {
     const inner: (readonly [PatchedDocument, UpdateDescriptionPath])[] = [];
     for (const { name, part, start, isToldWhole } of [...changed.patches, ...changed.added]) {

@@ -10,7 +10,7 @@ import type { RawValue } from "../../bson/read.ts";
 import { bsonTypes } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import { UpdateDescriptionPath } from "./described-path.ts";
-import type { PathParts } from "./described-path.ts";
+import type { PathSegments } from "./described-path.ts";
 import { areIdentical } from "./modifier.ts";
 import type { UpdateDescription } from "./update.ts";
 
@@ -41,8 +41,8 @@ export function describeDifference(before: Buffer, after: Buffer): UpdateDescrip
   const updatedFields = new Map<string, BsonValue>();
   const removedFields: string[] = [];
   const truncatedArrays: { readonly field: string; readonly newSize: number }[] = [];
-  const ambiguousPaths = new Map<string, PathParts>();
-  const tell = (inner: Difference, path?: UpdateDescriptionPath): void => {
+  const ambiguousPaths = new Map<string, PathSegments>();
+  const reportDifference = (inner: Difference, path?: UpdateDescriptionPath): void => {
     const { newSize, isArray } = inner;
     const pathOf = (name: string): UpdateDescriptionPath =>
       new UpdateDescriptionPath(path, name, isArray);
@@ -53,9 +53,9 @@ export function describeDifference(before: Buffer, after: Buffer): UpdateDescrip
       updatedFields.set(pathOf(name).report(ambiguousPaths), readValue(value));
     }
     for (const name of inner.removed) removedFields.push(pathOf(name).report(ambiguousPaths));
-    for (const [name, child] of inner.children) tell(child, pathOf(name));
+    for (const [name, child] of inner.children) reportDifference(child, pathOf(name));
   };
-  tell(difference);
+  reportDifference(difference);
   const description = { updatedFields, removedFields, truncatedArrays };
   return ambiguousPaths.size === 0 ? description : { ...description, ambiguousPaths };
 }

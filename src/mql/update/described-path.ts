@@ -4,7 +4,7 @@
  */
 
 /** The components of a path: strings for field names and numbers for array indexes. */
-export type PathParts = readonly (string | number)[];
+export type PathSegments = readonly (string | number)[];
 
 const arrayIndexPattern = /^(?:0|[1-9]\d*)$/;
 
@@ -29,12 +29,12 @@ export class UpdateDescriptionPath {
   /**
    * Returns the dotted path. If it is ambiguous, its components are also recorded in `ambiguous`.
    */
-  report(ambiguous: Map<string, PathParts>): string {
+  report(ambiguous: Map<string, PathSegments>): string {
     if (this.#isAmbiguous) ambiguous.set(this.text, this.#parts());
     return this.text;
   }
 
-  #parts(): PathParts {
+  #parts(): PathSegments {
     return this.#parent === undefined ? [this.#last] : [...this.#parent.#parts(), this.#last];
   }
 }

@@ -6,7 +6,7 @@ import { bsonTypes } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import { buildBsonDocument } from "../../bson/write.ts";
 import { mqlError } from "../mql-error.ts";
-import { showField } from "../show-value.ts";
+import { formatFieldForError } from "../show-value.ts";
 import { checkId } from "./check-document.ts";
 import { checkUpdatedSize } from "./patched-document.ts";
 
@@ -43,7 +43,7 @@ export function withIdOf(before: Buffer, after: Buffer): Buffer {
   if (other !== undefined && !areEqual(readValue(id), readValue(other))) {
     const message =
       "After applying the update, the (immutable) field '_id' was found to have been altered to " +
-      showField("_id", readValue(other));
+      formatFieldForError("_id", readValue(other));
     throw mqlError("ImmutableField", message);
   }
   return checked(joined(id, after));

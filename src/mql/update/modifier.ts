@@ -8,7 +8,7 @@ import { buildBsonDocument } from "../../bson/write.ts";
 import type { UpdateContext } from "./update-context.ts";
 
 /** Identifies a field in error messages. */
-export interface FieldLocation {
+export interface FieldErrorContext {
   readonly name: string;
   /** The field's dotted path. */
   readonly path: string;
@@ -25,9 +25,9 @@ export interface AppendedElements {
   readonly isToldWhole: boolean;
 }
 
-export interface Modifier {
+export interface FieldModifier {
   /** Returns the change to an existing value, or undefined if it stays the same. */
-  change(value: RawValue, place: FieldLocation): ValueChange | undefined;
+  change(value: RawValue, place: FieldErrorContext): ValueChange | undefined;
   /** Returns the value for a missing field. If omitted, a missing field stays missing. */
   readonly create?: (() => RawValue) | undefined;
   /** Whether the modifier does nothing, instead of throwing, if its path leads through a scalar. */
@@ -37,11 +37,11 @@ export interface Modifier {
 }
 
 /** Builds a modifier from an operator's argument for one field. */
-export type ParseModifier = (
+export type UpdateOperatorParser = (
   argument: BsonValue,
   field: string,
   context: UpdateContext,
-) => Modifier;
+) => FieldModifier;
 
 /** Builds an encoded array from encoded values. */
 export function encodeRawArray(values: readonly RawValue[]): RawValue {

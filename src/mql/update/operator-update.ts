@@ -6,11 +6,14 @@ import { withIdFirst } from "./id-first.ts";
 import { parseOperators } from "./parse-operators.ts";
 import { PatchedDocument } from "./patched-document.ts";
 import type { UpdateContext } from "./update-context.ts";
-import type { Update } from "./update.ts";
+import type { CompiledUpdate } from "./update.ts";
 import { documentFromFilter } from "./upsert-fields.ts";
 
 /** Compiles an update such as { $set: { a: 1 }, $inc: { "b.c": 2 } }. */
-export function compileOperatorUpdate(update: BsonDocument, context: UpdateContext): Update {
+export function compileOperatorUpdate(
+  update: BsonDocument,
+  context: UpdateContext,
+): CompiledUpdate {
   const { filter } = context;
   const tree = parseOperators(update, context);
   return {

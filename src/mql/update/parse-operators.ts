@@ -2,16 +2,16 @@
 import { isDocument, typeNameOfValue } from "../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../bson/types.ts";
 import { mqlError } from "../mql-error.ts";
-import { showField, showValue } from "../show-value.ts";
+import { formatFieldForError, formatValueForError } from "../show-value.ts";
 import { parseArrayFilters } from "./array-filters.ts";
 import { parseFieldName } from "./field-name.ts";
 import { updateOperators } from "./operators/operators.ts";
 import type { UpdateContext } from "./update-context.ts";
-import { splitPath, UpdateTree } from "./update-tree.ts";
-import type { FieldsNode } from "./update-tree.ts";
+import { splitPath, UpdateTreeBuilder } from "./update-tree.ts";
+import type { ObjectUpdateNode } from "./update-tree.ts";
 
-export function parseOperators(update: BsonDocument, context: UpdateContext): FieldsNode {
-  const tree = new UpdateTree(parseArrayFilters(context.arrayFilters ?? [], context));
+export function parseOperators(update: BsonDocument, context: UpdateContext): ObjectUpdateNode {
+  const tree = new UpdateTreeBuilder(parseArrayFilters(context.arrayFilters ?? [], context));
   for (const [operator, fields] of update) {
     const parse = updateOperators.get(operator);
     if (parse === undefined && operator !== "$rename") {
@@ -23,7 +23,7 @@ export function parseOperators(update: BsonDocument, context: UpdateContext): Fi
     if (!isDocument(fields)) {
       const message =
         `Modifiers operate on fields but we found type ${typeNameOfValue(fields)} instead. ` +
-        `For example: {$mod: {<field>: ...}} not {${showField(operator, fields)}}`;
+        `For example: {$mod: {<field>: ...}} not {${formatFieldForError(operator, fields)}}`;
       throw mqlError("FailedToParse", message);
     }
     for (const [path, argument] of fields) {
@@ -37,14 +37,14 @@ export function parseOperators(update: BsonDocument, context: UpdateContext): Fi
   }
   const [unused] = tree.unusedFilters;
   if (unused === undefined) return tree.finish();
-  const message = `The array filter for identifier '${unused}' was not used in the update ${showValue(update)}`;
+  const message = `The array filter for identifier '${unused}' was not used in the update ${formatValueForError(update)}`;
   throw mqlError("FailedToParse", message);
 }
 
-function addRename(tree: UpdateTree, path: string, argument: BsonValue): void {
+function addRename(tree: UpdateTreeBuilder, path: string, argument: BsonValue): void {
   const from = splitPath(path);
   tree.add(path, from, { kind: "moved" });
-  const shown = showField(path, argument);
+  const shown = formatFieldForError(path, argument);
   if (typeof argument !== "string") {
     throw mqlError("BadValue", `The 'to' field for $rename must be a string: ${shown}`);
   }

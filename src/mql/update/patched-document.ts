@@ -227,7 +227,7 @@ export class PatchedDocument {
   }
 
   get added(): readonly PatchEntry[] {
-    return this.#added === undefined ? none : [...this.#added.values()].filter(isThere);
+    return this.#added === undefined ? none : [...this.#added.values()].filter(isPresent);
   }
 
   /**
@@ -270,7 +270,7 @@ function addedEntry(name: string, part: RawValue | PatchedDocument): PatchEntry 
 
 const none: readonly PatchEntry[] = [];
 
-function isThere({ part }: PatchEntry): boolean {
+function isPresent({ part }: PatchEntry): boolean {
   return part !== undefined;
 }
 

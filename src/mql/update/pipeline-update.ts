@@ -1,16 +1,16 @@
 /** Updates that are aggregation pipelines. */
 import { bsonTypes, isDocument } from "../../bson/types.ts";
 import type { BsonArray } from "../../bson/types.ts";
-import { toEncoded } from "../mql-document.ts";
+import { toEncodedDocument } from "../mql-document.ts";
 import { mqlError } from "../mql-error.ts";
 import { compilePipeline } from "../pipeline/compile-pipeline.ts";
-import type { Pipeline, PipelineSources } from "../pipeline/pipeline.ts";
+import type { Pipeline, ForeignCollectionReader } from "../pipeline/pipeline.ts";
 import { skipYieldPoints } from "../steps.ts";
-import { checkNesting } from "./check-document.ts";
+import { checkNestingDepth } from "./check-document.ts";
 import { describeDifference } from "./describe-difference.ts";
 import { withIdFirst, withIdOf } from "./id-first.ts";
 import type { UpdateContext } from "./update-context.ts";
-import type { Update } from "./update.ts";
+import type { CompiledUpdate } from "./update.ts";
 import { documentFromFilter } from "./upsert-fields.ts";
 
 /**
@@ -26,14 +26,14 @@ const allowedStages = new Set([
   "$replaceWith",
 ]);
 
-const noSources: PipelineSources = {
+const noSources: ForeignCollectionReader = {
   find: () => {
     throw mqlError("InvalidOptions", "An update cannot read other documents");
   },
 };
 
 /** Compiles an update such as [{ $set: { sum: { $add: ["$a", "$b"] } } }]. */
-export function compilePipelineUpdate(stages: BsonArray, context: UpdateContext): Update {
+export function compilePipelineUpdate(stages: BsonArray, context: UpdateContext): CompiledUpdate {
   if (context.arrayFilters !== undefined && context.arrayFilters.length > 0) {
     const message = "arrayFilters may not be specified for pipeline-style updates";
     throw mqlError("FailedToParse", message);
@@ -59,7 +59,7 @@ export function compilePipelineUpdate(stages: BsonArray, context: UpdateContext)
 
 function updatedBy(pipeline: Pipeline, document: Buffer): Buffer {
   const [result = document] = skipYieldPoints(pipeline.run([document], noSources));
-  const bytes = toEncoded(result);
-  checkNesting({ bytes, type: bsonTypes.document, at: 0, end: bytes.length }, 0);
+  const bytes = toEncodedDocument(result);
+  checkNestingDepth({ bytes, type: bsonTypes.document, at: 0, end: bytes.length }, 0);
   return withIdOf(document, bytes);
 }

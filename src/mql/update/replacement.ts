@@ -3,26 +3,26 @@ import { bsonTypes, Timestamp } from "../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../bson/types.ts";
 import { encodeDocument } from "../../bson/write.ts";
 import { mqlError } from "../mql-error.ts";
-import { checkNesting, checkTopLevelNames } from "./check-document.ts";
+import { checkNestingDepth, rejectDollarPrefixedFields } from "./check-document.ts";
 import { withIdFirst, withIdOf } from "./id-first.ts";
 import { currentTimestamp } from "./operators/set.ts";
 import type { UpdateContext } from "./update-context.ts";
-import type { Update } from "./update.ts";
+import type { CompiledUpdate } from "./update.ts";
 import { idFromFilter } from "./upsert-fields.ts";
 
 /** Compiles an update that replaces all fields of a document except its _id. */
-export function compileReplacement(fields: BsonDocument, context: UpdateContext): Update {
+export function compileReplacement(fields: BsonDocument, context: UpdateContext): CompiledUpdate {
   if (context.arrayFilters !== undefined && context.arrayFilters.length > 0) {
     const message = "arrayFilters may not be specified for replacement-style updates";
     throw mqlError("FailedToParse", message);
   }
   const wanted = encodeDocument(withTimes(fields, context));
-  checkNesting({ bytes: wanted, type: bsonTypes.document, at: 0, end: wanted.length }, 0);
+  checkNestingDepth({ bytes: wanted, type: bsonTypes.document, at: 0, end: wanted.length }, 0);
   return {
     apply: (document) => {
       // Reject names that start with "$" only when a document is replaced, because an upsert may
       // insert them.
-      checkTopLevelNames([...fields.keys()]);
+      rejectDollarPrefixedFields([...fields.keys()]);
       const replaced = withIdOf(document, wanted);
       return replaced.equals(document) ? undefined : { document: replaced, description: undefined };
     },

@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { compareNames, mergeNodes, splitPath, UpdateTree } from "./update-tree.ts";
+import { compareFieldNames, mergeNodes, splitPath, UpdateTreeBuilder } from "./update-tree.ts";
 import type { UpdateNode } from "./update-tree.ts";
 
 function treeOf(paths: readonly string[]): UpdateNode {
-  const tree = new UpdateTree(new Map([["i", () => true]]));
+  const tree = new UpdateTreeBuilder(new Map([["i", () => true]]));
   for (const path of paths) tree.add(path, splitPath(path), { kind: "moved" });
   return tree.finish();
 }
@@ -22,9 +22,9 @@ function pathsOf(node: UpdateNode): string[] {
   return node.positional === undefined ? named : [...named, ...inner("$", node.positional)];
 }
 
-test("compareNames() orders numbers by value, and all else as text", () => {
+test("compareFieldNames() orders numbers by value, and all else as text", () => {
   const names = ["b", "10", "a", "9", "B", "é", "z"];
-  assert.deepEqual(names.sort(compareNames), ["9", "10", "B", "a", "b", "z", "é"]);
+  assert.deepEqual(names.sort(compareFieldNames), ["9", "10", "B", "a", "b", "z", "é"]);
 });
 
 test("paths with a common prefix share their nodes", () => {

@@ -12,22 +12,22 @@ import type { RawValue } from "../../bson/read.ts";
 import { mqlError } from "../mql-error.ts";
 import { parseFieldName } from "./field-name.ts";
 import type { FieldName } from "./field-name.ts";
-import type { Modifier } from "./modifier.ts";
+import type { FieldModifier } from "./modifier.ts";
 
-export type ElementTest = (element: RawValue) => boolean;
+export type ArrayElementPredicate = (element: RawValue) => boolean;
 
 /** The compiled array filters, keyed by the identifier in "$[name]". */
-export type ArrayFilters = ReadonlyMap<string, ElementTest>;
+export type ArrayFilters = ReadonlyMap<string, ArrayElementPredicate>;
 
-export type UpdateNode = FieldsNode | ElementsNode | LeafNode;
+export type UpdateNode = ObjectUpdateNode | ArrayUpdateNode | LeafUpdateNode;
 
-export interface LeafNode {
+export interface LeafUpdateNode {
   readonly kind: "leaf";
   readonly action: UpdateAction;
 }
 
 export type UpdateAction =
-  | { readonly kind: "modify"; readonly modifier: Modifier }
+  | { readonly kind: "modify"; readonly modifier: FieldModifier }
   /** The action at the target path of $rename. */
   | {
       readonly kind: "move";
@@ -37,33 +37,33 @@ export type UpdateAction =
   /** A marker at the source path of $rename, which keeps other operators from using that path. */
   | { readonly kind: "moved" };
 
-export interface UpdateChild {
+export interface NamedUpdateNode {
   readonly name: FieldName;
   readonly node: UpdateNode;
 }
 
-export interface FieldsNode {
+export interface ObjectUpdateNode {
   readonly kind: "fields";
   /**
-   * The children, sorted by compareNames(). "$" is stored separately, because its index depends on
-   * the document.
+   * The children, sorted by compareFieldNames(). "$" is stored separately, because its index
+   * depends on the document.
    */
-  readonly children: readonly UpdateChild[];
+  readonly children: readonly NamedUpdateNode[];
   readonly positional: UpdateNode | undefined;
 }
 
-export interface ElementsNode {
+export interface ArrayUpdateNode {
   readonly kind: "elements";
   readonly children: readonly {
     readonly identifier: string;
     /** The array filter, or undefined for "$[]", which matches all elements. */
-    readonly test: ElementTest | undefined;
+    readonly test: ArrayElementPredicate | undefined;
     readonly node: UpdateNode;
   }[];
 }
 
 /** Compares two numeric names by value, and any other names by their bytes. */
-export function compareNames(a: string, b: string): number {
+export function compareFieldNames(a: string, b: string): number {
   const areNumbers = number.test(a) && number.test(b);
   return (areNumbers ? a.length - b.length : 0) || compareUtf8(a, b);
 }
@@ -74,10 +74,10 @@ const identifier = /^\$\[(.*)\]$/s;
 /** A mutable node that is used while the tree is being built. */
 interface MutableUpdateNode {
   readonly kind: "fields" | "elements";
-  readonly children: Map<string, MutableUpdateNode | LeafNode>;
+  readonly children: Map<string, MutableUpdateNode | LeafUpdateNode>;
 }
 
-export class UpdateTree {
+export class UpdateTreeBuilder {
   readonly #root: MutableUpdateNode = { kind: "fields", children: new Map() };
   readonly #filters: ArrayFilters;
   readonly #unused: Set<string>;
@@ -132,14 +132,14 @@ export class UpdateTree {
   }
 
   /** The tree of all paths that were added. */
-  finish(): FieldsNode {
-    return this.#finished(this.#root) as FieldsNode;
+  finish(): ObjectUpdateNode {
+    return this.#finished(this.#root) as ObjectUpdateNode;
   }
 
-  #finished(draft: MutableUpdateNode | LeafNode): UpdateNode {
+  #finished(draft: MutableUpdateNode | LeafUpdateNode): UpdateNode {
     if (draft.kind === "leaf") return draft;
     const children = [...draft.children];
-    if (children.length > 1) children.sort(([a], [b]) => compareNames(a, b));
+    if (children.length > 1) children.sort(([a], [b]) => compareFieldNames(a, b));
     if (draft.kind === "elements") {
       return {
         kind: "elements",
@@ -212,10 +212,10 @@ export function mergeNodes(a: UpdateNode, b: UpdateNode, path: string): UpdateNo
 }
 
 export function mergeChildren(
-  a: readonly UpdateChild[],
-  b: readonly UpdateChild[],
+  a: readonly NamedUpdateNode[],
+  b: readonly NamedUpdateNode[],
   path: string,
-): readonly UpdateChild[] {
+): readonly NamedUpdateNode[] {
   const children = new Map(a.map((child) => [child.name.text, child]));
   for (const { name, node } of b) {
     const other = children.get(name.text);
@@ -223,5 +223,5 @@ export function mergeChildren(
     const merged = other === undefined ? node : mergeNodes(other.node, node, inner);
     children.set(name.text, { name, node: merged });
   }
-  return [...children.values()].sort((x, y) => compareNames(x.name.text, y.name.text));
+  return [...children.values()].sort((x, y) => compareFieldNames(x.name.text, y.name.text));
 }

@@ -1,6 +1,6 @@
 /** An update that is ready to be applied to documents. */
 import type { BsonDocument, BsonValue } from "../../bson/types.ts";
-import type { PathParts } from "./described-path.ts";
+import type { PathSegments } from "./described-path.ts";
 
 /** The changes that an update made to a document, as change streams report them. */
 export interface UpdateDescription {
@@ -12,7 +12,7 @@ export interface UpdateDescription {
    * The components of each reported path whose dotted form is ambiguous. It is omitted if there are
    * no such paths.
    */
-  readonly ambiguousPaths?: ReadonlyMap<string, PathParts>;
+  readonly ambiguousPaths?: ReadonlyMap<string, PathSegments>;
 }
 
 export interface ChangedDocument {
@@ -21,7 +21,7 @@ export interface ChangedDocument {
   readonly description: UpdateDescription | undefined;
 }
 
-export interface Update {
+export interface CompiledUpdate {
   /**
    * Whether the update is a pipeline, in which case apply() may need to yield to the event loop.
    */

@@ -8,14 +8,14 @@ import { mqlError } from "../mql-error.ts";
 import { applyUpdateTree } from "./apply-tree.ts";
 import { createSetModifier } from "./operators/set.ts";
 import { PatchedDocument } from "./patched-document.ts";
-import { splitPath, UpdateTree } from "./update-tree.ts";
+import { splitPath, UpdateTreeBuilder } from "./update-tree.ts";
 import { compareUtf8 } from "../../bson/compare.ts";
 
 /** Returns the initial document to which the update is applied when an upsert inserts. */
 export function documentFromFilter(filter: FilterNode): Buffer {
   const document = PatchedDocument.empty();
   for (const [path, value] of equalitiesOf(filter)) {
-    const tree = new UpdateTree(new Map());
+    const tree = new UpdateTreeBuilder(new Map());
     tree.add(path, splitPath(path), {
       kind: "modify",
       modifier: createSetModifier(encodeValue(value)),

@@ -7,7 +7,7 @@ import type { Attributes } from "@opentelemetry/api";
 import { startRequestSpan } from "../../ports/trace-context.ts";
 import type { RequestSpan } from "../../ports/trace-context.ts";
 import { endSpan } from "../../ports/tracing.ts";
-import { rpcAttributes, rpcStatusAttribute } from "./messages/rpc-attributes.ts";
+import { rpcSpanAttributes, rpcStatusAttribute } from "./messages/rpc-attributes.ts";
 
 /**
  * The statuses that mark a span as failed: the conventions' server errors, plus RESOURCE_EXHAUSTED
@@ -27,7 +27,8 @@ const faults: ReadonlySet<status> = new Set([
  * Traces calls. This must be the first interceptor, to see the statuses that other interceptors
  * send.
  */
-export const traceCalls: ServerInterceptor = ({ path }, call) => new TracedCall(path, call);
+export const callTracingInterceptor: ServerInterceptor = ({ path }, call) =>
+  new TracedCall(path, call);
 
 class TracedCall extends ServerInterceptingCall {
   readonly #path: string;
@@ -62,7 +63,7 @@ class TracedCall extends ServerInterceptingCall {
   #begin(metadata: Metadata): void {
     const name = this.#path.slice(1);
     const { remoteAddress } = this.getConnectionInfo();
-    const attributes: Attributes = { ...rpcAttributes(name), "client.address": remoteAddress };
+    const attributes: Attributes = { ...rpcSpanAttributes(name), "client.address": remoteAddress };
     const [traceparent] = metadata.get("traceparent");
     const tracestate = metadata.get("tracestate").join(",");
     this.#request = startRequestSpan(name, { attributes }, { traceparent, tracestate });

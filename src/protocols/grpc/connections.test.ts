@@ -4,16 +4,16 @@ import { connect } from "node:net";
 import { test } from "node:test";
 import { Server } from "@grpc/grpc-js";
 import { RealClock } from "../../ports/real-clock.ts";
-import { acceptConnections } from "./connections.ts";
+import { acceptGrpcConnections } from "./connections.ts";
 
 const clock = new RealClock();
 
-test("acceptConnections() reports the port; close() drops all clients and frees it", async () => {
+test("acceptGrpcConnections() reports the port; close() drops all clients and frees it", async () => {
   const server = new Server();
-  const connections = await acceptConnections(server, { address: "127.0.0.1:0", clock });
+  const connections = await acceptGrpcConnections(server, { address: "127.0.0.1:0", clock });
   const port = Number(connections.address.split(":")[1]);
   assert.ok(port > 0);
-  const taken = acceptConnections(server, { address: connections.address, clock });
+  const taken = acceptGrpcConnections(server, { address: connections.address, clock });
   await assert.rejects(taken, { code: "UNAVAILABLE", message: /cannot be bound/ });
   const client = connect(port, "127.0.0.1");
   client.on("error", () => {});
@@ -22,7 +22,7 @@ test("acceptConnections() reports the port; close() drops all clients and frees 
   const dropped = once(client, "close");
   await connections.close();
   await dropped;
-  const again = await acceptConnections(server, { address: connections.address, clock });
+  const again = await acceptGrpcConnections(server, { address: connections.address, clock });
   assert.equal(again.address, connections.address);
   await again.close();
   server.forceShutdown();

@@ -9,25 +9,25 @@ import { ServerCredentials } from "@grpc/grpc-js";
 import type { Server } from "@grpc/grpc-js";
 import { CronosError } from "../../base/errors.ts";
 import type { Clock } from "../../ports/clock.ts";
-import type { LeaderRoute } from "../leader-route.ts";
+import type { LeaderConnector } from "../leader-route.ts";
 import { openPort } from "../open-port.ts";
-import type { ClientSocket, OpenedPort, PortOpener } from "../open-port.ts";
+import type { ClientSocket, ListeningPort, PortOpener } from "../open-port.ts";
 import { TlsPort } from "../tls-port.ts";
 import type { ListenerTls } from "../tls-port.ts";
 import { LeaderCallForwarder } from "./forward-calls.ts";
 import { createPlaintextRejecter } from "./refuse-plain.ts";
 
-export class GrpcConnections {
+export class GrpcConnectionAcceptor {
   /** The bound address, as "host:port". */
   readonly address: string;
-  readonly #port: OpenedPort;
+  readonly #port: ListeningPort;
   readonly #sockets: ReadonlySet<ClientSocket>;
   readonly #forwarded: LeaderCallForwarder | undefined;
   #closed: Promise<void> | undefined;
 
   constructor(parts: {
     readonly address: string;
-    readonly port: OpenedPort;
+    readonly port: ListeningPort;
     readonly sockets: ReadonlySet<ClientSocket>;
     readonly forwarded: LeaderCallForwarder | undefined;
   }) {
@@ -60,7 +60,7 @@ export class GrpcConnections {
 }
 
 /** Where and how connections are accepted. Without `tls`, all connections are plaintext. */
-export interface ConnectionOptions {
+export interface GrpcAcceptOptions {
   /** The address to bind. ":port" binds all interfaces. */
   readonly address: string;
   readonly tls?: ListenerTls | undefined;
@@ -68,15 +68,15 @@ export interface ConnectionOptions {
   /** Opens the port. By default, this process binds it. */
   readonly openPort?: PortOpener | undefined;
   /** The route to the leader. It is set only on a follower. */
-  readonly leader?: LeaderRoute | undefined;
+  readonly leader?: LeaderConnector | undefined;
   readonly onConnection?: (socket: ClientSocket) => void;
 }
 
 /** Accepts connections for the server. */
-export async function acceptConnections(
+export async function acceptGrpcConnections(
   server: Server,
-  options: ConnectionOptions,
-): Promise<GrpcConnections> {
+  options: GrpcAcceptOptions,
+): Promise<GrpcConnectionAcceptor> {
   const { address } = options;
   const hosts = address.startsWith(":") ? ["[::]", "0.0.0.0"] : [""];
   let failure: unknown;
@@ -92,7 +92,10 @@ export async function acceptConnections(
   });
 }
 
-async function listenAt(server: Server, options: ConnectionOptions): Promise<GrpcConnections> {
+async function listenAt(
+  server: Server,
+  options: GrpcAcceptOptions,
+): Promise<GrpcConnectionAcceptor> {
   const { address, tls, clock } = options;
   const [, host = "", port = ""] = /^\[?(.*?)\]?:(\d+)$/.exec(address) ?? [];
   const injector = server.createConnectionInjector(ServerCredentials.createInsecure());
@@ -124,5 +127,5 @@ async function listenAt(server: Server, options: ConnectionOptions): Promise<Grp
   const open = options.openPort ?? openPort;
   const opened = await open({ host, port: Number(port) }, { accept, acceptRelayed });
   const bound = address.replace(/:\d+$/, `:${opened.port}`);
-  return new GrpcConnections({ address: bound, port: opened, sockets, forwarded });
+  return new GrpcConnectionAcceptor({ address: bound, port: opened, sockets, forwarded });
 }

@@ -19,7 +19,7 @@ import { duplexPair } from "node:stream";
 import type { Duplex } from "node:stream";
 import { status } from "@grpc/grpc-js";
 import { toCronosError } from "../../base/errors.ts";
-import type { LeaderRoute } from "../leader-route.ts";
+import type { LeaderConnector } from "../leader-route.ts";
 import type { ClientSocket } from "../open-port.ts";
 
 const localServicePattern = /^\/grpc\.(?:health|reflection)\./;
@@ -27,25 +27,25 @@ const staleHeader = "cronos-stale";
 /**
  * The trailer that marks a call as not executed, so that the client can retry it (grpc-status.ts).
  */
-export const notRunTrailers: OutgoingHttpHeaders = { "cronos-not-run": "1" };
+export const callNotExecutedTrailers: OutgoingHttpHeaders = { "cronos-not-run": "1" };
 /** The attempt limit for a call whose upstream session closes before the call is sent. */
 const ATTEMPTS_MAX = 3;
 /** Bytes that a stream may send before the other end has read them. */
 const WINDOW_BYTES = 1024 * 1024;
 export const http2Settings = { initialWindowSize: WINDOW_BYTES, maxConcurrentStreams: 100_000 };
 
-export interface ForwardOptions {
-  readonly leader: LeaderRoute;
+export interface LeaderCallForwarderOptions {
+  readonly leader: LeaderConnector;
   /** Hands a connection to this node's local services. */
   readonly serveHere: (connection: Duplex) => void;
 }
 
 export class LeaderCallForwarder {
-  readonly #options: ForwardOptions;
+  readonly #options: LeaderCallForwarderOptions;
   readonly #server = createServer({ settings: http2Settings });
   readonly #sessions = new Set<ServerHttp2Session>();
 
-  constructor(options: ForwardOptions) {
+  constructor(options: LeaderCallForwarderOptions) {
     this.#options = options;
     this.#server.on("session", (session) => this.#opened(session));
   }
@@ -86,10 +86,10 @@ export class LeaderCallForwarder {
     upstream: Upstream,
   ): Promise<void> {
     const { leader } = this.#options;
-    const isOfNode = localServicePattern.test(headers[":path"] ?? "");
-    if (isOfNode) leader.refresh();
+    const isNodeLocal = localServicePattern.test(headers[":path"] ?? "");
+    if (isNodeLocal) leader.refresh();
     const isHere =
-      isOfNode || (headers[staleHeader] === "true" && (await leader.refreshAllShards()));
+      isNodeLocal || (headers[staleHeader] === "true" && (await leader.refreshAllShards()));
     for (let attempt = 1; ; attempt++) {
       try {
         const session = await upstream.session(isHere);
@@ -99,7 +99,7 @@ export class LeaderCallForwarder {
       } catch (error) {
         // The session may have just closed. Nothing was sent, so a retry is safe.
         if (attempt < ATTEMPTS_MAX && !stream.destroyed) continue;
-        fail(stream, toCronosError(error).message, notRunTrailers);
+        fail(stream, toCronosError(error).message, callNotExecutedTrailers);
         return;
       }
     }
@@ -179,7 +179,7 @@ function forward(client: ServerHttp2Stream, upstream: ClientHttp2Stream): void {
   upstream.once("close", () => {
     const isRefused = upstream.rstCode === constants.NGHTTP2_REFUSED_STREAM;
     if (!client.headersSent)
-      fail(client, "The leader is unavailable", isRefused ? notRunTrailers : {});
+      fail(client, "The leader is unavailable", isRefused ? callNotExecutedTrailers : {});
     else if (!upstream.readableEnded) client.end();
     finish();
   });

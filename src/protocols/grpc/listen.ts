@@ -20,31 +20,31 @@ import { must } from "../../base/assert.ts";
 import { withoutUndefined } from "../../base/without-undefined.ts";
 import type { Clock } from "../../ports/clock.ts";
 import { isTracing } from "../../ports/tracing.ts";
-import { traceCalls } from "./call-spans.ts";
-import { acceptConnections } from "./connections.ts";
+import { callTracingInterceptor } from "./call-spans.ts";
+import { acceptGrpcConnections } from "./connections.ts";
 import { requestBytesMax } from "./envelopes/envelope.ts";
 import { EnvelopeServer } from "./envelopes/envelope-server.ts";
 import { ClientRegistry } from "../clients.ts";
-import type { LeaderRoute, MetaShardRoute } from "../leader-route.ts";
+import type { LeaderConnector, MetaShardConnector } from "../leader-route.ts";
 import type { ClientSocket, PortOpener } from "../open-port.ts";
 import type { ListenerTls } from "../tls-port.ts";
 import { withRequestSizeTracking } from "./services/call-limits.ts";
 import { consumerGroupServiceHandlers } from "./services/consumer-group-service.ts";
-import { directCallPath } from "./messages/direct-calls.ts";
-import { fieldLimitInterceptor, withFieldLimit } from "./messages/field-limit.ts";
+import { directShardCallPath } from "./messages/direct-calls.ts";
+import { fieldCountLimitInterceptor, withRequestFieldCountLimit } from "./messages/field-limit.ts";
 import { eventServiceDefinition, eventServiceHandlers } from "./services/event-service.ts";
 import { dataServiceHandlers } from "./services/data-service.ts";
 import { documentHandlers } from "./services/document-handlers.ts";
 import type { GrpcEngine } from "./services/grpc-engine.ts";
 import { HealthService } from "./services/health.ts";
-import { LongLivedCalls } from "./services/long-lived-calls.ts";
+import { LongLivedCallRegistry } from "./services/long-lived-calls.ts";
 import { callTrackingInterceptor } from "./services/call-tracking.ts";
-import type { CallObservation } from "./services/call-tracking.ts";
+import type { FinishedCallMetrics } from "./services/call-tracking.ts";
 import { dispatchByNamespace } from "./services/namespace-handlers.ts";
 import { partitionServiceHandlers } from "./services/partition-service.ts";
 import { fullServiceName, serviceDefinition, serviceNames } from "./messages/proto-file.ts";
 import type { ServiceName } from "./messages/proto-file.ts";
-import { isRelayedRpc, MetaShardCallRelay } from "./relay-calls.ts";
+import { isRelayedToMetaShard, MetaShardCallRelay } from "./relay-calls.ts";
 import { addReflection } from "./services/reflection.ts";
 import { scheduleServiceHandlers } from "./services/schedule-service.ts";
 import { seriesHandlers } from "./services/series-handlers.ts";
@@ -85,11 +85,11 @@ export interface GrpcListenOptions {
   /** Opens the port. By default, this process binds it. */
   readonly openPort?: PortOpener | undefined;
   /** The route to the leader. It is set only on a follower. */
-  readonly leader?: LeaderRoute | undefined;
+  readonly leader?: LeaderConnector | undefined;
   /** The route to the meta shard. It is set only in the processes of the other shards. */
-  readonly front?: MetaShardRoute | undefined;
+  readonly front?: MetaShardConnector | undefined;
   /** Called when a call has ended. */
-  readonly onCall?: (observation: CallObservation) => void;
+  readonly onCall?: (observation: FinishedCallMetrics) => void;
 }
 
 export interface GrpcListener {
@@ -109,7 +109,7 @@ export async function listenGrpc(options: GrpcListenOptions): Promise<GrpcListen
   setLogVerbosity(logVerbosity.NONE);
   const { everyMs, timeoutMs } = options.keepalive ?? keepaliveDefault;
   const keepalive = { "grpc.keepalive_time_ms": everyMs, "grpc.keepalive_timeout_ms": timeoutMs };
-  const live = new LongLivedCalls();
+  const live = new LongLivedCallRegistry();
   const settings = { ...serverOptions, ...keepalive, interceptors: interceptors(options) };
   const server = new EnvelopeServer(settings, live, engine.shards?.locator?.token);
   const relayed = options.front && new MetaShardCallRelay(options.front, live);
@@ -120,7 +120,7 @@ export async function listenGrpc(options: GrpcListenOptions): Promise<GrpcListen
   health.addTo(server);
   addReflection(server, [...services, "grpc.health.v1.Health"]);
   const onConnection = (socket: ClientSocket): void => relayed?.connected(socket);
-  const connections = await acceptConnections(server, { ...options, onConnection });
+  const connections = await acceptGrpcConnections(server, { ...options, onConnection });
   let drained: Promise<void> | undefined;
   const drain = (): Promise<void> => {
     drained ??= new Promise((resolve) => {
@@ -155,10 +155,12 @@ function interceptors(options: GrpcListenOptions): ServerInterceptor[] {
   const { users, limits } = engine;
   const all = clients ?? new ClientRegistry(clock, users);
   const open = callTrackingInterceptor({ clock, users, limits, onCall, clients: all });
-  const own = [...(isTracing() ? [traceCalls] : []), fieldLimitInterceptor, open];
+  const own = [...(isTracing() ? [callTracingInterceptor] : []), fieldCountLimitInterceptor, open];
   if (front === undefined) return own;
   return own.map((each): ServerInterceptor => (method, call) => {
-    return isRelayedRpc(method.path) ? new ServerInterceptingCall(call) : each(method, call);
+    return isRelayedToMetaShard(method.path)
+      ? new ServerInterceptingCall(call)
+      : each(method, call);
   });
 }
 
@@ -168,12 +170,15 @@ function addServices(
   {
     live,
     relayed,
-  }: { readonly live: LongLivedCalls; readonly relayed: MetaShardCallRelay | undefined },
+  }: { readonly live: LongLivedCallRegistry; readonly relayed: MetaShardCallRelay | undefined },
 ): void {
   const serve = (all: ServiceDefinition, handlers: UntypedServiceImplementation): void => {
     const own = relayed?.addTo(server, all) ?? all;
     if (Object.keys(own).length === 0) return;
-    server.addService(withFieldLimit(withRequestSizeTracking(own, engine.limits)), handlers);
+    server.addService(
+      withRequestFieldCountLimit(withRequestSizeTracking(own, engine.limits)),
+      handlers,
+    );
   };
   const add = (name: ServiceName, make: Parameters<typeof dispatchByNamespace>[1]): void => {
     const isEvents = name === "EventService";
@@ -187,7 +192,11 @@ function addServices(
   add("ScheduleService", ({ events }) => scheduleServiceHandlers(events));
   const { data, seriesAccess, limits } = engine;
   if (data === undefined) return;
-  const parts = { ...engineParts(engine), ...withoutUndefined({ seriesAccess, limits }), data };
+  const parts = {
+    ...copyEngineServices(engine),
+    ...withoutUndefined({ seriesAccess, limits }),
+    data,
+  };
   // Use a getter, because a configuration reload can change the setting.
   Object.defineProperty(parts, "commandItemsMax", { get: () => engine.commandItemsMax });
   const handlers = {
@@ -196,11 +205,14 @@ function addServices(
     ...seriesHandlers(engine, live),
   };
   const service = serviceDefinition("DataService");
-  serve({ ...service, DirectCall: { ...must(service["Call"]), path: directCallPath } }, handlers);
+  serve(
+    { ...service, DirectCall: { ...must(service["Call"]), path: directShardCallPath } },
+    handlers,
+  );
 }
 
 /** Copies the engine's services into a plain object, because a spread would skip its getters. */
-function engineParts(engine: GrpcEngine): GrpcEngine {
+function copyEngineServices(engine: GrpcEngine): GrpcEngine {
   const { events, encoded, users, shards } = engine;
   const converse = engine.converse?.bind(engine);
   return {

@@ -9,12 +9,12 @@ import type { ClientHttp2Session, ClientHttp2Stream, IncomingHttpHeaders } from 
 import { Metadata, status } from "@grpc/grpc-js";
 import type { Server, ServerDuplexStream, ServiceDefinition } from "@grpc/grpc-js";
 import { toCronosError } from "../../base/errors.ts";
-import type { MetaShardRoute } from "../leader-route.ts";
+import type { MetaShardConnector } from "../leader-route.ts";
 import type { ClientSocket } from "../open-port.ts";
-import { notRunTrailers, http2Settings, unavailableTrailers } from "./forward-calls.ts";
-import { directCallPath } from "./messages/direct-calls.ts";
+import { callNotExecutedTrailers, http2Settings, unavailableTrailers } from "./forward-calls.ts";
+import { directShardCallPath } from "./messages/direct-calls.ts";
 import { failCall } from "./services/long-lived-calls.ts";
-import type { LongLivedCalls } from "./services/long-lived-calls.ts";
+import type { LongLivedCallRegistry } from "./services/long-lived-calls.ts";
 
 const localRpcPattern =
   /^\/grpc\.|\.EventService\/(?:Publish(?:Batch|Each|Stream)?|Subscribe|Ack)$/;
@@ -31,17 +31,17 @@ interface Peer {
   session?: Promise<ClientHttp2Session> | undefined;
 }
 
-export function isRelayedRpc(path: string): boolean {
-  return path !== directCallPath && !localRpcPattern.test(path);
+export function isRelayedToMetaShard(path: string): boolean {
+  return path !== directShardCallPath && !localRpcPattern.test(path);
 }
 
 export class MetaShardCallRelay {
-  readonly #route: MetaShardRoute;
-  readonly #live: LongLivedCalls;
+  readonly #route: MetaShardConnector;
+  readonly #live: LongLivedCallRegistry;
   /** The client connections by peer address. Each has its own session to the meta shard. */
   readonly #peers = new Map<string, Peer>();
 
-  constructor(route: MetaShardRoute, live: LongLivedCalls) {
+  constructor(route: MetaShardConnector, live: LongLivedCallRegistry) {
     this.#route = route;
     this.#live = live;
   }
@@ -62,10 +62,10 @@ export class MetaShardCallRelay {
     const asIs = (bytes: Buffer): Buffer => bytes;
     for (const { path, responseStream } of Object.values(service)) {
       const relay = (call: Call): void => void this.#relay(call, path, responseStream);
-      if (isRelayedRpc(path)) server.register(path, relay, asIs, asIs, "bidi");
+      if (isRelayedToMetaShard(path)) server.register(path, relay, asIs, asIs, "bidi");
     }
     return Object.fromEntries(
-      Object.entries(service).filter(([, { path }]) => !isRelayedRpc(path)),
+      Object.entries(service).filter(([, { path }]) => !isRelayedToMetaShard(path)),
     );
   }
 
@@ -76,7 +76,10 @@ export class MetaShardCallRelay {
       const own = { ":method": "POST", ":path": path, "content-type": "application/grpc" };
       request = session.request({ ...call.metadata.toHttp2Headers(), ...own, te: "trailers" });
     } catch (error) {
-      return end(call, { ...unavailableTrailers(toCronosError(error).message), ...notRunTrailers });
+      return end(call, {
+        ...unavailableTrailers(toCronosError(error).message),
+        ...callNotExecutedTrailers,
+      });
     }
     const cancel = (): void => request.close(constants.NGHTTP2_CANCEL);
     call.once("cancelled", cancel);
@@ -130,11 +133,11 @@ function relayResponses(request: ClientHttp2Stream, call: Call): void {
   call.on("drain", () => request.resume());
   const finish = (): void => {
     const isRefused = request.rstCode === constants.NGHTTP2_REFUSED_STREAM;
-    const gone = {
+    const shardDownTrailers = {
       ...unavailableTrailers("The process of shard 0 is down"),
-      ...(isRefused && notRunTrailers),
+      ...(isRefused && callNotExecutedTrailers),
     };
-    end(call, trailers ?? gone);
+    end(call, trailers ?? shardDownTrailers);
     // Close the stream to the meta shard explicitly, because the client may not have finished
     // sending.
     request.close();

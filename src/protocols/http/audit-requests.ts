@@ -106,7 +106,7 @@ const entries: Readonly<Record<string, AuditEntryBuilder>> = {
 };
 
 type Handle = (
-  asked: RouteRequest<unknown, unknown, unknown>,
+  routeRequest: RouteRequest<unknown, unknown, unknown>,
   backend: HttpBackend,
   request: FastifyRequest,
 ) => Promise<RouteResult>;
@@ -116,17 +116,24 @@ export function withAuditLogging(route: Route): Handle {
   const { operation } = route;
   const name = route.aliasOf ?? route.name;
   if (operation?.audit === undefined && !Object.hasOwn(entries, name)) {
-    return (asked, backend) => route.handle(asked, backend);
+    return (routeRequest, backend) => route.handle(routeRequest, backend);
   }
-  return async (asked, backend, request) => {
+  return async (routeRequest, backend, request) => {
     const { users, caller } = backend;
-    if (users === undefined) return route.handle(asked, backend);
+    if (users === undefined) return route.handle(routeRequest, backend);
     const { changes } = users;
     const actor = actorOf(request, backend);
     const namespace = caller?.namespace;
     const events = namespace && withEventAuditing(backend.events, { changes, actor, namespace });
-    const answer = await route.handle(asked, { ...backend, events: events || backend.events });
-    const entry = entries[name]?.(asked.params as Names, asked.body, answer.body as object);
+    const answer = await route.handle(routeRequest, {
+      ...backend,
+      events: events || backend.events,
+    });
+    const entry = entries[name]?.(
+      routeRequest.params as Names,
+      routeRequest.body,
+      answer.body as object,
+    );
     if (entry) await changes.record(actor, { ...entry, namespace });
     return answer;
   };

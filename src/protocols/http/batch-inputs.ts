@@ -4,26 +4,26 @@
  */
 import { toCronosError } from "../../base/errors.ts";
 import type { BatchError, BatchReceipt, EventInput } from "../../engine/events/events-api.ts";
-import type { EventBody } from "./event-json.ts";
+import type { EventBodySchema } from "./event-json.ts";
 import { eventInputFromBody } from "./event-json.ts";
-import type { Validator, ValueOf } from "./schema.ts";
+import type { Validator, InferSchemaValue } from "./schema.ts";
 
-export interface BatchOptions {
+export interface EventBatchValidationOptions {
   readonly topic: string;
   /** The current time in Unix ms, from which `delayMs` counts. */
   readonly now: number;
-  readonly check: Validator<ValueOf<typeof EventBody>>;
+  readonly check: Validator<InferSchemaValue<typeof EventBodySchema>>;
 }
 
 export class ValidatedEventBatch {
   /** The valid events, to be passed to the engine. */
   readonly valid: EventInput[] = [];
-  readonly #options: BatchOptions;
+  readonly #options: EventBatchValidationOptions;
   /** Positions of the valid events in the request. */
   readonly #positions: number[] = [];
   readonly #errors: BatchError[] = [];
 
-  constructor(options: BatchOptions) {
+  constructor(options: EventBatchValidationOptions) {
     this.#options = options;
   }
 

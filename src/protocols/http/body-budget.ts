@@ -5,7 +5,7 @@
 import type { IncomingHttpHeaders } from "node:http";
 import type { FastifyInstance } from "fastify";
 import { CronosError } from "../../base/errors.ts";
-import { isStreamed } from "./read-body.ts";
+import { isBodyStreamedToRoute } from "./read-body.ts";
 
 export const TOTAL_BODY_BYTES_MAX = 128 * 1024 * 1024;
 /** Bodies up to this size are always accepted. */
@@ -20,7 +20,7 @@ const UNKNOWN_LENGTH_BYTES = 4 * 1024 * 1024;
 export function limitTotalBodyBytes(server: FastifyInstance): void {
   let taken = 0;
   server.addHook("onRequest", (request, reply, done) => {
-    const bytes = isStreamed(request) ? UNKNOWN_LENGTH_BYTES : bytesOf(request.headers);
+    const bytes = isBodyStreamedToRoute(request) ? UNKNOWN_LENGTH_BYTES : bytesOf(request.headers);
     if (bytes > SMALL_BYTES) {
       if (taken > 0 && taken + bytes > TOTAL_BODY_BYTES_MAX) {
         done(new CronosError("OVERLOADED", "Too many large requests are in progress: try again"));

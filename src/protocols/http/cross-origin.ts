@@ -9,7 +9,7 @@
 import type { IncomingHttpHeaders } from "node:http";
 import type { FastifyInstance, FastifyReply, FastifyRequest } from "fastify";
 import { CronosError } from "../../base/errors.ts";
-import { requestSiteOf } from "./console/page-site.ts";
+import { classifyRequestOrigin } from "./console/page-site.ts";
 
 /** Seconds for which a browser may cache a preflight response; no browser caches it for longer. */
 const preflightSeconds = 7_200;
@@ -21,7 +21,7 @@ const readableHeaders = "Allow, Retry-After, WWW-Authenticate";
  * Lets pages of these origins send requests and read responses, on every path and with every
  * status. The origins may change while the server runs.
  */
-export function allowOrigins(server: FastifyInstance, origins: () => readonly string[]): void {
+export function installCors(server: FastifyInstance, origins: () => readonly string[]): void {
   server.addHook("onRequest", (request, reply, done) => {
     const allowed = origins();
     if (allowed.length > 0) addHeaders(request, reply, allowed);
@@ -49,8 +49,9 @@ function addHeaders(
 function answerPreflight(headers: IncomingHttpHeaders, reply: FastifyReply): void {
   reply.header("access-control-allow-methods", methods);
   reply.header("access-control-max-age", preflightSeconds);
-  const asked = headers["access-control-request-headers"];
-  if (asked !== undefined) reply.header("access-control-allow-headers", asked);
+  const requestedHeaders = headers["access-control-request-headers"];
+  if (requestedHeaders !== undefined)
+    reply.header("access-control-allow-headers", requestedHeaders);
 }
 
 /**
@@ -59,7 +60,7 @@ function answerPreflight(headers: IncomingHttpHeaders, reply: FastifyReply): voi
  */
 export function rejectCrossSite(headers: IncomingHttpHeaders, origins: readonly string[]): void {
   if (
-    requestSiteOf(headers, origins) !== "other" ||
+    classifyRequestOrigin(headers, origins) !== "other" ||
     isOriginAllowed(headers.origin ?? "null", origins)
   )
     return;

@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { Buffer } from "node:buffer";
 import { test } from "node:test";
-import { eventInputFromBody, payloadOf, storedEventJson, toUnixMs } from "./event-json.ts";
+import { eventInputFromBody, payloadFromBody, storedEventToJson, toUnixMs } from "./event-json.ts";
 
-test("payloadOf() takes text or base64 in either alphabet, padded or not", () => {
-  assert.equal(payloadOf({ payload: "text" }, "body"), "text");
+test("payloadFromBody() takes text or base64 in either alphabet, padded or not", () => {
+  assert.equal(payloadFromBody({ payload: "text" }, "body"), "text");
   const cases = [
     ["", []],
     ["AA==", [0]],
@@ -14,40 +14,44 @@ test("payloadOf() takes text or base64 in either alphabet, padded or not", () =>
     ["-_-_", [0xfb, 0xff, 0xbf]],
   ] as const;
   for (const [payloadBase64, bytes] of cases) {
-    assert.deepEqual([...Buffer.from(payloadOf({ payloadBase64 }, "body"))], bytes);
+    assert.deepEqual([...Buffer.from(payloadFromBody({ payloadBase64 }, "body"))], bytes);
   }
 });
 
-test("payloadOf() takes any JSON value as its compact text", () => {
+test("payloadFromBody() takes any JSON value as its compact text", () => {
   const values = [{ to: "x", n: [1.5, -7, null] }, [], 5, 0.1, false, null];
   for (const payload of values) {
-    assert.equal(payloadOf({ payload }, "body"), JSON.stringify(payload));
+    assert.equal(payloadFromBody({ payload }, "body"), JSON.stringify(payload));
   }
   const inexact = ["12345678901234567890", "[1e400]", '{"id": 9007199254740993}'];
   for (const text of inexact) {
     const payload: unknown = JSON.parse(text);
     const message = /^Invalid body.payload .*: expected integers below 2\^53, or the payload as t/;
-    assert.throws(() => payloadOf({ payload }, "body"), { message }, text);
+    assert.throws(() => payloadFromBody({ payload }, "body"), { message }, text);
   }
   const deep: unknown = JSON.parse("[".repeat(100_000) + "]".repeat(100_000));
-  assert.throws(() => payloadOf({ payload: deep }, "body"), { message: /at most 500 levels/ });
+  assert.throws(() => payloadFromBody({ payload: deep }, "body"), {
+    message: /at most 500 levels/,
+  });
 });
 
-test("payloadOf() rejects invalid base64, and requires exactly one payload field", () => {
+test("payloadFromBody() rejects invalid base64, and requires exactly one payload field", () => {
   for (const payloadBase64 of ["*", "A", "AA=A", "A A=", "AAAAA", "===="]) {
     const message = new RegExp("payloadBase64 .*: expected base64");
-    assert.throws(() => payloadOf({ payloadBase64 }, "body"), { message });
+    assert.throws(() => payloadFromBody({ payloadBase64 }, "body"), { message });
   }
   const both = { payload: "x", payloadBase64: "AA==" };
-  assert.throws(() => payloadOf(both, "body"), { message: /not both/ });
-  assert.throws(() => payloadOf({}, "body"), { message: /expected payload or payloadBase64/ });
+  assert.throws(() => payloadFromBody(both, "body"), { message: /not both/ });
+  assert.throws(() => payloadFromBody({}, "body"), {
+    message: /expected payload or payloadBase64/,
+  });
 });
 
-test("storedEventJson() gives text for valid UTF-8 and base64 for the rest", () => {
+test("storedEventToJson() gives text for valid UTF-8 and base64 for the rest", () => {
   const event = { topic: "t", id: "a", at: 1, meta: {}, createdAt: 2, partition: 0, offset: 3 };
-  const text = storedEventJson({ ...event, payload: Buffer.from("☂") });
+  const text = storedEventToJson({ ...event, payload: Buffer.from("☂") });
   assert.deepEqual([text.payload, text.payloadBase64], ["☂", undefined]);
-  const binary = storedEventJson({ ...event, payload: new Uint8Array([0xe2, 0x98]) });
+  const binary = storedEventToJson({ ...event, payload: new Uint8Array([0xe2, 0x98]) });
   assert.deepEqual([binary.payload, binary.payloadBase64], [undefined, "4pg="]);
 });
 

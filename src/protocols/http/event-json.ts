@@ -18,47 +18,49 @@ import { CRON_CHARACTERS_MAX } from "../../models/events/schedules/cron.ts";
 import { PRIORITY_MAX } from "../../models/events/messages/event-error.ts";
 import { stringifyJsonPayload } from "./json-payload.ts";
 import {
-  anyJsonValue,
-  array,
-  boolean,
-  either,
-  integer,
-  object,
-  oneOf,
-  optional,
-  record,
-  string,
+  anyJsonSchema,
+  arraySchema,
+  booleanSchema,
+  unionSchema,
+  integerSchema,
+  objectSchema,
+  enumSchema,
+  optionalSchema,
+  recordSchema,
+  stringSchema,
 } from "./schema.ts";
-import type { ValueOf } from "./schema.ts";
+import type { InferSchemaValue } from "./schema.ts";
 import { redactedPayloadPlaceholder } from "../../engine/operations/payload-permissions.ts";
 import { scheduleRunOutcomes } from "../../models/events/schedules/past-runs.ts";
 
 export const eventIdCharsMax = 128;
-export const topicCharsMax = 255;
+export const topicNameCharsMax = 255;
 export const missedRunPolicies = ["skip", "fire-once", "fire-all"] as const;
 const overlapPolicies = ["allow", "skip"] as const;
 
-const rfc3339 = string({ format: "date-time" });
+const rfc3339 = stringSchema({ format: "date-time" });
 const timeExpected = "Unix ms or an RFC 3339 time such as 2030-01-31T12:00:00Z";
 
 export function timeSchema(description: string) {
-  return either(integer(), rfc3339, { description: `${timeExpected}: ${description}` });
+  return unionSchema(integerSchema(), rfc3339, { description: `${timeExpected}: ${description}` });
 }
 
 /** The due time of a published or rescheduled event: `at` or `delayMs`, or neither. */
-export function dueTimeFields(description: string) {
+export function dueTimeFieldSchemas(description: string) {
   return {
-    at: optional(timeSchema(description)),
-    delayMs: optional(
-      integer({ description: "Due this many ms from now, instead of at", minimum: 0 }),
+    at: optionalSchema(timeSchema(description)),
+    delayMs: optionalSchema(
+      integerSchema({ description: "Due this many ms from now, instead of at", minimum: 0 }),
     ),
   };
 }
 
-const payloadBase64 = optional(string({ description: "Payload as base64, instead of payload" }));
+const payloadBase64 = optionalSchema(
+  stringSchema({ description: "Payload as base64, instead of payload" }),
+);
 const payloadFields = {
-  payload: optional(
-    anyJsonValue({
+  payload: optionalSchema(
+    anyJsonSchema({
       description:
         "Payload as text. Any other JSON value (object, array, number, boolean, null) is stored " +
         "as its compact JSON text",
@@ -67,35 +69,39 @@ const payloadFields = {
   payloadBase64,
 };
 const storedPayloadFields = {
-  payload: optional(string({ description: "Payload as text, if it is UTF-8 and may be seen" })),
+  payload: optionalSchema(
+    stringSchema({ description: "Payload as text, if it is UTF-8 and may be seen" }),
+  ),
   payloadBase64,
 };
 const priorityField = {
-  priority: optional(
-    integer({
+  priority: optionalSchema(
+    integerSchema({
       description: "Default 0; of the events that are due, the highest are delivered first",
       minimum: -PRIORITY_MAX,
       maximum: PRIORITY_MAX,
     }),
   ),
 };
-const metaField = { meta: optional(record(string(), { description: "Small string tags" })) };
+const metaField = {
+  meta: optionalSchema(recordSchema(stringSchema(), { description: "Small string tags" })),
+};
 
-export const topicNameSchema = string({
+export const topicNameSchema = stringSchema({
   description: "Name of the topic",
   minLength: 1,
-  maxLength: topicCharsMax,
+  maxLength: topicNameCharsMax,
 });
-export const eventIdSchema = string({
+export const eventIdSchema = stringSchema({
   description: "Identity of the event within its topic",
   minLength: 1,
   maxLength: eventIdCharsMax,
 });
 
-export const EventBody = object(
+export const EventBodySchema = objectSchema(
   {
     id: eventIdSchema,
-    ...dueTimeFields("when it is due; default now"),
+    ...dueTimeFieldSchemas("when it is due; default now"),
     ...payloadFields,
     ...metaField,
     ...priorityField,
@@ -103,68 +109,74 @@ export const EventBody = object(
   { title: "Event" },
 );
 
-export const storedEventFields = {
-  topic: string(),
-  id: string(),
-  at: integer({ description: "When it is due, Unix ms" }),
+export const storedEventFieldSchemas = {
+  topic: stringSchema(),
+  id: stringSchema(),
+  at: integerSchema({ description: "When it is due, Unix ms" }),
   ...storedPayloadFields,
-  meta: record(string()),
+  meta: recordSchema(stringSchema()),
   ...priorityField,
-  createdAt: integer({ description: "When it was stored, Unix ms" }),
-  partition: integer(),
-  offset: integer({ description: "Position in the partition, from 0" }),
+  createdAt: integerSchema({ description: "When it was stored, Unix ms" }),
+  partition: integerSchema(),
+  offset: integerSchema({ description: "Position in the partition, from 0" }),
 };
 
-export const StoredEventBody = object(storedEventFields, { title: "StoredEvent" });
+export const StoredEventSchema = objectSchema(storedEventFieldSchemas, { title: "StoredEvent" });
 
-export const DeliveryBody = object(
+export const DeliverySchema = objectSchema(
   {
-    ...storedEventFields,
-    deliveryId: string({ description: "Id with which to acknowledge the delivery" }),
-    attempt: integer({ description: "1 for the first attempt" }),
-    ackTimeoutMs: integer({ description: "Delivered again unless acknowledged in this time" }),
+    ...storedEventFieldSchemas,
+    deliveryId: stringSchema({ description: "Id with which to acknowledge the delivery" }),
+    attempt: integerSchema({ description: "1 for the first attempt" }),
+    ackTimeoutMs: integerSchema({
+      description: "Delivered again unless acknowledged in this time",
+    }),
   },
   { title: "Delivery" },
 );
 
-export const deadLetterFields = {
-  ...storedEventFields,
-  group: string(),
-  attempts: integer(),
-  lastError: string(),
-  stack: optional(
-    string({
+export const deadLetterFieldSchemas = {
+  ...storedEventFieldSchemas,
+  group: stringSchema(),
+  attempts: integerSchema(),
+  lastError: stringSchema(),
+  stack: optionalSchema(
+    stringSchema({
       description: "Stack trace of the last error, if the consumer sent one",
     }),
   ),
-  deadAt: integer({ description: "When it became a dead letter, Unix ms" }),
+  deadAt: integerSchema({ description: "When it became a dead letter, Unix ms" }),
 };
 
-export const DeadLetterBody = object(deadLetterFields, { title: "DeadLetter" });
+export const DeadLetterSchema = objectSchema(deadLetterFieldSchemas, { title: "DeadLetter" });
 
-export const cronExpressionSchema = string({
+export const cronExpressionSchema = stringSchema({
   description: "Five fields, or six with seconds first; or an interval such as @every 90m",
   minLength: 1,
   maxLength: CRON_CHARACTERS_MAX,
 });
 
-export const ScheduleBody = object(
+export const ScheduleBodySchema = objectSchema(
   {
     cron: cronExpressionSchema,
-    timeZone: optional(string({ description: "IANA time zone; default UTC", maxLength: 100 })),
+    timeZone: optionalSchema(
+      stringSchema({ description: "IANA time zone; default UTC", maxLength: 100 }),
+    ),
     ...payloadFields,
     ...metaField,
     ...priorityField,
-    startAt: optional(timeSchema("no run before")),
-    endAt: optional(timeSchema("no run at or after")),
-    jitterMs: optional(
-      integer({ description: "Each run is delayed by a random 0 to jitterMs", minimum: 0 }),
+    startAt: optionalSchema(timeSchema("no run before")),
+    endAt: optionalSchema(timeSchema("no run at or after")),
+    jitterMs: optionalSchema(
+      integerSchema({ description: "Each run is delayed by a random 0 to jitterMs", minimum: 0 }),
     ),
-    missed: optional(
-      oneOf(missedRunPolicies, { description: "What happens to runs missed during a downtime" }),
+    missed: optionalSchema(
+      enumSchema(missedRunPolicies, {
+        description: "What happens to runs missed during a downtime",
+      }),
     ),
-    overlap: optional(
-      oneOf(overlapPolicies, {
+    overlap: optionalSchema(
+      enumSchema(overlapPolicies, {
         description: "Whether it runs while the previous run's event is unfinished; default allow",
       }),
     ),
@@ -172,29 +184,33 @@ export const ScheduleBody = object(
   { title: "Schedule" },
 );
 
-export const StoredScheduleBody = object(
+export const StoredScheduleSchema = objectSchema(
   {
-    topic: string(),
-    name: string(),
-    cron: string(),
-    timeZone: string(),
+    topic: stringSchema(),
+    name: stringSchema(),
+    cron: stringSchema(),
+    timeZone: stringSchema(),
     ...storedPayloadFields,
-    meta: record(string()),
-    startAt: optional(integer()),
-    endAt: optional(integer()),
-    jitterMs: integer(),
-    missed: oneOf(missedRunPolicies),
-    overlap: optional(oneOf(overlapPolicies)),
+    meta: recordSchema(stringSchema()),
+    startAt: optionalSchema(integerSchema()),
+    endAt: optionalSchema(integerSchema()),
+    jitterMs: integerSchema(),
+    missed: enumSchema(missedRunPolicies),
+    overlap: optionalSchema(enumSchema(overlapPolicies)),
     ...priorityField,
-    paused: boolean(),
-    nextAt: optional(integer({ description: "The next run; absent after the last one" })),
-    runs: integer({ description: "Runs published so far" }),
-    lastRun: optional(object({ at: integer(), outcome: oneOf(scheduleRunOutcomes) })),
+    paused: booleanSchema(),
+    nextAt: optionalSchema(
+      integerSchema({ description: "The next run; absent after the last one" }),
+    ),
+    runs: integerSchema({ description: "Runs published so far" }),
+    lastRun: optionalSchema(
+      objectSchema({ at: integerSchema(), outcome: enumSchema(scheduleRunOutcomes) }),
+    ),
   },
   { title: "StoredSchedule" },
 );
 
-export const eventListSchema = array(StoredEventBody);
+export const eventListSchema = arraySchema(StoredEventSchema);
 
 /** Converts a validated time to Unix ms. Throws INVALID_ARGUMENT for a date that does not exist. */
 export function toUnixMs(value: number | string, field: string): number {
@@ -203,14 +219,14 @@ export function toUnixMs(value: number | string, field: string): number {
   throw invalidFieldError(field, value, timeExpected);
 }
 
-/** Converts each defined time to Unix ms. `place` prefixes the field names in error messages. */
-export function timesInMs<Name extends string>(
-  place: string,
+/** Converts each defined time to Unix ms. `location` prefixes the field names in error messages. */
+export function timeFieldsToUnixMs<Name extends string>(
+  location: string,
   times: Record<Name, number | string | undefined>,
 ): Partial<Record<Name, number>> {
   const converted: Partial<Record<Name, number>> = {};
   for (const name in times) {
-    if (times[name] !== undefined) converted[name] = toUnixMs(times[name], `${place}.${name}`);
+    if (times[name] !== undefined) converted[name] = toUnixMs(times[name], `${location}.${name}`);
   }
   return converted;
 }
@@ -235,7 +251,7 @@ export function parseDueTime(
 
 /** Converts a validated body to an event for the engine. `delayMs` counts from `now`. */
 export function eventInputFromBody(
-  body: ValueOf<typeof EventBody>,
+  body: InferSchemaValue<typeof EventBodySchema>,
   { topic, now, field }: { readonly topic: string; readonly now: number; readonly field: string },
 ): EventInput {
   const at = parseDueTime(body, { now, field }) ?? now;
@@ -244,7 +260,7 @@ export function eventInputFromBody(
     topic,
     id,
     at,
-    payload: payloadOf(body, field),
+    payload: payloadFromBody(body, field),
     ...(meta === undefined ? {} : { meta }),
     ...(priority === undefined ? {} : { priority }),
   };
@@ -259,7 +275,7 @@ interface PayloadFields<Payload = unknown> {
  * Returns the payload of a body. Throws INVALID_ARGUMENT unless the body has exactly one valid
  * payload field.
  */
-export function payloadOf(body: PayloadFields, field: string): Uint8Array | string {
+export function payloadFromBody(body: PayloadFields, field: string): Uint8Array | string {
   const { payload: value, payloadBase64: base64 } = body;
   if (base64 === undefined) {
     if (typeof value === "string") return value;
@@ -290,20 +306,20 @@ function payloadFieldsOf(payload: Uint8Array): PayloadFields<string> {
   return { payloadBase64: bytes.toString("base64") };
 }
 
-export function storedEventJson(event: StoredEvent): ValueOf<typeof StoredEventBody> {
+export function storedEventToJson(event: StoredEvent): InferSchemaValue<typeof StoredEventSchema> {
   const { topic, id, at, meta, priority = 0, createdAt, partition, offset } = event;
   const payload = payloadFieldsOf(event.payload);
   const urgency = priority === 0 ? {} : { priority };
   return { topic, id, at, ...payload, meta, ...urgency, createdAt, partition, offset };
 }
 
-export function deadLetterJson(letter: DeadLetter): ValueOf<typeof DeadLetterBody> {
+export function deadLetterToJson(letter: DeadLetter): InferSchemaValue<typeof DeadLetterSchema> {
   const { group, attempts, lastError, stack, deadAt } = letter;
-  const json = { ...storedEventJson(letter), group, attempts, lastError, deadAt };
+  const json = { ...storedEventToJson(letter), group, attempts, lastError, deadAt };
   return stack === undefined ? json : { ...json, stack };
 }
 
-export function scheduleJson(schedule: Schedule): ValueOf<typeof StoredScheduleBody> {
+export function scheduleToJson(schedule: Schedule): InferSchemaValue<typeof StoredScheduleSchema> {
   const { payload, ...rest } = schedule;
   return { ...rest, ...payloadFieldsOf(payload) };
 }

@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { setImmediate as turn } from "node:timers/promises";
 import { CronosError } from "../../base/errors.ts";
 import type { StoredEvent } from "../../engine/events/events-api.ts";
-import { jsonFormat, ndjsonFormat, replayStream } from "./event-stream.ts";
+import { jsonReplayFormat, ndjsonReplayFormat, createReplayStream } from "./event-stream.ts";
 
 function event(offset: number, payload = "x"): StoredEvent {
   return {
@@ -27,10 +27,12 @@ async function* events(count: number, failure?: Error): AsyncGenerator<StoredEve
 
 const corrupt = new CronosError("CORRUPTION", "Checksum of x at 5 is wrong");
 
-test("replayStream() writes a line per event as NDJSON, whole JSON as JSON", async () => {
+test("createReplayStream() writes a line per event as NDJSON, whole JSON as JSON", async () => {
   for (const isPaced of [false, true]) {
     for (const count of [0, 1, 2, 3_000]) {
-      const lines = await text(await replayStream(events(count), { ...ndjsonFormat, isPaced }));
+      const lines = await text(
+        await createReplayStream(events(count), { ...ndjsonReplayFormat, isPaced }),
+      );
       assert.equal(lines, lines === "" ? "" : `${lines.trimEnd()}\n`);
       const ids = lines
         .split("\n")
@@ -40,23 +42,27 @@ test("replayStream() writes a line per event as NDJSON, whole JSON as JSON", asy
         ids,
         Array.from({ length: count }, (_, offset) => `e${offset}`),
       );
-      const whole = await text(await replayStream(events(count), { ...jsonFormat, isPaced }));
+      const whole = await text(
+        await createReplayStream(events(count), { ...jsonReplayFormat, isPaced }),
+      );
       const json = JSON.parse(whole);
       assert.equal(json.events.length, count);
     }
   }
 });
 
-test("replayStream() rejects when the engine refuses, before anything is sent", async () => {
+test("createReplayStream() rejects when the engine refuses, before anything is sent", async () => {
   await assert.rejects(
-    replayStream(events(0, corrupt), { ...jsonFormat, isPaced: false }),
+    createReplayStream(events(0, corrupt), { ...jsonReplayFormat, isPaced: false }),
     corrupt,
   );
 });
 
-test("replayStream() reports a failure in mid-stream as the last NDJSON line", async () => {
+test("createReplayStream() reports a failure in mid-stream as the last NDJSON line", async () => {
   for (const isPaced of [false, true]) {
-    const lines = await text(await replayStream(events(2, corrupt), { ...ndjsonFormat, isPaced }));
+    const lines = await text(
+      await createReplayStream(events(2, corrupt), { ...ndjsonReplayFormat, isPaced }),
+    );
     const parsed = lines
       .trimEnd()
       .split("\n")
@@ -66,24 +72,27 @@ test("replayStream() reports a failure in mid-stream as the last NDJSON line", a
   }
 });
 
-test("replayStream() aborts a JSON response if the engine fails in mid-stream", async () => {
-  const stream = await replayStream(events(2, corrupt), { ...jsonFormat, isPaced: false });
+test("createReplayStream() aborts a JSON response if the engine fails in mid-stream", async () => {
+  const stream = await createReplayStream(events(2, corrupt), {
+    ...jsonReplayFormat,
+    isPaced: false,
+  });
   await assert.rejects(text(stream), corrupt);
 });
 
-test("replayStream() reads from the engine only as fast as the client reads", async () => {
+test("createReplayStream() reads from the engine only as fast as the client reads", async () => {
   let read = 0;
   async function* endless(): AsyncGenerator<StoredEvent> {
     for (;;) yield event(read++, "x".repeat(1_000));
   }
-  const stream = await replayStream(endless(), { ...ndjsonFormat, isPaced: false });
+  const stream = await createReplayStream(endless(), { ...ndjsonReplayFormat, isPaced: false });
   stream.read(0);
   for (let turns = 0; turns < 50; turns++) await turn();
   assert.ok(read < 300, `${read} events of 1 KB were read ahead`);
   stream.destroy();
 });
 
-test("replayStream() ends the engine's iterator when the client disconnects", async () => {
+test("createReplayStream() ends the engine's iterator when the client disconnects", async () => {
   let isEnded = false;
   const waiting = {
     taken: 0,
@@ -99,7 +108,7 @@ test("replayStream() ends the engine's iterator when the client disconnects", as
       return this;
     },
   };
-  const stream = await replayStream(waiting, { ...ndjsonFormat, isPaced: true });
+  const stream = await createReplayStream(waiting, { ...ndjsonReplayFormat, isPaced: true });
   await turn();
   stream.destroy();
   await turn();

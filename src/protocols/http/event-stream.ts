@@ -7,7 +7,7 @@
  */
 import { Readable } from "node:stream";
 import type { StoredEvent } from "../../engine/events/events-api.ts";
-import { storedEventJson } from "./event-json.ts";
+import { storedEventToJson } from "./event-json.ts";
 import { toHttpError } from "./http-errors.ts";
 
 /** The number of characters to buffer before writing to the socket. */
@@ -24,14 +24,14 @@ export interface ReplayFormat {
   readonly isPaced: boolean;
 }
 
-export const ndjsonFormat = {
+export const ndjsonReplayFormat = {
   head: "",
   separator: "\n",
   tail: "\n",
   failure: (thrown: unknown) => `${JSON.stringify(toHttpError(thrown).body)}\n`,
 } as const satisfies Omit<ReplayFormat, "isPaced">;
 
-export const jsonFormat = {
+export const jsonReplayFormat = {
   head: '{"events":[',
   separator: ",",
   tail: "]}",
@@ -41,7 +41,7 @@ export const jsonFormat = {
  * Returns the replay as a text stream. Rejects if the engine throws before the first event, so that
  * an invalid request gets an error response instead of a broken stream.
  */
-export async function replayStream(
+export async function createReplayStream(
   events: AsyncIterable<StoredEvent>,
   form: ReplayFormat,
 ): Promise<Readable> {
@@ -63,7 +63,7 @@ async function* replayChunks(
   let separator = "";
   try {
     for (let step = first; step.done !== true; step = await iterator.next()) {
-      chunk += separator + JSON.stringify(storedEventJson(step.value));
+      chunk += separator + JSON.stringify(storedEventToJson(step.value));
       separator = form.separator;
       if (!form.isPaced && chunk.length < chunkCharsMax) continue;
       // Send the newline now, because the client does not process a line until it is complete.

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { startLeaderAndFollower } from "../../../test/support/following-server.ts";
 import { cookieName } from "./console/session-cookie.ts";
-import { withoutStaleParameter } from "./forward-requests.ts";
+import { stripStaleReadParameter } from "./forward-requests.ts";
 
 test("forwardRequestsToLeader() proxies requests, including bodies, errors and streams", async (t) => {
   const { http, led, loseLeader, state } = await startLeaderAndFollower(t);
@@ -94,7 +94,7 @@ test("a follower catches up before it treats a session as unknown", async (t) =>
   assert.deepEqual(found, [false, true]);
 });
 
-test("withoutStaleParameter() removes only the stale parameter", () => {
+test("stripStaleReadParameter() removes only the stale parameter", () => {
   const urls = {
     "/query?stale=true": "/query",
     "/query?q=a&stale=true&db=x": "/query?q=a&db=x",
@@ -102,5 +102,5 @@ test("withoutStaleParameter() removes only the stale parameter", () => {
     "/query?q=stale%3Dtrue": "/query?q=stale%3Dtrue",
     "/stale=true": "/stale=true",
   };
-  for (const [url, rest] of Object.entries(urls)) assert.equal(withoutStaleParameter(url), rest);
+  for (const [url, rest] of Object.entries(urls)) assert.equal(stripStaleReadParameter(url), rest);
 });

@@ -6,7 +6,7 @@
  *   GET /query?db=…&q=…&stale=true
  */
 import type { IncomingMessage, Server } from "node:http";
-import type { LeaderRoute } from "../leader-route.ts";
+import type { LeaderConnector } from "../leader-route.ts";
 import type { WebSettings } from "./console/web-settings.ts";
 import { proxyRequests } from "./proxy-requests.ts";
 
@@ -16,7 +16,7 @@ const consolePaths = /^\/(?:console(?:\/[^?]*)?)?(?:\?|$)/;
 const resultPath = /^\/api\/v1\/topics\/[^/]+\/events\/[^/]+\/result$/;
 const staleParameter = /(^|&)stale=(?:true|1)(?=&|$)/;
 /** Removes the `stale` parameter, which only affects routing on a follower, from a URL. */
-export function withoutStaleParameter(url: string): string {
+export function stripStaleReadParameter(url: string): string {
   const mark = url.indexOf("?");
   if (mark < 0 || !url.includes("stale=", mark)) return url;
   const query = url
@@ -31,7 +31,7 @@ export function withoutStaleParameter(url: string): string {
  */
 export function forwardRequestsToLeader(
   server: Server,
-  leader: LeaderRoute,
+  leader: LeaderConnector,
   web?: WebSettings,
 ): void {
   const to = { route: leader, name: "The leader", web };
@@ -55,7 +55,7 @@ export function forwardRequestsToLeader(
   });
 }
 
-function isServedLocally(url: string, leader: LeaderRoute): boolean {
+function isServedLocally(url: string, leader: LeaderConnector): boolean {
   const [path = ""] = url.split("?", 1);
   if (localPaths.test(path) || nodePaths.test(path)) return true;
   // A backup reads to the end of the cluster's log, so it is never stale. Serving it here saves the

@@ -5,7 +5,7 @@
  */
 import type { IncomingMessage, Server } from "node:http";
 import { parseSeriesCredentials } from "../../engine/series/access/series-credentials.ts";
-import type { MetaShardRoute } from "../leader-route.ts";
+import type { MetaShardConnector } from "../leader-route.ts";
 import { proxyRequests } from "./proxy-requests.ts";
 import type { UpstreamServer } from "./proxy-requests.ts";
 
@@ -14,7 +14,7 @@ const subscribePaths = /^\/api\/v1\/topics\/[^/?]+\/subscribe(?:\?|$)/;
 const pointPaths = /^\/(?:api\/v2\/)?write(?:\?|$)/;
 const noParameters = new Map<string, string>();
 
-export interface GatewayRoute extends MetaShardRoute {
+export interface GatewayMetaShardConnector extends MetaShardConnector {
   /**
    * Returns whether points can be written locally. They cannot if the meta shard must see every
    * line, or has information that this process lacks.
@@ -28,7 +28,7 @@ export interface GatewayRoute extends MetaShardRoute {
 
 export function routeGatewayRequests(
   server: Server,
-  route: GatewayRoute,
+  route: GatewayMetaShardConnector,
   web: UpstreamServer["web"],
 ): void {
   const to = { route, name: "The process of shard 0", web };

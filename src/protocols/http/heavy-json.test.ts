@@ -1,15 +1,15 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { stringifyJsonPayload } from "./json-payload.ts";
-import { stringifyPayloads } from "./heavy-json.ts";
-import { readJson } from "./read-body.ts";
+import { stringifyPayloadsInWorker } from "./heavy-json.ts";
+import { parseJsonBodyInSteps } from "./read-body.ts";
 
 const fields = Array.from({ length: 60_000 }, (_, k) => `"field ${k}":[${k},1.50,"ü"]`).join();
 const payload = `{ ${fields} }`;
 const event = `{"id":"a","payload":${payload},"meta":{"a":"b"}}`;
 
 const pause = () => new Promise<void>((resolve) => void setImmediate(resolve));
-const read = (text: string): Promise<unknown> => readJson(Buffer.from(text), pause);
+const read = (text: string): Promise<unknown> => parseJsonBodyInSteps(Buffer.from(text), pause);
 
 test("a payload with many values is replaced by the JSON text that would be stored", async () => {
   const text = stringifyJsonPayload(JSON.parse(payload), "payload");
@@ -27,9 +27,9 @@ test("an invalid payload with many values is still rejected", async () => {
   await assert.rejects(read(`{"payload":[${payload},x]}`), /Body must be JSON: .* unexpected "x"/);
 });
 
-test("stringifyPayloads() rejects a body that has too many values outside its payloads", async () => {
+test("stringifyPayloadsInWorker() rejects a body that has too many values outside its payloads", async () => {
   const tooLarge = { code: "TOO_LARGE", message: /too many values: send payloads as text/ };
-  await assert.rejects(stringifyPayloads(`{"meta":${payload}}`), tooLarge);
-  await assert.rejects(stringifyPayloads(" ".repeat(9_000_000)), tooLarge);
-  assert.equal(await stringifyPayloads("{"), undefined);
+  await assert.rejects(stringifyPayloadsInWorker(`{"meta":${payload}}`), tooLarge);
+  await assert.rejects(stringifyPayloadsInWorker(" ".repeat(9_000_000)), tooLarge);
+  assert.equal(await stringifyPayloadsInWorker("{"), undefined);
 });

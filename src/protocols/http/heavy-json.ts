@@ -63,7 +63,7 @@ let last: Promise<unknown> = Promise.resolve();
  * at a time, because each needs a lot of memory. Rejects with TOO_LARGE; resolves with undefined
  * for invalid JSON.
  */
-export function stringifyPayloads(text: string): Promise<string | undefined> {
+export function stringifyPayloadsInWorker(text: string): Promise<string | undefined> {
   if (text.length > HEAVY_BYTES_MAX) return Promise.reject(tooHeavy());
   const answer = last.then(() => parseInWorker(text));
   last = answer.catch(() => undefined);

@@ -2,12 +2,12 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { ErrorCode } from "../../base/errors.ts";
 import { CronosError, errorCodes } from "../../base/errors.ts";
-import { toHttpError, statusOfCode } from "./http-errors.ts";
+import { toHttpError, httpStatusByErrorCode } from "./http-errors.ts";
 
 test("toHttpError() maps every code to a client or server error status", () => {
   for (const code of Object.keys(errorCodes) as ErrorCode[]) {
     const { status, body, fault } = toHttpError(new CronosError(code, "Text"));
-    assert.equal(status, statusOfCode[code]);
+    assert.equal(status, httpStatusByErrorCode[code]);
     assert.equal(body.error.code, code);
     const kind = errorCodes[code];
     const isCallers = kind === "request" || kind === "conflict" || code === "LIMIT_EXCEEDED";

@@ -16,13 +16,13 @@ import type { ErrorCode } from "../../base/errors.ts";
 import { CronosError, errorCodes, toCronosError } from "../../base/errors.ts";
 import { abbreviateValue } from "../../base/invalid-argument.ts";
 import { redactUrlSecrets } from "../../base/redact-url.ts";
-import { object, oneOf, optional, string } from "./schema.ts";
+import { objectSchema, enumSchema, optionalSchema, stringSchema } from "./schema.ts";
 
 /**
  * The HTTP status of each error code. A caller that exceeds its limits gets 429, and an overloaded
  * server sends 503; both come with Retry-After.
  */
-export const statusOfCode: Readonly<Record<ErrorCode, number>> = {
+export const httpStatusByErrorCode: Readonly<Record<ErrorCode, number>> = {
   INVALID_ARGUMENT: 400,
   NOT_FOUND: 404,
   ALREADY_EXISTS: 409,
@@ -45,19 +45,21 @@ export const statusOfCode: Readonly<Record<ErrorCode, number>> = {
   INTERNAL: 500,
 };
 
-export const retryAfterSeconds = 1;
+export const defaultRetryAfterSeconds = 1;
 
 /** The value of Retry-After for an error of the kind "retry". */
-export function secondsToRetry({ retryAfterMs }: CronosError): number {
-  return retryAfterMs === undefined ? retryAfterSeconds : Math.ceil(retryAfterMs / 1_000);
+export function retryAfterSecondsOf({ retryAfterMs }: CronosError): number {
+  return retryAfterMs === undefined ? defaultRetryAfterSeconds : Math.ceil(retryAfterMs / 1_000);
 }
 
-export const ErrorBody = object(
+export const ErrorBodySchema = objectSchema(
   {
-    error: object({
-      code: oneOf(Object.keys(errorCodes)),
-      message: string(),
-      details: optional({ json: { type: "object", description: "The values of the message" } }),
+    error: objectSchema({
+      code: enumSchema(Object.keys(errorCodes)),
+      message: stringSchema(),
+      details: optionalSchema({
+        json: { type: "object", description: "The values of the message" },
+      }),
     }),
   },
   { title: "Error" },
@@ -77,14 +79,14 @@ export interface HttpError {
 }
 
 /** The body that a route accepts, used to word the error for a body that is too large. */
-export interface AcceptedBody {
+export interface RouteBodyLimits {
   readonly bytesMax?: number;
   /** Whether the route also accepts NDJSON, which has no size limit. */
   readonly hasLines?: boolean;
 }
 
 /** Converts any thrown value to an error response. */
-export function toHttpError(thrown: unknown, accepted: AcceptedBody = {}): HttpError {
+export function toHttpError(thrown: unknown, accepted: RouteBodyLimits = {}): HttpError {
   if (isFastifyError(thrown)) return requestError(thrown, accepted);
   const error = toCronosError(thrown);
   if (error.kind === "internal" || error.kind === "data") {
@@ -99,7 +101,7 @@ const LINES_ADVICE =
 const unreadableType = "FST_ERR_CTP_INVALID_MEDIA_TYPE";
 
 /** Converts an error that Fastify raised before the route was called. */
-function requestError(error: FastifyError, { bytesMax, hasLines }: AcceptedBody): HttpError {
+function requestError(error: FastifyError, { bytesMax, hasLines }: RouteBodyLimits): HttpError {
   const status = error.statusCode ?? 500;
   if (status >= 500) {
     const fault = new CronosError("INTERNAL", error.message, { cause: error });
@@ -125,11 +127,15 @@ function errorResponse(
   message: string,
   details: Readonly<Record<string, unknown>> = {},
 ): HttpError {
-  const told = Object.fromEntries(
+  const reportedDetails = Object.fromEntries(
     Object.entries(details).map(([name, value]) => [name, abbreviated(value)]),
   );
-  const error = { code, message, ...(Object.keys(told).length === 0 ? {} : { details: told }) };
-  return { status: statusOfCode[code], body: { error } };
+  const error = {
+    code,
+    message,
+    ...(Object.keys(reportedDetails).length === 0 ? {} : { details: reportedDetails }),
+  };
+  return { status: httpStatusByErrorCode[code], body: { error } };
 }
 
 function abbreviated(value: unknown): unknown {

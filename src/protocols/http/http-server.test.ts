@@ -5,14 +5,14 @@ import { test } from "node:test";
 import { FakeEvents } from "../../../test/support/fake-events.ts";
 import { CronosError } from "../../base/errors.ts";
 import { SimulatedClock } from "../../ports/simulated-clock.ts";
-import type { HttpObservation, HttpOptions } from "./http-server.ts";
+import type { FinishedRequestMetrics, HttpOptions } from "./http-server.ts";
 import { createServer, listenHttp } from "./http-server.ts";
 import type { RouteMethod } from "./route.ts";
 import { routes } from "./routes.ts";
 
 function serve(events = new FakeEvents()) {
   const faults: CronosError[] = [];
-  const observed: HttpObservation[] = [];
+  const observed: FinishedRequestMetrics[] = [];
   const clock = new SimulatedClock(1_000_000);
   const options: HttpOptions = {
     host: "127.0.0.1",

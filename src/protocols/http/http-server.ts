@@ -11,49 +11,63 @@ import { isCronosError } from "../../base/errors.ts";
 import { authenticateHeader, preverifyHeaderPassword } from "../../engine/auth/request-auth.ts";
 import { parseSeriesCredentials } from "../../engine/series/access/series-credentials.ts";
 import { ClientRegistry } from "../clients.ts";
-import type { LeaderRoute } from "../leader-route.ts";
+import type { LeaderConnector } from "../leader-route.ts";
 import type { ClientSocket, PortOpener } from "../open-port.ts";
 import type { ListenerTls } from "../tls-port.ts";
 import { admitRequest, chargeBodyBytes } from "./admit-request.ts";
 import { limitTotalBodyBytes } from "./body-budget.ts";
 import { validateRequest } from "./check-request.ts";
 import { compressResponses } from "./compress-responses.ts";
-import { browserInfoOf, checkBrowserWrite, serveBrowsers } from "./console/browsers.ts";
+import {
+  sessionRequestInfoOf,
+  rejectReadOnlyBrowserWrite,
+  installBrowserSupport,
+} from "./console/browsers.ts";
 import { isFromConsole } from "./console/page-site.ts";
 import { browserContextOf } from "./console/browser-checks.ts";
-import { withoutPrefix } from "./console/web-settings.ts";
+import { stripUrlPrefix } from "./console/web-settings.ts";
 import type { WebSettings } from "./console/web-settings.ts";
-import { allowOrigins, rejectCrossSite } from "./cross-origin.ts";
-import { forwardRequestsToLeader, withoutStaleParameter } from "./forward-requests.ts";
+import { installCors, rejectCrossSite } from "./cross-origin.ts";
+import { forwardRequestsToLeader, stripStaleReadParameter } from "./forward-requests.ts";
 import { routeGatewayRequests } from "./gateway-requests.ts";
-import type { GatewayRoute } from "./gateway-requests.ts";
-import { toHttpError, secondsToRetry, requestForLog } from "./http-errors.ts";
+import type { GatewayMetaShardConnector } from "./gateway-requests.ts";
+import { toHttpError, retryAfterSecondsOf, requestForLog } from "./http-errors.ts";
 import type { InfluxOptions } from "./influx/serve-influx.ts";
 import { serveInflux } from "./influx/serve-influx.ts";
 import { withAuditLogging } from "./audit-requests.ts";
-import { OpenConnections } from "./open-connections.ts";
+import { OpenConnectionTracker } from "./open-connections.ts";
 import { waitIfPaused, registerRequestsAsClients } from "./open-request.ts";
-import { OpenStreams } from "./open-streams.ts";
+import { OpenStreamRegistry } from "./open-streams.ts";
 import {
   hasLargeBody,
   installBodyParsers,
-  declaredBodyBytes,
-  undeclaredBodyBytes,
+  bufferedBodyContentLength,
+  bodyBytesIfNoContentLength,
 } from "./read-body.ts";
-import type { BodyConfig } from "./read-body.ts";
+import type { RouteBodyConfig } from "./read-body.ts";
 import type { ErrorResponder } from "./refused-requests.ts";
 import { notFoundHandler, rejectMalformedRequest, malformedUrlError } from "./refused-requests.ts";
 import { traceRequests } from "./request-spans.ts";
-import { commandPath, isWriteRoute, isEventStream, isSeriesRoute, sessionPath } from "./route.ts";
+import {
+  commandPath,
+  isWriteRoute,
+  isServerSentEventsRoute,
+  isSeriesRoute,
+  sessionPath,
+} from "./route.ts";
 import type { HttpBackend, Route } from "./route.ts";
-import { listenAddressesOf, connectionHandler, TlsConnections } from "./tls-connections.ts";
+import {
+  listenAddressesOf,
+  captureConnectionListeners,
+  TlsConnectionAcceptor,
+} from "./tls-connections.ts";
 import { drainUnreadBodies } from "./unread-body.ts";
 import { longPollSignal } from "./wait-signal.ts";
 import {
   checkDocumentAccess,
   clientAddressOf,
-  limitScopeOf,
-  scopedBackend,
+  rateLimitScopeOf,
+  backendForRequest,
 } from "./request-scope.ts";
 import { sendResponse } from "./send-response.ts";
 
@@ -81,7 +95,7 @@ const customOptions = {
 };
 
 /** A request and its outcome, for metrics. */
-export interface HttpObservation {
+export interface FinishedRequestMetrics {
   readonly method: string;
   /** The route's path, or "other" if no route matched. */
   readonly path: string;
@@ -105,9 +119,9 @@ export interface HttpOptions {
    */
   readonly openPort?: PortOpener | undefined;
   /** The route to the leader, set on a follower. Requires `openPort`. */
-  readonly leader?: LeaderRoute | undefined;
+  readonly leader?: LeaderConnector | undefined;
   /** The route to the meta shard, set in the processes of other shards. Requires `openPort`. */
-  readonly front?: GatewayRoute | undefined;
+  readonly front?: GatewayMetaShardConnector | undefined;
   /**
    * The client registry that all listeners of the server share. If omitted, the listener creates
    * one.
@@ -122,7 +136,7 @@ export interface HttpOptions {
   readonly web?: WebSettings | undefined;
   /** Called for server-side errors, which the client did not cause. */
   onFault(fault: CronosError, request: { readonly method: string; readonly url: string }): void;
-  onResponse?(observation: HttpObservation): void;
+  onResponse?(observation: FinishedRequestMetrics): void;
 }
 
 export interface HttpListener {
@@ -141,7 +155,7 @@ export async function listenHttp(options: HttpOptions): Promise<HttpListener> {
   if (options.openPort !== undefined) return listenOn(options.openPort, options);
   const server = createServer(options);
   const { tls, backend } = options;
-  const secured = tls && new TlsConnections(server.server, { tls, clock: backend.clock });
+  const secured = tls && new TlsConnectionAcceptor(server.server, { tls, clock: backend.clock });
   const addresses = secured === undefined ? [] : await listenAddressesOf(options.host);
   await server.listen({ host: addresses[0] ?? options.host, port: options.port });
   const address = server.server.address();
@@ -162,8 +176,8 @@ async function listenOn(openPort: PortOpener, options: HttpOptions): Promise<Htt
   const { tls, backend, leader, front } = options;
   if (front !== undefined) routeGatewayRequests(server.server, front, options.web);
   if (leader !== undefined) forwardRequestsToLeader(server.server, leader, options.web);
-  const serve = connectionHandler(server.server);
-  const secured = tls && new TlsConnections(server.server, { tls, clock: backend.clock });
+  const serve = captureConnectionListeners(server.server);
+  const secured = tls && new TlsConnectionAcceptor(server.server, { tls, clock: backend.clock });
   const sockets = new Map<ClientSocket, Promise<unknown>>();
   const add = (socket: ClientSocket): void => {
     const closed = new Promise((resolve) => socket.once("close", resolve));
@@ -199,8 +213,8 @@ async function listenOn(openPort: PortOpener, options: HttpOptions): Promise<Htt
   return { host: port.host, port: port.port, close, connections: () => sockets.size };
 }
 
-function connectionsOf(server: FastifyInstance): OpenConnections {
-  return server.getDecorator<OpenConnections>("connections");
+function connectionsOf(server: FastifyInstance): OpenConnectionTracker {
+  return server.getDecorator<OpenConnectionTracker>("connections");
 }
 
 /** Creates the server without listening. Tests send requests to it with inject(). */
@@ -214,12 +228,12 @@ export function createServer(options: HttpOptions): FastifyInstance {
       return answer(malformedUrlError(error, request.url), request, reply);
     },
     rewriteUrl: ({ url = "/" }) =>
-      withoutStaleParameter(withoutPrefix(url, options.web?.prefix ?? "")),
+      stripStaleReadParameter(stripUrlPrefix(url, options.web?.prefix ?? "")),
     clientErrorHandler: rejectMalformedRequest,
     routerOptions: { maxParamLength: paramCharsMax },
     ajv: { customOptions },
   });
-  const endless = new OpenStreams();
+  const endless = new OpenStreamRegistry();
   const { users, clock } = options.backend;
   traceRequests(server);
   registerRequestsAsClients(server, {
@@ -231,8 +245,8 @@ export function createServer(options: HttpOptions): FastifyInstance {
   installBodyParsers(server, clock);
   compressResponses(server);
   drainUnreadBodies(server, { clock: options.backend.clock, endless });
-  if (options.corsOrigins !== undefined) allowOrigins(server, options.corsOrigins);
-  serveBrowsers(server, options);
+  if (options.corsOrigins !== undefined) installCors(server, options.corsOrigins);
+  installBrowserSupport(server, options);
   for (const each of options.routes) server.route(fastifyRoute(each, options, endless));
   const { influx, onFault } = options;
   if (influx !== undefined) serveInflux(server, { ...influx, onFault, endless });
@@ -255,7 +269,7 @@ function fastifyRoute(each: Route, options: HttpOptions, endless: Set<() => void
     method: isReading ? ["GET", "HEAD"] : each.method,
     url: fastifyPath(each.path),
     bodyLimit: each.bodyBytesMax ?? bodyBytesMaxDefault,
-    config: { bodyForm: each.bodyForm } satisfies BodyConfig,
+    config: { bodyForm: each.bodyForm } satisfies RouteBodyConfig,
     onRequest: async (request, reply) => {
       const { users, seriesAccess, limits } = backend;
       const { authorization } = request.headers;
@@ -267,14 +281,18 @@ function fastifyRoute(each: Route, options: HttpOptions, endless: Set<() => void
         if (hasLargeBody(request.headers)) authenticateHeader(users, authorization, client);
       }
       if (limits?.isOn !== true || each.isUnlimited === true) return;
-      const place = limitScopeOf(each, request, backend);
-      if (place === undefined) return;
-      admitRequest(reply, { limits, place, bodyBytes: declaredBodyBytes(request) });
+      const limitScope = rateLimitScopeOf(each, request, backend);
+      if (limitScope === undefined) return;
+      admitRequest(reply, {
+        limits,
+        place: limitScope,
+        bodyBytes: bufferedBodyContentLength(request),
+      });
     },
     handler: async (request, reply) => {
       const isOwn = browserContextOf(request)?.site === "own";
       if (!isReading && !isOwn) rejectCrossSite(request.headers, corsOrigins?.() ?? []);
-      checkBrowserWrite(each, request);
+      rejectReadOnlyBrowserWrite(each, request);
       const { "last-event-id": lastEventId } = request.headers;
       const sender = {
         address: clientAddressOf(request),
@@ -284,18 +302,18 @@ function fastifyRoute(each: Route, options: HttpOptions, endless: Set<() => void
       };
       const scoped =
         each.path === sessionPath
-          ? { ...backend, browser: browserInfoOf(request, options) }
-          : scopedBackend(each, request, backend);
+          ? { ...backend, browser: sessionRequestInfoOf(request, options) }
+          : backendForRequest(each, request, backend);
       if (scoped.limits?.isOn === true && each.isUnlimited !== true) {
-        chargeBodyBytes(scoped, undeclaredBodyBytes(request));
+        chargeBodyBytes(scoped, bodyBytesIfNoContentLength(request));
       }
-      const asked = { ...validateRequest(request, each), ...sender };
-      const args = each.argumentsOf?.(asked) ?? [];
-      checkDocumentAccess(each, { asked, args }, scoped);
+      const routeRequest = { ...validateRequest(request, each), ...sender };
+      const args = each.argumentsOf?.(routeRequest) ?? [];
+      checkDocumentAccess(each, { asked: routeRequest, args }, scoped);
       const writes = each.operation?.writes(args) ?? isWriteRoute(each);
       const held = isPausable && waitIfPaused(request, writes);
       if (held) await held;
-      return sendResponse(await handle(asked, scoped, request), reply, endless);
+      return sendResponse(await handle(routeRequest, scoped, request), reply, endless);
     },
   };
 }
@@ -311,7 +329,7 @@ function acceptOf({ headers }: FastifyRequest): string {
  * consumes events.
  */
 function isOnlyReading(each: Route): boolean {
-  return each.method === "GET" && !isEventStream(each);
+  return each.method === "GET" && !isServerSentEventsRoute(each);
 }
 
 /** Converts an OpenAPI path ("{topic}") to the router's syntax (":topic"). */
@@ -322,14 +340,14 @@ function fastifyPath(path: string): string {
 function errorResponder({ onFault }: HttpOptions): ErrorResponder {
   return (thrown, request, reply) => {
     const { bodyLimit: bytesMax, config } = request.routeOptions;
-    const hasLines = (config as BodyConfig | undefined)?.bodyForm === "text or lines";
+    const hasLines = (config as RouteBodyConfig | undefined)?.bodyForm === "text or lines";
     const { status, body, fault } = toHttpError(thrown, { bytesMax, hasLines });
     if (fault !== undefined) onFault(fault, requestForLog(request));
     if (isCronosError(thrown, "UNAUTHENTICATED") && !isFromConsole(request.headers)) {
       reply.header("www-authenticate", 'Basic realm="cronosdb", charset="UTF-8"');
     }
     if (isCronosError(thrown) && thrown.kind === "retry") {
-      reply.header("retry-after", secondsToRetry(thrown));
+      reply.header("retry-after", retryAfterSecondsOf(thrown));
     }
     return reply.code(status).header("content-type", "application/json; charset=utf-8").send(body);
   };
@@ -338,8 +356,8 @@ function errorResponder({ onFault }: HttpOptions): ErrorResponder {
 /**
  * Makes close() end the long-lived streams, and close each connection after its current response.
  */
-function endOnClose(server: FastifyInstance, endless: OpenStreams): void {
-  const connections = new OpenConnections(server.server);
+function endOnClose(server: FastifyInstance, endless: OpenStreamRegistry): void {
+  const connections = new OpenConnectionTracker(server.server);
   server.decorate("connections", connections);
   server.addHook("preClose", async () => {
     endless.end();

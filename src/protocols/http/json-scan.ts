@@ -15,7 +15,7 @@
 import { CronosError } from "../../base/errors.ts";
 
 /** The name of the top-level array that may be split into pieces. */
-export const SPLIT_ARRAY_FIELD = "events";
+export const SPLITTABLE_ARRAY_FIELD_NAME = "events";
 /**
  * The maximum nesting depth. Deeper values could overflow the stack of code that traverses them.
  */
@@ -24,9 +24,9 @@ export const JSON_DEPTH_MAX = 512;
  * The maximum weight (estimated parsing cost) of text that is parsed on the main thread. It
  * corresponds to 40 to 100 ms.
  */
-export const MAIN_THREAD_PARSE_WEIGHT_MAX = 400_000;
+export const MAIN_THREAD_PARSE_COST_MAX = 400_000;
 /** The maximum weight (estimated parsing cost) of a whole body, which bounds its memory use. */
-export const BODY_PARSE_WEIGHT_MAX = 8_000_000;
+export const BODY_PARSE_COST_MAX = 8_000_000;
 /** A piece ends after the item with which it reaches `PIECE_WEIGHT` or `PIECE_BYTES`. */
 const PIECE_WEIGHT = 40_000;
 const PIECE_BYTES = 256 * 1024;
@@ -54,7 +54,7 @@ const OPEN_OBJECT = 0x7b;
 const CLOSE_OBJECT = 0x7d;
 
 /** The byte range of consecutive array items. `end` is exclusive. */
-export interface JsonPiece {
+export interface JsonArrayChunkRange {
   readonly start: number;
   readonly end: number;
   /** Whether this is the last piece of the array. */
@@ -64,7 +64,7 @@ export interface JsonPiece {
 
 export class JsonCostScanner {
   /** The pieces of the events array, in order. Empty if the text should be parsed in one call. */
-  readonly pieces: JsonPiece[] = [];
+  readonly pieces: JsonArrayChunkRange[] = [];
   /** Whether the text outside the pieces is too heavy to parse on the main thread. */
   isHeavy = false;
   readonly #bytes: Buffer;
@@ -150,7 +150,7 @@ export class JsonCostScanner {
       throw new CronosError("INVALID_ARGUMENT", text);
     }
     if (this.#levels === 1) this.#isInObject = byte === OPEN_OBJECT;
-    if (this.#levels === 2 && byte === OPEN_LIST && this.#isInObject && this.#isOfEvents) {
+    if (this.#levels === 2 && byte === OPEN_LIST && this.#isInObject && this.#isEventsField) {
       this.#list = { start: at, isCut: false };
       this.#outerWeight = this.#pieceWeight;
       this.#isOuterHeavy = this.isHeavy;
@@ -194,8 +194,11 @@ export class JsonCostScanner {
   }
 
   /** Whether the last string was the name of the events array. */
-  get #isOfEvents(): boolean {
-    return this.#bytes.toString("latin1", this.#stringStart, this.#stringEnd) === SPLIT_ARRAY_FIELD;
+  get #isEventsField(): boolean {
+    return (
+      this.#bytes.toString("latin1", this.#stringStart, this.#stringEnd) ===
+      SPLITTABLE_ARRAY_FIELD_NAME
+    );
   }
 
   /**
@@ -211,18 +214,18 @@ export class JsonCostScanner {
     for (let at = Math.max(this.#stringStart, end - NAME_BYTES); at < end; at++) {
       hash = (Math.imul(hash, 31) + (bytes[at] as number)) | 0;
     }
-    const place = (Math.imul(hash, 0x9e3779b1) >>> 0) % NAME_HASH_BITS;
-    const bit = 1 << (place & 7);
-    const known = names[place >> 3] as number;
-    names[place >> 3] = known | bit;
+    const bitIndex = (Math.imul(hash, 0x9e3779b1) >>> 0) % NAME_HASH_BITS;
+    const bit = 1 << (bitIndex & 7);
+    const known = names[bitIndex >> 3] as number;
+    names[bitIndex >> 3] = known | bit;
     return (known & bit) === 0 ? NEW_NAME_WEIGHT : 1;
   }
 
   #add(weight: number): void {
     this.#weight += weight;
     this.#pieceWeight += weight;
-    if (this.#pieceWeight > MAIN_THREAD_PARSE_WEIGHT_MAX) this.isHeavy = true;
-    if (this.#weight > BODY_PARSE_WEIGHT_MAX) {
+    if (this.#pieceWeight > MAIN_THREAD_PARSE_COST_MAX) this.isHeavy = true;
+    if (this.#weight > BODY_PARSE_COST_MAX) {
       throw new CronosError("TOO_LARGE", "Body has too many values: send them in several requests");
     }
   }

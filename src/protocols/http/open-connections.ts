@@ -7,7 +7,7 @@
 import type { Server } from "node:http";
 import type { Socket } from "node:net";
 
-export class OpenConnections {
+export class OpenConnectionTracker {
   readonly #awaited = new Map<Socket, number>();
   #isClosing = false;
 

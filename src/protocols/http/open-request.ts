@@ -12,7 +12,7 @@ import { homeNamespace } from "../../engine/auth/namespace-access.ts";
 import { parseSeriesCredentials } from "../../engine/series/access/series-credentials.ts";
 import type { UserChange, UserStore } from "../../engine/auth/users.ts";
 import type { Clock, Timer } from "../../ports/clock.ts";
-import type { Client, ClientRegistry, ConsumedTopic } from "../clients.ts";
+import type { Client, ClientRegistry, ClientSubscriptionInfo } from "../clients.ts";
 import { namespaceParameter } from "./route.ts";
 
 export interface OpenRequestsOptions {
@@ -90,7 +90,7 @@ class OpenRequest implements Client {
     return credentials.kind === "none" ? userNameInHeader(undefined) : "";
   }
 
-  get consumes(): readonly ConsumedTopic[] {
+  get consumes(): readonly ClientSubscriptionInfo[] {
     const topic = this.#param("topic");
     if (topic === undefined || !this.#path.endsWith("/subscribe")) return [];
     return [{ topic, group: this.#query.get("group") }];

@@ -2,7 +2,7 @@
  * The functions that end long-lived responses when the server closes. A function added during
  * shutdown is called immediately, so that shutdown does not wait for its response.
  */
-export class OpenStreams extends Set<() => void> {
+export class OpenStreamRegistry extends Set<() => void> {
   #isClosing = false;
 
   override add(finish: () => void): this {

@@ -2,18 +2,27 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { openApiDocument } from "./openapi.ts";
 import { jsonResponseSpec, okResponse, defineRoute, defineRouteGroup } from "./route.ts";
-import { array, integer, object, optional, string } from "./schema.ts";
+import {
+  arraySchema,
+  integerSchema,
+  objectSchema,
+  optionalSchema,
+  stringSchema,
+} from "./schema.ts";
 
-const Pet = object({ name: string(), age: optional(integer({ minimum: 0 })) }, { title: "Pet" });
+const Pet = objectSchema(
+  { name: stringSchema(), age: optionalSchema(integerSchema({ minimum: 0 })) },
+  { title: "Pet" },
+);
 
 const putPet = defineRoute({
   method: "PUT",
   path: "/pets/{name}",
   summary: "Store a pet",
-  params: object({ name: string({ description: "Its name" }) }),
-  query: object({ force: optional(integer()) }),
+  params: objectSchema({ name: stringSchema({ description: "Its name" }) }),
+  query: objectSchema({ force: optionalSchema(integerSchema()) }),
   body: Pet,
-  responses: { 200: jsonResponseSpec("All of them", object({ pets: array(Pet) })) },
+  responses: { 200: jsonResponseSpec("All of them", objectSchema({ pets: arraySchema(Pet) })) },
   async handle() {
     return okResponse({ pets: [] });
   },
@@ -50,7 +59,7 @@ test("openApiDocument() describes a route, with titled schemas as components", (
 });
 
 test("openApiDocument() refuses two schemas of one title", () => {
-  const other = { ...putPet, path: "/other", body: object({}, { title: "Pet" }) };
+  const other = { ...putPet, path: "/other", body: objectSchema({}, { title: "Pet" }) };
   const routes = defineRouteGroup("Pets", { putPet, other });
   assert.throws(() => openApiDocument(routes), /Two schemas are called Pet/);
 });

@@ -4,8 +4,8 @@
  */
 import { assert } from "../../base/assert.ts";
 import { withoutUndefined } from "../../base/without-undefined.ts";
-import { ErrorBody } from "./http-errors.ts";
-import { isEventStream, isNamespacedRoute, namespaceParameter } from "./route.ts";
+import { ErrorBodySchema } from "./http-errors.ts";
+import { isServerSentEventsRoute, isNamespacedRoute, namespaceParameter } from "./route.ts";
 import type { Route, ResponseSpec } from "./route.ts";
 import type { JsonSchema, Schema } from "./schema.ts";
 
@@ -53,7 +53,7 @@ function operation(each: Route, components: Components): object {
     ...parametersOf(each.params, "path", components),
     ...parametersOf(each.query, "query", components),
     ...(isNamespacedRoute(each) ? [namespaceOfEvents] : []),
-    ...(isEventStream(each) ? [lastEventId] : []),
+    ...(isServerSentEventsRoute(each) ? [lastEventId] : []),
   ];
   return {
     operationId: each.name,
@@ -64,7 +64,7 @@ function operation(each: Route, components: Components): object {
     responses: {
       ...Object.fromEntries(responses),
       default: response(
-        { description: "An error", content: { "application/json": ErrorBody.json } },
+        { description: "An error", content: { "application/json": ErrorBodySchema.json } },
         components,
       ),
     },

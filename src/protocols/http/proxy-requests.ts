@@ -14,17 +14,17 @@ import type { Duplex } from "node:stream";
 import { TLSSocket } from "node:tls";
 import { CronosError, isCronosError } from "../../base/errors.ts";
 import { isWritingQuery } from "../../engine/operations/series-operations.ts";
-import type { MetaShardRoute } from "../leader-route.ts";
+import type { MetaShardConnector } from "../leader-route.ts";
 import { readOnlyHeader } from "./console/browser-checks.ts";
-import { withoutPrefix } from "./console/web-settings.ts";
+import { stripUrlPrefix } from "./console/web-settings.ts";
 import type { WebSettings } from "./console/web-settings.ts";
-import { toHttpError, retryAfterSeconds } from "./http-errors.ts";
+import { toHttpError, defaultRetryAfterSeconds } from "./http-errors.ts";
 
 /** Hop-by-hop headers, which are not forwarded. */
 const hopByHopHeaders = new Set(["connection", "keep-alive", "proxy-connection", "upgrade"]);
 
 export interface UpstreamServer {
-  readonly route: MetaShardRoute;
+  readonly route: MetaShardConnector;
   /** The name of the upstream server in error messages. */
   readonly name: string;
   readonly web: WebSettings | undefined;
@@ -48,7 +48,7 @@ export function proxyRequests(server: Server, to: UpstreamServer, decide: Reques
   const agents = new WeakMap<Duplex, Agent>();
   server.removeAllListeners("request");
   server.on("request", (request, response) => {
-    const url = withoutPrefix(request.url ?? "", web?.prefix ?? "");
+    const url = stripUrlPrefix(request.url ?? "", web?.prefix ?? "");
     const pass = (): void => {
       const { socket } = request;
       const agent = agents.get(socket) ?? agentOf(socket, route);
@@ -71,7 +71,7 @@ function addedHeaders({ socket }: IncomingMessage, web: WebSettings | undefined)
 }
 
 /** Creates an agent that keeps at most one upstream connection for a client. */
-function agentOf(client: IncomingMessage["socket"], route: MetaShardRoute): Agent {
+function agentOf(client: IncomingMessage["socket"], route: MetaShardConnector): Agent {
   const agent = new Agent({ keepAlive: true, maxSockets: 1 });
   agent.createConnection = (_options, done) => {
     const connecting = route.connect(client);
@@ -165,7 +165,7 @@ function fail({ url, response, name }: Exchange, thrown: Error): void {
   const isInflux = !url.startsWith("/api/") && !url.startsWith("/session");
   response.writeHead(status, {
     "content-type": "application/json; charset=utf-8",
-    "retry-after": String(retryAfterSeconds),
+    "retry-after": String(defaultRetryAfterSeconds),
     // Close the connection, because the rest of the request body will not be read.
     connection: "close",
   });

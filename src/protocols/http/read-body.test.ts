@@ -2,17 +2,17 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import fastify from "fastify";
 import { isCronosError } from "../../base/errors.ts";
-import { parseJson, installBodyParsers, readJson } from "./read-body.ts";
+import { parseJsonBody, installBodyParsers, parseJsonBodyInSteps } from "./read-body.ts";
 
 const clock = { soon: (run: () => void) => void setImmediate(run) };
 
-test("parseJson() takes JSON in UTF-8, with or without a byte-order mark, or nothing", () => {
-  assert.deepEqual(parseJson(Buffer.from('{"id":"ü"}')), { id: "ü" });
-  assert.deepEqual(parseJson(Buffer.from('\ufeff{"id":"ü"}')), { id: "ü" });
-  assert.equal(parseJson(Buffer.alloc(0)), undefined);
+test("parseJsonBody() takes JSON in UTF-8, with or without a byte-order mark, or nothing", () => {
+  assert.deepEqual(parseJsonBody(Buffer.from('{"id":"ü"}')), { id: "ü" });
+  assert.deepEqual(parseJsonBody(Buffer.from('\ufeff{"id":"ü"}')), { id: "ü" });
+  assert.equal(parseJsonBody(Buffer.alloc(0)), undefined);
 });
 
-test("parseJson() says what is wrong with a body, on one line", () => {
+test("parseJsonBody() says what is wrong with a body, on one line", () => {
   const cases: readonly (readonly [body: string | Buffer, message: RegExp])[] = [
     ["{'id': 1}", /^Body must be JSON: line 1, column 2 has a single quote/],
     ['{"id": 1}\n{"id": 2}', /^Body must be JSON: line 2, column 1 has unexpected "{"$/],
@@ -20,7 +20,7 @@ test("parseJson() says what is wrong with a body, on one line", () => {
     [Buffer.from('{"id":"\xff"}', "latin1"), /^Body must be UTF-8: line 1, column 8 has/],
   ];
   for (const [body, message] of cases) {
-    assert.throws(() => parseJson(Buffer.from(body)), { code: "INVALID_ARGUMENT", message });
+    assert.throws(() => parseJsonBody(Buffer.from(body)), { code: "INVALID_ARGUMENT", message });
   }
 });
 
@@ -28,14 +28,16 @@ test("parseJson() says what is wrong with a body, on one line", () => {
 async function read(text: string): Promise<{ readonly value: unknown; readonly turns: number }> {
   let turns = 0;
   const pause = async (): Promise<void> => void turns++;
-  const value = await readJson(Buffer.from(text), pause).catch((error: unknown) => error);
+  const value = await parseJsonBodyInSteps(Buffer.from(text), pause).catch(
+    (error: unknown) => error,
+  );
   return { value, turns };
 }
 
 const long = `{"id":"\\\\","payload":"${'a\\"],[{'.repeat(30)}"}`;
 const many = Array.from({ length: 9000 }, () => long).join(" , ");
 
-test("readJson() matches JSON.parse() however the body is split", async () => {
+test("parseJsonBodyInSteps() matches JSON.parse() however the body is split", async () => {
   const texts = [
     `{"events":[${many}],"replace":true}`,
     `\ufeff { "a" : [1] , "events" : [ ${many} ] , "b" : [1] , "events" : [ ${many} ] }`,
@@ -50,7 +52,7 @@ test("readJson() matches JSON.parse() however the body is split", async () => {
   }
 });
 
-test("readJson() says where a large body is wrong, as for a small one", async () => {
+test("parseJsonBodyInSteps() says where a large body is wrong, as for a small one", async () => {
   const texts = [
     `{"events":[${many},],"replace":true}`,
     `{"events":[\n${many},x,${many}]}`,
@@ -62,7 +64,7 @@ test("readJson() says where a large body is wrong, as for a small one", async ()
     const { value, turns } = await read(text);
     assert.ok(isCronosError(value, "INVALID_ARGUMENT"), text.slice(-30));
     assert.ok(turns > 0);
-    assert.throws(() => parseJson(Buffer.from(text)), { message: value.message });
+    assert.throws(() => parseJsonBody(Buffer.from(text)), { message: value.message });
   }
 });
 

@@ -9,10 +9,10 @@ import { CronosError } from "../../base/errors.ts";
 import { parseJsonFragment, parseJsonBytes } from "../../base/plain-json.ts";
 import { formatLineAndColumn, normalizeToUtf8 } from "../../base/plain-text.ts";
 import type { Clock } from "../../ports/clock.ts";
-import { stringifyPayloads } from "./heavy-json.ts";
+import { stringifyPayloadsInWorker } from "./heavy-json.ts";
 import { errorWithStatus } from "./http-errors.ts";
-import { SPLIT_ARRAY_FIELD, JsonCostScanner } from "./json-scan.ts";
-import type { JsonPiece } from "./json-scan.ts";
+import { SPLITTABLE_ARRAY_FIELD_NAME, JsonCostScanner } from "./json-scan.ts";
+import type { JsonArrayChunkRange } from "./json-scan.ts";
 import type { BodyFormat } from "./route.ts";
 import { exemptFromRequestTimeout } from "./streamed-body.ts";
 
@@ -38,7 +38,7 @@ export function installBodyParsers(server: FastifyInstance, clock: Pick<Clock, "
     if (request.headers["content-length"] === undefined) undeclaredSizes.set(request, body.length);
     if (encoding === "identity") {
       const isText = formOf(request) !== "value";
-      return isText ? normalizeToUtf8(body as Buffer) : readJson(body as Buffer, pause);
+      return isText ? normalizeToUtf8(body as Buffer) : parseJsonBodyInSteps(body as Buffer, pause);
     }
     throw errorWithStatus(415, `Body must not be compressed: got ${encoding.slice(0, 100)}`);
   };
@@ -63,16 +63,16 @@ export function installBodyParsers(server: FastifyInstance, clock: Pick<Clock, "
 }
 
 /** The Fastify route config that passes a route's `bodyForm` to the body parser. */
-export interface BodyConfig {
+export interface RouteBodyConfig {
   readonly bodyForm?: BodyFormat | undefined;
 }
 
 function formOf({ routeOptions }: FastifyRequest): BodyFormat {
-  return (routeOptions.config as BodyConfig).bodyForm ?? "value";
+  return (routeOptions.config as RouteBodyConfig).bodyForm ?? "value";
 }
 
 /** Returns whether the body is streamed to the route instead of being buffered. */
-export function isStreamed(request: FastifyRequest): boolean {
+export function isBodyStreamedToRoute(request: FastifyRequest): boolean {
   const header = request.headers["content-type"];
   if (header === undefined) return false;
   const [type = ""] = header.toLowerCase().split(";");
@@ -83,12 +83,12 @@ export function isStreamed(request: FastifyRequest): boolean {
  * Returns the Content-Length of a buffered body, or 0 if the body is streamed or has no such
  * header.
  */
-export function declaredBodyBytes(request: FastifyRequest): number {
-  return isStreamed(request) ? 0 : Number(request.headers["content-length"] ?? 0);
+export function bufferedBodyContentLength(request: FastifyRequest): number {
+  return isBodyStreamedToRoute(request) ? 0 : Number(request.headers["content-length"] ?? 0);
 }
 
 /** Returns the size of a buffered body that had no Content-Length, or 0 for any other body. */
-export function undeclaredBodyBytes(request: FastifyRequest): number {
+export function bodyBytesIfNoContentLength(request: FastifyRequest): number {
   return undeclaredSizes.get(request) ?? 0;
 }
 
@@ -105,7 +105,10 @@ export function hasLargeBody(headers: IncomingHttpHeaders): boolean {
 }
 
 /** Parses a body, calling `pause` between steps. Returns undefined for an empty body. */
-export async function readJson(given: Buffer, pause: () => Promise<void>): Promise<unknown> {
+export async function parseJsonBodyInSteps(
+  given: Buffer,
+  pause: () => Promise<void>,
+): Promise<unknown> {
   const body = normalizeToUtf8(given);
   const scan = new JsonCostScanner(body);
   // Yield to the event loop first, because concatenating a large body has already taken time.
@@ -114,16 +117,18 @@ export async function readJson(given: Buffer, pause: () => Promise<void>): Promi
   const { pieces } = scan;
   if (pieces.length === 0) {
     const isToBeLightened = scan.isHeavy && isUtf8(body);
-    const light = isToBeLightened ? await stringifyPayloads(body.toString("utf8")) : undefined;
-    return light === undefined ? parseJson(body) : JSON.parse(light);
+    const light = isToBeLightened
+      ? await stringifyPayloadsInWorker(body.toString("utf8"))
+      : undefined;
+    return light === undefined ? parseJsonBody(body) : JSON.parse(light);
   }
   if (scan.isHeavy) {
     throw new CronosError("TOO_LARGE", "Body has too many values besides its events");
   }
   await pause();
-  // Let parseJson() reject invalid UTF-8, which would decode to U+FFFD and make different names
+  // Let parseJsonBody() reject invalid UTF-8, which would decode to U+FFFD and make different names
   // equal.
-  if (!isUtf8(body)) return parseJson(body);
+  if (!isUtf8(body)) return parseJsonBody(body);
   let items: unknown[] = [];
   let list: unknown[] = [];
   for (const piece of pieces) {
@@ -141,14 +146,14 @@ export async function readJson(given: Buffer, pause: () => Promise<void>): Promi
   });
   // The scan guarantees that the value is an object. If the field occurs twice, the last array
   // wins.
-  (value as Record<string, unknown>)[SPLIT_ARRAY_FIELD] = list;
+  (value as Record<string, unknown>)[SPLITTABLE_ARRAY_FIELD_NAME] = list;
   return value;
 }
 
-async function itemsOf(body: Buffer, piece: JsonPiece): Promise<readonly unknown[]> {
+async function itemsOf(body: Buffer, piece: JsonArrayChunkRange): Promise<readonly unknown[]> {
   const { start, end, isHeavy } = piece;
   const text = `[${body.toString("utf8", start, end)}]`;
-  const light = isHeavy ? await stringifyPayloads(text) : undefined;
+  const light = isHeavy ? await stringifyPayloadsInWorker(text) : undefined;
   if (light !== undefined) return JSON.parse(light);
   const items = parseJsonFragment(text, "Body", (part, at) => {
     return lineAndColumnAt(body, start - 1 + Buffer.byteLength(part.slice(0, at)));
@@ -162,7 +167,7 @@ function notJson(fault: string): CronosError {
 }
 
 /** Returns the body's text without the pieces, which leaves the events array empty. */
-function textAround(body: Buffer, pieces: readonly JsonPiece[]): string {
+function textAround(body: Buffer, pieces: readonly JsonArrayChunkRange[]): string {
   let text = "";
   let at = 0;
   let isFirst = true;
@@ -175,12 +180,12 @@ function textAround(body: Buffer, pieces: readonly JsonPiece[]): string {
 }
 
 /** Converts an offset in the result of textAround() to an offset in the body. */
-function offsetInBody(pieces: readonly JsonPiece[], at: number): number {
-  let place = at;
+function offsetInBody(pieces: readonly JsonArrayChunkRange[], at: number): number {
+  let bodyOffset = at;
   for (const { start, end, isLast } of pieces) {
-    if (start <= place) place += end - start + (isLast ? 0 : 1);
+    if (start <= bodyOffset) bodyOffset += end - start + (isLast ? 0 : 1);
   }
-  return place;
+  return bodyOffset;
 }
 
 /** Returns the line and column of a byte offset. */
@@ -190,7 +195,7 @@ function lineAndColumnAt(body: Buffer, at: number): string {
 }
 
 /** Parses a body in one step. Returns undefined for an empty body. */
-export function parseJson(body: Buffer): unknown {
+export function parseJsonBody(body: Buffer): unknown {
   if (body.length === 0) return undefined;
   return parseJsonBytes(body, "Body");
 }

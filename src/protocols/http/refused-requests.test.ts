@@ -6,7 +6,7 @@ import { FakeEvents } from "../../../test/support/fake-events.ts";
 import { SimulatedClock } from "../../ports/simulated-clock.ts";
 import { createServer, listenHttp } from "./http-server.ts";
 import type { HttpOptions } from "./http-server.ts";
-import { createMethodLookup } from "./refused-requests.ts";
+import { createAllowedMethodsLookup } from "./refused-requests.ts";
 import { routes } from "./routes.ts";
 
 function serve(): HttpOptions {
@@ -29,8 +29,8 @@ function serve(): HttpOptions {
 
 const topic = "/api/v1/topics/t";
 
-test("createMethodLookup() finds the methods of a path, whatever its parameters are", () => {
-  const methodsOf = createMethodLookup(routes);
+test("createAllowedMethodsLookup() finds the methods of a path, whatever its parameters are", () => {
+  const methodsOf = createAllowedMethodsLookup(routes);
   assert.deepEqual(methodsOf("/api/v1/topics/a%2Fb/events"), ["POST"]);
   assert.deepEqual(methodsOf(`${topic}/events/x`), ["GET", "DELETE", "PATCH"]);
   assert.deepEqual(methodsOf("/openapi.json"), ["GET"]);

@@ -26,7 +26,9 @@ export type ErrorResponder = (
 ) => FastifyReply;
 
 /** Returns a function that lists the methods of a path. The list is empty for an unknown path. */
-export function createMethodLookup(routes: readonly Route[]): (path: string) => readonly string[] {
+export function createAllowedMethodsLookup(
+  routes: readonly Route[],
+): (path: string) => readonly string[] {
   const patterns = new Map<string, { readonly pattern: RegExp; readonly methods: string[] }>();
   for (const { path, method } of routes) {
     const source = path.replaceAll(".", "\\.").replaceAll(/\{\w+\}/g, "[^/]+");
@@ -45,7 +47,7 @@ export function notFoundHandler(
   routes: readonly Route[],
   answer: ErrorResponder,
 ): (request: FastifyRequest, reply: FastifyReply) => FastifyReply {
-  const methodsOf = createMethodLookup(routes);
+  const methodsOf = createAllowedMethodsLookup(routes);
   return (request, reply) => {
     const [path = ""] = request.url.split("?", 1);
     const methods = methodsOf(path);

@@ -35,7 +35,7 @@ import {
 import type { AnyRequest, HttpBackend, Route } from "./route.ts";
 
 /** Returns the backend for one request. Throws UNAUTHENTICATED for invalid credentials. */
-export function scopedBackend(
+export function backendForRequest(
   each: Route,
   request: FastifyRequest,
   backend: HttpBackend,
@@ -50,11 +50,15 @@ export function scopedBackend(
     header: request.headers.authorization,
     client: clientAddressOf(request),
   };
-  const asker = () => {
+  const getQueryCaller = () => {
     const credentials = parseSeriesCredentials(new Map(), sender.header);
     return seriesAccess.queryCallerOf(seriesAccess.authenticate(credentials, sender.client));
   };
-  return { ...backend, asker, seriesKeys: withApiKeyAdminCheck(seriesKeys, seriesAccess, sender) };
+  return {
+    ...backend,
+    asker: getQueryCaller,
+    seriesKeys: withApiKeyAdminCheck(seriesKeys, seriesAccess, sender),
+  };
 }
 
 /**
@@ -166,7 +170,7 @@ export function checkDocumentAccess(
  * Returns the account, API key and namespace whose limits apply to a request. Returns undefined if
  * no limits apply or the request will fail authentication.
  */
-export function limitScopeOf(
+export function rateLimitScopeOf(
   { path }: Route,
   request: FastifyRequest,
   { users, seriesAccess }: HttpBackend,

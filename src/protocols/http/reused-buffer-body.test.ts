@@ -7,12 +7,12 @@ import { buffer } from "node:stream/consumers";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { until } from "../../../test/support/until.ts";
-import { ReusedBufferBody } from "./reused-buffer-body.ts";
+import { BufferReusingResponseBody } from "./reused-buffer-body.ts";
 
 const MB = 1024 * 1024;
 
 async function answerOf(t: TestContext, chunks: AsyncIterable<Uint8Array>, patienceMs?: number) {
-  const body = new ReusedBufferBody(chunks);
+  const body = new BufferReusingResponseBody(chunks);
   const server = createServer((_, response) => void body.writeTo(response, patienceMs));
   const requested = once(server, "request") as Promise<[IncomingMessage]>;
   await once(server.listen(0, "127.0.0.1"), "listening");
@@ -36,7 +36,7 @@ async function* refilled(count: number, onEnd = (): void => {}): AsyncGenerator<
   }
 }
 
-test("ReusedBufferBody sends each chunk intact to a slow client", async (t) => {
+test("BufferReusingResponseBody sends each chunk intact to a slow client", async (t) => {
   const { answer, stalled } = await answerOf(t, refilled(24));
   await stalled();
   const expected = Buffer.concat(Array.from({ length: 24 }, (_, n) => Buffer.alloc(MB, n)));
@@ -44,7 +44,7 @@ test("ReusedBufferBody sends each chunk intact to a slow client", async (t) => {
 });
 
 for (const manner of ["leaves", "takes nothing"]) {
-  test(`ReusedBufferBody ends its source when the client ${manner}`, async (t) => {
+  test(`BufferReusingResponseBody ends its source when the client ${manner}`, async (t) => {
     let onEnd = (): void => {};
     const ended = new Promise<string>((resolve) => (onEnd = () => resolve("ended")));
     const patienceMs = manner === "leaves" ? undefined : 500;
@@ -56,7 +56,7 @@ for (const manner of ["leaves", "takes nothing"]) {
   });
 }
 
-test("ReusedBufferBody aborts the response if its source fails", async (t) => {
+test("BufferReusingResponseBody aborts the response if its source fails", async (t) => {
   async function* failing(): AsyncGenerator<Uint8Array> {
     yield* refilled(1);
     throw new Error("broken");

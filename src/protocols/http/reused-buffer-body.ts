@@ -11,7 +11,7 @@ import { Socket } from "node:net";
  */
 const STALL_TIMEOUT_MS = 300_000;
 
-export class ReusedBufferBody {
+export class BufferReusingResponseBody {
   readonly #chunks: AsyncIterable<Uint8Array>;
 
   constructor(chunks: AsyncIterable<Uint8Array>) {

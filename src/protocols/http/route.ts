@@ -26,12 +26,12 @@ import type { QueryRegistry } from "../../engine/series/results/query-registry.t
 import type { StatsSource } from "../../engine/common/metrics.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Caller } from "./documents/caller.ts";
-import type { HttpDocuments } from "./documents/http-documents.ts";
+import type { HttpDocumentService } from "./documents/http-documents.ts";
 import type { Validator, JsonSchema, Schema } from "./schema.ts";
-import { object } from "./schema.ts";
+import { objectSchema } from "./schema.ts";
 import type { ServerControl } from "./server-control.ts";
 import type { MonitorService } from "../../engine/monitor/monitors.ts";
-import type { ConnectionlessCommands } from "../resp/connectionless-commands.ts";
+import type { ConnectionlessCommandRunner } from "../resp/connectionless-commands.ts";
 import type { WebhookManager } from "../../engine/webhooks/webhooks.ts";
 import type { ShardControl } from "../../sharding/shard-control.ts";
 
@@ -72,9 +72,9 @@ export interface HttpBackend {
   readonly monitors?: Pick<MonitorService, "of"> | undefined;
   readonly webhooks?: Pick<WebhookManager, "list" | "put" | "delete"> | undefined;
   /** Returns the Redis commands, which are loaded on first use. */
-  commands?(): Promise<ConnectionlessCommands>;
+  commands?(): Promise<ConnectionlessCommandRunner>;
   /** The document service, if the server has one. */
-  readonly documents?: HttpDocuments;
+  readonly documents?: HttpDocumentService;
   /** The database handle that the workflow routes need. It does not check permissions. */
   readonly library?: Database | undefined;
   /**
@@ -90,7 +90,7 @@ export interface HttpBackend {
    */
   readonly sender?: SeriesPrincipal;
   /** Information about the browser, set for requests to /session. */
-  readonly browser?: BrowserInfo;
+  readonly browser?: SessionRequestInfo;
   /** Returns the full names of all namespaces. */
   namespaces?(): Iterable<string>;
   /** The name of this node. */
@@ -124,7 +124,7 @@ export interface HttpBackend {
 }
 
 /** The sender of a request to /session. */
-export interface BrowserInfo {
+export interface SessionRequestInfo {
   readonly headers: IncomingHttpHeaders;
   /** Whether the browser uses TLS, either to this server or to a proxy. */
   readonly isSecure: boolean;
@@ -231,7 +231,7 @@ export interface Route<P = unknown, Q = unknown, B = unknown> {
 export const namespaceParameter = "namespace";
 
 /** Returns whether the route responds with Server-Sent Events. */
-export function isEventStream({ responses }: Pick<Route, "responses">): boolean {
+export function isServerSentEventsRoute({ responses }: Pick<Route, "responses">): boolean {
   return responses[200]?.content["text/event-stream"] !== undefined;
 }
 
@@ -273,13 +273,13 @@ export interface UnnamedRoute<P = unknown, Q = unknown, B = unknown> extends Omi
 /**
  * Routes by name. The names are public, because they are the operationIds of the OpenAPI document.
  */
-export type Routes = Readonly<Record<string, UnnamedRoute>>;
+export type RoutesByName = Readonly<Record<string, UnnamedRoute>>;
 
-export function defineRouteGroup(tag: string, routes: Routes): readonly Route[] {
+export function defineRouteGroup(tag: string, routes: RoutesByName): readonly Route[] {
   return Object.entries(routes).map(([name, each]) => ({ name, tag, ...each }));
 }
 
-const noFields = object({});
+const noFields = objectSchema({});
 
 /** Defines a route. `params` and `query` default to empty schemas. */
 export function defineRoute<P = object, Q = object, B = undefined>(

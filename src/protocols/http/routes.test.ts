@@ -16,7 +16,7 @@ import { defineWorkflow } from "../../jobs/workflows/define-workflow.ts";
 import { RealClock } from "../../ports/real-clock.ts";
 import { RealRandom } from "../../ports/real-random.ts";
 import { SimulatedClock } from "../../ports/simulated-clock.ts";
-import { HttpDocuments } from "./documents/http-documents.ts";
+import { HttpDocumentService } from "./documents/http-documents.ts";
 import { createServer } from "./http-server.ts";
 import type { HttpBackend } from "./route.ts";
 import { routes } from "./routes.ts";
@@ -210,7 +210,11 @@ async function backend({ hasWorkflows = false } = {}) {
   const apiKey: ApiKeyInfo = { name: "k", access: "READ", pattern: "^cpu", created: 1 };
   const seriesKeys = { create: async () => "secret", list: () => [apiKey], drop: async () => {} };
   const { engine } = await memoryEngine();
-  const documents = new HttpDocuments({ engine, clock: new RealClock(), random: new RealRandom() });
+  const documents = new HttpDocumentService({
+    engine,
+    clock: new RealClock(),
+    random: new RealRandom(),
+  });
   const place = documents.open();
   const rows = [1, 2].map((id) => encodeObject({ _id: id, n: id }));
   await engine.documents.insert(place.context, { bucket: "b", documents: rows });

@@ -8,25 +8,25 @@ import { openApiDocument } from "./openapi.ts";
 import { activityRoutes } from "./routes/activity-routes.ts";
 import { keyRoutes } from "./routes/key-routes.ts";
 import { deadLetterRoutes } from "./routes/dead-letter-routes.ts";
-import { bindingRoutes } from "./routes/binding-routes.ts";
+import { documentBindingRoutes } from "./routes/binding-routes.ts";
 import { bucketRoutes } from "./routes/bucket-routes.ts";
 import { documentQueryRoutes } from "./routes/document-query-routes.ts";
 import { documentRoutes } from "./routes/document-routes.ts";
 import { documentWatchRoutes } from "./routes/document-watch-routes.ts";
 import { eventRoutes } from "./routes/event-routes.ts";
 import { groupRoutes } from "./routes/group-routes.ts";
-import { operatorRoutes, probeRoutes } from "./routes/operation-routes.ts";
+import { serverAdminRoutes, healthProbeRoutes } from "./routes/operation-routes.ts";
 import { publishRoutes } from "./routes/publish-routes.ts";
 import { replayRoutes } from "./routes/replay-routes.ts";
-import { resultRoutes } from "./routes/result-routes.ts";
+import { eventResultRoutes } from "./routes/result-routes.ts";
 import { scheduleRoutes } from "./routes/schedule-routes.ts";
-import { seriesKeyRoutes } from "./routes/series-key-routes.ts";
+import { seriesApiKeyRoutes } from "./routes/series-key-routes.ts";
 import { serverRoutes } from "./routes/server-routes.ts";
 import { sessionRoutes } from "./routes/session-routes.ts";
 import { subscribeRoutes } from "./routes/subscribe-routes.ts";
 import { topicRoutes } from "./routes/topic-routes.ts";
 import { commandRoutes } from "./routes/command-routes.ts";
-import { taskRoutes } from "./routes/task-routes.ts";
+import { bulkTaskRoutes } from "./routes/task-routes.ts";
 import { limitRoutes } from "./routes/limit-routes.ts";
 import { monitorRoutes } from "./routes/monitor-routes.ts";
 import { shardRoutes } from "./routes/shard-routes.ts";
@@ -49,7 +49,7 @@ export const routes: readonly Route[] = [
   ...publishRoutes,
   ...eventRoutes,
   ...subscribeRoutes,
-  ...resultRoutes,
+  ...eventResultRoutes,
   ...workflowRoutes,
   ...replayRoutes,
   ...scheduleRoutes,
@@ -58,7 +58,7 @@ export const routes: readonly Route[] = [
   ...groupRoutes,
   ...monitorRoutes,
   ...webhookRoutes,
-  ...taskRoutes,
+  ...bulkTaskRoutes,
   ...activityRoutes,
   ...commandRoutes,
   ...keyRoutes,
@@ -66,11 +66,11 @@ export const routes: readonly Route[] = [
   ...documentRoutes,
   ...documentQueryRoutes,
   ...documentWatchRoutes,
-  ...bindingRoutes,
-  ...seriesKeyRoutes,
+  ...documentBindingRoutes,
+  ...seriesApiKeyRoutes,
   ...limitRoutes,
-  ...probeRoutes,
-  ...operatorRoutes,
+  ...healthProbeRoutes,
+  ...serverAdminRoutes,
   ...serverRoutes,
   ...shardRoutes,
   ...sessionRoutes,

@@ -1,40 +1,54 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { array, either, integer, object, oneOf, optional, record, string } from "./schema.ts";
-import type { ValueOf } from "./schema.ts";
+import {
+  arraySchema,
+  unionSchema,
+  integerSchema,
+  objectSchema,
+  enumSchema,
+  optionalSchema,
+  recordSchema,
+  stringSchema,
+} from "./schema.ts";
+import type { InferSchemaValue } from "./schema.ts";
 
-const Person = object({
-  name: string({ maxLength: 80 }),
-  age: optional(integer({ minimum: 0 })),
-  role: oneOf(["admin", "guest"]),
-  tags: optional(record(string())),
-  born: either(integer(), string(), { description: "a year" }),
+const Person = objectSchema({
+  name: stringSchema({ maxLength: 80 }),
+  age: optionalSchema(integerSchema({ minimum: 0 })),
+  role: enumSchema(["admin", "guest"]),
+  tags: optionalSchema(recordSchema(stringSchema())),
+  born: unionSchema(integerSchema(), stringSchema(), { description: "a year" }),
 });
 
-test("object() requires what is not optional and refuses unknown fields", () => {
+test("objectSchema() requires what is not optional and refuses unknown fields", () => {
   assert.deepEqual(Person.json.required, ["name", "role", "born"]);
   assert.equal(Person.json.additionalProperties, false);
-  assert.deepEqual(Person.json.properties?.["age"], integer({ minimum: 0 }).json);
-  assert.equal(object({}).json.required, undefined);
+  assert.deepEqual(Person.json.properties?.["age"], integerSchema({ minimum: 0 }).json);
+  assert.equal(objectSchema({}).json.required, undefined);
 });
 
-test("ValueOf is the type of a schema's values", () => {
+test("InferSchemaValue is the type of a schema's values", () => {
   // Compiling is the test: a wrong type here is a compiler error.
-  const least: ValueOf<typeof Person> = { name: "a", role: "guest", born: 1970 };
-  const most: ValueOf<typeof Person> = { ...least, age: 1, tags: { a: "b" }, born: "MCMLXX" };
+  const least: InferSchemaValue<typeof Person> = { name: "a", role: "guest", born: 1970 };
+  const most: InferSchemaValue<typeof Person> = {
+    ...least,
+    age: 1,
+    tags: { a: "b" },
+    born: "MCMLXX",
+  };
   // @ts-expect-error: "owner" is no role
-  const wrong: ValueOf<typeof Person> = { ...most, role: "owner" };
+  const wrong: InferSchemaValue<typeof Person> = { ...most, role: "owner" };
   assert.ok(wrong);
 });
 
-test("array(), record() and either() hold the schemas they were given", () => {
-  assert.deepEqual(array(string()).json, { type: "array", items: { type: "string" } });
-  assert.deepEqual(record(integer()).json, {
+test("arraySchema(), recordSchema() and unionSchema() hold the schemas they were given", () => {
+  assert.deepEqual(arraySchema(stringSchema()).json, { type: "array", items: { type: "string" } });
+  assert.deepEqual(recordSchema(integerSchema()).json, {
     type: "object",
-    additionalProperties: integer().json,
+    additionalProperties: integerSchema().json,
   });
-  assert.deepEqual(either(integer(), string(), { description: "x" }).json, {
+  assert.deepEqual(unionSchema(integerSchema(), stringSchema(), { description: "x" }).json, {
     description: "x",
-    anyOf: [integer().json, { type: "string" }],
+    anyOf: [integerSchema().json, { type: "string" }],
   });
 });

@@ -2,8 +2,8 @@
  * JSON Schema with its TypeScript type: one value defines a request for the validator, the OpenAPI
  * document and the compiler.
  *
- *   const Person = object({ name: string({ maxLength: 80 }), age: optional(integer()) });
- *   type Person = ValueOf<typeof Person>;          // { name: string; age?: number }
+ *   const Person = object({ name: string({ maxLength: 80 }), age: optional(integerSchema()) });
+ *   type Person = InferSchemaValue<typeof Person>;          // { name: string; age?: number }
  *
  * Objects reject unknown fields. A schema with a title becomes a component of the OpenAPI document.
  */
@@ -48,7 +48,7 @@ export interface OptionalSchema<T> extends Schema<T> {
 }
 
 /** The type of a schema's valid values. */
-export type ValueOf<S> = S extends Schema<infer T> ? T : never;
+export type InferSchemaValue<S> = S extends Schema<infer T> ? T : never;
 
 /**
  * Returns the value if it is valid. Otherwise throws INVALID_ARGUMENT, with `place` as the field's
@@ -61,13 +61,13 @@ type OptionalNames<F> = {
   [K in keyof F]: F[K] extends OptionalSchema<unknown> ? K : never;
 }[keyof F];
 type FieldValues<F> = {
-  readonly [K in Exclude<keyof F, OptionalNames<F>>]: ValueOf<F[K]>;
-} & { readonly [K in OptionalNames<F>]?: ValueOf<F[K]> };
+  readonly [K in Exclude<keyof F, OptionalNames<F>>]: InferSchemaValue<F[K]>;
+} & { readonly [K in OptionalNames<F>]?: InferSchemaValue<F[K]> };
 
 type Text = Pick<JsonSchema, "description" | "format" | "minLength" | "maxLength" | "default">;
 type Numbers = Pick<JsonSchema, "description" | "minimum" | "maximum" | "default">;
 
-export function string(keywords: Text = {}): Schema<string> {
+export function stringSchema(keywords: Text = {}): Schema<string> {
   return { json: { type: "string", ...keywords } };
 }
 
@@ -75,26 +75,26 @@ export function string(keywords: Text = {}): Schema<string> {
  * Returns an int64 schema. Without the format, client generators assume 32 bits, too few for a time
  * in milliseconds.
  */
-export function integer(keywords: Numbers = {}): Schema<number> {
+export function integerSchema(keywords: Numbers = {}): Schema<number> {
   return { json: { type: "integer", format: "int64", ...keywords } };
 }
 
-export function number(keywords: Numbers = {}): Schema<number> {
+export function numberSchema(keywords: Numbers = {}): Schema<number> {
   return { json: { type: "number", ...keywords } };
 }
 
-export function boolean(keywords: Pick<JsonSchema, "description"> = {}): Schema<boolean> {
+export function booleanSchema(keywords: Pick<JsonSchema, "description"> = {}): Schema<boolean> {
   return { json: { type: "boolean", ...keywords } };
 }
 
-export function oneOf<const T extends readonly string[]>(
+export function enumSchema<const T extends readonly string[]>(
   values: T,
   keywords: Pick<JsonSchema, "description" | "default"> = {},
 ): Schema<T[number]> {
   return { json: { type: "string", enum: values, ...keywords } };
 }
 
-export function array<T>(
+export function arraySchema<T>(
   items: Schema<T>,
   keywords: Pick<JsonSchema, "description" | "minItems" | "maxItems"> = {},
 ): Schema<readonly T[]> {
@@ -112,19 +112,19 @@ export function withoutValidation(schema: Schema<unknown>): Schema<unknown> {
 }
 
 /** Returns a schema that accepts any JSON value. */
-export function anyJsonValue(keywords: Pick<JsonSchema, "description"> = {}): Schema<unknown> {
+export function anyJsonSchema(keywords: Pick<JsonSchema, "description"> = {}): Schema<unknown> {
   return { json: { ...keywords } };
 }
 
 /** Returns the schema of an object that maps arbitrary strings to `values`. */
-export function record<T>(
+export function recordSchema<T>(
   values: Schema<T>,
   keywords: Pick<JsonSchema, "description" | "minProperties"> = {},
 ): Schema<Readonly<Record<string, T>>> {
   return { json: { type: "object", additionalProperties: values.json, ...keywords } };
 }
 
-export function object<F extends Fields>(
+export function objectSchema<F extends Fields>(
   fields: F,
   keywords: Pick<JsonSchema, "title" | "description"> = {},
 ): Schema<FieldValues<F>> {
@@ -143,7 +143,7 @@ export function object<F extends Fields>(
 }
 
 /** Returns the union of two schemas. Error messages use `description` as the expected value. */
-export function either<A, B>(
+export function unionSchema<A, B>(
   a: Schema<A>,
   b: Schema<B>,
   keywords: { readonly description: string },
@@ -151,6 +151,6 @@ export function either<A, B>(
   return { json: { ...keywords, anyOf: [a.json, b.json] } };
 }
 
-export function optional<T>(schema: Schema<T>): OptionalSchema<T> {
+export function optionalSchema<T>(schema: Schema<T>): OptionalSchema<T> {
   return { ...schema, isOptional: true };
 }

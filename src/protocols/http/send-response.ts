@@ -4,7 +4,7 @@ import type { OutgoingHttpHeaders } from "node:http";
 import { Socket } from "node:net";
 import { Readable } from "node:stream";
 import type { RouteResult } from "./route.ts";
-import { ReusedBufferBody } from "./reused-buffer-body.ts";
+import { BufferReusingResponseBody } from "./reused-buffer-body.ts";
 
 /**
  * The idle time on a long-lived stream after which the kernel sends TCP keepalive probes, for ten
@@ -23,11 +23,11 @@ export function sendResponse(
   reply.code(status);
   if (headers !== undefined) reply.headers(headers);
   if (contentType !== undefined) reply.header("content-type", contentType);
-  if (body instanceof Readable || body instanceof ReusedBufferBody) {
+  if (body instanceof Readable || body instanceof BufferReusingResponseBody) {
     // x-accel-buffering keeps nginx from buffering the stream.
     reply.header("cache-control", "no-store").header("x-accel-buffering", "no");
   }
-  if (body instanceof ReusedBufferBody) {
+  if (body instanceof BufferReusingResponseBody) {
     if (reply.request.method === "HEAD") return reply.send();
     reply.hijack().raw.writeHead(status, reply.getHeaders() as OutgoingHttpHeaders);
     void body.writeTo(reply.raw);

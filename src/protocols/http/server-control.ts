@@ -2,8 +2,16 @@
  * The interface through which routes inspect and reload the server process, and the schemas of its
  * results.
  */
-import { array, integer, number, object, optional, record, string } from "./schema.ts";
-import type { ValueOf } from "./schema.ts";
+import {
+  arraySchema,
+  integerSchema,
+  numberSchema,
+  objectSchema,
+  optionalSchema,
+  recordSchema,
+  stringSchema,
+} from "./schema.ts";
+import type { InferSchemaValue } from "./schema.ts";
 
 export interface ServerControl {
   status(): Promise<ServerStatus>;
@@ -11,56 +19,70 @@ export interface ServerControl {
   reload(): ReloadResult;
 }
 
-export const ServerStatus = object(
+export const ServerStatus = objectSchema(
   {
-    version: string(),
-    node: string(),
-    startedAt: integer({ description: "Unix ms" }),
-    uptimeMs: integer(),
-    addresses: record(string(), {
+    version: stringSchema(),
+    node: stringSchema(),
+    startedAt: integerSchema({ description: "Unix ms" }),
+    uptimeMs: integerSchema(),
+    addresses: recordSchema(stringSchema(), {
       description: "Addresses of the enabled listeners: grpc, http, resp, udp, admin, mongo",
     }),
-    dataDir: string(),
-    disk: optional(
-      object(
-        { freeBytes: integer(), totalBytes: integer() },
+    dataDir: stringSchema(),
+    disk: optionalSchema(
+      objectSchema(
+        { freeBytes: integerSchema(), totalBytes: integerSchema() },
         { description: "For the data directory; absent if the system does not report it" },
       ),
     ),
-    memory: object({
-      residentBytes: integer({ description: "Includes the pages of the store that are mapped" }),
-      heapBytes: integer(),
-      totalBytes: integer({ description: "Memory of the machine, or the limit of the container" }),
+    memory: objectSchema({
+      residentBytes: integerSchema({
+        description: "Includes the pages of the store that are mapped",
+      }),
+      heapBytes: integerSchema(),
+      totalBytes: integerSchema({
+        description: "Memory of the machine, or the limit of the container",
+      }),
     }),
-    eventLoopDelay: object(
-      { meanMs: number(), maxMs: number() },
+    eventLoopDelay: objectSchema(
+      { meanMs: numberSchema(), maxMs: numberSchema() },
       { description: "Event loop delay in the last minute" },
     ),
-    logSync: object(
-      { p50Ms: number(), p99Ms: number() },
+    logSync: objectSchema(
+      { p50Ms: numberSchema(), p99Ms: numberSchema() },
       { description: "Time to make writes durable, in the last minute; 0: no writes" },
     ),
-    lastBackupAt: optional(
-      integer({
+    lastBackupAt: optionalSchema(
+      integerSchema({
         description: "Time of the newest backup in backup-dir, Unix ms",
       }),
     ),
-    backupFailure: optional(string({ description: "Why the last backup attempt failed" })),
-    damagedReads: optional(integer({ description: "Reads of damaged rows since the start" })),
-    connections: record(integer(), { description: "Open connections of each listener" }),
-    settings: record(string(), {
+    backupFailure: optionalSchema(
+      stringSchema({ description: "Why the last backup attempt failed" }),
+    ),
+    damagedReads: optionalSchema(
+      integerSchema({ description: "Reads of damaged rows since the start" }),
+    ),
+    connections: recordSchema(integerSchema(), {
+      description: "Open connections of each listener",
+    }),
+    settings: recordSchema(stringSchema(), {
       description: "Settings that differ from their defaults, without passwords",
     }),
   },
   { title: "Server" },
 );
-export type ServerStatus = ValueOf<typeof ServerStatus>;
+export type ServerStatus = InferSchemaValue<typeof ServerStatus>;
 
-export const ReloadResult = object(
+export const ReloadResult = objectSchema(
   {
-    changed: array(object({ setting: string(), from: string(), to: string() })),
-    needRestart: array(string(), { description: "Settings whose new value is not in effect" }),
+    changed: arraySchema(
+      objectSchema({ setting: stringSchema(), from: stringSchema(), to: stringSchema() }),
+    ),
+    needRestart: arraySchema(stringSchema(), {
+      description: "Settings whose new value is not in effect",
+    }),
   },
   { title: "Reloaded" },
 );
-export type ReloadResult = ValueOf<typeof ReloadResult>;
+export type ReloadResult = InferSchemaValue<typeof ReloadResult>;

@@ -28,7 +28,7 @@ import type {
 } from "../../engine/events/encoded-events.ts";
 import { decodeEvent } from "../../models/events/messages/stored-event.ts";
 import type { Clock } from "../../ports/clock.ts";
-import { storedEventJson } from "./event-json.ts";
+import { storedEventToJson } from "./event-json.ts";
 import { startHeartbeat } from "./heartbeat.ts";
 import { toHttpError } from "./http-errors.ts";
 
@@ -105,7 +105,7 @@ export class SubscriptionStream implements EncodedEventSubscriber {
   #deliveryText(delivery: EncodedDelivery): string {
     const { deliveryId, attempt, ackTimeoutMs, events } = delivery;
     const event = decodeEvent(must(events[0], "Delivery must hold an event"));
-    const data = { ...storedEventJson(event), deliveryId, attempt, ackTimeoutMs };
+    const data = { ...storedEventToJson(event), deliveryId, attempt, ackTimeoutMs };
     const id = this.#subscription?.resumeId(deliveryId) ?? deliveryId;
     return `event: delivery\nid: ${id}\ndata: ${JSON.stringify(data)}\n\n`;
   }

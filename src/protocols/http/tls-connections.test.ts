@@ -8,7 +8,7 @@ import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { CertificateAuthority } from "../../../test/support/certificates.ts";
 import { RealClock } from "../../ports/real-clock.ts";
-import { listenAddressesOf, TlsConnections } from "./tls-connections.ts";
+import { listenAddressesOf, TlsConnectionAcceptor } from "./tls-connections.ts";
 
 const authority = new CertificateAuthority();
 
@@ -18,7 +18,7 @@ async function serve(t: TestContext, host: string, isOnly: boolean) {
   const server = createServer((request, response) => {
     response.setHeader("connection", "close").end(String("encrypted" in request.socket));
   });
-  const connections = new TlsConnections(server, {
+  const connections = new TlsConnectionAcceptor(server, {
     tls: { content, isOnly },
     clock: new RealClock(),
   });
@@ -28,7 +28,7 @@ async function serve(t: TestContext, host: string, isOnly: boolean) {
   return { server, connections, port };
 }
 
-test("TlsConnections does not wait for clients that it has refused", async (t) => {
+test("TlsConnectionAcceptor does not wait for clients that it has refused", async (t) => {
   const { server, connections, port } = await serve(t, "localhost", true);
   const client = connect({ port, host: "127.0.0.1", allowHalfOpen: true });
   client.on("error", () => {}).write("GET / HTTP/1.1\r\n\r\n");
@@ -40,7 +40,7 @@ test("TlsConnections does not wait for clients that it has refused", async (t) =
   client.destroy();
 });
 
-test("TlsConnections serves HTTP and HTTPS at an additional address until it is closed", async (t) => {
+test("TlsConnectionAcceptor serves HTTP and HTTPS at an additional address until it is closed", async (t) => {
   const further = "127.0.0.2";
   if (process.platform !== "linux") {
     t.skip(`${further} is no address of this system`);

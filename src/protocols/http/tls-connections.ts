@@ -12,20 +12,20 @@ import { TlsPort } from "../tls-port.ts";
 import type { ListenerTls } from "../tls-port.ts";
 import { rejectPlainHttp } from "./refused-requests.ts";
 
-export interface TlsConnectionsOptions {
+export interface TlsConnectionAcceptorOptions {
   readonly tls: ListenerTls;
   readonly clock: Clock;
 }
 
-export class TlsConnections {
+export class TlsConnectionAcceptor {
   readonly #gate: TlsPort;
   readonly #listeners: TcpServer[] = [];
   /** Rejected plain-text connections that are not closed yet. */
   readonly #refused = new Set<Socket>();
 
   /** Wraps the server's "connection" listeners, so all of them must already be registered. */
-  constructor(server: Server, { tls, clock }: TlsConnectionsOptions) {
-    const serve = connectionHandler(server);
+  constructor(server: Server, { tls, clock }: TlsConnectionAcceptorOptions) {
+    const serve = captureConnectionListeners(server);
     const refuse = (socket: Socket): void => {
       this.#refused.add(socket);
       socket.once("close", () => this.#refused.delete(socket));
@@ -63,7 +63,7 @@ export class TlsConnections {
  * Returns a function that calls the server's current "connection" listeners, even after they have
  * been replaced.
  */
-export function connectionHandler(server: Server): (connection: ClientSocket) => void {
+export function captureConnectionListeners(server: Server): (connection: ClientSocket) => void {
   const takers = server.listeners("connection");
   return (connection) => {
     for (const take of takers) Reflect.apply(take, server, [connection]);

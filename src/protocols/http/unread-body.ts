@@ -10,7 +10,7 @@ import { Readable } from "node:stream";
 import type { IncomingMessage } from "node:http";
 import type { FastifyInstance, FastifyRequest } from "fastify";
 import type { Clock } from "../../ports/clock.ts";
-import { hasBody, isStreamed } from "./read-body.ts";
+import { hasBody, isBodyStreamedToRoute } from "./read-body.ts";
 
 /** The rest of a body is discarded up to this size, and for at most `restMsMax`. */
 const restBytesMax = 64 * 1024 * 1024;
@@ -80,6 +80,6 @@ function handleExpectContinue(server: FastifyInstance): void {
 
 function isWithinBodyLimit(request: FastifyRequest): boolean {
   const { headers, routeOptions } = request;
-  if (isStreamed(request)) return true;
+  if (isBodyStreamedToRoute(request)) return true;
   return Number(headers["content-length"] ?? 0) <= (routeOptions.bodyLimit ?? 0);
 }

@@ -5,23 +5,32 @@ import { allowReplicaSetCommandsRule } from "../../engine/auth/roles.ts";
 import { firstDenial } from "../../engine/operations/authorize.ts";
 import type { OperationDefinition, OperationScope } from "../../engine/operations/operation.ts";
 import { mqlError } from "../../mql/mql-error.ts";
-import type { CommandCall, OperationsOfCall, MongoCommand, OperationCall } from "./command.ts";
+import type {
+  CommandCall,
+  CommandOperationsResolver,
+  MongoCommand,
+  ScopedOperation,
+} from "./command.ts";
 
 /**
  * Returns the command's scope: the collection that its first argument names, or else the whole
  * database.
  */
-export function commandScope({ args }: CommandCall): OperationScope {
+export function commandTargetScope({ args }: CommandCall): OperationScope {
   const name = args.value(args.name);
   const bucket = typeof name === "string" && name !== "" ? name : undefined;
   return { namespace: args.database, bucket };
 }
 
-export function collectionOperation(operation: OperationDefinition): OperationsOfCall {
-  return (call) => [{ ...commandScope(call), operation }];
+export function declareCollectionOperation(
+  operation: OperationDefinition,
+): CommandOperationsResolver {
+  return (call) => [{ ...commandTargetScope(call), operation }];
 }
 
-export function databaseOperation(operation: OperationDefinition): OperationsOfCall {
+export function declareDatabaseOperation(
+  operation: OperationDefinition,
+): CommandOperationsResolver {
   return ({ args }) => [{ namespace: args.database, operation }];
 }
 
@@ -29,7 +38,7 @@ export function databaseOperation(operation: OperationDefinition): OperationsOfC
  * Declares an administrative command that requires the same permissions as the Redis command
  * `command`.
  */
-export function serverOperation(command: string): OperationsOfCall {
+export function declareAdminOperation(command: string): CommandOperationsResolver {
   const operation = { needs: () => [adminAccessRequest(command)], writes: () => false };
   return ({ args }) => [{ namespace: args.database, operation }];
 }
@@ -38,31 +47,31 @@ export function serverOperation(command: string): OperationsOfCall {
  * Returns the operation with `more` merged into its first access request, so that roles can
  * distinguish the command. See engine/auth/roles.ts.
  */
-export function withAccessDetails(
-  call: OperationCall,
+export function extendFirstAccessRequest(
+  call: ScopedOperation,
   more: Partial<AccessRequest>,
-): OperationCall {
+): ScopedOperation {
   const { operation } = call;
-  const needs: OperationDefinition["needs"] = (args, place) => {
-    return operation.needs(args, place).map((each, at) => (at === 0 ? { ...each, ...more } : each));
+  const needs: OperationDefinition["needs"] = (args, scope) => {
+    return operation.needs(args, scope).map((each, at) => (at === 0 ? { ...each, ...more } : each));
   };
   return { ...call, operation: { writes: operation.writes, needs } };
 }
 
-export const replicaSetOperation: OperationsOfCall = (call) => {
-  return serverOperation("info")(call).map((each) =>
-    withAccessDetails(each, { rules: [allowReplicaSetCommandsRule] }),
+export const resolveReplicaSetOperations: CommandOperationsResolver = (call) => {
+  return declareAdminOperation("info")(call).map((each) =>
+    extendFirstAccessRequest(each, { rules: [allowReplicaSetCommandsRule] }),
   );
 };
 
-export function operationsOf(
+export function resolveCommandOperations(
   call: CommandCall,
   { operations }: MongoCommand,
-): readonly OperationCall[] {
+): readonly ScopedOperation[] {
   return typeof operations === "string" ? [] : operations(call);
 }
 
-export function includesWrite(calls: readonly OperationCall[]): boolean {
+export function includesWrite(calls: readonly ScopedOperation[]): boolean {
   return calls.some(({ operation, args = [] }) => operation.writes(args));
 }
 
@@ -70,7 +79,7 @@ export function includesWrite(calls: readonly OperationCall[]): boolean {
 export function checkAccess(
   call: CommandCall,
   name: string,
-  calls: readonly OperationCall[],
+  calls: readonly ScopedOperation[],
 ): void {
   const { client, args } = call;
   const { account } = client;
@@ -83,6 +92,6 @@ export function checkAccess(
   throw mqlError("Unauthorized", text, { kind: "PERMISSION_DENIED", details });
 }
 
-function needsOf(call: OperationCall): readonly AccessRequest[] {
+function needsOf(call: ScopedOperation): readonly AccessRequest[] {
   return call.operation.needs(call.args ?? [], call);
 }

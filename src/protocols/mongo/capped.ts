@@ -23,7 +23,7 @@ export function parseCappedOptions(args: FieldReader): BsonDocument | undefined 
 }
 
 /** The limits that collMod changes. They apply from the next insert on. */
-export function changedCappedLimits(options: BucketOptions, args: FieldReader): BsonDocument {
+export function parseCappedLimitChanges(options: BucketOptions, args: FieldReader): BsonDocument {
   const size = args.count("cappedSize");
   const max = args.count("cappedMax");
   const changed = bsonDocumentFromFields({ size, max });

@@ -4,7 +4,7 @@
  */
 import type { MongoClient } from "./client.ts";
 
-export interface ClientState {
+export interface SavedClientState {
   /** The name of the authenticated user, if the client has logged in. */
   readonly user?: string | undefined;
   readonly metadata: MongoClient["metadata"];
@@ -16,7 +16,7 @@ export function saveClientState({
   userName,
   metadata,
   connection,
-}: MongoClient): ClientState {
+}: MongoClient): SavedClientState {
   return { user: hasProved ? userName : undefined, metadata, reachedAt: connection.reachedAt };
 }
 
@@ -24,7 +24,10 @@ export function saveClientState({
  * Restores a client's state, or disconnects the client if its user has since been deleted or
  * disabled.
  */
-export function restoreClientState(client: MongoClient, { user, metadata }: ClientState): void {
+export function restoreClientState(
+  client: MongoClient,
+  { user, metadata }: SavedClientState,
+): void {
   client.metadata = metadata;
   if (user === undefined) return;
   client.server.leader?.refresh("keys");

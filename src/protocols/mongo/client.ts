@@ -8,7 +8,7 @@ import type { Session } from "../../engine/sessions/session.ts";
 import type { Timer } from "../../ports/clock.ts";
 import type { InteractiveTransaction } from "../../shard/interactive.ts";
 import type { Client, UnblockReason } from "../clients.ts";
-import type { CursorWait } from "./cursors/batch-source.ts";
+import type { CursorWaitOptions } from "./cursors/batch-source.ts";
 import type { ScramConversation } from "./login/scram-conversation.ts";
 import type { MongoServer } from "./mongo-server.ts";
 import type { TopologyVersion } from "./topology.ts";
@@ -207,7 +207,7 @@ export class MongoClient implements Client {
   }
 
   /** Starts a wait for new documents of up to `ms`, which cancelWait() ends early. */
-  wait(ms: number): CursorWait {
+  wait(ms: number): CursorWaitOptions {
     this.hasWaited = true;
     const cancelled = new Promise<void>((resolve) => {
       this.cancelWait = () => resolve();

@@ -16,7 +16,7 @@ const noSignature: ReadonlyMap<string, BsonValue> = new Map<string, BsonValue>([
   ["keyId", 0n],
 ]);
 
-export function timestampOf(unixMs: number): Timestamp {
+export function timestampFromMs(unixMs: number): Timestamp {
   return new Timestamp(Math.floor(unixMs / 1000), (unixMs % 1000) + 1);
 }
 
@@ -27,7 +27,7 @@ export function timestampToMs({ seconds, increment }: Timestamp): number {
 
 type ChangeTimes = Pick<DocumentService, "startTimeOf">;
 
-export class ClusterTime {
+export class ClusterTimeTracker {
   readonly #clock: Clock;
   readonly #changes: ChangeTimes | undefined;
   /** The latest time reported so far. `#fields` caches the encoded fields for the time `#at`. */
@@ -58,7 +58,7 @@ export class ClusterTime {
     if (at === this.#at) return this.#fields;
     this.#at = at;
     this.#newest = Math.max(this.#newest, at);
-    const time = timestampOf(at);
+    const time = timestampFromMs(at);
     const clusterTime = new Map<string, BsonValue>([
       ["clusterTime", time],
       ["signature", noSignature],

@@ -9,7 +9,7 @@ import type {
   IndexInfo,
   IndexRequest,
 } from "../../engine/documents/documents-api.ts";
-import { invalidChoiceError, mqlError } from "../../mql/mql-error.ts";
+import { invalidEnumValueError, mqlError } from "../../mql/mql-error.ts";
 import { FieldReader } from "./request/fields.ts";
 
 const expiryName = "expireAfterSeconds";
@@ -55,7 +55,7 @@ function withSpan(fields: FieldReader, timeseries: BsonDocument): BsonDocument {
   if (timeseries.has("bucketMaxSpanSeconds")) return timeseries;
   const granularity = fields.text("granularity") ?? "seconds";
   const span = Object.entries(spans).find(([name]) => name === granularity)?.[1];
-  if (span === undefined) throw invalidChoiceError("create.timeseries.granularity", granularity);
+  if (span === undefined) throw invalidEnumValueError("create.timeseries.granularity", granularity);
   const added: readonly (readonly [string, BsonValue])[] = [
     ["granularity", granularity],
     ["bucketMaxSpanSeconds", span],

@@ -12,7 +12,7 @@ import { startRequestSpan } from "../../ports/trace-context.ts";
 import { endSpan } from "../../ports/tracing.ts";
 import type { MongoClient } from "./client.ts";
 import type { CommandLookup } from "./command.ts";
-import { dispatch } from "./dispatch.ts";
+import { dispatchMongoCommand } from "./dispatch.ts";
 import type { PendingReply } from "./dispatch.ts";
 import { commandNameOf } from "./wire/message.ts";
 import type { RequestMessage } from "./wire/message.ts";
@@ -31,8 +31,8 @@ const onCollection = new RegExp(
  */
 const NAME_CHARACTERS_MAX = 255;
 
-/** Calls dispatch() inside a trace span. */
-export function dispatchInSpan(
+/** Calls dispatchMongoCommand() inside a trace span. */
+export function dispatchCommandInSpan(
   client: MongoClient,
   message: RequestMessage,
   commands: CommandLookup,
@@ -51,7 +51,7 @@ export function dispatchInSpan(
   };
   const name = `${operation ?? "cronosdb"} ${collection ?? ""}`.trimEnd();
   const { span, within } = startRequestSpan(name, { attributes });
-  const reply = within(() => dispatch(client, message, commands));
+  const reply = within(() => dispatchMongoCommand(client, message, commands));
   if (!span.isRecording()) return reply;
   return andThen(reply, (made) => {
     const { document, settled, instead } = made;

@@ -38,12 +38,12 @@ export interface CommandLookup {
 }
 
 /** An operation that a command runs. */
-export interface OperationCall extends OperationScope {
+export interface ScopedOperation extends OperationScope {
   readonly operation: Pick<OperationDefinition, "needs" | "writes">;
   readonly args?: OperationArguments;
 }
 
-export type OperationsOfCall = (call: CommandCall) => readonly OperationCall[];
+export type CommandOperationsResolver = (call: CommandCall) => readonly ScopedOperation[];
 
 export interface MongoCommand {
   readonly name: string;
@@ -57,7 +57,7 @@ export interface MongoCommand {
    * Returns the operations to check permissions for. Alternatively, "login" allows every client and
    * "user" allows every logged-in user.
    */
-  readonly operations: "login" | "user" | OperationsOfCall;
+  readonly operations: "login" | "user" | CommandOperationsResolver;
   /** Whether the command is allowed in a transaction. */
   readonly inTransaction?: true;
   /** Whether the command supports the read concern "snapshot". */

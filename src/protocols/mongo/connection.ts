@@ -17,30 +17,35 @@
  */
 import type { Timer } from "../../ports/clock.ts";
 import { isTracing } from "../../ports/tracing.ts";
-import type { ConnectionHandover, ClientSocket } from "../open-port.ts";
+import type { SuspendedConnectionStore, ClientSocket } from "../open-port.ts";
 import { OutputQueue } from "../resp/output-queue.ts";
-import type { WriteScheduler } from "../resp/output-queue.ts";
-import { ServedSocket } from "../served-socket.ts";
+import type { OutputFlushScheduler } from "../resp/output-queue.ts";
+import { SuspendableSocket } from "../served-socket.ts";
 import { restoreClientState, saveClientState } from "./client-state.ts";
-import type { ClientState } from "./client-state.ts";
+import type { SavedClientState } from "./client-state.ts";
 import { MongoClient } from "./client.ts";
 import type { ClientConnection } from "./client.ts";
-import { dispatchInSpan } from "./command-spans.ts";
+import { dispatchCommandInSpan } from "./command-spans.ts";
 import type { CommandLookup } from "./command.ts";
-import { dispatch } from "./dispatch.ts";
+import { dispatchMongoCommand } from "./dispatch.ts";
 import type { PendingReply } from "./dispatch.ts";
 import type { MongoServer } from "./mongo-server.ts";
 import { encodeReply } from "./request/reply.ts";
 import { errorReply } from "./request/failure.ts";
-import { compress, compressedOpcode, decompress, shouldCompressReply } from "./wire/compression.ts";
-import { UNRESERVED_MESSAGE_BYTES_MAX } from "./wire/input-budget.ts";
 import {
-  setMoreToCome,
-  replyMessage,
-  checkSequences,
+  compressMessage,
+  compressedOpcode,
+  decompressMessage,
+  shouldCompressReply,
+} from "./wire/compression.ts";
+import { BUDGET_EXEMPT_MESSAGE_BYTES_MAX } from "./wire/input-budget.ts";
+import {
+  setMoreToComeFlag,
+  encodeReplyMessage,
+  validateDocumentSequences,
   commandNameOf,
   opcodeOf,
-  readMessage,
+  parseRequestMessage,
   requestIdOf,
   SYNC_VALIDATION_BYTES_MAX,
 } from "./wire/message.ts";
@@ -48,7 +53,7 @@ import type { RequestMessage } from "./wire/message.ts";
 import {
   MESSAGE_BYTES_MAX,
   MessageReader,
-  UNAUTHENTICATED_BYTES_MAX,
+  PRE_AUTH_MESSAGE_BYTES_MAX,
 } from "./wire/message-reader.ts";
 import { ProtocolError } from "./wire/protocol-error.ts";
 
@@ -69,9 +74,9 @@ const REFUSING_MS = 1_000;
 
 /** The dependencies that all connections of a listener share. */
 export interface MongoConnectionDependencies {
-  readonly turn: WriteScheduler;
+  readonly turn: OutputFlushScheduler;
   readonly commands: CommandLookup;
-  readonly keeper?: ConnectionHandover | undefined;
+  readonly keeper?: SuspendedConnectionStore | undefined;
 }
 
 export class MongoConnection implements ClientConnection {
@@ -82,8 +87,8 @@ export class MongoConnection implements ClientConnection {
   readonly #server: MongoServer;
   readonly #commands: CommandLookup;
   readonly #socket: ClientSocket;
-  readonly #served: ServedSocket;
-  readonly #resumed: ClientState | undefined;
+  readonly #served: SuspendableSocket;
+  readonly #resumed: SavedClientState | undefined;
   readonly #reader = new MessageReader();
   readonly #output: OutputQueue;
   /** Whether an asynchronous command is in progress. */
@@ -112,7 +117,7 @@ export class MongoConnection implements ClientConnection {
     this.#socket = socket;
     this.#output = new OutputQueue(socket, turn, {
       onRoom: () => this.#work(),
-      onEmpty: () => this.#settle(),
+      onEmpty: () => this.#closeOrLingerIfDone(),
     });
     this.client = new MongoClient(server, this);
     server.clients.add(this.client);
@@ -120,8 +125,8 @@ export class MongoConnection implements ClientConnection {
       this.#resolveClosed = resolve;
     });
     const events = { data: this.#onData, end: this.#onEnd, close: () => this.#closed() };
-    this.#served = new ServedSocket(socket, events, keeper);
-    this.#resumed = socket.clientState as ClientState | undefined;
+    this.#served = new SuspendableSocket(socket, events, keeper);
+    this.#resumed = socket.clientState as SavedClientState | undefined;
     if (this.#resumed !== undefined) restoreClientState(this.client, this.#resumed);
   }
 
@@ -131,7 +136,7 @@ export class MongoConnection implements ClientConnection {
     this.#reader.push(chunk);
     this.#work();
     const { expectedBytes } = this.#reader;
-    const isLarge = expectedBytes > UNRESERVED_MESSAGE_BYTES_MAX;
+    const isLarge = expectedBytes > BUDGET_EXEMPT_MESSAGE_BYTES_MAX;
     if (isLarge && this.#releaseMemory === undefined) this.#reserveMemory(expectedBytes);
     const isFull = this.#reader.waitingBytes > INPUT_WAITING_BYTES;
     if (isFull && !this.#canProcess) this.#socket.pause();
@@ -139,13 +144,13 @@ export class MongoConnection implements ClientConnection {
 
   /** Reserves memory for a large message, and pauses the socket until the memory is available. */
   #reserveMemory(bytes: number): void {
-    let hasRoom = false;
+    let hasCapacity = false;
     this.#releaseMemory = this.#server.inputBudget.reserve(bytes, () => {
-      hasRoom = true;
+      hasCapacity = true;
       this.#waitsForMemory = false;
       if (this.#socket.isPaused() && this.#canProcess) this.#socket.resume();
     });
-    if (hasRoom) return;
+    if (hasCapacity) return;
     this.#waitsForMemory = true;
     this.#socket.pause();
   }
@@ -196,7 +201,7 @@ export class MongoConnection implements ClientConnection {
     if (this.#served.beginHandover()) return this.closeSoon();
     this.client.isRefused = true;
     this.client.cancelWait?.("timeout");
-    if (!this.#isWorking) this.#settle();
+    if (!this.#isWorking) this.#closeOrLingerIfDone();
   }
 
   destroy(): void {
@@ -224,7 +229,7 @@ export class MongoConnection implements ClientConnection {
         }
         this.#reader.bytesMax = this.client.isLoggedIn
           ? MESSAGE_BYTES_MAX
-          : UNAUTHENTICATED_BYTES_MAX;
+          : PRE_AUTH_MESSAGE_BYTES_MAX;
         const message = this.#reader.next();
         if (message === undefined) {
           this.#isClosing = this.#inputEnded;
@@ -244,7 +249,7 @@ export class MongoConnection implements ClientConnection {
     this.#isWorking = false;
     const isRead = this.#canProcess && !this.#waitsForMemory;
     if (isRead && this.#socket.isPaused()) this.#socket.resume();
-    this.#settle();
+    this.#closeOrLingerIfDone();
   }
 
   #repeat(message: RequestMessage): void {
@@ -254,9 +259,9 @@ export class MongoConnection implements ClientConnection {
 
   async #handleCompressed(message: Buffer): Promise<void> {
     try {
-      const plain = await decompress(message, this.#reader.bytesMax);
+      const plain = await decompressMessage(message, this.#reader.bytesMax);
       if (this.#isDisconnected) return;
-      const read = readMessage(plain);
+      const read = parseRequestMessage(plain);
       const isCompressed = shouldCompressReply(message);
       if (plain.length > SYNC_VALIDATION_BYTES_MAX) await this.#handleLarge(read, isCompressed);
       else await this.#answer(read, isCompressed);
@@ -267,7 +272,7 @@ export class MongoConnection implements ClientConnection {
 
   async #handleLarge(message: RequestMessage, isCompressed: boolean): Promise<void> {
     try {
-      for (const _ of checkSequences(message)) {
+      for (const _ of validateDocumentSequences(message)) {
         await new Promise<void>((resolve) => this.#server.clock.soon(resolve));
       }
       if (!this.#isDisconnected) await this.#answer(message, isCompressed);
@@ -277,7 +282,7 @@ export class MongoConnection implements ClientConnection {
   }
 
   #handle(bytes: Buffer, isCompressed: boolean): void {
-    const message = readMessage(bytes);
+    const message = parseRequestMessage(bytes);
     if (message.allowsMore === true) this.#repeatable = bytes;
     if (this.#shouldProxy && !isHello(message)) {
       this.#wait(this.#proxyToLeader(bytes));
@@ -291,23 +296,27 @@ export class MongoConnection implements ClientConnection {
   }
 
   #answer(message: RequestMessage, isCompressed: boolean): Promise<void> | undefined {
-    const askedAt = this.#server.clock.monotonic();
+    const requestedAt = this.#server.clock.monotonic();
     this.client.hasWaited = false;
-    const reply = (isTracing() ? dispatchInSpan : dispatch)(this.client, message, this.#commands);
+    const reply = (isTracing() ? dispatchCommandInSpan : dispatchMongoCommand)(
+      this.client,
+      message,
+      this.#commands,
+    );
     const send = (made: PendingReply): Promise<void> | undefined => {
       this.client.running = undefined;
-      if (!this.client.hasWaited) this.#reportLatency(askedAt, made.settled);
+      if (!this.client.hasWaited) this.#reportLatency(requestedAt, made.settled);
       return this.#send(message, made, isCompressed);
     };
     return reply instanceof Promise ? reply.then(send) : send(reply);
   }
 
-  #reportLatency(askedAt: number, settled: Promise<void> | undefined): void {
+  #reportLatency(requestedAt: number, settled: Promise<void> | undefined): void {
     const { onAnswered, clock } = this.#server;
     if (onAnswered === undefined) return;
-    const tell = (): void => onAnswered(clock.monotonic() - askedAt);
-    if (settled === undefined) tell();
-    else settled.then(tell, tell);
+    const reportLatency = (): void => onAnswered(clock.monotonic() - requestedAt);
+    if (settled === undefined) reportLatency();
+    else settled.then(reportLatency, reportLatency);
   }
 
   #send(
@@ -320,19 +329,19 @@ export class MongoConnection implements ClientConnection {
       this.destroy();
       return undefined;
     }
-    const hasMore = this.#noteRepetition(message);
+    const hasMore = this.#recordStreamingHello(message);
     if (!message.wantsAnswer) return undefined;
-    const bytes = replyMessage(message, reply.document);
-    if (hasMore) setMoreToCome(bytes);
+    const bytes = encodeReplyMessage(message, reply.document);
+    if (hasMore) setMoreToComeFlag(bytes);
     if (isCompressed) {
-      return compress(bytes).then((compressed) => this.#add(message, reply, compressed));
+      return compressMessage(bytes).then((compressed) => this.#add(message, reply, compressed));
     }
     this.#add(message, reply, bytes);
     return undefined;
   }
 
   /** Records and returns whether the message is a streaming hello that will get another reply. */
-  #noteRepetition(message: RequestMessage): boolean {
+  #recordStreamingHello(message: RequestMessage): boolean {
     const { client } = this;
     const isAllowed = message.allowsMore === true && message.wantsAnswer;
     const hasMore = isAllowed && client.awaitedVersion !== undefined;
@@ -345,7 +354,8 @@ export class MongoConnection implements ClientConnection {
   #add(message: RequestMessage, { settled, instead }: PendingReply, bytes: Buffer): void {
     this.#server.traffic.network.bytesOut += bytes.length;
     if (settled === undefined) this.#output.add(bytes);
-    else this.#output.addWhen(settled, bytes, (error) => replyMessage(message, instead(error)));
+    else
+      this.#output.addWhen(settled, bytes, (error) => encodeReplyMessage(message, instead(error)));
   }
 
   /** Suspends command processing until `promise` settles. */
@@ -377,7 +387,7 @@ export class MongoConnection implements ClientConnection {
     } catch (error) {
       this.#isProxied = false;
       const answer = encodeReply(errorReply(error), this.#server.time.fields());
-      this.#output.add(replyMessage({ requestId: requestIdOf(bytes), isOld: false }, answer));
+      this.#output.add(encodeReplyMessage({ requestId: requestIdOf(bytes), isOld: false }, answer));
       if (this.#server.isClosing) this.closeSoon();
       return;
     }
@@ -395,7 +405,7 @@ export class MongoConnection implements ClientConnection {
     if (!this.#isClosing || this.#isBusy) this.destroy();
   }
 
-  #settle(): void {
+  #closeOrLingerIfDone(): void {
     if (this.#isClosing) return this.#endIfDone();
     const isDone = this.client.isRefused && !this.#isBusy && this.#output.empty;
     if (!isDone || this.#linger !== undefined) return;

@@ -15,29 +15,29 @@ import type { Session } from "../../engine/sessions/session.ts";
 import { mqlError } from "../../mql/mql-error.ts";
 import { andThen } from "../../engine/documents/maybe-promise.ts";
 import { popOldestMissedChangeTime } from "../../engine/documents/unseen-changes.ts";
-import { checkAccess, operationsOf, includesWrite } from "./access.ts";
-import { admitCall } from "./admit-call.ts";
+import { checkAccess, resolveCommandOperations, includesWrite } from "./access.ts";
+import { enforceCommandLimits } from "./admit-call.ts";
 import type { MongoClient } from "./client.ts";
 import type { CommandCall, CommandLookup, MongoCommand } from "./command.ts";
-import type { InjectedFailure, RetryableWrite } from "./fail-points.ts";
+import type { InjectedFailure, RetryableWriteSummary } from "./fail-points.ts";
 import type { MongoServer } from "./mongo-server.ts";
-import { MongoCommandRelay, relayOf } from "./relay.ts";
-import { encodeReply, withField } from "./request/reply.ts";
+import { MongoCommandRelay, commandRelayOfServer } from "./relay.ts";
+import { encodeReply, appendReplyField } from "./request/reply.ts";
 import type { CommandReply } from "./request/reply.ts";
-import { collectionOf, CommandArguments } from "./request/arguments.ts";
-import { checkConcerns, writeConcernError } from "./request/concerns.ts";
+import { targetCollectionName, CommandArguments } from "./request/arguments.ts";
+import { checkReadAndWriteConcerns, writeConcernError } from "./request/concerns.ts";
 import {
   errorReply,
   isInternalError,
   errorLabelsOf,
   toChangeStreamError,
-  toSnapshotError,
+  conflictToSnapshotTooOld,
 } from "./request/failure.ts";
-import type { ErrorContext } from "./request/failure.ts";
+import type { ErrorLabelContext } from "./request/failure.ts";
 import { checkDatabaseName } from "./request/names.ts";
 import { checkStableApi } from "./request/stable-api.ts";
 import type { ClientSession } from "./sessions/client-session.ts";
-import { sessionIdOf, transactionNumber } from "./sessions/session-id.ts";
+import { sessionIdOf, readTransactionNumber } from "./sessions/session-id.ts";
 import type { RequestMessage } from "./wire/message.ts";
 
 /** An encoded reply, which may have to wait for durability before it is sent. */
@@ -52,36 +52,40 @@ export interface PendingReply {
 }
 
 /** Runs a command. It never throws; errors become error replies. */
-export function dispatch(
+export function dispatchMongoCommand(
   client: MongoClient,
   message: RequestMessage,
   commands: CommandLookup,
 ): MaybePromise<PendingReply> {
-  let place: ErrorContext = {};
+  let scope: ErrorLabelContext = {};
   const fail = (error: unknown): PendingReply => {
     if (isInternalError(error)) client.server.onFault(error, client.lastCommand);
     return { document: failed(error), settled: client.session.settled(), instead: failed };
   };
   const failed = (error: unknown): Buffer => {
-    return encodeReply(errorReply(error, place), client.server.time.fields());
+    return encodeReply(errorReply(error, scope), client.server.time.fields());
   };
   try {
     const args = new CommandArguments(message);
     const command = commandFor(client, { message, args, commands });
-    place = errorContextOf(args);
+    scope = errorContextOf(args);
     if (client.isRefused) {
       const error = new CronosError("UNAVAILABLE", "This node is changing its role: try again");
       throw resumable(error, args);
     }
-    const asked = { client, args, commands };
-    const relayed = relayOf(client.server)?.forwardIfRemote(asked, command, message);
+    const unboundCall = { client, args, commands };
+    const relayed = commandRelayOfServer(client.server)?.forwardIfRemote(
+      unboundCall,
+      command,
+      message,
+    );
     if (relayed !== undefined) {
       return relayed.then(
         (document) => ({ document, settled: undefined, instead: failed }),
         (error: unknown) => fail(resumable(error, args)),
       );
     }
-    const done = begin(asked, command);
+    const done = begin(unboundCall, command);
     const reply = andThen(done, ({ document, context, isCut }) => {
       return { document, settled: context.settled(), instead: failed, isCut };
     });
@@ -92,10 +96,10 @@ export function dispatch(
 }
 
 /** Exchanges commands with the other processes that serve the same port, if there are any. */
-export function startRelay(server: MongoServer, commands: CommandLookup): void {
+export function startInterProcessRelay(server: MongoServer, commands: CommandLookup): void {
   if (server.relayLink === undefined) return;
   void new MongoCommandRelay(server, server.relayLink, async (client, message) => {
-    const { document, settled, instead } = await dispatch(client, message, commands);
+    const { document, settled, instead } = await dispatchMongoCommand(client, message, commands);
     const answer = settled?.then(() => document, instead) ?? document;
     return message.wantsAnswer ? answer : document;
   });
@@ -113,9 +117,9 @@ interface CommandOutcome {
   readonly isCut?: boolean | undefined;
 }
 
-const noErrorContext: ErrorContext = {};
+const noErrorContext: ErrorLabelContext = {};
 
-function errorContextOf(args: CommandArguments): ErrorContext {
+function errorContextOf(args: CommandArguments): ErrorLabelContext {
   if (!args.has("txnNumber")) return noErrorContext;
   const isInTransaction = args.value("autocommit") === false;
   const isEnd = args.name === "commitTransaction" || args.name === "abortTransaction";
@@ -155,49 +159,51 @@ function commandFor(
 /** A command before its engine context has been chosen. */
 type UnboundCall = Pick<CommandCall, "client" | "args" | "commands">;
 
-function begin(asked: UnboundCall, command: MongoCommand): MaybePromise<CommandOutcome> {
-  const { client, args } = asked;
+function begin(unboundCall: UnboundCall, command: MongoCommand): MaybePromise<CommandOutcome> {
+  const { client, args } = unboundCall;
   const { failPoints } = client.server;
-  if (failPoints === undefined) return start(asked, command);
+  if (failPoints === undefined) return start(unboundCall, command);
   if (failPoints.forcesTimeouts && args.has("maxTimeMS")) {
     throw mqlError("MaxTimeMSExpired", "operation exceeded time limit");
   }
   const isRetryable = command.isRetryable === true && errorContextOf(args).isRetryable === true;
-  const write = isRetryable ? retryableWriteOf(asked) : undefined;
+  const write = isRetryable ? retryableWriteOf(unboundCall) : undefined;
   const failure = failPoints.failureOf(args.name, client.metadata?.app, write);
-  return failure === undefined ? start(asked, command) : runFailing(asked, command, failure);
+  return failure === undefined
+    ? start(unboundCall, command)
+    : runWithInjectedFailure(unboundCall, command, failure);
 }
 
-function retryableWriteOf({ client, args }: UnboundCall): RetryableWrite {
-  const name = `${sessionIdOf(client, args)} ${transactionNumber(args)}`;
+function retryableWriteOf({ client, args }: UnboundCall): RetryableWriteSummary {
+  const name = `${sessionIdOf(client, args)} ${readTransactionNumber(args)}`;
   // An insert counts as one statement, because MongoDB stores its documents together.
   const list = { update: "updates", delete: "deletes" }[args.name];
   return { name, statements: list === undefined ? 1 : args.documents(list).length };
 }
 
-function start(asked: UnboundCall, command: MongoCommand): MaybePromise<CommandOutcome> {
-  const { client, args } = asked;
+function start(unboundCall: UnboundCall, command: MongoCommand): MaybePromise<CommandOutcome> {
+  const { client, args } = unboundCall;
   const last = client.session;
   const session = client.sessionFor(args.database);
   // Wait before switching sessions: until unacknowledged writes are durable, only their own session
   // sees them.
   const unseen = last === session ? undefined : last?.settled();
   if (unseen !== undefined) {
-    const goOn = (): MaybePromise<CommandOutcome> => start(asked, command);
+    const goOn = (): MaybePromise<CommandOutcome> => start(unboundCall, command);
     return unseen.then(goOn, goOn);
   }
   const context = command.operations === "login" ? session.context : bind(session, args);
   const call: CommandCall = {
     client,
     args,
-    commands: asked.commands,
+    commands: unboundCall.commands,
     context,
     transaction: undefined,
   };
   const isSnapshot = args.document("readConcern")?.get("level") === "snapshot";
   if (isSnapshot && args.flag("autocommit") !== false) return readSnapshot(call, command);
   if (!args.has("txnNumber")) return perform(call, command);
-  const number = transactionNumber(args);
+  const number = readTransactionNumber(args);
   const id = sessionIdOf(client, args);
   if (id === undefined) {
     const text = "Transaction number requires a session ID to also be specified";
@@ -220,7 +226,8 @@ function readSnapshot(call: CommandCall, command: MongoCommand): MaybePromise<Co
   // Change streams and pipelines that write need no shared snapshot, because they start from a
   // consistent state anyway.
   const isStream = changeStreamScope(args.value("pipeline") ?? null) !== undefined;
-  if (isStream || includesWrite(operationsOf(call, command))) return perform(call, command);
+  if (isStream || includesWrite(resolveCommandOperations(call, command)))
+    return perform(call, command);
   const at = args.document("readConcern")?.get("atClusterTime");
   const { snapshots, documents } = client.server;
   const { time: snapshotTime, transaction, begun } = snapshots.use(at, documents);
@@ -233,7 +240,7 @@ function readSnapshot(call: CommandCall, command: MongoCommand): MaybePromise<Co
     });
   const done = begun === undefined ? read() : begun.then(read);
   return done instanceof Promise
-    ? done.catch((error) => Promise.reject(toSnapshotError(error)))
+    ? done.catch((error) => Promise.reject(conflictToSnapshotTooOld(error)))
     : done;
 }
 
@@ -292,10 +299,10 @@ interface RetryableWriteId {
 function runRetryableWrite(
   call: CommandCall,
   command: MongoCommand,
-  place: RetryableWriteId,
+  scope: RetryableWriteId,
 ): MaybePromise<CommandOutcome> {
   const { client, args, commands, context } = call;
-  const { session, number } = place;
+  const { session, number } = scope;
   if (command.isRetryable !== true) {
     throw mqlError(
       "NotARetryableWriteCommand",
@@ -308,7 +315,7 @@ function runRetryableWrite(
   // attempt.
   const mayBeDone = session.beginWrite(number) || client.server.relayLink !== undefined;
   const { writing } = session;
-  if (writing !== undefined) return writing.then(() => runRetryableWrite(call, command, place));
+  if (writing !== undefined) return writing.then(() => runRetryableWrite(call, command, scope));
   const once = { session: session.key, number, mayBeDone };
   const onceCall = { client, args, commands, context, transaction: undefined, once };
   const done = perform(onceCall, command);
@@ -319,16 +326,16 @@ function runRetryableWrite(
 function perform(call: CommandCall, command: MongoCommand): MaybePromise<CommandOutcome> {
   const { client, args, context, transaction } = call;
   const { server } = client;
-  const operations = operationsOf(call, command);
+  const operations = resolveCommandOperations(call, command);
   const writes = includesWrite(operations);
   checkAccess(call, command.name, operations);
-  checkConcerns(args);
+  checkReadAndWriteConcerns(args);
   const { name } = command;
   const database = args.database;
-  const collection = collectionOf(args);
+  const collection = targetCollectionName(args);
   client.running = { name, database, collection, writes, since: server.clock.monotonic() };
   const { limits } = server.engine;
-  if (limits?.isOn === true) admitCall(call, { command, operations }, limits);
+  if (limits?.isOn === true) enforceCommandLimits(call, { command, operations }, limits);
   const admitted = server.clients.pause.holds(writes) ?? (writes ? context.room() : undefined);
   const isWrite = writes || command.endsTransaction === true;
   let begunAt: number | undefined;
@@ -342,10 +349,11 @@ function perform(call: CommandCall, command: MongoCommand): MaybePromise<Command
   return andThen(admitted === undefined ? run() : admitted.then(run), (fields) => {
     // As in MongoDB, a statement that fails ends its transaction.
     const hasFailed = typeof fields !== "function" && fields.has("writeErrors");
-    if (hasFailed) transaction?.abort(transactionNumber(args));
+    if (hasFailed) transaction?.abort(readTransactionNumber(args));
     const hasConcern = isWrite && args.has("writeConcern");
     const unmet = hasConcern ? writeConcernError(args, server.nodeCount) : undefined;
-    const answer = unmet === undefined ? fields : withField(fields, ["writeConcernError", unmet]);
+    const answer =
+      unmet === undefined ? fields : appendReplyField(fields, ["writeConcernError", unmet]);
     const unseenSince = popOldestMissedChangeTime(context);
     const at = isWrite ? begunAt : begunAt && Math.min(begunAt, unseenSince);
     return { document: encodeReply(answer, server.time.fields(at)), context };
@@ -365,25 +373,25 @@ function bind(session: Session, { database }: CommandArguments): SessionCallCont
 }
 
 /** Runs a command with the failure that a fail point injects. */
-async function runFailing(
-  asked: UnboundCall,
+async function runWithInjectedFailure(
+  unboundCall: UnboundCall,
   command: MongoCommand,
   failure: InjectedFailure,
 ): Promise<CommandOutcome> {
   await failure.delay;
-  const { context } = asked.client.session;
+  const { context } = unboundCall.client.session;
   if (failure.closesConnection) return { document: Buffer.alloc(0), context, isCut: true };
   if (failure.error !== undefined) throw failure.error;
-  const done = await start(asked, command);
+  const done = await start(unboundCall, command);
   if (failure.closesAfterwards === true) return { ...done, isCut: true };
   const error = failure.writeConcernError;
   if (error === undefined) return done;
   const answer = new Map([...readDocument(done.document), ["writeConcernError", error]]);
-  const place = errorContextOf(asked.args);
+  const scope = errorContextOf(unboundCall.args);
   // In a transaction, write concern errors are labelled only on commit and abort.
-  const isWithin = place.isInTransaction === true && place.isEnd !== true;
+  const isWithin = scope.isInTransaction === true && scope.isEnd !== true;
   const labels =
-    failure.labels ?? (isWithin ? [] : errorLabelsOf(Number(error.get("code")), place));
+    failure.labels ?? (isWithin ? [] : errorLabelsOf(Number(error.get("code")), scope));
   if (labels.length > 0) answer.set("errorLabels", labels);
   return { ...done, document: encodeDocument(answer) };
 }

@@ -3,10 +3,10 @@ import { test } from "node:test";
 import { bson } from "../../../test/support/mongo-fixture.ts";
 import { mongoCodeOf } from "../../mql/mql-error.ts";
 import { SimulatedClock } from "../../ports/simulated-clock.ts";
-import { FailPoints } from "./fail-points.ts";
+import { FailPointRegistry } from "./fail-points.ts";
 
-test("FailPoints: chosen commands fail as often as was asked for", () => {
-  const points = new FailPoints(new SimulatedClock());
+test("FailPointRegistry: chosen commands fail as often as was asked for", () => {
+  const points = new FailPointRegistry(new SimulatedClock());
   const data = bson({ failCommands: ["insert"], errorCode: 91, errorLabels: ["Mine"] });
   points.configure("failCommand", bson({ times: 2 }), data);
   assert.equal(points.failureOf("find", undefined), undefined);
@@ -23,16 +23,16 @@ test("FailPoints: chosen commands fail as often as was asked for", () => {
   assert.throws(() => points.configure("other", "off", undefined));
 });
 
-test("FailPoints: a failed cursor has the label that resumes change streams", () => {
-  const points = new FailPoints(new SimulatedClock());
+test("FailPointRegistry: a failed cursor has the label that resumes change streams", () => {
+  const points = new FailPointRegistry(new SimulatedClock());
   points.configure("failGetMoreAfterCursorCheckout", "alwaysOn", bson({ errorCode: 6 }));
   const { error } = points.failureOf("getMore", undefined) ?? {};
   assert.deepEqual(error?.details["errorLabels"], ["ResumableChangeStreamError"]);
   assert.equal(points.failureOf("find", undefined), undefined);
 });
 
-test("FailPoints: the connection closes before or after a retryable write is applied", () => {
-  const points = new FailPoints(new SimulatedClock());
+test("FailPointRegistry: the connection closes before or after a retryable write is applied", () => {
+  const points = new FailPointRegistry(new SimulatedClock());
   const name = "onPrimaryTransactionalWrite";
   /** Returns the outcomes of writes, each given by a name and a number of statements. */
   const fates = (...writes: readonly (readonly [string, number])[]): string => {

@@ -13,7 +13,7 @@ import { mqlError } from "../../mql/mql-error.ts";
 import type { Clock } from "../../ports/clock.ts";
 import { sleep } from "../../ports/sleep.ts";
 import { toChangeStreamError } from "./request/failure.ts";
-import { FieldReader, numberOf } from "./request/fields.ts";
+import { FieldReader, bsonToNumber } from "./request/fields.ts";
 
 const cursorPoint = "failGetMoreAfterCursorCheckout";
 const writePoint = "onPrimaryTransactionalWrite";
@@ -37,7 +37,7 @@ export interface InjectedFailure {
 }
 
 /** A retryable write command. */
-export interface RetryableWrite {
+export interface RetryableWriteSummary {
   /** An identifier that is the same for all attempts of the write. */
   readonly name: string;
   readonly statements: number;
@@ -48,7 +48,7 @@ interface Point {
    * The last retryable write that reached this fail point, with the number of its statements that
    * were applied. They cannot fail on a retry.
    */
-  passed?: RetryableWrite;
+  passed?: RetryableWriteSummary;
   /** The number of failures left to inject. */
   times: number;
   /** The number of matching commands to let through before the first failure. */
@@ -59,7 +59,7 @@ interface Point {
   readonly isOfCursors: boolean;
 }
 
-export class FailPoints {
+export class FailPointRegistry {
   readonly #clock: Clock;
   readonly #points = new Map<string, Point>();
 
@@ -69,7 +69,7 @@ export class FailPoints {
 
   /** Sets or clears a fail point. `mode` is "off", "alwaysOn", {times: n} or {skip: n}. */
   configure(name: string, mode: BsonValue | undefined, data: BsonDocument | undefined): void {
-    const isOfCursors = name === cursorPoint;
+    const isCursorFailPoint = name === cursorPoint;
     if (!names.has(name)) {
       throw mqlError("BadValue", `Fail point ${name} does not exist`);
     }
@@ -79,12 +79,12 @@ export class FailPoints {
     const fields = FieldReader.of("configureFailPoint.data", document);
     const counts = isDocument(mode) ? mode : new Map<string, BsonValue>();
     this.#points.set(name, {
-      times: numberOf(counts.get("times")) ?? Number.POSITIVE_INFINITY,
-      skip: numberOf(counts.get("skip")) ?? 0,
+      times: bsonToNumber(counts.get("times")) ?? Number.POSITIVE_INFINITY,
+      skip: bsonToNumber(counts.get("skip")) ?? 0,
       data: fields,
-      commands: new Set(isOfCursors ? ["getMore"] : (fields.array("failCommands") ?? [])),
+      commands: new Set(isCursorFailPoint ? ["getMore"] : (fields.array("failCommands") ?? [])),
       appName: fields.text("appName"),
-      isOfCursors,
+      isOfCursors: isCursorFailPoint,
     });
   }
 
@@ -94,10 +94,10 @@ export class FailPoints {
   failureOf(
     command: string,
     appName: string | undefined,
-    write?: RetryableWrite,
+    write?: RetryableWriteSummary,
   ): InjectedFailure | undefined {
-    const ofWrites = this.#points.get(writePoint);
-    const cut = write && ofWrites && failureOfWrite(ofWrites, write);
+    const writeFailPoint = this.#points.get(writePoint);
+    const cut = write && writeFailPoint && failureOfWrite(writeFailPoint, write);
     if (cut !== undefined) return cut;
     for (const point of this.#points.values()) {
       const failure = this.#failure(point, command, appName);
@@ -142,7 +142,7 @@ export class FailPoints {
  */
 function failureOfWrite(
   point: Point,
-  { name, statements }: RetryableWrite,
+  { name, statements }: RetryableWriteSummary,
 ): InjectedFailure | undefined {
   const known = point.passed?.name === name ? point.passed.statements : 0;
   const skipped = Math.min(point.skip, statements - known);

@@ -1,10 +1,10 @@
 /** The listener for MongoDB's clients: accepts connections until it is closed. */
 import { acceptConnections } from "../accept-connections.ts";
 import type { AcceptOptions, SocketListener } from "../accept-connections.ts";
-import { WriteScheduler } from "../resp/output-queue.ts";
+import { OutputFlushScheduler } from "../resp/output-queue.ts";
 import type { CommandLookup } from "./command.ts";
 import { MongoConnection } from "./connection.ts";
-import { startRelay } from "./dispatch.ts";
+import { startInterProcessRelay } from "./dispatch.ts";
 import { MongoServer } from "./mongo-server.ts";
 import type { MongoServerOptions } from "./mongo-server.ts";
 
@@ -20,12 +20,13 @@ export interface MongoListener extends SocketListener {
 export async function listenMongo(options: MongoListenOptions): Promise<MongoListener> {
   const server = new MongoServer(options);
   const { clock, commands } = options;
-  startRelay(server, commands);
-  const turn = new WriteScheduler((run) => clock.soon(run));
-  const keeper = options.openPort?.keeper;
+  startInterProcessRelay(server, commands);
+  const writeScheduler = new OutputFlushScheduler((run) => clock.soon(run));
+  const handover = options.openPort?.keeper;
   const listener = await acceptConnections(options, {
     server,
-    connect: (socket) => new MongoConnection(server, socket, { turn, commands, keeper }),
+    connect: (socket) =>
+      new MongoConnection(server, socket, { turn: writeScheduler, commands, keeper: handover }),
     drain: (each) => (server.cluster === undefined ? each.closeSoon() : each.leaveSoon()),
     refuseOverLimit: (socket) => socket.destroy(),
     // Close a plaintext connection without a reply, as MongoDB does.

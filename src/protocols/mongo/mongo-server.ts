@@ -14,17 +14,17 @@ import type { Clock } from "../../ports/clock.ts";
 import type { Random } from "../../ports/random.ts";
 import { RealRandom } from "../../ports/real-random.ts";
 import { ClientRegistry } from "../clients.ts";
-import type { LeaderRoute } from "../leader-route.ts";
-import { ClusterTime } from "./cluster-time.ts";
+import type { LeaderConnector } from "../leader-route.ts";
+import { ClusterTimeTracker } from "./cluster-time.ts";
 import { MongoCursorRegistry } from "./cursors/cursors.ts";
-import { FailPoints } from "./fail-points.ts";
-import type { RelayLink } from "./relay-link.ts";
-import { ClientSessions } from "./sessions/client-sessions.ts";
+import { FailPointRegistry } from "./fail-points.ts";
+import type { CommandRelayChannel } from "./relay-link.ts";
+import { ClientSessionRegistry } from "./sessions/client-sessions.ts";
 import type { MongoIsolation } from "./sessions/isolation.ts";
 import { SnapshotRegistry } from "./sessions/snapshots.ts";
-import { Topology } from "./topology.ts";
+import { TopologyTracker } from "./topology.ts";
 import { TrafficCounters } from "./traffic.ts";
-import type { ProcessStatus } from "./traffic.ts";
+import type { ProcessTrafficStatistics } from "./traffic.ts";
 import { InputMemoryBudget } from "./wire/input-budget.ts";
 
 /** The default maximum number of connections. Further connections are closed. */
@@ -68,11 +68,11 @@ export interface MongoServerOptions {
   /** The isolation level of transactions; "serializable" by default. */
   readonly isolation?: MongoIsolation;
   /** The route to the leader, set only on a follower. */
-  readonly leader?: LeaderRoute | undefined;
+  readonly leader?: LeaderConnector | undefined;
   /** Returns the state of the cluster. Omitted on a standalone server. */
   readonly cluster?: (() => ClusterView) | undefined;
   /** The link to the other processes that serve the same port, if there are any. */
-  readonly relayLink?: RelayLink | undefined;
+  readonly relayLink?: CommandRelayChannel | undefined;
   readonly random?: Random;
   readonly memoryBytes: () => number;
   readonly clientsMax?: number;
@@ -87,24 +87,24 @@ export class MongoServer {
   readonly publicAddress: string | undefined;
   readonly setName: string;
   readonly isolation: MongoIsolation;
-  readonly leader: LeaderRoute | undefined;
+  readonly leader: LeaderConnector | undefined;
   readonly cluster: (() => ClusterView) | undefined;
   readonly random: Random;
   readonly memoryBytes: () => number;
   readonly clientsMax: number;
-  readonly time: ClusterTime;
+  readonly time: ClusterTimeTracker;
   readonly cursors: MongoCursorRegistry;
-  readonly sessions: ClientSessions;
+  readonly sessions: ClientSessionRegistry;
   readonly snapshots: SnapshotRegistry;
-  readonly failPoints: FailPoints | undefined;
+  readonly failPoints: FailPointRegistry | undefined;
   /** The node's replica set state, or undefined on a standalone server. */
-  readonly topology: Topology | undefined;
+  readonly topology: TopologyTracker | undefined;
   readonly inputBudget = new InputMemoryBudget();
   readonly traffic = new TrafficCounters();
   readonly startedAt: number;
   /** Whether the listener is closing, in which case waiting commands reply immediately. */
   isClosing = false;
-  readonly relayLink: RelayLink | undefined;
+  readonly relayLink: CommandRelayChannel | undefined;
 
   constructor(options: MongoServerOptions) {
     const { engine, clock, random = new RealRandom(), hasFailPoints = false } = options;
@@ -122,16 +122,17 @@ export class MongoServer {
     this.leader = options.leader;
     this.cluster = options.cluster;
     this.clientsMax = options.clientsMax ?? CLIENTS_MAX;
-    this.time = new ClusterTime(clock, engine.documents);
+    this.time = new ClusterTimeTracker(clock, engine.documents);
     this.cursors = new MongoCursorRegistry(clock, random, options.relayLink?.links.own);
-    this.sessions = new ClientSessions(clock, () => engine.openSession());
+    this.sessions = new ClientSessionRegistry(clock, () => engine.openSession());
     this.snapshots = new SnapshotRegistry(this.time, () => engine.openSession());
-    this.failPoints = hasFailPoints ? new FailPoints(clock) : undefined;
+    this.failPoints = hasFailPoints ? new FailPointRegistry(clock) : undefined;
     this.startedAt = clock.now();
     const { cluster } = options;
     const own = { isFollower: options.leader !== undefined, isClosing: () => this.isClosing };
-    const isFront = (options.relayLink?.links.own ?? META_SHARD) !== META_SHARD;
-    this.topology = cluster && new Topology({ clock, random, cluster, isFront, ...own });
+    const isGateway = (options.relayLink?.links.own ?? META_SHARD) !== META_SHARD;
+    this.topology =
+      cluster && new TopologyTracker({ clock, random, cluster, isFront: isGateway, ...own });
   }
 
   get documents(): DocumentService {
@@ -140,7 +141,7 @@ export class MongoServer {
     throw mqlError("CommandNotSupported", "This database has no documents");
   }
 
-  get status(): ProcessStatus {
+  get status(): ProcessTrafficStatistics {
     const { operations, network } = this.traffic;
     const connections = this.clients.countOf("mongo");
     const available = this.clientsMax - connections;

@@ -3,7 +3,7 @@
  * because services must be registered before the processes connect to each other.
  */
 import type { ShardRpcHandlers, ShardLinkManager, ShardRpcClient } from "../../cluster/links.ts";
-import type { ProcessStatus } from "./traffic.ts";
+import type { ProcessTrafficStatistics } from "./traffic.ts";
 import type { RequestMessage } from "./wire/message.ts";
 
 export interface RelayedCommand {
@@ -13,29 +13,31 @@ export interface RelayedCommand {
   readonly message: RequestMessage;
 }
 
-export interface RelayCalls {
+export interface CommandRelayRpcMethods {
   /** Runs a command, and returns its reply once the result is durable. */
   run(command: RelayedCommand): Buffer;
   /** Cancels this client's relayed command if it is waiting for new documents. */
   cancel(client: number): void;
   interrupt(client: number): void;
   close(client: number): void;
-  status(): ProcessStatus;
+  status(): ProcessTrafficStatistics;
   /** Returns the process's operations for currentOp, limited to `user` if it is given. */
   operations(withIdle: boolean, user: string | undefined): Buffer[];
 }
 
-export class RelayLink {
+export class CommandRelayChannel {
   readonly links: ShardLinkManager;
-  readonly service: ShardRpcClient<RelayCalls>;
+  readonly service: ShardRpcClient<CommandRelayRpcMethods>;
   /** Installs the handlers. Incoming calls wait until the listener has called this. */
-  serve: (handlers: ShardRpcHandlers<RelayCalls>) => void = () => {};
+  serve: (handlers: ShardRpcHandlers<CommandRelayRpcMethods>) => void = () => {};
   readonly #running = new Map<Promise<Buffer>, readonly [process: number, client: number]>();
 
   constructor(links: ShardLinkManager) {
-    const served = new Promise<ShardRpcHandlers<RelayCalls>>((resolve) => (this.serve = resolve));
+    const served = new Promise<ShardRpcHandlers<CommandRelayRpcMethods>>(
+      (resolve) => (this.serve = resolve),
+    );
     this.links = links;
-    this.service = links.offer<RelayCalls>("mongo", {
+    this.service = links.offer<CommandRelayRpcMethods>("mongo", {
       run: async (from, command) => (await served).run(from, command),
       cancel: async (from, client) => (await served).cancel(from, client),
       interrupt: async (from, client) => (await served).interrupt(from, client),

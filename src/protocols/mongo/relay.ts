@@ -17,15 +17,15 @@ import { META_SHARD, SHARDS_MAX } from "../../cluster/slot-map.ts";
 import { connectionClosedError } from "../../engine/sessions/call-context.ts";
 import type { SessionCallContext } from "../../engine/sessions/call-context.ts";
 import { openNamespaceContext } from "../../sharding/documents/documents-host.ts";
-import { isUnlimited } from "./admit-call.ts";
+import { isExemptFromLimits } from "./admit-call.ts";
 import { MongoClient } from "./client.ts";
 import type { CommandCall, MongoCommand } from "./command.ts";
-import { localOperations } from "./commands/operations.ts";
-import { processOfCursor } from "./cursors/cursors.ts";
+import { listLocalCurrentOperations } from "./commands/operations.ts";
+import { cursorOwnerProcess } from "./cursors/cursors.ts";
 import type { MongoServer } from "./mongo-server.ts";
-import type { RelayedCommand, RelayLink } from "./relay-link.ts";
+import type { RelayedCommand, CommandRelayChannel } from "./relay-link.ts";
 import type { CommandArguments } from "./request/arguments.ts";
-import { collectionOf } from "./request/arguments.ts";
+import { targetCollectionName } from "./request/arguments.ts";
 import { checkDatabaseName } from "./request/names.ts";
 import type { RequestMessage } from "./wire/message.ts";
 
@@ -43,17 +43,17 @@ type ClientCommand = Pick<CommandCall, "client" | "args">;
 const relays = new WeakMap<MongoServer, MongoCommandRelay>();
 
 /** Returns the server's relay, or undefined if no other process serves the port. */
-export function relayOf(server: MongoServer): MongoCommandRelay | undefined {
+export function commandRelayOfServer(server: MongoServer): MongoCommandRelay | undefined {
   return server.relayLink && relays.get(server);
 }
 
 export class MongoCommandRelay {
-  readonly #link: RelayLink;
+  readonly #link: CommandRelayChannel;
   /** The clients of other processes, by process and id. */
   readonly #proxiedClients = createPerShardArray(() => new Map<number, MongoClient>());
   readonly #contextIn: (database: string) => SessionCallContext;
 
-  constructor(server: MongoServer, link: RelayLink, dispatch: Dispatch) {
+  constructor(server: MongoServer, link: CommandRelayChannel, dispatch: Dispatch) {
     this.#link = link;
     relays.set(server, this);
     this.#contextIn = memoize(DATABASES_MAX, (database) => {
@@ -66,7 +66,9 @@ export class MongoCommandRelay {
       cancel: (from, client) => this.#proxiedClients[from]?.get(client)?.cancelWait?.("timeout"),
       interrupt: (from, client) => this.#proxiedClients[from]?.get(client)?.interrupt?.(),
       operations: (_from, withIdle, user) => {
-        return localOperations(server, { withIdle, user }).map((each) => encodeDocument(each));
+        return listLocalCurrentOperations(server, { withIdle, user }).map((each) =>
+          encodeDocument(each),
+        );
       },
       status: () => server.status,
       close: (from, client) => this.#forget(from, client),
@@ -80,15 +82,15 @@ export class MongoCommandRelay {
   }
 
   forwardIfRemote(
-    asked: ClientCommand,
+    clientCommand: ClientCommand,
     command: MongoCommand,
     message: RequestMessage,
   ): Promise<Buffer> | undefined {
-    if (asked.client.isProxied || command.operations === "login") return undefined;
-    const process = this.#processOf(asked, command);
+    if (clientCommand.client.isProxied || command.operations === "login") return undefined;
+    const process = this.#processOf(clientCommand, command);
     if (process === this.#link.links.own) return undefined;
-    if (!isUnlimited(command) && command.name !== "getMore") admitConnection(asked);
-    return this.#send(process, asked, message);
+    if (!isExemptFromLimits(command) && command.name !== "getMore") admitConnection(clientCommand);
+    return this.#send(process, clientCommand, message);
   }
 
   #processOf({ client, args }: ClientCommand, { name }: MongoCommand): number {
@@ -127,7 +129,7 @@ export class MongoCommandRelay {
     if (client.hasWaited) client.cancelWait = () => service.notify(process, "cancel", id);
     const answer = this.#link.run(process, { client: id, user: account.name, ends, message });
     const { name, database } = args;
-    const collection = collectionOf(args);
+    const collection = targetCollectionName(args);
     const since = server.clock.monotonic();
     client.running = { name, database, collection, since, writes: !onlyReads.has(name) };
     client.callContext = context;
@@ -137,15 +139,15 @@ export class MongoCommandRelay {
   }
 
   #proxiedClientFor(server: MongoServer, from: number, command: RelayedCommand): MongoClient {
-    const guest = getOrCreate(must(this.#proxiedClients[from]), command.client, () => {
+    const proxiedClient = getOrCreate(must(this.#proxiedClients[from]), command.client, () => {
       const unused = { isWaiting: true, destroy: () => {}, closeSoon: () => {} };
       return new MongoClient(server, { ...command.ends, ...unused });
     });
     const account = server.engine.users.find(command.user);
-    guest.isProxied = true;
-    guest.isLoggedIn = account !== undefined;
-    if (account !== undefined) guest.account = account;
-    return guest;
+    proxiedClient.isProxied = true;
+    proxiedClient.isLoggedIn = account !== undefined;
+    if (account !== undefined) proxiedClient.account = account;
+    return proxiedClient;
   }
 
   #forget(from: number, client: number): void {
@@ -166,7 +168,7 @@ function namedProcess(name: string, args: CommandArguments): number | undefined 
   if (name === "killOp") return (args.number("op") ?? META_SHARD) % SHARDS_MAX;
   if (name !== "getMore" && name !== "killCursors") return undefined;
   const id = name === "getMore" ? args.value("getMore") : args.array("cursors")?.[0];
-  return typeof id === "bigint" ? processOfCursor(id) : undefined;
+  return typeof id === "bigint" ? cursorOwnerProcess(id) : undefined;
 }
 
 function needsMeta(args: CommandArguments): boolean {

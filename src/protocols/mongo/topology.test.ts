@@ -10,8 +10,8 @@ import { SeededRandom } from "../../ports/seeded-random.ts";
 import { SimulatedClock } from "../../ports/simulated-clock.ts";
 import { openPort } from "../open-port.ts";
 import type { PortOpener } from "../open-port.ts";
-import { Topology } from "./topology.ts";
-import { HEADER_BYTES } from "./wire/message-reader.ts";
+import { TopologyTracker } from "./topology.ts";
+import { MESSAGE_HEADER_BYTES } from "./wire/message-reader.ts";
 
 const EXHAUST_ALLOWED = 1 << 16;
 const MORE_TO_COME = 2;
@@ -22,11 +22,11 @@ function viewOf(role: NodeView["role"]): ClusterView {
   return { node: "a", leader, epoch: 1, leaseAgeMs: 0, nodes: [{ name: "a", role, ...about }] };
 }
 
-test("Topology.afterChange() waits for another version, but at most a second", async () => {
+test("TopologyTracker.afterChange() waits for another version, but at most a second", async () => {
   const clock = new SimulatedClock();
   let view = viewOf("leading");
   const parts = { clock, random: new SeededRandom(1), isFollower: false, isClosing: () => false };
-  const topology = new Topology({ ...parts, cluster: () => view });
+  const topology = new TopologyTracker({ ...parts, cluster: () => view });
   const ends: string[] = [];
   const { version } = topology;
   topology.afterChange(version, 10_000, () => ends.push("time"));
@@ -40,7 +40,10 @@ test("Topology.afterChange() waits for another version, but at most a second", a
   await clock.advance(50);
   assert.deepEqual(ends, ["foreign", "time", "change"]);
   assert.deepEqual([topology.state, topology.version.counter], ["other", version.counter + 1n]);
-  assert.equal(new Topology({ ...parts, isFollower: true, cluster: () => view }).state, "other");
+  assert.equal(
+    new TopologyTracker({ ...parts, isFollower: true, cluster: () => view }).state,
+    "other",
+  );
 });
 
 /**
@@ -69,8 +72,8 @@ test("hello streams the changes of a node to a client that allows it", async (t)
   const awaiting = { hello: 1, $db: "admin", topologyVersion, maxAwaitTimeMS: 1 };
   const next = async (): Promise<readonly unknown[]> => {
     const message = must(await socket.message());
-    const answer = readDocument(message, HEADER_BYTES + 5);
-    return [int32At(message, HEADER_BYTES), answer.get("isWritablePrimary")];
+    const answer = readDocument(message, MESSAGE_HEADER_BYTES + 5);
+    return [int32At(message, MESSAGE_HEADER_BYTES), answer.get("isWritablePrimary")];
   };
   socket.send(opMsg(awaiting));
   assert.deepEqual(await next(), [0, true]);

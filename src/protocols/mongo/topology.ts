@@ -23,7 +23,7 @@ export interface TopologyVersion {
   readonly counter: bigint;
 }
 
-export interface TopologyDependencies {
+export interface TopologyTrackerDependencies {
   readonly clock: Clock;
   readonly random: Random;
   readonly cluster: () => ClusterView;
@@ -36,8 +36,8 @@ export interface TopologyDependencies {
   readonly isClosing: () => boolean;
 }
 
-export class Topology {
-  readonly #parts: TopologyDependencies;
+export class TopologyTracker {
+  readonly #parts: TopologyTrackerDependencies;
   /**
    * The id of this listener. A node starts a new listener, with a new counter, whenever its role
    * changes.
@@ -52,7 +52,7 @@ export class Topology {
   readonly #waiting = new Map<() => void, bigint>();
   #isWatching = false;
 
-  constructor(parts: TopologyDependencies) {
+  constructor(parts: TopologyTrackerDependencies) {
     this.#parts = parts;
     const id = Buffer.from(parts.random.bytes(OBJECT_ID_BYTES));
     this.#processId = new ObjectId(id.toString("hex"));

@@ -17,10 +17,10 @@ export class TrafficCounters {
 }
 
 /** The statistics of one process, which serverStatus sums over all processes. */
-export type ProcessStatus = Pick<TrafficCounters, "operations" | "network"> & {
+export type ProcessTrafficStatistics = Pick<TrafficCounters, "operations" | "network"> & {
   readonly open: Readonly<Record<"connections" | "available" | "cursors" | "memoryBytes", number>>;
 };
 
-export function countsDocument(counts: Readonly<Record<string, number>>): BsonDocument {
+export function countersToBsonDocument(counts: Readonly<Record<string, number>>): BsonDocument {
   return new Map(Object.entries(counts).map(([name, count]) => [name, BigInt(count)]));
 }

@@ -4,8 +4,8 @@ import type { BucketInfo } from "../../engine/documents/documents-api.ts";
 import { viewDefinitionOf } from "../../engine/documents/view-definition.ts";
 import { documentOperations } from "../../engine/operations/document-operations.ts";
 import { mqlError } from "../../mql/mql-error.ts";
-import { commandScope } from "./access.ts";
-import type { CommandCall, OperationCall } from "./command.ts";
+import { commandTargetScope } from "./access.ts";
+import type { CommandCall, ScopedOperation } from "./command.ts";
 import type { FieldReader } from "./request/fields.ts";
 
 /** Returns the view's definition, or undefined if the command creates an ordinary collection. */
@@ -24,10 +24,10 @@ export function parseViewOptions(args: FieldReader): BsonDocument | undefined {
   ]);
 }
 
-export function operationsOfCreate(call: CommandCall): readonly OperationCall[] {
+export function createCommandAccessChecks(call: CommandCall): readonly ScopedOperation[] {
   const args = [call.args.value("pipeline"), call.args.value("viewOn")];
   const operation = documentOperations[typeof args[1] === "string" ? "createView" : "create"];
-  return [{ ...commandScope(call), operation, args }];
+  return [{ ...commandTargetScope(call), operation, args }];
 }
 
 export function isViewInfo({ options }: BucketInfo): boolean {

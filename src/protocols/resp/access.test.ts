@@ -5,7 +5,7 @@ import type { RespConnection } from "../../../test/support/resp-connection.ts";
 import { respDatabase } from "../../../test/support/resp-database.ts";
 import { UserPermissions, initialUserState } from "../../engine/auth/access.ts";
 import type { StoredUserState } from "../../engine/auth/access.ts";
-import { findCommandDenial } from "./access.ts";
+import { findAccountCommandDenial } from "./access.ts";
 import { commandTable } from "./commands.ts";
 
 const keyRefused =
@@ -55,7 +55,7 @@ async function checkRows(t: TestContext, prepared: readonly string[], rows: read
 const map = ["ZSET a1 x", "ZSET b1 y", "ZSET b2 z", "ZSET c1 v"];
 const noKey = "-NOPERM this user has no permissions to access one of the keys used as arguments";
 
-test("checkAccess: a range must be covered by a pattern of the form prefix*", async (t) => {
+test("checkCommandAccess: a range must be covered by a pattern of the form prefix*", async (t) => {
   const within = `${noKey}: a range must be within b* (from b to before c)`;
   const b = "*2 *2 $2 b1 $1 y *2 $2 b2 $1 z";
   await checkRows(t, map, [
@@ -79,7 +79,7 @@ test("checkAccess: a range must be covered by a pattern of the form prefix*", as
   ]);
 });
 
-test("checkAccess: selectors find no keys that may not be read", async (t) => {
+test("checkCommandAccess: selectors find no keys that may not be read", async (t) => {
   await checkRows(t, map, [
     ["+@all ~b*", "ZGETKEY b", "$2 b1"],
     ["+@all ~b*", "ZGETKEY b1 KEY_SELECTOR first_greater_than", "$2 b2"],
@@ -94,7 +94,7 @@ test("checkAccess: selectors find no keys that may not be read", async (t) => {
   ]);
 });
 
-test("checkAccess: commands that reveal anything about a key need read permission", async (t) => {
+test("checkCommandAccess: commands that reveal anything about a key need read permission", async (t) => {
   await checkRows(
     t,
     ["SET b secret", "SET a0 1"],
@@ -129,7 +129,7 @@ test("checkAccess: commands that reveal anything about a key need read permissio
   );
 });
 
-test("checkAccess: a user who may read and write may consume events", async (t) => {
+test("checkCommandAccess: a user who may read and write may consume events", async (t) => {
   const take = "EVENT.TAKE a GROUP g";
   const refused = "-NOPERM this user has no permissions to run the 'event.take' command";
   await checkRows(
@@ -149,7 +149,7 @@ test("checkAccess: a user who may read and write may consume events", async (t) 
   );
 });
 
-test("checkAccess: commands on a whole namespace need permission for that namespace", async (t) => {
+test("checkCommandAccess: commands on a whole namespace need permission for that namespace", async (t) => {
   const rules = "+@all ~* resetnamespaces ns:team";
   const about =
     "DBSIZE, FLUSHDB, RANDOMKEY, KEYS *, SCAN 0, WATCH a, MEMORY USAGE a, ZGET a, EXISTS a, " +
@@ -174,7 +174,7 @@ test("checkAccess: commands on a whole namespace need permission for that namesp
   await admin.check("DBSIZE", ":0\r\n");
 });
 
-test("checkAccess: changing a namespace needs permission for all its descendants", async (t) => {
+test("checkCommandAccess: changing a namespace needs permission for all its descendants", async (t) => {
   const paths = ["pub.secret", "mine.a", "own.x.y", "leaf", "gone.z"];
   const tree = [...paths.map((path) => `NAMESPACE CREATE ${path}`), "NAMESPACE REMOVE gone"];
   const refused = namespaceRefused.trimEnd();
@@ -195,7 +195,7 @@ test("checkAccess: changing a namespace needs permission for all its descendants
   ]);
 });
 
-test("checkAccess: a user who may read or write may select and list its namespaces", async (t) => {
+test("checkCommandAccess: a user who may read or write may select and list its namespaces", async (t) => {
   const tree = ["team1", "team2", "shop.a", "shop.b"].map((path) => `NAMESPACE CREATE ${path}`);
   const refused = namespaceRefused.trimEnd();
   const rows = ["+@read", "+@write", "+@all -@write", "+namespace"].flatMap((commands) => {
@@ -222,7 +222,7 @@ test("checkAccess: a user who may read or write may select and list its namespac
   ]);
 });
 
-test("checkAccess: BEGIN EXCLUSIVE needs a rule that allows dangerous commands", async (t) => {
+test("checkCommandAccess: BEGIN EXCLUSIVE needs a rule that allows dangerous commands", async (t) => {
   const refused = "-NOPERM this user has no permissions to run the 'begin|exclusive' command";
   const rows = [
     ["+@all", "+OK"],
@@ -252,7 +252,7 @@ test("ZWATCH reveals nothing about a key after read permission is revoked", asyn
   await bob.expect(keyRefused);
 });
 
-test("checkAccess: a user can use and refer to permitted namespaces only", async (t) => {
+test("checkCommandAccess: a user can use and refer to permitted namespaces only", async (t) => {
   const { userWith } = await users(t, ["NAMESPACE CREATE tenants.bob"]);
   const bob = await userWith("+@all ~* resetnamespaces ns:tenants.bob");
   await bob.check("PING", "+PONG\r\n");
@@ -263,7 +263,7 @@ test("checkAccess: a user can use and refer to permitted namespaces only", async
   await bob.check("NAMESPACE REMOVE tenants", namespaceRefused);
 });
 
-test("checkAccess: key rules also apply to ordered map keys and event topics", async (t) => {
+test("checkCommandAccess: key rules also apply to ordered map keys and event topics", async (t) => {
   const { userWith } = await users(t);
   const bob = await userWith("+@all ~a* %R~b*");
   await bob.check("ZSET a 1", "+OK\r\n");
@@ -293,12 +293,13 @@ function allowedCommands(state: Partial<StoredUserState>): readonly string[] {
     const word = (at: number) => (spec.keySearch !== undefined ? "1" : at === 0 ? name : "x");
     const args = Array.from({ length: count }, (_, at) => Buffer.from(word(at)));
     if (spec.name.startsWith("xread")) args.splice(0, count - 2, Buffer.from("STREAMS"));
-    if (findCommandDenial(account, { spec, args, session, events: {} }) !== undefined) return [];
+    if (findAccountCommandDenial(account, { spec, args, session, events: {} }) !== undefined)
+      return [];
     return [spec.subcommands === undefined ? spec.name : `${spec.name}|${name}`];
   });
 }
 
-test("findCommandDenial: only a few commands reach keys that the rules do not cover", () => {
+test("findAccountCommandDenial: only a few commands reach keys that the rules do not cover", () => {
   const everyKey = [{ pattern: "*", read: true, write: true }];
   const withKeys = allowedCommands({ keys: everyKey, namespaces: ["*"] });
   const withoutKeys = new Set(allowedCommands({ namespaces: ["*"] }));

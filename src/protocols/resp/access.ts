@@ -14,7 +14,7 @@ import type { Account } from "../../engine/auth/users.ts";
 import type { EncodedEventsApi } from "../../engine/events/encoded-events.ts";
 import { firstDenial } from "../../engine/operations/authorize.ts";
 import type { Session } from "../../engine/sessions/session.ts";
-import { ruleCategoriesOf } from "./categories.ts";
+import { aclRuleCategoriesOf } from "./categories.ts";
 import { formatClientInfo } from "./client-line.ts";
 import type { CommandGroup, CommandSpec, RespClient } from "./command.ts";
 import { commandKeys } from "./command-keys.ts";
@@ -47,8 +47,12 @@ const inNamespace: ReadonlySet<string> = new Set([
 ]);
 
 /** Throws NOPERM if the client's user may not run the command. */
-export function checkAccess(client: RespClient, spec: CommandSpec, args: readonly Buffer[]): void {
-  const denial = accessDenial(client, spec, args);
+export function checkCommandAccess(
+  client: RespClient,
+  spec: CommandSpec,
+  args: readonly Buffer[],
+): void {
+  const denial = findClientCommandDenial(client, spec, args);
   if (denial !== undefined) denyAccess(client, denial);
 }
 
@@ -73,14 +77,14 @@ export function denyAccess(client: RespClient, denial: AccessDenial, context?: "
 }
 
 /** Returns why the client's user may not run the command, or undefined if it is allowed. */
-export function accessDenial(
+export function findClientCommandDenial(
   client: RespClient,
   spec: CommandSpec,
   args: readonly Buffer[],
 ): AccessDenial | undefined {
   const { account, session, server } = client;
   if (account.access.isUnrestricted || spec.flags.includes("no-auth")) return undefined;
-  return findCommandDenial(account, { spec, args, session, events: server.engine.encoded });
+  return findAccountCommandDenial(account, { spec, args, session, events: server.engine.encoded });
 }
 
 /** Returns the error message of redis-server 7, followed by a hint about what is allowed. */
@@ -95,7 +99,7 @@ function denialMessage({ reason, object, hint }: AccessDenial): string {
 }
 
 /** A command to authorize, with its arguments and the session in which it would run. */
-export interface CommandAttempt {
+export interface CommandToAuthorize {
   readonly spec: CommandSpec;
   readonly args: readonly Buffer[];
   readonly session: Pick<Session, "namespaceName" | "namespacesBelow">;
@@ -103,21 +107,21 @@ export interface CommandAttempt {
 }
 
 /** Returns why the account may not run the command, or undefined if it is allowed. */
-export function findCommandDenial(
+export function findAccountCommandDenial(
   account: Account,
-  wish: CommandAttempt,
+  attempt: CommandToAuthorize,
 ): AccessDenial | undefined {
-  const { spec, args, session, events } = wish;
+  const { spec, args, session, events } = attempt;
   const topicOfDelivery = (id: string) => events.topicOfDelivery?.(id);
-  const place = { namespace: session.namespaceName, topicOfDelivery };
-  const needs = permissionsByCommand.get(spec.name.toLowerCase())?.(args, place) ?? [
-    requestFor(wish),
+  const scope = { namespace: session.namespaceName, topicOfDelivery };
+  const needs = permissionsByCommand.get(spec.name.toLowerCase())?.(args, scope) ?? [
+    requestFor(attempt),
   ];
-  return firstDenial(account, [...needs, ...additionalPermissions(wish)]);
+  return firstDenial(account, [...needs, ...additionalPermissions(attempt)]);
 }
 
 /** Returns the additional permissions for command variants that affect all users. */
-function additionalPermissions({ spec, args }: CommandAttempt): readonly AccessRequest[] {
+function additionalPermissions({ spec, args }: CommandToAuthorize): readonly AccessRequest[] {
   if (spec.name === "BEGIN" && args.length > 0) return [beginExclusiveAccessRequest];
   const changesLibraries = spec.name === "function" && spec.writes?.(args) === true;
   return changesLibraries ? [functionLibraryAccessRequest(resolveSubcommand(spec, args).name)] : [];
@@ -126,36 +130,40 @@ function additionalPermissions({ spec, args }: CommandAttempt): readonly AccessR
 /**
  * Whether ACL rules may restrict the command by its first argument. Only Redis commands allow this.
  */
-export function supportsFirstArgumentRules({ name, subcommands }: CommandSpec): boolean {
+export function supportsFirstArgumentAclRules({ name, subcommands }: CommandSpec): boolean {
   return subcommands === undefined && redisAclCategoriesByCommand.has(name);
 }
 
-function requestFor(wish: CommandAttempt): AccessRequest {
-  const { spec, args } = wish;
+function requestFor(attempt: CommandToAuthorize): AccessRequest {
+  const { spec, args } = attempt;
   const isPubSub = spec.group === "pubsub";
   const name = spec.name.toLowerCase();
-  const asked = resolveSubcommand(spec, args);
-  const writes = asked.flags.includes("write");
-  const keys = isPubSub || spec.group === "event" ? [] : commandKeys(asked, args).map(keyFromBytes);
-  const command = asked.name.toLowerCase();
+  const requestedSpec = resolveSubcommand(spec, args);
+  const writes = requestedSpec.flags.includes("write");
+  const keys =
+    isPubSub || spec.group === "event" ? [] : commandKeys(requestedSpec, args).map(keyFromBytes);
+  const command = requestedSpec.name.toLowerCase();
   return {
     command,
-    categories: ruleCategoriesOf(asked),
-    firstArgument: supportsFirstArgumentRules(spec) ? args[0]?.toString("latin1") : undefined,
+    categories: aclRuleCategoriesOf(requestedSpec),
+    firstArgument: supportsFirstArgumentAclRules(spec) ? args[0]?.toString("latin1") : undefined,
     keys: [],
-    uses: keyAccessesOfCommand({ name: command, writes, ...keyAccessOptions(name, args) }, keys),
+    uses: keyAccessesOfCommand(
+      { name: command, writes, ...parseOptionsAffectingKeyAccess(name, args) },
+      keys,
+    ),
     ranges: spec.findRange === undefined ? [] : [spec.findRange(args)],
     reads: !writes,
     writes,
     channels: isPubSub ? channelsOf(name, args) : [],
     arePatterns: name === "psubscribe",
-    ...namespacesOf(asked, wish),
+    ...namespacesOf(requestedSpec, attempt),
     ...(command === "event.unsubscribe" ? permissionsImplyingConsume : {}),
   };
 }
 
 /** Finds the options of SET and BITFIELD that decide whether the key is read or written. */
-export function keyAccessOptions(
+export function parseOptionsAffectingKeyAccess(
   name: string,
   args: readonly Buffer[],
 ): Pick<CommandAccessTraits, "getsOld" | "getsOnly"> {
@@ -172,7 +180,7 @@ function channelsOf(name: string, args: readonly Buffer[]): readonly string[] {
 
 function namespacesOf(
   { group, name }: CommandSpec,
-  { spec, args, session }: CommandAttempt,
+  { spec, args, session }: CommandToAuthorize,
 ): Pick<AccessRequest, "namespaces" | "below" | "listed" | "rules" | "inOne"> {
   if (group === "namespace") {
     const [word = "", ...paths] = args.map(String);

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { startLimitsTestServer } from "../../../test/support/limited-server.ts";
 
-test("admitCommand() counts each command of MULTI in the namespaces where it may run", async (t) => {
+test("enforceCommandLimits() counts each command of MULTI in the namespaces where it may run", async (t) => {
   const { engine, resp, limit } = await startLimitsTestServer(t);
   await engine.namespaces.create("team");
   await limit("namespaces/global", { requestsPerSecond: 9 });
@@ -17,7 +17,7 @@ test("admitCommand() counts each command of MULTI in the namespaces where it may
   );
 });
 
-test("admitLogin() rejects a connection over the limit, which then counts for no user", async (t) => {
+test("enforceUserConnectionLimit() rejects a connection over the limit, which then counts for no user", async (t) => {
   const { resp, limit, report } = await startLimitsTestServer(t);
   const first = await resp();
   const second = await resp();

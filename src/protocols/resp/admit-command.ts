@@ -8,9 +8,9 @@ import { isCronosError } from "../../base/errors.ts";
 import type { LimitEnforcer } from "../../engine/limits/limits.ts";
 import type { Session } from "../../engine/sessions/session.ts";
 import { namespaceExistsInView } from "../../models/namespaces/namespaces.ts";
-import type { CommandGroup, RespClient, SentCommand } from "./command.ts";
-import { selectedNamespace } from "./database-arguments.ts";
-import { transactionRole } from "./in-transaction.ts";
+import type { CommandGroup, RespClient, ParsedCommand } from "./command.ts";
+import { namespaceSelectedByCommand } from "./database-arguments.ts";
+import { commandBehaviorInTransaction } from "./in-transaction.ts";
 
 const freeGroups: ReadonlySet<CommandGroup> = new Set(["connection", "transactions", "session"]);
 const freeNames: ReadonlySet<string> = new Set([
@@ -44,21 +44,21 @@ const batches = new WeakMap<RespClient, object>();
  * Throws LIMIT_EXCEEDED if the command exceeds a limit. Commands queued by MULTI are admitted at
  * EXEC, as one batch.
  */
-export function admitCommand(
+export function enforceCommandLimits(
   client: RespClient,
   limits: LimitEnforcer,
-  command: SentCommand,
+  command: ParsedCommand,
 ): void {
   const { queue, session, account, slot } = client;
   const { name } = command.spec;
-  if (queue !== undefined && transactionRole(name) !== "own") return;
+  if (queue !== undefined && commandBehaviorInTransaction(name) !== "own") return;
   const { transaction } = session;
   const batch = transaction ?? queue ?? (command.spec.group === "scripting" ? {} : undefined);
   if (batch !== undefined) batches.set(client, batch);
   let current = session.namespaceName;
   let namespaces = [current];
   for (const each of queue !== undefined && name === "exec" ? queue.commands : [command]) {
-    const used = selectedNamespace(each, current);
+    const used = namespaceSelectedByCommand(each, current);
     if (used !== undefined) {
       // Count the commands after SELECT or NAMESPACE USE against both the old and the new
       // namespace. In MULTI they run even if the switch fails, and an earlier command may create
@@ -75,7 +75,11 @@ export function admitCommand(
  * Admits a script's command in the same batch as the script. Otherwise the script itself could use
  * up the last request that a rate limit allows.
  */
-export function admitInScript(client: RespClient, command: SentCommand, run: object): void {
+export function enforceScriptCommandLimits(
+  client: RespClient,
+  command: ParsedCommand,
+  run: object,
+): void {
   const {
     account,
     session,
@@ -91,7 +95,11 @@ export function admitInScript(client: RespClient, command: SentCommand, run: obj
 }
 
 /** Counts the connection against the user who has just logged in. Throws LIMIT_EXCEEDED. */
-export function admitLogin({ server: { limits }, account, slot }: RespClient): void {
+export function enforceUserConnectionLimit({
+  server: { limits },
+  account,
+  slot,
+}: RespClient): void {
   if (limits?.isOn !== true) return;
   slot.leave();
   limits.admit({ account, amounts: {}, slot });
@@ -106,7 +114,7 @@ function exists(session: Session, namespace: string): boolean {
   }
 }
 
-function amountsOf({ name, spec, args }: SentCommand) {
+function amountsOf({ name, spec, args }: ParsedCommand) {
   const bytes = args.reduce((sum, arg) => sum + arg.length, name.length);
   return { requests: 1, bytes, events: spec.name === "EVENT.PUBLISH" ? 1 : 0 };
 }

@@ -4,7 +4,7 @@
  */
 import { samplePermittedKeysAndChannels } from "../../engine/auth/example-names.ts";
 import type { Account } from "../../engine/auth/users.ts";
-import { findCommandDenial } from "./access.ts";
+import { findAccountCommandDenial } from "./access.ts";
 import type { CommandSpec } from "./command.ts";
 import { resolveSubcommand } from "./subcommands.ts";
 
@@ -26,7 +26,7 @@ export function allowedCommands(
         const word = spec.group === "namespace" ? Buffer.from(namespace) : example;
         const length = Math.abs(arity) - 1 - second.length;
         const args = [...second, ...Array.from({ length }, () => word)];
-        return findCommandDenial(account, { spec, args, session, events: {} }) === undefined;
+        return findAccountCommandDenial(account, { spec, args, session, events: {} }) === undefined;
       });
       return isAllowed ? [name.toLowerCase()] : [];
     });

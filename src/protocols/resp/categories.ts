@@ -9,7 +9,7 @@ import {
   redisAclCategoriesByCommand,
   redisAclCategories,
 } from "../../engine/operations/redis-categories.ts";
-import { subcommandSpec, helpSubcommand } from "./subcommands.ts";
+import { buildSubcommandSpec, helpSubcommand } from "./subcommands.ts";
 
 /** The categories of the command groups whose category differs from the group's name. */
 const groupCategories: Partial<Readonly<Record<CommandGroup, string>>> = {
@@ -23,7 +23,7 @@ const groupCategories: Partial<Readonly<Record<CommandGroup, string>>> = {
 const harmless = new Set(["TICK"]);
 
 /** Returns the categories without the @, in a fixed order. Subcommands are named `command|word`. */
-export function categoriesOf(spec: Omit<CommandSpec, "handler">): readonly string[] {
+export function aclCategoriesOf(spec: Omit<CommandSpec, "handler">): readonly string[] {
   const name = spec.name.toLowerCase();
   const known = redisAclCategoriesByCommand.get(name) ?? aclRulesByCommand.get(name)?.categories;
   if (known !== undefined) return known;
@@ -45,19 +45,19 @@ export function categoriesOf(spec: Omit<CommandSpec, "handler">): readonly strin
 const oldCategory = "cluster";
 
 /** Returns the categories through which ACL rules can match the command. */
-export function ruleCategoriesOf(spec: CommandSpec): readonly string[] {
-  const categories = categoriesOf(spec);
+export function aclRuleCategoriesOf(spec: CommandSpec): readonly string[] {
+  const categories = aclCategoriesOf(spec);
   return spec.group === oldCategory ? [...categories, oldCategory] : categories;
 }
 
 /** Whether `name` is a valid category in an ACL rule. */
-export function isRuleCategory(name: string, table: CommandLookup): boolean {
-  return name === oldCategory || allCategories(table).has(name);
+export function isAclRuleCategory(name: string, table: CommandLookup): boolean {
+  return name === oldCategory || allAclCategories(table).has(name);
 }
 
 /** Returns the names of all categories. */
-export function allCategories(table: CommandLookup): ReadonlySet<string> {
-  const own = commandsAndSubcommands(table).flatMap(categoriesOf);
+export function allAclCategories(table: CommandLookup): ReadonlySet<string> {
+  const own = commandsAndSubcommands(table).flatMap(aclCategoriesOf);
   return new Set([...redisAclCategories, ...observerAclCategories, ...own]);
 }
 
@@ -68,6 +68,9 @@ export function commandsAndSubcommands({
   return [...all].flatMap((spec) => {
     const { subcommands } = spec;
     if (subcommands === undefined) return [spec];
-    return [spec, ...[...subcommands, helpSubcommand].map((shape) => subcommandSpec(spec, shape))];
+    return [
+      spec,
+      ...[...subcommands, helpSubcommand].map((shape) => buildSubcommandSpec(spec, shape)),
+    ];
   });
 }

@@ -12,13 +12,13 @@ import type { CachingClient, ClientCacheTracker } from "../../engine/keys/key-tr
 import type { KeyspaceNotificationKey } from "../../engine/keys/pubsub.ts";
 import type { Client } from "../clients.ts";
 import { commandKeys } from "./command-keys.ts";
-import { isKeyGroup } from "./key-groups.ts";
+import { isKeyCommandGroup } from "./key-groups.ts";
 import type {
   CommandSpec,
   RespClient,
-  SentCommand,
+  ParsedCommand,
   ClientTrackingState,
-  TrackingOptions,
+  ClientTrackingOptions,
 } from "./command.ts";
 import { ReplyWriter } from "./reply-writer.ts";
 import type { RespVersion } from "./reply-writer.ts";
@@ -32,11 +32,11 @@ export class ClientTracking implements CachingClient, ClientTrackingState {
   isBroken = false;
   readonly #client: RespClient;
   readonly #keys: ClientCacheTracker;
-  #options: TrackingOptions;
+  #options: ClientTrackingOptions;
   #aheadCount = 0;
 
   /** Starts tracking. */
-  constructor(client: RespClient, options: TrackingOptions) {
+  constructor(client: RespClient, options: ClientTrackingOptions) {
     this.#client = client;
     this.#keys = client.server.engine.keyspaceEvents.tracking;
     this.id = this.#keys.newId();
@@ -47,12 +47,12 @@ export class ClientTracking implements CachingClient, ClientTrackingState {
     client.session.seeNewest();
   }
 
-  get options(): TrackingOptions {
+  get options(): ClientTrackingOptions {
     return this.#options;
   }
 
   /** Replaces the options, except that new prefixes are added to the existing prefixes. */
-  set options(options: TrackingOptions) {
+  set options(options: ClientTrackingOptions) {
     const { prefixes } = options;
     const before = this.#options === options ? [] : (this.#options.prefixes ?? []);
     const all = prefixes && [...new Set([...before, ...prefixes])];
@@ -79,7 +79,7 @@ export class ClientTracking implements CachingClient, ClientTrackingState {
     if (isOver) this.isChosen = false;
   }
 
-  willRun(commands: readonly SentCommand[], namespaceIds?: readonly number[]): () => void {
+  willRun(commands: readonly ParsedCommand[], namespaceIds?: readonly number[]): () => void {
     const isNew = this.#aheadCount === 0 || namespaceIds !== undefined;
     for (const [at, { spec, args }] of isNew && this.#countsReads ? commands.entries() : []) {
       this.#remember(resolveSubcommand(spec, args), args, namespaceIds?.[at]);
@@ -111,7 +111,7 @@ export class ClientTracking implements CachingClient, ClientTrackingState {
       return routing.invalidate(redirect, keys);
     }
     const target = redirect === 0 ? client : clients.get(redirect);
-    if (sendInvalidation(target, keys, redirect !== 0)) return;
+    if (sendCacheInvalidation(target, keys, redirect !== 0)) return;
     this.isBroken = true;
     if (client.version === 3) client.connection.push(brokenPush(redirect));
   }
@@ -122,7 +122,7 @@ export class ClientTracking implements CachingClient, ClientTrackingState {
   }
 
   #remember(command: CommandSpec, args: readonly Buffer[], namespaceId?: number): void {
-    const isRead = isKeyGroup(command.group) && command.flags.includes("readonly");
+    const isRead = isKeyCommandGroup(command.group) && command.flags.includes("readonly");
     // With several shards, also track a script's declared keys, because its commands may run in
     // another process.
     if (!isRead && (command.group !== "scripting" || this.#client.router === undefined)) return;
@@ -137,7 +137,7 @@ export class ClientTracking implements CachingClient, ClientTrackingState {
 }
 
 /** Sends an invalidation to `target`. Returns false if it is not a connected RESP client. */
-export function sendInvalidation(
+export function sendCacheInvalidation(
   target: Client | undefined,
   keys: readonly Key[] | undefined,
   isRedirected: boolean,

@@ -18,7 +18,7 @@ import type { Session } from "../../engine/sessions/session.ts";
 import { mayReceiveKeyNotification } from "./client-tracking.ts";
 import type {
   ClientConnection,
-  CommandQueue,
+  MultiCommandQueue,
   CommandRouter,
   CommandSpec,
   NamespacedConsumedTopic,
@@ -27,12 +27,12 @@ import type {
   RespServer,
   ClientTrackingState,
 } from "./command.ts";
-import type { CommandCounts } from "./command-stats.ts";
+import type { PerCommandCounters } from "./command-stats.ts";
 import type { RespVersion } from "./reply-writer.ts";
 import { defaultSessionAttributes } from "./session-attributes.ts";
 import type { SessionAttributes } from "./session-attributes.ts";
-import { Subscriptions } from "./subscriptions.ts";
-import type { MessageEncoder } from "./subscriptions.ts";
+import { ClientPubSubSubscriptions } from "./subscriptions.ts";
+import type { PubSubMessageEncoder } from "./subscriptions.ts";
 
 export interface ClientIdentity {
   readonly id: number;
@@ -42,7 +42,7 @@ export interface ClientIdentity {
   readonly remoteAddress: string;
   readonly localAddress: string;
   readonly connectedAt: number;
-  readonly encoder: MessageEncoder;
+  readonly encoder: PubSubMessageEncoder;
   readonly consumes?: Set<NamespacedConsumedTopic>;
 }
 
@@ -59,8 +59,8 @@ export class ConnectedClient implements RespClient {
   lastCommandAt: number;
   lastCommand: CommandSpec | undefined;
   commands = 0;
-  counts: CommandCounts;
-  ran: CommandCounts | undefined;
+  counts: PerCommandCounters;
+  ran: PerCommandCounters | undefined;
   name = "";
   libraryName = "";
   libraryVersion = "";
@@ -74,12 +74,12 @@ export class ConnectedClient implements RespClient {
   authenticated: boolean;
   account: Account;
   /** The queue of the open MULTI, if any. */
-  queue: CommandQueue | undefined;
+  queue: MultiCommandQueue | undefined;
   hasFailedBegin = false;
   isInForwardedExec = false;
   readonly attributes: SessionAttributes;
   readonly slot = new ConnectionLimitSlot();
-  readonly subscriptions: Subscriptions;
+  readonly subscriptions: ClientPubSubSubscriptions;
   readonly consumes: Set<NamespacedConsumedTopic>;
   router: CommandRouter | undefined;
   readonly protocol = "resp";
@@ -104,7 +104,7 @@ export class ConnectedClient implements RespClient {
     this.account = server.engine.users.default;
     this.authenticated = isPasswordless(this.account);
     this.#enterHomeNamespace();
-    this.subscriptions = new Subscriptions(server.engine.pubsub, (message) => {
+    this.subscriptions = new ClientPubSubSubscriptions(server.engine.pubsub, (message) => {
       const { about } = message;
       if (about !== undefined && !mayReceiveKeyNotification(this.account.access, about)) return;
       if (about !== undefined && this.#isForeignDatabase(about.namespace)) return;

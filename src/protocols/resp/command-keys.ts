@@ -26,7 +26,7 @@ export function commandKeys(spec: CommandSpec, args: readonly Buffer[]): readonl
  * position of `numkeys`, where the command name is 0. `others` are the indexes in `args` of
  * additional keys, which are listed first.
  */
-export function numKeysSpec(index: number, others: readonly number[] = []) {
+export function keySpecForNumKeysArgument(index: number, others: readonly number[] = []) {
   return {
     findKeys: (args: readonly Buffer[]): readonly number[] => {
       const text = args[index - 1];
@@ -44,7 +44,10 @@ export function numKeysSpec(index: number, others: readonly number[] = []) {
 /**
  * Counts the keys, fields or other repeated items of a command. Its shortest form counts as one.
  */
-export function countItems({ arity, keys, itemArguments }: CommandSpec, args: number): number {
+export function countRepeatedArguments(
+  { arity, keys, itemArguments }: CommandSpec,
+  args: number,
+): number {
   const further = args + 1 - Math.max(Math.abs(arity), 2);
   return 1 + Math.ceil(further / (itemArguments ?? Math.max(keys?.step ?? 1, 1)));
 }

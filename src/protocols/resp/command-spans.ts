@@ -10,8 +10,8 @@ import { startRequestSpan } from "../../ports/trace-context.ts";
 import type { TraceCarrier } from "../../ports/trace-context.ts";
 import { endSpan, errorTypeOf, spanTimestampNow } from "../../ports/tracing.ts";
 import type { RespClient } from "./command.ts";
-import { dispatch } from "./dispatch.ts";
-import type { Request } from "./dispatch.ts";
+import { dispatchRespCommand } from "./dispatch.ts";
+import type { RespRequest } from "./dispatch.ts";
 import type { ReplyWriter } from "./reply-writer.ts";
 import { resolveSubcommand } from "./subcommands.ts";
 
@@ -45,7 +45,7 @@ export class CommandTracer {
   }
 
   /** Dispatches a request inside a new span. */
-  dispatch(client: RespClient, request: Request): void | Promise<void> {
+  dispatch(client: RespClient, request: RespRequest): void | Promise<void> {
     const { spec, args } = request;
     // The name of an unknown command is not recorded, because it may be a mistyped password.
     const operation = spec && resolveSubcommand(spec, args).name.toUpperCase().replace("|", " ");
@@ -55,7 +55,7 @@ export class CommandTracer {
     this.#heldSince = this.#errorType = undefined;
     // Skip the remaining tracing work if the span is not sampled, as most are not. It would
     // noticeably slow down a SET.
-    if (!span.isRecording()) return dispatch(client, request, this.#reply);
+    if (!span.isRecording()) return dispatchRespCommand(client, request, this.#reply);
     span.setAttributes({
       "db.system.name": "cronosdb",
       "db.operation.name": operation,
@@ -63,7 +63,7 @@ export class CommandTracer {
       "network.protocol.name": "resp",
       "client.address": client.remoteAddress.replace(/:\d+$/, ""),
     });
-    const running = within(() => dispatch(client, request, this.#reply));
+    const running = within(() => dispatchRespCommand(client, request, this.#reply));
     const done = (): void => void this.#done.push({ span, errorType: this.#errorType });
     return running === undefined ? done() : running.then(done);
   }

@@ -18,7 +18,7 @@ const PER_DOUBLING = 8;
 const FIRST_DOUBLING = -3;
 const BUCKETS = PER_DOUBLING * 27;
 
-export class CommandCounts {
+export class PerCommandCounters {
   /** The name of the command, or `command|word` for a subcommand. */
   readonly name: string;
   calls = 0;
@@ -101,18 +101,18 @@ export class CommandStats {
   keepsHistograms = true;
   percentiles: readonly number[] = [50, 99, 99.9];
   errorReplies = 0;
-  readonly #commands = new Map<string, CommandCounts>();
+  readonly #commands = new Map<string, PerCommandCounters>();
   readonly #errors = new Map<string, number>();
 
   /** Returns the counters of a command. Callers may cache the object, even across reset(). */
-  countsFor(name: string): CommandCounts {
+  countsFor(name: string): PerCommandCounters {
     let counts = this.#commands.get(name);
-    if (counts === undefined) this.#commands.set(name, (counts = new CommandCounts(name)));
+    if (counts === undefined) this.#commands.set(name, (counts = new PerCommandCounters(name)));
     return counts;
   }
 
   /** The counters of all commands that were received since startup or the last reset. */
-  get commands(): readonly CommandCounts[] {
+  get commands(): readonly PerCommandCounters[] {
     return [...this.#commands.values()].filter(({ calls, rejected }) => calls + rejected > 0);
   }
 

@@ -26,7 +26,7 @@ export class CommandTable implements CommandLookup {
 
   /** The number of names, aliases included. */
   get size(): number {
-    return this.#specs.flatMap(withAlias).length;
+    return this.#specs.flatMap(expandCommandAlias).length;
   }
 
   find(name: Buffer): CommandSpec | undefined {
@@ -49,7 +49,7 @@ export class CommandTable implements CommandLookup {
 /**
  * Returns the command and, if it has an alias, a copy under that name. Command listings use this.
  */
-export function withAlias(spec: CommandSpec): readonly CommandSpec[] {
+export function expandCommandAlias(spec: CommandSpec): readonly CommandSpec[] {
   return spec.alias === undefined ? [spec] : [spec, { ...spec, name: spec.alias }];
 }
 

@@ -3,9 +3,9 @@
  * slow log, and the latency from request to reply for the metrics. It reads the clock as rarely as
  * possible, by using the end of one command as the start of the next.
  */
-import type { CommandSpec, RespClient, RespServer, SentCommand } from "./command.ts";
-import type { Request } from "./dispatch.ts";
-import { recordCommandDuration, TIMING_SAMPLE_INTERVAL } from "./run-command.ts";
+import type { CommandSpec, RespClient, RespServer, ParsedCommand } from "./command.ts";
+import type { RespRequest } from "./dispatch.ts";
+import { recordCommandDuration, COMMANDS_PER_TIMING_SAMPLE } from "./run-command.ts";
 
 export class CommandTimer {
   readonly #server: RespServer;
@@ -37,7 +37,7 @@ export class CommandTimer {
   }
 
   /** Records the duration of a command that has just finished. */
-  stop(client: RespClient, request: Request, startedAt: number): void {
+  stop(client: RespClient, request: RespRequest, startedAt: number): void {
     this.#lastReading = this.#server.clock.monotonic();
     // Unknown commands are not logged, because they may be mistyped passwords.
     if (isKnown(request)) recordCommandDuration(client, request, this.#lastReading - startedAt);
@@ -76,11 +76,11 @@ export class CommandTimer {
     // The first command of a chunk is always timed, because its start time is already known.
     if (this.#lastReading === this.#receivedAt || spec?.flags.includes("fast") !== true)
       return true;
-    this.#untimed = (this.#untimed + 1) % TIMING_SAMPLE_INTERVAL;
+    this.#untimed = (this.#untimed + 1) % COMMANDS_PER_TIMING_SAMPLE;
     return this.#untimed === 0 || this.#server.clients.timesAll;
   }
 }
 
-function isKnown(request: Request): request is Request & SentCommand {
+function isKnown(request: RespRequest): request is RespRequest & ParsedCommand {
   return request.spec !== undefined;
 }

@@ -1,14 +1,14 @@
 /** Determines whether a command writes, and whether it must wait before it starts. */
-import type { RespClient, SentCommand } from "./command.ts";
+import type { RespClient, ParsedCommand } from "./command.ts";
 import { resolveSubcommand } from "./subcommands.ts";
 
-type Command = Omit<SentCommand, "name">;
+type Command = Omit<ParsedCommand, "name">;
 
 /** The commands that write or publish although they lack the "write" flag. */
 const writing = new Set(["COMMIT", "publish", "spublish"]);
 
 /** Whether the command may write or publish, so that CLIENT PAUSE WRITE delays it. */
-export function mayWrite({ spec, args }: Command): boolean {
+export function mayWriteOrPublish({ spec, args }: Command): boolean {
   const { flags, name } = resolveSubcommand(spec, args);
   return flags.includes("write") || writing.has(name) || spec.writes?.(args) === true;
 }
@@ -17,25 +17,29 @@ export function mayWrite({ spec, args }: Command): boolean {
  * Waits until CLIENT PAUSE has ended and the log has capacity. Returns undefined if the command can
  * start now.
  */
-export function waitForAdmission(client: RespClient, command: Command): Promise<void> | undefined {
+export function waitUntilCommandMayStart(
+  client: RespClient,
+  command: Command,
+): Promise<void> | undefined {
   const { spec } = command;
   const { pause } = client.server.clients;
   // CLIENT never waits, so that the pause can be ended.
   if (pause.isOn && spec.name !== "client") {
-    const writes = spec.name === "exec" ? client.queue?.mayWrite === true : mayWrite(command);
+    const writes =
+      spec.name === "exec" ? client.queue?.mayWrite === true : mayWriteOrPublish(command);
     const held = pause.holds(writes);
-    if (held !== undefined) return held.then(() => waitForAdmission(client, command));
+    if (held !== undefined) return held.then(() => waitUntilCommandMayStart(client, command));
   }
-  return needsWriteCapacity(command) ? client.session.room() : undefined;
+  return isSubjectToWriteBackpressure(command) ? client.session.room() : undefined;
 }
 
 /** Whether the command must wait for exclusive transactions and for capacity in the log. */
-export function needsWriteCapacity({ spec, args }: Command): boolean {
+export function isSubjectToWriteBackpressure({ spec, args }: Command): boolean {
   return spec.flags.includes("write") || spec.name === "exec" || spec.writes?.(args) === true;
 }
 
 /** Waits until a cursor may continue its write. Returns undefined if it may continue now. */
-export function waitForWriteAdmission({ server, session }: RespClient): Promise<void> | undefined {
+export function waitUntilWritesAllowed({ server, session }: RespClient): Promise<void> | undefined {
   if (session.isAtomic) return undefined;
   return server.clients.pause.holds(true) ?? session.room();
 }

@@ -24,13 +24,13 @@ import type { Session, TransactionControl } from "../../engine/sessions/session.
 import type { Shards } from "../../sharding/shards.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Transaction } from "../../shard/transaction.ts";
-import type { LeaderRoute } from "../leader-route.ts";
-import type { Client, ClientRegistry, ConsumedTopic, UnblockReason } from "../clients.ts";
-import type { CommandCounts } from "./command-stats.ts";
-import type { KeyGroup } from "./key-groups.ts";
+import type { LeaderConnector } from "../leader-route.ts";
+import type { Client, ClientRegistry, ClientSubscriptionInfo, UnblockReason } from "../clients.ts";
+import type { PerCommandCounters } from "./command-stats.ts";
+import type { KeyCommandGroup } from "./key-groups.ts";
 import type { ReplyValue, ReplyWriter, RespVersion } from "./reply-writer.ts";
 import type { SessionAttributes } from "./session-attributes.ts";
-import type { Subscriptions } from "./subscriptions.ts";
+import type { ClientPubSubSubscriptions } from "./subscriptions.ts";
 import type { CommandItemLimitOptions } from "../../engine/operations/item-limit.ts";
 
 /**
@@ -73,7 +73,7 @@ export interface KeyPositions {
 }
 
 /** The parts `begin_search` and `find_keys` of a key specification of Redis 7. */
-export interface KeySearch {
+export interface KeySearchSpec {
   readonly begin: ReplyValue;
   readonly find: ReplyValue;
 }
@@ -82,7 +82,7 @@ export type CommandGroup =
   | "connection"
   | "server"
   | "pubsub"
-  | KeyGroup
+  | KeyCommandGroup
   | "transactions"
   | "scripting"
   | "zmap"
@@ -93,7 +93,7 @@ export type CommandGroup =
   | "cluster";
 
 /** The description of a subcommand, for COMMAND. */
-export interface SubcommandShape {
+export interface SubcommandMetadata {
   /** The name, in lower case. */
   readonly name: string;
   /** The number of arguments, including command and subcommand. A negative value is a minimum. */
@@ -125,7 +125,7 @@ export interface CommandSpec {
   /** Whether the command reads keys that are not among its arguments. */
   readonly readsOtherKeys?: (args: readonly Buffer[]) => boolean;
   /** How COMMAND describes the keys of findKeys() that `keys` does not cover. */
-  readonly keySearch?: KeySearch;
+  readonly keySearch?: KeySearchSpec;
   /** Returns the second numbered database that the command uses. Throws for invalid arguments. */
   readonly findDatabase?: (args: readonly Buffer[]) => number | undefined;
   /** Returns the range of keys that a range command may read or change. */
@@ -135,22 +135,22 @@ export interface CommandSpec {
   readonly since: string;
   readonly summary: string;
   /** The subcommands, excluding HELP. */
-  readonly subcommands?: readonly SubcommandShape[];
+  readonly subcommands?: readonly SubcommandMetadata[];
   /** Returns a promise to await before the handler is called, or MULTI queues the command. */
   readonly prepare?: (client: RespClient, args: readonly Buffer[]) => Promise<void> | undefined;
   readonly handler: CommandHandler;
 }
 
 /** A command as the client sent it. */
-export interface SentCommand {
+export interface ParsedCommand {
   readonly name: Buffer;
   readonly spec: CommandSpec;
   readonly args: readonly Buffer[];
 }
 
 /** A command together with its statistics counters. */
-export interface CommandWithStats extends SentCommand {
-  readonly counts: CommandCounts;
+export interface CommandWithStats extends ParsedCommand {
+  readonly counts: PerCommandCounters;
   readonly isOfScript?: boolean;
   /** Replaces the command's handler when the command runs across shards. */
   readonly run?: () => void | Promise<void>;
@@ -179,7 +179,7 @@ export interface CommandRouter {
    */
   deferMessage?(bytes: number, send: () => void): boolean;
   /** Throws if the command cannot be queued in MULTI. */
-  checkQueued?(command: SentCommand): void;
+  checkQueued?(command: ParsedCommand): void;
   readonly transactions?: TransactionControl;
   readonly watchedCount?: number;
   unwatch?(): void;
@@ -187,17 +187,17 @@ export interface CommandRouter {
 }
 
 /** The address of a shard for Redis Cluster clients. `host` is omitted for this machine. */
-export interface ShardPort {
+export interface ShardClientAddress {
   readonly host?: string | undefined;
   readonly port: number;
 }
 
 /** The routing services that a listener needs in a sharded database. */
-export interface RespRouting {
+export interface RespRoutingServices {
   readonly shards: Pick<Shards, "links" | "routes">;
   routerFor(client: RespClient): CommandRouter;
   /** Returns the address of a shard for Redis Cluster clients. */
-  portOf(shard: number): ShardPort | undefined;
+  portOf(shard: number): ShardClientAddress | undefined;
   /** Whether the client id belongs to another process. */
   isRemoteClient(id: number): boolean;
   /** Sends a cache invalidation to a client of another process. */
@@ -205,8 +205,8 @@ export interface RespRouting {
 }
 
 /** Serves the stale reads of READONLY clients from this node's replicas, in a sharded cluster. */
-export interface RespStaleReads {
-  accepts(client: RespClient, command: Omit<SentCommand, "name">): boolean;
+export interface StaleReadHandler {
+  accepts(client: RespClient, command: Omit<ParsedCommand, "name">): boolean;
   /** Runs a command as a stale read if accepts() accepts it, and normally otherwise. */
   run: (client: RespClient, ...rest: Parameters<CommandRouter["run"]>) => void | Promise<void>;
 }
@@ -279,11 +279,11 @@ export interface RespServer {
   /** The name of this node. */
   readonly nodeName: string;
   /** The route to the leader. It is set only on a follower. */
-  readonly leader?: LeaderRoute | undefined;
+  readonly leader?: LeaderConnector | undefined;
   /** Returns the state of the cluster. It is set only on a cluster node. */
   readonly cluster?: (() => ClusterView) | undefined;
-  readonly routing: RespRouting | undefined;
-  readonly oldReads?: RespStaleReads | undefined;
+  readonly routing: RespRoutingServices | undefined;
+  readonly oldReads?: StaleReadHandler | undefined;
   /** Whether this listener serves a single shard, and redirects Redis Cluster clients to others. */
   readonly redirects: boolean;
   /** The log of denied requests. */
@@ -308,13 +308,13 @@ export interface RespServer {
 }
 
 /** The queue that collects commands between MULTI and EXEC. */
-export interface CommandQueue {
+export interface MultiCommandQueue {
   /**
    * Queues or rejects the command and writes the reply. Returns false if it must run now instead.
    */
   take(request: CommandWithStats, reply: ReplyWriter): boolean;
   /** The queued commands. */
-  readonly commands: readonly SentCommand[];
+  readonly commands: readonly ParsedCommand[];
   /** Whether any queued command writes or publishes. */
   readonly mayWrite: boolean;
   /** Records that a command was rejected before queueing, for example for wrong arity. */
@@ -327,7 +327,7 @@ export interface CommandQueue {
 export type ReplyMode = "on" | "off" | "skip-next" | "skip-this";
 
 /** The options of CLIENT TRACKING. */
-export interface TrackingOptions {
+export interface ClientTrackingOptions {
   /** The id of the client that receives the invalidations, or 0 for the tracking client itself. */
   readonly redirect: number;
   /** The key prefixes of BCAST mode. If omitted, the keys that the client has read are tracked. */
@@ -340,7 +340,7 @@ export interface TrackingOptions {
 
 /** The CLIENT TRACKING state of a client, which is notified of the keys to drop from its cache. */
 export interface ClientTrackingState {
-  options: TrackingOptions;
+  options: ClientTrackingOptions;
   /** Whether CLIENT CACHING was called for the next command. */
   isChosen: boolean;
   /** Whether the REDIRECT target has disconnected. */
@@ -351,7 +351,7 @@ export interface ClientTrackingState {
    * Records the keys of routed commands before they run, because another shard may change the keys
    * before the reply arrives. Returns a function to call when the commands have completed.
    */
-  willRun(commands: readonly SentCommand[], namespaceIds?: readonly number[]): () => void;
+  willRun(commands: readonly ParsedCommand[], namespaceIds?: readonly number[]): () => void;
   /**
    * Invalidates keys that this client has written. The regular invalidations may be delayed, and
    * the client must not read the old values from its cache meanwhile.
@@ -402,7 +402,7 @@ export interface ClientConnection {
 }
 
 /** A topic that a client consumes, together with the topic's namespace. */
-export interface NamespacedConsumedTopic extends ConsumedTopic {
+export interface NamespacedConsumedTopic extends ClientSubscriptionInfo {
   readonly namespace: string;
 }
 
@@ -419,9 +419,9 @@ export interface RespClient extends Client {
   /** The number of commands that the client has run. */
   commands: number;
   /** The statistics counters of the last accepted command. */
-  counts: CommandCounts;
+  counts: PerCommandCounters;
   /** The counters of the last executed command. This is cleared once its duration is recorded. */
-  ran: CommandCounts | undefined;
+  ran: PerCommandCounters | undefined;
   name: string;
   libraryName: string;
   libraryVersion: string;
@@ -440,14 +440,14 @@ export interface RespClient extends Client {
   /** The client's user; before it has authenticated, the default user. */
   readonly account: Account;
   readonly slot: ConnectionLimitSlot;
-  readonly subscriptions: Subscriptions;
+  readonly subscriptions: ClientPubSubSubscriptions;
   /** The topics that the client is consuming, through EVENT.TAKE or a subscription. */
   readonly consumes: Set<NamespacedConsumedTopic>;
   readonly attributes: SessionAttributes;
   tracking: ClientTrackingState | undefined;
   router: CommandRouter | undefined;
   /** The queue of the open MULTI, if any. */
-  queue: CommandQueue | undefined;
+  queue: MultiCommandQueue | undefined;
   /**
    * Whether the last BEGIN failed. Data commands are then rejected until BEGIN, COMMIT or ROLLBACK,
    * because they would commit individually.

@@ -5,7 +5,7 @@ import { bitCommands } from "./commands/bits.ts";
 import { bucketCommands } from "./commands/buckets.ts";
 import { clientCommands } from "./commands/client.ts";
 import { clusterCommands } from "./commands/cluster.ts";
-import { commandCommands } from "./commands/command.ts";
+import { commandIntrospectionCommands } from "./commands/command.ts";
 import { configCommands } from "./commands/config.ts";
 import { connectionCommands } from "./commands/connection.ts";
 import { consumerCommands } from "./commands/consumers.ts";
@@ -13,17 +13,17 @@ import { databaseCommands } from "./commands/databases.ts";
 import { diagnosticCommands } from "./commands/diagnostics.ts";
 import { dumpCommands } from "./commands/dump.ts";
 import { eventCommands } from "./commands/events.ts";
-import { genericCommands } from "./commands/generic.ts";
+import { genericKeyCommands } from "./commands/generic.ts";
 import { hashCommands } from "./commands/hashes.ts";
 import { hyperLogLogCommands } from "./commands/hyperloglog.ts";
 import { infoCommands } from "./commands/info.ts";
 import { keyspaceCommands } from "./commands/keyspace.ts";
-import { krAdminCommands } from "./commands/kr-admin.ts";
+import { kronotopAdminCommands } from "./commands/kr-admin.ts";
 import { listPopCommands } from "./commands/list-pops.ts";
 import { listCommands } from "./commands/lists.ts";
 import { namespaceCommands } from "./commands/namespace.ts";
 import { pubsubCommands } from "./commands/pubsub.ts";
-import { resultCommands } from "./commands/results.ts";
+import { eventResultCommands } from "./commands/results.ts";
 import { scanCommands } from "./commands/scan.ts";
 import { functionCommands } from "./commands/functions.ts";
 import { scriptCommands } from "./commands/scripts.ts";
@@ -32,17 +32,17 @@ import { serverCommands } from "./commands/server.ts";
 import { sessionCommands } from "./commands/session.ts";
 import { setCommands } from "./commands/sets.ts";
 import { sortCommands } from "./commands/sort.ts";
-import { sortedCombineCommands } from "./commands/sorted/combine.ts";
-import { sortedMemberCommands } from "./commands/sorted/members.ts";
-import { sortedPopCommands } from "./commands/sorted/pops.ts";
-import { sortedRangeCommands } from "./commands/sorted/ranges.ts";
+import { sortedSetCombineCommands } from "./commands/sorted/combine.ts";
+import { sortedSetMemberCommands } from "./commands/sorted/members.ts";
+import { sortedSetPopCommands } from "./commands/sorted/pops.ts";
+import { sortedSetRangeCommands } from "./commands/sorted/ranges.ts";
 import { streamEntryCommands } from "./commands/streams/entries.ts";
 import { streamGroupCommands } from "./commands/streams/groups.ts";
 import { streamInfoCommands } from "./commands/streams/info.ts";
 import { streamPendingCommands } from "./commands/streams/pending.ts";
 import { streamReadCommands } from "./commands/streams/reads.ts";
 import { stringCommands } from "./commands/strings.ts";
-import { takeCommands } from "./commands/take.ts";
+import { eventTakeCommands } from "./commands/take.ts";
 import { transactionCommands } from "./commands/transactions.ts";
 import { maintenanceCommands } from "./commands/maintenance.ts";
 import { zmapCommands } from "./commands/zmap.ts";
@@ -55,9 +55,9 @@ const adminFamilies = [
   clientCommands,
   aclCommands,
   clusterCommands,
-  krAdminCommands,
+  kronotopAdminCommands,
   serverCommands,
-  commandCommands,
+  commandIntrospectionCommands,
   configCommands,
   infoCommands,
   maintenanceCommands,
@@ -79,7 +79,7 @@ export const commandTable = new CommandTable([
   sessionCommands,
   keyspaceCommands,
   databaseCommands,
-  genericCommands,
+  genericKeyCommands,
   scanCommands,
   stringCommands,
   bitCommands,
@@ -95,17 +95,17 @@ export const commandTable = new CommandTable([
   listPopCommands,
   hashCommands,
   setCommands,
-  sortedMemberCommands,
-  sortedRangeCommands,
-  sortedPopCommands,
-  sortedCombineCommands,
+  sortedSetMemberCommands,
+  sortedSetRangeCommands,
+  sortedSetPopCommands,
+  sortedSetCombineCommands,
   transactionCommands,
   scriptCommands,
   functionCommands,
   eventCommands,
   consumerCommands,
-  takeCommands,
-  resultCommands,
+  eventTakeCommands,
+  eventResultCommands,
   seriesCommands,
   namespaceCommands,
   mapCommands,

@@ -17,27 +17,32 @@
  * replies (OUTPUT_WAITING_BYTES) and unread pushes (PUSH_BYTES_MAX).
  */
 import { isTracing } from "../../ports/tracing.ts";
-import type { ConnectionHandover, ClientSocket } from "../open-port.ts";
-import { ServedSocket } from "../served-socket.ts";
+import type { SuspendedConnectionStore, ClientSocket } from "../open-port.ts";
+import { SuspendableSocket } from "../served-socket.ts";
 import { useSharedReadBuffer } from "../shared-read-buffer.ts";
 import { restoreClientState, saveClientState } from "./client-state.ts";
 import { ConnectedClient } from "./client.ts";
 import { CommandTracer } from "./command-spans.ts";
 import { CommandTimer } from "./command-timer.ts";
-import { waitForAdmission as admissionOf } from "./command-writes.ts";
+import { waitUntilCommandMayStart as admissionOf } from "./command-writes.ts";
 import type { ClientConnection, CommandSpec, ReplyPlaceholder } from "./command.ts";
-import { dispatch, willBeRejected } from "./dispatch.ts";
-import type { Request } from "./dispatch.ts";
+import { dispatchRespCommand, willCommandBeRejected } from "./dispatch.ts";
+import type { RespRequest } from "./dispatch.ts";
 import { looksLikeHttp } from "./http-request.ts";
 import { LeaderForwarder } from "./leader-forwarder.ts";
 import { LingeringClose } from "./lingering-close.ts";
 import { OutputQueue } from "./output-queue.ts";
-import type { WriteScheduler } from "./output-queue.ts";
-import { ProtocolError, RequestParser, requestLimits, unauthenticatedLimits } from "./parser.ts";
-import { errorText } from "./reply-error.ts";
+import type { OutputFlushScheduler } from "./output-queue.ts";
+import {
+  ProtocolError,
+  RequestParser,
+  defaultRequestLimits,
+  unauthenticatedRequestLimits,
+} from "./parser.ts";
+import { errorReplyText } from "./reply-error.ts";
 import { ReplyWriter } from "./reply-writer.ts";
-import type { ReplySlab } from "./reply-writer.ts";
-import type { ListeningServer } from "./resp-server.ts";
+import type { SharedReplyBuffer } from "./reply-writer.ts";
+import type { RespServerState } from "./resp-server.ts";
 
 /** While a command waits, the socket is paused above this many bytes of pending requests. */
 const INPUT_WAITING_BYTES = 1024 * 1024;
@@ -49,10 +54,10 @@ const OUTPUT_WAITING_BYTES = 4 * 1024 * 1024;
 const PUSH_BYTES_MAX = 32 * 1024 * 1024;
 
 /** The output resources that all connections of a listener share. */
-export interface SharedOutput {
-  readonly slab: ReplySlab;
-  readonly turn: WriteScheduler;
-  readonly keeper?: ConnectionHandover | undefined;
+export interface SharedOutputResources {
+  readonly slab: SharedReplyBuffer;
+  readonly turn: OutputFlushScheduler;
+  readonly keeper?: SuspendedConnectionStore | undefined;
 }
 
 export class RespServerConnection implements ClientConnection {
@@ -62,9 +67,9 @@ export class RespServerConnection implements ClientConnection {
    */
   readonly closed: Promise<void>;
   #resolveClosed: () => void = () => {};
-  readonly #server: ListeningServer;
+  readonly #server: RespServerState;
   readonly #socket: ClientSocket;
-  readonly #served: ServedSocket;
+  readonly #served: SuspendableSocket;
   /** The client state to pass to the next listener in a handover. */
   #handoverState: object | undefined;
   readonly #parser = new RequestParser();
@@ -104,7 +109,11 @@ export class RespServerConnection implements ClientConnection {
   /** The pushes that arrived while a command was running. They are sent after its reply. */
   #pushes: Buffer[] = [];
 
-  constructor(server: ListeningServer, socket: ClientSocket, { slab, turn, keeper }: SharedOutput) {
+  constructor(
+    server: RespServerState,
+    socket: ClientSocket,
+    { slab, turn, keeper }: SharedOutputResources,
+  ) {
     this.#server = server;
     this.#socket = socket;
     this.#timer = new CommandTimer(server);
@@ -139,7 +148,7 @@ export class RespServerConnection implements ClientConnection {
       error: () => this.client.cancelWait?.("gone"),
       close: () => this.#onClose(),
     };
-    this.#served = new ServedSocket(socket, events, keeper);
+    this.#served = new SuspendableSocket(socket, events, keeper);
     if (server.leader !== undefined) {
       this.#forwarder = new LeaderForwarder(server.leader, {
         client: this.client,
@@ -268,7 +277,9 @@ export class RespServerConnection implements ClientConnection {
     this.#executing = true;
     try {
       while (this.#canContinue()) {
-        this.#parser.limits = this.client.authenticated ? requestLimits : unauthenticatedLimits;
+        this.#parser.limits = this.client.authenticated
+          ? defaultRequestLimits
+          : unauthenticatedRequestLimits;
         if (this.#parser.next()) {
           this.#startCommand();
         } else {
@@ -302,10 +313,10 @@ export class RespServerConnection implements ClientConnection {
       this.destroy();
       return;
     }
-    const request: Request = { name, spec, args, counts: undefined };
+    const request: RespRequest = { name, spec, args, counts: undefined };
     if (this.#forwarder?.intercept(request) === true) return;
     const admission = spec && admissionOf(this.client, { spec, args });
-    if (admission === undefined || willBeRejected(this.client, request)) {
+    if (admission === undefined || willCommandBeRejected(this.client, request)) {
       const done = this.#runTimed(request, this.#timer.start(spec));
       if (done !== undefined) this.#wait(done);
       return;
@@ -324,7 +335,7 @@ export class RespServerConnection implements ClientConnection {
    * Runs a command and records its duration from `since`. If `since` is undefined, only the
    * asynchronous part of the command is timed.
    */
-  #runTimed(request: Request, since: number | undefined): void | Promise<void> {
+  #runTimed(request: RespRequest, since: number | undefined): void | Promise<void> {
     const done = this.#dispatch(request);
     if (done === undefined) {
       if (since !== undefined) this.#timer.stop(this.client, request, since);
@@ -336,7 +347,7 @@ export class RespServerConnection implements ClientConnection {
   }
 
   /** Dispatches one command, and does the bookkeeping for its reply. */
-  #dispatch(request: Request): void | Promise<void> {
+  #dispatch(request: RespRequest): void | Promise<void> {
     const { client } = this;
     const reply = this.#reply;
     const before = reply.length;
@@ -344,7 +355,9 @@ export class RespServerConnection implements ClientConnection {
     const flushes = this.#flushes;
     if (client.replyMode === "skip-next") client.replyMode = "skip-this";
     const spans = this.#spans;
-    const done = spans ? spans.dispatch(client, request) : dispatch(client, request, reply);
+    const done = spans
+      ? spans.dispatch(client, request)
+      : dispatchRespCommand(client, request, reply);
     if (done === undefined) {
       const forwarded = this.#forwarder?.afterLocalCommand(request, before, errors);
       if (forwarded !== undefined) return forwarded;
@@ -413,7 +426,7 @@ export class RespServerConnection implements ClientConnection {
       return;
     }
     this.#output.addWhen(settled, bytes, (error) => {
-      const errors = `-${errorText(error).replaceAll(/[\r\n]+/g, " ")}\r\n`.repeat(count);
+      const errors = `-${errorReplyText(error).replaceAll(/[\r\n]+/g, " ")}\r\n`.repeat(count);
       return Buffer.concat([bytes.subarray(0, from), Buffer.from(errors)]);
     });
   }

@@ -8,15 +8,15 @@ import { ReadOnlyPermissions, readOnlyHint } from "../../engine/auth/read-only.t
 import type { Account } from "../../engine/auth/users.ts";
 import { allowedCommands } from "./allowed-commands.ts";
 import { ConnectedClient } from "./client.ts";
-import { waitForAdmission } from "./command-writes.ts";
+import { waitUntilCommandMayStart } from "./command-writes.ts";
 import type { ClientConnection, CommandSpec } from "./command.ts";
-import { dispatch } from "./dispatch.ts";
-import type { Request } from "./dispatch.ts";
+import { dispatchRespCommand } from "./dispatch.ts";
+import type { RespRequest } from "./dispatch.ts";
 import { respReplyToJson } from "./json-reply.ts";
 import type { JsonReply } from "./json-reply.ts";
 import { ReplyError } from "./reply-error.ts";
 import { ReplyWriter } from "./reply-writer.ts";
-import { ListeningServer } from "./resp-server.ts";
+import { RespServerState } from "./resp-server.ts";
 import type { RespServerOptions } from "./resp-server.ts";
 import { recordCommandDuration } from "./run-command.ts";
 import { resolveSubcommand } from "./subcommands.ts";
@@ -39,7 +39,7 @@ const codes: Readonly<Record<string, ErrorCode>> = {
   TRYAGAIN: "UNAVAILABLE",
 };
 
-export type CommandWords = readonly [name: Buffer, ...args: readonly Buffer[]];
+export type CommandNameAndArguments = readonly [name: Buffer, ...args: readonly Buffer[]];
 
 export interface CommandCaller {
   /** The caller's account, or undefined for the default user. */
@@ -49,23 +49,26 @@ export interface CommandCaller {
   readonly address: string;
 }
 
-export class ConnectionlessCommands {
-  readonly #server: ListeningServer;
+export class ConnectionlessCommandRunner {
+  readonly #server: RespServerState;
 
   constructor(options: RespServerOptions) {
-    this.#server = new ListeningServer({ ...options, documentForm: () => "json" });
+    this.#server = new RespServerState({ ...options, documentForm: () => "json" });
   }
 
   /**
    * Runs a command, and resolves once the data it read or wrote is durable. Throws error replies.
    */
-  run(caller: CommandCaller, command: CommandWords): Promise<JsonReply> {
+  run(caller: CommandCaller, command: CommandNameAndArguments): Promise<JsonReply> {
     this.#check(caller, command);
     return this.#runAll(caller, [command]);
   }
 
   /** Runs the commands between MULTI and EXEC, and returns the list of their replies. */
-  runAtomically(caller: CommandCaller, commands: readonly CommandWords[]): Promise<JsonReply> {
+  runAtomically(
+    caller: CommandCaller,
+    commands: readonly CommandNameAndArguments[],
+  ): Promise<JsonReply> {
     for (const command of commands) this.#check(caller, command);
     return this.#runAll(caller, [[Buffer.from("MULTI")], ...commands, [Buffer.from("EXEC")]]);
   }
@@ -78,7 +81,7 @@ export class ConnectionlessCommands {
     );
   }
 
-  #check({ account }: CommandCaller, [name, ...args]: CommandWords): void {
+  #check({ account }: CommandCaller, [name, ...args]: CommandNameAndArguments): void {
     const spec = this.#server.table.find(name);
     if (spec === undefined) return;
     const full = resolveSubcommand(spec, args).name.toLowerCase();
@@ -95,12 +98,15 @@ export class ConnectionlessCommands {
   }
 
   /** Runs the commands on a temporary client, and returns the last reply. */
-  async #runAll(caller: CommandCaller, commands: readonly CommandWords[]): Promise<JsonReply> {
+  async #runAll(
+    caller: CommandCaller,
+    commands: readonly CommandNameAndArguments[],
+  ): Promise<JsonReply> {
     const sent: ((isSent: boolean) => void)[] = [];
     const client = this.#clientOf(caller, (callback) => sent.push(callback));
     let last: JsonReply = null;
     try {
-      for (const command of commands) last = await this.#ask(client, command);
+      for (const command of commands) last = await this.#runOne(client, command);
     } finally {
       for (const callback of sent) callback(true);
       client.reset();
@@ -108,15 +114,18 @@ export class ConnectionlessCommands {
     return last;
   }
 
-  async #ask(client: ConnectedClient, [name, ...args]: CommandWords): Promise<JsonReply> {
+  async #runOne(
+    client: ConnectedClient,
+    [name, ...args]: CommandNameAndArguments,
+  ): Promise<JsonReply> {
     const { table, clock, clients } = this.#server;
     const spec = table.find(name);
     const reply = new ReplyWriter();
     reply.version = 3;
-    if (spec !== undefined) await waitForAdmission(client, { spec, args });
+    if (spec !== undefined) await waitUntilCommandMayStart(client, { spec, args });
     const since = clock.monotonic();
-    const request: Request = { name, spec, args };
-    const running = dispatch(client, request, reply);
+    const request: RespRequest = { name, spec, args };
+    const running = dispatchRespCommand(client, request, reply);
     if (running !== undefined) await running;
     clients.counts.commands++;
     if (spec !== undefined)
@@ -125,7 +134,7 @@ export class ConnectionlessCommands {
     const { failure } = request;
     const cause = failure instanceof ReplyError ? failure.cause : failure;
     if (isCronosError(cause, "LIMIT_EXCEEDED")) throw cause;
-    return answerOf(reply.take() ?? Buffer.from("_\r\n"));
+    return toJsonReply(reply.take() ?? Buffer.from("_\r\n"));
   }
 
   #clientOf(caller: CommandCaller, whenSent: ClientConnection["whenSent"]): ConnectedClient {
@@ -162,7 +171,7 @@ function needsConnection({ flags, group }: CommandSpec): boolean {
   return flags.includes("blocking") || group === "transactions";
 }
 
-function answerOf(bytes: Buffer): JsonReply {
+function toJsonReply(bytes: Buffer): JsonReply {
   if (bytes.length > REPLY_BYTES_MAX) {
     const text = `Reply of ${bytes.length} bytes exceeds ${REPLY_BYTES_MAX}: request less data`;
     throw new CronosError("TOO_LARGE", `${text}, or use the Redis protocol`);

@@ -7,7 +7,7 @@ import { SimulatedClock } from "../../ports/simulated-clock.ts";
 
 const words = (length: number) => Array.from({ length }, (_, at) => `w${at}`);
 
-test("dispatch() limits the keys and fields of a command", async (t) => {
+test("dispatchRespCommand() limits the keys and fields of a command", async (t) => {
   const clock = new SimulatedClock();
   const { engine } = await memoryEngine(clock);
   t.after(() => engine.close());

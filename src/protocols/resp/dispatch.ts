@@ -8,29 +8,29 @@ import { isCronosError } from "../../base/errors.ts";
 import { findTooManyItemsError } from "../../engine/operations/item-limit.ts";
 import type { InteractiveTransaction } from "../../shard/interactive.ts";
 import { isOutcomeUnknown } from "../../sharding/links/local-shard.ts";
-import { accessDenial, checkAccess } from "./access.ts";
-import { admitCommand } from "./admit-command.ts";
-import { countItems } from "./command-keys.ts";
+import { findClientCommandDenial, checkCommandAccess } from "./access.ts";
+import { enforceCommandLimits } from "./admit-command.ts";
+import { countRepeatedArguments } from "./command-keys.ts";
 import {
-  checkInTransaction,
+  checkAllowedInTransaction,
   discardMultiQueue,
   recordTransactionFailure,
 } from "./in-transaction.ts";
-import type { CommandCounts } from "./command-stats.ts";
+import type { PerCommandCounters } from "./command-stats.ts";
 import type { CommandSpec, CommandWithStats, RespClient } from "./command.ts";
-import { arityError, errorText, isReplyError, ReplyError } from "./reply-error.ts";
+import { arityError, errorReplyText, isReplyError, ReplyError } from "./reply-error.ts";
 import type { ReplyWriter } from "./reply-writer.ts";
 import { runCommand } from "./run-command.ts";
 import { checkSubcommand, resolveSubcommand } from "./subcommands.ts";
 import { abortOnFatalError } from "./transaction-failure.ts";
 
 /** A parsed request. `spec` is undefined if the command is unknown. */
-export interface Request {
+export interface RespRequest {
   readonly name: Buffer;
   readonly spec: CommandSpec | undefined;
   readonly args: readonly Buffer[];
   /** The command's statistics counters. They are set once the request has passed all checks. */
-  counts?: CommandCounts | undefined;
+  counts?: PerCommandCounters | undefined;
   /** The thrown error, if the request failed. */
   failure?: unknown;
 }
@@ -39,9 +39,9 @@ export interface Request {
 const NAME_BYTES_MAX = 128;
 
 /** Runs one command and writes its reply. Returns a promise if it is asynchronous. Never throws. */
-export function dispatch(
+export function dispatchRespCommand(
   client: RespClient,
-  request: Request,
+  request: RespRequest,
   reply: ReplyWriter,
 ): void | Promise<void> {
   const before = reply.length;
@@ -75,7 +75,7 @@ export function dispatch(
 
 function queueOrRun(
   client: RespClient,
-  request: Request,
+  request: RespRequest,
   reply: ReplyWriter,
 ): void | Promise<void> {
   request.counts = client.counts;
@@ -90,7 +90,7 @@ function queueOrRun(
 }
 
 interface FailureContext {
-  readonly request: Request;
+  readonly request: RespRequest;
   readonly reply: ReplyWriter;
   /** The offset in the writer at which this command's reply starts. */
   readonly before: number;
@@ -106,22 +106,22 @@ function fail(client: RespClient, failing: FailureContext, error: unknown): void
   // Disconnect, because no error reply can express that the outcome of a remote write is unknown.
   if (request.spec?.group === "document" && isOutcomeUnknown(error)) client.connection.destroy();
   reply.rewind(before);
-  reply.error(errorText(error));
+  reply.error(errorReplyText(error));
   if (!isReplyError(error) && (!isCronosError(error) || error.kind === "internal")) {
     client.server.onFault(error, request.spec?.name ?? "");
   }
 }
 
-function checkRequest(client: RespClient, { name, spec, args }: Request): CommandSpec {
+function checkRequest(client: RespClient, { name, spec, args }: RespRequest): CommandSpec {
   const refusal = refusalOf(client, spec, args.length + 1);
   try {
     if (refusal !== undefined || spec === undefined) throw refusal ?? unknownCommand(name);
     if (spec.subcommands !== undefined) checkSubcommand(spec, args);
-    checkAccess(client, spec, args);
-    checkInTransaction(client, spec, args);
+    checkCommandAccess(client, spec, args);
+    checkAllowedInTransaction(client, spec, args);
     if (client.queue !== undefined) client.router?.checkQueued?.({ name, spec, args });
     const { limits } = client.server;
-    if (limits?.isOn === true) admitCommand(client, limits, { name, spec, args });
+    if (limits?.isOn === true) enforceCommandLimits(client, limits, { name, spec, args });
     return spec;
   } catch (error) {
     client.queue?.markFailed();
@@ -132,18 +132,18 @@ function checkRequest(client: RespClient, { name, spec, args }: Request): Comman
     // An EXEC that is rejected ends the transaction, if there is one.
     discardMultiQueue(client);
     abortOnFatalError(client.session.transaction, error);
-    const reason = errorText(error).replace(/^[A-Z]+ /, "");
+    const reason = errorReplyText(error).replace(/^[A-Z]+ /, "");
     throw new ReplyError(`EXECABORT Transaction discarded because of: ${reason}`, { cause: error });
   }
 }
 
 /** Whether the command will be rejected anyway, so that it need not wait for admission. */
-export function willBeRejected(client: RespClient, { spec, args }: Request): boolean {
+export function willCommandBeRejected(client: RespClient, { spec, args }: RespRequest): boolean {
   if (spec === undefined || refusalOf(client, spec, args.length + 1) !== undefined) return true;
   try {
     checkSubcommand(spec, args);
-    checkInTransaction(client, spec, args);
-    return accessDenial(client, spec, args) !== undefined;
+    checkAllowedInTransaction(client, spec, args);
+    return findClientCommandDenial(client, spec, args) !== undefined;
   } catch {
     return true;
   }
@@ -165,7 +165,7 @@ function refusalOf(
   if (arity >= 0 ? count !== arity : count < -arity) return arityError(spec.name);
   const { commandItemsMax: max = 0 } = client.server.engine;
   return count > max
-    ? findTooManyItemsError(spec.name, countItems(spec, count - 1), max)
+    ? findTooManyItemsError(spec.name, countRepeatedArguments(spec, count - 1), max)
     : undefined;
 }
 

@@ -19,16 +19,16 @@ import type {
 import { decodeEvent } from "../../models/events/messages/stored-event.ts";
 import type { NamespacedConsumedTopic, RespClient } from "./command.ts";
 import { ReplyWriter } from "./reply-writer.ts";
-import { writeEvent } from "./write-event.ts";
+import { writeEventReply } from "./write-event.ts";
 
 /** A client gets no more deliveries while it has more than this many unsent bytes. */
 const WAITING_BYTES_MAX = 1024 * 1024;
 /** The interval at which a slow client's output buffer is polled. */
 const RESUME_MS = 5;
 
-const feeds = new WeakMap<RespClient, EventSubscriptions>();
+const feeds = new WeakMap<RespClient, ClientEventSubscriptions>();
 
-export class EventSubscriptions {
+export class ClientEventSubscriptions {
   readonly #client: RespClient;
   readonly #open = new Map<string, EncodedEventSubscription>();
   /** The topic and group of each subscription, by subscription name. */
@@ -48,14 +48,14 @@ export class EventSubscriptions {
   }
 
   /** Returns the subscriptions of a client. */
-  static of(client: RespClient): EventSubscriptions {
-    return getOrCreate(feeds, client, () => new EventSubscriptions(client));
+  static of(client: RespClient): ClientEventSubscriptions {
+    return getOrCreate(feeds, client, () => new ClientEventSubscriptions(client));
   }
 
   /** Opens a subscription; resolves with its name. */
   async open(options: EncodedSubscribeOptions): Promise<string> {
     const namespace = this.#client.session.namespace.name;
-    const feed = new Feed(this.#client, {
+    const feed = new EventPushFeed(this.#client, {
       wantsRevocations: options.handlers !== undefined,
       onEnded: (name) => this.#forget(name),
     });
@@ -97,7 +97,7 @@ interface FeedOptions {
   readonly onEnded: (name: string) => void;
 }
 
-class Feed implements EncodedEventSubscriber {
+class EventPushFeed implements EncodedEventSubscriber {
   readonly #client: RespClient;
   readonly #options: FeedOptions;
   readonly #writer = new ReplyWriter();
@@ -161,7 +161,7 @@ class Feed implements EncodedEventSubscriber {
       writer.text(name);
       writer.text(delivery.deliveryId);
       writer.integer(delivery.attempt);
-      writeEvent(writer, decodeEvent(event));
+      writeEventReply(writer, decodeEvent(event));
       this.#send();
     }
   }

@@ -2,9 +2,9 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { respDatabase } from "../../../test/support/resp-database.ts";
 import type { CommandSpec } from "./command.ts";
-import { isKeyGroup } from "./key-groups.ts";
+import { isKeyCommandGroup } from "./key-groups.ts";
 import { commandTable } from "./commands.ts";
-import { commandsWithExplicitRole, transactionRole } from "./in-transaction.ts";
+import { commandsWithTransactionRule, commandBehaviorInTransaction } from "./in-transaction.ts";
 
 interface Form {
   readonly name: string;
@@ -31,13 +31,13 @@ const forms: readonly Form[] = [
 test("every command has a transaction role, and the table has no unknown names", () => {
   const names = forms.flatMap(({ name, second }) => [name, `${name}|${second}`]);
   const known = new Set(names.map((name) => name.toLowerCase()));
-  const listed = new Set(commandsWithExplicitRole);
+  const listed = new Set(commandsWithTransactionRule);
   for (const { name, group } of commandTable.all) {
-    if (isKeyGroup(group) || group === "zmap" || group === "document") continue;
+    if (isKeyCommandGroup(group) || group === "zmap" || group === "document") continue;
     assert.ok(listed.has(name.toLowerCase()), `${name} must be in the table of in-transaction.ts`);
   }
   assert.deepEqual(
-    [...commandsWithExplicitRole].filter((name) => !known.has(name)),
+    [...commandsWithTransactionRule].filter((name) => !known.has(name)),
     [],
   );
 });
@@ -46,7 +46,7 @@ test("MULTI queues what EXEC can run, and refuses the rest at once", async () =>
   const database = await respDatabase();
   try {
     for (const { name, second, words } of forms) {
-      const role = transactionRole(name, second);
+      const role = commandBehaviorInTransaction(name, second);
       if (role === "own") continue;
       const client = await database.connect();
       client.ask("MULTI", words, "EXEC", "PING end");
@@ -67,7 +67,7 @@ test("BEGIN rejects commands that cannot run in a transaction, and stays open", 
   const database = await respDatabase();
   try {
     for (const { name, second, words } of forms) {
-      if (transactionRole(name, second) !== "refused") continue;
+      if (commandBehaviorInTransaction(name, second) !== "refused") continue;
       const client = await database.connect();
       client.ask("BEGIN", "SET k 1", words, "ROLLBACK", "GET k");
       const text = await client.match(/\$-1\r\n$/);

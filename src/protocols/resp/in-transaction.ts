@@ -22,10 +22,10 @@ import {
   isSizeLimitError,
 } from "./transaction-failure.ts";
 
-export type TransactionRole = "part" | "apart" | "own" | "open" | "refused";
+export type InTransactionBehavior = "part" | "apart" | "own" | "open" | "refused";
 
 /** The lower-case command names for each role. A subcommand with its own role is `command|word`. */
-const names: Readonly<Record<TransactionRole, string>> = {
+const names: Readonly<Record<InTransactionBehavior, string>> = {
   part: `
     dbsize flushall flushdb swapdb
     event.publish event.cancel event.reschedule event.ack event.nack event.postpone
@@ -48,8 +48,8 @@ const names: Readonly<Record<TransactionRole, string>> = {
     bucket.divide series.stream series.unstream zwatch`,
 };
 
-const roles: ReadonlyMap<string, TransactionRole> = new Map(
-  (Object.keys(names) as TransactionRole[]).flatMap((role) => {
+const roles: ReadonlyMap<string, InTransactionBehavior> = new Map(
+  (Object.keys(names) as InTransactionBehavior[]).flatMap((role) => {
     return names[role]
       .trim()
       .split(/\s+/)
@@ -58,17 +58,17 @@ const roles: ReadonlyMap<string, TransactionRole> = new Map(
 );
 
 /** The names of all commands that have an explicit role. */
-export const commandsWithExplicitRole: Iterable<string> = roles.keys();
+export const commandsWithTransactionRule: Iterable<string> = roles.keys();
 
 /** Returns the role of a command, or of its subcommand `second`. */
-export function transactionRole(name: string, second?: string): TransactionRole {
+export function commandBehaviorInTransaction(name: string, second?: string): InTransactionBehavior {
   const command = name.toLowerCase();
   return roles.get(`${command}|${second}`) ?? roles.get(command) ?? "part";
 }
 
 /** Whether MULTI rejects the command. `name` may be `command|word`. */
-export function isRefusedByMulti(name: string): boolean {
-  const role = transactionRole(name);
+export function isForbiddenInMulti(name: string): boolean {
+  const role = commandBehaviorInTransaction(name);
   return role === "refused" || role === "open";
 }
 
@@ -83,17 +83,17 @@ function commitWord(second: Buffer | undefined): string | undefined {
 }
 
 /** Throws if the command is not allowed in the client's open transaction. */
-export function checkInTransaction(
+export function checkAllowedInTransaction(
   { queue, session, hasFailedBegin }: RespClient,
   spec: CommandSpec,
   [second]: readonly Buffer[],
 ): void {
-  if (hasFailedBegin === true && transactionRole(spec.name) === "part") {
+  if (hasFailedBegin === true && commandBehaviorInTransaction(spec.name) === "part") {
     throw new ReplyError("TRANSACTION BEGIN has failed: send BEGIN again, or ROLLBACK");
   }
   if (queue === undefined && session.transaction === undefined) return;
   const word = spec.name === "COMMIT" ? commitWord(second) : subcommandOf(spec, second);
-  const role = transactionRole(spec.name, word);
+  const role = commandBehaviorInTransaction(spec.name, word);
   if (role !== "refused" && role !== "open") return;
   const name = (word === undefined ? spec.name : `${spec.name} ${word}`).toUpperCase();
   if (role === "refused") throw new ReplyError(`ERR ${name} is not allowed within a transaction`);

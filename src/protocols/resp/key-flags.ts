@@ -41,12 +41,12 @@ const moves: ReadonlySet<string> = new Set(
 );
 
 /** Returns the flags for each of the first `count` keys of a request. */
-export function keyFlags(
+export function accessFlagsPerKey(
   command: CommandAccessTraits,
   count: number,
 ): readonly (readonly string[])[] {
-  const places = Array.from({ length: count }, (_, at) => String(at));
-  return keyAccessesOfCommand(command, places).map(({ reads, writes }, at) => {
+  const positions = Array.from({ length: count }, (_, at) => String(at));
+  return keyAccessesOfCommand(command, positions).map(({ reads, writes }, at) => {
     const access = reads ? ["access"] : [];
     // Report PFCOUNT as RW to match Redis, where it caches its result in the key.
     if (!writes) return [command.name === "pfcount" ? "RW" : "RO", ...access];

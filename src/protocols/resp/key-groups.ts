@@ -10,8 +10,8 @@ const keyGroups = [
   "hyperloglog",
   "generic",
 ] as const;
-export type KeyGroup = (typeof keyGroups)[number];
+export type KeyCommandGroup = (typeof keyGroups)[number];
 
-export function isKeyGroup(group: string): group is KeyGroup {
-  return keyGroups.includes(group as KeyGroup);
+export function isKeyCommandGroup(group: string): group is KeyCommandGroup {
+  return keyGroups.includes(group as KeyCommandGroup);
 }

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SimulatedShards } from "../../../test/support/simulated-shards.ts";
 
-test("knownShards() shows each process as a node, at the port of its shard", async (t) => {
+test("listAdvertisedShards() shows each process as a node, at the port of its shard", async (t) => {
   const all = await SimulatedShards.start(t, { count: 2 });
   const client = all.connect(1);
   const slots = (await client.call("CLUSTER SLOTS")) as [string, string, string[]][];

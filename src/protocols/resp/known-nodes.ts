@@ -7,7 +7,7 @@ import type { RespClient, RespServer } from "./command.ts";
 /** The number of hexadecimal digits in a node id. */
 const ID_DIGITS = 40;
 
-export interface KnownNode {
+export interface AdvertisedNode {
   readonly id: string;
   readonly host: string;
   readonly port: number;
@@ -19,7 +19,7 @@ export interface KnownNode {
 }
 
 /** Derives a node id from the node's name, so that the id is stable across restarts. */
-export function nodeId(name: string): string {
+export function nodeIdFromName(name: string): string {
   return Buffer.from(sha256(name), "latin1").toString("hex").slice(0, ID_DIGITS);
 }
 
@@ -41,13 +41,13 @@ function addressOf(text: string): { readonly host: string; readonly port: number
 }
 
 /** Returns the nodes that clients can reach, with the leader first. */
-export function knownNodes(client: RespClient): readonly KnownNode[] {
+export function listAdvertisedNodes(client: RespClient): readonly AdvertisedNode[] {
   const { server } = client;
   const { nodeName } = server;
   const view = server.cluster?.();
   if (view === undefined) {
     const alone = { isLeader: true, isSelf: true, index: 0, lagMs: 0 };
-    return [{ id: nodeId(nodeName), ...localEndpoint(client), ...alone }];
+    return [{ id: nodeIdFromName(nodeName), ...localEndpoint(client), ...alone }];
   }
   const nodes = view.nodes.flatMap(({ name, role, addresses, index, lagMs }) => {
     const isSelf = name === nodeName;
@@ -55,7 +55,7 @@ export function knownNodes(client: RespClient): readonly KnownNode[] {
     const text = addresses.resp ?? (isSelf ? client.localAddress : undefined);
     if (text === undefined || role === "gone" || roleHasNoServableData(role)) return [];
     const about = { isLeader: name === view.leader, isSelf, index, lagMs };
-    return [{ id: nodeId(name), ...addressOf(text), ...about }];
+    return [{ id: nodeIdFromName(name), ...addressOf(text), ...about }];
   });
   return nodes.sort((a, b) => Number(b.isLeader) - Number(a.isLeader));
 }
@@ -64,19 +64,19 @@ export function isCluster({ cluster, redirects }: RespServer): boolean {
   return cluster !== undefined || redirects;
 }
 
-export interface KnownShard {
+export interface AdvertisedShard {
   /** The shard's slot ranges, each as its first and last slot. */
   readonly ranges: readonly (readonly [number, number])[];
   /** The shard's nodes, with the leader first. */
-  readonly nodes: readonly KnownNode[];
+  readonly nodes: readonly AdvertisedNode[];
   readonly isUp: boolean;
 }
 
 /** Returns the shards. Redis Cluster clients see each shard process as a separate node. */
-export function knownShards(client: RespClient): readonly KnownShard[] {
+export function listAdvertisedShards(client: RespClient): readonly AdvertisedShard[] {
   const { routing, nodeName } = client.server;
   if (routing === undefined) {
-    const nodes = knownNodes(client);
+    const nodes = listAdvertisedNodes(client);
     return [
       { ranges: [[0, HASH_SLOT_COUNT - 1]], nodes, isUp: nodes.some(({ isLeader }) => isLeader) },
     ];
@@ -89,7 +89,7 @@ export function knownShards(client: RespClient): readonly KnownShard[] {
   return [...new Set([...map.shards, links.own])].map((shard) => {
     const { host, port } = routing.portOf(shard) ?? {};
     // Derive the id from the shard's address if it is known, so that all nodes report the same id.
-    const id = nodeId(`${host === undefined ? nodeName : `${host}:${port}`}/${shard}`);
+    const id = nodeIdFromName(`${host === undefined ? nodeName : `${host}:${port}`}/${shard}`);
     const about = { isLeader: true, isSelf: shard === links.own, index: 0, lagMs: 0 };
     const node = { id, host: host ?? localEndpoint(client).host, ...about };
     const own = settled.filter(([, , owner]) => owner === shard);

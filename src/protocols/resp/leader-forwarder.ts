@@ -2,20 +2,20 @@
  * Forwards the requests of a follower's connection to the leader: either a single request, or the
  * rest of the connection. relay.ts decides which requests need the leader.
  */
-import type { LeaderRoute } from "../leader-route.ts";
+import type { LeaderConnector } from "../leader-route.ts";
 import type { ClientSocket } from "../open-port.ts";
-import type { ServedSocket } from "../served-socket.ts";
+import type { SuspendableSocket } from "../served-socket.ts";
 import type { RespClient } from "./command.ts";
-import type { Request } from "./dispatch.ts";
+import type { RespRequest } from "./dispatch.ts";
 import type { RequestParser } from "./parser.ts";
 import { LeaderRelay, encodeRequest } from "./relay.ts";
-import { errorText } from "./reply-error.ts";
+import { errorReplyText } from "./reply-error.ts";
 import type { ReplyWriter } from "./reply-writer.ts";
 
 export interface LeaderForwarderDependencies {
   readonly client: RespClient;
   readonly socket: ClientSocket;
-  readonly served: ServedSocket;
+  readonly served: SuspendableSocket;
   readonly parser: RequestParser;
   readonly reply: ReplyWriter;
   /** Suspends the connection's commands until the promise settles. */
@@ -31,13 +31,13 @@ export class LeaderForwarder {
   readonly #relay: LeaderRelay;
   readonly #parts: LeaderForwarderDependencies;
 
-  constructor(leader: LeaderRoute, parts: LeaderForwarderDependencies) {
+  constructor(leader: LeaderConnector, parts: LeaderForwarderDependencies) {
     this.#relay = new LeaderRelay(leader);
     this.#parts = parts;
   }
 
   /** Forwards or redirects a request that needs the leader. Returns false if it runs locally. */
-  intercept(request: Request): boolean {
+  intercept(request: RespRequest): boolean {
     const { client, wait } = this.#parts;
     try {
       const isAlone = this.#relay.isForwardedAlone(request.spec, client);
@@ -54,7 +54,11 @@ export class LeaderForwarder {
    * succeed on the leader. `before` and `errors` are the writer's length and error count from
    * before the command.
    */
-  afterLocalCommand(request: Request, before: number, errors: number): Promise<void> | undefined {
+  afterLocalCommand(
+    request: RespRequest,
+    before: number,
+    errors: number,
+  ): Promise<void> | undefined {
     const { reply } = this.#parts;
     if (reply.errors === errors) {
       this.#relay.recordSuccess(request.spec, request.args);
@@ -65,7 +69,7 @@ export class LeaderForwarder {
     return this.#forwardConnection(request);
   }
 
-  async #forwardRequest({ name, args }: Request): Promise<void> {
+  async #forwardRequest({ name, args }: RespRequest): Promise<void> {
     const { socket, reply, onReply } = this.#parts;
     try {
       const bytes = await this.#relay.ask(socket, encodeRequest([name, ...args]));
@@ -81,7 +85,7 @@ export class LeaderForwarder {
    * Forwards this request and all further input to the leader. The promise resolves only if
    * forwarding failed, after the error has been written as the reply.
    */
-  async #forwardConnection({ name, spec, args }: Request): Promise<void> {
+  async #forwardConnection({ name, spec, args }: RespRequest): Promise<void> {
     const { client, socket, served, parser, isClosed } = this.#parts;
     this.ownsConnection = true;
     try {
@@ -108,7 +112,7 @@ export class LeaderForwarder {
   #replyWithError(error: unknown): void {
     const { reply, onReply } = this.#parts;
     const before = reply.length;
-    reply.error(errorText(error));
+    reply.error(errorReplyText(error));
     onReply(before);
   }
 }

@@ -5,9 +5,9 @@ import { acceptConnections } from "../accept-connections.ts";
 import type { AcceptOptions, SocketListener } from "../accept-connections.ts";
 import { RespServerConnection } from "./connection.ts";
 import type { RespServer } from "./command.ts";
-import { WriteScheduler } from "./output-queue.ts";
-import { ReplySlab } from "./reply-writer.ts";
-import { ListeningServer } from "./resp-server.ts";
+import { OutputFlushScheduler } from "./output-queue.ts";
+import { SharedReplyBuffer } from "./reply-writer.ts";
+import { RespServerState } from "./resp-server.ts";
 import type { RespServerOptions } from "./resp-server.ts";
 
 /** How long a rejected client may take to close the connection. */
@@ -22,10 +22,10 @@ export interface RespListener extends SocketListener {
 
 /** Starts listening. Rejects with the system's error if the address cannot be bound. */
 export async function listenResp(options: RespListenOptions): Promise<RespListener> {
-  const server = new ListeningServer(options);
+  const server = new RespServerState(options);
   const { clock } = options;
-  const turn = new WriteScheduler((run) => clock.soon(run));
-  const output = { slab: new ReplySlab(), turn, keeper: options.openPort?.keeper };
+  const turn = new OutputFlushScheduler((run) => clock.soon(run));
+  const output = { slab: new SharedReplyBuffer(), turn, keeper: options.openPort?.keeper };
   const listener = await acceptConnections(options, {
     server,
     connect: (socket) => new RespServerConnection(server, socket, output),

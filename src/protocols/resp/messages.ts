@@ -18,13 +18,13 @@ const MESSAGE_OVERHEAD_BYTES = 160;
 const held = new WeakMap<object, number>();
 
 /** Sends the message now or later, and returns the current number of subscribers. */
-export function publishMessage(
+export function publishOrDeferMessage(
   client: RespClient,
   message: OutgoingPubSubMessage,
 ): number | Promise<number> {
   const { session, router, server } = client;
   const { transaction, awaited } = session;
-  const send = (): void => sendMessage(client, message);
+  const send = (): void => sendPubSubMessageNow(client, message);
   if (session.isAtomic || transaction !== undefined) {
     if (transaction !== undefined && hold(transaction, message) > HELD_BYTES_MAX) {
       throw new TransactionAbortError(
@@ -42,7 +42,7 @@ export function publishMessage(
   return server.engine.pubsub.receiverCount(message.kind, message.channel);
 }
 
-export function sendMessage(
+export function sendPubSubMessageNow(
   { connection, server }: RespClient,
   message: OutgoingPubSubMessage,
 ): void {

@@ -5,15 +5,15 @@
 import { keyFromBytes } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
 import { findLiveKeyHeader } from "../../models/keys/keys.ts";
-import { keyAccessOptions } from "./access.ts";
+import { parseOptionsAffectingKeyAccess } from "./access.ts";
 import { commandKeys } from "./command-keys.ts";
-import { isKeyGroup } from "./key-groups.ts";
+import { isKeyCommandGroup } from "./key-groups.ts";
 import type { CommandSpec, RespClient } from "./command.ts";
 
 /** The commands that inspect a key without counting as a read. */
-const silent: ReadonlySet<string> = new Set(["object", "memory"]);
+const nonReadingCommands: ReadonlySet<string> = new Set(["object", "memory"]);
 /** The write commands that also read their first key. */
-const readingFirst: ReadonlySet<string> = new Set(["getex", "getdel", "getset", "copy"]);
+const writesReadingFirstKey: ReadonlySet<string> = new Set(["getex", "getdel", "getset", "copy"]);
 
 /** Returns the missing keys among those that the command is about to read. */
 export function findMissingKeys(
@@ -38,10 +38,12 @@ export function notifyKeyMisses({ server, session }: RespClient, missed: readonl
 
 function keysRead(spec: CommandSpec, args: readonly Buffer[]): readonly Buffer[] {
   const { name, group, flags } = spec;
-  if (!isKeyGroup(group)) return [];
+  if (!isKeyCommandGroup(group)) return [];
   const keys = commandKeys(spec, args);
-  if (flags.includes("readonly")) return silent.has(name) ? [] : keys;
+  if (flags.includes("readonly")) return nonReadingCommands.has(name) ? [] : keys;
   if (name === "bitop") return keys.slice(1);
-  const { getsOld, getsOnly } = keyAccessOptions(name, args);
-  return readingFirst.has(name) || getsOld === true || getsOnly === true ? keys.slice(0, 1) : [];
+  const { getsOld, getsOnly } = parseOptionsAffectingKeyAccess(name, args);
+  return writesReadingFirstKey.has(name) || getsOld === true || getsOnly === true
+    ? keys.slice(0, 1)
+    : [];
 }

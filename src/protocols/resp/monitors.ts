@@ -39,7 +39,7 @@ interface OtherMonitors {
   toggled(): void;
 }
 
-export class Monitors {
+export class MonitorBroadcaster {
   others: OtherMonitors | undefined;
   readonly #clock: Clock;
   readonly #clients = new Set<Monitor>();

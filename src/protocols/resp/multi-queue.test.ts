@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { CommandCounts } from "./command-stats.ts";
+import { PerCommandCounters } from "./command-stats.ts";
 import type { CommandSpec } from "./command.ts";
 import { commandTable } from "./commands.ts";
 import { MultiQueue } from "./multi-queue.ts";
@@ -8,7 +8,7 @@ import { ReplyWriter } from "./reply-writer.ts";
 
 function command(name: string, ...args: readonly Buffer[]) {
   const spec = commandTable.find(Buffer.from(name)) as CommandSpec;
-  return { name: Buffer.from(name), spec, args, counts: new CommandCounts(name) };
+  return { name: Buffer.from(name), spec, args, counts: new PerCommandCounters(name) };
 }
 
 test("MultiQueue.take() queues transactional commands up to a size limit", () => {

@@ -5,11 +5,11 @@
  * rejected while queueing makes EXEC fail. A failure that cannot occur in Redis undoes all
  * commands; see transaction-failure.ts.
  */
-import { checkAccess } from "./access.ts";
-import { mayWrite } from "./command-writes.ts";
-import type { CommandQueue, CommandWithStats, RespClient } from "./command.ts";
-import { transactionRole } from "./in-transaction.ts";
-import { errorText, TransactionAbortError } from "./reply-error.ts";
+import { checkCommandAccess } from "./access.ts";
+import { mayWriteOrPublish } from "./command-writes.ts";
+import type { MultiCommandQueue, CommandWithStats, RespClient } from "./command.ts";
+import { commandBehaviorInTransaction } from "./in-transaction.ts";
+import { errorReplyText, TransactionAbortError } from "./reply-error.ts";
 import type { ReplyWriter } from "./reply-writer.ts";
 import { recordCommandDuration, runCommand } from "./run-command.ts";
 import { isFatalToTransaction } from "./transaction-failure.ts";
@@ -18,7 +18,7 @@ import { isFatalToTransaction } from "./transaction-failure.ts";
 const COMMANDS_MAX = 100_000;
 const BYTES_MAX = 64 * 1024 * 1024;
 
-export class MultiQueue implements CommandQueue {
+export class MultiQueue implements MultiCommandQueue {
   readonly #commands: CommandWithStats[] = [];
   #bytes = 0;
   #isRefused = false;
@@ -34,7 +34,7 @@ export class MultiQueue implements CommandQueue {
   }
 
   take({ name, spec, args, counts }: CommandWithStats, reply: ReplyWriter): boolean {
-    if (transactionRole(spec.name) === "own") return false;
+    if (commandBehaviorInTransaction(spec.name) === "own") return false;
     for (const arg of args) this.#bytes += arg.length;
     if (this.#commands.length >= COMMANDS_MAX || this.#bytes > BYTES_MAX) {
       this.#isRefused = true;
@@ -51,7 +51,7 @@ export class MultiQueue implements CommandQueue {
 
   add(command: CommandWithStats): void {
     this.#commands.push(command);
-    this.mayWrite ||= mayWrite(command);
+    this.mayWrite ||= mayWriteOrPublish(command);
   }
 
   markFailed(): void {
@@ -64,7 +64,7 @@ export class MultiQueue implements CommandQueue {
     const { clock } = client.server;
     let since = clock.monotonic();
     for (const request of this.#commands) {
-      runQueued(client, request, reply);
+      runQueuedCommand(client, request, reply);
       const now = clock.monotonic();
       recordCommandDuration(client, request, now - since);
       since = now;
@@ -75,11 +75,15 @@ export class MultiQueue implements CommandQueue {
 /**
  * Runs a queued command and writes its reply or error. Throws errors that abort the transaction.
  */
-export function runQueued(client: RespClient, request: CommandWithStats, reply: ReplyWriter): void {
+export function runQueuedCommand(
+  client: RespClient,
+  request: CommandWithStats,
+  reply: ReplyWriter,
+): void {
   const { spec, args } = request;
   const before = reply.length;
   try {
-    checkAccess(client, spec, args);
+    checkCommandAccess(client, spec, args);
     const done = runCommand(client, request, reply);
     if (done !== undefined) {
       // Nothing awaits this promise, so prevent an unhandled rejection.
@@ -89,6 +93,6 @@ export function runQueued(client: RespClient, request: CommandWithStats, reply: 
   } catch (error) {
     if (isFatalToTransaction(error)) throw error;
     reply.rewind(before);
-    reply.error(errorText(error));
+    reply.error(errorReplyText(error));
   }
 }

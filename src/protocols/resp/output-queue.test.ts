@@ -3,13 +3,13 @@ import type { Socket } from "node:net";
 import { PassThrough } from "node:stream";
 import { test } from "node:test";
 import { setImmediate as turn } from "node:timers/promises";
-import { OutputQueue, WriteScheduler } from "./output-queue.ts";
+import { OutputQueue, OutputFlushScheduler } from "./output-queue.ts";
 
 function fixture() {
   const stream = new PassThrough();
   const told: string[] = [];
   // The queue uses only the stream methods of a socket, so any stream can stand in.
-  const writes = new WriteScheduler((run) => setImmediate(run));
+  const writes = new OutputFlushScheduler((run) => setImmediate(run));
   const output = new OutputQueue(stream as unknown as Socket, writes, {
     onRoom: () => told.push("room"),
     onEmpty: () => told.push("empty"),

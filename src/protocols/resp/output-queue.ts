@@ -5,13 +5,13 @@
  *   add, addWhen ─▶ entries ─ this and earlier ones ready ─▶ outgoing ─ end of the tick ─▶ socket
  *
  * All connections of a listener write together at the end of the event loop tick
- * (`WriteScheduler`). This makes one write per socket and tick, and it avoids waking a sleeping
- * client repeatedly, which costs several times as much as writing to a running client.
+ * (`OutputFlushScheduler`). This makes one write per socket and tick, and it avoids waking a
+ * sleeping client repeatedly, which costs several times as much as writing to a running client.
  */
 import type { ClientSocket } from "../open-port.ts";
 import type { ReplyPlaceholder } from "./command.ts";
 
-class Entry implements ReplyPlaceholder {
+class OutputQueueEntry implements ReplyPlaceholder {
   /** The reply bytes that have arrived but have not been sent. */
   pieces: Buffer[] = [];
   /** The number of replies that are still missing. */
@@ -35,7 +35,7 @@ class Entry implements ReplyPlaceholder {
   }
 }
 
-export interface OutputListener {
+export interface OutputQueueCallbacks {
   /** Called when data was written to the socket, or the client has read some. */
   readonly onRoom: () => void;
   /** Called when everything is written to the socket. */
@@ -45,7 +45,7 @@ export interface OutputListener {
 }
 
 /** Collects the queues that have output, and writes them all at the end of the event loop tick. */
-export class WriteScheduler {
+export class OutputFlushScheduler {
   readonly #soon: (run: () => void) => void;
   #queues: OutputQueue[] = [];
 
@@ -67,18 +67,22 @@ export class WriteScheduler {
 
 export class OutputQueue {
   readonly #socket: ClientSocket;
-  readonly #listener: OutputListener;
-  readonly #scheduler: WriteScheduler;
-  readonly #entries: Entry[] = [];
+  readonly #listener: OutputQueueCallbacks;
+  readonly #scheduler: OutputFlushScheduler;
+  readonly #entries: OutputQueueEntry[] = [];
   /** The buffers to write at the end of the tick. */
   readonly #outgoing: Buffer[] = [];
   /** The total size of the waiting entries and the outgoing buffers. */
   #waitingBytes = 0;
   #sentCallbacks: ((isSent: boolean) => void)[] = [];
 
-  constructor(socket: ClientSocket, turn: WriteScheduler, listener: OutputListener) {
+  constructor(
+    socket: ClientSocket,
+    scheduler: OutputFlushScheduler,
+    listener: OutputQueueCallbacks,
+  ) {
     this.#socket = socket;
-    this.#scheduler = turn;
+    this.#scheduler = scheduler;
     this.#listener = listener;
     socket.on("drain", listener.onRoom);
   }
@@ -127,7 +131,7 @@ export class OutputQueue {
   reserveReply(last: ReplyPlaceholder | undefined): ReplyPlaceholder {
     let entry = this.#entries.at(-1);
     if (entry === undefined || entry !== last || entry.left === 0) {
-      entry = new Entry(this.#filled);
+      entry = new OutputQueueEntry(this.#filled);
       this.#entries.push(entry);
     }
     entry.left++;

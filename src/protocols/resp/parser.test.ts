@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { RequestParser, requestLimits, splitWords } from "./parser.ts";
+import { RequestParser, defaultRequestLimits, splitInlineCommand } from "./parser.ts";
 
-function parse(bytes: string, limits = requestLimits): string[][] {
+function parse(bytes: string, limits = defaultRequestLimits): string[][] {
   const parser = new RequestParser(limits);
   parser.push(Buffer.from(bytes, "latin1"));
   const commands: string[][] = [];
@@ -91,7 +91,7 @@ test("RequestParser allocates no memory for a declared length until the bytes ar
 });
 
 test("RequestParser refuses more than limits.queryBytes in one command", () => {
-  const limits = { ...requestLimits, queryBytes: 1_000 };
+  const limits = { ...defaultRequestLimits, queryBytes: 1_000 };
   const argument = `$100\r\n${"x".repeat(100)}\r\n`;
   assert.throws(() => parse(`*20\r\n${argument.repeat(20)}`, limits), /too big query/);
   const parser = new RequestParser(limits);
@@ -102,7 +102,7 @@ test("RequestParser refuses more than limits.queryBytes in one command", () => {
   assert.throws(() => parser.push(Buffer.alloc(600)), /too big query/);
 });
 
-test("splitWords() decodes escapes inside double quotes", () => {
-  const words = splitWords(Buffer.from(String.raw`"\n\r\t\b\a\\\"\q\x0f\xg"`));
+test("splitInlineCommand() decodes escapes inside double quotes", () => {
+  const words = splitInlineCommand(Buffer.from(String.raw`"\n\r\t\b\a\\\"\q\x0f\xg"`));
   assert.deepEqual(words, [Buffer.from('\n\r\t\b\x07\\"q\x0fxg', "latin1")]);
 });

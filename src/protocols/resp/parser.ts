@@ -30,7 +30,7 @@ export interface RequestLimits {
 }
 
 /** The default limits. A larger argument would be useless, as an operation writes at most 32 MB. */
-export const requestLimits: RequestLimits = Object.freeze({
+export const defaultRequestLimits: RequestLimits = Object.freeze({
   arguments: 1_048_576,
   bulkBytes: 32 * 1024 * 1024,
   lineBytes: 64 * 1024,
@@ -38,8 +38,8 @@ export const requestLimits: RequestLimits = Object.freeze({
 });
 
 /** The limits before authentication, which are the same as in Redis. */
-export const unauthenticatedLimits: RequestLimits = Object.freeze({
-  ...requestLimits,
+export const unauthenticatedRequestLimits: RequestLimits = Object.freeze({
+  ...defaultRequestLimits,
   arguments: 10,
   bulkBytes: 16 * 1024,
   whose: "unauthenticated",
@@ -84,7 +84,7 @@ export class RequestParser {
   #lastName: Buffer = nothing;
   #args: Buffer[] = [];
 
-  constructor(limits: RequestLimits = requestLimits) {
+  constructor(limits: RequestLimits = defaultRequestLimits) {
     this.limits = limits;
   }
 
@@ -241,7 +241,7 @@ export class RequestParser {
     }
     const end = this.#at + found;
     const lineEnd = found > 0 && this.#buffer[end - 1] === CR ? end - 1 : end;
-    const words = splitWords(this.#buffer.subarray(this.#at, lineEnd));
+    const words = splitInlineCommand(this.#buffer.subarray(this.#at, lineEnd));
     if (words === undefined) throw new ProtocolError("unbalanced quotes in request");
     this.#at = end + 1;
     const [name, ...args] = words;
@@ -296,7 +296,7 @@ const escapes: Readonly<Record<string, number>> = { n: LF, r: CR, t: 0x09, b: 0x
  * before any other character; single quotes support only \'. Returns undefined if a quote is not
  * closed, or if more text directly follows a closing quote.
  */
-export function splitWords(line: Buffer): Buffer[] | undefined {
+export function splitInlineCommand(line: Buffer): Buffer[] | undefined {
   const words: Buffer[] = [];
   let at = 0;
   for (;;) {

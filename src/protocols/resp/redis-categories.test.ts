@@ -4,7 +4,7 @@ import {
   unimplementedCategories,
   unimplementedCommands,
 } from "../../engine/auth/absent-commands.ts";
-import { ruleCategoriesOf, commandsAndSubcommands } from "./categories.ts";
+import { aclRuleCategoriesOf, commandsAndSubcommands } from "./categories.ts";
 import { commandTable } from "./commands.ts";
 import {
   redisAclCategoriesByCommand,
@@ -26,7 +26,7 @@ test("the commands and categories listed as absent are not implemented", () => {
     all.filter(({ name }) => unimplementedCommands.has(name.toLowerCase())),
     [],
   );
-  const used = new Set(all.flatMap(ruleCategoriesOf));
+  const used = new Set(all.flatMap(aclRuleCategoriesOf));
   assert.deepEqual(
     [...unimplementedCategories],
     redisAclCategories.filter((name) => !used.has(name)),

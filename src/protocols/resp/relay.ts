@@ -8,13 +8,13 @@
  */
 import { hashSlotOfKey } from "../../base/crc16.ts";
 import { serializableEndpoints } from "../../cluster/node-stream.ts";
-import type { ConnectionEnds, LeaderRoute } from "../leader-route.ts";
+import type { ConnectionAddresses, LeaderConnector } from "../leader-route.ts";
 import type { RelayedConnection } from "../open-port.ts";
 import { commandKeys } from "./command-keys.ts";
-import type { CommandSpec, RespClient, SentCommand } from "./command.ts";
-import type { Request } from "./dispatch.ts";
+import type { CommandSpec, RespClient, ParsedCommand } from "./command.ts";
+import type { RespRequest } from "./dispatch.ts";
 import { ReplyError } from "./reply-error.ts";
-import { endOfReplies } from "./skip-replies.ts";
+import { findOffsetAfterReplies } from "./skip-replies.ts";
 
 /** The commands that a follower answers itself, because they concern the connection or the node. */
 const answeredHere = new Set(
@@ -24,7 +24,7 @@ const answeredHere = new Set(
   ).split(" "),
 );
 /** The commands that change connection state, and are therefore replayed on the leader. */
-const repeated = new Set(["hello", "auth", "select", "client"]);
+const replayedOnLeader = new Set(["hello", "auth", "select", "client"]);
 /** Subcommands of CLUSTER that only clients of Redis Cluster send. */
 const clusterMaps = new Set(["slots", "shards", "nodes"]);
 
@@ -32,7 +32,7 @@ const clusterMaps = new Set(["slots", "shards", "nodes"]);
 export const replicaCannotAnswerError = new ReplyError("TRYAGAIN This node cannot answer it now");
 
 export class LeaderRelay {
-  readonly #leader: LeaderRoute;
+  readonly #leader: LeaderConnector;
   /** The requests to replay, keyed by command and subcommand, in the order of their last use. */
   readonly #repeat = new Map<string, Buffer>();
   /**
@@ -44,7 +44,7 @@ export class LeaderRelay {
   /** Whether RESET has discarded the state with which the connection was resumed. */
   #wasReset = false;
 
-  constructor(leader: LeaderRoute) {
+  constructor(leader: LeaderConnector) {
     this.#leader = leader;
   }
 
@@ -59,9 +59,9 @@ export class LeaderRelay {
     // that blocked here would never wake up.
     const isPlainRead = spec.flags.includes("readonly") && !spec.flags.includes("blocking");
     const isOld = hasRows && client.readsOld && isPlainRead;
-    const isRead = isOld && (!isPartial || isInCopies(client, { spec, args }));
-    const isOfNode = answeredHere.has(spec.name) && !(isPartial && spec.name === "cluster");
-    if (isRead || !client.authenticated || isOfNode) {
+    const isRead = isOld && (!isPartial || canReadFromReplicas(client, { spec, args }));
+    const isNodeLocal = answeredHere.has(spec.name) && !(isPartial && spec.name === "cluster");
+    if (isRead || !client.authenticated || isNodeLocal) {
       // Refresh even for commands without data, because user accounts may have changed.
       this.#leader.refresh(spec.group === "event" ? "all" : "keys");
       return true;
@@ -84,7 +84,7 @@ export class LeaderRelay {
   }
 
   /** Sends one request to the leader and resolves with the reply. Rejects as connect() does. */
-  async ask(ends: ConnectionEnds, request: Buffer): Promise<Buffer> {
+  async ask(ends: ConnectionAddresses, request: Buffer): Promise<Buffer> {
     const connection = await this.connect(ends);
     connection.write(request);
     return readReplies(connection, 1).finally(() => connection.destroy());
@@ -93,7 +93,7 @@ export class LeaderRelay {
   /**
    * Whether a failed request must be retried on the leader. A login is, since the user may be new.
    */
-  shouldRetryOnLeader({ spec, args, failure }: Request): boolean {
+  shouldRetryOnLeader({ spec, args, failure }: RespRequest): boolean {
     if (failure === replicaCannotAnswerError) return true;
     return spec?.name === "auth" || (spec?.name === "hello" && args.length > 1);
   }
@@ -107,7 +107,7 @@ export class LeaderRelay {
       for (const each of [this.#selection, this.#repeat]) each.clear();
       this.#wasReset = true;
     }
-    if (!repeated.has(name)) return;
+    if (!replayedOnLeader.has(name)) return;
     const key = name === "client" ? `${name} ${second} ${args.length > 2 ? args[1] : ""}` : name;
     this.#repeat.delete(key);
     this.#repeat.set(key, encodeRequest([Buffer.from(name), ...args]));
@@ -120,7 +120,7 @@ export class LeaderRelay {
   }
 
   /** Connects to the leader and replays the client's settings. Rejects with UNAVAILABLE. */
-  async connect(ends: ConnectionEnds): Promise<RelayedConnection> {
+  async connect(ends: ConnectionAddresses): Promise<RelayedConnection> {
     const clientState = this.#wasReset ? undefined : ends.clientState;
     const connection = await this.#leader.connect({ ...serializableEndpoints(ends), clientState });
     const requests = [...this.#selection.values(), ...this.#repeat.values()];
@@ -131,7 +131,7 @@ export class LeaderRelay {
   }
 }
 
-function isInCopies(client: RespClient, command: Omit<SentCommand, "name">): boolean {
+function canReadFromReplicas(client: RespClient, command: Omit<ParsedCommand, "name">): boolean {
   return client.server.oldReads?.accepts(client, command) === true;
 }
 
@@ -153,7 +153,7 @@ function readReplies(connection: RelayedConnection, count: number): Promise<Buff
       for (let more = read(connection); more !== null; more = read(connection)) {
         bytes = Buffer.concat([bytes, more]);
       }
-      const end = endOfReplies(bytes, count);
+      const end = findOffsetAfterReplies(bytes, count);
       if (end === undefined) return;
       connection.off("readable", take).off("close", closed);
       if (end < bytes.length) connection.unshift(bytes.subarray(end));

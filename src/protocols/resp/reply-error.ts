@@ -37,7 +37,7 @@ export function isReplyError(thrown: unknown): thrown is ReplyError | KeyCommand
 }
 
 /** Returns the text of the error reply for any thrown value. */
-export function errorText(thrown: unknown): string {
+export function errorReplyText(thrown: unknown): string {
   if (isReplyError(thrown)) return thrown.message;
   const error = toCronosError(thrown);
   const { code, message, details } = error;
@@ -59,7 +59,7 @@ export function notAnIntegerError(): ReplyError {
 }
 
 /** Returns the error for a command that another client unblocked with CLIENT UNBLOCK … ERROR. */
-export function unblockedError(): ReplyError {
+export function clientUnblockedError(): ReplyError {
   return new ReplyError("UNBLOCKED client unblocked via CLIENT UNBLOCK");
 }
 

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { ReplySlab, ReplyWriter } from "./reply-writer.ts";
+import { SharedReplyBuffer, ReplyWriter } from "./reply-writer.ts";
 
 const cases: readonly (readonly [string, (reply: ReplyWriter) => void, string, string?])[] = [
   ["ok()", (reply) => reply.ok(), "+OK\r\n"],
@@ -50,7 +50,7 @@ for (const [name, write, resp2, resp3 = resp2] of cases) {
 }
 
 test("ReplyWriter continues in a new buffer when it outgrows its slab", () => {
-  const slab = new ReplySlab();
+  const slab = new SharedReplyBuffer();
   const reply = new ReplyWriter(slab);
   const taken: Buffer[] = [];
   let expected = "";
@@ -77,8 +77,8 @@ test("ReplyWriter.rewind() forgets what a failed command wrote", () => {
   assert.equal(String(reply.take()), ":1\r\n-ERR no\r\n");
 });
 
-test("ReplySlab: a writer that holds on to its slab does not disturb other writers", () => {
-  const slab = new ReplySlab();
+test("SharedReplyBuffer: a writer that holds on to its slab does not disturb other writers", () => {
+  const slab = new SharedReplyBuffer();
   const one = new ReplyWriter(slab);
   const other = new ReplyWriter(slab);
   one.simple("one");

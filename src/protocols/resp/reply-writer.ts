@@ -42,7 +42,7 @@ export interface ReplyFields {
 }
 
 /** A shared buffer that reply writers use one at a time. */
-export class ReplySlab {
+export class SharedReplyBuffer {
   #buffer: Buffer = none;
   #used = 0;
 
@@ -77,12 +77,12 @@ export class ReplyWriter {
   pushedAt = -1;
   /** Called with each error. */
   onError: ((text: string) => void) | undefined;
-  readonly #slab: ReplySlab;
+  readonly #slab: SharedReplyBuffer;
   #buffer: Buffer = none;
   #start = 0;
   #at = 0;
 
-  constructor(slab: ReplySlab = new ReplySlab()) {
+  constructor(slab: SharedReplyBuffer = new SharedReplyBuffer()) {
     this.#slab = slab;
   }
 
@@ -233,7 +233,7 @@ export class ReplyWriter {
     this.#header(this.version === 3 ? 0x3e : 0x2a, length);
   }
 
-  double(value: number, text = doubleText(value)): void {
+  double(value: number, text = formatRedisDouble(value)): void {
     if (this.version === 3) this.#line(",", text);
     else this.binary(text);
   }
@@ -356,7 +356,7 @@ export class ReplyWriter {
 }
 
 /** Formats a double as Redis does. */
-export function doubleText(value: number): string {
+export function formatRedisDouble(value: number): string {
   if (Number.isNaN(value)) return "nan";
   if (value === Number.POSITIVE_INFINITY) return "inf";
   if (value === Number.NEGATIVE_INFINITY) return "-inf";

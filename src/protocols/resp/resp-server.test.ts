@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { respDatabase } from "../../../test/support/resp-database.ts";
 
-test("ListeningServer.watchUsers: other users' connections stay", async (t) => {
+test("RespServerState.watchUsers: other users' connections stay", async (t) => {
   const database = await respDatabase();
   t.after(() => database.close());
   const [admin, bob, eve] = await Promise.all([0, 1, 2].map(() => database.connect()));

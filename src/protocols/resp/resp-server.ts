@@ -6,10 +6,10 @@ import type { AccessDenialLog } from "../../engine/auth/access-log.ts";
 import type { LimitEnforcer } from "../../engine/limits/limits.ts";
 import type { Clock } from "../../ports/clock.ts";
 import { ClientRegistry } from "../clients.ts";
-import type { LeaderRoute } from "../leader-route.ts";
+import type { LeaderConnector } from "../leader-route.ts";
 import type { CommandLookup, RespClient, RespEngine, RespServer } from "./command.ts";
 import { HttpRequestWarningLog } from "./http-request.ts";
-import { MessageEncoder } from "./subscriptions.ts";
+import { PubSubMessageEncoder } from "./subscriptions.ts";
 
 /** The default limit on concurrent connections. Further connections get an error and are closed. */
 const CLIENTS_MAX = 10_000;
@@ -23,7 +23,7 @@ type Derived = "accessLog" | "startedAt" | "host" | "port" | "isClosing";
 export interface RespServerOptions
   extends Omit<RespServer, Defaulted | Derived>, Partial<Pick<RespServer, Defaulted>> {}
 
-export class ListeningServer implements RespServer {
+export class RespServerState implements RespServer {
   readonly engine: RespEngine;
   readonly clock: Clock;
   readonly table: CommandLookup;
@@ -31,13 +31,13 @@ export class ListeningServer implements RespServer {
   readonly onFault: RespServerOptions["onFault"];
   readonly memoryBytes: () => number;
   readonly cpuUsage: RespServer["cpuUsage"];
-  readonly encoder = new MessageEncoder();
+  readonly encoder = new PubSubMessageEncoder();
   readonly httpWarning: HttpRequestWarningLog;
   readonly accessLog: AccessDenialLog;
   readonly clients: ClientRegistry;
   readonly limits: LimitEnforcer | undefined;
   readonly onAnswered: RespServerOptions["onAnswered"];
-  readonly leader: LeaderRoute | undefined;
+  readonly leader: LeaderConnector | undefined;
   readonly cluster: (() => ClusterView) | undefined;
   readonly routing: RespServer["routing"];
   readonly oldReads: RespServer["oldReads"];

@@ -3,11 +3,11 @@
  * statistics, MONITOR and client tracking, which cost almost nothing while they are unused.
  */
 import { findMissingKeys, notifyKeyMisses } from "./missed-keys.ts";
-import type { CommandWithStats, RespClient, SentCommand } from "./command.ts";
+import type { CommandWithStats, RespClient, ParsedCommand } from "./command.ts";
 import type { ReplyWriter } from "./reply-writer.ts";
 
 /** The sampling interval for timing fast commands. The first command of a chunk is always timed. */
-export const TIMING_SAMPLE_INTERVAL = 16;
+export const COMMANDS_PER_TIMING_SAMPLE = 16;
 
 export function runCommand(
   client: RespClient,
@@ -15,8 +15,8 @@ export function runCommand(
   reply: ReplyWriter,
 ): void | Promise<void> {
   const { spec, args, run } = command;
-  const tellsMisses = client.server.engine.keyspaceEvents.publishesMisses && run === undefined;
-  const missed = tellsMisses ? findMissingKeys(client, spec, args) : undefined;
+  const notifiesMisses = client.server.engine.keyspaceEvents.publishesMisses && run === undefined;
+  const missed = notifiesMisses ? findMissingKeys(client, spec, args) : undefined;
   let done: void | Promise<void>;
   try {
     done = run === undefined ? spec.handler(client, args, reply) : run();
@@ -55,7 +55,11 @@ function failed(client: RespClient, command: CommandWithStats): void {
  * Records the duration of the last command, if one ran. EXEC stays out of the slow log, because its
  * commands are logged individually.
  */
-export function recordCommandDuration(client: RespClient, command: SentCommand, ms: number): void {
+export function recordCommandDuration(
+  client: RespClient,
+  command: ParsedCommand,
+  ms: number,
+): void {
   const {
     ran,
     server: { clients },

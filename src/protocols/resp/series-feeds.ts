@@ -17,9 +17,9 @@ const WAITING_BYTES_MAX = 1024 * 1024;
 /** The interval at which a slow client's output buffer is polled. */
 const RESUME_MS = 5;
 
-const feeds = new WeakMap<RespClient, SeriesFeeds>();
+const feeds = new WeakMap<RespClient, ClientSeriesStreamer>();
 
-export class SeriesFeeds {
+export class ClientSeriesStreamer {
   readonly #client: RespClient;
   readonly #open = new Map<string, AsyncIterableIterator<QueryStreamItem>>();
   readonly #writer = new ReplyWriter();
@@ -35,8 +35,8 @@ export class SeriesFeeds {
   }
 
   /** Returns the streaming queries of a client. */
-  static of(client: RespClient): SeriesFeeds {
-    return getOrCreate(feeds, client, () => new SeriesFeeds(client));
+  static of(client: RespClient): ClientSeriesStreamer {
+    return getOrCreate(feeds, client, () => new ClientSeriesStreamer(client));
   }
 
   /** Starts pushing the warnings and then the rows. Returns the stream's name. */

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { ReplyWriter } from "./reply-writer.ts";
-import { endOfReplies } from "./skip-replies.ts";
+import { findOffsetAfterReplies } from "./skip-replies.ts";
 
-test("endOfReplies() finds the end only of complete replies", () => {
+test("findOffsetAfterReplies() finds the end only of complete replies", () => {
   for (const version of [2, 3] as const) {
     const reply = new ReplyWriter();
     reply.version = version;
@@ -17,10 +17,10 @@ test("endOfReplies() finds the end only of complete replies", () => {
     reply.bulkOrNull(undefined);
     const bytes = reply.take() ?? Buffer.alloc(0);
     const all = Buffer.concat([bytes, Buffer.from("+more\r\n")]);
-    assert.equal(endOfReplies(all, 4), bytes.length);
-    assert.equal(endOfReplies(all, 1), 5);
+    assert.equal(findOffsetAfterReplies(all, 4), bytes.length);
+    assert.equal(findOffsetAfterReplies(all, 1), 5);
     for (let length = 0; length < bytes.length; length++) {
-      assert.equal(endOfReplies(all.subarray(0, length), 4), undefined);
+      assert.equal(findOffsetAfterReplies(all.subarray(0, length), 4), undefined);
     }
   }
 });

@@ -6,7 +6,7 @@ const BYTES = new Set("$=!".split("").map((type) => type.charCodeAt(0)));
 const PAIRS = new Set("%|".split("").map((type) => type.charCodeAt(0)));
 
 /** Returns the offset after the first `count` replies, or undefined if they are incomplete. */
-export function endOfReplies(bytes: Buffer, count: number): number | undefined {
+export function findOffsetAfterReplies(bytes: Buffer, count: number): number | undefined {
   let at = 0;
   // `left` counts the remaining values, including nested elements.
   for (let left = count; left > 0; left--) {

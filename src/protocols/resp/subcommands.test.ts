@@ -1,7 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { CommandSpec } from "./command.ts";
-import { subcommandSpec, checkSubcommand, findSubcommand, helpSubcommand } from "./subcommands.ts";
+import {
+  buildSubcommandSpec,
+  checkSubcommand,
+  findSubcommand,
+  helpSubcommand,
+} from "./subcommands.ts";
 
 const spec: CommandSpec = {
   name: "thing",
@@ -31,8 +36,8 @@ test("checkSubcommand() requires a known subcommand with the right arity", () =>
   assert.throws(check("help", "x"), /wrong number of arguments for 'thing\|help' command/);
 });
 
-test("subcommandSpec() describes a subcommand as a command", () => {
+test("buildSubcommandSpec() describes a subcommand as a command", () => {
   const shape = findSubcommand(spec, Buffer.from("Get")) ?? helpSubcommand;
-  const { name, arity, flags, group } = subcommandSpec(spec, shape);
+  const { name, arity, flags, group } = buildSubcommandSpec(spec, shape);
   assert.deepEqual([name, arity, flags, group], ["thing|get", 3, ["readonly"], "server"]);
 });

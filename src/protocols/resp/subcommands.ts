@@ -2,19 +2,19 @@
  * Supports commands whose first argument is a subcommand, such as CLIENT LIST and CONFIG GET. Each
  * subcommand has a table row, whose arity counts the whole command.
  */
-import type { CommandHandler, CommandSpec, SubcommandShape } from "./command.ts";
+import type { CommandHandler, CommandSpec, SubcommandMetadata } from "./command.ts";
 import { arityError, ReplyError } from "./reply-error.ts";
 import type { ReplyWriter } from "./reply-writer.ts";
 
-interface SubcommandRow extends Omit<SubcommandShape, "name"> {
+interface SubcommandDefinition extends Omit<SubcommandMetadata, "name"> {
   /** Receives the arguments after the subcommand's name. */
   readonly run: CommandHandler;
 }
 
-export type Subcommands = Readonly<Record<string, SubcommandRow>>;
+export type SubcommandDefinitions = Readonly<Record<string, SubcommandDefinition>>;
 
 /** The HELP subcommand, which every command with subcommands has. */
-export const helpSubcommand: SubcommandShape = {
+export const helpSubcommand: SubcommandMetadata = {
   name: "help",
   arity: 2,
   summary: "Prints this help",
@@ -25,13 +25,13 @@ export const helpSubcommand: SubcommandShape = {
 export function findSubcommand(
   { subcommands }: Pick<CommandSpec, "subcommands">,
   second: Buffer,
-): SubcommandShape | undefined {
+): SubcommandMetadata | undefined {
   const name = second.toString("latin1").toLowerCase();
   return name === "help" ? helpSubcommand : subcommands?.find((each) => each.name === name);
 }
 
 /** Returns a CommandSpec for a subcommand, with a name such as `object|encoding`. */
-export function subcommandSpec(spec: CommandSpec, shape: SubcommandShape): CommandSpec {
+export function buildSubcommandSpec(spec: CommandSpec, shape: SubcommandMetadata): CommandSpec {
   const { group, since, handler, name, flags } = spec;
   return { group, since, handler, flags, ...shape, name: `${name.toLowerCase()}|${shape.name}` };
 }
@@ -42,7 +42,7 @@ export function subcommandSpec(spec: CommandSpec, shape: SubcommandShape): Comma
 export function resolveSubcommand(spec: CommandSpec, [second]: readonly Buffer[]): CommandSpec {
   if (spec.subcommands === undefined || second === undefined) return spec;
   const shape = findSubcommand(spec, second);
-  return shape === undefined ? spec : subcommandSpec(spec, shape);
+  return shape === undefined ? spec : buildSubcommandSpec(spec, shape);
 }
 
 /** Throws unless the command has the subcommand, and the number of arguments is right. */
@@ -59,7 +59,7 @@ export function checkSubcommand(spec: CommandSpec, args: readonly Buffer[]): voi
 /**
  * Returns the definition fields of a command with these subcommands. dispatch() checks their arity.
  */
-export function withSubcommands(command: string, rows: Subcommands) {
+export function defineSubcommands(command: string, rows: SubcommandDefinitions) {
   const subcommands = Object.entries(rows).map(([name, row]) => ({ name, ...row }));
   const byName = new Map(Object.entries(rows));
   const run: CommandHandler = (client, args, reply) => {
@@ -83,7 +83,7 @@ export function tooManyArgumentsError(command: string, name: string): ReplyError
   return new ReplyError(`ERR ${fault}. Try ${command.toUpperCase()} HELP.`);
 }
 
-function help(command: string, all: readonly SubcommandShape[], reply: ReplyWriter): void {
+function help(command: string, all: readonly SubcommandMetadata[], reply: ReplyWriter): void {
   const lines = all.flatMap(({ name, summary }) => [name.toUpperCase(), `    ${summary}.`]);
   const own = ["HELP", "    Prints this help."];
   const first = `${command.toUpperCase()} <subcommand> [<arg> ...]. Subcommands are:`;

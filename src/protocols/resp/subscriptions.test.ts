@@ -2,10 +2,10 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { PubSub } from "../../engine/keys/pubsub.ts";
 import type { PubSubMessage } from "../../engine/keys/pubsub.ts";
-import { MessageEncoder, Subscriptions } from "./subscriptions.ts";
+import { PubSubMessageEncoder, ClientPubSubSubscriptions } from "./subscriptions.ts";
 
-test("Subscriptions counts shard channels separately, and each name once", () => {
-  const subscriptions = new Subscriptions(new PubSub(), () => {});
+test("ClientPubSubSubscriptions counts shard channels separately, and each name once", () => {
+  const subscriptions = new ClientPubSubSubscriptions(new PubSub(), () => {});
   assert.equal(subscriptions.isEmpty, true);
   subscriptions.add("channel", "a");
   subscriptions.add("channel", "a");
@@ -17,10 +17,10 @@ test("Subscriptions counts shard channels separately, and each name once", () =>
   assert.equal(subscriptions.isEmpty, false);
 });
 
-test("Subscriptions.clear() ends all of them", () => {
+test("ClientPubSubSubscriptions.clear() ends all of them", () => {
   const pubsub = new PubSub();
   const heard: PubSubMessage[] = [];
-  const subscriptions = new Subscriptions(pubsub, (message) => heard.push(message));
+  const subscriptions = new ClientPubSubSubscriptions(pubsub, (message) => heard.push(message));
   for (const kind of ["channel", "pattern", "shard"] as const) subscriptions.add(kind, "a");
   assert.equal(pubsub.publish("a", Buffer.from("1")), 2);
   subscriptions.clear();
@@ -29,8 +29,8 @@ test("Subscriptions.clear() ends all of them", () => {
   assert.equal(heard.length, 2);
 });
 
-test("MessageEncoder encodes a message once per protocol version", () => {
-  const encoder = new MessageEncoder();
+test("PubSubMessageEncoder encodes a message once per protocol version", () => {
+  const encoder = new PubSubMessageEncoder();
   const payload = Buffer.from("x");
   const message = { kind: "pattern", pattern: "n*", channel: "n\xff", payload } as const;
   const resp2 = encoder.encode(message, 2);

@@ -8,7 +8,7 @@ import type {
 import { ReplyWriter } from "./reply-writer.ts";
 import type { RespVersion } from "./reply-writer.ts";
 
-export class Subscriptions implements PubSubSubscriber {
+export class ClientPubSubSubscriptions implements PubSubSubscriber {
   readonly #pubsub: PubSub;
   readonly #deliver: (message: PubSubMessage) => void;
   #total = 0;
@@ -71,7 +71,7 @@ export class Subscriptions implements PubSubSubscriber {
 const types = { channel: "message", pattern: "pmessage", shard: "smessage" } as const;
 
 /** Encodes each message once for all clients with the same protocol version. */
-export class MessageEncoder {
+export class PubSubMessageEncoder {
   readonly #encoded = new Map<RespVersion, Buffer>();
   #message: PubSubMessage | undefined;
 

@@ -6,7 +6,7 @@ import { CronosError, errorCodes } from "../../base/errors.ts";
 import type { ErrorCode } from "../../base/errors.ts";
 import { KeyCommandError, KeyCommandLimitError } from "../../models/keys/key-error.ts";
 import { mqlError } from "../../mql/mql-error.ts";
-import { errorText, ReplyError, TransactionAbortError } from "./reply-error.ts";
+import { errorReplyText, ReplyError, TransactionAbortError } from "./reply-error.ts";
 import { isFatalToTransaction, toSerializableError } from "./transaction-failure.ts";
 
 type Words = readonly string[];
@@ -29,7 +29,7 @@ test("isFatalToTransaction() classifies by type and code, also in another proces
   for (const [error, expected] of cases) {
     assert.equal(isFatalToTransaction(error), expected);
     assert.equal(isFatalToTransaction(toSerializableError(error)), expected);
-    assert.equal(errorText(toSerializableError(error)), errorText(error));
+    assert.equal(errorReplyText(toSerializableError(error)), errorReplyText(error));
   }
 });
 

@@ -8,7 +8,7 @@
  */
 import { CronosError, isCronosError, toCronosError } from "../../base/errors.ts";
 import { KeyCommandLimitError } from "../../models/keys/key-error.ts";
-import { mongoCodeOf, mongoCodes } from "../../mql/mql-error.ts";
+import { mongoCodeOf, mongoErrorCodes } from "../../mql/mql-error.ts";
 import type { InteractiveTransaction } from "../../shard/interactive.ts";
 import { convertUnknownOutcomeToAbort } from "../../sharding/links/local-shard.ts";
 import { isReplyError, ReplyError, TransactionAbortError } from "./reply-error.ts";
@@ -18,10 +18,10 @@ const DISTINCT_TOO_LARGE = 17_217;
 
 /** The query language reports these limits as INVALID_ARGUMENT. */
 const documentLimits: ReadonlySet<number | undefined> = new Set([
-  mongoCodes.BSONObjectTooLarge,
-  mongoCodes.ExceededMemoryLimit,
-  mongoCodes.MaxTimeMSExpired,
-  mongoCodes.Interrupted,
+  mongoErrorCodes.BSONObjectTooLarge,
+  mongoErrorCodes.ExceededMemoryLimit,
+  mongoErrorCodes.MaxTimeMSExpired,
+  mongoErrorCodes.Interrupted,
   DISTINCT_TOO_LARGE,
 ]);
 
@@ -74,7 +74,7 @@ export function toSerializableError(error: unknown): CronosError {
  * Converts another shard's error reply to an error. The prefix ERR does not show whether it aborts
  * the transaction. If it does, that shard has already aborted its part, so the commit will fail.
  */
-export function errorOfReply(reply: Buffer): ReplyError {
+export function parseErrorReply(reply: Buffer): ReplyError {
   const text = reply.toString("utf8", 1, reply.length - 2);
   const [code] = text.split(" ", 1);
   return failureCodes.has(code) ? new TransactionAbortError(text) : new ReplyError(text);

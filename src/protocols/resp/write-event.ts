@@ -3,20 +3,20 @@ import type { StoredEvent } from "../../engine/events/events-api.ts";
 import type { ReplyWriter } from "./reply-writer.ts";
 
 /** Writes a map entry with an integer value. */
-export function writeIntegerEntry(reply: ReplyWriter, name: string, value: number): void {
+export function writeIntegerMapEntry(reply: ReplyWriter, name: string, value: number): void {
   reply.text(name);
   reply.integer(value);
 }
 
 /** Writes an event as a map. */
-export function writeEvent(reply: ReplyWriter, event: StoredEvent): void {
+export function writeEventReply(reply: ReplyWriter, event: StoredEvent): void {
   const { priority = 0 } = event;
   reply.map(priority === 0 ? 8 : 9);
   reply.text("topic");
   reply.text(event.topic);
   reply.text("id");
   reply.text(event.id);
-  writeIntegerEntry(reply, "at", event.at);
+  writeIntegerMapEntry(reply, "at", event.at);
   reply.text("payload");
   reply.bulk(event.payload);
   reply.text("meta");
@@ -26,8 +26,8 @@ export function writeEvent(reply: ReplyWriter, event: StoredEvent): void {
     reply.text(key);
     reply.text(value);
   }
-  writeIntegerEntry(reply, "created_at", event.createdAt);
-  writeIntegerEntry(reply, "partition", event.partition);
-  writeIntegerEntry(reply, "offset", event.offset);
-  if (priority !== 0) writeIntegerEntry(reply, "priority", priority);
+  writeIntegerMapEntry(reply, "created_at", event.createdAt);
+  writeIntegerMapEntry(reply, "partition", event.partition);
+  writeIntegerMapEntry(reply, "offset", event.offset);
+  if (priority !== 0) writeIntegerMapEntry(reply, "priority", priority);
 }

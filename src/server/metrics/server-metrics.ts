@@ -17,8 +17,8 @@ import type {
   StatsSource,
 } from "../../engine/common/metrics.ts";
 import type { UdpCounts } from "../../protocols/udp/listen.ts";
-import type { CallObservation } from "../../protocols/grpc/services/call-tracking.ts";
-import type { HttpObservation } from "../../protocols/http/http-server.ts";
+import type { FinishedCallMetrics } from "../../protocols/grpc/services/call-tracking.ts";
+import type { FinishedRequestMetrics } from "../../protocols/http/http-server.ts";
 import type { BackupStatistics } from "../scheduled-backups.ts";
 import { LimitMetrics } from "./limit-metrics.ts";
 import { TimingHistogram } from "./timing-histogram.ts";
@@ -225,7 +225,7 @@ export class ServerMetrics implements EngineMetrics {
     this.#onLogSync = listener;
   }
 
-  httpRequest({ method, path, status, durationMs }: HttpObservation): void {
+  httpRequest({ method, path, status, durationMs }: FinishedRequestMetrics): void {
     this.#httpRequests.inc({ method, path, status });
     this.#httpDurations.observe({ path }, durationMs / 1_000);
   }
@@ -235,7 +235,7 @@ export class ServerMetrics implements EngineMetrics {
     else this.#droppedSamples.inc({ protocol, reason }, count);
   }
 
-  grpcCall({ method, code, durationMs }: CallObservation): void {
+  grpcCall({ method, code, durationMs }: FinishedCallMetrics): void {
     this.#grpcCalls.inc({ method, code });
     this.#grpcDurations.observe({ method }, durationMs / 1_000);
   }

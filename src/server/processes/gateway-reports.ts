@@ -5,9 +5,9 @@ import type { ShardLinkManager, ShardRpcClient } from "../../cluster/links.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import type { Clock, Timer } from "../../ports/clock.ts";
 import { awaitWithTimeout } from "../../ports/sleep.ts";
-import type { CallObservation } from "../../protocols/grpc/services/call-tracking.ts";
-import type { HttpObservation } from "../../protocols/http/http-server.ts";
-import type { RequestTracker } from "../../protocols/http/influx/request-tracker.ts";
+import type { FinishedCallMetrics } from "../../protocols/grpc/services/call-tracking.ts";
+import type { FinishedRequestMetrics } from "../../protocols/http/http-server.ts";
+import type { ClientRequestCounter } from "../../protocols/http/influx/request-tracker.ts";
 import type { ServerMetrics } from "../metrics/server-metrics.ts";
 
 const REPORT_MS = 100;
@@ -20,8 +20,8 @@ export type ConnectionCounts = Readonly<Record<string, number>>;
 type Durations<Seen> = Map<string, { readonly seen: Seen; readonly durationsMs: number[] }>;
 
 interface Report {
-  readonly calls: Durations<CallObservation>;
-  readonly requests: Durations<HttpObservation>;
+  readonly calls: Durations<FinishedCallMetrics>;
+  readonly requests: Durations<FinishedRequestMetrics>;
   /** The sender of each time-series write. */
   readonly writers: string[];
 }
@@ -34,7 +34,7 @@ interface Calls {
 
 interface Receivers {
   readonly metrics: Pick<ServerMetrics, "grpcCall" | "httpRequest">;
-  readonly requests: Pick<RequestTracker, "count">;
+  readonly requests: Pick<ClientRequestCounter, "count">;
 }
 
 export class GatewayReports {
@@ -75,11 +75,11 @@ export class GatewayReports {
     return (await Promise.all(asked)).filter((counts) => counts !== undefined);
   }
 
-  grpcCall(seen: CallObservation): void {
+  grpcCall(seen: FinishedCallMetrics): void {
     add(this.#open.calls, `${seen.method} ${seen.code}`, seen);
   }
 
-  httpRequest(seen: HttpObservation): void {
+  httpRequest(seen: FinishedRequestMetrics): void {
     add(this.#open.requests, `${seen.method} ${seen.path} ${seen.status}`, seen);
   }
 

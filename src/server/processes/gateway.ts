@@ -74,7 +74,7 @@ async function startHttp(
     { listenHttp },
     { publishRoutes },
     { subscribeRoutes },
-    { probeRoutes },
+    { healthProbeRoutes: probeRoutes },
     { influxWriteRoutes },
   ] = await Promise.all([
     import("../../protocols/http/http-server.ts"),

@@ -1,12 +1,12 @@
 /** Links an open database to the other shards, and opens its port for Redis Cluster clients. */
-import { RelayLink } from "../../protocols/mongo/relay-link.ts";
+import { CommandRelayChannel } from "../../protocols/mongo/relay-link.ts";
 import { Shards } from "../../sharding/shards.ts";
 import type { ShardEngine, ShardsOptions } from "../../sharding/shards.ts";
-import type { RespStaleReads } from "../../protocols/resp/command.ts";
+import type { StaleReadHandler } from "../../protocols/resp/command.ts";
 import { commandTable } from "../../protocols/resp/commands.ts";
 import { listenResp } from "../../protocols/resp/listen.ts";
 import type { RespListenOptions } from "../../protocols/resp/listen.ts";
-import { RespShardRouting } from "../../protocols/resp/routing/routing.ts";
+import { RespShardRoutingService } from "../../protocols/resp/routing/routing.ts";
 import type { ListenAddress } from "../config/listen-address.ts";
 import { listenError } from "../listen-error.ts";
 import { GatewayReports } from "./gateway-reports.ts";
@@ -23,11 +23,11 @@ export interface ServeShardOptions {
 
 export interface ServedShard {
   readonly shards: Shards;
-  readonly routing: RespShardRouting;
+  readonly routing: RespShardRoutingService;
   /** The service for stale reads. It is set only on a cluster node. */
-  readonly oldReads?: RespStaleReads | undefined;
+  readonly oldReads?: StaleReadHandler | undefined;
   readonly reports: GatewayReports;
-  readonly relayLink: RelayLink;
+  readonly relayLink: CommandRelayChannel;
   readonly port: number | undefined;
   /** Returns the reason if any shard cannot accept writes. */
   notReady(): string | undefined;
@@ -42,9 +42,9 @@ export async function serveShard(
   const { address, host } = serving;
   const shards = new Shards(engine, serving.links);
   const resp = { ...serving.resp, table: commandTable };
-  const routing = new RespShardRouting(shards, resp);
+  const routing = new RespShardRoutingService(shards, resp);
   const reports = new GatewayReports(shards.links, resp.clock);
-  const relayLink = new RelayLink(shards.links);
+  const relayLink = new CommandRelayChannel(shards.links);
   shards.onLeaving = (shard) => relayLink.finish(shard);
   await shards.start();
   const listener =

@@ -5,16 +5,16 @@ import { NodeReplicas } from "../../sharding/copies/node-replicas.ts";
 import type { Engine } from "../../engine/engine.ts";
 import { RealNetwork } from "../../ports/real-network.ts";
 import { ClientRegistry } from "../../protocols/clients.ts";
-import type { RespStaleReads } from "../../protocols/resp/command.ts";
+import type { StaleReadHandler } from "../../protocols/resp/command.ts";
 import { commandTable } from "../../protocols/resp/commands.ts";
-import { RespReplicaReads } from "../../protocols/resp/routing/stale-reads.ts";
+import { ReplicaReadHandler } from "../../protocols/resp/routing/stale-reads.ts";
 import type { ServerConfig } from "../config/server-config.ts";
 import { respServerOptions } from "../listeners.ts";
 import type { ServerDependencies } from "../server.ts";
 import type { ShardProcessInfo } from "./messages.ts";
 
 export interface ServedReplica {
-  readonly oldReads: RespStaleReads;
+  readonly oldReads: StaleReadHandler;
   /** Prepares the node's replicas for a stale read. See NodeReplicas.refreshAll(). */
   show(): Promise<boolean>;
   /** Stops serving the replica. Call this before closing its database. */
@@ -48,7 +48,7 @@ export function createReplicaServer(
       configNow: () => config,
     });
     const refresh = (): void => engine.refresh("keys");
-    const oldReads = new RespReplicaReads(copies, { ...resp, table: commandTable }, refresh);
+    const oldReads = new ReplicaReadHandler(copies, { ...resp, table: commandTable }, refresh);
     // Close the previous listener before starting the next, because closing removes the socket
     // file.
     last?.close();

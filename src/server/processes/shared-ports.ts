@@ -16,7 +16,7 @@ import type { SuspendedClient } from "../../cluster/node-stream.ts";
 import type { Clock } from "../../ports/clock.ts";
 import { removeSocket, socketAddress } from "../../ports/local-socket.ts";
 import { sleep, awaitWithTimeout } from "../../ports/sleep.ts";
-import type { ConnectionEnds, MetaShardRoute } from "../../protocols/leader-route.ts";
+import type { ConnectionAddresses, MetaShardConnector } from "../../protocols/leader-route.ts";
 import type { ConnectionAcceptor, ClientSocket, PortOpener } from "../../protocols/open-port.ts";
 import { restoreSuspendedClient } from "../../protocols/served-socket.ts";
 import { isSharedPort, sendToSupervisor } from "./messages.ts";
@@ -28,7 +28,7 @@ const AWAKE_MS_MAX = 2_000;
 
 interface Request {
   readonly port: SharedPortName;
-  readonly ends: ConnectionEnds;
+  readonly ends: ConnectionAddresses;
 }
 
 export class SharedPorts {
@@ -91,7 +91,7 @@ export class SharedPorts {
   }
 
   /** Returns the route over which another shard's process proxies connections to the meta shard. */
-  routeToMeta(port: SharedPortName): MetaShardRoute {
+  routeToMeta(port: SharedPortName): MetaShardConnector {
     return { connect: (ends) => this.#connect(port, ends) };
   }
 
@@ -153,7 +153,7 @@ export class SharedPorts {
     return socket;
   }
 
-  async #connect(port: SharedPortName, client: ConnectionEnds): Promise<Socket> {
+  async #connect(port: SharedPortName, client: ConnectionAddresses): Promise<Socket> {
     const request: Request = { port, ends: serializableEndpoints(client) };
     const until = this.#clock.monotonic() + SHARD_RESTART_WAIT_MS_MAX;
     for (; this.#clock.monotonic() < until; await sleep(this.#clock, RETRY_MS)) {

@@ -8,7 +8,7 @@ import { context, diag, trace } from "@opentelemetry/api";
 import { must } from "../../base/assert.ts";
 import { WarningThrottle } from "../../engine/common/throttled-warnings.ts";
 import { SimulatedClock } from "../../ports/simulated-clock.ts";
-import { inSpan } from "../../ports/tracing.ts";
+import { runInSpan } from "../../ports/tracing.ts";
 import { readTracingSettings } from "../config/tracing-settings.ts";
 import { startTracingSdk } from "./start-sdk.ts";
 
@@ -34,7 +34,7 @@ test("startTracingSdk() names the node, and warns of a collector that refuses sp
     const warnings = new WarningThrottle({ clock: new SimulatedClock(), warn });
     startTracingSdk(must(readTracingSettings(process.env)), { nodeId: "node-7", warnings });
   });
-  await inSpan("a", {}, () => {});
+  await runInSpan("a", {}, () => {});
   assert.equal(await warned, "Tracing: spans were not sent: Unauthorized");
   assert.match(body, /"service.name","value":\{"stringValue":"cronosdb"/);
   assert.match(body, /"service.instance.id","value":\{"stringValue":"node-7"/);

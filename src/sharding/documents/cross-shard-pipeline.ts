@@ -40,18 +40,18 @@ import { mergeShardResults } from "../../mql/divided/merge-parts.ts";
 import { planShardedPipeline } from "../../mql/divided/split-pipeline.ts";
 import { compileFilterNode } from "../../mql/filter/compile-filter.ts";
 import type { FilterNode } from "../../mql/filter/filter-node.ts";
-import { toEncoded } from "../../mql/mql-document.ts";
+import { toEncodedDocument } from "../../mql/mql-document.ts";
 import type { MqlDocument } from "../../mql/mql-document.ts";
 import { mqlError } from "../../mql/mql-error.ts";
 import type {
   CollectionName,
-  PipelineEnd,
-  PipelineSources,
+  PipelineOutputSpec,
+  ForeignCollectionReader,
   VectorQuery,
 } from "../../mql/pipeline/pipeline.ts";
 import { filterDocuments } from "../../mql/pipeline/stages/match.ts";
-import { scoredDocument } from "../../mql/pipeline/stages/vector-search.ts";
-import type { Steps } from "../../mql/steps.ts";
+import { wrapDocumentWithScore } from "../../mql/pipeline/stages/vector-search.ts";
+import type { PausableIterable } from "../../mql/steps.ts";
 import type { BucketRoutes } from "./bucket-routes.ts";
 import { isRemoteBucket } from "./catalog-replicator.ts";
 import { shardOfNewDocument } from "./divided-insert.ts";
@@ -123,7 +123,7 @@ export function usesOtherShards(
   return uses(context, request.bucket, request.pipeline);
 }
 
-class CrossShardPipeline implements PipelineSources {
+class CrossShardPipeline implements ForeignCollectionReader {
   readonly #host: PipelineHost;
   readonly #context: SessionCallContext;
   /**
@@ -158,7 +158,7 @@ class CrossShardPipeline implements PipelineSources {
     } = this.#compiled;
     const { maxTimeMs, bypassValidation: skipsValidator } = asked;
     const documents = await this.#open();
-    const open = (): Steps<Buffer> => documents;
+    const open = (): PausableIterable<Buffer> => documents;
     const reader = new TimeSlicedReader<Buffer>({ ...parts, context, inputs, maxTimeMs, open });
     if (end === undefined) return new TimeSlicedCursor(reader, parts);
     if (end.stage === "$merge" && context.transaction === undefined) {
@@ -169,7 +169,7 @@ class CrossShardPipeline implements PipelineSources {
     return writePipelineOutput(parts, context, results).finally(() => reader.close());
   }
 
-  find(from: CollectionName, node: FilterNode = { kind: "always" }): Steps<Buffer> {
+  find(from: CollectionName, node: FilterNode = { kind: "always" }): PausableIterable<Buffer> {
     const { calls } = this.#host;
     const { environment } = this.#compiled;
     const { context, source } = this.#sourceOf(from);
@@ -183,12 +183,12 @@ class CrossShardPipeline implements PipelineSources {
     return eachBytes(filterDocuments(all, compileFilterNode(node, environment)));
   }
 
-  *searchVectors(from: CollectionName, query: VectorQuery): Steps<BsonDocument> {
+  *searchVectors(from: CollectionName, query: VectorQuery): PausableIterable<BsonDocument> {
     const { context, source } = this.#sourceOf(from);
     if (source?.bucket === undefined || source.pipeline !== undefined) return;
     const request = { ...this.#options, ...query, bucket: from.collection };
     const found = yield* this.#inputs.wait(() => this.#host.calls.searchVectors(context, request));
-    for (const { score, document } of found) yield scoredDocument(score, document);
+    for (const { score, document } of found) yield wrapDocumentWithScore(score, document);
   }
 
   /** Other buckets are read with the pipeline's collation, not with their own. */
@@ -210,7 +210,7 @@ class CrossShardPipeline implements PipelineSources {
     };
   }
 
-  async #open(): Promise<Steps<Buffer>> {
+  async #open(): Promise<PausableIterable<Buffer>> {
     const { routes, reads } = this.#host;
     const { asked, bucket, environment, pipeline } = this.#compiled;
     const target = bucket && routes.find(this.#context, bucket.name);
@@ -229,7 +229,7 @@ class CrossShardPipeline implements PipelineSources {
     return split?.merge(parts, this) ?? eachBytes(pipeline.run(mergeShardResults(parts, {}), this));
   }
 
-  async #mergeAll(results: DocumentCursor, end: PipelineEnd): Promise<DocumentCursor> {
+  async #mergeAll(results: DocumentCursor, end: PipelineOutputSpec): Promise<DocumentCursor> {
     const { context } = this.#sourceOf(end.into);
     try {
       do await this.#merge(context, end, await results.next(MERGE_DOCUMENTS, MERGE_BYTES));
@@ -248,7 +248,7 @@ class CrossShardPipeline implements PipelineSources {
   /** Each shard runs the $merge stage on its share of the documents. */
   async #merge(
     context: SessionCallContext,
-    end: PipelineEnd,
+    end: PipelineOutputSpec,
     documents: readonly Buffer[],
   ): Promise<void> {
     const { routes } = this.#host;
@@ -274,7 +274,7 @@ class CrossShardPipeline implements PipelineSources {
   }
 }
 
-function checkMergeFields(layout: BucketShardLayout, { argument, into }: PipelineEnd): void {
+function checkMergeFields(layout: BucketShardLayout, { argument, into }: PipelineOutputSpec): void {
   const on = [argument.get("on") ?? "_id"].flat();
   const { paths } = shardKeyOf(layout);
   if (paths.every((path) => on.includes(path))) return;
@@ -282,6 +282,6 @@ function checkMergeFields(layout: BucketShardLayout, { argument, into }: Pipelin
   throw mqlError(51183, `${text}: ${paths.join(", ")}`);
 }
 
-function* eachBytes(documents: Steps<MqlDocument>): Steps<Buffer> {
-  for (const document of documents) yield document && toEncoded(document);
+function* eachBytes(documents: PausableIterable<MqlDocument>): PausableIterable<Buffer> {
+  for (const document of documents) yield document && toEncodedDocument(document);
 }

@@ -32,7 +32,7 @@ import { planShardedFind } from "../../mql/divided/split-find.ts";
 import type { ShardedFindPlan } from "../../mql/divided/split-find.ts";
 import { planShardedPipeline } from "../../mql/divided/split-pipeline.ts";
 import { parseFilter } from "../../mql/filter/parse-filter.ts";
-import type { Steps } from "../../mql/steps.ts";
+import type { PausableIterable } from "../../mql/steps.ts";
 import type { BucketRoutes, BucketTarget } from "./bucket-routes.ts";
 import type { DocumentCallName, DocumentRequestOf } from "./documents-host.ts";
 import type { BucketPartCall } from "./part-call.ts";
@@ -112,7 +112,7 @@ export class DividedReads {
     const { parts } = this.#routes.host;
     const { context, bucket } = target;
     const lists = await this.#read(target, "distinct", request);
-    function* open(): Steps<Buffer> {
+    function* open(): PausableIterable<Buffer> {
       for (const value of lists.flat())
         yield encodeDocument(bsonDocumentFromFields({ values: [value] }));
     }

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { BucketShards, retryableWriteFields } from "../../../test/support/sharded-buckets.ts";
 import { testSeed } from "../../../test/support/torture.ts";
-import { mongoCodes } from "../../mql/mql-error.ts";
+import { mongoErrorCodes } from "../../mql/mql-error.ts";
 import { sleep } from "../../ports/sleep.ts";
 
 /**
@@ -23,7 +23,7 @@ async function start(t: TestContext) {
       await sleep(db.all.time, workMs);
       const { code } = await db.send({ commitTransaction: 1, ...inside, $db: "admin" });
       if (code === undefined) return tries;
-      assert.equal(code, mongoCodes.WriteConflict);
+      assert.equal(code, mongoErrorCodes.WriteConflict);
     }
   };
   return { db, increment };

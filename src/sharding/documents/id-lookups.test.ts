@@ -8,7 +8,7 @@ import {
   shardKeyValueFor,
   updateCommand,
 } from "../../../test/support/sharded-buckets.ts";
-import { mongoCodes } from "../../mql/mql-error.ts";
+import { mongoErrorCodes } from "../../mql/mql-error.ts";
 
 const insertOn = (shard: number) => ({
   insert: "b",
@@ -21,7 +21,7 @@ const remove = (shard: number) => {
 test("an insert waits until another shard's insert or delete of the _id is durable", async (t) => {
   const db = await BucketShards.divided(t, 0, "k");
   const cases = [
-    [insertOn(2), mongoCodes.DuplicateKey],
+    [insertOn(2), mongoErrorCodes.DuplicateKey],
     [remove(2), undefined],
   ] as const;
   for (const [write, code] of cases) {

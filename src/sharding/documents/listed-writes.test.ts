@@ -7,7 +7,7 @@ import {
   keyedDocuments,
   updateCommand,
 } from "../../../test/support/sharded-buckets.ts";
-import { mongoCodes } from "../../mql/mql-error.ts";
+import { mongoErrorCodes } from "../../mql/mql-error.ts";
 
 const multi = { multi: true };
 
@@ -42,5 +42,5 @@ test("a multi-document write sees the earlier statements of its batch, with any 
     ids.map(() => 1),
   );
   const invalid = await db.ask(updateCommand({ n: 7 }, { $wrong: { n: 1 } }, multi));
-  assert.equal(errorCodeOf(invalid), mongoCodes.FailedToParse);
+  assert.equal(errorCodeOf(invalid), mongoErrorCodes.FailedToParse);
 });

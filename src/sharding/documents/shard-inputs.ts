@@ -5,7 +5,7 @@
 import { allSettledOrThrow } from "../../engine/common/all-settled-or-throw.ts";
 import type { DocumentCursor, MaybePromise } from "../../engine/documents/documents-api.ts";
 import type { PendingRemoteReads } from "../../engine/documents/time-sliced-reader.ts";
-import type { Steps, Pausable } from "../../mql/steps.ts";
+import type { PausableIterable, Pausable } from "../../mql/steps.ts";
 
 /** The size of the first read, which fits in the batch that arrived with the cursor. */
 const FIRST_DOCUMENTS = 100;
@@ -20,7 +20,9 @@ export class ShardPipelineInputs implements PendingRemoteReads {
   /**
    * Returns an iterator over each cursor's documents. If a cursor fails to open, all are closed.
    */
-  async open(cursors: readonly MaybePromise<DocumentCursor>[]): Promise<Steps<Buffer>[]> {
+  async open(
+    cursors: readonly MaybePromise<DocumentCursor>[],
+  ): Promise<PausableIterable<Buffer>[]> {
     const opening = cursors.map(async (found) => {
       const cursor = await found;
       if (this.#isClosed) cursor.close();
@@ -34,7 +36,7 @@ export class ShardPipelineInputs implements PendingRemoteReads {
   }
 
   /** Yields the documents of a cursor, which is opened only when the first document is needed. */
-  *lazily(open: () => MaybePromise<DocumentCursor>): Steps<Buffer> {
+  *lazily(open: () => MaybePromise<DocumentCursor>): PausableIterable<Buffer> {
     for (const part of yield* this.wait(async () => this.open([open()]))) yield* part;
   }
 
@@ -59,7 +61,7 @@ export class ShardPipelineInputs implements PendingRemoteReads {
     this.#cursors.clear();
   }
 
-  *#read(cursor: DocumentCursor): Steps<Buffer> {
+  *#read(cursor: DocumentCursor): PausableIterable<Buffer> {
     try {
       for (let count = FIRST_DOCUMENTS; !cursor.isExhausted; count = BATCH_DOCUMENTS) {
         yield* yield* this.wait(() => cursor.next(count, BATCH_BYTES));

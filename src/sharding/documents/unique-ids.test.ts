@@ -9,9 +9,9 @@ import {
   updateCommand,
 } from "../../../test/support/sharded-buckets.ts";
 import type { PlainDocument } from "../../../test/support/sharded-buckets.ts";
-import { mongoCodes } from "../../mql/mql-error.ts";
+import { mongoErrorCodes } from "../../mql/mql-error.ts";
 
-const { DuplicateKey, WriteConflict } = mongoCodes;
+const { DuplicateKey, WriteConflict } = mongoErrorCodes;
 const upsert = { upsert: true };
 const on = (shard: number, _id: unknown = 1): PlainDocument => ({
   _id,

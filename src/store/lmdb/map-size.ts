@@ -9,7 +9,7 @@
 import { existsSync, statSync } from "node:fs";
 import { CronosError } from "../../base/errors.ts";
 import { readAddressSpace } from "../../ports/address-space.ts";
-import type { AddressSpace } from "../../ports/address-space.ts";
+import type { AddressSpaceUsage } from "../../ports/address-space.ts";
 
 /**
  * The minimum size is generous to make growth rare, because pages of the old and the new map both
@@ -54,11 +54,11 @@ export function checkMapCanGrow(
   throw limitError(attempt, 2 * next, space);
 }
 
-function largestMap({ limit, used }: AddressSpace): number {
+function largestMap({ limit, used }: AddressSpaceUsage): number {
   return (limit - used) / 2;
 }
 
-function limitError(attempt: string, mapBytes: number, space: AddressSpace): CronosError {
+function limitError(attempt: string, mapBytes: number, space: AddressSpaceUsage): CronosError {
   const state = `${inMB(space.used)} of ${inMB(space.limit)} MB of address space are taken`;
   const wanted = inMB(space.used + 2 * mapBytes);
   const advice = space.isAdjustable

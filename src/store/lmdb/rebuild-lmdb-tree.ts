@@ -12,7 +12,7 @@
 import { mkdirSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import type { Key } from "../../base/key.ts";
-import { onNextTick } from "../../ports/machine-time.ts";
+import { runOnNextLoopTick } from "../../ports/machine-time.ts";
 import { openEnvironment, putMeta, readMeta } from "./lmdb-environment.ts";
 import type { LmdbEnvironment } from "./lmdb-environment.ts";
 import { lmdbError } from "./lmdb-errors.ts";
@@ -54,7 +54,7 @@ async function copyRows(from: string, to: string): Promise<void> {
       const rows = new LmdbRows(source, { start: "", end: undefined }, {});
       while (copySlice(source, target, rows)) {
         checkMapCanGrow(target.file, readMapUsage(target));
-        await new Promise<void>((resolve) => onNextTick(resolve));
+        await new Promise<void>((resolve) => runOnNextLoopTick(resolve));
       }
       const applied = readMeta(source, "applied");
       if (applied !== undefined) {

@@ -8,7 +8,7 @@ import type { LogIndex } from "../../base/ids.ts";
 import type { Key } from "../../base/key.ts";
 import type { ReadView } from "../base-tree.ts";
 import type { DamagedRowDescriber } from "../storage-damage.ts";
-import { onNextTick } from "../../ports/machine-time.ts";
+import { runOnNextLoopTick } from "../../ports/machine-time.ts";
 import { openEnvironment, readMeta } from "./lmdb-environment.ts";
 import type { LmdbEnvironment } from "./lmdb-environment.ts";
 import { LmdbRows } from "./lmdb-rows.ts";
@@ -98,7 +98,8 @@ async function countRows(
         sum.rows++;
         sum.bytes += key.length + size - rowChecksumBytes;
       }
-      if (total.rows % rowsPerTick === 0) await new Promise<void>((resolve) => onNextTick(resolve));
+      if (total.rows % rowsPerTick === 0)
+        await new Promise<void>((resolve) => runOnNextLoopTick(resolve));
     }
   } catch (error) {
     // Report the error and stop: a whole page is damaged, so the scan cannot reach the rows after

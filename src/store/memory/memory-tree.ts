@@ -10,7 +10,7 @@ import { CronosError } from "../../base/errors.ts";
 import { logIndex } from "../../base/ids.ts";
 import type { LogIndex } from "../../base/ids.ts";
 import type { Key } from "../../base/key.ts";
-import { onNextTick } from "../../ports/machine-time.ts";
+import { runOnNextLoopTick } from "../../ports/machine-time.ts";
 import { keyBytesMax } from "../base-tree.ts";
 import type {
   BaseTree,
@@ -113,7 +113,7 @@ export class MemoryTree implements BaseTree {
     let step = iterator.next();
     for (let slice = 0; slice === 0 || step.done !== true; slice++) {
       await this.#storage.faults.beforeSlice?.(slice);
-      if (slice > 0) await new Promise<void>((resolve) => onNextTick(resolve));
+      if (slice > 0) await new Promise<void>((resolve) => runOnNextLoopTick(resolve));
       this.#checkOwner();
       const rows = this.#storage.faults.sliceRows ?? sliceRows;
       for (let i = 0; i < rows && step.done !== true; i++) {

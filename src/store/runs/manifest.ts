@@ -16,7 +16,7 @@ import { logIndex } from "../../base/ids.ts";
 import type { LogIndex } from "../../base/ids.ts";
 import type { Key } from "../../base/key.ts";
 import { varintSize, writeVarint } from "../../base/protobuf.ts";
-import { changeAndSync, readWholeFile } from "../../ports/whole-file.ts";
+import { modifyFileAndSync, readWholeFile } from "../../ports/whole-file.ts";
 import { Partitions } from "./partitions.ts";
 import type { Partition, PartitionRun } from "./partitions.ts";
 import { Run } from "./run.ts";
@@ -53,7 +53,7 @@ export async function saveManifest(
 ): Promise<void> {
   const { disk, directory } = files;
   const path = temporaryManifestPath(files, attempt);
-  await changeAndSync(disk, path, (file) => file.write([encodeManifest(manifest)], 0));
+  await modifyFileAndSync(disk, path, (file) => file.write([encodeManifest(manifest)], 0));
   await disk.rename(path, `${directory}/${manifestName}`);
   await disk.syncDirectory(directory);
 }

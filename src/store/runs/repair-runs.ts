@@ -14,7 +14,7 @@ import { isError } from "../../base/any-realm.ts";
 import { isCronosError } from "../../base/errors.ts";
 import { findCorruptByte } from "../../base/corrupt-byte.ts";
 import type { Disk } from "../../ports/disk.ts";
-import { changeAndSync } from "../../ports/whole-file.ts";
+import { modifyFileAndSync } from "../../ports/whole-file.ts";
 import { loadManifest, temporaryManifestPath, saveManifest } from "./manifest.ts";
 import type { Manifest } from "./manifest.ts";
 import { decodePointer } from "./page-pointer.ts";
@@ -163,7 +163,7 @@ class RunRepairer implements RunRepairReport {
   async #write(run: Run, place: PageLocation, bytes: Buffer): Promise<void> {
     const end = bytes.length - checksumBytes;
     bytes.writeUInt32LE(crc32(bytes.subarray(0, end), place.offset >>> 0), end);
-    await changeAndSync(this.#disk, run.path, (file) => file.write([bytes], place.offset));
+    await modifyFileAndSync(this.#disk, run.path, (file) => file.write([bytes], place.offset));
   }
 }
 

@@ -1,5 +1,5 @@
 /** Divides long work into time slices that block the event loop for about 1 ms each. */
-import { onNextTick } from "../../ports/machine-time.ts";
+import { runOnNextLoopTick } from "../../ports/machine-time.ts";
 
 const sliceRows = 500;
 const sliceBytes = 256 * 1024;
@@ -25,5 +25,5 @@ export class TimeSliceCounter {
 
 /** Resolves in the next tick of the event loop, so that waiting work can run. */
 export function yieldToEventLoop(): Promise<void> {
-  return new Promise((resolve) => onNextTick(resolve));
+  return new Promise((resolve) => runOnNextLoopTick(resolve));
 }

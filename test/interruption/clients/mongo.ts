@@ -3,7 +3,7 @@
  * client follows the drivers' specifications for retryable writes and withTransaction().
  */
 import { BSON } from "mongodb";
-import { mongoCodes } from "../../../src/mql/mql-error.ts";
+import { mongoErrorCodes } from "../../../src/mql/mql-error.ts";
 import type { Case, Outcome, Sending } from "../case.ts";
 import type { WireEnd } from "../world/wire.ts";
 import type { World } from "../world/world.ts";
@@ -34,18 +34,18 @@ const TRIES_MAX = 4;
 const lsid = { id: new BSON.UUID("00000000-0000-4000-8000-000000000001") };
 const networkError: Reply = {
   ok: 0,
-  code: mongoCodes.SocketException,
+  code: mongoErrorCodes.SocketException,
   errorLabels: ["RetryableWriteError"],
 };
 
 /** After these errors, MongoDB does not say either whether the write was applied. */
 const indefinite: ReadonlySet<number | undefined> = new Set([
-  mongoCodes.SocketException,
-  mongoCodes.NotWritablePrimary,
-  mongoCodes.HostUnreachable,
-  mongoCodes.ShutdownInProgress,
-  mongoCodes.InterruptedAtShutdown,
-  mongoCodes.MaxTimeMSExpired,
+  mongoErrorCodes.SocketException,
+  mongoErrorCodes.NotWritablePrimary,
+  mongoErrorCodes.HostUnreachable,
+  mongoErrorCodes.ShutdownInProgress,
+  mongoErrorCodes.InterruptedAtShutdown,
+  mongoErrorCodes.MaxTimeMSExpired,
 ]);
 
 /** A pool of connections: a command takes another one if the first is busy or closed. */

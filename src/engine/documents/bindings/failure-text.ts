@@ -4,7 +4,7 @@
  * computed from it, so only messages that are known to be safe are passed on.
  */
 import { CronosError } from "../../../base/errors.ts";
-import { codeNameOf, mongoCodeOf, mongoCodes } from "../../../mql/mql-error.ts";
+import { codeNameOf, mongoCodeOf, mongoErrorCodes } from "../../../mql/mql-error.ts";
 
 /** Creates an error whose message is marked as free of payload data, and so is safe to show. */
 export function unwritableEventError(text: string): CronosError {
@@ -16,7 +16,7 @@ export function redactedFailureText(error: CronosError): string {
   const mongoCode = mongoCodeOf(error);
   const isServerError = kind === "retry" || (code === "NOT_FOUND" && mongoCode === undefined);
   if (isServerError || details["isWithoutPayload"] === true) return message;
-  if (mongoCode === mongoCodes.DuplicateKey) {
+  if (mongoCode === mongoErrorCodes.DuplicateKey) {
     return `E11000 duplicate key error: index ${String(details["index"])} has the value already`;
   }
   const reason = mongoCode === undefined ? code : `${codeNameOf(mongoCode)} (code ${mongoCode})`;

@@ -11,7 +11,7 @@ import { Fifo } from "../../../base/fifo.ts";
 import { isBucketMovedError } from "../../../models/documents/placement.ts";
 import type { Delivery } from "../../../models/events/groups/group.ts";
 import { decodeEvent } from "../../../models/events/messages/stored-event.ts";
-import { mongoCodeOf, mongoCodes } from "../../../mql/mql-error.ts";
+import { mongoCodeOf, mongoErrorCodes } from "../../../mql/mql-error.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import { sleep } from "../../../ports/sleep.ts";
 import type { Shard } from "../../../shard/shard.ts";
@@ -161,7 +161,7 @@ export class TopicToBucketWriter {
       });
     } catch (error) {
       const isRemote = isBucketMovedError(error);
-      if (isRemote || mongoCodeOf(error) === mongoCodes.MaxTimeMSExpired) {
+      if (isRemote || mongoCodeOf(error) === mongoErrorCodes.MaxTimeMSExpired) {
         const slow = isRemote ? this.#writeRemote(delivery) : this.#writeInTransaction(delivery, 1);
         return slow.catch((late) => this.#fail(delivery, late));
       }

@@ -3,7 +3,7 @@ import { invalidArgumentError } from "../../../base/invalid-argument.ts";
 import { readDocument } from "../../../bson/read.ts";
 import { Double, isArray, isDocument } from "../../../bson/types.ts";
 import type { BsonArray, BsonDocument, BsonValue } from "../../../bson/types.ts";
-import { showValue } from "../../../mql/show-value.ts";
+import { formatValueForError } from "../../../mql/show-value.ts";
 
 const nothing: BsonDocument = new Map();
 
@@ -88,7 +88,7 @@ export class BucketCallArguments {
   }
 
   #refusal(name: string, value: BsonValue | undefined, expected: string): Error {
-    const shown = value === undefined ? undefined : showValue(value);
+    const shown = value === undefined ? undefined : formatValueForError(value);
     const fieldPath = `bucket.${this.#operation}() ${this.#pathPrefix}${name}`;
     return invalidArgumentError(fieldPath, shown, expected);
   }

@@ -1,7 +1,7 @@
 /** Converts the library's point objects to line protocol. */
 import { CronosError } from "../../../base/errors.ts";
 import { stringifyIfNumber } from "../../../base/number-text.ts";
-import { onNextTick } from "../../../ports/machine-time.ts";
+import { runOnNextLoopTick } from "../../../ports/machine-time.ts";
 import { formatSeriesKey } from "../../../models/series/lines/series-key.ts";
 
 /** The number of points to encode before yielding: a few milliseconds of work. */
@@ -46,13 +46,13 @@ export async function encodeLineProtocol(points: readonly Point[]): Promise<Uint
   const pieces: Buffer[] = [];
   for (let at = 0; at < all.length; at += sliceMax) {
     pieces.push(Buffer.from(`${pointsToLineProtocol(all.slice(at, at + sliceMax))}\n`));
-    await new Promise<void>((resolve) => onNextTick(resolve));
+    await new Promise<void>((resolve) => runOnNextLoopTick(resolve));
   }
   const bytes = Buffer.allocUnsafe(pieces.reduce((sum, { length }) => sum + length, 0));
   let end = 0;
   for (const [index, piece] of pieces.entries()) {
     end += piece.copy(bytes, end);
-    if (index % piecesMax === 0) await new Promise<void>((resolve) => onNextTick(resolve));
+    if (index % piecesMax === 0) await new Promise<void>((resolve) => runOnNextLoopTick(resolve));
   }
   return bytes;
 }

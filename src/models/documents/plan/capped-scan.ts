@@ -1,5 +1,5 @@
 /** Replaces a full scan of a capped bucket with a scan in insertion order. */
-import type { Steps } from "../../../mql/steps.ts";
+import type { PausableIterable } from "../../../mql/steps.ts";
 import type { Bucket } from "../bucket.ts";
 import { parseCappedLimits, idsInInsertionOrder } from "../capped.ts";
 import { documentsByIdKeys } from "./scan.ts";
@@ -19,7 +19,7 @@ export interface CappedScanRequest {
 export function tryCappedScan(
   { bucket, read, hint }: CappedScanRequest,
   scan: ScanContext,
-): Steps<Buffer> | undefined {
+): PausableIterable<Buffer> | undefined {
   if (read.kind !== "path" || read.path.rules !== undefined) return undefined;
   const isNatural = hint === undefined ? read.path.boundFields === 0 : hint === "$natural";
   if (!isNatural || parseCappedLimits(bucket.settings) === undefined) return undefined;

@@ -17,7 +17,7 @@
  * No decision depends on the value of the limit, so the pages of a query are consistent.
  */
 import type { Key } from "../../../base/key.ts";
-import type { Steps } from "../../../mql/steps.ts";
+import type { PausableIterable } from "../../../mql/steps.ts";
 import type { AccessPath } from "./access-path.ts";
 import { CandidateSourceReader } from "./source-reader.ts";
 import type { CandidateSourceReaderOptions } from "./source-reader.ts";
@@ -54,8 +54,8 @@ export interface CompetingSourcesContext extends BucketReadContext {
    * Yields the document if it matches. A slow filter first yields undefined, to let the event loop
    * run.
    */
-  readonly examine: (idKey: Key) => Steps<Buffer>;
-  readonly sort: (documents: Steps<Buffer>) => Steps<Buffer>;
+  readonly examine: (idKey: Key) => PausableIterable<Buffer>;
+  readonly sort: (documents: PausableIterable<Buffer>) => PausableIterable<Buffer>;
 }
 
 export class CompetingSourcesScan {
@@ -88,7 +88,7 @@ export class CompetingSourcesScan {
       plan.inOrder && new CandidateSourceReader({ kind: "path", path: plan.inOrder }, host, plan);
   }
 
-  *documents(): Steps<Buffer> {
+  *documents(): PausableIterable<Buffer> {
     try {
       this.#start(FIRST_ENTRIES);
       if (yield* this.#read(this.#plan.isSorted)) return;

@@ -5,8 +5,8 @@
  */
 import type { Key } from "../../../base/key.ts";
 import { toDescendingKey, typeSortRanks } from "../../../bson/ordered-key.ts";
-import type { Steps } from "../../../mql/steps.ts";
-import { valuesAt } from "../../../mql/values-at.ts";
+import type { PausableIterable } from "../../../mql/steps.ts";
+import { valuesAtPath } from "../../../mql/values-at.ts";
 import { compiledRulesOfBucket } from "../bucket-rules.ts";
 import type { CompiledIndexRules } from "../bucket-rules.ts";
 import { indexEntryPrefix, idKeyOffsetInIndexEntry } from "../rows.ts";
@@ -67,7 +67,7 @@ function hasValues(
 export function* scanForDistinctValues(
   { path, at }: DistinctPlan,
   scan: ScanContext,
-): Steps<Buffer> {
+): PausableIterable<Buffer> {
   const head = indexEntryPrefix(path.rules?.index.id ?? 0);
   let steps = 0;
   for (const { start, end } of path.ranges) {
@@ -106,6 +106,6 @@ function boundAfter(row: Key, document: Buffer, { path, at }: DistinctPlan): Key
   // For a null or undefined key, check that the document really has a value, because a missing
   // field and an empty array have the same keys.
   const isAmbiguous = typeClass === typeSortRanks.null || typeClass === typeSortRanks.undefined;
-  if (isAmbiguous && valuesAt(document, field).length === 0) return undefined;
+  if (isAmbiguous && valuesAtPath(document, field).length === 0) return undefined;
   return prefixEnd(row.slice(0, starts[at + 1]));
 }

@@ -10,7 +10,11 @@ import { bsonTypes, isArray, isDocument, bsonTypeOf, undefinedValue } from "../.
 import type { BsonValue } from "../../../bson/types.ts";
 import { compileExpression } from "../../../mql/expression/compile-expression.ts";
 import type { CompareOperator, FilterNode } from "../../../mql/filter/filter-node.ts";
-import { runOutsideResumableCall, WORK_UNITS_PER_SLICE, unfinished } from "../../../mql/pauses.ts";
+import {
+  runOutsideResumableCall,
+  WORK_UNITS_PER_SLICE,
+  workBudgetExceeded,
+} from "../../../mql/pauses.ts";
 import type { QueryContext } from "../../../mql/query-context.ts";
 
 const anything: FilterNode = { kind: "always" };
@@ -87,7 +91,7 @@ function constantOf(value: BsonValue, context: QueryContext): BsonValue | undefi
       () => expression.evaluate(new Map(), context.variables),
       WORK_UNITS_PER_SLICE,
     );
-    return result === unfinished ? undefined : result;
+    return result === workBudgetExceeded ? undefined : result;
   } catch (error) {
     // Ignore the error while planning. The filter reports it if it evaluates this expression on a
     // document.

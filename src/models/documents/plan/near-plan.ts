@@ -10,7 +10,7 @@ import type { Key } from "../../../base/key.ts";
 import type { Filter } from "../../../mql/filter/filter.ts";
 import { isNearCondition, parseNearCondition } from "../../../mql/filter/geo/near-distance.ts";
 import { computeYieldingIfSlow } from "../../../mql/pauses.ts";
-import type { Steps } from "../../../mql/steps.ts";
+import type { PausableIterable } from "../../../mql/steps.ts";
 import type { CompiledIndexRules } from "../bucket-rules.ts";
 import { documentIdKey } from "../bucket-writer.ts";
 import { indexEntryPrefix } from "../rows.ts";
@@ -35,10 +35,10 @@ export interface NearPlan {
 
 export interface NearQueryContext extends BucketReadContext {
   readonly filter: Filter;
-  readonly examine: (idKey: Key) => Steps<Buffer>;
+  readonly examine: (idKey: Key) => PausableIterable<Buffer>;
   /** Yields the matching documents of a source. */
-  readonly documentsOf: (source: CandidateSource) => Steps<Buffer>;
-  readonly sort: (documents: Steps<Buffer>) => Steps<Buffer>;
+  readonly documentsOf: (source: CandidateSource) => PausableIterable<Buffer>;
+  readonly sort: (documents: PausableIterable<Buffer>) => PausableIterable<Buffer>;
 }
 
 /** Plans a $near query. Returns undefined if there is no $near or no suitable index. */
@@ -71,10 +71,13 @@ export function planNearQuery(
   return { kind: "near", ...best, others };
 }
 
-export function* documentsByDistance(plan: NearPlan, context: NearQueryContext): Steps<Buffer> {
+export function* documentsByDistance(
+  plan: NearPlan,
+  context: NearQueryContext,
+): PausableIterable<Buffer> {
   const { filter } = context;
   let credit = 0;
-  function* examine(idKey: Key): Steps<Buffer> {
+  function* examine(idKey: Key): PausableIterable<Buffer> {
     let isMatch = false;
     for (const step of context.examine(idKey)) {
       isMatch ||= step !== undefined;
@@ -106,7 +109,11 @@ export function* documentsByDistance(plan: NearPlan, context: NearQueryContext):
 }
 
 /** Yields the documents that nearestDocuments() would return after `last`. */
-function* after(last: Buffer | undefined, documents: Steps<Buffer>, filter: Filter): Steps<Buffer> {
+function* after(
+  last: Buffer | undefined,
+  documents: PausableIterable<Buffer>,
+  filter: Filter,
+): PausableIterable<Buffer> {
   if (last === undefined) return yield* documents;
   const distanceOf = (document: Buffer): number => filter.distance?.(document) ?? 0;
   const distance = yield* computeYieldingIfSlow(distanceOf, last);

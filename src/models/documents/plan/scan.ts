@@ -11,9 +11,9 @@ import {
   tryWithoutYielding,
   shouldYieldToEventLoop,
   computeInSlices,
-  unfinished,
+  workBudgetExceeded,
 } from "../../../mql/pauses.ts";
-import type { Steps } from "../../../mql/steps.ts";
+import type { PausableIterable } from "../../../mql/steps.ts";
 import { conflictViewForFilter } from "../query-views.ts";
 import type { FilteredBucketQuery } from "../query-views.ts";
 import { documentRowPrefix } from "../rows.ts";
@@ -31,7 +31,7 @@ export type { ExaminedCounts } from "./read-entries.ts";
 
 export interface ScanContext extends BucketReadContext, FilteredBucketQuery {
   /** Sorts documents. A sorted plan falls back to this if it gives up on index order. */
-  readonly sort?: ((documents: Steps<Buffer>) => Steps<Buffer>) | undefined;
+  readonly sort?: ((documents: PausableIterable<Buffer>) => PausableIterable<Buffer>) | undefined;
 }
 
 /** How a query reads: by id, from one source, from competing sources, or by distance. */
@@ -42,7 +42,7 @@ export type ReadPlan =
   | NearPlan;
 
 /** Yields each document that matches the scan exactly once. */
-export function executeReadPlan(plan: ReadPlan, given: ScanContext): Steps<Buffer> {
+export function executeReadPlan(plan: ReadPlan, given: ScanContext): PausableIterable<Buffer> {
   const scan = narrowReadSetToMatches(given);
   if (plan.kind === "race") return createCompetingSourcesScan(plan, scan).documents();
   if (plan.kind === "near") {
@@ -83,25 +83,25 @@ export function createCompetingSourcesScan(
   });
 }
 
-const none: Steps<Buffer> = [];
+const none: PausableIterable<Buffer> = [];
 
 /** Yields the document with this id key if it exists and matches the filter. */
 export function fetchIfMatching(
   idKey: Key,
   { view, bucketId, filter, counts }: ScanContext,
-): Steps<Buffer> {
+): PausableIterable<Buffer> {
   const value = view.get(documentRowPrefix(bucketId) + idKey);
   if (value === undefined) return none;
   counts.documents++;
   countCpuWorkForBytes(value.length);
   const document = asBuffer(value);
   const isMatch = filter === undefined || tryWithoutYielding(filter.matches, document);
-  if (isMatch === unfinished) return ifMatching(document, must(filter));
+  if (isMatch === workBudgetExceeded) return ifMatching(document, must(filter));
   if (shouldYieldToEventLoop()) return isMatch ? [undefined, document] : [undefined];
   return isMatch ? [document] : none;
 }
 
-function* oneDocument(idKey: Key, scan: ScanContext): Steps<Buffer> {
+function* oneDocument(idKey: Key, scan: ScanContext): PausableIterable<Buffer> {
   const { counts } = scan;
   const before = counts.documents;
   const found = fetchIfMatching(idKey, scan);
@@ -109,18 +109,18 @@ function* oneDocument(idKey: Key, scan: ScanContext): Steps<Buffer> {
   yield* found;
 }
 
-function* ifMatching(document: Buffer, filter: Filter): Steps<Buffer> {
+function* ifMatching(document: Buffer, filter: Filter): PausableIterable<Buffer> {
   if (yield* computeInSlices(filter.matches, document)) yield document;
 }
 
-function* throughDocuments(path: AccessPath, scan: ScanContext): Steps<Buffer> {
+function* throughDocuments(path: AccessPath, scan: ScanContext): PausableIterable<Buffer> {
   const head = documentRowPrefix(scan.bucketId);
   const { filter, counts } = scan;
   let steps = 0;
   /**
    * The filter's result for the row that was read last, as recorded by the `where` callback below.
    */
-  let outcome: boolean | typeof unfinished | undefined;
+  let outcome: boolean | typeof workBudgetExceeded | undefined;
   let isPauseDue = false;
   const where = (value: Uint8Array): boolean => {
     counts.documents++;
@@ -136,7 +136,8 @@ function* throughDocuments(path: AccessPath, scan: ScanContext): Steps<Buffer> {
     for (const [, value] of rowsInRange(path, span, scan)) {
       if (outcome === undefined) where(value);
       const document = asBuffer(value);
-      if (outcome === unfinished) outcome = yield* computeInSlices(must(filter).matches, document);
+      if (outcome === workBudgetExceeded)
+        outcome = yield* computeInSlices(must(filter).matches, document);
       if (isPauseDue) yield undefined;
       if (outcome === true) yield document;
       outcome = undefined;
@@ -145,7 +146,10 @@ function* throughDocuments(path: AccessPath, scan: ScanContext): Steps<Buffer> {
 }
 
 /** Yields the documents that have these id keys and match the filter. */
-export function* documentsByIdKeys(ids: Steps<Key>, scan: ScanContext): Steps<Buffer> {
+export function* documentsByIdKeys(
+  ids: PausableIterable<Key>,
+  scan: ScanContext,
+): PausableIterable<Buffer> {
   for (const idKey of ids) {
     if (idKey === undefined) yield undefined;
     else yield* fetchIfMatching(idKey, scan);
@@ -153,7 +157,10 @@ export function* documentsByIdKeys(ids: Steps<Key>, scan: ScanContext): Steps<Bu
 }
 
 /** Yields the distinct id keys of a source's candidates without reading any document. */
-export function* candidateIdKeys(source: CandidateSource, reading: BucketReadContext): Steps<Key> {
+export function* candidateIdKeys(
+  source: CandidateSource,
+  reading: BucketReadContext,
+): PausableIterable<Key> {
   const seen = mayRepeatDocuments(source) ? new Set<Key>() : undefined;
   let steps = 0;
   for (const entry of entriesOfSource(source, reading)) {

@@ -6,8 +6,8 @@ import { asBuffer } from "../../../base/as-buffer.ts";
 import { Fifo } from "../../../base/fifo.ts";
 import { compareKeys } from "../../../base/key.ts";
 import type { Key } from "../../../base/key.ts";
-import { sortedInSteps } from "../../../mql/sorted-runs.ts";
-import type { Steps } from "../../../mql/steps.ts";
+import { mergeSortInSteps } from "../../../mql/sorted-runs.ts";
+import type { PausableIterable } from "../../../mql/steps.ts";
 import { documentRowPrefix } from "../rows.ts";
 import { documentSortKey } from "./entry-order.ts";
 import type { CandidateEntry, BucketReadContext } from "./read-entries.ts";
@@ -92,7 +92,7 @@ export class CandidateSourceReader {
   }
 
   /** Sorts the buffered entries. Documents are read only for entries without a sort key. */
-  *sortEntries({ view, bucketId, counts }: BucketReadContext): Steps<never> {
+  *sortEntries({ view, bucketId, counts }: BucketReadContext): PausableIterable<never> {
     this.isSortable = false;
     const sort = sortFieldsOfSource(this.source) ?? [];
     const head = documentRowPrefix(bucketId);
@@ -109,7 +109,7 @@ export class CandidateSourceReader {
     this.buffered = new Fifo();
     const compare = (a: CandidateEntry, b: CandidateEntry): number =>
       compareKeys(a.sortKey ?? "", b.sortKey ?? "");
-    for (const entry of yield* sortedInSteps(entries, compare)) this.buffered.push(entry);
+    for (const entry of yield* mergeSortInSteps(entries, compare)) this.buffered.push(entry);
     this.isInOrder = true;
   }
 

@@ -13,7 +13,7 @@ import type { CellId, DistanceBounds } from "../../../mql/filter/geo/cell-space.
 import type { NearCondition } from "../../../mql/filter/geo/near-distance.ts";
 import { loadS2GeometryLibrary } from "../../../mql/filter/search-packages.ts";
 import { computeYieldingIfSlow } from "../../../mql/pauses.ts";
-import type { Steps } from "../../../mql/steps.ts";
+import type { PausableIterable } from "../../../mql/steps.ts";
 import type { ReadView, Row } from "../../../store/base-tree.ts";
 import { readDocumentByIdKey } from "../bucket-writer.ts";
 import { idKeyOffsetInIndexEntry } from "../rows.ts";
@@ -39,7 +39,7 @@ export interface NearScanContext {
    * Yields the document if it matches. A slow filter first yields undefined, to let the event loop
    * run.
    */
-  readonly examine: (idKey: Key) => Steps<Buffer>;
+  readonly examine: (idKey: Key) => PausableIterable<Buffer>;
   readonly distanceOf: (document: Buffer) => number | undefined;
   readonly counts: { keys: number };
 }
@@ -51,7 +51,10 @@ interface Item {
   readonly cell: CellId | undefined;
 }
 
-export function nearestDocuments(search: GeoNearSearch, scan: NearScanContext): Steps<Buffer> {
+export function nearestDocuments(
+  search: GeoNearSearch,
+  scan: NearScanContext,
+): PausableIterable<Buffer> {
   return new NearReader(search, scan).documents();
 }
 
@@ -67,7 +70,7 @@ class NearReader {
     this.#scan = scan;
   }
 
-  *documents(): Steps<Buffer> {
+  *documents(): PausableIterable<Buffer> {
     const { heads, field } = this.#search;
     const { view, bucketId } = this.#scan;
     for (const head of heads) for (const cell of field.space.roots) this.#addCell(head, cell);
@@ -88,7 +91,7 @@ class NearReader {
     }
   }
 
-  *#open(head: Key, cell: CellId): Steps<never> {
+  *#open(head: Key, cell: CellId): PausableIterable<never> {
     const { cellid } = loadS2GeometryLibrary();
     const read = ({ start, end }: RowRange, limit?: number): Iterable<Row> => {
       return this.#scan.view.range(head + start, head + end, limit ? { limit } : {});
@@ -106,7 +109,7 @@ class NearReader {
     yield undefined;
   }
 
-  *#addDocument(row: Key, idAt: number): Steps<never> {
+  *#addDocument(row: Key, idAt: number): PausableIterable<never> {
     const { examine, distanceOf } = this.#scan;
     const key = row.slice(idAt);
     if (row[idAt - 1] === MULTI_CELL_MARKER) {

@@ -8,7 +8,7 @@ import { toDouble } from "../../../bson/arithmetic.ts";
 import { isArray, isDocument, isNumeric } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
-import { showValue } from "../../../mql/show-value.ts";
+import { formatValueForError } from "../../../mql/show-value.ts";
 import type { VectorDistanceMetric } from "./distance.ts";
 import { DIMENSIONS_MAX, searchIndexNameOf, toGenericIndexDefinition } from "./vector-index.ts";
 
@@ -35,7 +35,7 @@ export function backingIndexesOfSearchIndex(
   definition: BsonDocument,
 ): readonly BackingIndexDefinition[] {
   const refuse = (what: string, value: BsonValue | undefined, expected: string): Error => {
-    const found = `${what} is ${value === undefined ? "missing" : showValue(value)}`;
+    const found = `${what} is ${value === undefined ? "missing" : formatValueForError(value)}`;
     return mqlError("BadValue", `Search index '${name}': ${found}: expected ${expected}`);
   };
   const fields = definition.get("fields");

@@ -16,7 +16,7 @@ import { Heap } from "../../../base/heap.ts";
 import type { Key } from "../../../base/key.ts";
 import { countCpuWorkForBytes } from "../../../base/work-meter.ts";
 import type { Filter } from "../../../mql/filter/filter.ts";
-import type { Steps, Pausable } from "../../../mql/steps.ts";
+import type { PausableIterable, Pausable } from "../../../mql/steps.ts";
 import { decodeFloat32s } from "../../../mql/vector-value.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import { readDocumentByIdKey, documentIdKey } from "../bucket-writer.ts";
@@ -67,7 +67,10 @@ type Take = (score: number, idKey: Key) => void;
 type Results = readonly Scored<Key>[];
 
 /** Yields the most similar documents, best first. */
-export function* searchVectors(view: ReadView, search: VectorSearchParameters): Steps<VectorMatch> {
+export function* searchVectors(
+  view: ReadView,
+  search: VectorSearchParameters,
+): PausableIterable<VectorMatch> {
   if (search.count === 0) return;
   for (const { score, item } of yield* bestIds(view, search)) {
     const document = readDocumentByIdKey(view, search.bucketId, item);
@@ -217,7 +220,7 @@ function* compareBlocks(
   blocks: readonly VectorBlock[],
   { definition: { distance }, vector, scoreMin, counts }: VectorSearchParameters,
   take: Take,
-): Steps<never> {
+): PausableIterable<never> {
   const scoreOf = scoreFunctions[distance];
   const { length } = vector;
   for (const { vectors, idKeys } of blocks) {
@@ -236,7 +239,7 @@ function* compareRows(
   view: ReadView,
   { indexId, definition: { distance }, vector, scoreMin, counts }: VectorSearchParameters,
   take: Take,
-): Steps<never> {
+): PausableIterable<never> {
   const { start, end } = rowRangeOfPrefix(vectorRowPrefix(indexId));
   const scoreOf = scoreFunctions[distance];
   // Each row is copied here, because a Float32Array needs aligned memory.

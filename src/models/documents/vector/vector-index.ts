@@ -7,7 +7,7 @@ import type { RawValue } from "../../../bson/read.ts";
 import { bsonTypes } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
-import { showValue } from "../../../mql/show-value.ts";
+import { formatValueForError } from "../../../mql/show-value.ts";
 import { toPlainNumber, vectorOfValue } from "../../../mql/vector-value.ts";
 import type { Index } from "../bucket.ts";
 import { normalizeVectorForMetric, vectorDistanceMetrics } from "./distance.ts";
@@ -63,7 +63,10 @@ export function checkVectorIndex(index: Parameters<typeof vectorIndexDefinitionO
   if (isInRange && key.size === 1) return;
   const expected = `one field, dimensions from 1 to ${DIMENSIONS_MAX}, and a distance`;
   const text = `Vector index '${name}' must have ${expected} (${vectorDistanceMetrics.join(", ")})`;
-  throw mqlError("CannotCreateIndex", `${text}: got ${showValue(key)} with ${showValue(others)}`);
+  throw mqlError(
+    "CannotCreateIndex",
+    `${text}: got ${formatValueForError(key)} with ${formatValueForError(others)}`,
+  );
 }
 
 /** Returns the definition of a vector index, or undefined for other indexes. */

@@ -6,7 +6,11 @@ import { must } from "../../../base/assert.ts";
 import { countCpuWork } from "../../../base/work-meter.ts";
 import { isArray } from "../../../bson/types.ts";
 import type { BsonValue } from "../../../bson/types.ts";
-import { interruptibleLoop, finishInterruptibly, shouldYieldToEventLoop } from "../../pauses.ts";
+import {
+  interruptibleLoop,
+  finishOperatorInterruptibly,
+  shouldYieldToEventLoop,
+} from "../../pauses.ts";
 import type { Pausable } from "../../steps.ts";
 import type { Expression } from "../expression.ts";
 import { createCompositeExpression, defineVariadicOperator } from "../operator.ts";
@@ -57,7 +61,7 @@ function accumulated(
   elements: readonly ValueOrMissing[],
 ): ValueOrMissing {
   if (accumulator.addInSteps !== undefined && elements.some((each) => typeof each !== "number")) {
-    return finishInterruptibly(accumulatedInSteps(accumulator, elements));
+    return finishOperatorInterruptibly(accumulatedInSteps(accumulator, elements));
   }
   if (elements.length > SHORT_LENGTH) {
     const add = (at: number): void => accumulator.add(elements[at]);

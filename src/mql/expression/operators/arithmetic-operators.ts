@@ -18,7 +18,7 @@ import {
 import type { BsonNumber } from "../../../bson/arithmetic.ts";
 import { BsonDate, Decimal128, Double, isNumeric, typeNameOfValue } from "../../../bson/types.ts";
 import { mqlError } from "../../mql-error.ts";
-import { showValue } from "../../show-value.ts";
+import { formatValueForError } from "../../show-value.ts";
 import { defineBinaryOperator, defineUnaryOperator, defineVariadicOperator } from "../operator.ts";
 import type { OperatorCompiler, OperatorTable } from "../operator.ts";
 import { isNullish } from "../scope.ts";
@@ -154,13 +154,16 @@ function rounding(mode: "even" | "cut"): OperatorCompiler {
       }
       if (count < PLACES_MIN || count > PLACES_MAX) {
         const range = `value must be in [${PLACES_MIN}, ${PLACES_MAX}]`;
-        const text = `cannot apply ${name} with precision value ${showValue(count)}`;
+        const text = `cannot apply ${name} with precision value ${formatValueForError(count)}`;
         throw mqlError(51083, `${text} ${range}`);
       }
       const result = round(value, mode, Number(count));
       if (result !== undefined) return result;
       const text = `invalid conversion from Decimal128 result in ${name}`;
-      throw mqlError(51080, `${text} resulting from arguments: [${showValue(value)}, ${count}]`);
+      throw mqlError(
+        51080,
+        `${text} resulting from arguments: [${formatValueForError(value)}, ${count}]`,
+      );
     },
     { min: 1, max: 2 },
   );

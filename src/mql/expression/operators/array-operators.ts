@@ -4,7 +4,7 @@ import { isArray, isDocument, isNumeric, typeNameOfValue } from "../../../bson/t
 import type { BsonArray, BsonValue } from "../../../bson/types.ts";
 import { mqlError } from "../../mql-error.ts";
 import { interruptibleLoop, trackRetainedBytes } from "../../pauses.ts";
-import { showValue } from "../../show-value.ts";
+import { formatValueForError } from "../../show-value.ts";
 import type { Expression } from "../expression.ts";
 import {
   defineBinaryOperator,
@@ -107,7 +107,7 @@ function elementAt(array: ValueOrMissing, position: ValueOrMissing): ValueOrMiss
   const at = toInt32IfExact(position);
   if (at === undefined) {
     const text = "$arrayElemAt's second argument must be representable as a 32-bit integer";
-    throw mqlError(28691, `${text}: ${showValue(position)}`);
+    throw mqlError(28691, `${text}: ${formatValueForError(position)}`);
   }
   return array.at(at);
 }
@@ -166,7 +166,7 @@ export function parseIndexOfBounds(
     const which = position === 0 ? "starting" : "ending";
     const at = toInt32IfExact(bound);
     if (at === undefined) {
-      const found = `found a value of type: ${typeNameOfValue(bound)}, with value: ${showValue(bound)}`;
+      const found = `found a value of type: ${typeNameOfValue(bound)}, with value: ${formatValueForError(bound)}`;
       throw mqlError(40096, `${name} requires an integral ${which} index, ${found}`);
     }
     if (at >= 0) return at;
@@ -207,7 +207,7 @@ function rangePart(value: ValueOrMissing, which: string, code: number): number {
     throw mqlError(code, `${text}: ${typeNameOfValue(value)}`);
   }
   const text = `$range requires ${article} ${which} value that can be represented as a`;
-  throw mqlError(code + 1, `${text} 32-bit integer, found value: ${showValue(value)}`);
+  throw mqlError(code + 1, `${text} 32-bit integer, found value: ${formatValueForError(value)}`);
 }
 
 function slice(values: readonly ValueOrMissing[], { scope }: OperatorCallContext): ValueOrMissing {
@@ -234,7 +234,7 @@ function slicePart(value: ValueOrMissing, which: string, code: number): number {
     throw mqlError(code, `${text}: ${typeNameOfValue(value)}`);
   }
   const text = `${which} argument to $slice can't be represented as a 32-bit integer`;
-  throw mqlError(code + 1, `${text}: ${showValue(value)}`);
+  throw mqlError(code + 1, `${text}: ${formatValueForError(value)}`);
 }
 
 function toObject(array: ValueOrMissing): ValueOrMissing {
@@ -304,7 +304,7 @@ function entryIn(element: BsonValue): Entry {
   const key = element.get("k");
   const value = element.get("v");
   if (key === undefined || value === undefined) {
-    const found = `Missing either or both keys from: ${showValue(element)}`;
+    const found = `Missing either or both keys from: ${formatValueForError(element)}`;
     throw mqlError(40393, `${text} with keys 'k' and 'v'. ${found}`);
   }
   if (typeof key === "string") return [key, value];

@@ -4,7 +4,7 @@ import type { TimeZone } from "../../../base/time-zone.ts";
 import { toExactBigInt } from "../../../bson/arithmetic.ts";
 import { BsonDate, isNumeric, typeNameOfValue } from "../../../bson/types.ts";
 import { mqlError } from "../../mql-error.ts";
-import { showValue } from "../../show-value.ts";
+import { formatValueForError } from "../../show-value.ts";
 import {
   requireTimeInRange,
   unixMsOfValue,
@@ -151,7 +151,10 @@ function binSizeOf(value: ValueOrMissing, name: string): number {
   const size = isNumeric(value) ? toExactBigInt(value) : undefined;
   if (size === undefined) {
     const text = `${name} requires 'binSize' to be a 64-bit integer, but got value`;
-    throw mqlError(5439017, `${text} '${showValue(value)}' of type ${typeNameOfValue(value)}`);
+    throw mqlError(
+      5439017,
+      `${text} '${formatValueForError(value)}' of type ${typeNameOfValue(value)}`,
+    );
   }
   if (size > 0n) return Number(size);
   const text = `${name} requires 'binSize' to be greater than 0, but got value`;

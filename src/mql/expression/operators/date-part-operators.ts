@@ -20,7 +20,7 @@ import { toExactBigInt } from "../../../bson/arithmetic.ts";
 import { BsonDate, isArray, isDocument, isNumeric, typeNameOfValue } from "../../../bson/types.ts";
 import type { BsonValue } from "../../../bson/types.ts";
 import { mqlError } from "../../mql-error.ts";
-import { showValue } from "../../show-value.ts";
+import { formatValueForError } from "../../show-value.ts";
 import { requireTimeInRange, parseDateArgument, parseZoneArgument } from "../date-arguments.ts";
 import { localTimeFromFields } from "../date-fields.ts";
 import type { DateFields } from "../date-fields.ts";
@@ -131,7 +131,7 @@ function datePartOperands(
   const date = argument.get("date");
   if (date === undefined) {
     const text = `missing 'date' argument to ${name}, provided`;
-    throw mqlError(40539, `${text}: ${name}: ${showValue(argument)}`);
+    throw mqlError(40539, `${text}: ${name}: ${formatValueForError(argument)}`);
   }
   const timezone = argument.get("timezone");
   return [scope.compile(date), timezone === undefined ? undefined : scope.compile(timezone)];
@@ -210,7 +210,7 @@ const MILLISECONDS_MAX = 2 ** 63 / 1000;
 function fieldOf(name: PartName, value: ValueOrMissing): number {
   const whole = isNumeric(value) ? toExactBigInt(value) : undefined;
   if (whole === undefined || whole >= 2n ** 63n || whole < -(2n ** 63n)) {
-    const found = `${typeNameOfValue(value)} with value ${showValue(value)}`;
+    const found = `${typeNameOfValue(value)} with value ${formatValueForError(value)}`;
     throw mqlError(40515, `'${name}' must evaluate to an integer, found ${found}`);
   }
   const number = Number(whole);

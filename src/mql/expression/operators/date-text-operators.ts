@@ -1,8 +1,8 @@
 /** Implements $dateToString and $dateFromString. */
 import { isCronosError } from "../../../base/errors.ts";
 import { BsonDate, typeNameOfValue } from "../../../bson/types.ts";
-import { mongoCodeOf, mongoCodes, mqlError } from "../../mql-error.ts";
-import { showValue } from "../../show-value.ts";
+import { mongoCodeOf, mongoErrorCodes, mqlError } from "../../mql-error.ts";
+import { formatValueForError } from "../../show-value.ts";
 import { requireTimeInRange, parseDateArgument } from "../date-arguments.ts";
 import { formatTime, isoFormat } from "../date-format.ts";
 import { defineNamedArgsOperator } from "../operator.ts";
@@ -44,7 +44,7 @@ function toText(given: ParameterValues<"date" | "format" | "timezone" | "onNull"
 }
 
 function wrongFormat(name: string, code: number, format: ValueOrMissing): Error {
-  const found = `${typeNameOfValue(format)} with value ${showValue(format)}`;
+  const found = `${typeNameOfValue(format)} with value ${formatValueForError(format)}`;
   return mqlError(code, `${name} requires that 'format' be a string, found: ${found}`);
 }
 
@@ -61,13 +61,14 @@ function fromText(given: ParameterValues<Parameter>): ValueOrMissing {
   const zone = others.timezone === undefined ? undefined : parseTimeZoneParameter(others);
   try {
     if (typeof dateString !== "string") {
-      const found = `${typeNameOfValue(dateString)} with value ${showValue(dateString)}`;
+      const found = `${typeNameOfValue(dateString)} with value ${formatValueForError(dateString)}`;
       const text = "$dateFromString requires that 'dateString' be a string, found";
       throw mqlError("ConversionFailure", `${text}: ${found}`);
     }
     return new BsonDate(requireTimeInRange(parseDate(dateString, { format, zone })));
   } catch (error) {
-    const isParsed = isCronosError(error) && mongoCodeOf(error) === mongoCodes.ConversionFailure;
+    const isParsed =
+      isCronosError(error) && mongoCodeOf(error) === mongoErrorCodes.ConversionFailure;
     if (isParsed && Object.hasOwn(given, "onError")) return onError;
     throw error;
   }

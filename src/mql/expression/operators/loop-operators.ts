@@ -5,7 +5,7 @@ import type { BsonArray, BsonDocument, BsonValue } from "../../../bson/types.ts"
 import type { MqlDocument } from "../../mql-document.ts";
 import { mqlError } from "../../mql-error.ts";
 import { interruptibleLoop } from "../../pauses.ts";
-import { showValue } from "../../show-value.ts";
+import { formatValueForError } from "../../show-value.ts";
 import type { Expression, Variables } from "../expression.ts";
 import { mentionsVariable } from "../mentions.ts";
 import { fieldsReadBy, parseParameters } from "../operator.ts";
@@ -170,7 +170,7 @@ function filterLimit(value: ValueOrMissing): number {
   const limit = toInt32IfExact(value);
   if (limit === undefined) {
     const text = "$filter: limit must be represented as a 32-bit integral value";
-    throw mqlError(327391, `${text}: ${showValue(value)}`);
+    throw mqlError(327391, `${text}: ${formatValueForError(value)}`);
   }
   if (limit > 0) return limit;
   throw mqlError(327392, `$filter: limit must be greater than 0: ${limit}`);
@@ -190,7 +190,7 @@ function compileReduce(argument: BsonValue, call: OperatorCallContext): Expressi
   const run = ({ array, document, variables }: LoopRun): ValueOrMissing => {
     if (!isArray(array)) {
       const text = "$reduce requires that 'input' be an array, found";
-      throw mqlError(40080, `${text}: ${showValue(array)}`);
+      throw mqlError(40080, `${text}: ${formatValueForError(array)}`);
     }
     let value = initial.evaluate(document, variables);
     const steps = new IncrementalValueSizeChecker("$reduce");

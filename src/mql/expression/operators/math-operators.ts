@@ -14,7 +14,7 @@ import { packDecimal128 } from "../../../bson/decimal.ts";
 import type { Decimal, FiniteDecimal } from "../../../bson/decimal.ts";
 import { Decimal128, toBsonDouble, isNumeric, typeNameOfValue } from "../../../bson/types.ts";
 import { mqlError } from "../../mql-error.ts";
-import { showValue } from "../../show-value.ts";
+import { formatValueForError } from "../../show-value.ts";
 import {
   arcTangent2,
   decimalTrigFunctions,
@@ -109,13 +109,13 @@ function positive(code: number): Check {
   return (value, name) => {
     if (value > 0 || Number.isNaN(value)) return;
     const text = `${name}'s argument must be a positive number, but is`;
-    throw mqlError(code, `${text} ${showValue(value)}`);
+    throw mqlError(code, `${text} ${formatValueForError(value)}`);
   };
 }
 
 function finite(value: number, name: string): void {
   if (Math.abs(value) !== Number.POSITIVE_INFINITY) return;
-  const text = `cannot apply ${name} to ${showValue(value)}`;
+  const text = `cannot apply ${name} to ${formatValueForError(value)}`;
   throw mqlError(50989, `${text}, value must be in (-inf,inf)`);
 }
 
@@ -123,7 +123,7 @@ function within([min, max]: readonly [number, number]): Check {
   return (value, name) => {
     if (!(value < min || value > max)) return;
     const range = `[${min},${max === Number.POSITIVE_INFINITY ? "inf" : max}]`;
-    const text = `cannot apply ${name} to ${showValue(value)}, value must be in`;
+    const text = `cannot apply ${name} to ${formatValueForError(value)}, value must be in`;
     throw mqlError(50989, `${text} ${range}`);
   };
 }
@@ -167,7 +167,7 @@ function logarithm(
   positive(28758)(number, "$log");
   if (to <= 0 || to === 1) {
     const text = "$log's base must be a positive number not equal to 1, but is";
-    throw mqlError(28759, `${text} ${showValue(base)}`);
+    throw mqlError(28759, `${text} ${formatValueForError(base)}`);
   }
   const decimals = finiteDecimals(value, base, call);
   if (decimals !== undefined) return packDecimal128(logToBase(...decimals));

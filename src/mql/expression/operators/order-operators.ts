@@ -8,12 +8,12 @@ import type { BsonArray, BsonValue } from "../../../bson/types.ts";
 import { mqlError } from "../../mql-error.ts";
 import {
   interruptibleLoop,
-  finishInterruptibly,
+  finishOperatorInterruptibly,
   shouldYieldToEventLoop,
   trackRetainedBytes,
 } from "../../pauses.ts";
-import { showValue } from "../../show-value.ts";
-import { sortedInSteps } from "../../sorted-runs.ts";
+import { formatValueForError } from "../../show-value.ts";
+import { mergeSortInSteps } from "../../sorted-runs.ts";
 import type { Pausable } from "../../steps.ts";
 import { parseElementCount, nAndInputParameterSpec } from "../element-count.ts";
 import type { Expression } from "../expression.ts";
@@ -33,12 +33,12 @@ export const arrayOrderingOperators: OperatorTable = {
   $firstN: selectNOperator((array, count) => array.slice(0, count)),
   $lastN: selectNOperator((array, count) => array.slice(-count)),
   $minN: selectNOperator((array, count, { scope }) => {
-    return finishInterruptibly(
+    return finishOperatorInterruptibly(
       firstInOrder(array, count, compileSortPattern(1, scope.query.collation)),
     );
   }),
   $maxN: selectNOperator((array, count, { scope }) => {
-    return finishInterruptibly(
+    return finishOperatorInterruptibly(
       firstInOrder(array, count, compileSortPattern(-1, scope.query.collation)),
     );
   }),
@@ -60,7 +60,7 @@ function* firstInOrder(
     if (!isNullish(value)) present.push(value);
     if (shouldYieldToEventLoop()) yield undefined;
   }
-  return (yield* sortedInSteps(present, compare)).slice(0, count);
+  return (yield* mergeSortInSteps(present, compare)).slice(0, count);
 }
 
 function selectNOperator(
@@ -92,7 +92,7 @@ function compileSortArray(argument: BsonValue, call: OperatorCallContext): Expre
       throw mqlError(2942504, `${text}: ${typeNameOfValue(array)}`);
     }
     scope.work.count(array.length);
-    return finishInterruptibly(sortedInSteps(array, compare));
+    return finishOperatorInterruptibly(mergeSortInSteps(array, compare));
   });
 }
 
@@ -123,7 +123,10 @@ function compileZip(argument: BsonValue, call: OperatorCallContext): Expression 
     if (values.some(isNullish)) return null;
     const wrong = values.find((value) => !isArray(value));
     if (wrong !== undefined) {
-      throw mqlError(34468, `$zip found a non-array expression in input: ${showValue(wrong)}`);
+      throw mqlError(
+        34468,
+        `$zip found a non-array expression in input: ${formatValueForError(wrong)}`,
+      );
     }
     const columns = values as BsonArray[];
     const others = fillers.map((filler) => filler.evaluate(document, variables) ?? null);

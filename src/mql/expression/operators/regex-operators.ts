@@ -6,9 +6,13 @@ import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { mongoCodeOf, mqlError } from "../../mql-error.ts";
 import { compilePattern } from "../../pattern.ts";
 import type { CompiledRegex } from "../../pattern.ts";
-import { interruptibleLoop, finishInterruptibly, trackRetainedBytes } from "../../pauses.ts";
+import {
+  interruptibleLoop,
+  finishOperatorInterruptibly,
+  trackRetainedBytes,
+} from "../../pauses.ts";
 import { RegexSubject } from "../../regex/subject.ts";
-import type { Steps, Pausable } from "../../steps.ts";
+import type { PausableIterable, Pausable } from "../../steps.ts";
 import { measureValueMemory } from "../../value-memory.ts";
 import { parseParameters, createCompositeExpression } from "../operator.ts";
 import type { OperatorCallContext, OperatorCompiler, OperatorTable } from "../operator.ts";
@@ -23,9 +27,11 @@ import { checkElementCount } from "../expression-limits.ts";
 const MATCH_WORK = 16;
 
 export const regexOperators: OperatorTable = {
-  $regexMatch: regexOperator(false, (text, pattern) => finishInterruptibly(pattern.search(text))),
+  $regexMatch: regexOperator(false, (text, pattern) =>
+    finishOperatorInterruptibly(pattern.search(text)),
+  ),
   $regexFind: regexOperator(null, (text, pattern) =>
-    finishInterruptibly(firstMatch(text, pattern)),
+    finishOperatorInterruptibly(firstMatch(text, pattern)),
   ),
   $regexFindAll: regexOperator([], (text, pattern) => {
     const all: BsonValue[] = [];
@@ -162,7 +168,7 @@ function* firstMatch(text: RegexSubject, pattern: CompiledRegex): Pausable<Value
   return null;
 }
 
-function* matches(text: RegexSubject, pattern: CompiledRegex): Steps<BsonDocument> {
+function* matches(text: RegexSubject, pattern: CompiledRegex): PausableIterable<BsonDocument> {
   const { bytes } = text;
   let offset = 0;
   let point = 0;

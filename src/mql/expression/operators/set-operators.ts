@@ -6,12 +6,12 @@ import { LargeMap } from "../../large-map.ts";
 import { mqlError } from "../../mql-error.ts";
 import {
   interruptibleLoop,
-  finishInterruptibly,
+  finishOperatorInterruptibly,
   shouldYieldToEventLoop,
   trackRetainedBytes,
 } from "../../pauses.ts";
-import { groupKeyIfSmall, groupKeyInSteps } from "../../pipeline/group-key.ts";
-import { sortedInSteps } from "../../sorted-runs.ts";
+import { encodeGroupKeyIfSmall, encodeGroupKeyInSteps } from "../../pipeline/group-key.ts";
+import { mergeSortInSteps } from "../../sorted-runs.ts";
 import type { Pausable } from "../../steps.ts";
 import { defineBinaryOperator, defineUnaryOperator, defineVariadicOperator } from "../operator.ts";
 import type { OperatorCallContext, OperatorCompiler, OperatorTable } from "../operator.ts";
@@ -21,22 +21,22 @@ import { isTruthy } from "./condition-operators.ts";
 
 export const setOperators: OperatorTable = {
   $setEquals: defineVariadicOperator((values, call) =>
-    finishInterruptibly(areEqual(values, counted(values, call))),
+    finishOperatorInterruptibly(areEqual(values, counted(values, call))),
   ),
   $setUnion: defineVariadicOperator((values, call) =>
-    finishInterruptibly(union(values, counted(values, call))),
+    finishOperatorInterruptibly(union(values, counted(values, call))),
   ),
   $setIntersection: defineVariadicOperator((values, call) => {
-    return finishInterruptibly(intersection(values, counted(values, call)));
+    return finishOperatorInterruptibly(intersection(values, counted(values, call)));
   }),
   $setDifference: defineBinaryOperator((a, b, call) => {
     if (isNullish(a) || isNullish(b)) return null;
     const arrays = bothOf([a, b], "$setDifference", [17048, 17049]);
-    return finishInterruptibly(difference(arrays, counted(arrays, call)));
+    return finishOperatorInterruptibly(difference(arrays, counted(arrays, call)));
   }),
   $setIsSubset: defineBinaryOperator((a, b, call) => {
     const arrays = bothOf([a, b], "$setIsSubset", [17046, 17042]);
-    return finishInterruptibly(isSubset(arrays, counted(arrays, call)));
+    return finishOperatorInterruptibly(isSubset(arrays, counted(arrays, call)));
   }),
   $allElementsTrue: elements(17040, false),
   $anyElementTrue: elements(17041, true),
@@ -76,7 +76,8 @@ function* setOf(
   const { into = new LargeMap<Member>(), isWanted } = adding;
   const { collation } = scope.query;
   for (const value of array) {
-    const key = groupKeyIfSmall(value, collation) ?? (yield* groupKeyInSteps(value, collation));
+    const key =
+      encodeGroupKeyIfSmall(value, collation) ?? (yield* encodeGroupKeyInSteps(value, collation));
     if (into.get(key) === undefined && isWanted?.(key) !== false) {
       into.add(key, { key, value });
       trackRetainedBytes(MEMBER_BYTES + key.length);
@@ -153,7 +154,7 @@ function* isSubset(arrays: Pair, call: OperatorCallContext): Pausable<boolean> {
 }
 
 function* sorted(members: readonly Member[]): Pausable<BsonArray> {
-  const inOrder = yield* sortedInSteps(members, (a, b) => (a.key < b.key ? -1 : 1));
+  const inOrder = yield* mergeSortInSteps(members, (a, b) => (a.key < b.key ? -1 : 1));
   return inOrder.map(({ value }) => value);
 }
 

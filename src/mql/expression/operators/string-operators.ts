@@ -6,11 +6,11 @@ import { compareUtf8 } from "../../../bson/compare.ts";
 import { mqlError } from "../../mql-error.ts";
 import {
   interruptibleLoop,
-  finishInterruptibly,
+  finishOperatorInterruptibly,
   shouldYieldToEventLoop,
   trackRetainedBytes,
 } from "../../pauses.ts";
-import { showValue } from "../../show-value.ts";
+import { formatValueForError } from "../../show-value.ts";
 import type { Pausable } from "../../steps.ts";
 import { countCodePoints, offsetOfCodePoint } from "../code-points.ts";
 import {
@@ -55,7 +55,9 @@ export const stringOperators: OperatorTable = {
     checkStringLength(text.length - find.length + by.length, "$replaceOne");
     return text.slice(0, at) + by + text.slice(at + find.length);
   }),
-  $replaceAll: replacing((text, find, by) => finishInterruptibly(replacedAll(text, find, by))),
+  $replaceAll: replacing((text, find, by) =>
+    finishOperatorInterruptibly(replacedAll(text, find, by)),
+  ),
 };
 
 /**
@@ -221,7 +223,7 @@ function pointOf(value: ValueOrMissing, what: string, code: number): number {
   const point = toInt32IfExact(value);
   if (point !== undefined) return point;
   const text = "cannot be represented as a 32-bit integral value";
-  throw mqlError(code + 1, `${what} ${text}: ${showValue(value)}`);
+  throw mqlError(code + 1, `${what} ${text}: ${formatValueForError(value)}`);
 }
 
 /**
@@ -316,13 +318,13 @@ function trimming(side: "start" | "end" | "both"): OperatorCompiler {
       const { input, chars } = given;
       if (isNullish(input)) return null;
       if (typeof input !== "string") {
-        const found = `got ${showValue(input)} (of type ${typeNameOfValue(input)}) instead.`;
+        const found = `got ${formatValueForError(input)} (of type ${typeNameOfValue(input)}) instead.`;
         throw mqlError(50699, `${call.name} requires its input to be a string, ${found}`);
       }
       const hasChars = Object.hasOwn(given, "chars");
       if (hasChars && isNullish(chars)) return null;
       if (hasChars && typeof chars !== "string") {
-        const found = `got ${showValue(chars)} (of type ${typeNameOfValue(chars)}) instead.`;
+        const found = `got ${formatValueForError(chars)} (of type ${typeNameOfValue(chars)}) instead.`;
         throw mqlError(50700, `${call.name} requires 'chars' to be a string, ${found}`);
       }
       if (typeof chars === "string") countCpuWork(chars.length);
@@ -369,7 +371,7 @@ function replacing(
       if (isNullish(value)) return undefined;
       if (typeof value === "string") return value;
       const message = `${call.name} requires that '${name}' be a string, found`;
-      throw mqlError(code, `${message}: ${showValue(value)}`);
+      throw mqlError(code, `${message}: ${formatValueForError(value)}`);
     }
   });
 }

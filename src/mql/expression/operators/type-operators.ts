@@ -15,7 +15,7 @@ import {
 } from "../../../bson/types.ts";
 import type { BsonValue } from "../../../bson/types.ts";
 import { encodeDocument } from "../../../bson/write.ts";
-import { mongoCodeOf, mongoCodes, mqlError } from "../../mql-error.ts";
+import { mongoCodeOf, mongoErrorCodes, mqlError } from "../../mql-error.ts";
 import { binaryFormats } from "../convert-binary.ts";
 import { convertValue } from "../convert-value.ts";
 import type { ConversionTarget } from "../convert-value.ts";
@@ -109,7 +109,8 @@ function compileConvert(argument: BsonValue, call: OperatorCallContext): Express
     try {
       return convertValue(value, target);
     } catch (error) {
-      const isFailure = isCronosError(error) && mongoCodeOf(error) === mongoCodes.ConversionFailure;
+      const isFailure =
+        isCronosError(error) && mongoCodeOf(error) === mongoErrorCodes.ConversionFailure;
       if (isFailure && parts.onError !== undefined) return valueOf(parts.onError);
       throw error;
     }

@@ -7,7 +7,7 @@ import { ElementCursor, endOfValue, readValue } from "../../../bson/read.ts";
 import type { RawValue } from "../../../bson/read.ts";
 import { bsonTypes, isArray, isDocument } from "../../../bson/types.ts";
 import type { BsonValue } from "../../../bson/types.ts";
-import { showValue } from "../../show-value.ts";
+import { formatValueForError } from "../../show-value.ts";
 
 const DECODED_BYTES_MAX = 128;
 /**
@@ -82,7 +82,7 @@ function* encodedParts(elements: ElementCursor): Iterable<GeoValue> {
   while (elements.next()) yield geoValueOf(elements);
 }
 
-/** Formats a value like showValue(), but decodes only its beginning. */
+/** Formats a value like formatValueForError(), but decodes only its beginning. */
 export function formatGeoValuePreview(value: GeoValue | undefined): string {
   let left = SHOWN_VALUES_MAX;
   const beginningOf = (part: GeoValue): BsonValue => {
@@ -94,7 +94,7 @@ export function formatGeoValuePreview(value: GeoValue | undefined): string {
     }
     return isGeoArray(part) ? [...kept.values()] : kept;
   };
-  return showValue(value === undefined ? value : beginningOf(value));
+  return formatValueForError(value === undefined ? value : beginningOf(value));
 }
 
 function* entriesOf(value: GeoValue): Iterable<readonly [string | number, GeoValue]> {

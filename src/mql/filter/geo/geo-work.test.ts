@@ -15,7 +15,11 @@ import {
 import { cpuWorkMeter } from "../../../base/work-meter.ts";
 import { bsonTypes } from "../../../bson/types.ts";
 import { compileSort } from "../../compile-sort.ts";
-import { SYNC_ATTEMPT_WORK_MAX, computeYieldingIfSlow, withYieldingEnabled } from "../../pauses.ts";
+import {
+  UNYIELDING_WORK_UNITS_MAX,
+  computeYieldingIfSlow,
+  withYieldingEnabled,
+} from "../../pauses.ts";
 import { sortDocuments } from "../../sort-documents.ts";
 import { compileFilter } from "../compile-filter.ts";
 import { PolygonValidationBudget, checkGeometry } from "./check-geometry.ts";
@@ -54,7 +58,7 @@ test("geo conditions pause within large shapes", () => {
     for (let pauses = 0; ; pauses++) {
       const before = cpuWorkMeter.done;
       const { done, value } = withYieldingEnabled(undefined, () => steps.next());
-      assert.ok(cpuWorkMeter.done - before < 2 * SYNC_ATTEMPT_WORK_MAX, `case ${at}`);
+      assert.ok(cpuWorkMeter.done - before < 2 * UNYIELDING_WORK_UNITS_MAX, `case ${at}`);
       if (done !== true) continue;
       assert.deepEqual([value, pauses > 3], [expected, true], `case ${at}`);
       break;

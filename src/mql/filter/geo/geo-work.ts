@@ -7,9 +7,9 @@ import { cpuWorkMeter } from "../../../base/work-meter.ts";
 import { mqlError } from "../../mql-error.ts";
 import {
   runWithinWorkBudget,
-  finishInterruptibly,
-  withResumeFrame,
-  isInterruptible,
+  finishOperatorInterruptibly,
+  makeOperatorResumable,
+  isCurrentCallInterruptible,
   isInResumableCall,
 } from "../../pauses.ts";
 import type { Pausable } from "../../steps.ts";
@@ -75,8 +75,9 @@ export function runWithoutYielding<T>(steps: Pausable<T>): T {
 export function runGeoWorkInterruptibly<T extends boolean | number | undefined>(
   steps: Pausable<T>,
 ): T {
-  if (isInResumableCall()) return withResumeFrame(() => finishInterruptibly(steps))(undefined) as T;
-  if (isInterruptible()) return runWithinWorkBudget(steps);
+  if (isInResumableCall())
+    return makeOperatorResumable(() => finishOperatorInterruptibly(steps))(undefined) as T;
+  if (isCurrentCallInterruptible()) return runWithinWorkBudget(steps);
   for (const end = cpuWorkMeter.done + UNPAUSED_WORK_MAX; cpuWorkMeter.done <= end;) {
     const step = steps.next();
     if (step.done === true) return step.value;

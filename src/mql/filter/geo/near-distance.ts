@@ -6,7 +6,7 @@
 import { toDouble } from "../../../bson/arithmetic.ts";
 import { isArray, isDocument, isNumeric } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
-import { showField, showValue } from "../../show-value.ts";
+import { formatFieldForError, formatValueForError } from "../../show-value.ts";
 import type { Pausable } from "../../steps.ts";
 import type { ValueTest } from "../value-test.ts";
 import { createLocationTest } from "./geo-test.ts";
@@ -91,7 +91,7 @@ function limitsOf(conditions: BsonDocument, argument: BsonValue): BsonDocument {
   const [extra] = beside;
   if (extra !== undefined) {
     const text = "geo near accepts just one argument when querying for a GeoJSON point.";
-    throw geoError(`${text} Extra field found: ${showField(...extra)}`);
+    throw geoError(`${text} Extra field found: ${formatFieldForError(...extra)}`);
   }
   return checked(new Map([...argument].filter(([name]) => name !== "$geometry")));
 }
@@ -113,10 +113,10 @@ function thirdOf(argument: BsonValue): number | undefined {
 function limitOf(limits: BsonDocument, name: string): number | undefined {
   const value = limits.get(name);
   if (value === undefined) return undefined;
-  if (!isNumeric(value)) throw geoError(`${name} must be a number: ${showValue(value)}`);
+  if (!isNumeric(value)) throw geoError(`${name} must be a number: ${formatValueForError(value)}`);
   const limit = toDouble(value);
   if (limit >= 0) return limit;
-  throw geoError(`${name} must be non-negative: ${showValue(value)}`);
+  throw geoError(`${name} must be non-negative: ${formatValueForError(value)}`);
 }
 
 function originOf(operator: string, argument: BsonValue): DistanceOrigin {
@@ -138,6 +138,6 @@ function pointOf(geometry: BsonValue): BsonValue {
   if (isDocument(geometry) && geometry.get("type") === "Point") {
     return geometry.get("coordinates") ?? null;
   }
-  const shown = showValue(geometry);
+  const shown = formatValueForError(geometry);
   throw geoError(`invalid point in geo near query $geometry argument: ${shown}`);
 }

@@ -5,7 +5,7 @@ import { encodeObject } from "../../../../test/support/documents-fixture.ts";
 import { rounds } from "../../../../test/support/torture.ts";
 import { isCronosError } from "../../../base/errors.ts";
 import { bsonTypes } from "../../../bson/types.ts";
-import { showValue } from "../../show-value.ts";
+import { formatValueForError } from "../../show-value.ts";
 import { decodeGeoValue, geoValueAt, formatGeoValuePreview } from "./geo-value.ts";
 import type { GeoValue } from "./geo-value.ts";
 import { parseGeometry } from "./geometry.ts";
@@ -34,7 +34,7 @@ test("GeoJSON gives the same geometry or error, encoded or decoded", () => {
   const property = fc.property(shapes, (shape) => {
     const value = geoValueAt(encodeObject(shape), bsonTypes.document, 0);
     assert.deepEqual(outcomeOf(value), outcomeOf(decodeGeoValue(value)));
-    assert.equal(formatGeoValuePreview(value), showValue(decodeGeoValue(value)));
+    assert.equal(formatGeoValuePreview(value), formatValueForError(decodeGeoValue(value)));
   });
   fc.assert(property, { numRuns: rounds(500, 50_000) });
 });

@@ -15,7 +15,7 @@ import {
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { compileExpression } from "../../expression/compile-expression.ts";
 import type { QueryContext } from "../../query-context.ts";
-import { unexpandedValuesAt } from "../../values-at.ts";
+import { unexpandedValuesAtPath } from "../../values-at.ts";
 import { compileFilter } from "../compile-filter.ts";
 import { isOperatorDocument } from "../parse-filter.ts";
 import { documentAsRawValue, schemaAnnotations, schemaFailureReasons } from "./schema-reasons.ts";
@@ -223,7 +223,7 @@ function valueClause(
   const { texts, types, takesArrays = false } = operators[operatorName] ?? compared;
   return clause(specifiedAs, (document, isMatch) => {
     const own = { operatorName, specifiedAs };
-    const found = unexpandedValuesAt(document, path);
+    const found = unexpandedValuesAtPath(document, path);
     if (operatorName === "$exists") {
       const reason = `path does ${found.length > 0 ? "" : "not "}exist`;
       return bsonDocumentFromFields({ ...own, reason });

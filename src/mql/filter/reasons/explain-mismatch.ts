@@ -5,7 +5,7 @@
 import { isArray, isDocument } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { encodeDocument } from "../../../bson/write.ts";
-import { showValue } from "../../show-value.ts";
+import { formatValueForError } from "../../show-value.ts";
 import { compileExplainableClause } from "./clause-reasons.ts";
 import type { ExplainableClause } from "./clause-reasons.ts";
 
@@ -92,8 +92,9 @@ function reasonText(details: BsonDocument, parentPath: string): string {
   const value = details.get("consideredValue") ?? details.get("consideredValues");
   const [path = ""] = specified.keys();
   const own = parentPath === "" && !path.startsWith("$") && !isKeyword(details) ? path : parentPath;
-  const subject = own === "" || value === undefined ? own : `${own} is ${showValue(value)}`;
-  return `${subject === "" ? "" : `${subject}: `}${reason} for ${showValue(specified)}`;
+  const subject =
+    own === "" || value === undefined ? own : `${own} is ${formatValueForError(value)}`;
+  return `${subject === "" ? "" : `${subject}: `}${reason} for ${formatValueForError(specified)}`;
 }
 
 /** Returns whether a reason comes from a schema keyword, whose `specifiedAs` has no path. */

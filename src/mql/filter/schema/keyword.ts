@@ -3,7 +3,7 @@ import { isArray, isDocument, isNumeric, typeNameOfValue } from "../../../bson/t
 import type { BsonArray, BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { mqlError } from "../../mql-error.ts";
 import type { MongoCodeName } from "../../mql-error.ts";
-import { showField } from "../../show-value.ts";
+import { formatFieldForError } from "../../show-value.ts";
 import { isWholeNumber, truncateToInt64 } from "../../whole-number.ts";
 import type { ValueTest } from "../value-test.ts";
 
@@ -58,7 +58,7 @@ export function parseKeywordStringArray(keyword: SchemaKeyword): readonly string
 
 /** Parses a keyword's value as a non-negative integer. */
 export function parseKeywordNonNegativeInt({ name, value }: SchemaKeyword): number {
-  const shown = showField(name, value);
+  const shown = formatFieldForError(name, value);
   if (!isNumeric(value)) throw schemaError(`Expected a number in: ${shown}`);
   const whole = truncateToInt64(value);
   if (whole === undefined) throw schemaError(`Cannot represent as a 64-bit integer: ${shown}`);

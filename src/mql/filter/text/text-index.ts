@@ -5,7 +5,7 @@
 import { ElementCursor, findElement, readValue } from "../../../bson/read.ts";
 import { bsonTypes } from "../../../bson/types.ts";
 import { mqlError } from "../../mql-error.ts";
-import { indexSensitivity, isLanguage, TermExtractor } from "./words.ts";
+import { textIndexSensitivity, isTextSearchLanguage, TermExtractor } from "./words.ts";
 
 /** An indexed string of a document, with its weight and language. */
 export interface IndexedText {
@@ -75,7 +75,7 @@ export class TextIndex {
   termsOf(document: Buffer): ReadonlySet<string> {
     const terms = new Set<string>();
     for (const { text, language } of this.textsOf(document)) {
-      for (const term of TermExtractor.of(language, indexSensitivity).termsOf(text))
+      for (const term of TermExtractor.of(language, textIndexSensitivity).termsOf(text))
         terms.add(term);
     }
     return terms;
@@ -112,7 +112,7 @@ export class TextIndex {
     const found = findElement(bytes, at, this.#languageField);
     if (found === undefined) return language;
     const own = readValue(found);
-    if (typeof own === "string" && isLanguage(own)) return own.toLowerCase();
+    if (typeof own === "string" && isTextSearchLanguage(own)) return own.toLowerCase();
     // Searches tolerate an invalid language, because the document may predate the index.
     if (texts !== undefined) return "none";
     if (typeof own === "string") throw mqlError(17262, `language override unsupported: ${own}`);

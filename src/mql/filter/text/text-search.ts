@@ -11,7 +11,7 @@ import type { BsonDocument } from "../../../bson/types.ts";
 import { mqlError } from "../../mql-error.ts";
 import type { MongoCodeName } from "../../mql-error.ts";
 import type { TextIndex, IndexedText } from "./text-index.ts";
-import { indexSensitivity, isLanguage, TermExtractor } from "./words.ts";
+import { textIndexSensitivity, isTextSearchLanguage, TermExtractor } from "./words.ts";
 import type { TextSensitivity } from "./words.ts";
 
 export interface TextSearch {
@@ -27,7 +27,7 @@ export function compileTextSearch(search: BsonDocument, index: TextIndex | undef
   const language = given || index.language;
   const query = parseQuery(text, language, sensitivity);
   const isSensitive = sensitivity.isCaseSensitive || sensitivity.isDiacriticSensitive;
-  const terms = (isSensitive ? parseQuery(text, language, indexSensitivity) : query).wanted;
+  const terms = (isSensitive ? parseQuery(text, language, textIndexSensitivity) : query).wanted;
   return {
     terms,
     matches: (document) => {
@@ -73,7 +73,7 @@ function parseSearch(search: BsonDocument): ParsedSearch {
   const text = search.get("$search");
   if (text === undefined) throw refuse('Missing expected field "$search"', "NoSuchKey");
   const language = String(search.get("$language") ?? "");
-  if (language !== "" && !isLanguage(language)) {
+  if (language !== "" && !isTextSearchLanguage(language)) {
     throw refuse(`unsupported language: "${language}" for text index version 3`);
   }
   const sensitivity = {
@@ -149,13 +149,13 @@ function isFound(texts: readonly IndexedText[], query: TextQuery): boolean {
 }
 
 function hasTerm({ text, language }: IndexedText, terms: ReadonlySet<string>): boolean {
-  return TermExtractor.of(language, indexSensitivity)
+  return TermExtractor.of(language, textIndexSensitivity)
     .termsOf(text)
     .some((term) => terms.has(term));
 }
 
 function scoreOf({ text, language }: IndexedText, wanted: ReadonlySet<string>): number {
-  const terms = TermExtractor.of(language, indexSensitivity).termsOf(text);
+  const terms = TermExtractor.of(language, textIndexSensitivity).termsOf(text);
   const counts = new Map<string, number>();
   for (const term of terms) if (wanted.has(term)) counts.set(term, (counts.get(term) ?? 0) + 1);
   let score = 0;

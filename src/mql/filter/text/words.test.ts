@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { indexSensitivity, TermExtractor } from "./words.ts";
+import { textIndexSensitivity, TermExtractor } from "./words.ts";
 
 // Stored entries depend on these terms: if one changes, increase TERM_EXTRACTION_VERSION.
 const cases: readonly (readonly [language: string, text: string, terms: string])[] = [
@@ -26,7 +26,7 @@ const cases: readonly (readonly [language: string, text: string, terms: string])
 test("TermExtractor.termsOf() returns MongoDB's terms in each language", () => {
   for (const [language, text, terms] of cases) {
     assert.equal(
-      TermExtractor.of(language, indexSensitivity).termsOf(text).join(" "),
+      TermExtractor.of(language, textIndexSensitivity).termsOf(text).join(" "),
       terms,
       language,
     );

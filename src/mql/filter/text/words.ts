@@ -19,7 +19,7 @@ export interface TextSensitivity {
 }
 
 /** The sensitivity of index entries, which ignore case and diacritics. */
-export const indexSensitivity: TextSensitivity = {
+export const textIndexSensitivity: TextSensitivity = {
   isCaseSensitive: false,
   isDiacriticSensitive: false,
 };
@@ -47,7 +47,7 @@ const languages: ReadonlyMap<string, string> = new Map([
   ...["none", ...Object.values(languagesByCode)].map((name) => [name, name] as const),
 ]);
 
-export function isLanguage(name: string): boolean {
+export function isTextSearchLanguage(name: string): boolean {
   return languages.has(name.toLowerCase());
 }
 

@@ -7,8 +7,8 @@
  */
 import type { BsonDocument } from "../../../bson/types.ts";
 import { mqlError } from "../../mql-error.ts";
-import { ScriptTokens } from "./script-tokens.ts";
-import type { Token } from "./script-tokens.ts";
+import { ScriptTokenizer } from "./script-tokens.ts";
+import type { ScriptToken } from "./script-tokens.ts";
 import * as values from "./script-values.ts";
 import type { ScriptValue } from "./script-values.ts";
 
@@ -26,9 +26,9 @@ const operations: readonly ReadonlyMap<string, Operation>[] = [
   ]),
   new Map<string, Operation>([
     ["<", values.isLess],
-    ["<=", values.isAtMost],
+    ["<=", values.isLessOrEqual],
     [">", (a, b) => values.isLess(b, a)],
-    [">=", (a, b) => values.isAtMost(b, a)],
+    [">=", (a, b) => values.isLessOrEqual(b, a)],
   ]),
   new Map<string, Operation>([
     ["+", values.addOrConcat],
@@ -63,12 +63,12 @@ export function compileWhereScript(
 }
 
 class ScriptCompiler {
-  readonly #tokens: ScriptTokens;
+  readonly #tokens: ScriptTokenizer;
   #depth = 0;
   #sleepMs: number;
 
   constructor(script: string, sleepMs: number) {
-    this.#tokens = new ScriptTokens(script);
+    this.#tokens = new ScriptTokenizer(script);
     this.#sleepMs = sleepMs;
   }
 
@@ -90,7 +90,7 @@ class ScriptCompiler {
 
   #value(): Run {
     if (++this.#depth > DEPTH_MAX) this.#tokens.fail("too many parentheses");
-    const condition = this.#either();
+    const condition = this.#logicalOr();
     this.#depth--;
     if (!this.#tokens.skip("?")) return condition;
     const then = this.#value();
@@ -99,24 +99,24 @@ class ScriptCompiler {
     return (self) => (values.isTruthy(condition(self)) ? then(self) : otherwise(self));
   }
 
-  #either(): Run {
-    let left = this.#both();
+  #logicalOr(): Run {
+    let left = this.#logicalAnd();
     for (;;) {
       const first = left;
       if (this.#tokens.skip("||")) {
-        const right = this.#both();
+        const right = this.#logicalAnd();
         left = (self) => {
           const value = first(self);
           return values.isTruthy(value) ? value : right(self);
         };
       } else if (this.#tokens.skip("??")) {
-        const right = this.#both();
+        const right = this.#logicalAnd();
         left = (self) => first(self) ?? right(self);
       } else return left;
     }
   }
 
-  #both(): Run {
+  #logicalAnd(): Run {
     let left = this.#operation(0);
     while (this.#tokens.skip("&&")) {
       const first = left;
@@ -169,13 +169,13 @@ class ScriptCompiler {
       if (tokens.skip("[")) {
         const index = this.#value();
         tokens.expect("]");
-        value = (self) => values.memberOf(target(self), index(self));
+        value = (self) => values.getScriptProperty(target(self), index(self));
       } else if (tokens.skip(".")) {
         const name = String(tokens.take().value);
         if (tokens.skip("(")) {
           const argument = this.#argument();
           value = (self) => values.callMethod(target(self), name, argument(self));
-        } else value = (self) => values.memberOf(target(self), name);
+        } else value = (self) => values.getScriptProperty(target(self), name);
       } else return value;
     }
   }
@@ -187,7 +187,7 @@ class ScriptCompiler {
     return argument;
   }
 
-  #primary(token: Token): Run {
+  #primary(token: ScriptToken): Run {
     const { value } = token;
     if (token.kind !== "sign" && token.kind !== "name") return () => value;
     if (value === "this" || value === "obj") return (self) => self;

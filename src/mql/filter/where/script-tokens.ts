@@ -2,7 +2,7 @@
 import { BsonRegex } from "../../../bson/types.ts";
 import { scriptError } from "./script-values.ts";
 
-export type Token =
+export type ScriptToken =
   | { readonly kind: "number"; readonly value: number }
   | { readonly kind: "text"; readonly value: string }
   | { readonly kind: "regex"; readonly value: BsonRegex }
@@ -18,10 +18,10 @@ const text = /"(?:[^"\\\n]|\\[\s\S])*"|'(?:[^'\\\n]|\\[\s\S])*'/y;
 const regex = /\/((?:[^/\\\n[]|\\.|\[(?:[^\]\\\n]|\\.)*\])+)\/([a-z]*)/y;
 const sign = /[=!]==?|[<>]=?|&&|\|\||\?\?|[-+*/%!?:.,()[\]{};]/y;
 
-export class ScriptTokens {
+export class ScriptTokenizer {
   readonly #script: string;
   #at = 0;
-  #next: Token | undefined;
+  #next: ScriptToken | undefined;
   /**
    * Whether the previous token ended a value. If so, "/" is a division instead of the start of a
    * regular expression.
@@ -35,7 +35,7 @@ export class ScriptTokens {
     this.#script = script;
   }
 
-  peek(): Token {
+  peek(): ScriptToken {
     if (this.#next === undefined) {
       this.#next = this.#read();
       const { kind, value } = this.#next;
@@ -45,7 +45,7 @@ export class ScriptTokens {
     return this.#next;
   }
 
-  take(): Token {
+  take(): ScriptToken {
     const token = this.peek();
     this.#next = undefined;
     return token;
@@ -75,7 +75,7 @@ export class ScriptTokens {
     throw scriptError(`$where must be an expression, as in this.a > this.b: ${reason} in ${shown}`);
   }
 
-  #read(): Token {
+  #read(): ScriptToken {
     this.#match(space);
     if (this.#at >= this.#script.length) return { kind: "sign", value: "" };
     const name = this.#match(word)?.[0];

@@ -1,7 +1,14 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { BsonDate, Double } from "../../../bson/types.ts";
-import { looseEquals, isLess, isTruthy, memberOf, toNumber, addOrConcat } from "./script-values.ts";
+import {
+  looseEquals,
+  isLess,
+  isTruthy,
+  getScriptProperty,
+  toNumber,
+  addOrConcat,
+} from "./script-values.ts";
 
 test("$where converts values to numbers and booleans as JavaScript does", () => {
   const falsy = [0, 0n, new Double(Number.NaN), "", false, null, undefined];
@@ -18,7 +25,7 @@ test("$where converts values to numbers and booleans as JavaScript does", () => 
   assert.deepEqual([isLess("10", "9"), isLess("10", 9), isLess(null, 1)], [true, false, true]);
   assert.deepEqual([addOrConcat(1n, 2), addOrConcat("a", null)], [3, "anull"]);
   assert.deepEqual(
-    [memberOf("ab", 1), memberOf(["x"], "length"), memberOf(5, "a")],
+    [getScriptProperty("ab", 1), getScriptProperty(["x"], "length"), getScriptProperty(5, "a")],
     ["b", 1, undefined],
   );
 });

@@ -60,7 +60,7 @@ export function isLess(a: ScriptValue, b: ScriptValue): boolean {
   return typeof a === "string" && typeof b === "string" ? a < b : toNumber(a) < toNumber(b);
 }
 
-export function isAtMost(a: ScriptValue, b: ScriptValue): boolean {
+export function isLessOrEqual(a: ScriptValue, b: ScriptValue): boolean {
   return typeof a === "string" && typeof b === "string" ? a <= b : toNumber(a) <= toNumber(b);
 }
 
@@ -76,7 +76,7 @@ export function typeOfValue(value: ScriptValue): string {
   return typeof plain(value);
 }
 
-export function memberOf(target: ScriptValue, name: ScriptValue): ScriptValue {
+export function getScriptProperty(target: ScriptValue, name: ScriptValue): ScriptValue {
   const key = textOf(name);
   if (target === undefined || target === null) {
     throw scriptError(`TypeError: can't access property "${key}" of ${String(target)}`);

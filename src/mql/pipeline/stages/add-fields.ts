@@ -8,14 +8,14 @@ import { withStageErrorPrefix } from "../invalid-stage.ts";
 import { parseFieldPath } from "../field-path.ts";
 import {
   getOrCreateChild,
-  fieldsOfNode,
+  fieldsUsedByProjection,
   newProjectionNode,
   createProjector,
 } from "../projection-tree.ts";
 import type { ProjectionNode } from "../projection-tree.ts";
 import type { Stage, StageContext } from "../stage.ts";
 import { variablesOf } from "../stage.ts";
-import type { ProjectionPosition } from "./project.ts";
+import type { ProjectionSlot } from "./project.ts";
 
 export function compileAddFields(argument: BsonValue, context: StageContext): Stage {
   return additionStage("$addFields", argument, context);
@@ -33,7 +33,7 @@ function additionStage(stage: string, argument: BsonValue, context: StageContext
   const node = withStageErrorPrefix(stage, () => additions(argument, context));
   const project = createProjector("addition", node, variablesOf(context));
   return {
-    fields: fieldsOfNode(node),
+    fields: fieldsUsedByProjection(node),
     passes: (field) => !node.order.includes(field),
     run: (documents) => mapDocuments(documents, project),
   };
@@ -84,8 +84,8 @@ function isOperator(value: BsonDocument): boolean {
  * path.
  */
 function parentOf(root: ProjectionNode, path: readonly string[]): ProjectionNode {
-  const place = positionOfAddedField(root, path);
-  if (place !== undefined) return place.parent;
+  const slot = tryReserveProjectionSlot(root, path);
+  if (slot !== undefined) return slot.parent;
   const text = "specification contains two conflicting paths. Cannot specify both";
   const other = conflictOf(root, path).join(".");
   throw mqlError(40176, `${text} '${path.join(".")}' and '${other}'`);
@@ -95,10 +95,10 @@ function parentOf(root: ProjectionNode, path: readonly string[]): ProjectionNode
  * Returns the position of a new field in the tree, creating nodes as needed. Returns undefined if
  * the path conflicts with another path.
  */
-export function positionOfAddedField(
+export function tryReserveProjectionSlot(
   root: ProjectionNode,
   path: readonly string[],
-): ProjectionPosition | undefined {
+): ProjectionSlot | undefined {
   let node = root;
   for (const [at, name] of path.entries()) {
     const isLast = at === path.length - 1;

@@ -9,16 +9,16 @@ import { isDocument, isInt32, isNumeric, typeNameOfValue } from "../../../bson/t
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { compileExpression } from "../../expression/compile-expression.ts";
 import type { Expression } from "../../expression/expression.ts";
-import { decodeInSteps } from "../../large-values.ts";
+import { decodeDocumentInSteps } from "../../large-values.ts";
 import type { MqlDocument } from "../../mql-document.ts";
 import { mqlError } from "../../mql-error.ts";
 import { ExternalSort } from "../../spill/external-sort.ts";
 import { valueKeyOrder } from "../../spill/key-order.ts";
-import type { Steps } from "../../steps.ts";
+import type { PausableIterable } from "../../steps.ts";
 import { mapDocuments } from "../each-document.ts";
-import { granularityNamed } from "../granularity.ts";
-import type { Granularity } from "../granularity.ts";
-import { GroupFields } from "../group-fields.ts";
+import { findGranularityRounder } from "../granularity.ts";
+import type { GranularityRounder } from "../granularity.ts";
+import { GroupAccumulatorFields } from "../group-fields.ts";
 import type { GroupAccumulators, AccumulatorInputs } from "../group-fields.ts";
 import { withMemoryTracker } from "../stage-memory.ts";
 import type { StageMemoryTracker } from "../stage-memory.ts";
@@ -29,8 +29,8 @@ import { checkGroupBy, parseBucketOutput } from "./bucket.ts";
 interface BucketRule {
   readonly groupBy: Expression;
   readonly count: number;
-  readonly granularity: Granularity | undefined;
-  readonly fields: GroupFields;
+  readonly granularity: GranularityRounder | undefined;
+  readonly fields: GroupAccumulatorFields;
   readonly context: StageContext;
 }
 
@@ -66,7 +66,7 @@ function ruleOf(argument: BsonValue, context: StageContext): BucketRule {
     groupBy: compileExpression(groupBy, context),
     count,
     granularity: granularityOf(argument.get("granularity")),
-    fields: new GroupFields(
+    fields: new GroupAccumulatorFields(
       parseBucketOutput(argument.get("output"), 40244, "$bucketAuto"),
       context,
     ),
@@ -89,13 +89,13 @@ function countOf(buckets: BsonValue): number {
   throw mqlError(40243, `${text}: ${count}.`);
 }
 
-function granularityOf(name: BsonValue | undefined): Granularity | undefined {
+function granularityOf(name: BsonValue | undefined): GranularityRounder | undefined {
   if (name === undefined) return undefined;
   if (typeof name !== "string") {
     const text = "The $bucketAuto 'granularity' field must be a string, but found type";
     throw mqlError(40261, `${text}: ${typeNameOfValue(name)}.`);
   }
-  const granularity = granularityNamed(name);
+  const granularity = findGranularityRounder(name);
   if (granularity === undefined) throw mqlError(40257, `Unknown rounding granularity '${name}'`);
   return granularity;
 }
@@ -104,10 +104,10 @@ function granularityOf(name: BsonValue | undefined): Granularity | undefined {
 type Key = readonly [BsonValue];
 
 function* bucketed(
-  documents: Steps<MqlDocument>,
+  documents: PausableIterable<MqlDocument>,
   rule: BucketRule,
   held: StageMemoryTracker,
-): Steps<MqlDocument> {
+): PausableIterable<MqlDocument> {
   const { groupBy, fields, context } = rule;
   const compareText = context.collation?.compareText;
   const order = valueKeyOrder<Key>((a, b) => compareValues(a[0], b[0], compareText));
@@ -123,7 +123,7 @@ function* bucketed(
   try {
     for (const value of mapDocuments(documents, read)) {
       if (value === undefined) yield undefined;
-      else if (sort.add([value], GroupFields.pack(inputs.into))) yield* sort.flush();
+      else if (sort.add([value], GroupAccumulatorFields.pack(inputs.into))) yield* sort.flush();
     }
     yield* bucketsOf(sort, rule, held);
   } finally {
@@ -150,7 +150,7 @@ function* bucketsOf(
   sort: ExternalSort<Key>,
   rule: BucketRule,
   held: StageMemoryTracker,
-): Steps<BsonDocument> {
+): PausableIterable<BsonDocument> {
   const { count, fields } = rule;
   const size = Math.max(1, Math.round(sort.count / count));
   let bucket: Bucket | undefined;
@@ -173,7 +173,7 @@ function* bucketsOf(
       bucket.takes(value);
     }
     const { values } = bucket;
-    const inputs = fields.unpack(yield* decodeInSteps(entry.document));
+    const inputs = fields.unpack(yield* decodeDocumentInSteps(entry.document));
     const isLarge = fields.hasLarge(values, inputs);
     held.add(isLarge ? yield* fields.addInSteps(values, inputs) : fields.add(values, inputs));
   }

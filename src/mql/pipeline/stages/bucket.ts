@@ -10,7 +10,7 @@ import type { BsonArray, BsonDocument, BsonValue } from "../../../bson/types.ts"
 import { compileExpression } from "../../expression/compile-expression.ts";
 import type { Expression } from "../../expression/expression.ts";
 import { mqlError } from "../../mql-error.ts";
-import { showValue } from "../../show-value.ts";
+import { formatValueForError } from "../../show-value.ts";
 import type { Stage, StageContext } from "../stage.ts";
 import { variablesOf } from "../stage.ts";
 import { compileGroup, createGroupStage } from "./group.ts";
@@ -76,7 +76,10 @@ export function checkGroupBy(groupBy: BsonValue, code: number, stage: string): v
   const isPath = typeof groupBy === "string" && groupBy.length > 1 && groupBy.startsWith("$");
   if (isPath || isOperator(groupBy)) return;
   const text = "field must be defined as a $-prefixed path or an expression";
-  throw mqlError(code, `The ${stage} 'groupBy' ${text}, but found: ${showValue(groupBy)}.`);
+  throw mqlError(
+    code,
+    `The ${stage} 'groupBy' ${text}, but found: ${formatValueForError(groupBy)}.`,
+  );
 }
 
 /** Validates the `output` option. The default output is a count of the documents. */
@@ -105,7 +108,7 @@ function boundariesOf(given: BsonValue, context: StageContext): BsonArray {
     const value = constantOf(each, context);
     if (value !== undefined) return value;
     const text = "The $bucket 'boundaries' field must be an array of constant values, but found";
-    throw mqlError(40191, `${text} value: ${showValue(each)}.`);
+    throw mqlError(40191, `${text} value: ${formatValueForError(each)}.`);
   });
   if (boundaries.length < 2) {
     const text = "The $bucket 'boundaries' field must have at least 2 values";
@@ -127,7 +130,7 @@ function checkAscending(boundaries: BsonArray, at: number, context: StageContext
   }
   if (compareValues(lower, upper, context.collation?.compareText) >= 0) {
     const text = "The 'boundaries' option to $bucket must be sorted, but elements";
-    const shown = `${showValue(lower)} is not less than ${showValue(upper)}`;
+    const shown = `${formatValueForError(lower)} is not less than ${formatValueForError(upper)}`;
     throw mqlError(40194, `${text} ${at - 1} and ${at} are not in ascending order (${shown}).`);
   }
 }
@@ -145,7 +148,7 @@ function defaultOf(
   const value = constantOf(given, context);
   if (value === undefined) {
     const text = "The $bucket 'default' field must be a constant expression, but found";
-    throw mqlError(40195, `${text}: ${showValue(given)}.`);
+    throw mqlError(40195, `${text}: ${formatValueForError(given)}.`);
   }
   const lowest = boundaries[0] as BsonValue;
   const highest = boundaries.at(-1) as BsonValue;

@@ -6,9 +6,9 @@ import type { BsonValue } from "../../../bson/types.ts";
 import { isInt32 } from "../../../bson/types.ts";
 import type { MqlDocument } from "../../mql-document.ts";
 import { mqlError } from "../../mql-error.ts";
-import type { Steps } from "../../steps.ts";
+import type { PausableIterable } from "../../steps.ts";
 import type { Stage } from "../stage.ts";
-import { noFields, DOCUMENTS_PER_SLICE } from "../stage.ts";
+import { noFields, DOCUMENTS_PER_TIME_SLICE } from "../stage.ts";
 
 export function compileCount(argument: BsonValue): Stage {
   const field = countField(argument);
@@ -31,11 +31,14 @@ function countField(argument: BsonValue): string {
   return argument;
 }
 
-function* counted(documents: Steps<MqlDocument>, field: string): Steps<MqlDocument> {
+function* counted(
+  documents: PausableIterable<MqlDocument>,
+  field: string,
+): PausableIterable<MqlDocument> {
   let count = 0;
   for (const document of documents) {
     if (document === undefined) yield undefined;
-    else if (++count % DOCUMENTS_PER_SLICE === 0) yield undefined;
+    else if (++count % DOCUMENTS_PER_TIME_SLICE === 0) yield undefined;
   }
   if (count > 0) yield new Map([[field, isInt32(count) ? count : BigInt(count)]]);
 }

@@ -10,16 +10,16 @@ import type { MqlDocument } from "../../mql-document.ts";
 import { mqlError } from "../../mql-error.ts";
 import { sortDocuments } from "../../sort-documents.ts";
 import type { SortOrder } from "../../sort-order.ts";
-import type { Steps } from "../../steps.ts";
+import type { PausableIterable } from "../../steps.ts";
 import { measureValueMemory } from "../../value-memory.ts";
 import { isWholeNumber } from "../../whole-number.ts";
-import { createTimeAdder } from "../add-time.ts";
-import { parseFieldPath, valueAtPath, withValueAt } from "../field-path.ts";
+import { createDateAdder } from "../add-time.ts";
+import { parseFieldPath, valueAtPath, withValueAtPath } from "../field-path.ts";
 import type { FieldPath } from "../field-path.ts";
-import { groupKey } from "../group-key.ts";
+import { encodeGroupKey } from "../group-key.ts";
 import { withMemoryTracker } from "../stage-memory.ts";
 import type { StageMemoryTracker } from "../stage-memory.ts";
-import { StageOptions } from "../stage-options.ts";
+import { StageOptionReader } from "../stage-options.ts";
 import type { Stage, StageContext } from "../stage.ts";
 import { requireDocumentArgument, shouldYieldAfterDocument } from "../stage.ts";
 
@@ -51,12 +51,12 @@ export function compileDensify(argument: BsonValue, context: StageContext): Stag
 
 function ruleOf(argument: BsonValue, context: StageContext): DensifySpec {
   const names = ["field", "partitionByFields", "range"];
-  const options = new StageOptions(
+  const options = new StageOptionReader(
     "$densify",
     requireDocumentArgument(argument, "$densify"),
     names,
   );
-  const range = new StageOptions("$densify.range", options.document("range"), [
+  const range = new StageOptionReader("$densify.range", options.document("range"), [
     "bounds",
     "step",
     "unit",
@@ -82,7 +82,7 @@ function ruleOf(argument: BsonValue, context: StageContext): DensifySpec {
     throw mqlError(5733408, `${text} of partitionByFields. ${hint}`);
   }
   const sorted = bounds === "full" ? [field] : [...partitions, field];
-  const addTime = unit === undefined ? undefined : createTimeAdder(unit, context);
+  const addTime = unit === undefined ? undefined : createDateAdder(unit, context);
   return {
     field: parseFieldPath(field),
     partitions: partitions.map(parseFieldPath),
@@ -158,7 +158,7 @@ class Densifier {
     this.#held = held;
   }
 
-  *run(documents: Steps<MqlDocument>): Steps<MqlDocument> {
+  *run(documents: PausableIterable<MqlDocument>): PausableIterable<MqlDocument> {
     const { bounds, partitions } = this.#rule;
     for (const document of documents) {
       const value = document === undefined ? null : this.#valueOf(document);
@@ -187,14 +187,14 @@ class Densifier {
   }
 
   /** Generates the missing documents that precede an input document. */
-  *#before(document: MqlDocument, value: Value): Steps<MqlDocument> {
+  *#before(document: MqlDocument, value: Value): PausableIterable<MqlDocument> {
     const { bounds, partitions } = this.#rule;
     this.#lowest ??= value;
     this.#highest = value;
     let fields: MqlDocument = new Map();
     for (const path of partitions) {
       const own = valueAtPath(document, path);
-      if (own !== undefined) fields = withValueAt(fields, path, own);
+      if (own !== undefined) fields = withValueAtPath(fields, path, own);
     }
     const first = bounds === "full" ? this.#lowest : bounds === "partition" ? value : bounds.lower;
     const partition = this.#partitionOf(fields as BsonDocument, first);
@@ -206,21 +206,21 @@ class Densifier {
   }
 
   #partitionOf(fields: BsonDocument, first: Value): Partition {
-    const key = groupKey(fields);
+    const key = encodeGroupKey(fields);
     return getOrCreate(this.#partitions, key, () => {
       this.#held.add(key.length + measureValueMemory(fields));
       return { fields, next: first };
     });
   }
 
-  *#rest(isWanted: (value: Value) => boolean): Steps<MqlDocument> {
+  *#rest(isWanted: (value: Value) => boolean): PausableIterable<MqlDocument> {
     for (const partition of this.#partitions.values()) {
       yield* this.#fill(partition, isWanted);
       if (shouldYieldAfterDocument(partition.fields)) yield undefined;
     }
   }
 
-  *#fill(partition: Partition, isWanted: (value: Value) => boolean): Steps<MqlDocument> {
+  *#fill(partition: Partition, isWanted: (value: Value) => boolean): PausableIterable<MqlDocument> {
     const { field, next } = this.#rule;
     while (isWanted(partition.next)) {
       if (++this.#generated > GENERATED_MAX) {
@@ -229,7 +229,7 @@ class Densifier {
         throw mqlError(5897900, `${text} ${GENERATED_MAX}`, { kind: "TOO_LARGE" });
       }
       checkPathConflict(partition.fields, field);
-      yield withValueAt(partition.fields, field, partition.next);
+      yield withValueAtPath(partition.fields, field, partition.next);
       if (shouldYieldAfterDocument(partition.fields)) yield undefined;
       partition.next = next(partition.next);
     }

@@ -5,28 +5,28 @@
 import { bsonTypes, isArray, isDocument, typeNameOfValue } from "../../../bson/types.ts";
 import type { BsonValue } from "../../../bson/types.ts";
 import { BsonWriter } from "../../../bson/write.ts";
-import { encodeIfSmall, encodeInSteps } from "../../large-values.ts";
+import { encodeDocumentIfSmall, encodeDocumentInSteps } from "../../large-values.ts";
 import type { MqlDocument } from "../../mql-document.ts";
 import { mqlError } from "../../mql-error.ts";
-import { showValue } from "../../show-value.ts";
-import type { Steps, Pausable } from "../../steps.ts";
+import { formatValueForError } from "../../show-value.ts";
+import type { PausableIterable, Pausable } from "../../steps.ts";
 import { checkFieldName } from "../field-path.ts";
 import { estimateDocumentMemory, withMemoryTracker } from "../stage-memory.ts";
 import type { StageMemoryTracker } from "../stage-memory.ts";
-import { InnerPipeline } from "../inner-pipeline.ts";
-import type { PipelineSources } from "../pipeline.ts";
+import { SubPipelineRunner } from "../inner-pipeline.ts";
+import type { ForeignCollectionReader } from "../pipeline.ts";
 import type { Stage, StageContext } from "../stage.ts";
 import { shouldYieldAfterDocument, unionOfFields } from "../stage.ts";
 
 interface Facet {
   readonly name: string;
-  readonly pipeline: InnerPipeline;
+  readonly pipeline: SubPipelineRunner;
 }
 
 export function compileFacet(argument: BsonValue, context: StageContext): Stage {
   if (!isDocument(argument) || argument.size === 0) {
     const text = "the $facet specification must be a non-empty object, but found";
-    throw mqlError(40169, `${text}: $facet: ${showValue(argument)}`);
+    throw mqlError(40169, `${text}: $facet: ${formatValueForError(argument)}`);
   }
   const reads: (ReadonlySet<string> | undefined)[] = [];
   const facets = [...argument].map(([name, stages]): Facet => {
@@ -46,10 +46,10 @@ export function compileFacet(argument: BsonValue, context: StageContext): Stage 
     const wrong = stages.find((stage) => !isDocument(stage));
     if (wrong !== undefined) {
       const text = `elements of arrays in $facet spec must be non-empty objects, ${name} argument`;
-      const found = `${typeNameOfValue(wrong)}: ${showValue(wrong)}`;
+      const found = `${typeNameOfValue(wrong)}: ${formatValueForError(wrong)}`;
       throw mqlError(40171, `${text} contained an element of type ${found}`);
     }
-    const pipeline = new InnerPipeline(context.compileInner(stages, "$facet"), context);
+    const pipeline = new SubPipelineRunner(context.compileInner(stages, "$facet"), context);
     reads.push(pipeline.fields);
     return { name, pipeline };
   });
@@ -70,10 +70,10 @@ const BATCH_DOCUMENTS = 128;
 const BATCH_BYTES = 4 * 1024 * 1024;
 
 function* facetted(
-  documents: Steps<MqlDocument>,
+  documents: PausableIterable<MqlDocument>,
   facets: readonly Facet[],
   runs: readonly FacetRun[],
-): Steps<MqlDocument> {
+): PausableIterable<MqlDocument> {
   let batch: MqlDocument[] = [];
   let batchBytes = 0;
   try {
@@ -119,7 +119,11 @@ class FacetRun {
   #isEnded = false;
   #isDone = false;
 
-  constructor(pipeline: InnerPipeline, sources: PipelineSources, held: StageMemoryTracker) {
+  constructor(
+    pipeline: SubPipelineRunner,
+    sources: ForeignCollectionReader,
+    held: StageMemoryTracker,
+  ) {
     this.#held = held;
     this.#steps = pipeline.runOn(this.#input(), sources)[Symbol.iterator]();
   }
@@ -134,7 +138,7 @@ class FacetRun {
     return this.#isDone;
   }
 
-  *#input(): Steps<MqlDocument> {
+  *#input(): PausableIterable<MqlDocument> {
     for (;;) {
       while (this.#next < this.#waiting.length) {
         const document = this.#waiting[this.#next++] as MqlDocument;
@@ -170,7 +174,7 @@ class FacetRun {
       if (done === true) this.#isDone = true;
       else if (value === undefined) yield undefined;
       else {
-        const bytes = encodeIfSmall(value) ?? (yield* encodeInSteps(value));
+        const bytes = encodeDocumentIfSmall(value) ?? (yield* encodeDocumentInSteps(value));
         this.#held.add(estimateDocumentMemory(bytes));
         this.#results.push(bytes);
       }

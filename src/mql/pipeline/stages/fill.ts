@@ -5,7 +5,7 @@
 import { isDocument, typeNameOfValue } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { mqlError } from "../../mql-error.ts";
-import { StageOptions } from "../stage-options.ts";
+import { StageOptionReader } from "../stage-options.ts";
 import type { Stage, StageContext } from "../stage.ts";
 import { requireDocumentArgument, unionOfFields } from "../stage.ts";
 import { compileAddFields } from "./add-fields.ts";
@@ -18,7 +18,7 @@ const methods: ReadonlyMap<BsonValue, string> = new Map([
 
 export function compileFill(argument: BsonValue, context: StageContext): Stage {
   const names = ["partitionBy", "partitionByFields", "sortBy", "output"];
-  const options = new StageOptions("$fill", requireDocumentArgument(argument, "$fill"), names);
+  const options = new StageOptionReader("$fill", requireDocumentArgument(argument, "$fill"), names);
   const output = options.document("output");
   if (output.size === 0) {
     const text = "The output field in '$fill' must contain an object with at least one element";
@@ -56,7 +56,7 @@ function fillOf(name: string, spec: BsonValue): Fill {
       "Each fill output specification must be an object with exactly one field",
     );
   }
-  const options = new StageOptions(`$fill.output.${name}`, spec, ["method", "value"]);
+  const options = new StageOptionReader(`$fill.output.${name}`, spec, ["method", "value"]);
   const method = options.get("method");
   const value = options.get("value");
   if ((method === undefined) === (value === undefined)) {
@@ -70,7 +70,7 @@ function fillOf(name: string, spec: BsonValue): Fill {
   throw mqlError(6050202, "Method must be either locf or linear");
 }
 
-function windowSpec(options: StageOptions, output: BsonDocument): BsonDocument {
+function windowSpec(options: StageOptionReader, output: BsonDocument): BsonDocument {
   const spec = new Map<string, BsonValue>([["output", output]]);
   const sortBy = options.get("sortBy");
   const partitionBy = options.get("partitionBy");

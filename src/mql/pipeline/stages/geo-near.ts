@@ -25,24 +25,24 @@ import {
 import type { NearestLocation } from "../../filter/geo/nearest-location.ts";
 import type { TextAndGeoIndexes } from "../../filter/search-indexes.ts";
 import {
-  decodeInterruptibly,
+  decodeDocumentInterruptibly,
   isLargeValue,
-  readInSteps,
-  decodeInSteps,
+  decodeValueInSteps,
+  decodeDocumentInSteps,
 } from "../../large-values.ts";
-import { toEncoded, isDecoded } from "../../mql-document.ts";
+import { toEncodedDocument, isDecoded } from "../../mql-document.ts";
 import type { MqlDocument } from "../../mql-document.ts";
 import { mqlError } from "../../mql-error.ts";
 import { computeYieldingIfSlow } from "../../pauses.ts";
 import type { SharedMemoryBudget } from "../../query-context.ts";
 import { sortDocuments } from "../../sort-documents.ts";
 import type { SortOrder } from "../../sort-order.ts";
-import type { Steps } from "../../steps.ts";
-import { parseFieldPath, withValueAt } from "../field-path.ts";
+import type { PausableIterable } from "../../steps.ts";
+import { parseFieldPath, withValueAtPath } from "../field-path.ts";
 import type { FieldPath } from "../field-path.ts";
-import type { PipelineStart } from "../pipeline.ts";
-import { firstLocations } from "../location-fields.ts";
-import { requireDocumentArgument, DOCUMENTS_PER_SLICE, variablesOf } from "../stage.ts";
+import type { PipelineInputSpec } from "../pipeline.ts";
+import { locationsOfFirstGeoField } from "../location-fields.ts";
+import { requireDocumentArgument, DOCUMENTS_PER_TIME_SLICE, variablesOf } from "../stage.ts";
 import type { Stage, StageContext } from "../stage.ts";
 
 interface Near {
@@ -60,7 +60,7 @@ interface Near {
 export function compileGeoNear(
   argument: BsonValue,
   context: StageContext,
-): { readonly start: PipelineStart; readonly stage: Stage } {
+): { readonly start: PipelineInputSpec; readonly stage: Stage } {
   const options = requireDocumentArgument(argument, "$geoNear");
   const query = queryOf(options);
   const fixed = usesVariables(options, context) ? undefined : nearOf(options, context);
@@ -73,7 +73,7 @@ export function compileGeoNear(
   const filter = filters.length > 1 ? new Map([["$and", filters]]) : filters[0];
   if (filter !== undefined) compileFilter(filter, context);
   const variables = context.variables as Map<string, BsonValue>;
-  const run = (documents: Steps<MqlDocument>): Steps<MqlDocument> => {
+  const run = (documents: PausableIterable<MqlDocument>): PausableIterable<MqlDocument> => {
     const near = fixed ?? nearOf(options, context);
     return withDistances(isPlanned ? documents : inOrder(documents, near), near, variables);
   };
@@ -91,7 +91,7 @@ function usesVariables(options: BsonDocument, context: StageContext): boolean {
   });
 }
 
-const known: ReadonlySet<string> = new Set([
+const knownOptions: ReadonlySet<string> = new Set([
   "distanceField",
   "distanceMultiplier",
   "includeLocs",
@@ -111,7 +111,8 @@ function queryOf(options: BsonDocument): BsonDocument {
         "$geoNear does not accept the 'collation' parameter. Instead, specify a collation";
       throw mqlError(40227, `${text} for the entire aggregation command.`);
     }
-    if (!known.has(name)) throw mqlError("BadValue", `Unknown argument to $geoNear: ${name}`);
+    if (!knownOptions.has(name))
+      throw mqlError("BadValue", `Unknown argument to $geoNear: ${name}`);
   }
   const query = options.get("query") ?? new Map();
   if (isDocument(query)) return query;
@@ -147,7 +148,7 @@ function nearOf(options: BsonDocument, context: StageContext): Near {
     throw mqlError(code, `$geoNear requires that '${name}' option is a String`);
   };
   const distanceField = text("distanceField", 16606);
-  const placeField = text("includeLocs", 16607);
+  const locationField = text("includeLocs", 16607);
   if (distanceField === undefined) {
     throw mqlError(16605, "$geoNear requires a 'distanceField' option as a String");
   }
@@ -166,7 +167,7 @@ function nearOf(options: BsonDocument, context: StageContext): Near {
     multiplier,
     key,
     distanceField: parseFieldPath(distanceField),
-    placeField: placeField === undefined ? undefined : parseFieldPath(placeField),
+    placeField: locationField === undefined ? undefined : parseFieldPath(locationField),
     memory: context.memory,
   };
 }
@@ -208,7 +209,8 @@ function onlyGeoField(indexes: TextAndGeoIndexes | undefined): string | undefine
 function nearestFinder(key: string | undefined, conditions: BsonDocument): Near["nearest"] {
   const near = parseNearCondition(conditions);
   if (key === undefined) {
-    return (document) => findNearestLocation(firstLocations(decodeInterruptibly(document)), near);
+    return (document) =>
+      findNearestLocation(locationsOfFirstGeoField(decodeDocumentInterruptibly(document)), near);
   }
   const find = createNearestLocationFinder(key, near);
   // Cache the encoded documents, because the function below is called again after each
@@ -216,15 +218,15 @@ function nearestFinder(key: string | undefined, conditions: BsonDocument): Near[
   const encoded = new WeakMap<BsonDocument, Buffer>();
   return (document) => {
     if (!isDecoded(document)) return find(document);
-    return find(getOrCreate(encoded, document, () => toEncoded(document)));
+    return find(getOrCreate(encoded, document, () => toEncodedDocument(document)));
   };
 }
 
 function* withDistances(
-  documents: Steps<MqlDocument>,
+  documents: PausableIterable<MqlDocument>,
   { nearest, distanceField, placeField, multiplier }: Near,
   variables: Map<string, BsonValue>,
-): Steps<MqlDocument> {
+): PausableIterable<MqlDocument> {
   for (const document of documents) {
     const own = document && (yield* computeYieldingIfSlow(nearest, document));
     if (document === undefined || own === undefined) {
@@ -232,20 +234,23 @@ function* withDistances(
       continue;
     }
     const distance = toBsonDouble(own.distance * multiplier);
-    const place =
-      own.place instanceof EncodedGeoValue ? yield* readInSteps(own.place.raw) : own.place;
+    const matchedLocation =
+      own.place instanceof EncodedGeoValue ? yield* decodeValueInSteps(own.place.raw) : own.place;
     // The document is decoded first, because adding a large location to BSON would encode it
     // without yielding to the event loop.
-    const isLarge = placeField !== undefined && isLargeValue(place);
-    const target = isLarge ? yield* decodeInSteps(document) : document;
-    variables.set("meta.geoNearDistance", distance).set("meta.geoNearPoint", place);
-    const result = withValueAt(target, distanceField, distance);
-    yield placeField === undefined ? result : withValueAt(result, placeField, place);
+    const isLarge = placeField !== undefined && isLargeValue(matchedLocation);
+    const target = isLarge ? yield* decodeDocumentInSteps(document) : document;
+    variables.set("meta.geoNearDistance", distance).set("meta.geoNearPoint", matchedLocation);
+    const result = withValueAtPath(target, distanceField, distance);
+    yield placeField === undefined ? result : withValueAtPath(result, placeField, matchedLocation);
   }
 }
 
 /** Sorts documents by distance, dropping those without a location within the limits. */
-function inOrder(documents: Steps<MqlDocument>, near: Near): Steps<MqlDocument> {
+function inOrder(
+  documents: PausableIterable<MqlDocument>,
+  near: Near,
+): PausableIterable<MqlDocument> {
   const order: SortOrder = {
     fields: [],
     keyOf: (document) => [near.nearest(document)?.distance],
@@ -254,11 +259,14 @@ function inOrder(documents: Steps<MqlDocument>, near: Near): Steps<MqlDocument> 
   return sortDocuments(withLocations(documents, near), order, { memory: near.memory });
 }
 
-function* withLocations(documents: Steps<MqlDocument>, { nearest }: Near): Steps<MqlDocument> {
+function* withLocations(
+  documents: PausableIterable<MqlDocument>,
+  { nearest }: Near,
+): PausableIterable<MqlDocument> {
   let dropped = 0;
   for (const document of documents) {
     if (document === undefined || (yield* computeYieldingIfSlow(nearest, document)) !== undefined)
       yield document;
-    else if (++dropped % DOCUMENTS_PER_SLICE === 0) yield undefined;
+    else if (++dropped % DOCUMENTS_PER_TIME_SLICE === 0) yield undefined;
   }
 }

@@ -16,16 +16,16 @@ import { topLevelValue } from "../../mql-document.ts";
 import type { MqlDocument } from "../../mql-document.ts";
 import { mqlError } from "../../mql-error.ts";
 import { shouldYieldToEventLoop, computeYieldingIfSlow } from "../../pauses.ts";
-import type { Steps, Pausable } from "../../steps.ts";
+import type { PausableIterable, Pausable } from "../../steps.ts";
 import { measureValueMemory } from "../../value-memory.ts";
 import { checkStageCollectionName } from "../collection-argument.ts";
-import { parseFieldPath, withDocumentsAt, withValueAt } from "../field-path.ts";
+import { parseFieldPath, withDocumentArrayAtPath, withValueAtPath } from "../field-path.ts";
 import type { FieldPath } from "../field-path.ts";
-import { groupKey, groupKeyIfSmall, groupKeyInSteps } from "../group-key.ts";
+import { encodeGroupKey, encodeGroupKeyIfSmall, encodeGroupKeyInSteps } from "../group-key.ts";
 import { estimateDocumentMemory, StageMemoryTracker } from "../stage-memory.ts";
-import { indexableFilter } from "../indexable-filter.ts";
-import { joinValuesInSteps } from "../join-values.ts";
-import type { CollectionName, PipelineSources } from "../pipeline.ts";
+import { extractIndexableFilter } from "../indexable-filter.ts";
+import { joinKeysAtPathInSteps } from "../join-values.ts";
+import type { CollectionName, ForeignCollectionReader } from "../pipeline.ts";
 import type { Stage, StageContext } from "../stage.ts";
 import { requireDocumentArgument, shouldYieldAfterDocument, variablesOf } from "../stage.ts";
 import { filterDocuments } from "./match.ts";
@@ -110,10 +110,10 @@ function depthOf(value: BsonValue): number {
 }
 
 function* reached(
-  documents: Steps<MqlDocument>,
+  documents: PausableIterable<MqlDocument>,
   graph: Graph,
-  sources: PipelineSources,
-): Steps<MqlDocument> {
+  sources: ForeignCollectionReader,
+): PausableIterable<MqlDocument> {
   const startOf = (each: MqlDocument) => graph.startWith.evaluate(each, variablesOf(graph.context));
   for (const document of documents) {
     if (document === undefined || shouldYieldAfterDocument(document)) yield undefined;
@@ -123,7 +123,7 @@ function* reached(
     const held = new StageMemoryTracker("$graphLookup", graph.context.memory);
     try {
       const found = yield* new Search(graph, sources, held).from(values);
-      yield withDocumentsAt(document, graph.as, found);
+      yield withDocumentArrayAtPath(document, graph.as, found);
     } finally {
       held.end();
     }
@@ -145,13 +145,13 @@ const ENTRY_BYTES = 64;
  */
 class Search {
   readonly #graph: Graph;
-  readonly #sources: PipelineSources;
+  readonly #sources: ForeignCollectionReader;
   readonly #held: StageMemoryTracker;
   readonly #found = new LargeMap<MqlDocument>();
   /** The values that were already queued, so that none is looked up twice. */
   readonly #seenValues = new LargeMap<true>();
 
-  constructor(graph: Graph, sources: PipelineSources, held: StageMemoryTracker) {
+  constructor(graph: Graph, sources: ForeignCollectionReader, held: StageMemoryTracker) {
     this.#held = held;
     this.#graph = graph;
     this.#sources = sources;
@@ -175,7 +175,8 @@ class Search {
       countCpuWork(VALUE_WORK);
       if (shouldYieldToEventLoop()) yield undefined;
       const { collation } = this.#graph.context;
-      const key = groupKeyIfSmall(value, collation) ?? (yield* groupKeyInSteps(value, collation));
+      const key =
+        encodeGroupKeyIfSmall(value, collation) ?? (yield* encodeGroupKeyInSteps(value, collation));
       if (this.#seenValues.get(key) !== undefined) continue;
       this.#seenValues.add(key, true);
       this.#held.add(ENTRY_BYTES + key.length + measureValueMemory(value));
@@ -200,13 +201,13 @@ class Search {
         const text = `Documents in the '${from.collection}' namespace must contain an _id`;
         throw mqlError(40271, `${text} for de-duplication in $graphLookup`);
       }
-      const key = groupKey(id, context.collation);
+      const key = encodeGroupKey(id, context.collation);
       if (this.#found.get(key) !== undefined) continue;
       const result =
-        depthField === undefined ? document : withValueAt(document, depthField, BigInt(depth));
+        depthField === undefined ? document : withValueAtPath(document, depthField, BigInt(depth));
       this.#found.add(key, result);
       this.#held.add(ENTRY_BYTES + key.length + estimateDocumentMemory(result));
-      yield* this.#addNew(yield* joinValuesInSteps(result, connectFrom), next);
+      yield* this.#addNew(yield* joinKeysAtPathInSteps(result, connectFrom), next);
     }
   }
 
@@ -219,7 +220,7 @@ class Search {
     const filters: FilterNode[] = [{ kind: "in", path, values, regexes: [] }];
     if (values.includes(null)) filters.push({ kind: "exists", path });
     const served =
-      restriction === undefined ? undefined : indexableFilter(restriction.node, context);
+      restriction === undefined ? undefined : extractIndexableFilter(restriction.node, context);
     if (served !== undefined) filters.push(served);
     return filters.length === 1 ? (filters[0] as FilterNode) : { kind: "and", filters };
   }

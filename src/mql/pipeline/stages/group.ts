@@ -4,7 +4,7 @@ import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { compileExpression } from "../../expression/compile-expression.ts";
 import type { Expression } from "../../expression/expression.ts";
 import { mqlError } from "../../mql-error.ts";
-import { GroupFields, referencedTopLevelField } from "../group-fields.ts";
+import { GroupAccumulatorFields, referencedTopLevelField } from "../group-fields.ts";
 import { groupDocuments } from "../groups.ts";
 import type { Stage, StageContext } from "../stage.ts";
 import { unionOfFields } from "../stage.ts";
@@ -36,7 +36,7 @@ export function createGroupStage(
   context: StageContext,
 ): Stage {
   const keyField = context.collation === undefined ? field : undefined;
-  const fields = new GroupFields(spec, context, keyField);
+  const fields = new GroupAccumulatorFields(spec, context, keyField);
   const plan = { id, keyField, fields, context };
   return {
     fields: unionOfFields([plan.id.fields, fields.reads]),

@@ -4,10 +4,10 @@ import type { BsonValue } from "../../../bson/types.ts";
 import { isNumeric } from "../../../bson/types.ts";
 import type { MqlDocument } from "../../mql-document.ts";
 import { mqlError } from "../../mql-error.ts";
-import { showField } from "../../show-value.ts";
-import type { Steps } from "../../steps.ts";
+import { formatFieldForError } from "../../show-value.ts";
+import type { PausableIterable } from "../../steps.ts";
 import type { Stage } from "../stage.ts";
-import { noFields, DOCUMENTS_PER_SLICE } from "../stage.ts";
+import { noFields, DOCUMENTS_PER_TIME_SLICE } from "../stage.ts";
 
 export function compileLimit(argument: BsonValue): Stage {
   const count = parseLimitArgument(argument);
@@ -33,7 +33,7 @@ function countArgument(argument: BsonValue, stage: string, code: number): number
   const wrong = (expected: string) => {
     return mqlError(code, `invalid argument to ${stage} stage: Expected ${expected}`);
   };
-  const shown = showField(stage, argument);
+  const shown = formatFieldForError(stage, argument);
   if (!isNumeric(argument)) throw wrong(`a number in: ${shown}`);
   const count = toDouble(argument);
   if (!Number.isInteger(count)) throw wrong(`an integer: ${shown}`);
@@ -44,7 +44,10 @@ function countArgument(argument: BsonValue, stage: string, code: number): number
 /**
  * Yields the first `count` documents, and stops without requesting another document from the input.
  */
-export function* limitDocuments(documents: Steps<MqlDocument>, count: number): Steps<MqlDocument> {
+export function* limitDocuments(
+  documents: PausableIterable<MqlDocument>,
+  count: number,
+): PausableIterable<MqlDocument> {
   let left = count;
   for (const document of documents) {
     yield document;
@@ -52,10 +55,13 @@ export function* limitDocuments(documents: Steps<MqlDocument>, count: number): S
   }
 }
 
-export function* skipDocuments(documents: Steps<MqlDocument>, count: number): Steps<MqlDocument> {
+export function* skipDocuments(
+  documents: PausableIterable<MqlDocument>,
+  count: number,
+): PausableIterable<MqlDocument> {
   let left = count;
   for (const document of documents) {
     if (document === undefined || left === 0) yield document;
-    else if (--left % DOCUMENTS_PER_SLICE === 0) yield undefined;
+    else if (--left % DOCUMENTS_PER_TIME_SLICE === 0) yield undefined;
   }
 }

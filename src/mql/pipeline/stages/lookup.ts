@@ -7,12 +7,12 @@ import type { BsonArray, BsonDocument, BsonValue } from "../../../bson/types.ts"
 import { mentionsVariable } from "../../expression/mentions.ts";
 import { compileFilterNode } from "../../filter/compile-filter.ts";
 import { mqlError } from "../../mql-error.ts";
-import { showValue } from "../../show-value.ts";
+import { formatValueForError } from "../../show-value.ts";
 import { checkStageCollectionName } from "../collection-argument.ts";
 import { parseFieldPath } from "../field-path.ts";
 import type { FieldPath } from "../field-path.ts";
-import type { JoinRule } from "../foreign-join.ts";
-import { InnerPipeline } from "../inner-pipeline.ts";
+import type { JoinCondition } from "../foreign-join.ts";
+import { SubPipelineRunner } from "../inner-pipeline.ts";
 import { LetVariables } from "../let-variables.ts";
 import { runLookup } from "../run-lookup.ts";
 import type { LookupPlan } from "../run-lookup.ts";
@@ -49,13 +49,13 @@ function lookupOf(
   context: StageContext,
   variables: LetVariables,
 ): LookupPlan {
-  const join: JoinRule | undefined =
+  const join: JoinCondition | undefined =
     localField === undefined || foreignField === undefined
       ? undefined
       : { local: parseFieldPath(localField), foreign: parseFieldPath(foreignField), context };
   const compile = (stages: BsonArray) => {
     const inner = context.compileInner(stages, "$lookup", variables.context);
-    return new InnerPipeline(inner, variables.context);
+    return new SubPipelineRunner(inner, variables.context);
   };
   // If the sub-pipeline starts with $documents, the field join applies to that stage's output,
   // before the remaining stages.
@@ -101,7 +101,7 @@ function parse(argument: BsonValue): LookupArguments {
       pipeline = value;
     } else if (name === "let") {
       if (!isDocument(value)) {
-        const found = `${name}: ${showValue(value)}`;
+        const found = `${name}: ${formatValueForError(value)}`;
         throw failed(
           `$lookup argument '${found}' must be an object, is type ${typeNameOfValue(value)}`,
         );
@@ -110,7 +110,7 @@ function parse(argument: BsonValue): LookupArguments {
     } else if (name === "from" && typeof value !== "string") {
       throw failed(`$lookup 'from' field must be a string, but found ${typeNameOfValue(value)}`);
     } else if (typeof value !== "string") {
-      const found = `${name}: ${showValue(value)}`;
+      const found = `${name}: ${formatValueForError(value)}`;
       throw failed(
         `$lookup argument '${found}' must be a string, is type ${typeNameOfValue(value)}`,
       );

@@ -4,12 +4,12 @@ import type { BsonValue } from "../../../bson/types.ts";
 import { compileFilter } from "../../filter/compile-filter.ts";
 import type { Filter } from "../../filter/filter.ts";
 import { nearNotAllowedError } from "../../filter/search-indexes.ts";
-import { encodeIfSmall, encodeInSteps } from "../../large-values.ts";
+import { encodeDocumentIfSmall, encodeDocumentInSteps } from "../../large-values.ts";
 import type { MqlDocument } from "../../mql-document.ts";
 import { mqlError } from "../../mql-error.ts";
-import { tryWithoutYielding, computeInSlices, unfinished } from "../../pauses.ts";
-import type { Steps } from "../../steps.ts";
-import { fieldsOfFilter, hasNearCondition } from "../filter-fields.ts";
+import { tryWithoutYielding, computeInSlices, workBudgetExceeded } from "../../pauses.ts";
+import type { PausableIterable } from "../../steps.ts";
+import { fieldsReadByFilter, hasNearCondition } from "../filter-fields.ts";
 import type { Stage, StageContext } from "../stage.ts";
 import { shouldYieldAfterDocument } from "../stage.ts";
 
@@ -23,7 +23,7 @@ export function compileMatch(argument: BsonValue, context: StageContext): Stage 
   const filter = compileFilter(argument, { ...context, searchIndexes });
   if (hasNearCondition(filter.node)) throw nearNotAllowedError();
   return {
-    fields: fieldsOfFilter(filter.node, context),
+    fields: fieldsReadByFilter(filter.node, context),
     run: (documents) => filterDocuments(documents, filter),
   };
 }
@@ -33,15 +33,16 @@ export function compileMatch(argument: BsonValue, context: StageContext): Stage 
  * yields to the event loop.
  */
 export function* filterDocuments<D extends MqlDocument>(
-  documents: Steps<D>,
+  documents: PausableIterable<D>,
   filter: Filter,
-): Steps<D> {
+): PausableIterable<D> {
   const { matches } = filter;
   for (const document of documents) {
     if (document === undefined || shouldYieldAfterDocument(document)) yield undefined;
     if (document === undefined) continue;
-    const bytes = encodeIfSmall(document) ?? (yield* encodeInSteps(document));
+    const bytes = encodeDocumentIfSmall(document) ?? (yield* encodeDocumentInSteps(document));
     const isMatch = tryWithoutYielding(matches, bytes);
-    if (isMatch === unfinished ? yield* computeInSlices(matches, bytes) : isMatch) yield document;
+    if (isMatch === workBudgetExceeded ? yield* computeInSlices(matches, bytes) : isMatch)
+      yield document;
   }
 }

@@ -1,14 +1,14 @@
 /** Validates $out and $merge. The engine performs the actual writes. */
 import { isArray, isDocument, typeNameOfValue } from "../../../bson/types.ts";
 import type { BsonArray, BsonDocument, BsonValue } from "../../../bson/types.ts";
-import { invalidChoiceError, mqlError } from "../../mql-error.ts";
+import { invalidEnumValueError, mqlError } from "../../mql-error.ts";
 import { checkStageCollectionName, parseNamespaceDocument } from "../collection-argument.ts";
 import { parseFieldPath } from "../field-path.ts";
 import { LetVariables } from "../let-variables.ts";
-import type { CollectionName, PipelineEnd } from "../pipeline.ts";
+import type { CollectionName, PipelineOutputSpec } from "../pipeline.ts";
 import type { StageContext } from "../stage.ts";
 
-export function compileOut(argument: BsonValue): PipelineEnd {
+export function compileOut(argument: BsonValue): PipelineOutputSpec {
   const into = outTarget(argument);
   checkTarget(into, "$out");
   return { stage: "$out", into, argument: new Map() };
@@ -55,7 +55,7 @@ const supportedModes: ReadonlySet<string> = new Set([
  * Validates $merge and fills in its defaults. In the result, `on` is always an array, and `let` is
  * present only if `whenMatched` is a pipeline.
  */
-export function compileMerge(argument: BsonValue, context: StageContext): PipelineEnd {
+export function compileMerge(argument: BsonValue, context: StageContext): PipelineOutputSpec {
   if (typeof argument !== "string" && !isDocument(argument)) {
     const text = "$merge requires a string or object argument, but found";
     throw mqlError("TypeMismatch", `${text} ${typeNameOfValue(argument)}`);
@@ -115,7 +115,7 @@ function matchedMode(value: BsonValue): string | BsonArray {
     throw mqlError(51191, `${text} ${typeNameOfValue(value)}`);
   }
   if (whenMatchedModes.includes(value)) return value;
-  throw invalidChoiceError("whenMatched", value);
+  throw invalidEnumValueError("whenMatched", value);
 }
 
 const updateStages = new Set([
@@ -138,7 +138,7 @@ function checkUpdate(stages: BsonArray): void {
 
 function notMatchedMode(value: BsonValue): string {
   if (typeof value === "string" && whenNotMatchedModes.includes(value)) return value;
-  if (typeof value === "string") throw invalidChoiceError("whenNotMatched", value);
+  if (typeof value === "string") throw invalidEnumValueError("whenNotMatched", value);
   const text = `BSON field '$merge.whenNotMatched' is the wrong type '${typeNameOfValue(value)}'`;
   throw mqlError("TypeMismatch", `${text}, expected type 'string'`);
 }

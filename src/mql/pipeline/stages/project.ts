@@ -9,7 +9,7 @@ import { parseFieldPath } from "../field-path.ts";
 import type { FieldPath } from "../field-path.ts";
 import {
   getOrCreateChild,
-  fieldsOfNode,
+  fieldsUsedByProjection,
   newProjectionNode,
   createProjector,
 } from "../projection-tree.ts";
@@ -46,7 +46,7 @@ export function compileUnset(argument: BsonValue, context: StageContext): Stage 
       throw mqlError(31120, text);
     }
     const { parent, name } = withStageErrorPrefix("$unset", () =>
-      positionInProjection(node, parseFieldPath(path), path),
+      reserveProjectionSlot(node, parseFieldPath(path), path),
     );
     parent.listed.add(name);
   }
@@ -57,7 +57,7 @@ function projectStage(kind: ProjectionKind, node: ProjectionNode, context: Stage
   const project = createProjector(kind, node, variablesOf(context));
   const isBound = kind === "inclusion";
   return {
-    fields: isBound ? fieldsOfNode(node) : noFields,
+    fields: isBound ? fieldsUsedByProjection(node) : noFields,
     isBound,
     passes(field) {
       if (node.children.has(field) || node.computed.has(field)) return false;
@@ -108,7 +108,7 @@ class ProjectParser {
       this.#flag(parent, name, isTruthy(value));
     } else {
       const text = `Cannot use an expression ${name} in an exclusion projection`;
-      this.#compute(positionInProjection(parent, parseFieldPath(name), name), value, {
+      this.#compute(reserveProjectionSlot(parent, parseFieldPath(name), name), value, {
         code: 31310,
         text,
       });
@@ -116,8 +116,8 @@ class ProjectParser {
   }
 
   #flag(parent: ProjectionNode, name: string, isIncluded: boolean): void {
-    const place = positionInProjection(parent, parseFieldPath(name), name);
-    place.parent.listed.add(place.name);
+    const slot = reserveProjectionSlot(parent, parseFieldPath(name), name);
+    slot.parent.listed.add(slot.name);
     if (parent === this.#root && name === "_id") {
       this.#id = isIncluded;
       return;
@@ -138,7 +138,7 @@ class ProjectParser {
     }
     if (value.size === 1 && first.startsWith("$")) {
       const text = "Cannot use expression other than $meta in exclusion projection";
-      this.#compute(positionInProjection(parent, parseFieldPath(name), name), value, {
+      this.#compute(reserveProjectionSlot(parent, parseFieldPath(name), name), value, {
         code: 31252,
         text,
       });
@@ -148,15 +148,11 @@ class ProjectParser {
     for (const [inner, each] of value) this.#field(node, inner, each);
   }
 
-  #compute(
-    place: ProjectionPosition,
-    value: BsonValue,
-    refusal: { code: number; text: string },
-  ): void {
+  #compute(slot: ProjectionSlot, value: BsonValue, refusal: { code: number; text: string }): void {
     if (this.#kind === "exclusion") throw mqlError(refusal.code, refusal.text);
     this.#kind = "inclusion";
-    place.parent.order.push(place.name);
-    place.parent.computed.set(place.name, this.#expression(value));
+    slot.parent.order.push(slot.name);
+    slot.parent.computed.set(slot.name, this.#expression(value));
   }
 
   #expression(value: BsonValue): Expression {
@@ -173,17 +169,17 @@ class ProjectParser {
 
 const INVALID_PIPELINE_OPERATOR = 168;
 
-export interface ProjectionPosition {
+export interface ProjectionSlot {
   readonly parent: ProjectionNode;
   readonly name: string;
 }
 
 /** Returns the position for a new path in the tree. Throws if it collides with an existing path. */
-export function positionInProjection(
+export function reserveProjectionSlot(
   root: ProjectionNode,
   path: FieldPath,
   text: string,
-): ProjectionPosition {
+): ProjectionSlot {
   const name = path.at(-1) as string;
   const parent = path.length === 1 ? root : childAt(root, path.slice(0, -1), text);
   if (parent.listed.has(name) || parent.computed.has(name) || parent.children.has(name)) {

@@ -5,11 +5,11 @@ import { isArray, isDocument, typeNameOfValue } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { compileExpression } from "../../expression/compile-expression.ts";
 import type { Expression } from "../../expression/expression.ts";
-import { mapElementsInterruptibly, decodeInSteps } from "../../large-values.ts";
+import { mapElementsInterruptibly, decodeDocumentInSteps } from "../../large-values.ts";
 import type { MqlDocument } from "../../mql-document.ts";
 import { mqlError } from "../../mql-error.ts";
 import { computeYieldingIfSlow } from "../../pauses.ts";
-import type { Steps } from "../../steps.ts";
+import type { PausableIterable } from "../../steps.ts";
 import type { Stage, StageContext } from "../stage.ts";
 import { shouldYieldAfterDocument, variablesOf } from "../stage.ts";
 
@@ -41,12 +41,15 @@ interface Redaction {
   readonly variables: readonly (readonly [string, BsonValue | undefined])[];
 }
 
-function* redacted(documents: Steps<MqlDocument>, redaction: Redaction): Steps<MqlDocument> {
+function* redacted(
+  documents: PausableIterable<MqlDocument>,
+  redaction: Redaction,
+): PausableIterable<MqlDocument> {
   const redact = (root: BsonDocument) => redactOne(root, redaction);
   for (const document of documents) {
     if (document === undefined || shouldYieldAfterDocument(document)) yield undefined;
     if (document === undefined) continue;
-    const result = yield* computeYieldingIfSlow(redact, yield* decodeInSteps(document));
+    const result = yield* computeYieldingIfSlow(redact, yield* decodeDocumentInSteps(document));
     if (result !== undefined) yield result;
   }
 }

@@ -5,9 +5,9 @@
 import { isDocument, typeNameOfValue } from "../../../bson/types.ts";
 import type { BsonValue } from "../../../bson/types.ts";
 import { compileExpression } from "../../expression/compile-expression.ts";
-import { toDecoded } from "../../mql-document.ts";
+import { toDecodedDocument } from "../../mql-document.ts";
 import { mqlError } from "../../mql-error.ts";
-import { showValue } from "../../show-value.ts";
+import { formatValueForError } from "../../show-value.ts";
 import { mapDocuments } from "../each-document.ts";
 import type { Stage, StageContext } from "../stage.ts";
 import { variablesOf } from "../stage.ts";
@@ -47,9 +47,9 @@ function replaceStage(value: BsonValue, context: StageContext, what: string): St
         if (isDocument(result)) return result;
         throw mqlError(
           40228,
-          `${what} must evaluate to an object, but resulting value was: ${showValue(result)}. ` +
+          `${what} must evaluate to an object, but resulting value was: ${formatValueForError(result)}. ` +
             `Type of resulting value: '${typeNameOfValue(result)}'. ` +
-            `Input document: ${showValue(toDecoded(document))}`,
+            `Input document: ${formatValueForError(toDecodedDocument(document))}`,
         );
       }),
   };

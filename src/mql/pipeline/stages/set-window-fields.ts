@@ -13,19 +13,19 @@ import { ExternalSort } from "../../spill/external-sort.ts";
 import type { SortEntry } from "../../spill/external-sort.ts";
 import { byteKeyOrder, valueKeyOrder } from "../../spill/key-order.ts";
 import type { KeyOrder } from "../../spill/key-order.ts";
-import type { Steps } from "../../steps.ts";
+import type { PausableIterable } from "../../steps.ts";
 import { mapDocuments } from "../each-document.ts";
-import { interruptibleGroupKey } from "../group-key.ts";
+import { encodeGroupKeyInterruptibly } from "../group-key.ts";
 import { parseFieldPath } from "../field-path.ts";
-import { topLevelName } from "../filter-fields.ts";
+import { topLevelFieldName } from "../filter-fields.ts";
 import { newProjectionNode, createProjector } from "../projection-tree.ts";
-import { StageOptions } from "../stage-options.ts";
+import { StageOptionReader } from "../stage-options.ts";
 import type { Stage, StageContext } from "../stage.ts";
 import { requireDocumentArgument, unionOfFields, variablesOf } from "../stage.ts";
-import { compileWindowOutput } from "../window-output.ts";
+import { compileWindowOutputField } from "../window-output.ts";
 import { WindowPartition } from "../window-partition.ts";
 import type { WindowPlan } from "../window-partition.ts";
-import { positionOfAddedField } from "./add-fields.ts";
+import { tryReserveProjectionSlot } from "./add-fields.ts";
 
 interface WindowStage extends WindowPlan {
   readonly partitionBy: Expression | undefined;
@@ -34,22 +34,26 @@ interface WindowStage extends WindowPlan {
 
 export function compileSetWindowFields(argument: BsonValue, context: StageContext): Stage {
   const spec = requireDocumentArgument(argument, "$setWindowFields");
-  const options = new StageOptions("$setWindowFields", spec, ["partitionBy", "sortBy", "output"]);
+  const options = new StageOptionReader("$setWindowFields", spec, [
+    "partitionBy",
+    "sortBy",
+    "output",
+  ]);
   const output = options.document("output");
   const partitionBy = options.get("partitionBy");
   const sortBy = options.get("sortBy");
   const order = sortBy === undefined ? undefined : compileSort(options.document("sortBy"), context);
-  const place = { sortBy: order?.fields ?? [], context };
-  const [first] = place.sortBy;
+  const target = { sortBy: order?.fields ?? [], context };
+  const [first] = target.sortBy;
   const stage: WindowStage = {
     partitionBy: partitionBy === undefined ? undefined : compileExpression(partitionBy, context),
     order,
     sortValue: first === undefined ? undefined : compileExpression(`$${first.path}`, context),
-    outputs: [...output].map(([name, each]) => compileWindowOutput(name, each, place)),
+    outputs: [...output].map(([name, each]) => compileWindowOutputField(name, each, target)),
     withValues: additionOf(output),
     context,
   };
-  const sorted = new Set(place.sortBy.map(({ path }) => topLevelName(path)));
+  const sorted = new Set(target.sortBy.map(({ path }) => topLevelFieldName(path)));
   const reads = stage.outputs.flatMap(({ inputs }) => inputs.map(({ fields }) => fields));
   return {
     fields: unionOfFields([stage.partitionBy?.fields ?? new Set(), sorted, ...reads]),
@@ -67,13 +71,13 @@ function additionOf(output: BsonDocument): WindowStage["withValues"] {
   const root = newProjectionNode();
   [...output.keys()].forEach((name, at) => {
     const path = parseFieldPath(name);
-    const place = positionOfAddedField(root, path);
-    if (place === undefined) {
+    const target = tryReserveProjectionSlot(root, path);
+    if (target === undefined) {
       const text = "$setWindowFields 'output' specification contains two conflicting paths";
       throw mqlError(6307900, text);
     }
-    place.parent.order.push(place.name);
-    place.parent.computed.set(place.name, {
+    target.parent.order.push(target.name);
+    target.parent.computed.set(target.name, {
       isConstant: false,
       fields: new Set(),
       evaluate: () => current[at],
@@ -105,7 +109,7 @@ function byteKeys({ order, context }: WindowStage): Keys<string> | undefined {
   return {
     order: byteKeyOrder,
     keyOf(partition, document) {
-      const start = interruptibleGroupKey(partition);
+      const start = encodeGroupKeyInterruptibly(partition);
       return start + (order?.bytesOf?.(order.keyOf(document)) ?? "") + encodeKeyU32(start.length);
     },
     isSamePartition: (a, b) => b.startsWith(a.slice(0, readKeyU32(a, a.length - LENGTH_BYTES))),
@@ -124,10 +128,10 @@ function valueKeys({ order, context }: WindowStage): Keys<readonly [BsonValue, B
 }
 
 function* withWindows<K>(
-  documents: Steps<MqlDocument>,
+  documents: PausableIterable<MqlDocument>,
   stage: WindowStage,
   keys: Keys<K>,
-): Steps<MqlDocument> {
+): PausableIterable<MqlDocument> {
   const sort = new ExternalSort("$setWindowFields", keys.order, stage.context.memory);
   const entryOf = (document: MqlDocument): SortEntry<K> => {
     return { key: keys.keyOf(partitionOf(document, stage), document), document };

@@ -4,7 +4,7 @@ import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { compileSort } from "../../compile-sort.ts";
 import { mqlError } from "../../mql-error.ts";
 import { sortDocuments } from "../../sort-documents.ts";
-import { topLevelName } from "../filter-fields.ts";
+import { topLevelFieldName } from "../filter-fields.ts";
 import type { Stage, StageCompiler, StageContext } from "../stage.ts";
 import { parseLimitArgument, parseSkipArgument } from "./limit.ts";
 
@@ -17,7 +17,7 @@ export function compileSortStage(
   const { memory } = context;
   const limits = { count: wantedCount(following), memory };
   return {
-    fields: new Set(order.fields.map(({ path }) => topLevelName(path))),
+    fields: new Set(order.fields.map(({ path }) => topLevelFieldName(path))),
     passes: () => true,
     run: (documents) => sortDocuments(documents, order, limits),
   };

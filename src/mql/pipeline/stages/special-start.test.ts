@@ -2,12 +2,16 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { parseExtendedJson } from "../../../bson/extended-json.ts";
 import { mongoCodeOf } from "../../mql-error.ts";
-import { compileEngineSource, engineSourceStages } from "./special-start.ts";
+import { compileEngineSourceStage, engineSourceStageNames } from "./special-start.ts";
 
-test("compileEngineSource() passes checked arguments on to the engine", () => {
-  for (const stage of engineSourceStages) {
+test("compileEngineSourceStage() passes checked arguments on to the engine", () => {
+  for (const stage of engineSourceStageNames) {
     const argument = parseExtendedJson("{}");
-    assert.deepEqual(compileEngineSource(stage, argument), { kind: "special", stage, argument });
+    assert.deepEqual(compileEngineSourceStage(stage, argument), {
+      kind: "special",
+      stage,
+      argument,
+    });
   }
   const cases = [
     ["$collStats", `1`, 5447000],
@@ -17,7 +21,7 @@ test("compileEngineSource() passes checked arguments on to the engine", () => {
     ["$currentOp", `1`, 9],
   ] as const;
   for (const [stage, argument, code] of cases) {
-    const compile = () => compileEngineSource(stage, parseExtendedJson(argument));
+    const compile = () => compileEngineSourceStage(stage, parseExtendedJson(argument));
     assert.throws(compile, (error) => mongoCodeOf(error) === code, `${stage}: ${argument}`);
   }
 });

@@ -4,7 +4,7 @@
 import { isDocument, typeNameOfValue } from "../../../bson/types.ts";
 import type { BsonValue } from "../../../bson/types.ts";
 import { mqlError } from "../../mql-error.ts";
-import type { PipelineStart } from "../pipeline.ts";
+import type { PipelineInputSpec } from "../pipeline.ts";
 
 interface Rule {
   readonly code: number;
@@ -59,9 +59,9 @@ const rules: ReadonlyMap<string, Rule> = new Map<string, Rule>([
   ],
 ]);
 
-export const engineSourceStages: readonly string[] = [...rules.keys()];
+export const engineSourceStageNames: readonly string[] = [...rules.keys()];
 
-export function compileEngineSource(stage: string, argument: BsonValue): PipelineStart {
+export function compileEngineSourceStage(stage: string, argument: BsonValue): PipelineInputSpec {
   const { code, text, options } = rules.get(stage) as Rule;
   if (!isDocument(argument))
     throw mqlError(code, `${text}, but found: ${typeNameOfValue(argument)}`);

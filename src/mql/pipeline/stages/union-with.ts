@@ -4,16 +4,16 @@ import type { BsonArray, BsonValue } from "../../../bson/types.ts";
 import type { MqlDocument } from "../../mql-document.ts";
 import { mqlError } from "../../mql-error.ts";
 import { subPipelineContext } from "../../query-context.ts";
-import type { Steps } from "../../steps.ts";
+import type { PausableIterable } from "../../steps.ts";
 import { checkStageCollectionName } from "../collection-argument.ts";
-import { InnerPipeline } from "../inner-pipeline.ts";
-import type { CollectionName, PipelineSources } from "../pipeline.ts";
+import { SubPipelineRunner } from "../inner-pipeline.ts";
+import type { CollectionName, ForeignCollectionReader } from "../pipeline.ts";
 import type { Stage, StageContext } from "../stage.ts";
 
 interface Union {
   /** The other collection, or undefined if the sub-pipeline produces its own documents. */
   readonly from: CollectionName | undefined;
-  readonly pipeline: InnerPipeline;
+  readonly pipeline: SubPipelineRunner;
 }
 
 export function compileUnionWith(argument: BsonValue, context: StageContext): Stage {
@@ -21,7 +21,7 @@ export function compileUnionWith(argument: BsonValue, context: StageContext): St
   const from = collection === undefined ? undefined : { collection };
   if (from !== undefined) checkStageCollectionName(from, "$unionWith");
   const inner = subPipelineContext(context, collection);
-  const pipeline = new InnerPipeline(context.compileInner(stages, "$unionWith", inner), inner);
+  const pipeline = new SubPipelineRunner(context.compileInner(stages, "$unionWith", inner), inner);
   if (from === undefined && !pipeline.isSource) {
     const text =
       "$unionWith stage without explicit collection must have a pipeline with $documents";
@@ -61,10 +61,10 @@ function wrongType(name: string, value: BsonValue, expected: string): Error {
 }
 
 function* united(
-  documents: Steps<MqlDocument>,
+  documents: PausableIterable<MqlDocument>,
   { from, pipeline }: Union,
-  sources: PipelineSources,
-): Steps<MqlDocument> {
+  sources: ForeignCollectionReader,
+): PausableIterable<MqlDocument> {
   yield* documents;
   yield* from === undefined ? pipeline.runAlone(sources) : pipeline.runFrom(from, sources);
 }

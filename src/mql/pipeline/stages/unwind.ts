@@ -3,12 +3,12 @@ import { countCpuWork } from "../../../base/work-meter.ts";
 import { ElementCursor } from "../../../bson/read.ts";
 import { bsonTypes, isArray, isDocument, typeNameOfValue } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
-import { LARGE_VALUE_BYTES, decodeInSteps } from "../../large-values.ts";
+import { LARGE_VALUE_BYTES, decodeDocumentInSteps } from "../../large-values.ts";
 import { isDecoded } from "../../mql-document.ts";
 import type { MqlDocument } from "../../mql-document.ts";
 import { mqlError } from "../../mql-error.ts";
-import type { Steps } from "../../steps.ts";
-import { elementAtPath, parseFieldPath, valueAtPath, withValueAt } from "../field-path.ts";
+import type { PausableIterable } from "../../steps.ts";
+import { elementAtPath, parseFieldPath, valueAtPath, withValueAtPath } from "../field-path.ts";
 import type { FieldPath } from "../field-path.ts";
 import type { Stage } from "../stage.ts";
 import { shouldYieldAfterDocument } from "../stage.ts";
@@ -84,14 +84,20 @@ function expected(code: number, what: string, value: BsonValue) {
   return mqlError(code, `expected ${what} to $unwind stage, got ${typeNameOfValue(value)}`);
 }
 
-function* unwound(documents: Steps<MqlDocument>, unwinding: Unwinding): Steps<MqlDocument> {
+function* unwound(
+  documents: PausableIterable<MqlDocument>,
+  unwinding: Unwinding,
+): PausableIterable<MqlDocument> {
   for (const given of documents) {
     if (given === undefined || shouldYieldAfterDocument(given)) yield undefined;
     if (given === undefined) continue;
     // A large document is decoded once. Otherwise each result would have to copy all its bytes or
     // scan the whole array.
     const isLarge = !isDecoded(given) && given.length > LARGE_VALUE_BYTES && !isPlain(unwinding);
-    for (const each of unwoundOne(isLarge ? yield* decodeInSteps(given) : given, unwinding)) {
+    for (const each of unwoundOne(
+      isLarge ? yield* decodeDocumentInSteps(given) : given,
+      unwinding,
+    )) {
       yield each;
       if (isDecoded(each)) countCpuWork(2 * each.size);
       if (shouldYieldAfterDocument(each)) yield undefined;
@@ -115,8 +121,8 @@ function unwoundOne(document: MqlDocument, unwinding: Unwinding): Iterable<MqlDo
   if (isArray(value) && value.length > 0) return unwoundValues(document, value, unwinding);
   const isNothing = value === undefined || value === null || isArray(value);
   if (isNothing && !keepsEmpty) return [];
-  const kept = isArray(value) ? withValueAt(document, path, undefined) : document;
-  return [indexPath === undefined ? kept : withValueAt(kept, indexPath, null)];
+  const kept = isArray(value) ? withValueAtPath(document, path, undefined) : document;
+  return [indexPath === undefined ? kept : withValueAtPath(kept, indexPath, null)];
 }
 
 const EMPTY_ARRAY_BYTES = 5;
@@ -131,8 +137,8 @@ function* unwoundValues(
   { path, indexPath }: Unwinding,
 ): Iterable<MqlDocument> {
   for (let at = 0; at < values.length; at++) {
-    const one = withValueAt(document, path, values[at]);
-    yield indexPath === undefined ? one : withValueAt(one, indexPath, BigInt(at));
+    const one = withValueAtPath(document, path, values[at]);
+    yield indexPath === undefined ? one : withValueAtPath(one, indexPath, BigInt(at));
   }
 }
 

@@ -15,24 +15,26 @@ import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { compileFilter } from "../../filter/compile-filter.ts";
 import type { MqlDocument } from "../../mql-document.ts";
 import { mqlError } from "../../mql-error.ts";
-import { showValue } from "../../show-value.ts";
-import type { Steps } from "../../steps.ts";
+import { formatValueForError } from "../../show-value.ts";
+import type { PausableIterable } from "../../steps.ts";
 import { vectorOfValue } from "../../vector-value.ts";
-import type { PipelineStart } from "../pipeline.ts";
+import type { PipelineInputSpec } from "../pipeline.ts";
 import { requireDocumentArgument } from "../stage.ts";
 import type { Stage, StageContext } from "../stage.ts";
 
 /** The maximum number of results of one search. It is also Atlas's limit for `numCandidates`. */
 export const VECTOR_RESULTS_MAX = 10_000;
 
-const known = "index path queryVector limit numCandidates exact filter explainOptions".split(" ");
+const knownOptions = "index path queryVector limit numCandidates exact filter explainOptions".split(
+  " ",
+);
 
 export function compileVectorSearch(
   argument: BsonValue,
   context: StageContext,
-): { readonly start: PipelineStart; readonly stage: Stage } {
+): { readonly start: PipelineInputSpec; readonly stage: Stage } {
   const options = requireDocumentArgument(argument, "$vectorSearch");
-  const unknown = [...options.keys()].find((name) => !known.includes(name));
+  const unknown = [...options.keys()].find((name) => !knownOptions.includes(name));
   if (unknown !== undefined) {
     throw mqlError(40415, `BSON field '$vectorSearch.${unknown}' is an unknown field.`);
   }
@@ -55,15 +57,15 @@ export function compileVectorSearch(
 }
 
 /** Wraps a search result and its score in the form that the engine passes to the stage. */
-export function scoredDocument(score: number, document: Buffer): BsonDocument {
+export function wrapDocumentWithScore(score: number, document: Buffer): BsonDocument {
   return bsonDocumentFromFields({ score: toBsonDouble(score), bytes: new Binary(0, document) });
 }
 
 function* withScores(
-  results: Steps<MqlDocument>,
+  results: PausableIterable<MqlDocument>,
   variables: Map<string, BsonValue>,
-): Steps<MqlDocument> {
-  for (const result of results as Steps<BsonDocument>) {
+): PausableIterable<MqlDocument> {
+  for (const result of results as PausableIterable<BsonDocument>) {
     const score = result?.get("score");
     if (score !== undefined) variables.set("meta.vectorSearchScore", score);
     yield (result?.get("bytes") as Binary | undefined)?.bytes;
@@ -84,6 +86,6 @@ function countIn(options: BsonDocument, name: string, least: number): number {
 }
 
 function wrong(options: BsonDocument, name: string, expected: string): Error {
-  const found = options.has(name) ? showValue(options.get(name)) : "missing";
+  const found = options.has(name) ? formatValueForError(options.get(name)) : "missing";
   return mqlError("BadValue", `$vectorSearch '${name}' is ${found}: expected ${expected}`);
 }

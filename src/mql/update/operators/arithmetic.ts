@@ -13,9 +13,9 @@ import {
 import type { BsonValue } from "../../../bson/types.ts";
 import { encodeValue } from "../../../bson/write.ts";
 import { mqlError } from "../../mql-error.ts";
-import { showField, showValue } from "../../show-value.ts";
+import { formatFieldForError, formatValueForError } from "../../show-value.ts";
 import { areIdentical } from "../modifier.ts";
-import type { ParseModifier, FieldLocation } from "../modifier.ts";
+import type { UpdateOperatorParser, FieldErrorContext } from "../modifier.ts";
 
 interface Calculation {
   readonly operator: "$inc" | "$mul";
@@ -23,24 +23,24 @@ interface Calculation {
   readonly calculate: (a: BsonNumber, b: BsonNumber) => BsonNumber | undefined;
 }
 
-function parseCalculation({ operator, verb, calculate }: Calculation): ParseModifier {
+function parseCalculation({ operator, verb, calculate }: Calculation): UpdateOperatorParser {
   return (argument, field) => {
     if (!isNumeric(argument)) {
-      const message = `Cannot ${verb} with non-numeric argument: {${showField(field, argument)}}`;
+      const message = `Cannot ${verb} with non-numeric argument: {${formatFieldForError(field, argument)}}`;
       throw mqlError("TypeMismatch", message);
     }
     // A missing field counts as 0, so $inc stores the argument, and $mul stores a zero of the
     // argument's type.
     const first = encodeValue(operator === "$inc" ? argument : (calculate(argument, 0) ?? 0));
     return {
-      change: (value, place) => {
+      change: (value, location) => {
         const number = readValue(value);
-        if (!isNumeric(number)) throw notNumeric(operator, number, place);
+        if (!isNumeric(number)) throw notNumeric(operator, number, location);
         const result = calculate(number, argument);
         if (result === undefined) {
           const message =
             `Failed to apply ${operator} operations to current value ` +
-            `(${showNumber(number)}) for document {${place.id}}`;
+            `(${showNumber(number)}) for document {${location.id}}`;
           throw mqlError("BadValue", message);
         }
         const encoded = encodeValue(result);
@@ -63,7 +63,7 @@ export const parseMul = parseCalculation({
   calculate: multiplyUnlessOverflow,
 });
 
-function notNumeric(operator: string, value: BsonValue, { name, id }: FieldLocation): Error {
+function notNumeric(operator: string, value: BsonValue, { name, id }: FieldErrorContext): Error {
   const message =
     `Cannot apply ${operator} to a value of non-numeric type. {${id}} has the field '${name}' ` +
     `of non-numeric type ${typeNameOfValue(value)}`;
@@ -71,9 +71,9 @@ function notNumeric(operator: string, value: BsonValue, { name, id }: FieldLocat
 }
 
 function showNumber(value: BsonNumber): string {
-  if (value instanceof Decimal128) return `(NumberDecimal)${showValue(value)}`;
+  if (value instanceof Decimal128) return `(NumberDecimal)${formatValueForError(value)}`;
   const type = bsonTypeOf(value);
-  if (type === bsonTypes.double) return `(NumberDouble)${showValue(value)}`;
+  if (type === bsonTypes.double) return `(NumberDouble)${formatValueForError(value)}`;
   return `(${type === bsonTypes.int64 ? "NumberLong" : "NumberInt"})${value as bigint}`;
 }
 
@@ -88,7 +88,7 @@ interface BitStep {
   readonly operand: number | bigint;
 }
 
-export const parseBit: ParseModifier = (argument) => {
+export const parseBit: UpdateOperatorParser = (argument) => {
   const steps = parseBitSteps(argument);
   const apply = (first: number | bigint): number | bigint => {
     return steps.reduce((value, { calculate, operand }) => {
@@ -126,13 +126,13 @@ function parseBitSteps(argument: BsonValue): readonly BitStep[] {
     if (calculate === undefined) {
       const message =
         `The $bit modifier only supports 'and', 'or', and 'xor', not '${name}' ` +
-        `which is an unknown operator: {${showField(name, operand)}}`;
+        `which is an unknown operator: {${formatFieldForError(name, operand)}}`;
       throw mqlError("BadValue", message);
     }
     if (!isNumeric(operand) || !isInteger(operand)) {
       const message =
         `The $bit modifier field must be an Integer(32/64 bit); a '${typeNameOfValue(operand)}' ` +
-        `is not supported here: {${showField(name, operand)}}`;
+        `is not supported here: {${formatFieldForError(name, operand)}}`;
       throw mqlError("BadValue", message);
     }
     steps.push({ calculate, operand });

@@ -15,19 +15,19 @@ import { encodeValue, buildBsonDocument } from "../../../bson/write.ts";
 import { compileFilter } from "../../filter/compile-filter.ts";
 import { compileMembershipTest } from "../../filter/in-test.ts";
 import { mqlError } from "../../mql-error.ts";
-import { groupKey } from "../../pipeline/group-key.ts";
+import { encodeGroupKey } from "../../pipeline/group-key.ts";
 import type { QueryContext } from "../../query-context.ts";
-import { showField, showValue } from "../../show-value.ts";
-import { elementsOf } from "../../values-at.ts";
+import { formatFieldForError, formatValueForError } from "../../show-value.ts";
+import { rawArrayElements } from "../../values-at.ts";
 import { isWholeNumber, truncateToInt64 } from "../../whole-number.ts";
 import { encodeRawArray } from "../modifier.ts";
-import type { Modifier, ParseModifier } from "../modifier.ts";
+import type { FieldModifier, UpdateOperatorParser } from "../modifier.ts";
 
-export const parseAddToSet: ParseModifier = (argument, _field, { collation }) => {
+export const parseAddToSet: UpdateOperatorParser = (argument, _field, { collation }) => {
   const values = new Map<string, RawValue>();
   const wanted = parseEach(argument);
   for (const value of wanted) {
-    const key = groupKey(value, collation);
+    const key = encodeGroupKey(value, collation);
     if (!values.has(key)) values.set(key, encodeValue(value));
   }
   const isWanted = compileMembershipTest(wanted, collation);
@@ -43,7 +43,7 @@ export const parseAddToSet: ParseModifier = (argument, _field, { collation }) =>
       const elements = new ElementCursor(value.bytes, value.at);
       while (elements.next()) {
         const isPresent = isWanted(elements.bytes, elements.type, elements.at);
-        if (isPresent) missing.delete(groupKey(elements.value, collation));
+        if (isPresent) missing.delete(encodeGroupKey(elements.value, collation));
       }
       if (missing.size === 0) return undefined;
       return { appended: [...missing.values()], isToldWhole: false };
@@ -64,11 +64,11 @@ function parseEach(argument: BsonValue): readonly BsonValue[] {
     throw mqlError("TypeMismatch", message);
   }
   if (argument.size === 1) return each;
-  const message = `Found unexpected fields after $each in $addToSet: ${showValue(argument)}`;
+  const message = `Found unexpected fields after $each in $addToSet: ${formatValueForError(argument)}`;
   throw mqlError("BadValue", message);
 }
 
-export const parsePop: ParseModifier = (argument, field) => {
+export const parsePop: UpdateOperatorParser = (argument, field) => {
   const isFirst = parsePopEnd(argument, field) < 0;
   return {
     change: (value, { path }) => {
@@ -77,7 +77,7 @@ export const parsePop: ParseModifier = (argument, field) => {
         const message = `Path '${path}' contains an element of non-array type '${type}'`;
         throw mqlError("TypeMismatch", message);
       }
-      const elements = elementsOf(value);
+      const elements = rawArrayElements(value);
       if (elements.length === 0) return undefined;
       return encodeRawArray(isFirst ? elements.slice(1) : elements.slice(0, -1));
     },
@@ -85,7 +85,7 @@ export const parsePop: ParseModifier = (argument, field) => {
 };
 
 function parsePopEnd(argument: BsonValue, field: string): number {
-  const shown = showField(field, argument);
+  const shown = formatFieldForError(field, argument);
   if (!isNumeric(argument)) throw mqlError("FailedToParse", `Expected a number in: ${shown}`);
   if (!isWholeNumber(argument)) throw mqlError("FailedToParse", `Expected an integer: ${shown}`);
   const end = truncateToInt64(argument);
@@ -99,20 +99,20 @@ function parsePopEnd(argument: BsonValue, field: string): number {
 type ElementTest = (element: RawValue) => boolean;
 
 /** Returns a modifier that removes the array elements that pass `test`. */
-function removing(test: ElementTest): Modifier {
+function removing(test: ElementTest): FieldModifier {
   return {
     change: (value) => {
       if (value.type !== bsonTypes.array) {
         throw mqlError("BadValue", "Cannot apply $pull to a non-array value");
       }
-      const before = elementsOf(value);
+      const before = rawArrayElements(value);
       const after = before.filter((element) => !test(element));
       return after.length === before.length ? undefined : encodeRawArray(after);
     },
   };
 }
 
-export const parsePullAll: ParseModifier = (argument, _field, { collation }) => {
+export const parsePullAll: UpdateOperatorParser = (argument, _field, { collation }) => {
   if (!isArray(argument)) {
     const message = `$pullAll requires an array argument but was given a ${typeNameOfValue(argument)}`;
     throw mqlError("BadValue", message);
@@ -125,7 +125,7 @@ export const parsePullAll: ParseModifier = (argument, _field, { collation }) => 
  * Parses $pull. A plain value matches by equality. A document is either a set of conditions on each
  * element or a filter on elements that are documents.
  */
-export const parsePull: ParseModifier = (argument, _field, context) => {
+export const parsePull: UpdateOperatorParser = (argument, _field, context) => {
   if (argument instanceof BsonRegex) return removing(valueTest(argument, context));
   if (!isDocument(argument)) {
     const test = compileMembershipTest([argument], context.collation);

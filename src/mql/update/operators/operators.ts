@@ -1,5 +1,5 @@
 /** The operators of updates by their names. */
-import type { ParseModifier } from "../modifier.ts";
+import type { UpdateOperatorParser } from "../modifier.ts";
 import { parseBit, parseInc, parseMul } from "./arithmetic.ts";
 import { parseAddToSet, parsePop, parsePull, parsePullAll } from "./array-elements.ts";
 import { parsePush } from "./push.ts";
@@ -14,7 +14,7 @@ import {
 /**
  * All update operators except $rename, which is handled separately because it involves two fields.
  */
-export const updateOperators: ReadonlyMap<string, ParseModifier> = new Map([
+export const updateOperators: ReadonlyMap<string, UpdateOperatorParser> = new Map([
   ["$addToSet", parseAddToSet],
   ["$bit", parseBit],
   ["$currentDate", parseCurrentDate],

@@ -15,10 +15,10 @@ import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { encodeValue } from "../../../bson/write.ts";
 import { toDouble } from "../../../bson/arithmetic.ts";
 import { mqlError } from "../../mql-error.ts";
-import { elementsOf } from "../../values-at.ts";
+import { rawArrayElements } from "../../values-at.ts";
 import { isWholeNumber, truncateToInt64 } from "../../whole-number.ts";
 import { areIdentical, encodeRawArray } from "../modifier.ts";
-import type { ValueChange, ParseModifier } from "../modifier.ts";
+import type { ValueChange, UpdateOperatorParser } from "../modifier.ts";
 
 interface Push {
   readonly values: readonly RawValue[];
@@ -31,7 +31,7 @@ interface Push {
   readonly slice?: number | undefined;
 }
 
-export const parsePush: ParseModifier = (argument, _field, { collation }) => {
+export const parsePush: UpdateOperatorParser = (argument, _field, { collation }) => {
   const push: Push =
     isDocument(argument) && argument.has("$each")
       ? parseClauses(argument, collation?.compareText)
@@ -54,7 +54,7 @@ function pushInto(array: RawValue, push: Push): ValueChange | undefined {
     const isEmpty = array.bytes[array.at + 4] === 0;
     return values.length === 0 ? undefined : { appended: values, isToldWhole: isEmpty };
   }
-  const before = elementsOf(array);
+  const before = rawArrayElements(array);
   const after = pushed(before, push);
   const isAppended =
     sort === undefined &&

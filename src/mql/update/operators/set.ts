@@ -8,28 +8,29 @@ import { encodeValue } from "../../../bson/write.ts";
 import { mqlError } from "../../mql-error.ts";
 import type { QueryContext } from "../../query-context.ts";
 import { areIdentical } from "../modifier.ts";
-import type { Modifier, ParseModifier } from "../modifier.ts";
+import type { FieldModifier, UpdateOperatorParser } from "../modifier.ts";
 
 /** Returns a modifier that sets a field to `wanted`. */
-export function createSetModifier(wanted: RawValue): Modifier {
+export function createSetModifier(wanted: RawValue): FieldModifier {
   return {
     change: (value) => (areIdentical(value, wanted) ? undefined : wanted),
     create: () => wanted,
   };
 }
 
-export const parseSet: ParseModifier = (argument) => createSetModifier(encodeValue(argument));
+export const parseSet: UpdateOperatorParser = (argument) =>
+  createSetModifier(encodeValue(argument));
 
-export const parseSetOnInsert: ParseModifier = (argument) => {
+export const parseSetOnInsert: UpdateOperatorParser = (argument) => {
   return { ...createSetModifier(encodeValue(argument)), isForInsert: true };
 };
 
-const unset: Modifier = { change: () => "removed", ignoresBlockedPath: true };
+const unset: FieldModifier = { change: () => "removed", ignoresBlockedPath: true };
 
-export const parseUnset: ParseModifier = () => unset;
+export const parseUnset: UpdateOperatorParser = () => unset;
 
 /** Returns the parser for $min if `sign` is -1, or for $max if it is 1. */
-export function createMinOrMaxParser(sign: -1 | 1): ParseModifier {
+export function createMinOrMaxParser(sign: -1 | 1): UpdateOperatorParser {
   return (argument, _field, { collation }) => {
     const wanted = encodeValue(argument);
     return {
@@ -42,7 +43,7 @@ export function createMinOrMaxParser(sign: -1 | 1): ParseModifier {
   };
 }
 
-export const parseCurrentDate: ParseModifier = (argument, _field, context) => {
+export const parseCurrentDate: UpdateOperatorParser = (argument, _field, context) => {
   const isDate = wantsDate(argument);
   const now = encodeValue(isDate ? new BsonDate(context.now) : currentTimestamp(context));
   return { change: () => now, create: () => now };

@@ -47,22 +47,23 @@ export class CallFlowControl {
   }
 
   /**
-   * Sends a message, and calls `onRoom`, possibly synchronously, when the window allows another.
+   * Sends a message, and calls `onWritable`, possibly synchronously, when the window allows
+   * another.
    */
-  send(message: Buffer, onRoom: (() => void) | undefined): void {
+  send(message: Buffer, onWritable: (() => void) | undefined): void {
     this.#outbox.add(createEnvelope(this.#call, envelopeKinds.message, { bytes: message }));
     this.#unreadBytes += weightOf(message);
-    this.#onWritable = onRoom;
+    this.#onWritable = onWritable;
     this.wasRead(0);
   }
 
   /** Records that the peer has read this many more bytes. */
   wasRead(bytes: number): void {
     this.#unreadBytes -= bytes;
-    const onRoom = this.#onWritable;
-    if (onRoom === undefined || this.#unreadBytes >= FLOW_WINDOW_BYTES) return;
+    const onWritable = this.#onWritable;
+    if (onWritable === undefined || this.#unreadBytes >= FLOW_WINDOW_BYTES) return;
     this.#onWritable = undefined;
-    onRoom();
+    onWritable();
   }
 
   /**

@@ -1,23 +1,23 @@
 /** A gRPC server whose rpcs can also be multiplexed over one stream (see envelope.ts). */
 import { Server, ServerInterceptingCall } from "@grpc/grpc-js";
 import type { ServerInterceptor, ServerOptions } from "@grpc/grpc-js";
-import type { LongLivedCalls } from "../services/long-lived-calls.ts";
-import { exchangePath } from "./envelope.ts";
+import type { LongLivedCallRegistry } from "../services/long-lived-calls.ts";
+import { exchangeRpcPath } from "./envelope.ts";
 import type { RegisteredRpc } from "./run-handler.ts";
-import { serveExchange } from "./serve-exchange.ts";
+import { serveMultiplexedStream } from "./serve-exchange.ts";
 import type { InterceptedCall } from "./served-call.ts";
 
 export class EnvelopeServer extends Server {
   readonly #rpcs: Map<string, RegisteredRpc>;
 
-  constructor(options: ServerOptions, live: LongLivedCalls, token?: string) {
+  constructor(options: ServerOptions, live: LongLivedCallRegistry, token?: string) {
     const { interceptors = [] } = options;
     const rpcs = new Map<string, RegisteredRpc>();
     // Interceptors apply to each call inside an exchange, but not to the exchange itself.
     const intercept: ServerInterceptor = (method, outer) => {
-      if (method.path === exchangePath) {
+      if (method.path === exchangeRpcPath) {
         const parts = { rpcs, interceptors, live, token };
-        return new ExchangeCall(outer, () => serveExchange(outer, parts));
+        return new ExchangeCall(outer, () => serveMultiplexedStream(outer, parts));
       }
       const call = interceptors.reduce<InterceptedCall>(
         (inner, each) => each(method, inner),
@@ -28,7 +28,7 @@ export class EnvelopeServer extends Server {
     super({ ...options, interceptors: [intercept] });
     this.#rpcs = rpcs;
     const asIs = (bytes: Buffer): Buffer => bytes;
-    super.register(exchangePath, () => {}, asIs, asIs, "bidi");
+    super.register(exchangeRpcPath, () => {}, asIs, asIs, "bidi");
   }
 
   override register<Request, Response>(

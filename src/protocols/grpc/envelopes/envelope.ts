@@ -9,7 +9,7 @@ import { Metadata } from "@grpc/grpc-js";
 import { CronosError } from "../../../base/errors.ts";
 import { ProtobufReader, varintSize, writeVarint } from "../../../base/protobuf.ts";
 
-export const exchangePath = "/cronos_db.EnvelopeService/Exchange";
+export const exchangeRpcPath = "/cronos_db.EnvelopeService/Exchange";
 
 /** The maximum request size. It fits a large batch, or a 4 MB event with its other fields. */
 export const requestBytesMax = 64 * 1024 * 1024;

@@ -4,7 +4,7 @@
  * not delayed.
  */
 import { Fifo } from "../../../base/fifo.ts";
-import { afterPromises } from "../../../ports/machine-time.ts";
+import { runAfterMicrotasks } from "../../../ports/machine-time.ts";
 import { encodeEnvelopes, envelopeSize } from "./envelope.ts";
 import type { Envelope } from "./envelope.ts";
 
@@ -42,7 +42,7 @@ export class EnvelopeOutbox {
     this.#bytes += envelopeSize(envelope);
     if (this.#isBusy) return;
     this.#isBusy = true;
-    afterPromises(this.#send);
+    runAfterMicrotasks(this.#send);
   }
 
   readonly #send = (): void => {

@@ -8,44 +8,51 @@
  */
 import { Metadata, status } from "@grpc/grpc-js";
 import type { ServerInterceptor } from "@grpc/grpc-js";
-import { onNextTick } from "../../../ports/machine-time.ts";
-import { processTokenHeader } from "../messages/direct-calls.ts";
+import { runOnNextLoopTick } from "../../../ports/machine-time.ts";
+import { servingProcessTokenHeader } from "../messages/direct-calls.ts";
 import { toGrpcStatus } from "../messages/grpc-status.ts";
-import type { LongLivedCalls } from "../services/long-lived-calls.ts";
+import type { LongLivedCallRegistry } from "../services/long-lived-calls.ts";
 import { decodeMetadata, createEnvelope, EnvelopeReader, envelopeKinds } from "./envelope.ts";
 import type { Envelope } from "./envelope.ts";
 import { EnvelopeOutbox } from "./outbox.ts";
 import { runHandler } from "./run-handler.ts";
 import type { RegisteredRpc } from "./run-handler.ts";
-import { EnvelopedServerCall, statusEnvelope } from "./served-call.ts";
-import type { ParentExchange, InterceptedCall, SentStatus } from "./served-call.ts";
+import { EnvelopedServerCall, createStatusEnvelope } from "./served-call.ts";
+import type { ParentMultiplexedStream, InterceptedCall, SentStatus } from "./served-call.ts";
 
 /** The number of calls in progress at which the server stops reading envelopes. */
-export const EXCHANGE_CALLS_MAX = 100_000;
+export const MULTIPLEXED_CALLS_MAX = 100_000;
 /** The size of unsent responses at which the server stops reading envelopes. */
 const OUTBOX_BYTES_MAX = 4 * 1024 * 1024;
 /** The number of envelopes to read before yielding to the event loop. */
 const ENVELOPES_PER_TICK = 3_000;
 
-export interface ExchangeOptions {
+export interface MultiplexedStreamOptions {
   /** The available rpcs, keyed by path. */
   readonly rpcs: ReadonlyMap<string, RegisteredRpc>;
   readonly interceptors: readonly ServerInterceptor[];
-  readonly live: LongLivedCalls;
-  /** The token of this process on a sharded server, sent as the `processTokenHeader` header. */
+  readonly live: LongLivedCallRegistry;
+  /**
+   * The token of this process on a sharded server, sent as the `servingProcessTokenHeader` header.
+   */
   readonly token?: string | undefined;
 }
 
-/** Serves an exchange. `outer` is the Exchange call itself, with its messages as raw bytes. */
-export function serveExchange(outer: InterceptedCall, options: ExchangeOptions): void {
-  outer.start(new Exchange(outer, options));
+/**
+ * Serves an exchange. `outer` is the MultiplexedStream call itself, with its messages as raw bytes.
+ */
+export function serveMultiplexedStream(
+  outer: InterceptedCall,
+  options: MultiplexedStreamOptions,
+): void {
+  outer.start(new MultiplexedStream(outer, options));
 }
 
-class Exchange implements ParentExchange {
+class MultiplexedStream implements ParentMultiplexedStream {
   readonly outer: InterceptedCall;
   readonly outbox: EnvelopeOutbox;
   readonly peer: string;
-  readonly #options: ExchangeOptions;
+  readonly #options: MultiplexedStreamOptions;
   readonly #calls = new Map<number, EnvelopedServerCall>();
   readonly #forget: () => void;
   /** The message that is being read. */
@@ -54,7 +61,7 @@ class Exchange implements ParentExchange {
   #isPaused = false;
   #state: "open" | "closing" | "ended";
 
-  constructor(outer: InterceptedCall, options: ExchangeOptions) {
+  constructor(outer: InterceptedCall, options: MultiplexedStreamOptions) {
     this.outer = outer;
     this.peer = outer.getPeer();
     this.#options = options;
@@ -72,7 +79,7 @@ class Exchange implements ParentExchange {
   onReceiveMetadata(): void {
     const headers = new Metadata();
     const { token } = this.#options;
-    if (token !== undefined) headers.set(processTokenHeader, token);
+    if (token !== undefined) headers.set(servingProcessTokenHeader, token);
     this.outer.sendMetadata(headers);
     this.outer.startRead();
   }
@@ -99,7 +106,7 @@ class Exchange implements ParentExchange {
   }
 
   get #isFull(): boolean {
-    return this.#calls.size >= EXCHANGE_CALLS_MAX || this.outbox.bytes >= OUTBOX_BYTES_MAX;
+    return this.#calls.size >= MULTIPLEXED_CALLS_MAX || this.outbox.bytes >= OUTBOX_BYTES_MAX;
   }
 
   #endOrResume(): void {
@@ -107,7 +114,7 @@ class Exchange implements ParentExchange {
       this.#end({ code: status.OK, details: "OK" });
     } else if (this.#isPaused && !this.#isFull) {
       this.#isPaused = false;
-      onNextTick(() => this.#read());
+      runOnNextLoopTick(() => this.#read());
     }
   }
 
@@ -129,7 +136,7 @@ class Exchange implements ParentExchange {
       if (next.kind === envelopeKinds.open) this.#open(next);
       else this.#calls.get(next.call)?.receive(next);
     }
-    return onNextTick(() => this.#read());
+    return runOnNextLoopTick(() => this.#read());
   }
 
   #open({ call: id, bytes, metadata: lines }: Envelope): void {
@@ -142,13 +149,13 @@ class Exchange implements ParentExchange {
     const method = this.#options.rpcs.get(path);
     if (method === undefined) {
       const details = `The server does not implement the method ${path}`;
-      return this.outbox.add(statusEnvelope(id, { code: status.UNIMPLEMENTED, details }));
+      return this.outbox.add(createStatusEnvelope(id, { code: status.UNIMPLEMENTED, details }));
     }
     let metadata: Metadata;
     try {
       metadata = decodeMetadata(lines);
     } catch (error) {
-      return this.outbox.add(statusEnvelope(id, toGrpcStatus(error)));
+      return this.outbox.add(createStatusEnvelope(id, toGrpcStatus(error)));
     }
     const served = new EnvelopedServerCall(id, this, { method, metadata });
     this.#calls.set(id, served);

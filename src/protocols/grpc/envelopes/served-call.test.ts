@@ -12,7 +12,7 @@ import { RealClock } from "../../../ports/real-clock.ts";
 import { ClientRegistry } from "../../clients.ts";
 import { listenGrpc } from "../listen.ts";
 import { messageCodecByName } from "../messages/proto-file.ts";
-import type { CallObservation } from "../services/call-tracking.ts";
+import type { FinishedCallMetrics } from "../services/call-tracking.ts";
 
 test("each call of an exchange has its own login", async (t) => {
   const { address, database } = await serveDatabase(t);
@@ -37,7 +37,7 @@ test("calls are counted by their own rpcs, and end with their exchange", async (
   const clock = new RealClock();
   const clients = new ClientRegistry(clock, database.users);
   const ended: string[] = [];
-  const onCall = ({ method, code }: CallObservation) => void ended.push(`${method} ${code}`);
+  const onCall = ({ method, code }: FinishedCallMetrics) => void ended.push(`${method} ${code}`);
   const options = { engine: database, address: "127.0.0.1:0", clock, clients, onCall };
   const listener = await listenGrpc(options);
   t.after(() => listener.close());

@@ -4,7 +4,7 @@
  */
 import { status } from "@grpc/grpc-js";
 import type { Metadata, ServerInterceptor, ServerMethodDefinition } from "@grpc/grpc-js";
-import { afterPromises } from "../../../ports/machine-time.ts";
+import { runAfterMicrotasks } from "../../../ports/machine-time.ts";
 import { CallFlowControl } from "./call-flow.ts";
 import { encodeMetadata, createEnvelope, envelopeKinds, noBytes } from "./envelope.ts";
 import type { Envelope } from "./envelope.ts";
@@ -17,7 +17,7 @@ export type AnyMethodDefinition = ServerMethodDefinition<unknown, unknown>;
 type Listener = Parameters<InterceptedCall["start"]>[0];
 
 /** The exchange (a stream shared by many calls) that carries a call. */
-export interface ParentExchange {
+export interface ParentMultiplexedStream {
   readonly outbox: Pick<EnvelopeOutbox, "add">;
   /** The underlying gRPC call of the exchange, which provides the connection's details. */
   readonly outer: InterceptedCall;
@@ -25,7 +25,10 @@ export interface ParentExchange {
   onEnded(call: number): void;
 }
 
-export function statusEnvelope(call: number, { code, details, metadata }: SentStatus): Envelope {
+export function createStatusEnvelope(
+  call: number,
+  { code, details, metadata }: SentStatus,
+): Envelope {
   const bytes = code === status.OK ? noBytes : Buffer.from(details);
   return createEnvelope(call, envelopeKinds.status, {
     number: code,
@@ -36,7 +39,7 @@ export function statusEnvelope(call: number, { code, details, metadata }: SentSt
 
 export class EnvelopedServerCall implements InterceptedCall {
   readonly #id: number;
-  readonly #carrier: ParentExchange;
+  readonly #carrier: ParentMultiplexedStream;
   readonly #method: AnyMethodDefinition;
   readonly #metadata: Metadata;
   readonly #flow: CallFlowControl;
@@ -48,7 +51,7 @@ export class EnvelopedServerCall implements InterceptedCall {
 
   constructor(
     id: number,
-    carrier: ParentExchange,
+    carrier: ParentMultiplexedStream,
     opened: { readonly method: AnyMethodDefinition; readonly metadata: Metadata },
   ) {
     this.#id = id;
@@ -78,7 +81,7 @@ export class EnvelopedServerCall implements InterceptedCall {
     if (this.#isOver) return;
     this.#isOver = true;
     this.#flow.close();
-    afterPromises(() => this.#listener?.onCancel());
+    runAfterMicrotasks(() => this.#listener?.onCancel());
     this.#carrier.onEnded(this.#id);
   }
 
@@ -120,7 +123,7 @@ export class EnvelopedServerCall implements InterceptedCall {
     this.#carrier.outbox.add(createEnvelope(this.#id, envelopeKinds.headers, { metadata: lines }));
   }
 
-  sendMessage(message: unknown, onRoom: () => void): void {
+  sendMessage(message: unknown, onWritable: () => void): void {
     if (this.#isOver) return;
     let bytes: Buffer;
     try {
@@ -129,12 +132,12 @@ export class EnvelopedServerCall implements InterceptedCall {
       this.sendStatus({ code: status.INTERNAL, details: "Error serializing response" });
       return;
     }
-    this.#flow.send(bytes, onRoom);
+    this.#flow.send(bytes, onWritable);
   }
 
   sendStatus(sent: SentStatus): void {
     if (this.#isOver) return;
-    this.#carrier.outbox.add(statusEnvelope(this.#id, sent));
+    this.#carrier.outbox.add(createStatusEnvelope(this.#id, sent));
     this.cancel();
   }
 

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { GroupLimits } from "../../../engine/events/events-api.ts";
-import { groupInfoFromMessage, groupMessage } from "./convert-groups.ts";
+import { groupInfoFromMessage, groupInfoToMessage } from "./convert-groups.ts";
 import type { ConsumerGroupMetadataMessage } from "./messages.ts";
 import { messageCodecByName } from "./proto-file.ts";
 
@@ -13,7 +13,7 @@ const limits: readonly GroupLimits[] = [
   { perKey: { tag: "t", rate: { events: 1, perMs: 1 } } },
 ];
 
-test("groupInfoFromMessage undoes groupMessage", () => {
+test("groupInfoFromMessage undoes groupInfoToMessage", () => {
   const definition = messageCodecByName("ConsumerGroupMetadata");
   for (const limit of limits) {
     const info = {
@@ -33,7 +33,7 @@ test("groupInfoFromMessage undoes groupMessage", () => {
       paused: true,
       limits: limit,
     };
-    const message = definition.deserialize(definition.serialize(groupMessage(info)));
+    const message = definition.deserialize(definition.serialize(groupInfoToMessage(info)));
     assert.deepEqual(groupInfoFromMessage(message as ConsumerGroupMetadataMessage), info);
   }
 });

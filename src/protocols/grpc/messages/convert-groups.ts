@@ -8,7 +8,7 @@ import type {
 
 type Limits = Pick<GroupLimits, "concurrency" | "rate">;
 
-export function groupMessage(info: GroupInfo): ConsumerGroupMetadataMessage {
+export function groupInfoToMessage(info: GroupInfo): ConsumerGroupMetadataMessage {
   return {
     group_id: info.group,
     topic: info.topic,
@@ -17,7 +17,7 @@ export function groupMessage(info: GroupInfo): ConsumerGroupMetadataMessage {
     member_offsets: Object.fromEntries(info.memberOffsets),
     last_rebalance_ts: info.lastRebalanceAt,
     paused: info.paused,
-    limits: groupLimitsMessage(info.limits),
+    limits: groupLimitsToMessage(info.limits),
     lag: Object.fromEntries(info.lag),
   };
 }
@@ -36,7 +36,7 @@ export function groupInfoFromMessage(message: ConsumerGroupMetadataMessage): Gro
   };
 }
 
-export function groupLimitsMessage(limits: GroupLimits): GroupLimitsMessage {
+export function groupLimitsToMessage(limits: GroupLimits): GroupLimitsMessage {
   const { perKey } = limits;
   return {
     all: limitsMessage(limits),

@@ -1,19 +1,19 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import {
-  configureTopicRequest,
-  createScheduleRequest,
+  topicSettingsToRequest,
+  scheduleInputToRequest,
   deadLetterFromMessage,
-  deadLetterMessage,
-  eventMessage,
+  deadLetterToMessage,
+  eventToMessage,
   partitionInfoFromMessage,
-  partitionMessage,
+  partitionInfoToMessage,
   scheduleInputFromRequest,
-  scheduleMessage,
+  scheduleToMessage,
   scheduleFromMessage,
   eventFromMessage,
   topicInfoFromMessage,
-  topicMessage,
+  topicInfoToMessage,
   topicSettingsFromRequest,
   fieldIfSet,
 } from "./convert-messages.ts";
@@ -45,17 +45,17 @@ const event = {
   offset: Number.MAX_SAFE_INTEGER,
 };
 
-test("eventFromMessage undoes eventMessage, deadLetterFromMessage undoes deadLetterMessage", () => {
+test("eventFromMessage undoes eventToMessage, deadLetterFromMessage undoes deadLetterToMessage", () => {
   assert.deepEqual(
-    eventFromMessage(overTheWire<EventMessage>("Event", eventMessage(event))),
+    eventFromMessage(overTheWire<EventMessage>("Event", eventToMessage(event))),
     event,
   );
   const letter = { ...event, group: "g", attempts: 3, lastError: "boom", deadAt: 9 };
-  const message = overTheWire<DeadLetterMessage>("DeadLetter", deadLetterMessage(letter));
+  const message = overTheWire<DeadLetterMessage>("DeadLetter", deadLetterToMessage(letter));
   assert.deepEqual(deadLetterFromMessage(message), letter);
 });
 
-test("partitionInfoFromMessage undoes partitionMessage", () => {
+test("partitionInfoFromMessage undoes partitionInfoToMessage", () => {
   const info = {
     topic: "t",
     partition: 2,
@@ -64,7 +64,7 @@ test("partitionInfoFromMessage undoes partitionMessage", () => {
     lastOffset: -1,
     bytes: 5,
   };
-  const message = overTheWire<PartitionInfoMessage>("PartitionInfo", partitionMessage(info));
+  const message = overTheWire<PartitionInfoMessage>("PartitionInfo", partitionInfoToMessage(info));
   assert.deepEqual(partitionInfoFromMessage(message), info);
 });
 
@@ -78,17 +78,17 @@ const settings = {
   retryBackoffMs: 5,
 };
 
-test("topicInfoFromMessage undoes topicMessage", () => {
+test("topicInfoFromMessage undoes topicInfoToMessage", () => {
   const info = { ...settings, topic: "t", createdAt: 9, paused: true, pending: 10 };
   assert.deepEqual(
-    topicInfoFromMessage(overTheWire<TopicInfoMessage>("TopicInfo", topicMessage(info))),
+    topicInfoFromMessage(overTheWire<TopicInfoMessage>("TopicInfo", topicInfoToMessage(info))),
     info,
   );
 });
 
-test("topicSettingsFromRequest undoes configureTopicRequest: 0 is a value, absent is not", () => {
+test("topicSettingsFromRequest undoes topicSettingsToRequest: 0 is a value, absent is not", () => {
   for (const some of [settings, { retentionMs: 0 }, {}]) {
-    const request = configureTopicRequest("t", some);
+    const request = topicSettingsToRequest("t", some);
     const sent = overTheWire<ConfigureTopicRequest>("ConfigureTopicRequest", request);
     assert.equal(sent.topic, "t");
     assert.deepEqual(topicSettingsFromRequest(sent), some);
@@ -105,20 +105,20 @@ const whole = {
   missed: "fire-all" as const,
 };
 
-test("scheduleInputFromRequest undoes createScheduleRequest", () => {
+test("scheduleInputFromRequest undoes scheduleInputToRequest", () => {
   for (const some of [input, whole]) {
-    const request = createScheduleRequest(some);
+    const request = scheduleInputToRequest(some);
     const sent = overTheWire<CreateScheduleRequest>("CreateScheduleRequest", request);
     assert.deepEqual(scheduleInputFromRequest(sent), some);
   }
 });
 
-test("scheduleFromMessage undoes scheduleMessage", () => {
+test("scheduleFromMessage undoes scheduleToMessage", () => {
   const state = { paused: true, runs: 4 };
   const bare = { ...input, ...state, timeZone: "UTC", jitterMs: 0, missed: "skip" as const };
   for (const some of [bare, { ...whole, ...state, nextAt: 7 }]) {
     assert.deepEqual(
-      scheduleFromMessage(overTheWire<ScheduleMessage>("Schedule", scheduleMessage(some))),
+      scheduleFromMessage(overTheWire<ScheduleMessage>("Schedule", scheduleToMessage(some))),
       some,
     );
   }

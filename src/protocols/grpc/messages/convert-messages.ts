@@ -62,7 +62,7 @@ export function changedEventsFromCounts(changed: number, counts: ChangedCounts):
   };
 }
 
-export function eventMessage(event: StoredEvent): EventMessage {
+export function eventToMessage(event: StoredEvent): EventMessage {
   return {
     message_id: event.id,
     schedule_ts: event.at,
@@ -94,9 +94,9 @@ export function eventFromMessage(message: EventMessage | null): StoredEvent {
   };
 }
 
-export function deadLetterMessage(letter: DeadLetter): DeadLetterMessage {
+export function deadLetterToMessage(letter: DeadLetter): DeadLetterMessage {
   return {
-    event: eventMessage(letter),
+    event: eventToMessage(letter),
     consumer_group: letter.group,
     attempts: letter.attempts,
     last_error: letter.lastError,
@@ -119,7 +119,7 @@ export function deadLetterFromMessage(message: DeadLetterMessage): DeadLetter {
 /**
  * Builds a partition's message. The caller fills in the node's name and the log's segment count.
  */
-export function partitionMessage(info: PartitionInfo): PartitionInfoMessage {
+export function partitionInfoToMessage(info: PartitionInfo): PartitionInfoMessage {
   return {
     partition_id: info.partition,
     topic: info.topic,
@@ -144,9 +144,9 @@ export function partitionInfoFromMessage(message: PartitionInfoMessage): Partiti
   };
 }
 
-export function topicMessage(info: TopicInfo): TopicInfoMessage {
+export function topicInfoToMessage(info: TopicInfo): TopicInfoMessage {
   return {
-    ...(configureTopicRequest(info.topic, info) as Required<ConfigureTopicRequest>),
+    ...(topicSettingsToRequest(info.topic, info) as Required<ConfigureTopicRequest>),
     created_ts: info.createdAt,
     pending_count: info.pending,
     paused: info.paused,
@@ -183,7 +183,7 @@ export function topicSettingsFromRequest(request: ConfigureTopicRequest): Partia
   return Object.fromEntries(set.map((key) => [key, request[settingNames[key]]]));
 }
 
-export function configureTopicRequest(
+export function topicSettingsToRequest(
   topic: string,
   settings: Partial<TopicSettings>,
 ): ConfigureTopicRequest {
@@ -221,7 +221,7 @@ export function scheduleInputFromRequest(request: CreateScheduleRequest): Schedu
   };
 }
 
-export function createScheduleRequest(input: ScheduleInput): CreateScheduleRequest {
+export function scheduleInputToRequest(input: ScheduleInput): CreateScheduleRequest {
   return {
     topic: input.topic,
     name: input.name,
@@ -238,9 +238,9 @@ export function createScheduleRequest(input: ScheduleInput): CreateScheduleReque
   };
 }
 
-export function scheduleMessage(schedule: Schedule): ScheduleMessage {
+export function scheduleToMessage(schedule: Schedule): ScheduleMessage {
   return {
-    ...createScheduleRequest(schedule),
+    ...scheduleInputToRequest(schedule),
     paused: schedule.paused,
     next_ts: schedule.nextAt ?? 0,
     runs: schedule.runs,

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { DataArguments } from "./data-arguments.ts";
+import { DataCallArgumentReader } from "./data-arguments.ts";
 
-const args = new DataArguments("op", [
+const args = new DataCallArgumentReader("op", [
   "text",
   Buffer.of(1),
   5,
@@ -11,7 +11,7 @@ const args = new DataArguments("op", [
   ["list"],
 ]);
 
-test("DataArguments returns each argument with its type", () => {
+test("DataCallArgumentReader returns each argument with its type", () => {
   assert.equal(args.bytes(0), "text");
   assert.deepEqual(args.bytes(1), Buffer.of(1));
   assert.equal(args.text(0), "text");
@@ -19,10 +19,10 @@ test("DataArguments returns each argument with its type", () => {
   assert.equal(args.word(0, ["other", "text"]), "text");
   assert.deepEqual(args.options(4, { limit: "number", begin: "bytes" }), { limit: 3, begin: "a" });
   assert.deepEqual(args.options(9, {}), {});
-  assert.deepEqual(new DataArguments("op", ["a", "b"]).bytesFrom(1), ["b"]);
+  assert.deepEqual(new DataCallArgumentReader("op", ["a", "b"]).bytesFrom(1), ["b"]);
 });
 
-test("DataArguments names what is wrong with an argument", () => {
+test("DataCallArgumentReader names what is wrong with an argument", () => {
   assert.throws(() => args.bytes(2), /Invalid argument 2 of op: expected bytes or text/);
   assert.throws(() => args.text(1), /expected text/);
   assert.throws(() => args.text(9), /expected text/);

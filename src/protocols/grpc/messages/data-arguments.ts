@@ -7,7 +7,7 @@ import type { DataValue } from "./data-values.ts";
 
 type Fields = Readonly<Record<string, DataValue>>;
 
-export class DataArguments {
+export class DataCallArgumentReader {
   readonly #operation: string;
   readonly #values: readonly DataValue[];
 
@@ -53,7 +53,7 @@ export class DataArguments {
   }
 
   /** Returns an options object with the types given in `kinds`. Throws for an unknown option. */
-  options<Kinds extends Readonly<Record<string, OptionKind>>>(
+  options<Kinds extends Readonly<Record<string, OptionValueType>>>(
     at: number,
     kinds: Kinds,
   ): OptionsOf<Kinds> {
@@ -61,7 +61,7 @@ export class DataArguments {
     for (const [name, value] of given) {
       const kind = Object.hasOwn(kinds, name) ? kinds[name] : undefined;
       if (kind === undefined) return this.#refuse(at, `no option ${name}`);
-      if (!isOfKind(value, kind)) return this.#refuse(at, `${name} to be ${kind}`);
+      if (!hasValueType(value, kind)) return this.#refuse(at, `${name} to be ${kind}`);
     }
     // The loop above has checked the type of each option.
     return Object.fromEntries(given) as OptionsOf<Kinds>;
@@ -87,7 +87,7 @@ export class DataArguments {
   }
 }
 
-export type OptionKind = "number" | "boolean" | "text" | "bytes";
+export type OptionValueType = "number" | "boolean" | "text" | "bytes";
 
 interface OptionTypes {
   readonly number: number;
@@ -96,11 +96,11 @@ interface OptionTypes {
   readonly bytes: Bytes;
 }
 
-type OptionsOf<Kinds extends Readonly<Record<string, OptionKind>>> = {
+type OptionsOf<Kinds extends Readonly<Record<string, OptionValueType>>> = {
   readonly [Name in keyof Kinds]?: OptionTypes[Kinds[Name]];
 };
 
-function isOfKind(value: DataValue, kind: OptionKind): boolean {
+function hasValueType(value: DataValue, kind: OptionValueType): boolean {
   if (kind === "bytes") return typeof value === "string" || isBytes(value);
   return typeof value === (kind === "text" ? "string" : kind);
 }

@@ -3,13 +3,13 @@
 /**
  * The response header in which a sharded server sends the token of the process serving an exchange.
  */
-export const processTokenHeader = "cronos-process";
+export const servingProcessTokenHeader = "cronos-process";
 
 /**
  * An alternative path for DataService.Call, which every process serves locally without forwarding.
  */
-export const directCallPath = "/cronos_db.direct.DataService/Call";
+export const directShardCallPath = "/cronos_db.direct.DataService/Call";
 
-/** Matches the operations that may use `directCallPath`. */
-export const directOperationPattern =
+/** Matches the operations that may use `directShardCallPath`. */
+export const directShardOperationPattern =
   /^(?:keys\.|zmap\.|bucket\.(?:insert|findOne|count|distinct|update|replace|delete|search))/;

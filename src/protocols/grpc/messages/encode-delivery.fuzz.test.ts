@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import { deliverySize, encodeDelivery } from "./encode-delivery.ts";
+import { encodedDeliveryBytes, encodeDelivery } from "./encode-delivery.ts";
 import type { EventMessage } from "./messages.ts";
 import { messageCodecByName } from "./proto-file.ts";
 
@@ -51,7 +51,7 @@ test("protobufjs decodes the output of encodeDelivery to the events and the serv
         events: events.map((each) => ({ ...each, bytes: eventCodec.serialize(each.message) })),
       };
       const bytes = encodeDelivery(encoded);
-      assert.equal(bytes.length, deliverySize(encoded));
+      assert.equal(bytes.length, encodedDeliveryBytes(encoded));
       const read = deliveryCodec.deserialize(bytes) as DeliveryMessage;
       assert.equal(read.delivery_id, delivery.deliveryId);
       assert.equal(read.attempt, delivery.attempt);

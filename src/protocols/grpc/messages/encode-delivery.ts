@@ -33,13 +33,13 @@ const offsetTag = (7 << 3) | WIRE_TYPE_VARINT;
 const partitionTag = (8 << 3) | WIRE_TYPE_VARINT;
 
 /** Reports that a delivery was revoked, and why. */
-export interface Revocation {
+export interface DeliveryRevocation {
   readonly deliveryId: string;
   readonly revoked: string;
 }
 
 /** Encodes a Delivery message into a buffer of exactly its size. */
-export function encodeDelivery(delivery: EncodedDelivery | Revocation): Buffer {
+export function encodeDelivery(delivery: EncodedDelivery | DeliveryRevocation): Buffer {
   if ("revoked" in delivery) {
     return Buffer.concat([
       encodeBytesField(2, delivery.deliveryId),
@@ -47,7 +47,7 @@ export function encodeDelivery(delivery: EncodedDelivery | Revocation): Buffer {
     ]);
   }
   const { deliveryId, attempt, ackTimeoutMs, events } = delivery;
-  const out = allocateBuffer(deliverySize(delivery));
+  const out = allocateBuffer(encodedDeliveryBytes(delivery));
   const idBytes = Buffer.byteLength(deliveryId);
   out[0] = deliveryIdTag;
   let at = writeVarint(out, 1, idBytes);
@@ -78,7 +78,7 @@ export function encodeResumeId(id: string): Buffer {
 }
 
 /** The number of bytes that encodeDelivery returns. */
-export function deliverySize(delivery: EncodedDelivery): number {
+export function encodedDeliveryBytes(delivery: EncodedDelivery): number {
   const { deliveryId, attempt, ackTimeoutMs, events } = delivery;
   const idBytes = Buffer.byteLength(deliveryId);
   let size = 1 + varintSize(idBytes) + idBytes;

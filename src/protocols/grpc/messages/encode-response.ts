@@ -96,7 +96,7 @@ export function encodeAckResponse(committedOffset: number): Buffer {
 }
 
 /** Encodes the response to a lease extension, with the lease's new duration. */
-export function encodeExtendResponse(leaseMs: number): Buffer {
+export function encodeExtendLeaseResponse(leaseMs: number): Buffer {
   const writer = new ProtobufWriter(numbersBytesMax);
   writer.number(1, 1);
   writer.number(5, leaseMs);

@@ -15,7 +15,7 @@ const FIELDS_MAX = 200_000;
 const tooMany = Object.freeze({});
 
 /** Wraps a service's decoders so that they count a request's fields before decoding it. */
-export function withFieldLimit(service: ServiceDefinition): ServiceDefinition {
+export function withRequestFieldCountLimit(service: ServiceDefinition): ServiceDefinition {
   const limited: Record<string, ServiceDefinition[string]> = {};
   for (const [name, method] of Object.entries(service)) {
     const decode = method.requestDeserialize;
@@ -28,7 +28,7 @@ export function withFieldLimit(service: ServiceDefinition): ServiceDefinition {
 }
 
 /** Ends calls whose request has too many values. */
-export const fieldLimitInterceptor: ServerInterceptor = (_method, call) => {
+export const fieldCountLimitInterceptor: ServerInterceptor = (_method, call) => {
   return new ServerInterceptingCall(call, {
     start: (next) => {
       const listener = new ServerListenerBuilder();

@@ -4,7 +4,7 @@ import { inspect } from "node:util";
 import { Metadata } from "@grpc/grpc-js";
 import type { ServiceError } from "@grpc/grpc-js";
 import { CronosError } from "../../../base/errors.ts";
-import { errorFromStatus, requestErrorOrRethrow, toGrpcStatus } from "./grpc-status.ts";
+import { errorFromStatus, rethrowUnlessRequestError, toGrpcStatus } from "./grpc-status.ts";
 
 test("toGrpcStatus and errorFromStatus keep the code", () => {
   const status = toGrpcStatus(new CronosError("TOO_LARGE", "Payload is too large"));
@@ -34,10 +34,10 @@ test("errorFromStatus is printed in a few lines, without the frames of the gRPC 
   assert.doesNotMatch(printed, /grpc-js|Metadata|Resolution note/);
 });
 
-test("requestErrorOrRethrow rethrows errors that the request did not cause", () => {
+test("rethrowUnlessRequestError rethrows errors that the request did not cause", () => {
   const wrong = new CronosError("INVALID_ARGUMENT", "Event id is required");
-  assert.equal(requestErrorOrRethrow(wrong), wrong);
+  assert.equal(rethrowUnlessRequestError(wrong), wrong);
   for (const code of ["DISK_FULL", "UNAUTHENTICATED", "PERMISSION_DENIED"] as const) {
-    assert.throws(() => requestErrorOrRethrow(new CronosError(code, "No")), { code });
+    assert.throws(() => rethrowUnlessRequestError(new CronosError(code, "No")), { code });
   }
 });

@@ -90,7 +90,7 @@ export function errorFromStatus(
   const sent = failure.metadata?.get(codeTrailer)[0];
   const code = isErrorCode(sent) ? sent : codeOf(failure);
   const isNotRun = (failure.metadata?.get(notRunTrailer).length ?? 0) > 0;
-  const error = new CronosError(code, stripEmptyResolutionNote(failure.details), {
+  const error = new CronosError(code, trimGrpcErrorMessage(failure.details), {
     cause: failure,
     details: { ...details, ...(isNotRun && { wasRun: false }) },
   });
@@ -106,7 +106,7 @@ export function toServiceError(failure: StatusObject): ServiceError {
 }
 
 /** Converts a gRPC error to a CronosError, and returns any other thrown value unchanged. */
-export function convertGrpcError(failure: unknown): unknown {
+export function grpcErrorToCronosError(failure: unknown): unknown {
   return isServiceError(failure) ? errorFromStatus(failure) : failure;
 }
 
@@ -120,7 +120,7 @@ export function isConnectionFailure(failure: StatusObject): boolean {
 }
 
 /** Removes the empty "Resolution note:" that the gRPC library appends to some messages. */
-export function stripEmptyResolutionNote(text: string): string {
+export function trimGrpcErrorMessage(text: string): string {
   return text.replace(/[.\s]*Resolution note:\s*$/, "");
 }
 
@@ -132,7 +132,7 @@ function shorten(error: CronosError, cause: ServiceError): void {
   const [, calledAt = ""] = (cause.stack ?? "").split("\nfor call at\n");
   const frames = calledAt.split("\n").filter((line) => line !== "" && !line.includes("/grpc-js/"));
   error.stack = [`${error.name}: ${error.message}`, ...frames].join("\n");
-  cause.stack = `${cause.name}: ${stripEmptyResolutionNote(cause.message)}`;
+  cause.stack = `${cause.name}: ${trimGrpcErrorMessage(cause.message)}`;
   for (const name of ["details", "metadata"]) {
     Object.defineProperty(cause, name, { enumerable: false });
   }
@@ -158,7 +158,7 @@ export function isErrorCode(value: unknown): value is ErrorCode {
  * Returns the error if the request caused it, for a response with success = false. Authentication,
  * permission and server errors are rethrown, and become the call's status.
  */
-export function requestErrorOrRethrow(thrown: unknown): CronosError {
+export function rethrowUnlessRequestError(thrown: unknown): CronosError {
   const error = toCronosError(thrown);
   const isAboutCaller = error.code === "PERMISSION_DENIED" || error.code === "UNAUTHENTICATED";
   if (error.kind !== "request" || isAboutCaller) throw error;

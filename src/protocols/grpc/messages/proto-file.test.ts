@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { isCronosError } from "../../../base/errors.ts";
 import type { EventMessage } from "./messages.ts";
 import {
-  findDefinition,
+  findProtoDefinition,
   messageCodecByName,
   serviceDefinition,
   serviceByFullName,
@@ -32,7 +32,7 @@ test("serviceDefinition() reports paths and streaming types", () => {
 });
 
 test("names that the proto files do not define are not found", () => {
-  assert.equal(findDefinition("cronos_db.Nothing"), null);
+  assert.equal(findProtoDefinition("cronos_db.Nothing"), null);
   assert.throws(
     () => messageCodecByName("Nothing"),
     (error) => isCronosError(error, "INTERNAL"),

@@ -6,7 +6,7 @@ import type { MethodDefinition, ServiceDefinition } from "@grpc/grpc-js";
 import protobuf from "protobufjs/light.js";
 import { CronosError } from "../../../base/errors.ts";
 import { getOrCreate } from "../../../base/maps.ts";
-import { messageCodec } from "../../message-codec.ts";
+import { createMessageCodec } from "../../message-codec.ts";
 import type { MessageCodec } from "../../message-codec.ts";
 import { definitionsJson } from "./definitions.ts";
 
@@ -39,7 +39,7 @@ function protoRoot(): protobuf.Root {
 }
 
 /** Finds a service, message, field or other definition by its full name, or returns null. */
-export function findDefinition(fullName: string): protobuf.ReflectionObject | null {
+export function findProtoDefinition(fullName: string): protobuf.ReflectionObject | null {
   let found: protobuf.ReflectionObject | null = protoRoot();
   for (const name of fullName.split(".")) {
     found = found instanceof protobuf.Namespace ? found.get(name) : null;
@@ -66,7 +66,7 @@ export function findRpcMethod(service: ServiceName, name: string): RpcMethod {
 
 /** Returns the rpcs of any service, given its full name. */
 export function serviceByFullName(fullName: string): RpcService {
-  const service = findDefinition(fullName);
+  const service = findProtoDefinition(fullName);
   if (!(service instanceof protobuf.Service)) throw missingDefinitionError("service", fullName);
   const scope = fullName.slice(0, fullName.lastIndexOf("."));
   const methods = service.methodsArray.map((method) => {
@@ -99,9 +99,9 @@ function methodDefinition(
 
 function codecOf(fullName: string): MessageCodec {
   return getOrCreate(codecs, fullName, () => {
-    const type = findDefinition(fullName);
+    const type = findProtoDefinition(fullName);
     if (!(type instanceof protobuf.Type)) throw missingDefinitionError("message", fullName);
-    return messageCodec(() => type);
+    return createMessageCodec(() => type);
   });
 }
 

@@ -5,6 +5,6 @@ import type { Attributes } from "@opentelemetry/api";
 export const rpcStatusAttribute = "rpc.status_code";
 
 /** Returns the span attributes for a method such as "cronos_db.EventService/Publish". */
-export function rpcAttributes(method: string): Attributes {
+export function rpcSpanAttributes(method: string): Attributes {
   return { "rpc.system.name": "grpc", "rpc.method": method };
 }

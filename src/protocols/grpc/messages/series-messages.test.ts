@@ -3,11 +3,11 @@ import { test } from "node:test";
 import type { QueryResultItem } from "../../../engine/series/results/query-result.ts";
 import { messageCodecByName } from "./proto-file.ts";
 import {
-  queryEventMessage,
+  queryEventToMessage,
   queryEventFromMessage,
-  streamItemMessage,
+  streamItemToMessage,
   streamItemFromMessage,
-  queryMessage,
+  queryToMessage,
   queryFromMessage,
 } from "./series-messages.ts";
 import type {
@@ -46,14 +46,14 @@ test("results of queries are the same on both ends", () => {
     { kind: "end", statementId: 1, messages: [], error: "no", code: "TIMEOUT" },
   ];
   for (const event of events) {
-    const message = sent<QuerySeriesPartMessage>("QuerySeriesPart", queryEventMessage(event));
+    const message = sent<QuerySeriesPartMessage>("QuerySeriesPart", queryEventToMessage(event));
     assert.deepEqual(queryEventFromMessage(message), event);
   }
   for (const item of [
     { kind: "rows", chunk, token: "7" },
     { kind: "gap", token: "9" },
   ] as const) {
-    const message = sent<StreamSeriesPartMessage>("StreamSeriesPart", streamItemMessage(item));
+    const message = sent<StreamSeriesPartMessage>("StreamSeriesPart", streamItemToMessage(item));
     assert.deepEqual(streamItemFromMessage(message), item);
   }
 });
@@ -61,7 +61,7 @@ test("results of queries are the same on both ends", () => {
 test("parameters of queries are the same on both ends; others are refused", () => {
   const params = { a: "x", b: 0.5, c: 2n ** 62n, d: true, e: { regex: "^a" }, f: { integer: 1n } };
   const query = { database: "db", policy: "", text: "SELECT $a", params };
-  const message = sent<QuerySeriesRequest>("QuerySeriesRequest", queryMessage(query));
+  const message = sent<QuerySeriesRequest>("QuerySeriesRequest", queryToMessage(query));
   assert.deepEqual(queryFromMessage(message), query);
   const inner = { fields: { values: { regex: {} } } };
   for (const bad of [{}, { bytes: Buffer.of(1) }, { list: { values: [] } }, inner]) {

@@ -22,7 +22,7 @@ import type {
 } from "./series-types.ts";
 import { isErrorCode } from "./grpc-status.ts";
 
-export function queryMessage({
+export function queryToMessage({
   text,
   params,
   database,
@@ -62,7 +62,7 @@ function badParameter(name: string): CronosError {
   return new CronosError("INVALID_ARGUMENT", `Invalid parameter ${name}: expected ${expected}`);
 }
 
-export function queryEventMessage(event: QueryResultItem): QuerySeriesPartMessage {
+export function queryEventToMessage(event: QueryResultItem): QuerySeriesPartMessage {
   const { statementId: statement } = event;
   if (event.kind === "series") return { statement, rows: rowsMessage(event.series) };
   return { statement, end: { error: event.error ?? "", error_code: event.code ?? "" } };
@@ -84,7 +84,7 @@ export function queryEventFromMessage({
   };
 }
 
-export function streamItemMessage(item: SeriesBackendStreamItem): StreamSeriesPartMessage {
+export function streamItemToMessage(item: SeriesBackendStreamItem): StreamSeriesPartMessage {
   const { token } = item;
   return item.kind === "gap" ? { token, gap: true } : { token, rows: rowsMessage(item.chunk) };
 }
@@ -138,4 +138,4 @@ function cellOf(message: DataValueMessage): ResultCell {
 /**
  * The StreamSeries response header with the token that resumes the stream before its first item.
  */
-export const startTokenHeader = "cronos-start-token";
+export const initialResumeTokenHeader = "cronos-start-token";

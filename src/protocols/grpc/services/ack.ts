@@ -14,9 +14,9 @@ import { ackOutcome } from "../../../engine/events/nack-options.ts";
 import {
   encodeAckFailure,
   encodeAckResponse,
-  encodeExtendResponse,
+  encodeExtendLeaseResponse,
 } from "../messages/encode-response.ts";
-import type { LongLivedCalls } from "./long-lived-calls.ts";
+import type { LongLivedCallRegistry } from "./long-lived-calls.ts";
 import { respondInOrder } from "./ordered-responses.ts";
 import { readAckRequest } from "../messages/read-request.ts";
 import type { ParsedAckRequest } from "../messages/read-request.ts";
@@ -31,7 +31,7 @@ const inFlight = { requestsMax: 4096, bytesMax: 1024 * 1024 };
 /** Serves EventService.Ack. */
 export function ackHandler(
   events: AckEvents,
-  live: LongLivedCalls,
+  live: LongLivedCallRegistry,
 ): (call: ServerDuplexStream<Buffer, Buffer>) => void {
   return (call) =>
     respondInOrder(call, {
@@ -50,7 +50,7 @@ async function settle(events: AckEvents, request: Buffer): Promise<Buffer> {
       return encodeAckResponse(await events.settleEncoded(deliveryId, outcomeOf(parts)));
     }
     const ms = extendMs === 0 ? undefined : extendMs;
-    return encodeExtendResponse(await events.extendEncoded(deliveryId, ms));
+    return encodeExtendLeaseResponse(await events.extendEncoded(deliveryId, ms));
   } catch (thrown) {
     return encodeAckFailure(toCronosError(thrown));
   }

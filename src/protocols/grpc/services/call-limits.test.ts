@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { Metadata } from "@grpc/grpc-js";
 import { openLimitsTestEngine } from "../../../../test/support/limited-engine.ts";
 import { encodeBytesField } from "../../../base/protobuf.ts";
-import { admitRequest, CallLimiter } from "./call-limits.ts";
+import { enforceRequestLimits, CallLimiter } from "./call-limits.ts";
 
 test("CallLimiter counts each request once, and the connection until the call ends", async (t) => {
   const { engine } = await openLimitsTestEngine();
@@ -33,10 +33,10 @@ test("CallLimiter counts each request once, and the connection until the call en
     Buffer.of(16, 1, 10, 9),
   ]);
   stream.received(batch);
-  admitRequest(metadata, batch);
+  enforceRequestLimits(metadata, batch);
   subscription.end();
   assert.deepEqual(used(), [2, 2, 1]);
   stream.end();
-  admitRequest(metadata, batch);
+  enforceRequestLimits(metadata, batch);
   assert.deepEqual(used(), [2, 2, 0]);
 });

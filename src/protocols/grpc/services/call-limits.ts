@@ -11,7 +11,7 @@ import { ConnectionLimitSlot } from "../../../engine/limits/counted-connection.t
 import { ProtobufFieldReader } from "../../../models/events/messages/field-reader.ts";
 import { operationOfRpc } from "../messages/rpc-operations.ts";
 
-/** Rpcs whose handlers call admitRequest(). */
+/** Rpcs whose handlers call enforceRequestLimits(). */
 const selfAdmittingRpcs = /^(?:PublishStream|Transact|(?:Write|Query|Stream)Series)$/;
 
 /** The wire size of each decoded request. */
@@ -36,7 +36,7 @@ export function withRequestSizeTracking(
 }
 
 /** The properties of a call that determine which limits apply. */
-export interface LimitedCall {
+export interface CallLimitContext {
   readonly method: string;
   readonly remoteAddress: string;
   /** Returns the caller's account, or undefined if the handler will reject the credentials. */
@@ -46,7 +46,7 @@ export interface LimitedCall {
 }
 
 /** Details of a request that only its handler knows. */
-export interface AdmissionDetails {
+export interface RequestLimitInputs {
   readonly sender?: RequestSender;
   readonly events?: number;
   readonly batch?: object | undefined;
@@ -54,7 +54,7 @@ export interface AdmissionDetails {
 
 export class CallLimiter {
   readonly #limits: LimitEnforcer;
-  readonly #call: LimitedCall;
+  readonly #call: CallLimitContext;
   #slot: ConnectionLimitSlot | undefined;
   #hasBegun = false;
   #hasEnded = false;
@@ -66,7 +66,7 @@ export class CallLimiter {
     return limits.isOn && operationOfRpc(method).isUnlimited !== true;
   }
 
-  constructor(limits: LimitEnforcer, metadata: Metadata, call: LimitedCall) {
+  constructor(limits: LimitEnforcer, metadata: Metadata, call: CallLimitContext) {
     this.#limits = limits;
     this.#call = call;
     if (selfAdmittingRpcs.test(call.method)) byMetadata.set(metadata, this);
@@ -83,7 +83,7 @@ export class CallLimiter {
     if (!selfAdmittingRpcs.test(this.#call.method)) this.admit(request, {});
   }
 
-  admit(request: object, facts: AdmissionDetails): void {
+  admit(request: object, facts: RequestLimitInputs): void {
     if (!this.#limits.isOn || this.#hasEnded) return;
     const call = this.#call;
     const { account, key } = facts.sender ?? { account: call.account() };
@@ -111,10 +111,10 @@ export class CallLimiter {
  * Checks one request against the limits of the call that `metadata` identifies. Throws
  * LIMIT_EXCEEDED.
  */
-export function admitRequest(
+export function enforceRequestLimits(
   metadata: Metadata,
   request: object,
-  facts: AdmissionDetails = {},
+  facts: RequestLimitInputs = {},
 ): void {
   byMetadata.get(metadata)?.admit(request, facts);
 }

@@ -5,13 +5,13 @@ import { GrpcCaller } from "../../../../test/support/grpc-caller.ts";
 import { until } from "../../../../test/support/until.ts";
 import { RealClock } from "../../../ports/real-clock.ts";
 import { listenGrpc } from "../listen.ts";
-import type { CallObservation } from "./call-tracking.ts";
+import type { FinishedCallMetrics } from "./call-tracking.ts";
 
 test("callTrackingInterceptor() reports the outcome of each call once", async (t) => {
   const events = new FakeEncodedEvents();
-  const seen: CallObservation[] = [];
+  const seen: FinishedCallMetrics[] = [];
   const engine = { events, encoded: events };
-  const onCall = (observation: CallObservation) => void seen.push(observation);
+  const onCall = (observation: FinishedCallMetrics) => void seen.push(observation);
   const address = "127.0.0.1:0";
   const listener = await listenGrpc({ engine, address, clock: new RealClock(), onCall });
   const caller = new GrpcCaller(listener.address);

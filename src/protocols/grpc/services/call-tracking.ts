@@ -23,13 +23,13 @@ import type { LimitEnforcer } from "../../../engine/limits/limits.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { InteractiveTransaction } from "../../../shard/interactive.ts";
 import { abortIfPermissionsLost } from "../../clients.ts";
-import type { Client, ClientRegistry, ConsumedTopic } from "../../clients.ts";
+import type { Client, ClientRegistry, ClientSubscriptionInfo } from "../../clients.ts";
 import { CallLimiter } from "./call-limits.ts";
 import { toGrpcStatus } from "../messages/grpc-status.ts";
 import { namespaceFromMetadata } from "./namespace-handlers.ts";
 import { isWriteRequest } from "./request-writes.ts";
 
-export interface CallObservation {
+export interface FinishedCallMetrics {
   /** The name of the rpc, such as "Publish". */
   readonly method: string;
   /** The name of the status code, such as "OK". */
@@ -48,7 +48,7 @@ export interface CallTrackingOptions {
   /** The rate limits and quotas. If omitted, nothing is limited. */
   readonly limits?: LimitEnforcer | undefined;
   /** Called when a call has ended. */
-  readonly onCall?: ((observation: CallObservation) => void) | undefined;
+  readonly onCall?: ((observation: FinishedCallMetrics) => void) | undefined;
 }
 
 type Listener = Parameters<ServerInterceptingCall["start"]>[0];
@@ -68,7 +68,7 @@ interface TransactionHolder {
 const byMetadata = new WeakMap<Metadata, TrackedCall>();
 
 /** Links a call to its session, so that the client list shows the session's transaction. */
-export function attachTransactionHolder(metadata: Metadata, holder: TransactionHolder): void {
+export function linkCallToSession(metadata: Metadata, holder: TransactionHolder): void {
   const call = byMetadata.get(metadata);
   if (call === undefined) return;
   call.holder = holder;
@@ -166,7 +166,7 @@ class TrackedCall extends ServerInterceptingCall implements Client {
     return this.holder?.transaction;
   }
 
-  get consumes(): readonly ConsumedTopic[] {
+  get consumes(): readonly ClientSubscriptionInfo[] {
     const topic = this.#requestField("topic");
     if (this.#method !== "Subscribe" || topic === undefined) return [];
     return [{ topic, group: this.#requestField("consumer_group") }];
@@ -277,9 +277,10 @@ class TrackedCall extends ServerInterceptingCall implements Client {
   /** Continues once the password of the call has been checked. */
   #afterPassword(pass: () => void): void {
     const { users } = this.#options;
-    const isAsked = users !== undefined && !this.#isAboutServer;
+    const needsAuthentication = users !== undefined && !this.#isAboutServer;
     const known =
-      isAsked && preverifyHeaderPassword(users, this.#authorization, this.remoteAddress);
+      needsAuthentication &&
+      preverifyHeaderPassword(users, this.#authorization, this.remoteAddress);
     if (!known) return pass();
     const resume = (): void => {
       if (!this.#isOver) pass();

@@ -2,7 +2,7 @@
 import type { UntypedServiceImplementation } from "@grpc/grpc-js";
 import { CronosError } from "../../../base/errors.ts";
 import type { EventsApi, GroupInfo, SeekPosition } from "../../../engine/events/events-api.ts";
-import { groupLimitsFromMessage, groupMessage } from "../messages/convert-groups.ts";
+import { groupLimitsFromMessage, groupInfoToMessage } from "../messages/convert-groups.ts";
 import { fieldIfSet } from "../messages/convert-messages.ts";
 import type {
   CommitOffsetRequest,
@@ -17,19 +17,21 @@ import type {
   RebalanceConsumerGroupRequest,
   SeekGroupRequest,
 } from "../messages/messages.ts";
-import { unaryHandlerWithOutcome, unaryHandler } from "./unary.ts";
+import { unaryHandlerWithSuccessFlag, unaryHandler } from "./unary.ts";
 
 export function consumerGroupServiceHandlers(events: EventsApi): UntypedServiceImplementation {
   return {
-    CreateConsumerGroup: unaryHandlerWithOutcome(async (request: CreateConsumerGroupRequest) => {
-      await events.createGroup(request.group_id, request.topic);
-      return {};
-    }),
+    CreateConsumerGroup: unaryHandlerWithSuccessFlag(
+      async (request: CreateConsumerGroupRequest) => {
+        await events.createGroup(request.group_id, request.topic);
+        return {};
+      },
+    ),
     GetConsumerGroup: unaryHandler((request: GetConsumerGroupRequest) => getGroup(events, request)),
     ListConsumerGroups: unaryHandler(async (request: ListConsumerGroupsRequest) => ({
-      groups: (await listGroups(events, request)).map(groupMessage),
+      groups: (await listGroups(events, request)).map(groupInfoToMessage),
     })),
-    RebalanceConsumerGroup: unaryHandlerWithOutcome(
+    RebalanceConsumerGroup: unaryHandlerWithSuccessFlag(
       async (request: RebalanceConsumerGroupRequest) => {
         await requireGroup(events, request.group_id);
         return {
@@ -39,14 +41,14 @@ export function consumerGroupServiceHandlers(events: EventsApi): UntypedServiceI
     ),
     CommitOffset: unaryHandler(async (request: CommitOffsetRequest) => {
       const to = { partition: request.partition_id, position: { offset: request.offset } };
-      return groupMessage(await events.seekGroup(request.group_id, request.topic, to));
+      return groupInfoToMessage(await events.seekGroup(request.group_id, request.topic, to));
     }),
     SeekGroup: unaryHandler((request: SeekGroupRequest) => seekGroup(events, request)),
     PauseGroup: unaryHandler(async ({ group_id, topic, resume }: PauseGroupRequest) =>
-      groupMessage(await events.pauseGroup(group_id, topic, !resume)),
+      groupInfoToMessage(await events.pauseGroup(group_id, topic, !resume)),
     ),
     LimitGroup: unaryHandler(async ({ group_id, topic, limits }: LimitGroupRequest) =>
-      groupMessage(await events.limitGroup(group_id, topic, groupLimitsFromMessage(limits))),
+      groupInfoToMessage(await events.limitGroup(group_id, topic, groupLimitsFromMessage(limits))),
     ),
     ListBlockedKeys: unaryHandler(async (request: ListBlockedKeysRequest) => {
       const { items, next = "" } = await events.listBlockedKeys({
@@ -72,7 +74,7 @@ async function getGroup(
   const first = [...groups]
     .sort((a, b) => (a.topic < b.topic ? -1 : 1))
     .find((group) => request.topic === "" || group.topic === request.topic);
-  if (first !== undefined) return groupMessage(first);
+  if (first !== undefined) return groupInfoToMessage(first);
   const what = `Get group ${request.group_id} of topic ${request.topic}`;
   throw new CronosError("NOT_FOUND", `${what}: it has no position there`);
 }
@@ -101,7 +103,7 @@ async function seekGroup(
     position: seekPosition(request),
     ...(partition === -1 ? {} : { partition }),
   });
-  return groupMessage(info);
+  return groupInfoToMessage(info);
 }
 
 function seekPosition({ offset, due_ts: time }: SeekGroupRequest): SeekPosition {

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { eventOperationsByAclName } from "../../../engine/operations/event-operations.ts";
-import { categoriesOf } from "../../resp/categories.ts";
+import { aclCategoriesOf } from "../../resp/categories.ts";
 import { commandTable } from "../../resp/commands.ts";
-import { subcommandSpec } from "../../resp/subcommands.ts";
+import { buildSubcommandSpec } from "../../resp/subcommands.ts";
 import { dataOperations } from "./data-operations.ts";
 
 test("dataOperations: each names a RESP command, with its categories and write flag", () => {
@@ -15,8 +15,8 @@ test("dataOperations: each names a RESP command, with its categories and write f
     assert.ok(found !== undefined, name);
     const shape = found.subcommands?.find((each) => each.name === second);
     if (second !== undefined) assert.ok(shape !== undefined, name);
-    const spec = shape === undefined ? found : subcommandSpec(found, shape);
-    assert.deepEqual(categories.toSorted(), categoriesOf(spec).toSorted(), name);
+    const spec = shape === undefined ? found : buildSubcommandSpec(found, shape);
+    assert.deepEqual(categories.toSorted(), aclCategoriesOf(spec).toSorted(), name);
     assert.equal(spec.flags.includes("write"), operation.writes([]), name);
   }
 });

@@ -37,7 +37,7 @@ import type {
 } from "../../../engine/operations/operation.ts";
 import { keyTypeNames } from "../../../models/keys/key-types.ts";
 import { scanRangeForSelector } from "../../../models/zmap/scan.ts";
-import { DataArguments } from "../messages/data-arguments.ts";
+import { DataCallArgumentReader } from "../messages/data-arguments.ts";
 import type { DataValue } from "../messages/data-values.ts";
 import { validateBsonArguments } from "./bucket-operations.ts";
 
@@ -158,7 +158,7 @@ const bucketOperations = bucketCallNames.map((call): [string, DataOperation] => 
   const operation = documentOperations[call];
   const run: DataOperation["run"] = async (caller, values) => {
     authorizeOperation({ ...caller, bucket: String(values[0] ?? "") }, operation);
-    const given = new DataArguments(name, values);
+    const given = new DataCallArgumentReader(name, values);
     const bucket = given.text(0);
     const args = validateBsonArguments(given.bytes(1));
     return caller.database.documentsIn(caller.namespace).call({ bucket, operation: call, args });
@@ -191,7 +191,7 @@ export function namespaceOfRequest(
 
 /** Returns { keys, isEnd }; the caller continues after the last key. */
 async function scan(caller: DataCallContext, args: OperationArguments): Promise<DataValue> {
-  const given = new DataArguments("keys.scan", args as readonly DataValue[]);
+  const given = new DataCallArgumentReader("keys.scan", args as readonly DataValue[]);
   const type = args[1] === undefined ? {} : { type: given.word(1, keyTypeNames) };
   const found: Buffer[] = [];
   for await (const key of keysOf(caller).scan({ ...(args[0] as KeyScanOptions), ...type })) {

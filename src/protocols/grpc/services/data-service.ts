@@ -14,12 +14,12 @@ import type { DataValue } from "../messages/data-values.ts";
 import type { DataServiceBackend } from "./data-operations.ts";
 import { findOperation, namespaceOfRequest } from "./data-operations.ts";
 import { decodeDataValue, encodeDataValue } from "../messages/data-values.ts";
-import { directOperationPattern } from "../messages/direct-calls.ts";
+import { directShardOperationPattern } from "../messages/direct-calls.ts";
 import type { DataRequest, DataValueMessage } from "../messages/messages.ts";
 import type { GrpcEngine } from "./grpc-engine.ts";
 import { toGrpcStatus } from "../messages/grpc-status.ts";
-import type { LongLivedCalls } from "./long-lived-calls.ts";
-import { locateHandler } from "./locate.ts";
+import type { LongLivedCallRegistry } from "./long-lived-calls.ts";
+import { locateShardHandler } from "./locate.ts";
 import { authenticateCaller } from "./namespace-handlers.ts";
 import { transactHandler } from "./transact.ts";
 import { unaryHandler } from "./unary.ts";
@@ -32,7 +32,7 @@ export interface WatchMapRequest {
 
 export function dataServiceHandlers(
   engine: GrpcEngine & { readonly data: DataServiceBackend },
-  live: LongLivedCalls,
+  live: LongLivedCallRegistry,
 ): UntypedServiceImplementation {
   const { data } = engine;
   const callHandler = (check?: (operation: string) => void) => {
@@ -60,10 +60,10 @@ export function dataServiceHandlers(
     Call: callHandler(),
     DirectCall: callHandler((operation) => {
       engine.shards?.locator?.checkCurrent();
-      if (directOperationPattern.test(operation)) return;
+      if (directShardOperationPattern.test(operation)) return;
       throw invalidArgumentError("Operation", operation, "one that any shard can run");
     }),
-    Locate: locateHandler(engine),
+    Locate: locateShardHandler(engine),
     WatchMap: watchHandler(engine, live),
     Transact: transactHandler(engine, live),
   };
@@ -74,7 +74,7 @@ type DataCall = ServerUnaryCall<DataRequest, DataValueMessage>;
 /** Serves WatchMap. A watch ends when the key changes, the client cancels or the server stops. */
 function watchHandler(
   engine: GrpcEngine & { readonly data: DataServiceBackend },
-  live: LongLivedCalls,
+  live: LongLivedCallRegistry,
 ): handleUnaryCall<WatchMapRequest, object> {
   return (call, callback) => {
     const { key, known = null } = call.request;
@@ -110,7 +110,7 @@ function watchHandler(
  * Returns a signal that aborts when the client cancels the call, the server stops or end() is
  * called.
  */
-function blockingCall(call: NodeJS.EventEmitter, live: LongLivedCalls) {
+function blockingCall(call: NodeJS.EventEmitter, live: LongLivedCallRegistry) {
   const controller = new AbortController();
   const stop = (reason: string): void => controller.abort(new CronosError("UNAVAILABLE", reason));
   const forget = live.add(stop);

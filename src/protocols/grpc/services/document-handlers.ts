@@ -7,14 +7,14 @@ import type {
 } from "../../../engine/documents/library/document-source.ts";
 import { documentOperations } from "../../../engine/operations/document-operations.ts";
 import { authorizeOperation } from "../../../engine/operations/authorize.ts";
-import { DataArguments } from "../messages/data-arguments.ts";
+import { DataCallArgumentReader } from "../messages/data-arguments.ts";
 import { decodeDataValue } from "../messages/data-values.ts";
 import type { DataRequest } from "../messages/messages.ts";
 import { validateBsonArguments, authorizeBucketQuery } from "./bucket-operations.ts";
 import type { DataServiceBackend } from "./data-operations.ts";
 import { namespaceOfRequest } from "./data-operations.ts";
 import type { GrpcEngine } from "./grpc-engine.ts";
-import type { LongLivedCalls } from "./long-lived-calls.ts";
+import type { LongLivedCallRegistry } from "./long-lived-calls.ts";
 import { authenticateCaller } from "./namespace-handlers.ts";
 import { streamResponses } from "./stream-responses.ts";
 
@@ -22,21 +22,21 @@ type StreamCall = ServerWritableStream<DataRequest, object>;
 
 export function documentHandlers(
   engine: GrpcEngine & { readonly data: DataServiceBackend },
-  live: LongLivedCalls,
+  live: LongLivedCallRegistry,
 ): UntypedServiceImplementation {
   const read = (operation: BucketCursorCall["operation"]) => (call: StreamCall) => {
-    streamResponses(call, live, () => documentParts(engine, call, operation));
+    streamResponses(call, live, () => documentResponses(engine, call, operation));
   };
   return {
     QueryDocuments: read("find"),
     AggregateDocuments: read("aggregate"),
     WatchDocuments: (call: StreamCall) => {
-      streamResponses(call, live, (stop) => changeParts(engine, call, stop));
+      streamResponses(call, live, (stop) => changeResponses(engine, call, stop));
     },
   };
 }
 
-async function* documentParts(
+async function* documentResponses(
   engine: GrpcEngine & { readonly data: DataServiceBackend },
   call: StreamCall,
   operation: BucketCursorCall["operation"],
@@ -44,9 +44,13 @@ async function* documentParts(
   const account = authenticateCaller(engine, call);
   const namespace = namespaceOfRequest(call.request, account);
   const args = argumentsOf(call, operation);
-  const asked = { operation, bucket: args.text(0), args: validateBsonArguments(args.bytes(1)) };
-  authorizeBucketQuery({ account, namespace }, asked);
-  const batches = engine.data.documentsIn(namespace).read(asked);
+  const cursorCall = {
+    operation,
+    bucket: args.text(0),
+    args: validateBsonArguments(args.bytes(1)),
+  };
+  authorizeBucketQuery({ account, namespace }, cursorCall);
+  const batches = engine.data.documentsIn(namespace).read(cursorCall);
   try {
     for (;;) {
       const { done, value } = await batches.next();
@@ -59,7 +63,7 @@ async function* documentParts(
   }
 }
 
-async function* changeParts(
+async function* changeResponses(
   engine: GrpcEngine & { readonly data: DataServiceBackend },
   call: StreamCall,
   stop: AbortSignal,
@@ -87,7 +91,7 @@ async function* changeParts(
   }
 }
 
-function argumentsOf(call: StreamCall, operation: string): DataArguments {
+function argumentsOf(call: StreamCall, operation: string): DataCallArgumentReader {
   const values = call.request.arguments.map((each) => decodeDataValue(each));
-  return new DataArguments(`bucket.${operation}`, values);
+  return new DataCallArgumentReader(`bucket.${operation}`, values);
 }

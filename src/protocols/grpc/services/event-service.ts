@@ -12,13 +12,13 @@ import type {
 import { ackHandler } from "./ack.ts";
 import {
   changedEventsToCounts,
-  deadLetterMessage,
-  eventMessage,
+  deadLetterToMessage,
+  eventToMessage,
   fieldIfSet,
 } from "../messages/convert-messages.ts";
 import { encodeReplayEvent } from "../messages/encode-delivery.ts";
 import type { GrpcEngine } from "./grpc-engine.ts";
-import type { LongLivedCalls } from "./long-lived-calls.ts";
+import type { LongLivedCallRegistry } from "./long-lived-calls.ts";
 import type {
   CancelRequest,
   CancelResponse,
@@ -69,7 +69,7 @@ function bytesAsIs(message: object): Buffer {
 
 export function eventServiceHandlers(
   engine: GrpcEngine,
-  live: LongLivedCalls,
+  live: LongLivedCallRegistry,
 ): UntypedServiceImplementation {
   const { events, encoded } = engine;
   return {
@@ -103,11 +103,11 @@ function pendingHandlers(events: EventsApi): UntypedServiceImplementation {
         ...fieldIfSet("limit", request.limit),
         ...fieldIfSet("after", request.page_token),
       });
-      return { events: page.items.map(eventMessage), next_page_token: page.next ?? "" };
+      return { events: page.items.map(eventToMessage), next_page_token: page.next ?? "" };
     }),
     GetEvent: unaryHandler(async (request: GetEventRequest) => {
       const event = await events.get(request.topic, request.message_id);
-      return event === undefined ? noEvent(request) : eventMessage(event);
+      return event === undefined ? noEvent(request) : eventToMessage(event);
     }),
     GetEventState: unaryHandler(async (request: GetEventRequest) => {
       const state = await events.eventState(request.topic, request.message_id);
@@ -131,7 +131,7 @@ function deadLetterHandlers(events: EventsApi): UntypedServiceImplementation {
           ...fieldIfSet("limit", request.limit),
           ...fieldIfSet("after", request.page_token),
         });
-        const letters = page.items.map(deadLetterMessage);
+        const letters = page.items.map(deadLetterToMessage);
         return { dead_letters: letters, next_page_token: page.next ?? "" };
       },
     ),

@@ -22,7 +22,7 @@ export class HealthService {
   /** Sets the status of all services, and notifies the watchers. */
   set(status: HealthStatus): void {
     this.#status = status;
-    for (const tell of this.#watchers) tell();
+    for (const notify of this.#watchers) notify();
   }
 
   addTo(server: Server): void {
@@ -33,12 +33,12 @@ export class HealthService {
       },
       Watch: (call: ServerWritableStream<HealthRequest, object>) => {
         const isKnown = this.#names.has(call.request.service);
-        const tell = (): void => {
+        const notify = (): void => {
           call.write({ status: isKnown ? this.#status : "SERVICE_UNKNOWN" });
         };
-        this.#watchers.add(tell);
-        call.on("cancelled", () => this.#watchers.delete(tell));
-        tell();
+        this.#watchers.add(notify);
+        call.on("cancelled", () => this.#watchers.delete(notify));
+        notify();
       },
       List: (_call: ServerUnaryCall<object, object>, done: sendUnaryData<object>) => {
         const statuses = Array.from(this.#names, (name) => [name, { status: this.#status }]);

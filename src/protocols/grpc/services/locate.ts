@@ -11,7 +11,7 @@ import {
   shardLookupTargetKinds,
 } from "../../../engine/parts/shard-locations.ts";
 import type { ShardLookupTarget } from "../../../engine/parts/shard-locations.ts";
-import { DataArguments } from "../messages/data-arguments.ts";
+import { DataCallArgumentReader } from "../messages/data-arguments.ts";
 import { decodeDataValue, encodeDataValue } from "../messages/data-values.ts";
 import type { DataValue } from "../messages/data-values.ts";
 import type { DataRequest, DataValueMessage } from "../messages/messages.ts";
@@ -20,7 +20,9 @@ import type { GrpcEngine } from "./grpc-engine.ts";
 import { authenticateCaller } from "./namespace-handlers.ts";
 import { unaryHandler } from "./unary.ts";
 
-export function locateHandler(engine: GrpcEngine): handleUnaryCall<DataRequest, DataValueMessage> {
+export function locateShardHandler(
+  engine: GrpcEngine,
+): handleUnaryCall<DataRequest, DataValueMessage> {
   return (call, callback) => {
     const serve = unaryHandler(async ({ arguments: args }: DataRequest) => {
       const account = authenticateCaller(engine, call);
@@ -45,7 +47,7 @@ function allowed(
   { list }: DataValueMessage,
   account: Account | undefined,
 ): ShardLookupTarget | undefined {
-  const given = new DataArguments(
+  const given = new DataCallArgumentReader(
     "Locate",
     list?.values.map((each) => decodeDataValue(each)) ?? [],
   );

@@ -6,7 +6,7 @@ export type StreamingCall<Request, Response> =
   | ServerDuplexStream<Request, Response>
   | ServerWritableStream<Request, Response>;
 
-export class LongLivedCalls {
+export class LongLivedCallRegistry {
   readonly #ends = new Set<(reason: string) => void>();
   #draining = false;
 

@@ -61,7 +61,7 @@ export function dispatchByNamespace(
     const key = `${isNoted} ${namespace} ${isFree ? "" : account.name}`;
     let handlers = kept.get(key);
     if (handlers === undefined || (!isFree && owners.get(key) !== account)) {
-      const parts = partsFor(engine, namespace, isFree ? undefined : account);
+      const parts = scopedEngineFor(engine, namespace, isFree ? undefined : account);
       const changes = isNoted ? engine.users?.changes : undefined;
       const noting = account && changes && { changes, actor: account, namespace };
       handlers = make(
@@ -96,7 +96,11 @@ interface AnyCall extends Caller {
   emit(event: "error", status: StatusObject): void;
 }
 
-function partsFor(engine: GrpcEngine, namespace: string, account: Account | undefined): GrpcEngine {
+function scopedEngineFor(
+  engine: GrpcEngine,
+  namespace: string,
+  account: Account | undefined,
+): GrpcEngine {
   const scoped = engine.eventsOf?.(namespace);
   const events = scoped ?? engine.events;
   const encoded = scoped ?? engine.encoded;

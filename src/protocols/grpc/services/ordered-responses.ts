@@ -10,13 +10,13 @@
  */
 import { status } from "@grpc/grpc-js";
 import type { ServerDuplexStream } from "@grpc/grpc-js";
-import { onNextTick } from "../../../ports/machine-time.ts";
+import { runOnNextLoopTick } from "../../../ports/machine-time.ts";
 import { bindToCurrentTrace } from "../../../ports/tracing.ts";
 import { failCall } from "./long-lived-calls.ts";
-import type { CallFailure, LongLivedCalls } from "./long-lived-calls.ts";
+import type { CallFailure, LongLivedCallRegistry } from "./long-lived-calls.ts";
 
 export interface OrderedResponseOptions {
-  readonly live: LongLivedCalls;
+  readonly live: LongLivedCallRegistry;
   /** Reading pauses when this many requests, or `bytesMax` bytes of requests, are in flight. */
   readonly requestsMax: number;
   readonly bytesMax: number;
@@ -37,7 +37,7 @@ export function respondInOrder(
   call: ServerDuplexStream<Buffer, Buffer>,
   options: OrderedResponseOptions,
 ): void {
-  const answers = new OrderedResponses(call, options);
+  const answers = new OrderedResponseWriter(call, options);
   call.on(
     "data",
     bindToCurrentTrace((request: Buffer) => answers.serve(request)),
@@ -50,7 +50,7 @@ export function respondInOrder(
   call.once("close", forget);
 }
 
-class OrderedResponses {
+class OrderedResponseWriter {
   readonly #call: ServerDuplexStream<Buffer, Buffer>;
   readonly #options: OrderedResponseOptions;
   /** The head of the linked list of requests whose responses have not been written. */
@@ -100,7 +100,7 @@ class OrderedResponses {
     if (this.#willWrite || this.#oldest?.answer === undefined) return;
     // Write in the next tick, because a group commit completes many more requests in this tick.
     this.#willWrite = true;
-    onNextTick(() => this.#write());
+    runOnNextLoopTick(() => this.#write());
   }
 
   #write(): void {
@@ -122,8 +122,8 @@ class OrderedResponses {
   #sent(answers: number): void {
     this.#requests -= answers;
     const { requestsMax, bytesMax } = this.#options;
-    const hasRoom = this.#requests <= requestsMax / 2 && this.#bytes <= bytesMax / 2;
-    if (hasRoom && this.#call.isPaused()) this.#call.resume();
+    const hasCapacity = this.#requests <= requestsMax / 2 && this.#bytes <= bytesMax / 2;
+    if (hasCapacity && this.#call.isPaused()) this.#call.resume();
     if (this.#ending && this.#requests === 0) this.#finish();
   }
 }

@@ -8,7 +8,7 @@ import type { UntypedServiceImplementation } from "@grpc/grpc-js";
 import type { AdminApi } from "../../../engine/admin/admin-api.ts";
 import { CronosError } from "../../../base/errors.ts";
 import type { EventsApi, PartitionInfo } from "../../../engine/events/events-api.ts";
-import { partitionMessage, fieldIfSet } from "../messages/convert-messages.ts";
+import { partitionInfoToMessage, fieldIfSet } from "../messages/convert-messages.ts";
 import type { GrpcEngine } from "./grpc-engine.ts";
 import type {
   CompactRequest,
@@ -22,7 +22,7 @@ import type {
   SchedulerStatusMessage,
   WALStatusMessage,
 } from "../messages/messages.ts";
-import { unaryHandlerWithOutcome, unaryHandler } from "./unary.ts";
+import { unaryHandlerWithSuccessFlag, unaryHandler } from "./unary.ts";
 
 const hourMs = 3_600_000;
 
@@ -37,7 +37,7 @@ export function partitionServiceHandlers(engine: GrpcEngine): UntypedServiceImpl
     GetSchedulerStatus: unaryHandler((request: GetSchedulerStatusRequest) => {
       return schedulerStatus(engine, request);
     }),
-    RunRetention: unaryHandlerWithOutcome((request: RetentionRequest) =>
+    RunRetention: unaryHandlerWithSuccessFlag((request: RetentionRequest) =>
       runRetention(events, request),
     ),
     ...(admin === undefined ? {} : logHandlers(admin)),
@@ -49,7 +49,7 @@ function logHandlers(admin: AdminApi): UntypedServiceImplementation {
     GetWALStatus: unaryHandler((request: GetWALStatusRequest) =>
       walStatus(admin, request.partition_id),
     ),
-    Compact: unaryHandlerWithOutcome(async (request: CompactRequest) => {
+    Compact: unaryHandlerWithSuccessFlag(async (request: CompactRequest) => {
       const nothing = { segmentsRemoved: 0, bytesFreed: 0 };
       const result = request.force ? await admin.compact() : nothing;
       return { segments_compacted: result.segmentsRemoved, bytes_reclaimed: result.bytesFreed };
@@ -96,7 +96,7 @@ async function withNodeDetails(
   admin: AdminApi | undefined,
   partitions: readonly PartitionInfo[],
 ): Promise<PartitionInfoMessage[]> {
-  const messages = partitions.map(partitionMessage);
+  const messages = partitions.map(partitionInfoToMessage);
   if (admin === undefined) return messages;
   const count = await (admin.segmentCount?.() ?? segmentsIn(admin));
   const node = { leader_id: admin.nodeId, replica_ids: [admin.nodeId] };

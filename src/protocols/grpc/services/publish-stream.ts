@@ -13,8 +13,8 @@ import {
   encodeBatchResponse,
   encodeReceipts,
 } from "../messages/encode-response.ts";
-import { admitRequest } from "./call-limits.ts";
-import type { LongLivedCalls } from "./long-lived-calls.ts";
+import { enforceRequestLimits } from "./call-limits.ts";
+import type { LongLivedCallRegistry } from "./long-lived-calls.ts";
 import { respondInOrder } from "./ordered-responses.ts";
 import { readRequestId } from "../messages/read-request.ts";
 
@@ -26,7 +26,7 @@ const inFlight = { requestsMax: 1024, bytesMax: 16 * 1024 * 1024 };
 /** Serves EventService.PublishStream. */
 export function publishStreamHandler(
   events: Pick<EncodedEventsApi, "publishBatchEncoded">,
-  live: LongLivedCalls,
+  live: LongLivedCallRegistry,
 ): (call: ServerDuplexStream<Buffer, Buffer>) => void {
   return (call) =>
     respondInOrder(call, {
@@ -45,7 +45,7 @@ async function publish(
   let requestId = 0;
   try {
     requestId = readRequestId(request);
-    admitRequest(metadata, request);
+    enforceRequestLimits(metadata, request);
     return encodeBatchResponse(await events.publishBatchEncoded(request), requestId);
   } catch (thrown) {
     return encodeBatchFailure(toCronosError(thrown), requestId);

@@ -11,7 +11,7 @@ import {
   encodePublishFailure,
   encodePublishResponse,
 } from "../messages/encode-response.ts";
-import { requestErrorOrRethrow, toGrpcStatus } from "../messages/grpc-status.ts";
+import { rethrowUnlessRequestError, toGrpcStatus } from "../messages/grpc-status.ts";
 import { readPublishRequest } from "../messages/read-request.ts";
 
 type RawHandler = handleUnaryCall<Buffer, Buffer>;
@@ -61,7 +61,7 @@ function rawUnary(
   return (call, callback) => {
     const fail = (thrown: unknown): void => {
       try {
-        callback(null, encodeFailure(requestErrorOrRethrow(thrown)));
+        callback(null, encodeFailure(rethrowUnlessRequestError(thrown)));
       } catch (notTheRequest) {
         callback(toGrpcStatus(notTheRequest));
       }

@@ -5,7 +5,7 @@
 import { status as codes } from "@grpc/grpc-js";
 import type { Server, ServerDuplexStream } from "@grpc/grpc-js";
 import { fileDescriptors } from "../messages/file-descriptors.ts";
-import { findDefinition, serviceByFullName } from "../messages/proto-file.ts";
+import { findProtoDefinition, serviceByFullName } from "../messages/proto-file.ts";
 
 /** A ServerReflectionRequest. Apart from `host`, exactly one field is set. */
 export interface ReflectionRequest {
@@ -64,7 +64,7 @@ function notFound(what: string): object {
 
 /** Returns the name of the .proto file that defines a symbol. Each package has one file. */
 function fileOf(symbol: string): string | undefined {
-  if (findDefinition(symbol) === null) return undefined;
+  if (findProtoDefinition(symbol) === null) return undefined;
   const path = symbol.split(".");
   const names = path.map((_, at) => `${path.slice(0, at + 1).join("_")}.proto`);
   return names.find((name) => Object.hasOwn(fileDescriptors, name));

@@ -3,7 +3,7 @@ import type { ServerWritableStream } from "@grpc/grpc-js";
 import type { EncodedEvent, EncodedEventsApi } from "../../../engine/events/encoded-events.ts";
 import type { ReplayOptions } from "../../../engine/events/events-api.ts";
 import { fieldIfSet } from "../messages/convert-messages.ts";
-import type { LongLivedCalls } from "./long-lived-calls.ts";
+import type { LongLivedCallRegistry } from "./long-lived-calls.ts";
 import type { ReplayRequest } from "../messages/messages.ts";
 import { streamResponses } from "./stream-responses.ts";
 
@@ -12,7 +12,7 @@ type ReplayCall = ServerWritableStream<ReplayRequest, EncodedEvent>;
 /** Serves EventService.Replay. */
 export function replayHandler(
   events: Pick<EncodedEventsApi, "replayEncoded">,
-  live: LongLivedCalls,
+  live: LongLivedCallRegistry,
 ): (call: ReplayCall) => void {
   return (call) =>
     streamResponses(call, live, (stop) => ({

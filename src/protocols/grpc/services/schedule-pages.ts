@@ -9,7 +9,7 @@ import {
   PageByteBudget,
   estimateEventResponseBytes,
 } from "../../../models/events/topics/page-size.ts";
-import { scheduleMessage } from "../messages/convert-messages.ts";
+import { scheduleToMessage } from "../messages/convert-messages.ts";
 import type { ListSchedulesRequest, ListSchedulesResponse } from "../messages/messages.ts";
 
 /**
@@ -24,22 +24,22 @@ export function paginateSchedules(
   { limit, page_token: token }: ListSchedulesRequest,
 ): ListSchedulesResponse {
   if (limit === 0 && token === "") {
-    return { schedules: schedules.map(scheduleMessage), next_page_token: "" };
+    return { schedules: schedules.map(scheduleToMessage), next_page_token: "" };
   }
   const after = token === "" ? "" : sortKeyFromToken(token);
   const rest = schedules
     .map((schedule) => ({ schedule, place: sortKey(schedule) }))
     .filter((each) => each.place > after)
     .toSorted((a, b) => (a.place < b.place ? -1 : 1));
-  const room = new PageByteBudget();
+  const budget = new PageByteBudget();
   const most = resolvePageLimit(limit === 0 ? undefined : limit);
   const over = rest.findIndex(({ schedule }, index) => {
-    return index === most || !room.take(scheduleBytes(schedule));
+    return index === most || !budget.take(scheduleBytes(schedule));
   });
   const page = over < 0 ? rest : rest.slice(0, over);
   const last = over < 0 ? undefined : page.at(-1);
   return {
-    schedules: page.map(({ schedule }) => scheduleMessage(schedule)),
+    schedules: page.map(({ schedule }) => scheduleToMessage(schedule)),
     next_page_token: last === undefined ? "" : Buffer.from(last.place).toString("base64url"),
   };
 }

@@ -3,7 +3,7 @@ import type { UntypedServiceImplementation } from "@grpc/grpc-js";
 import type { EventsApi } from "../../../engine/events/events-api.ts";
 import {
   scheduleInputFromRequest,
-  scheduleMessage,
+  scheduleToMessage,
   fieldIfSet,
 } from "../messages/convert-messages.ts";
 import type {
@@ -21,7 +21,7 @@ import { unaryHandler } from "./unary.ts";
 export function scheduleServiceHandlers(events: EventsApi): UntypedServiceImplementation {
   return {
     CreateSchedule: unaryHandler(async (request: CreateScheduleRequest) =>
-      scheduleMessage(await events.schedule(scheduleInputFromRequest(request))),
+      scheduleToMessage(await events.schedule(scheduleInputFromRequest(request))),
     ),
     ListSchedules: unaryHandler(async (request: ListSchedulesRequest) => {
       const schedules = await events.listSchedules(fieldIfSet("topic", request.topic).topic);
@@ -29,7 +29,7 @@ export function scheduleServiceHandlers(events: EventsApi): UntypedServiceImplem
     }),
     PauseSchedule: unaryHandler(async (request: PauseScheduleRequest) => {
       const { topic, name, resume } = request;
-      return scheduleMessage(await events.pauseSchedule(topic, name, !resume));
+      return scheduleToMessage(await events.pauseSchedule(topic, name, !resume));
     }),
     RunSchedule: unaryHandler(async (request: RunScheduleRequest): Promise<RunScheduleResponse> => {
       const run = await events.runSchedule(request.topic, request.name);

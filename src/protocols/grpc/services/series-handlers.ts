@@ -18,14 +18,14 @@ import { iterateWhileAllowed } from "../../../engine/auth/while-allowed.ts";
 import { RESULT_CHUNK_ROWS } from "../../../engine/series/statements/local-series.ts";
 import type { SeriesServices } from "../../../engine/series/statements/local-series.ts";
 import { parseQuery } from "../../../influxql/parse.ts";
-import { admitRequest } from "./call-limits.ts";
+import { enforceRequestLimits } from "./call-limits.ts";
 import type { GrpcEngine } from "./grpc-engine.ts";
-import type { LongLivedCalls } from "./long-lived-calls.ts";
+import type { LongLivedCallRegistry } from "./long-lived-calls.ts";
 import {
-  queryEventMessage,
-  streamItemMessage,
+  queryEventToMessage,
+  streamItemToMessage,
   queryFromMessage,
-  startTokenHeader,
+  initialResumeTokenHeader,
 } from "../messages/series-messages.ts";
 import type {
   QuerySeriesRequest,
@@ -48,7 +48,7 @@ interface SeriesDependencies extends SeriesServices {
 /** Returns the time-series handlers, or none if the engine has no time series. */
 export function seriesHandlers(
   engine: GrpcEngine,
-  live: LongLivedCalls,
+  live: LongLivedCallRegistry,
 ): UntypedServiceImplementation {
   const { seriesWrites: writes, queries, seriesWork, seriesAccess: access } = engine;
   if (writes === undefined || queries === undefined) return {};
@@ -66,10 +66,10 @@ export function seriesHandlers(
       unaryHandler((request: WriteSeriesRequest) => write(parts, call, request))(call, callback);
     },
     QuerySeries: (call: QueryCall) => {
-      streamResponses(call, live, (stop) => queryParts(parts, call, stop));
+      streamResponses(call, live, (stop) => queryResponses(parts, call, stop));
     },
     StreamSeries: (call: StreamCall) => {
-      streamResponses(call, live, (stop) => streamParts(parts, call, stop));
+      streamResponses(call, live, (stop) => streamItemResponses(parts, call, stop));
     },
   };
 }
@@ -97,7 +97,7 @@ export async function authenticateSeriesCall(
  */
 async function callerOf({ access }: SeriesDependencies, call: AnyCall): Promise<SeriesCaller> {
   const sender = await authenticateSeriesCall(access, call);
-  if (sender !== "nobody") admitRequest(call.metadata, call.request, { sender });
+  if (sender !== "nobody") enforceRequestLimits(call.metadata, call.request, { sender });
   return sender;
 }
 
@@ -114,7 +114,7 @@ async function write(
   return { message, stored, dropped, unreadable };
 }
 
-async function* queryParts(
+async function* queryResponses(
   parts: SeriesDependencies,
   call: QueryCall,
   signal: AbortSignal,
@@ -133,11 +133,11 @@ async function* queryParts(
     chunkRows: RESULT_CHUNK_ROWS,
     asker: access.queryCallerOf(caller, call.getPeer()),
   });
-  for await (const event of events) yield queryEventMessage(event);
+  for await (const event of events) yield queryEventToMessage(event);
   return undefined;
 }
 
-async function* streamParts(
+async function* streamItemResponses(
   parts: SeriesDependencies,
   call: StreamCall,
   signal: AbortSignal,
@@ -147,8 +147,8 @@ async function* streamParts(
   const empty = { database: "", policy: "", text: "", parameters: {} };
   const { params, ...request } = queryFromMessage(query ?? empty);
   const statements = parseQuery(request.text, params);
-  const place = { database: request.database, client: call.getPeer() };
-  const check = (): void => parts.access.authorizeQuery(caller, statements, place);
+  const scope = { database: request.database, client: call.getPeer() };
+  const check = (): void => parts.access.authorizeQuery(caller, statements, scope);
   check();
   const resumed = token === "" ? {} : { token };
   const opened = parts.streams.open({ ...request, parameters: params, ...resumed });
@@ -158,8 +158,8 @@ async function* streamParts(
   // End the iterator as soon as the client cancels, because the next row may be hours away.
   signal.addEventListener("abort", () => void items.return?.());
   const metadata = new Metadata();
-  metadata.set(startTokenHeader, opened.startToken);
+  metadata.set(initialResumeTokenHeader, opened.startToken);
   call.sendMetadata(metadata);
-  for await (const item of items) yield streamItemMessage(item);
+  for await (const item of items) yield streamItemToMessage(item);
   return undefined;
 }

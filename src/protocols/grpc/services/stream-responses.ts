@@ -4,12 +4,12 @@ import { status } from "@grpc/grpc-js";
 import type { ServerWritableStream } from "@grpc/grpc-js";
 import { toGrpcStatus } from "../messages/grpc-status.ts";
 import { failCall } from "./long-lived-calls.ts";
-import type { LongLivedCalls } from "./long-lived-calls.ts";
+import type { LongLivedCallRegistry } from "./long-lived-calls.ts";
 
 /** Sends the messages that `make` returns until the client or the server ends the call. */
 export function streamResponses<Request>(
   call: ServerWritableStream<Request, object>,
-  live: LongLivedCalls,
+  live: LongLivedCallRegistry,
   make: (stop: AbortSignal) => AsyncIterable<object>,
 ): void {
   const stop = new AbortController();

@@ -22,14 +22,14 @@ import { fieldIfSet } from "../messages/convert-messages.ts";
 import { encodeDelivery, encodeResumeId } from "../messages/encode-delivery.ts";
 import { toGrpcStatus } from "../messages/grpc-status.ts";
 import { failCall } from "./long-lived-calls.ts";
-import type { LongLivedCalls } from "./long-lived-calls.ts";
+import type { LongLivedCallRegistry } from "./long-lived-calls.ts";
 import type { SubscribeRequest } from "../messages/messages.ts";
 
 /** The response header with a UTF-8 warning for the client to log. */
 export const warningHeader = "cronos-warning-bin";
 
 /** The response header that confirms `by_priority`. Older servers assume the order of arrival. */
-export const byPriorityHeader = "cronos-by-priority";
+export const priorityOrderConfirmedHeader = "cronos-by-priority";
 
 /** The number of bytes queued for one client's socket at which delivery pauses. */
 const bufferedBytesMax = 2 * 1024 * 1024;
@@ -42,7 +42,7 @@ type SubscribeCall = ServerDuplexStream<SubscribeRequest, Buffer>;
 /** Serves EventService.Subscribe. */
 export function subscribeHandler(
   events: Pick<EncodedEventsApi, "subscribeEncoded">,
-  live: LongLivedCalls,
+  live: LongLivedCallRegistry,
 ): (call: SubscribeCall) => void {
   return (call) => {
     const subscriber = new CallSubscriber(call, live);
@@ -93,20 +93,20 @@ function tooLargeError(size: number): string {
 /** A subscriber that writes the engine's deliveries to a gRPC call. */
 class CallSubscriber implements EncodedEventSubscriber {
   readonly #call: SubscribeCall;
-  readonly #live: LongLivedCalls;
+  readonly #live: LongLivedCallRegistry;
   readonly #forget: () => void;
   #subscription: EncodedEventSubscription | undefined;
   #bufferedBytes = 0;
   #full = false;
-  #asked = false;
+  #hasRequest = false;
   #wantsRevocations = false;
   #takesByPriority = false;
   /** Whether the client is connect(), which accepts messages of any size. */
-  #takesAll = false;
+  #acceptsAnySize = false;
   /** Whether the subscription has no group and its client wants resume ids. */
   #isResumable = false;
   /** A delivery that arrived before the subscription opened, and must wait for its resume id. */
-  #early: EncodedDelivery | undefined;
+  #earlyDelivery: EncodedDelivery | undefined;
   /**
    * The first delivery above `clientBytesMax`, which may be the reason if the client ends the call.
    */
@@ -115,7 +115,7 @@ class CallSubscriber implements EncodedEventSubscriber {
   /** The deliveries that the client reported as still in progress when it left. */
   #heldIds: readonly string[] | undefined;
 
-  constructor(call: SubscribeCall, live: LongLivedCalls) {
+  constructor(call: SubscribeCall, live: LongLivedCallRegistry) {
     this.#call = call;
     this.#live = live;
     this.#forget = live.add((reason) => {
@@ -133,7 +133,7 @@ class CallSubscriber implements EncodedEventSubscriber {
   }
 
   requested(events: Pick<EncodedEventsApi, "subscribeEncoded">, request: SubscribeRequest): void {
-    if (!this.#asked) {
+    if (!this.#hasRequest) {
       void this.#open(events, request);
       return;
     }
@@ -149,11 +149,11 @@ class CallSubscriber implements EncodedEventSubscriber {
     events: Pick<EncodedEventsApi, "subscribeEncoded">,
     request: SubscribeRequest,
   ): Promise<void> {
-    this.#asked = true;
+    this.#hasRequest = true;
     this.#wantsRevocations = request.handlers > 0;
     this.#takesByPriority = takesByPriority(request);
     this.#isResumable = request.consumer_group === "" && request.resume_id !== undefined;
-    this.#takesAll = request.returns || this.#isResumable;
+    this.#acceptsAnySize = request.returns || this.#isResumable;
     if (this.#live.draining) {
       this.#end(status.UNAVAILABLE, "Server is shutting down");
       return;
@@ -173,7 +173,7 @@ class CallSubscriber implements EncodedEventSubscriber {
 
   /** Handles the client's half-close, which is an error if no request was sent. */
   requestsEnded(): void {
-    if (!this.#asked) this.#end(status.INVALID_ARGUMENT, "Subscribe: no request was sent");
+    if (!this.#hasRequest) this.#end(status.INVALID_ARGUMENT, "Subscribe: no request was sent");
   }
 
   #opened(subscription: EncodedEventSubscription): void {
@@ -181,11 +181,12 @@ class CallSubscriber implements EncodedEventSubscriber {
     const metadata = new Metadata();
     const { warning } = subscription;
     if (warning !== undefined) metadata.set(warningHeader, Buffer.from(warning, "utf8"));
-    if (this.#takesByPriority) metadata.set(byPriorityHeader, "1");
+    if (this.#takesByPriority) metadata.set(priorityOrderConfirmedHeader, "1");
     this.#call.sendMetadata(metadata);
     if (this.#isResumable) {
       this.#call.write(encodeResumeId(subscription.resumeId() ?? ""));
-      if (this.#early !== undefined && this.deliver(this.#early)) subscription.resume();
+      if (this.#earlyDelivery !== undefined && this.deliver(this.#earlyDelivery))
+        subscription.resume();
     }
     // Resume delivery if the send buffer filled up and drained again before subscribe() resolved.
     if (this.#full && this.#bufferedBytes === 0) this.#resume();
@@ -194,12 +195,12 @@ class CallSubscriber implements EncodedEventSubscriber {
   deliver(delivery: EncodedDelivery): boolean {
     if (this.#closed) return false;
     if (this.#isResumable && this.#subscription === undefined) {
-      this.#early = delivery;
+      this.#earlyDelivery = delivery;
       return false;
     }
     const message = this.#messageOf(delivery);
     const size = message.length;
-    const isTooLarge = size > clientBytesMax && !this.#takesAll;
+    const isTooLarge = size > clientBytesMax && !this.#acceptsAnySize;
     if (isTooLarge) this.#tooLarge ??= { deliveryId: delivery.deliveryId, size };
     this.#bufferedBytes += size;
     this.#full = this.#bufferedBytes >= bufferedBytesMax;

@@ -1,7 +1,7 @@
 /** Serves TopicService, which configures, lists, pauses and deletes topics. */
 import type { UntypedServiceImplementation } from "@grpc/grpc-js";
 import type { EventsApi } from "../../../engine/events/events-api.ts";
-import { topicMessage, topicSettingsFromRequest } from "../messages/convert-messages.ts";
+import { topicInfoToMessage, topicSettingsFromRequest } from "../messages/convert-messages.ts";
 import type {
   ConfigureTopicRequest,
   DeleteTopicRequest,
@@ -12,13 +12,15 @@ import { unaryHandler } from "./unary.ts";
 export function topicServiceHandlers(events: EventsApi): UntypedServiceImplementation {
   return {
     ConfigureTopic: unaryHandler(async (request: ConfigureTopicRequest) =>
-      topicMessage(await events.configureTopic(request.topic, topicSettingsFromRequest(request))),
+      topicInfoToMessage(
+        await events.configureTopic(request.topic, topicSettingsFromRequest(request)),
+      ),
     ),
     ListTopics: unaryHandler(async () => ({
-      topics: (await events.listTopics()).map(topicMessage),
+      topics: (await events.listTopics()).map(topicInfoToMessage),
     })),
     PauseTopic: unaryHandler(async (request: PauseTopicRequest) =>
-      topicMessage(await events.pauseTopic(request.topic, !request.resume)),
+      topicInfoToMessage(await events.pauseTopic(request.topic, !request.resume)),
     ),
     DeleteTopic: unaryHandler(async (request: DeleteTopicRequest) => ({
       deleted: await events.deleteTopic(request.topic),

@@ -20,20 +20,20 @@ import type { LibrarySession } from "../../../engine/library/library-session.ts"
 import type { EncodedEventsApi } from "../../../engine/events/encoded-events.ts";
 import { bytesOf } from "../../../engine/keys/zmap-scope.ts";
 import { checkCommitToken } from "../../../models/commits/commit-tokens.ts";
-import { DataArguments } from "../messages/data-arguments.ts";
-import { admitRequest, countPublishedEvents } from "./call-limits.ts";
+import { DataCallArgumentReader } from "../messages/data-arguments.ts";
+import { enforceRequestLimits, countPublishedEvents } from "./call-limits.ts";
 import { findOperation, namespaceOfRequest } from "./data-operations.ts";
 import { decodeDataValue, encodeDataValue } from "../messages/data-values.ts";
 import type { DataValue } from "../messages/data-values.ts";
 import type { DataRequest, DataValueMessage } from "../messages/messages.ts";
 import type { GrpcEngine } from "./grpc-engine.ts";
 import { failCall } from "./long-lived-calls.ts";
-import type { LongLivedCalls } from "./long-lived-calls.ts";
+import type { LongLivedCallRegistry } from "./long-lived-calls.ts";
 import { authenticateCaller } from "./namespace-handlers.ts";
-import { attachTransactionHolder } from "./call-tracking.ts";
-import { TransactionCursors } from "./transaction-documents.ts";
+import { linkCallToSession } from "./call-tracking.ts";
+import { TransactionCursorRegistry } from "./transaction-documents.ts";
 import { runEventOperation } from "./transaction-events.ts";
-import { writeSeries } from "./transaction-series.ts";
+import { writePointsInTransaction } from "./transaction-series.ts";
 
 type TransactCall = ServerDuplexStream<DataRequest, DataValueMessage>;
 
@@ -48,7 +48,7 @@ const unlimited: ReadonlySet<string> = new Set([
 
 export function transactHandler(
   engine: GrpcEngine,
-  live: LongLivedCalls,
+  live: LongLivedCallRegistry,
 ): (call: TransactCall) => void {
   return (call) => {
     if (live.draining) {
@@ -60,8 +60,8 @@ export function transactHandler(
       failCall(call, { code: status.UNIMPLEMENTED, details: "This server has no transactions" });
       return;
     }
-    attachTransactionHolder(call.metadata, conversation);
-    const cursors = new TransactionCursors(conversation);
+    linkCallToSession(call.metadata, conversation);
+    const cursors = new TransactionCursorRegistry(conversation);
     const end = (): void => {
       forget();
       cursors.close();
@@ -90,7 +90,7 @@ export function transactHandler(
 interface Step {
   readonly call: TransactCall;
   readonly conversation: LibrarySession;
-  readonly cursors: TransactionCursors;
+  readonly cursors: TransactionCursorRegistry;
   readonly request: DataRequest;
   readonly topicOfDelivery: EncodedEventsApi["topicOfDelivery"];
 }
@@ -117,7 +117,7 @@ function admit({ call, conversation: { transaction }, request }: Step): void {
   if (unlimited.has(request.operation)) return;
   const events = publishedBy(request);
   try {
-    admitRequest(call.metadata, request, { events, batch: transaction });
+    enforceRequestLimits(call.metadata, request, { events, batch: transaction });
   } catch (error) {
     if (isCronosError(error)) transaction?.end(error);
     throw error;
@@ -137,7 +137,7 @@ async function run(
   account: Account | undefined,
 ): Promise<DataValue | void> {
   const values = request.arguments.map((each) => decodeDataValue(each));
-  const args = new DataArguments(request.operation, values);
+  const args = new DataCallArgumentReader(request.operation, values);
   const namespace = namespaceOfRequest(request, account);
   switch (request.operation) {
     case "begin":
@@ -159,7 +159,7 @@ async function run(
     }
     case "series.write":
       if (account !== undefined) requireAccess(account, beginAccessRequest);
-      return writeSeries(engine, { call, conversation, args });
+      return writePointsInTransaction(engine, { call, conversation, args });
     default:
   }
   if (request.operation.startsWith("events.")) {
@@ -171,7 +171,7 @@ async function run(
       topicOfDelivery,
     });
   }
-  if (TransactionCursors.has(request.operation)) {
+  if (TransactionCursorRegistry.has(request.operation)) {
     return cursors.run({ account, namespace, args, operation: request.operation });
   }
   const operation = findOperation(request.operation);

@@ -13,7 +13,7 @@ import { CronosError } from "../../../base/errors.ts";
 import type { Account } from "../../../engine/auth/users.ts";
 import type { DocumentBatch } from "../../../engine/documents/library/document-source.ts";
 import type { LibrarySession } from "../../../engine/library/library-session.ts";
-import type { DataArguments } from "../messages/data-arguments.ts";
+import type { DataCallArgumentReader } from "../messages/data-arguments.ts";
 import type { DataValue } from "../messages/data-values.ts";
 import { validateBsonArguments, authorizeBucketQuery } from "./bucket-operations.ts";
 
@@ -30,16 +30,16 @@ export interface TransactionRequest {
   readonly account: Account | undefined;
   readonly namespace: string;
   readonly operation: string;
-  readonly args: DataArguments;
+  readonly args: DataCallArgumentReader;
 }
 
-export class TransactionCursors {
-  readonly #conversation: LibrarySession;
+export class TransactionCursorRegistry {
+  readonly #session: LibrarySession;
   readonly #open = new Map<number, Cursor>();
   #last = 0;
 
   constructor(conversation: LibrarySession) {
-    this.#conversation = conversation;
+    this.#session = conversation;
   }
 
   /** Returns whether run() handles the operation. */
@@ -77,7 +77,7 @@ export class TransactionCursors {
       const text = `Transaction has ${CURSORS_MAX} cursors open: exhaust or close one first`;
       throw new CronosError("OVERLOADED", text);
     }
-    const batches = this.#conversation.documentsIn(namespace).read(call);
+    const batches = this.#session.documentsIn(namespace).read(call);
     const cursor = { namespace, bucket: call.bucket, batches };
     const id = ++this.#last;
     this.#open.set(id, cursor);
@@ -86,7 +86,7 @@ export class TransactionCursors {
 
   async #next(id: number, { namespace, batches }: Cursor): Promise<DataValue> {
     // Switch the session back to the cursor's namespace, in which pipelines look up other buckets.
-    this.#conversation.documentsIn(namespace);
+    this.#session.documentsIn(namespace);
     let isLast = true;
     try {
       const { done, value } = await batches.next();

@@ -16,7 +16,7 @@ import type { AnyEventInput, EventSelector } from "../../../engine/events/events
 import { eventErrorNumber } from "../../../models/events/messages/event-error.ts";
 import { EventList } from "../../../models/events/messages/event-list.ts";
 import { decodeEvent } from "../../../models/events/messages/stored-event.ts";
-import type { DataArguments } from "../messages/data-arguments.ts";
+import type { DataCallArgumentReader } from "../messages/data-arguments.ts";
 import type { TransactionRequest } from "./transaction-documents.ts";
 
 export interface EventOperationRequest extends TransactionRequest {
@@ -106,7 +106,7 @@ function decodedEvents(request: Bytes): AnyEventInput[] {
   });
 }
 
-function eventIn(args: DataArguments): AnyEventInput {
+function eventIn(args: DataCallArgumentReader): AnyEventInput {
   const { priority = 0, in: delayMs } = args.options(4, publishOptions);
   const topic = args.text(0);
   const id = args.text(1);
@@ -115,7 +115,7 @@ function eventIn(args: DataArguments): AnyEventInput {
   return delayMs === undefined ? { ...event, at: args.number(2) } : { ...event, in: delayMs };
 }
 
-function selectorIn(args: DataArguments): EventSelector {
+function selectorIn(args: DataCallArgumentReader): EventSelector {
   const { prefix } = args.options(1, selectorOptions);
   const meta = metaIn(args, 2);
   const ids = args.bytesFrom(3).map(String);
@@ -127,7 +127,7 @@ function selectorIn(args: DataArguments): EventSelector {
   };
 }
 
-function metaIn(args: DataArguments, at: number): Record<string, string> {
+function metaIn(args: DataCallArgumentReader, at: number): Record<string, string> {
   const fields = Object.entries(args.bytesByName(at));
   return Object.fromEntries(fields.map(([name, value]) => [name, String(value)]));
 }

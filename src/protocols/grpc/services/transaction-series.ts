@@ -3,7 +3,7 @@ import { must } from "../../../base/assert.ts";
 import { isCronosError } from "../../../base/errors.ts";
 import { bytesOf } from "../../../engine/keys/zmap-scope.ts";
 import type { LibrarySession } from "../../../engine/library/library-session.ts";
-import type { DataArguments } from "../messages/data-arguments.ts";
+import type { DataCallArgumentReader } from "../messages/data-arguments.ts";
 import type { GrpcEngine } from "./grpc-engine.ts";
 import { authenticateSeriesCall } from "./series-handlers.ts";
 import type { SeriesCall } from "./series-handlers.ts";
@@ -11,11 +11,11 @@ import type { SeriesCall } from "./series-handlers.ts";
 interface SeriesStep {
   readonly call: SeriesCall;
   readonly conversation: LibrarySession;
-  readonly args: DataArguments;
+  readonly args: DataCallArgumentReader;
 }
 
 /** Adds points to the transaction, with the same permission checks and limits as WriteSeries. */
-export async function writeSeries(
+export async function writePointsInTransaction(
   engine: GrpcEngine,
   { call, conversation, args }: SeriesStep,
 ): Promise<void> {

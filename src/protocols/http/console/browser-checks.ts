@@ -6,8 +6,8 @@
  *   2. A session cookie authenticates its user only if the page has the server's origin.
  *   3. The request is classified as read-only or read-write.
  *
- * The result is a `BrowserContext`. Requests from other clients have none, and cost only a few
- * header lookups.
+ * The result is a `BrowserRequestContext`. Requests from other clients have none, and cost only a
+ * few header lookups.
  */
 import type { IncomingHttpHeaders } from "node:http";
 import type { FastifyInstance, FastifyReply, FastifyRequest } from "fastify";
@@ -20,10 +20,10 @@ import type { SeriesAccessControl } from "../../../engine/operations/series-acce
 import type { UserStore } from "../../../engine/auth/users.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import { sleep } from "../../../ports/sleep.ts";
-import type { LeaderRoute } from "../../leader-route.ts";
+import type { LeaderConnector } from "../../leader-route.ts";
 import { isOriginAllowed, crossSiteError } from "../cross-origin.ts";
-import { matchesRequestHost, isFromConsole, requestSiteOf } from "./page-site.ts";
-import type { RequestSite } from "./page-site.ts";
+import { matchesRequestHost, isFromConsole, classifyRequestOrigin } from "./page-site.ts";
+import type { RequestOriginKind } from "./page-site.ts";
 import { parseSessionCookies } from "./session-cookie.ts";
 import type { WebSettings } from "./web-settings.ts";
 
@@ -42,8 +42,8 @@ const usualHost = /^(?:localhost|127\.0\.0\.1):\d+$/;
  */
 export const readOnlyHeader = "cronos-read-only";
 
-export interface BrowserContext {
-  readonly site: RequestSite;
+export interface BrowserRequestContext {
+  readonly site: RequestOriginKind;
   readonly login: LoginSession | undefined;
   /** The reason why the request may not write, or undefined if it may. */
   readonly readOnly: string | undefined;
@@ -59,20 +59,20 @@ export interface BrowserCheckDependencies {
   readonly seriesPaths: ReadonlySet<string>;
   readonly corsOrigins: () => readonly string[];
   readonly clock: Clock;
-  readonly leader: LeaderRoute | undefined;
+  readonly leader: LeaderConnector | undefined;
 }
 
-const contexts = new WeakMap<FastifyRequest, BrowserContext>();
+const contexts = new WeakMap<FastifyRequest, BrowserRequestContext>();
 
 /**
  * Returns the result of the browser checks, or undefined if the request does not appear to come
  * from a browser.
  */
-export function browserContextOf(request: FastifyRequest): BrowserContext | undefined {
+export function browserContextOf(request: FastifyRequest): BrowserRequestContext | undefined {
   return contexts.get(request);
 }
 
-export function checkBrowserRequests(
+export function installBrowserRequestChecks(
   server: FastifyInstance,
   parts: BrowserCheckDependencies,
 ): void {
@@ -82,7 +82,7 @@ export function checkBrowserRequests(
     const isSeries = parts.seriesPaths.has(request.routeOptions.url ?? "");
     const isWelcome = isProtected(parts, isSeries) || isOwnHost(headers.host, parts.web);
     if (!isWelcome) return done(hostError(headers.host));
-    const site = requestSiteOf(headers, parts.corsOrigins());
+    const site = classifyRequestOrigin(headers, parts.corsOrigins());
     if (site === "unknown" && headers.cookie === undefined) return done();
     receive({ request, reply, site, isSeries }, parts).then(() => done(), done);
   });
@@ -91,7 +91,7 @@ export function checkBrowserRequests(
 interface IncomingRequest {
   readonly request: FastifyRequest;
   readonly reply: FastifyReply;
-  readonly site: RequestSite;
+  readonly site: RequestOriginKind;
   readonly isSeries: boolean;
 }
 
@@ -126,7 +126,7 @@ async function receive(arrival: IncomingRequest, parts: BrowserCheckDependencies
 function siteOfSession(
   { request: { headers }, site }: IncomingRequest,
   login: LoginSession,
-): RequestSite {
+): RequestOriginKind {
   const { origin, referer } = headers;
   if (headers["sec-fetch-site"] !== undefined) return site;
   if (origin === undefined) {
@@ -139,7 +139,7 @@ function siteOfSession(
 
 function whyReadOnly(
   { method, headers }: FastifyRequest,
-  site: RequestSite,
+  site: RequestOriginKind,
   { web }: BrowserCheckDependencies,
 ): string | undefined {
   if (isConsoleReadOnly(headers, web)) {
@@ -187,12 +187,12 @@ function abortWhenSessionEnds(
   { raw }: FastifyReply,
   { users, clock }: BrowserCheckDependencies,
 ): void {
-  const look = (): void => {
+  const checkSession = (): void => {
     const isOver = raw.headersSent && users?.logins.find(token) === undefined;
     if (isOver) raw.destroy();
-    else if (!raw.destroyed) timer = clock.after(SESSION_CHECK_MS, look);
+    else if (!raw.destroyed) timer = clock.after(SESSION_CHECK_MS, checkSession);
   };
-  let timer = clock.after(SESSION_CHECK_MS, look);
+  let timer = clock.after(SESSION_CHECK_MS, checkSession);
   raw.once("close", () => timer.cancel());
 }
 
@@ -222,6 +222,6 @@ function hostError(host: string | undefined): CronosError {
 }
 
 /** Throws PERMISSION_DENIED if the request may only read. */
-export function rejectIfReadOnly(visit: BrowserContext | undefined): void {
+export function rejectIfReadOnly(visit: BrowserRequestContext | undefined): void {
   if (visit?.readOnly !== undefined) throw new CronosError("PERMISSION_DENIED", visit.readOnly);
 }

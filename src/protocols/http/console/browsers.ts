@@ -3,63 +3,74 @@ import type { IncomingHttpHeaders } from "node:http";
 import { TLSSocket } from "node:tls";
 import type { FastifyInstance, FastifyRequest } from "fastify";
 import { RealDisk } from "../../../ports/real-disk.ts";
-import type { LeaderRoute } from "../../leader-route.ts";
+import type { LeaderConnector } from "../../leader-route.ts";
 import type { InfluxRoute } from "../influx/influx-route.ts";
 import { isWriteRoute } from "../route.ts";
-import type { BrowserInfo, HttpBackend, Route } from "../route.ts";
+import type { SessionRequestInfo, HttpBackend, Route } from "../route.ts";
 import { serveConsole } from "./console-files.ts";
 import { firstForwardedValue } from "./page-site.ts";
 import {
   isConsoleReadOnly,
-  checkBrowserRequests,
+  installBrowserRequestChecks,
   rejectIfReadOnly,
   browserContextOf,
 } from "./browser-checks.ts";
 import type { WebSettings } from "./web-settings.ts";
 
 /** The HTTP listener's options that browser support needs. */
-export interface BrowserOptions {
+export interface BrowserSupportOptions {
   readonly routes: readonly Route[];
   readonly backend: HttpBackend;
   readonly influx?: { readonly routes: readonly InfluxRoute[] };
   readonly web?: WebSettings | undefined;
-  readonly leader?: LeaderRoute | undefined;
+  readonly leader?: LeaderConnector | undefined;
   readonly corsOrigins?: () => readonly string[];
 }
 
-export function serveBrowsers(server: FastifyInstance, options: BrowserOptions): void {
+export function installBrowserSupport(
+  server: FastifyInstance,
+  options: BrowserSupportOptions,
+): void {
   const { backend, influx, web, leader, corsOrigins = () => [] } = options;
   const { users, clock, seriesAccess: series } = backend;
   const guarded = (influx?.routes ?? []).filter(({ isOpen }) => isOpen !== true);
   const seriesPaths = new Set(guarded.map(({ path }) => path.replaceAll(/\{(\w+)\}/g, ":$1")));
-  checkBrowserRequests(server, { web, users, series, seriesPaths, corsOrigins, clock, leader });
+  installBrowserRequestChecks(server, {
+    web,
+    users,
+    series,
+    seriesPaths,
+    corsOrigins,
+    clock,
+    leader,
+  });
   if (web !== undefined) serveConsole(server, web, new RealDisk());
 }
 
 /** Throws PERMISSION_DENIED if a read-only browser request calls a route that writes. */
-export function checkBrowserWrite(route: Route, request: FastifyRequest): void {
-  const visit = browserContextOf(request);
-  if (visit === undefined) return;
+export function rejectReadOnlyBrowserWrite(route: Route, request: FastifyRequest): void {
+  const browserContext = browserContextOf(request);
+  if (browserContext === undefined) return;
   // Joining a group counts as a write, because the new member takes events from other members.
   const joins = route.name === "subscribe" && Object.hasOwn(request.query as object, "group");
-  if (joins || isWriteRoute(route)) rejectIfReadOnly(visit);
+  if (joins || isWriteRoute(route)) rejectIfReadOnly(browserContext);
 }
 
-export function browserInfoOf(
+export function sessionRequestInfoOf(
   request: FastifyRequest,
-  { routes, web }: BrowserOptions,
-): BrowserInfo {
+  { routes, web }: BrowserSupportOptions,
+): SessionRequestInfo {
   const { headers, socket } = request;
-  const visit = browserContextOf(request);
-  const isOfOtherSite = visit?.site === "other";
-  const isPage = (visit !== undefined && !isOfOtherSite) || request.method === "POST";
+  const browserContext = browserContextOf(request);
+  const isCrossSite = browserContext?.site === "other";
+  const isPage = (browserContext !== undefined && !isCrossSite) || request.method === "POST";
   return {
     headers,
     routes,
-    isOfOtherSite,
+    isOfOtherSite: isCrossSite,
     isSecure: isSecure(socket, headers),
     isReadOnly: isPage && isConsoleReadOnly(headers, web),
-    login: visit?.login,
+    login: browserContext?.login,
   };
 }
 

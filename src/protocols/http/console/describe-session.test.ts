@@ -3,10 +3,10 @@ import { test } from "node:test";
 import { BrowserPage } from "../../../../test/support/browser.ts";
 import { startInProcessServer } from "../../../../test/support/in-process-server.ts";
 import { routes } from "../routes.ts";
-import type { ValueOf } from "../schema.ts";
+import type { InferSchemaValue } from "../schema.ts";
 import type { SessionSchema } from "./describe-session.ts";
 
-type Described = ValueOf<typeof SessionSchema>;
+type Described = InferSchemaValue<typeof SessionSchema>;
 
 test("a session reports its user, namespaces and time-series privileges", async (t) => {
   const { http } = await startInProcessServer(t);

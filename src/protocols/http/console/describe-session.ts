@@ -9,39 +9,51 @@ import { homeNamespace } from "../../../engine/auth/namespace-access.ts";
 import { readOnlyAccount } from "../../../engine/auth/read-only.ts";
 import type { Account } from "../../../engine/auth/users.ts";
 import type { HttpBackend, Route } from "../route.ts";
-import { array, boolean, integer, object, oneOf, optional, string } from "../schema.ts";
-import type { ValueOf } from "../schema.ts";
+import {
+  arraySchema,
+  booleanSchema,
+  integerSchema,
+  objectSchema,
+  enumSchema,
+  optionalSchema,
+  stringSchema,
+} from "../schema.ts";
+import type { InferSchemaValue } from "../schema.ts";
 import { allowedOperations, seriesAccessLevels } from "./route-requirements.ts";
 import type { SeriesAccessLevel } from "./route-requirements.ts";
 
 const NAMESPACES_MAX = 200;
 const NAMESPACES_SCANNED_MAX = 10_000;
 
-export const SessionSchema = object(
+export const SessionSchema = objectSchema(
   {
-    user: optional(string({ description: "Absent if a login is required" })),
-    isProtected: boolean({ description: "False: no password is needed" }),
-    readOnly: boolean({ description: "Changes are refused, as with --console read-only" }),
-    version: string(),
-    node: string(),
-    now: integer({ description: "The server's time, Unix ms" }),
-    expiresAt: optional(
-      integer({
+    user: optionalSchema(stringSchema({ description: "Absent if a login is required" })),
+    isProtected: booleanSchema({ description: "False: no password is needed" }),
+    readOnly: booleanSchema({ description: "Changes are refused, as with --console read-only" }),
+    version: stringSchema(),
+    node: stringSchema(),
+    now: integerSchema({ description: "The server's time, Unix ms" }),
+    expiresAt: optionalSchema(
+      integerSchema({
         description: "When the session ends; absent without a session",
       }),
     ),
-    namespace: string({ description: "The requested namespace, or else the user's home" }),
-    namespaces: array(string(), { description: "Namespaces that the user may use; at most 200" }),
-    may: array(string(), {
+    namespace: stringSchema({ description: "The requested namespace, or else the user's home" }),
+    namespaces: arraySchema(stringSchema(), {
+      description: "Namespaces that the user may use; at most 200",
+    }),
+    may: arraySchema(stringSchema(), {
       description:
         "The operationIds that are allowed in the namespace for at least some topic or bucket; " +
         "payloads if those are shown; startTask:cancel and so on for the actions of tasks",
     }),
-    commands: array(string(), {
+    commands: arraySchema(stringSchema(), {
       description:
         "Commands that /api/v1/command allows, in lower case, such as get or acl|setuser",
     }),
-    series: oneOf(seriesAccessLevels, { description: "The highest privilege in any database" }),
+    series: enumSchema(seriesAccessLevels, {
+      description: "The highest privilege in any database",
+    }),
   },
   { title: "Session" },
 );
@@ -58,14 +70,14 @@ export async function describeSession(
   { account: own, namespace = homeNamespace(own?.access), expiresAt, isReadOnly }: SessionUser,
   backend: HttpBackend,
   routes: readonly Route[],
-): Promise<ValueOf<typeof SessionSchema>> {
+): Promise<InferSchemaValue<typeof SessionSchema>> {
   const { users, clock, node = "" } = backend;
   const account = own && isReadOnly ? readOnlyAccount(own) : own;
   const commands = (account && (await backend.commands?.())?.allowed(account, namespace)) ?? [];
   const series = seriesLevel(own, backend);
   const isKnownToSeries = (own && backend.seriesAccess?.principalOf(own)) !== undefined;
   const hasCommands = commands.length > 0;
-  const asker = { account, namespace, series, isReadOnly, isKnownToSeries, hasCommands };
+  const subject = { account, namespace, series, isReadOnly, isKnownToSeries, hasCommands };
   return {
     ...(own && { user: fromBinaryString(own.name) }),
     isProtected: users !== undefined && accountForHeader(users, undefined) === undefined,
@@ -76,7 +88,7 @@ export async function describeSession(
     ...(expiresAt === undefined ? {} : { expiresAt }),
     namespace,
     namespaces: own === undefined ? [] : usableNamespaces(own, backend),
-    may: allowedOperations(asker, routes),
+    may: allowedOperations(subject, routes),
     commands,
     series: isReadOnly && series !== "none" ? readOnlySeriesLevel(own) : series,
   };

@@ -13,16 +13,16 @@ import type { IncomingHttpHeaders } from "node:http";
  * The site that a request comes from. It is "unknown" for clients that are not browsers, and for
  * GET requests from any page over plain HTTP.
  */
-export type RequestSite = "own" | "other" | "unknown";
+export type RequestOriginKind = "own" | "other" | "unknown";
 
 export function isFromConsole(headers: IncomingHttpHeaders): boolean {
   return headers["cronos-console"] !== undefined;
 }
 
-export function requestSiteOf(
+export function classifyRequestOrigin(
   headers: IncomingHttpHeaders,
   corsOrigins: readonly string[],
-): RequestSite {
+): RequestOriginKind {
   const { "sec-fetch-site": told, origin, referer } = headers;
   // The value "none" means that the user typed the URL.
   if (told !== undefined) return told === "same-origin" || told === "none" ? "own" : "other";

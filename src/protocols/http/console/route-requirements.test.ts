@@ -2,10 +2,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { routes } from "../routes.ts";
-import { routeRequirements } from "./route-requirements.ts";
+import { permissionChecksByRoute } from "./route-requirements.ts";
 
 test("every route without an operation has a requirement, and every requirement has a route", () => {
-  const named = [...routeRequirements.keys()].filter((name) => !/^payloads$|:/.test(name));
+  const named = [...permissionChecksByRoute.keys()].filter((name) => !/^payloads$|:/.test(name));
   const others = routes.filter(({ operation }) => operation === undefined);
   assert.deepEqual(named.toSorted(), others.map(({ name }) => name).toSorted());
 });

@@ -29,7 +29,10 @@ import type { Account } from "../../../engine/auth/users.ts";
 import { requiredOperationByTaskAction } from "../../../engine/monitor/bulk-task.ts";
 import { isWriteRoute } from "../route.ts";
 import type { Route } from "../route.ts";
-import { exampleWorkflowTopics, workflowPermissions } from "../workflows/workflow-permissions.ts";
+import {
+  topicsForPermissionProbe,
+  workflowAccessRequests,
+} from "../workflows/workflow-permissions.ts";
 import type { WorkflowAction } from "../workflows/workflow-permissions.ts";
 
 export const seriesAccessLevels = ["none", "read", "write", "admin"] as const;
@@ -106,15 +109,15 @@ function requirementOf({ path }: Route, operation: OperationDefinition): Require
 
 function binding(isUpdate: boolean): Requirement {
   return ({ allows, name, namespace }) => {
-    const places = { topic: { namespace, name }, target: { namespace, bucket: name }, isUpdate };
-    return allows(...bindingAccessRequests(places));
+    const endpoints = { topic: { namespace, name }, target: { namespace, bucket: name }, isUpdate };
+    return allows(...bindingAccessRequests(endpoints));
   };
 }
 
 function onWorkflow(action: WorkflowAction): Requirement {
   return ({ allows, account, namespace }) => {
-    const topics = account === undefined ? [] : exampleWorkflowTopics(account.access);
-    return topics.some((topic) => allows(...workflowPermissions(action, topic, namespace)));
+    const topics = account === undefined ? [] : topicsForPermissionProbe(account.access);
+    return topics.some((topic) => allows(...workflowAccessRequests(action, topic, namespace)));
   };
 }
 
@@ -175,7 +178,7 @@ const table: readonly (readonly [names: string, need: Requirement])[] = [
   ["listLimits", ({ allows }) => allows()],
 ];
 
-export const routeRequirements: ReadonlyMap<string, Requirement> = new Map(
+export const permissionChecksByRoute: ReadonlyMap<string, Requirement> = new Map(
   table.flatMap(([names, need]) => names.split(" ").map((name) => [name, need] as const)),
 );
 
@@ -184,10 +187,10 @@ export const routeRequirements: ReadonlyMap<string, Requirement> = new Map(
  * for at least one topic or bucket.
  */
 export function allowedOperations(
-  asker: PermissionSubject,
+  subject: PermissionSubject,
   routes: readonly Route[],
 ): readonly string[] {
-  const { account, isReadOnly } = asker;
+  const { account, isReadOnly } = subject;
   const allows = (...requests: readonly AccessRequest[]): boolean => {
     return account !== undefined && requests.every((each) => !account.access.denial(each));
   };
@@ -197,8 +200,8 @@ export function allowedOperations(
   const own = routes.flatMap((each): (readonly [string, Requirement])[] => {
     return each.operation === undefined ? [] : [[each.name, requirementOf(each, each.operation)]];
   });
-  return [...routeRequirements, ...own].flatMap(([operation, need]) => {
+  return [...permissionChecksByRoute, ...own].flatMap(([operation, need]) => {
     if (refused.has(operation)) return [];
-    return names.some((name) => need({ ...asker, name, allows })) ? [operation] : [];
+    return names.some((name) => need({ ...subject, name, allows })) ? [operation] : [];
   });
 }

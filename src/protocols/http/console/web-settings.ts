@@ -16,7 +16,7 @@ export interface WebSettings {
 }
 
 /** Removes the path prefix from `url`, if it is present. */
-export function withoutPrefix(url: string, prefix: string): string {
+export function stripUrlPrefix(url: string, prefix: string): string {
   if (prefix === "" || !url.startsWith(prefix)) return url;
   const rest = url.slice(prefix.length);
   if (rest.startsWith("/")) return rest;

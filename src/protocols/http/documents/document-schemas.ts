@@ -1,5 +1,13 @@
 /** The schemas that the document routes share. */
-import { array, boolean, integer, object, oneOf, optional, string } from "../schema.ts";
+import {
+  arraySchema,
+  booleanSchema,
+  integerSchema,
+  objectSchema,
+  enumSchema,
+  optionalSchema,
+  stringSchema,
+} from "../schema.ts";
 import type { JsonSchema, Schema } from "../schema.ts";
 
 /**
@@ -10,11 +18,11 @@ export function extendedJsonSchema<Body = Buffer>(json: JsonSchema): Schema<Body
   return { json, checked: {} };
 }
 
-export const bucketNameSchema = string({ description: "Name of the bucket", minLength: 1 });
-export const bucketParams = object({ bucket: bucketNameSchema });
-export const documentParams = object({
+export const bucketNameSchema = stringSchema({ description: "Name of the bucket", minLength: 1 });
+export const bucketParamsSchema = objectSchema({ bucket: bucketNameSchema });
+export const documentParamsSchema = objectSchema({
   bucket: bucketNameSchema,
-  id: string({
+  id: stringSchema({
     description:
       "The _id: 24 hexadecimal digits are an ObjectId, digits a number, and other text a string. " +
       'Text in quotes is always a string: "5"',
@@ -30,9 +38,9 @@ export const documentJsonSchema: JsonSchema = {
 };
 export const DocumentSchema: Schema<object> = { json: documentJsonSchema };
 
-export const jsonStyleFields = {
-  json: optional(
-    oneOf(["relaxed", "canonical"], {
+export const jsonStyleFieldSchemas = {
+  json: optionalSchema(
+    enumSchema(["relaxed", "canonical"], {
       description: "Format of values in the response: canonical preserves number types",
       default: "relaxed",
     }),
@@ -44,44 +52,50 @@ export function jsonStyleOf(query: { readonly json?: string }): { readonly isCan
   return { isCanonical: query.json === "canonical" };
 }
 
-const jsonObject = (description: string): Schema<string> => string({ description });
+const jsonObject = (description: string): Schema<string> => stringSchema({ description });
 
-export const queryOptionFields = {
-  collation: optional(jsonObject("How strings are compared, as in MongoDB")),
-  hint: optional(string({ description: "Name or key of the index to use" })),
-  maxTimeMs: optional(integer({ description: "Time limit of the query", minimum: 0 })),
+export const queryOptionFieldSchemas = {
+  collation: optionalSchema(jsonObject("How strings are compared, as in MongoDB")),
+  hint: optionalSchema(stringSchema({ description: "Name or key of the index to use" })),
+  maxTimeMs: optionalSchema(integerSchema({ description: "Time limit of the query", minimum: 0 })),
 };
 
-export const filterFields = {
-  filter: optional(jsonObject('Which documents, such as {"age": {"$gt": 5}}; default: all')),
-  ...queryOptionFields,
+export const filterFieldSchemas = {
+  filter: optionalSchema(jsonObject('Which documents, such as {"age": {"$gt": 5}}; default: all')),
+  ...queryOptionFieldSchemas,
 };
 
 const pageFields = {
-  pageSize: optional(
-    integer({ description: "Page size, in documents", minimum: 1, maximum: 10_000 }),
+  pageSize: optionalSchema(
+    integerSchema({ description: "Page size, in documents", minimum: 1, maximum: 10_000 }),
   ),
-  after: optional(string({ description: "Page token: the next value of the previous page" })),
+  after: optionalSchema(
+    stringSchema({ description: "Page token: the next value of the previous page" }),
+  ),
 };
 
-export const findFields = {
-  ...filterFields,
-  sort: optional(jsonObject('Order, such as {"age": -1}')),
-  projection: optional(jsonObject('Fields to return, such as {"name": 1}')),
-  skip: optional(integer({ description: "Number of documents to skip", minimum: 0 })),
-  limit: optional(integer({ description: "Maximum number of documents; 0: no limit", minimum: 0 })),
+export const findQueryFieldSchemas = {
+  ...filterFieldSchemas,
+  sort: optionalSchema(jsonObject('Order, such as {"age": -1}')),
+  projection: optionalSchema(jsonObject('Fields to return, such as {"name": 1}')),
+  skip: optionalSchema(integerSchema({ description: "Number of documents to skip", minimum: 0 })),
+  limit: optionalSchema(
+    integerSchema({ description: "Maximum number of documents; 0: no limit", minimum: 0 }),
+  ),
   ...pageFields,
 };
 
-export const formatFields = {
-  ...jsonStyleFields,
-  format: optional(
-    oneOf(["json", "ndjson"], { description: "Default: as the Accept header says, else json" }),
+export const outputFormatFieldSchemas = {
+  ...jsonStyleFieldSchemas,
+  format: optionalSchema(
+    enumSchema(["json", "ndjson"], {
+      description: "Default: as the Accept header says, else json",
+    }),
   ),
 };
 
 /** The fields that are JSON objects in a body and JSON-encoded strings in a URL. */
-export const jsonFieldNames: ReadonlySet<string> = new Set(
+export const jsonValuedFieldNames: ReadonlySet<string> = new Set(
   "filter sort projection collation let hint pipeline key partialFilter validator".split(" "),
 );
 
@@ -96,10 +110,13 @@ const bodyForms: Readonly<Record<string, JsonSchema>> = {
 };
 
 /** Converts the schemas of query parameters into the schema of a body with the same fields. */
-export function toBodySchema(fields: Readonly<Record<string, Schema<unknown>>>, title: string) {
+export function queryFieldsToBodySchema(
+  fields: Readonly<Record<string, Schema<unknown>>>,
+  title: string,
+) {
   const properties = Object.entries(fields).map(([name, { json }]) => {
     const { description = "" } = json;
-    const form = bodyForms[name] ?? (jsonFieldNames.has(name) ? anyObject : undefined);
+    const form = bodyForms[name] ?? (jsonValuedFieldNames.has(name) ? anyObject : undefined);
     return [name, form === undefined ? json : { ...form, description }] as const;
   });
   const required = Object.entries(fields).flatMap(([name, each]) => {
@@ -115,35 +132,40 @@ export function toBodySchema(fields: Readonly<Record<string, Schema<unknown>>>, 
 }
 
 /** A body that is one document. */
-export const DocumentBody = extendedJsonSchema(documentJsonSchema);
+export const DocumentBodySchema = extendedJsonSchema(documentJsonSchema);
 
-export const insertResultFields = {
-  inserted: integer(),
-  failed: integer({ description: "Documents that were refused" }),
-  errors: array(object({ index: integer(), code: string(), message: string() }), {
-    description: "The reasons, for up to 1000 of them; index counts from 0",
-  }),
+export const insertResultFieldSchemas = {
+  inserted: integerSchema(),
+  failed: integerSchema({ description: "Documents that were refused" }),
+  errors: arraySchema(
+    objectSchema({ index: integerSchema(), code: stringSchema(), message: stringSchema() }),
+    {
+      description: "The reasons, for up to 1000 of them; index counts from 0",
+    },
+  ),
 };
 
-export const UpdateResultSchema = object({
-  matched: integer(),
-  modified: integer(),
-  upsertedId: optional({ json: { description: "The _id of a document that was inserted" } }),
+export const UpdateResultSchema = objectSchema({
+  matched: integerSchema(),
+  modified: integerSchema(),
+  upsertedId: optionalSchema({ json: { description: "The _id of a document that was inserted" } }),
 });
 
-export const IndexStateSchema = object(
+export const IndexStateSchema = objectSchema(
   {
-    name: string(),
+    name: stringSchema(),
     key: { json: { type: "object", description: "Fields in their order, 1 or -1 each" } },
-    state: oneOf(["building", "ready", "failed"]),
+    state: enumSchema(["building", "ready", "failed"]),
     progress: { json: { type: "number", description: "Progress of a build, from 0 to 1" } },
-    unique: boolean(),
-    sparse: boolean(),
-    hidden: boolean(),
-    partialFilter: optional({ json: { type: "object" } }),
-    expireAfterSeconds: optional(integer()),
-    collation: optional({ json: { type: "object" } }),
-    error: optional(string({ description: "Why the build failed, or a duplicate that it found" })),
+    unique: booleanSchema(),
+    sparse: booleanSchema(),
+    hidden: booleanSchema(),
+    partialFilter: optionalSchema({ json: { type: "object" } }),
+    expireAfterSeconds: optionalSchema(integerSchema()),
+    collation: optionalSchema({ json: { type: "object" } }),
+    error: optionalSchema(
+      stringSchema({ description: "Why the build failed, or a duplicate that it found" }),
+    ),
   },
   { title: "Index" },
 );

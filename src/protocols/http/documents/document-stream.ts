@@ -12,7 +12,7 @@ import type { DocumentCursor } from "../../../engine/documents/documents-api.ts"
 import { toHttpError } from "../http-errors.ts";
 import type { RouteResult } from "../route.ts";
 import { jsonContentType } from "./document-response.ts";
-import type { ScopedDocuments } from "./http-documents.ts";
+import type { CallerDocumentAccess } from "./http-documents.ts";
 
 export const ndjsonContentType = "application/x-ndjson";
 
@@ -30,13 +30,13 @@ export interface DocumentFormat {
  * that an invalid query gets an error response instead of a broken stream.
  */
 export async function streamDocuments(
-  place: ScopedDocuments,
+  scope: CallerDocumentAccess,
   found: DocumentCursor,
   form: DocumentFormat,
 ): Promise<RouteResult> {
-  const cursor = place.documents.yieldingCursor(place.context, found);
+  const cursor = scope.documents.yieldingCursor(scope.context, found);
   const next = async (): Promise<readonly Buffer[]> => {
-    return place.settled(cursor.next(STEP_DOCUMENTS, STEP_BYTES));
+    return scope.settled(cursor.next(STEP_DOCUMENTS, STEP_BYTES));
   };
   let first: readonly Buffer[];
   try {

@@ -14,9 +14,9 @@ import type { Session } from "../../../engine/sessions/session.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { Random } from "../../../ports/random.ts";
 import type { Caller } from "./caller.ts";
-import { PageCursors } from "./page-cursors.ts";
+import { PageCursorRegistry } from "./page-cursors.ts";
 
-export interface HttpDocumentsDependencies {
+export interface HttpDocumentServiceDependencies {
   readonly engine: {
     readonly documents: DocumentService;
     readonly documentBindings?: TopicToBucketBindingManager;
@@ -27,24 +27,26 @@ export interface HttpDocumentsDependencies {
 }
 
 /** The document service and the page cursors that all requests of a server share. */
-export class HttpDocuments {
-  readonly cursors: PageCursors;
-  readonly #parts: HttpDocumentsDependencies;
+export class HttpDocumentService {
+  readonly cursors: PageCursorRegistry;
+  readonly #parts: HttpDocumentServiceDependencies;
 
-  constructor(parts: HttpDocumentsDependencies) {
+  constructor(parts: HttpDocumentServiceDependencies) {
     this.#parts = parts;
-    this.cursors = new PageCursors(parts);
+    this.cursors = new PageCursorRegistry(parts);
   }
 
   /** Throws NOT_FOUND if the namespace does not exist. */
-  open(caller: Caller = { account: undefined, namespace: globalNamespace.name }): ScopedDocuments {
+  open(
+    caller: Caller = { account: undefined, namespace: globalNamespace.name },
+  ): CallerDocumentAccess {
     const { engine, clock } = this.#parts;
     const { documents } = engine;
     const session = engine.openSession();
     session.owner = "A request over HTTP";
     session.useNamespace(caller.namespace);
     const { context } = session;
-    return new ScopedDocuments({ documents, clock, context, caller, cursors: this.cursors });
+    return new CallerDocumentAccess({ documents, clock, context, caller, cursors: this.cursors });
   }
 
   /** The bindings from topics to buckets, or undefined if the engine does not support them. */
@@ -57,22 +59,22 @@ export class HttpDocuments {
   }
 }
 
-export interface ScopedDocumentsDependencies {
+export interface CallerDocumentAccessDependencies {
   readonly documents: DocumentService;
   readonly clock: Clock;
   readonly context: SessionCallContext;
   readonly caller: Caller;
-  readonly cursors: PageCursors;
+  readonly cursors: PageCursorRegistry;
 }
 
-export class ScopedDocuments {
+export class CallerDocumentAccess {
   readonly documents: DocumentService;
   readonly context: SessionCallContext;
   readonly clock: Clock;
   readonly caller: Caller;
-  readonly cursors: PageCursors;
+  readonly cursors: PageCursorRegistry;
 
-  constructor({ documents, context, clock, caller, cursors }: ScopedDocumentsDependencies) {
+  constructor({ documents, context, clock, caller, cursors }: CallerDocumentAccessDependencies) {
     this.documents = documents;
     this.context = context;
     this.clock = clock;
@@ -108,10 +110,10 @@ export class ScopedDocuments {
  * Opens the documents for the request's caller. Throws NOT_FOUND if the server has no document
  * service.
  */
-export function openScopedDocuments(backend: {
-  readonly documents?: HttpDocuments;
+export function openCallerDocumentAccess(backend: {
+  readonly documents?: HttpDocumentService;
   readonly caller?: Caller;
-}): ScopedDocuments {
+}): CallerDocumentAccess {
   if (backend.documents === undefined) {
     throw new CronosError("NOT_FOUND", "This server has no documents");
   }
@@ -120,7 +122,7 @@ export function openScopedDocuments(backend: {
 
 /** Throws NOT_FOUND if the server does not support bindings to buckets. */
 export function requireDocumentBindings(backend: {
-  readonly documents?: HttpDocuments;
+  readonly documents?: HttpDocumentService;
 }): TopicToBucketBindingManager {
   const bindings = backend.documents?.bindings;
   if (bindings !== undefined) return bindings;

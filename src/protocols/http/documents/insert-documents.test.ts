@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { Readable } from "node:stream";
 import { test } from "node:test";
 import { serveHttpDocuments } from "../../../../test/support/http-documents.ts";
-import { insertLines } from "./insert-documents.ts";
+import { insertFromNdjson } from "./insert-documents.ts";
 
 test("lines are inserted independently, and invalid lines are reported", async () => {
   const { ask, close } = await serveHttpDocuments();
@@ -22,7 +22,7 @@ test("lines are inserted independently, and invalid lines are reported", async (
   await close();
 });
 
-test("insertLines() reads no further than it has inserted", async () => {
+test("insertFromNdjson() reads no further than it has inserted", async () => {
   const { documents, close } = await serveHttpDocuments();
   const place = documents.open();
   const count = 30_000;
@@ -41,7 +41,10 @@ test("insertLines() reads no further than it has inserted", async () => {
     })(),
   );
   place.documents.createBucket(place.context, bucket);
-  const { inserted, failed } = await insertLines(place, bucket, { body: lines, count: () => 0 });
+  const { inserted, failed } = await insertFromNdjson(place, bucket, {
+    body: lines,
+    count: () => 0,
+  });
   assert.deepEqual([inserted, failed], [count, 0]);
   assert.ok(aheadMax <= 3000, String(aheadMax));
   await close();

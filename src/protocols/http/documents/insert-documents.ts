@@ -12,7 +12,7 @@ import { parseExtendedDocument } from "../../../bson/extended-json.ts";
 import type { BsonValue } from "../../../bson/types.ts";
 import { encodeDocument } from "../../../bson/write.ts";
 import { sleep } from "../../../ports/sleep.ts";
-import type { ScopedDocuments } from "./http-documents.ts";
+import type { CallerDocumentAccess } from "./http-documents.ts";
 import { findArrayItems } from "./json-items.ts";
 import type { JsonItemRange } from "./json-items.ts";
 import { readLines } from "./json-lines.ts";
@@ -31,7 +31,7 @@ export interface DocumentInsertError {
   readonly message: string;
 }
 
-export interface InsertedDocuments {
+export interface BulkInsertSummary {
   readonly inserted: number;
   readonly failed: number;
   readonly errors: readonly DocumentInsertError[];
@@ -39,13 +39,13 @@ export interface InsertedDocuments {
 
 /** Inserts a body that is a single document and returns its _id. Throws if the insert fails. */
 export async function insertOne(
-  place: ScopedDocuments,
+  scope: CallerDocumentAccess,
   bucket: string,
   body: Buffer,
 ): Promise<BsonValue> {
   const documents = [encodeDocument(parseExtendedDocument(decodeUserText(body, "Body"), inBody))];
   const request = { bucket, documents, isAtomic: true };
-  const { ids } = await place.writeDurably(() => place.documents.insert(place.context, request));
+  const { ids } = await scope.writeDurably(() => scope.documents.insert(scope.context, request));
   return ids[0] ?? null;
 }
 
@@ -56,15 +56,15 @@ const inBody = { what: "Body" } as const;
  * inserted if any item is not a JSON object. The ids are in array order, with null for rejected
  * documents.
  */
-export async function insertArray(
-  place: ScopedDocuments,
+export async function insertFromJsonArray(
+  scope: CallerDocumentAccess,
   bucket: string,
   body: Buffer,
-): Promise<(InsertedDocuments & { readonly ids: readonly BsonValue[] }) | undefined> {
+): Promise<(BulkInsertSummary & { readonly ids: readonly BsonValue[] }) | undefined> {
   if (!isUtf8(body)) decodeUserText(body, "Body");
   const items = findArrayItems(body);
   if (items === undefined) return undefined;
-  const inserting = new BatchInserter(place, bucket);
+  const inserting = new BatchInserter(scope, bucket);
   const documents: Buffer[] = [];
   for (const [index, { start, end }] of items.entries()) {
     documents.push(parseItem(body, { start, end }, `Body, item ${index + 1},`));
@@ -96,23 +96,23 @@ function parseItem(body: Buffer, { start, end }: JsonItemRange, what: string): B
   }
 }
 
-export interface StreamedLines {
+export interface NdjsonRequestBody {
   readonly body: Readable;
   /** Counts bytes against the rate limit, and returns how many ms to wait before reading more. */
   count(bytes: number): number;
 }
 
 /** Inserts a document for each line that is not blank. */
-export async function insertLines(
-  place: ScopedDocuments,
+export async function insertFromNdjson(
+  scope: CallerDocumentAccess,
   bucket: string,
-  { body, count }: StreamedLines,
-): Promise<InsertedDocuments> {
-  const inserting = new BatchInserter(place, bucket);
+  { body, count }: NdjsonRequestBody,
+): Promise<BulkInsertSummary> {
+  const inserting = new BatchInserter(scope, bucket);
   let line = 0;
   for await (const given of readLines(body)) {
     const waitMs = count(given.length + 1);
-    if (waitMs > 0) await sleep(place.clock, waitMs);
+    if (waitMs > 0) await sleep(scope.clock, waitMs);
     const bytes = ++line === 1 ? normalizeToUtf8(given) : given;
     let document: Buffer;
     try {
@@ -131,7 +131,7 @@ export async function insertLines(
 /** Collects documents and inserts them in steps. */
 class BatchInserter {
   onInserted: ((index: number, id: BsonValue) => void) | undefined;
-  readonly #scope: ScopedDocuments;
+  readonly #scope: CallerDocumentAccess;
   readonly #bucket: string;
   readonly #errors: DocumentInsertError[] = [];
   #documents: Buffer[] = [];
@@ -143,8 +143,8 @@ class BatchInserter {
   /** The number of bytes read since the last yield to the event loop. */
   #bytes = 0;
 
-  constructor(place: ScopedDocuments, bucket: string) {
-    this.#scope = place;
+  constructor(scope: CallerDocumentAccess, bucket: string) {
+    this.#scope = scope;
     this.#bucket = bucket;
   }
 
@@ -169,7 +169,7 @@ class BatchInserter {
     await new Promise<void>((resolve) => this.#scope.clock.soon(resolve));
   }
 
-  async end(): Promise<InsertedDocuments> {
+  async end(): Promise<BulkInsertSummary> {
     await this.#insert().catch(this.#fail);
     await this.#scope.context.settled()?.catch(this.#fail);
     const errors = this.#errors.toSorted((a, b) => a.index - b.index);

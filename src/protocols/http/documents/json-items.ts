@@ -2,7 +2,7 @@
  * Finds the boundaries of the items of a JSON array without parsing them, so that a large array can
  * be parsed item by item while other requests are served.
  */
-import { endOfString } from "../influx/json-parts.ts";
+import { findJsonStringEnd } from "../influx/json-parts.ts";
 
 /** The byte range of an array item. `end` is exclusive. */
 export interface JsonItemRange {
@@ -29,7 +29,7 @@ export function findArrayItems(json: Buffer): readonly JsonItemRange[] | undefin
   for (; at < json.length && depth > 0; at++) {
     switch (json[at]) {
       case marks.quote:
-        at = endOfString(json, at);
+        at = findJsonStringEnd(json, at);
         break;
       case marks.openBracket:
       case marks.openBrace:

@@ -43,7 +43,7 @@ export interface DocumentPage {
   readonly next: string | undefined;
 }
 
-export class PageCursors {
+export class PageCursorRegistry {
   readonly #random: Random;
   readonly #held: CursorRegistry<string, PagedQuery>;
 
@@ -57,12 +57,12 @@ export class PageCursors {
   }
 
   /** Continues a query of the same user, namespace and bucket. */
-  take(name: string, place: CursorOwner, bucket: string): PagedQuery {
+  take(name: string, owner: CursorOwner, bucket: string): PagedQuery {
     const held = this.#held.get(name);
     const isOwn =
       held?.bucket === bucket &&
-      held.place.caller.namespace === place.caller.namespace &&
-      held.place.caller.account === place.caller.account;
+      held.place.caller.namespace === owner.caller.namespace &&
+      held.place.caller.account === owner.caller.account;
     if (held === undefined || !isOwn) {
       if (!/^[\w-]{20}$/.test(name))
         throw invalidFieldError("after", name, "a page token from next");
@@ -80,9 +80,9 @@ export class PageCursors {
     try {
       const documents = [...ahead];
       let bytes = ahead.reduce((sum, { length }) => sum + length, 0);
-      const hasRoom = (): boolean => documents.length < 2 || bytes < PAGE_BYTES_MAX;
+      const hasCapacity = (): boolean => documents.length < 2 || bytes < PAGE_BYTES_MAX;
       // Read one extra document to find out whether there is a next page.
-      while (!cursor.isExhausted && documents.length <= pageSize && hasRoom()) {
+      while (!cursor.isExhausted && documents.length <= pageSize && hasCapacity()) {
         const count = pageSize + 1 - documents.length;
         for (const document of await cursor.next(count, Math.max(1, PAGE_BYTES_MAX - bytes))) {
           documents.push(document);

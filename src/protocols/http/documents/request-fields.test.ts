@@ -1,11 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { RequestFields } from "./request-fields.ts";
+import { RequestFieldReader } from "./request-fields.ts";
 
 const names = ["filter", "limit", "hint", "multi", "list"];
-const bodyOf = (text: string): RequestFields => RequestFields.fromBody(Buffer.from(text), names);
+const bodyOf = (text: string): RequestFieldReader =>
+  RequestFieldReader.fromBody(Buffer.from(text), names);
 
-test("RequestFields returns typed values from a body", () => {
+test("RequestFieldReader returns typed values from a body", () => {
   const fields = bodyOf('{"filter":{"a":1},"limit":5.0,"hint":"a_1","multi":true,"list":[1]}');
   assert.deepEqual(fields.document("filter"), new Map([["a", 1]]));
   assert.equal(fields.count("limit"), 5);
@@ -15,8 +16,8 @@ test("RequestFields returns typed values from a body", () => {
   assert.equal(bodyOf("").count("limit"), undefined);
 });
 
-test("RequestFields names the field, the value and what was expected", () => {
-  const cases: readonly (readonly [string, (fields: RequestFields) => unknown, RegExp])[] = [
+test("RequestFieldReader names the field, the value and what was expected", () => {
+  const cases: readonly (readonly [string, (fields: RequestFieldReader) => unknown, RegExp])[] = [
     ['{"filter":5}', (fields) => fields.document("filter"), /^Invalid body\.filter 5: expected/],
     ['{"limit":-1}', (fields) => fields.count("limit"), /body\.limit -1: expected a whole/],
     ['{"limit":"5"}', (fields) => fields.count("limit"), /body\.limit "5": expected a whole/],
@@ -36,9 +37,9 @@ test("RequestFields names the field, the value and what was expected", () => {
   assert.throws(() => bodyOf("[]"), /Body must be an object/);
 });
 
-test("RequestFields parses JSON in a URL and leaves plain strings unchanged", () => {
+test("RequestFieldReader parses JSON in a URL and leaves plain strings unchanged", () => {
   const json = new Set(["filter", "hint"]);
-  const fields = RequestFields.fromQuery({ filter: '{"a":5.0}', hint: "a_1", limit: 5 }, json);
+  const fields = RequestFieldReader.fromQuery({ filter: '{"a":5.0}', hint: "a_1", limit: 5 }, json);
   assert.equal(fields.document("filter")?.size, 1);
   assert.equal(fields.text("hint"), "a_1");
   assert.equal(fields.count("limit"), 5);

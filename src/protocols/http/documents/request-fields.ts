@@ -27,12 +27,12 @@ const examples: Readonly<Record<string, string>> = {
   arrayFilters: '[{"item.age": 5}]',
 };
 
-export class RequestFields {
+export class RequestFieldReader {
   readonly #location: string;
   readonly #fields: ReadonlyMap<string, BsonValue>;
 
-  constructor(place: string, fields: ReadonlyMap<string, BsonValue>) {
-    this.#location = place;
+  constructor(location: string, fields: ReadonlyMap<string, BsonValue>) {
+    this.#location = location;
     this.#fields = fields;
   }
 
@@ -40,26 +40,26 @@ export class RequestFields {
    * Reads the query parameters of a URL. A parameter named in `json` is parsed as extended JSON if
    * it starts with a brace or bracket.
    */
-  static fromQuery(query: object, json: ReadonlySet<string>): RequestFields {
+  static fromQuery(query: object, json: ReadonlySet<string>): RequestFieldReader {
     const fields = new Map<string, BsonValue>();
     for (const [name, value] of Object.entries(query) as [string, BsonValue][]) {
       const isJson = json.has(name) && typeof value === "string" && /^\s*[{[]/.test(value);
       const what = `query.${name}`;
       fields.set(name, isJson ? parseExtendedJson(value, { what, isQuery: true }) : value);
     }
-    return new RequestFields("query", fields);
+    return new RequestFieldReader("query", fields);
   }
 
   /** Parses a body, and rejects fields that are not in `known`. An empty body has no fields. */
-  static fromBody(body: Buffer, known: readonly string[]): RequestFields {
-    if (body.length === 0) return new RequestFields("body", new Map());
+  static fromBody(body: Buffer, known: readonly string[]): RequestFieldReader {
+    if (body.length === 0) return new RequestFieldReader("body", new Map());
     const text = decodeUserText(body, "Body");
     const fields = parseExtendedDocument(text, { what: "Body", isQuery: true });
     for (const name of fields.keys()) {
       if (!known.includes(name))
         throw invalidFieldError(`body.${name}`, undefined, describeValidNames(name, known));
     }
-    return new RequestFields("body", fields);
+    return new RequestFieldReader("body", fields);
   }
 
   has(name: string): boolean {

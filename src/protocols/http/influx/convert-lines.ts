@@ -1,7 +1,7 @@
 /** Converts bodies in other formats to line protocol, yielding to the event loop regularly. */
 import type { CancelSignal } from "../../../base/cancellation.ts";
 import { CronosError } from "../../../base/errors.ts";
-import { monotonicTime, onNextTick } from "../../../ports/machine-time.ts";
+import { monotonicTime, runOnNextLoopTick } from "../../../ports/machine-time.ts";
 
 /** The maximum size of a request's line protocol after decompression or conversion. */
 export const LINE_PROTOCOL_BYTES_MAX = 100_000_000;
@@ -29,7 +29,7 @@ export async function forEachTimeSliced<T>(
   for (const item of steps) {
     if (item !== undefined) take(item);
     if (monotonicTime() - began < TIME_SLICE_MS) continue;
-    await new Promise<void>((resolve) => onNextTick(resolve));
+    await new Promise<void>((resolve) => runOnNextLoopTick(resolve));
     if (signal?.aborted === true) throw new CronosError("CLOSED", "The client has disconnected");
     began = monotonicTime();
   }

@@ -6,9 +6,9 @@ import { Readable } from "node:stream";
 import type { QueryResultItem, ResultSeries } from "../../../engine/series/results/query-result.ts";
 import type { Statement } from "../../../influxql/ast.ts";
 import { formatDuration } from "../../../influxql/duration.ts";
-import { cellJson, goJsonString } from "./encode-json.ts";
+import { encodeCellJson, quoteJsonStringLikeGo } from "./encode-json.ts";
 import type { InfluxResponse, InfluxBackend, InfluxRequest, InfluxRoute } from "./influx-route.ts";
-import { influxError } from "./influx-route.ts";
+import { influxErrorResponse } from "./influx-route.ts";
 
 const showStats: Statement = { kind: "show stats", module: "" };
 /** The default number of seconds for which /debug/requests counts requests. */
@@ -21,8 +21,10 @@ const vars: InfluxRoute = {
   async handle(request, backend) {
     authorize(request, backend);
     const { signal } = request;
-    const asked = { text: "SHOW STATS", database: "", policy: "", isReadOnly: true, signal };
-    return variables(backend.queries.run({ ...asked, statements: [showStats], chunkRows: 1000 }));
+    const requested = { text: "SHOW STATS", database: "", policy: "", isReadOnly: true, signal };
+    return variables(
+      backend.queries.run({ ...requested, statements: [showStats], chunkRows: 1000 }),
+    );
   },
 };
 
@@ -33,12 +35,15 @@ const requests: InfluxRoute = {
     authorize(request, backend);
     const text = request.query.get("seconds") ?? "";
     if (!/^[+-]?\d*$/.test(text)) {
-      return influxError(400, `strconv.ParseInt: parsing ${JSON.stringify(text)}: invalid syntax`);
+      return influxErrorResponse(
+        400,
+        `strconv.ParseInt: parsing ${JSON.stringify(text)}: invalid syntax`,
+      );
     }
     const seconds = text === "" ? WATCHED_S : Number(text);
     if (seconds > WATCHED_S_MAX) {
-      const asked = formatDuration(BigInt(seconds) * 1_000_000_000n);
-      return influxError(400, `exceeded maximum interval time: ${asked} > 6h`);
+      const requested = formatDuration(BigInt(seconds) * 1_000_000_000n);
+      return influxErrorResponse(400, `exceeded maximum interval time: ${requested} > 6h`);
     }
     const closing = new AbortController();
     request.signal.addEventListener("abort", () => closing.abort());
@@ -65,7 +70,7 @@ async function* requestCountsJson(
 ): AsyncGenerator<string> {
   const senders = await tracker.watch(seconds * 1000, signal);
   const lines = Array.from(senders, ([sender, counts]) => {
-    return `${goJsonString(sender)}: ${JSON.stringify(counts)}`;
+    return `${quoteJsonStringLikeGo(sender)}: ${JSON.stringify(counts)}`;
   });
   yield `{\n${lines.join(",\n")}\n}\n`;
 }
@@ -82,11 +87,13 @@ async function variables(events: AsyncIterable<QueryResultItem>): Promise<Influx
 /** Formats one series as a JSON member: "database:db": {"name": …, "tags": …, "values": …}. */
 function variable({ name, tags, columns, rows }: ResultSeries): string {
   const key = [name, ...tags.map(([, value]) => value)].join(":");
-  const tagTexts = tags.map(([tag, value]) => `${goJsonString(tag)}:${goJsonString(value)}`);
+  const tagTexts = tags.map(
+    ([tag, value]) => `${quoteJsonStringLikeGo(tag)}:${quoteJsonStringLikeGo(value)}`,
+  );
   const [row = []] = rows;
   const values = columns.map(
-    (column, at) => `${goJsonString(column)}:${cellJson(row[at] ?? null)}`,
+    (column, at) => `${quoteJsonStringLikeGo(column)}:${encodeCellJson(row[at] ?? null)}`,
   );
   const content = `"tags":{${tagTexts.join(",")}},"values":{${values.join(",")}}`;
-  return `${goJsonString(key)}: {"name":${goJsonString(name)},${content}}`;
+  return `${quoteJsonStringLikeGo(key)}: {"name":${quoteJsonStringLikeGo(name)},${content}}`;
 }

@@ -17,7 +17,7 @@ export async function* encodeCsv(
   for await (const event of events) {
     if (event.kind === "end") {
       if (event.error === undefined) continue;
-      yield `${header === "" ? "" : "\n"}${csvError(event.error)}`;
+      yield `${header === "" ? "" : "\n"}${encodeCsvError(event.error)}`;
       header = "error";
       continue;
     }
@@ -31,7 +31,7 @@ export async function* encodeCsv(
 }
 
 /** Formats an error as a CSV table with one column. */
-export function csvError(text: string): string {
+export function encodeCsvError(text: string): string {
   return `error\n${quoted(text)}\n`;
 }
 

@@ -2,11 +2,11 @@
  * Encodes the error of a whole request in the format that the client accepts, as InfluxDB 1.x does.
  */
 import type { ResponseMediaType } from "./accepted-type.ts";
-import { csvError } from "./encode-csv.ts";
-import { msgpackError } from "./encode-msgpack.ts";
+import { encodeCsvError } from "./encode-csv.ts";
+import { encodeMsgpackError } from "./encode-msgpack.ts";
 import { stringifyLikeGo } from "./go-json.ts";
 
-export function errorBody(
+export function encodeErrorBody(
   text: string,
   type: ResponseMediaType,
   detail?: string,
@@ -15,8 +15,8 @@ export function errorBody(
     case "application/json":
       return { type, body: `${stringifyLikeGo({ error: text, detail })}\n` };
     case "text/csv":
-      return { type, body: csvError(text) };
+      return { type, body: encodeCsvError(text) };
     case "application/x-msgpack":
-      return { type, body: msgpackError(text) };
+      return { type, body: encodeMsgpackError(text) };
   }
 }

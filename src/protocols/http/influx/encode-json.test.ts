@@ -3,11 +3,11 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { QueryResultItem, ResultSeries } from "../../../engine/series/results/query-result.ts";
 import {
-  cellJson,
+  encodeCellJson,
   indentedJson,
   encodeJsonChunks,
   encodeJsonDocument,
-  goJsonString,
+  quoteJsonStringLikeGo,
 } from "./encode-json.ts";
 
 const series: ResultSeries = {
@@ -68,9 +68,9 @@ test("encodeJsonChunks() marks a chunk as partial if more follows", async () => 
   ]);
 });
 
-test("cellJson() and goJsonString() write what Go writes", () => {
+test("encodeCellJson() and quoteJsonStringLikeGo() write what Go writes", () => {
   const cells = [1e21, 1e-7, 100000000000000000000, -0, Number.NaN, 2n ** 62n, null, true];
-  assert.deepEqual(cells.map(cellJson), [
+  assert.deepEqual(cells.map(encodeCellJson), [
     "1e+21",
     "1e-7",
     "100000000000000000000",
@@ -80,7 +80,10 @@ test("cellJson() and goJsonString() write what Go writes", () => {
     "null",
     "true",
   ]);
-  assert.equal(goJsonString("<a&\b\n\u2028\\b"), '"\\u003ca\\u0026\\u0008\\n\\u2028\\\\b"');
+  assert.equal(
+    quoteJsonStringLikeGo("<a&\b\n\u2028\\b"),
+    '"\\u003ca\\u0026\\u0008\\n\\u2028\\\\b"',
+  );
 });
 
 test("indentedJson() keeps strings and empty lists as they are", () => {

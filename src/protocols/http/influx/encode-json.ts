@@ -94,12 +94,12 @@ function documentOf(statementId: number, rest: string): string {
 }
 
 /** Encodes one series as a JSON object. */
-export function seriesJson(series: ResultSeries, unit: bigint | undefined): string {
+export function encodeSeriesJson(series: ResultSeries, unit: bigint | undefined): string {
   return headText(series) + rowsText(series, unit) + tailText(series, true);
 }
 
 function oneSeries(series: ResultSeries, unit: bigint | undefined): string {
-  return `,"series":[${seriesJson(series, unit)}]`;
+  return `,"series":[${encodeSeriesJson(series, unit)}]`;
 }
 
 /**
@@ -107,9 +107,11 @@ function oneSeries(series: ResultSeries, unit: bigint | undefined): string {
  */
 function headText({ name, tags, columns, rows, isPartial }: ResultSeries): string {
   const parts: string[] = [];
-  if (name !== "") parts.push(`"name":${goJsonString(name)}`);
+  if (name !== "") parts.push(`"name":${quoteJsonStringLikeGo(name)}`);
   if (tags.length > 0) {
-    const members = tags.map(([key, value]) => `${goJsonString(key)}:${goJsonString(value)}`);
+    const members = tags.map(
+      ([key, value]) => `${quoteJsonStringLikeGo(key)}:${quoteJsonStringLikeGo(value)}`,
+    );
     parts.push(`"tags":{${members.join(",")}}`);
   }
   parts.push(`"columns":[${columnsText(columns)}]`);
@@ -122,7 +124,8 @@ const columnTexts = new WeakMap<readonly string[], string>();
 
 function columnsText(columns: readonly string[]): string {
   let text = columnTexts.get(columns);
-  if (text === undefined) columnTexts.set(columns, (text = columns.map(goJsonString).join(",")));
+  if (text === undefined)
+    columnTexts.set(columns, (text = columns.map(quoteJsonStringLikeGo).join(",")));
   return text;
 }
 
@@ -150,7 +153,7 @@ function rowsText(series: ResultSeries, unit: bigint | undefined): string {
       const cell = row[at] ?? null;
       if (at > 0) text += ",";
       if (typeof cell === "string") text += cachedText(cell, strings);
-      else if (at > 0 || !isTimed) text += cellJson(cell);
+      else if (at > 0 || !isTimed) text += encodeCellJson(cell);
       else {
         // Reuse the formatted time if the previous row had the same time, which is common.
         if (cell !== lastTime) timed = timeText(cell, unit, zone);
@@ -173,7 +176,7 @@ const STRINGS_MAX = 10_000;
 function cachedText(string: string, strings: Map<string, string>): string {
   let text = strings.get(string);
   if (text === undefined) {
-    text = goJsonString(string);
+    text = quoteJsonStringLikeGo(string);
     if (strings.size < STRINGS_MAX) strings.set(string, text);
   }
   return text;
@@ -188,10 +191,10 @@ function endText({
   readonly error: string | undefined;
 }): string {
   const list = messages.map(({ level, text }) => {
-    return `{"level":"${level}","text":${goJsonString(text)}}`;
+    return `{"level":"${level}","text":${quoteJsonStringLikeGo(text)}}`;
   });
-  const told = list.length === 0 ? "" : `,"messages":[${list.join(",")}]`;
-  return `${told}${error === undefined ? "" : `,"error":${goJsonString(error)}`}`;
+  const messagesJson = list.length === 0 ? "" : `,"messages":[${list.join(",")}]`;
+  return `${messagesJson}${error === undefined ? "" : `,"error":${quoteJsonStringLikeGo(error)}`}`;
 }
 
 function timeText(
@@ -199,16 +202,16 @@ function timeText(
   unit: bigint | undefined,
   zone: ((time: bigint) => bigint) | undefined,
 ): string {
-  if (typeof cell !== "bigint") return cellJson(cell);
+  if (typeof cell !== "bigint") return encodeCellJson(cell);
   if (unit !== undefined) return String(cell / unit);
   return `"${zone === undefined ? printTime(cell) : printLocalTime(cell, zone(cell))}"`;
 }
 
 /** Encodes a value as Go's JSON encoder does. */
-export function cellJson(cell: ResultCell): string {
+export function encodeCellJson(cell: ResultCell): string {
   switch (typeof cell) {
     case "string":
-      return goJsonString(cell);
+      return quoteJsonStringLikeGo(cell);
     case "number":
       if (Number.isFinite(cell)) return Object.is(cell, -0) ? "-0" : String(cell);
       return "null";
@@ -216,12 +219,12 @@ export function cellJson(cell: ResultCell): string {
     case "boolean":
       return String(cell);
     default:
-      return cell === null ? "null" : `[${cell.map(goJsonString).join(",")}]`;
+      return cell === null ? "null" : `[${cell.map(quoteJsonStringLikeGo).join(",")}]`;
   }
 }
 
 /** Encodes a string as Go's JSON encoder does. */
-export function goJsonString(text: string): string {
+export function quoteJsonStringLikeGo(text: string): string {
   const json = JSON.stringify(text);
   if (!/[<>&\u2028\u2029]|\\[bf]/.test(json)) return json;
   return json.replaceAll(/\\.|[<>&\u2028\u2029]/g, (found) => goEscape(found));

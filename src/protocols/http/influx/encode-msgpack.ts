@@ -50,7 +50,7 @@ export async function encodeMsgpack(
 }
 
 /** Encodes an error that failed the whole request. */
-export function msgpackError(text: string): Buffer {
+export function encodeMsgpackError(text: string): Buffer {
   const writer = new MsgpackWriter();
   addError(writer, text);
   return writer.bytes;

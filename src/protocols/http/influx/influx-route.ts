@@ -16,7 +16,7 @@ import type { LineWriteRequest } from "../../../engine/series/results/write-serv
 import type { WriteSender } from "../../../sharding/points/forwarded-writes.ts";
 import type { WriteOutcome } from "../../../models/series/lines/write-report.ts";
 import type { Clock } from "../../../ports/clock.ts";
-import type { RequestCounts, RequestTracker } from "./request-tracker.ts";
+import type { RequestCounts, ClientRequestCounter } from "./request-tracker.ts";
 import type { DroppedSampleListener } from "./dropped-samples.ts";
 
 /** The version of InfluxDB that these routes are compatible with. */
@@ -35,7 +35,7 @@ export interface InfluxBackend extends DroppedSampleListener {
     write(request: LineWriteRequest, sender: WriteSender): Promise<WriteOutcome>;
   };
   readonly queries: Pick<QueryService, "run" | "registry">;
-  readonly requests: Pick<RequestTracker, "count" | "watch">;
+  readonly requests: Pick<ClientRequestCounter, "count" | "watch">;
   /** The limits of users and API keys. If omitted, requests are not limited. */
   readonly limits?: LimitEnforcer | undefined;
   /** The service for streaming queries, and the clock for their timers. */
@@ -96,6 +96,6 @@ export interface InfluxRoute {
 }
 
 /** Returns an error response in the format of InfluxDB 1.x. */
-export function influxError(status: number, error: string): InfluxResponse {
+export function influxErrorResponse(status: number, error: string): InfluxResponse {
   return { status, error };
 }

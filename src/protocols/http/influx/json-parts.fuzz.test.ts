@@ -2,20 +2,22 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
 import { isCronosError } from "../../../base/errors.ts";
-import { jsonItems, jsonMembers, parseJsonPart } from "./json-parts.ts";
+import { splitJsonArray, splitJsonObject, parseRawJsonFragment } from "./json-parts.ts";
 
 function inParts(text: string, bytesMin: number): unknown {
   const bytes = Buffer.from(text);
   if (text.trimStart().startsWith("{")) {
-    const members = [...jsonMembers(bytes, "x")].filter((member) => member !== undefined);
-    return Object.fromEntries(members.map(([name, part]) => [name, parseJsonPart(part, "x")]));
+    const members = [...splitJsonObject(bytes, "x")].filter((member) => member !== undefined);
+    return Object.fromEntries(
+      members.map(([name, part]) => [name, parseRawJsonFragment(part, "x")]),
+    );
   }
-  return [...jsonItems(bytes, "x", bytesMin)].flatMap((part) => {
-    return part === undefined ? [] : parseJsonPart(part, "x", (items) => `[${items}]`);
+  return [...splitJsonArray(bytes, "x", bytesMin)].flatMap((part) => {
+    return part === undefined ? [] : parseRawJsonFragment(part, "x", (items) => `[${items}]`);
   });
 }
 
-test("jsonItems() and jsonMembers() accept what JSON.parse() accepts, and nothing else", () => {
+test("splitJsonArray() and splitJsonObject() accept what JSON.parse() accepts, and nothing else", () => {
   const value = fc.oneof(fc.array(fc.jsonValue()), fc.dictionary(fc.string(), fc.jsonValue()));
   const change = fc.tuple(fc.nat(), fc.nat(1), fc.constantFrom("", ...'[]{},:"\\ '.split("")));
   fc.assert(

@@ -21,7 +21,7 @@ const CLOSE_ARRAY = 0x5d;
 const OPEN_OBJECT = 0x7b;
 const CLOSE_OBJECT = 0x7d;
 
-export interface JsonPart {
+export interface RawJsonFragment {
   readonly bytes: Buffer;
   /** The number of commas and opening brackets, as an estimate of the parsing cost. */
   readonly weight: number;
@@ -33,31 +33,34 @@ type Parts<T> = Generator<T | undefined, void, undefined>;
  * Yields the items of an array. With `bytesMin`, consecutive items are grouped into comma-separated
  * parts of at least that size.
  */
-export function jsonItems(bytes: Buffer, what: string, bytesMin = 0): Parts<JsonPart> {
+export function splitJsonArray(bytes: Buffer, what: string, bytesMin = 0): Parts<RawJsonFragment> {
   return split(trimmed(bytes), { what, open: OPEN_ARRAY, bytesMin });
 }
 
 /** Yields the name and the unparsed value of each member of an object. */
-export function* jsonMembers(bytes: Buffer, what: string): Parts<readonly [string, JsonPart]> {
+export function* splitJsonObject(
+  bytes: Buffer,
+  what: string,
+): Parts<readonly [string, RawJsonFragment]> {
   for (const part of split(trimmed(bytes), { what, open: OPEN_OBJECT, bytesMin: 0 })) {
     if (part === undefined) {
       yield;
       continue;
     }
-    const nameEnd = part.bytes[0] === QUOTE ? endOfString(part.bytes, 0) + 1 : 0;
+    const nameEnd = part.bytes[0] === QUOTE ? findJsonStringEnd(part.bytes, 0) + 1 : 0;
     const rest = trimmed(part.bytes.subarray(nameEnd));
     const value = trimmed(rest.subarray(1));
     if (nameEnd === 0 || rest[0] !== COLON || value.length === 0) {
       throw notJson(what, "expected a name, a colon and a value");
     }
-    const name = parseJsonPart({ bytes: part.bytes.subarray(0, nameEnd), weight: 0 }, what);
+    const name = parseRawJsonFragment({ bytes: part.bytes.subarray(0, nameEnd), weight: 0 }, what);
     yield [String(name), { bytes: value, weight: part.weight }];
   }
 }
 
 /** Parses a part after passing its text through `prepare`. Throws INVALID_ARGUMENT or TOO_LARGE. */
-export function parseJsonPart(
-  { bytes, weight }: JsonPart,
+export function parseRawJsonFragment(
+  { bytes, weight }: RawJsonFragment,
   what: string,
   prepare = (text: string): string => text,
 ): unknown {
@@ -78,26 +81,27 @@ interface Container {
   readonly bytesMin: number;
 }
 
-function* split(bytes: Buffer, { what, open, bytesMin }: Container): Parts<JsonPart> {
+function* split(bytes: Buffer, { what, open, bytesMin }: Container): Parts<RawJsonFragment> {
   const kind = open === OPEN_ARRAY ? "an array" : "an object";
   if (bytes[0] !== open) throw new CronosError("INVALID_ARGUMENT", `${what} must be ${kind}`);
   const end = bytes.length - 1;
   if (bytes[end] !== open + 2) throw notJson(what, `expected the end of ${kind}`);
-  const place = { at: 1, depth: 0, weight: 0 };
+  const scanState = { at: 1, depth: 0, weight: 0 };
   for (let start = 1; start <= end;) {
-    const isAtComma = scan(bytes, place, Math.min(end, place.at + STEP_BYTES));
-    if (place.depth < 0 || place.at > end) throw notJson(what, "a bracket or quote has no match");
-    if (place.at < end && !(isAtComma && place.at - start >= bytesMin)) {
-      if (isAtComma) place.at++;
+    const isAtComma = scan(bytes, scanState, Math.min(end, scanState.at + STEP_BYTES));
+    if (scanState.depth < 0 || scanState.at > end)
+      throw notJson(what, "a bracket or quote has no match");
+    if (scanState.at < end && !(isAtComma && scanState.at - start >= bytesMin)) {
+      if (isAtComma) scanState.at++;
       else yield;
       continue;
     }
-    if (!isAtComma && place.depth > 0) throw notJson(what, "a bracket is not closed");
-    const part = trimmed(bytes.subarray(start, place.at));
-    if (part.length > 0) yield { bytes: part, weight: place.weight };
+    if (!isAtComma && scanState.depth > 0) throw notJson(what, "a bracket is not closed");
+    const part = trimmed(bytes.subarray(start, scanState.at));
+    if (part.length > 0) yield { bytes: part, weight: scanState.weight };
     else if (start > 1 || isAtComma) throw notJson(what, "expected a value beside a comma");
-    start = ++place.at;
-    place.weight = 0;
+    start = ++scanState.at;
+    scanState.weight = 0;
   }
 }
 
@@ -106,14 +110,14 @@ function* split(bytes: Buffer, { what, open, bytesMin }: Container): Parts<JsonP
  */
 function scan(
   bytes: Buffer,
-  place: { at: number; depth: number; weight: number },
+  scanState: { at: number; depth: number; weight: number },
   stop: number,
 ): boolean {
-  let { at, depth, weight } = place;
+  let { at, depth, weight } = scanState;
   let isAtComma = false;
   for (; at < stop && depth >= 0; at++) {
     const code = bytes[at];
-    if (code === QUOTE) at = endOfString(bytes, at);
+    if (code === QUOTE) at = findJsonStringEnd(bytes, at);
     else if (code === CLOSE_ARRAY || code === CLOSE_OBJECT) depth--;
     else if (code === OPEN_ARRAY || code === OPEN_OBJECT) {
       depth++;
@@ -123,9 +127,9 @@ function scan(
       if ((isAtComma = depth === 0)) break;
     }
   }
-  place.at = at;
-  place.depth = depth;
-  place.weight = weight;
+  scanState.at = at;
+  scanState.depth = depth;
+  scanState.weight = weight;
   return isAtComma;
 }
 
@@ -133,7 +137,7 @@ function scan(
  * Returns the position of the closing quote, or at least `bytes.length` if the string is
  * unterminated.
  */
-export function endOfString(bytes: Buffer, start: number): number {
+export function findJsonStringEnd(bytes: Buffer, start: number): number {
   let at = start + 1;
   while (at < bytes.length && bytes[at] !== QUOTE) at += bytes[at] === BACKSLASH ? 2 : 1;
   return at;

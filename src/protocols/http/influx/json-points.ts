@@ -18,8 +18,8 @@ import {
 } from "../../../engine/series/results/point-lines.ts";
 import { formatSeriesKey } from "../../../models/series/lines/series-key.ts";
 import type { LineGenerator } from "./convert-lines.ts";
-import { jsonItems, jsonMembers, parseJsonPart } from "./json-parts.ts";
-import type { JsonPart } from "./json-parts.ts";
+import { splitJsonArray, splitJsonObject, parseRawJsonFragment } from "./json-parts.ts";
+import type { RawJsonFragment } from "./json-parts.ts";
 
 /**
  * A body up to this size is first parsed as a whole, so that syntax errors have a line and column.
@@ -39,7 +39,7 @@ const units: ReadonlyMap<string, bigint> = new Map([
 /**
  * Converts `time_precision` to nanoseconds; the default is milliseconds. Throws INVALID_ARGUMENT.
  */
-export function legacyTimeUnit(precision: string): bigint {
+export function legacyPrecisionToNanos(precision: string): bigint {
   const unit = units.get(precision === "" ? "ms" : precision);
   if (unit !== undefined) return unit;
   throw invalidArgument(`Unknown time precision ${precision.slice(0, 100)}: expected s, ms or u`);
@@ -50,26 +50,26 @@ export function legacyTimeUnit(precision: string): bigint {
  * TOO_LARGE.
  */
 export function* jsonToLineProtocol(body: Buffer, precision: string): LineGenerator {
-  const unit = legacyTimeUnit(precision);
+  const unit = legacyPrecisionToNanos(precision);
   const bytes = normalizeToUtf8(body);
   // parseJsonBytes() also rejects a body that is not UTF-8, before it parses anything.
   if (bytes.length <= SMALL_BYTES || !isUtf8(bytes)) parseJsonBytes(bytes, "Body");
-  let place = 0;
-  for (const series of jsonItems(bytes, "Body")) {
+  let seriesIndex = 0;
+  for (const series of splitJsonArray(bytes, "Body")) {
     if (series === undefined) yield;
-    else yield* linesOfSeries(series.bytes, `Series ${place++}`, unit);
+    else yield* linesOfSeries(series.bytes, `Series ${seriesIndex++}`, unit);
   }
 }
 
 function* linesOfSeries(bytes: Buffer, what: string, unit: bigint): LineGenerator {
-  const members = new Map<string, JsonPart>();
-  for (const member of jsonMembers(bytes, what)) {
+  const members = new Map<string, RawJsonFragment>();
+  for (const member of splitJsonObject(bytes, what)) {
     if (member && ["name", "columns", "points"].includes(member[0])) members.set(...member);
     yield;
   }
   const parseMember = (key: string): unknown => {
     const part = members.get(key);
-    return part && parseJsonPart(part, `${what}: ${key}`);
+    return part && parseRawJsonFragment(part, `${what}: ${key}`);
   };
   const name = parseMember("name");
   const columns = parseMember("columns");
@@ -80,8 +80,8 @@ function* linesOfSeries(bytes: Buffer, what: string, unit: bigint): LineGenerato
     );
   }
   const lineOf = rowFormat(name, columns, unit);
-  for (const piece of jsonItems(points.bytes, `${what}: points`, PIECE_BYTES)) {
-    const rows = piece && parseJsonPart(piece, `${what}: a point`, (text) => `[${text}]`);
+  for (const piece of splitJsonArray(points.bytes, `${what}: points`, PIECE_BYTES)) {
+    const rows = piece && parseRawJsonFragment(piece, `${what}: a point`, (text) => `[${text}]`);
     for (const row of (rows ?? []) as readonly unknown[]) {
       const line = lineOf(row);
       if (line !== undefined) yield line;

@@ -7,7 +7,7 @@
  * has only one point per timestamp.
  */
 import type { QueryResultItem, ResultSeries } from "../../../engine/series/results/query-result.ts";
-import { cellJson, goJsonString } from "./encode-json.ts";
+import { encodeCellJson, quoteJsonStringLikeGo } from "./encode-json.ts";
 
 export interface LegacyJsonOptions {
   /** The time unit in nanoseconds. */
@@ -48,7 +48,7 @@ function headText(series: ResultSeries, { isOfPoints }: LegacyJsonOptions): stri
   const sequence = isOfPoints ? ["sequence_number"] : [];
   const all = ["time", ...sequence, ...named, ...tags.map(([key]) => key)];
   const title = name === "measurements" && !hasTime(series) ? "list_series_result" : name;
-  return `{"name":${goJsonString(title)},"columns":[${all.map(goJsonString).join(",")}],"points":[`;
+  return `{"name":${quoteJsonStringLikeGo(title)},"columns":[${all.map(quoteJsonStringLikeGo).join(",")}],"points":[`;
 }
 
 function rowText(
@@ -58,9 +58,9 @@ function rowText(
 ): string {
   const [time] = row;
   const isTimed = hasTime(series);
-  const cells = (isTimed ? row.slice(1) : row).map((cell) => cellJson(cell ?? null));
+  const cells = (isTimed ? row.slice(1) : row).map((cell) => encodeCellJson(cell ?? null));
   const at = isTimed && typeof time === "bigint" ? String(time / unit) : "0";
   const sequence = isOfPoints ? ["1"] : [];
-  const tags = series.tags.map(([, value]) => goJsonString(value));
+  const tags = series.tags.map(([, value]) => quoteJsonStringLikeGo(value));
   return `[${[at, ...sequence, ...cells, ...tags].join(",")}]`;
 }

@@ -13,7 +13,7 @@ import { quoteName } from "../../../influxql/quote.ts";
 import { someSubexpression } from "../../../influxql/walk.ts";
 import type { InfluxResponse, InfluxBackend, InfluxRequest, InfluxRoute } from "./influx-route.ts";
 import { coalesceChunks } from "./coalesce-chunks.ts";
-import { legacyTimeUnit } from "./json-points.ts";
+import { legacyPrecisionToNanos } from "./json-points.ts";
 import { encodeLegacyJson } from "./legacy-json.ts";
 
 const PIECE_ROWS = 1000;
@@ -28,7 +28,7 @@ const series: InfluxRoute = {
   path: "/db/{db}/series",
   counts: "queries",
   async handle(request, backend) {
-    const unit = legacyTimeUnit(request.query.get("time_precision") ?? "");
+    const unit = legacyPrecisionToNanos(request.query.get("time_precision") ?? "");
     let statements: Statement[];
     try {
       statements = parseQuery(translateLegacyQuery(request.query.get("q") ?? "")).map(newestFirst);
@@ -133,9 +133,9 @@ async function run(
 ): Promise<AsyncIterable<QueryResultItem> | string> {
   const database = params["db"] ?? "";
   access.authorizeQuery(caller, statements, { database, client });
-  const asked = { database, policy: "", isReadOnly: false, chunkRows: PIECE_ROWS, signal };
-  const asker = access.queryCallerOf(caller, client);
-  const events = queries.run({ ...asked, statements, text: "", asker });
+  const queryOptions = { database, policy: "", isReadOnly: false, chunkRows: PIECE_ROWS, signal };
+  const queryCaller = access.queryCallerOf(caller, client);
+  const events = queries.run({ ...queryOptions, statements, text: "", asker: queryCaller });
   const first = await events.next();
   if (first.done !== true && first.value.kind === "end" && first.value.error !== undefined) {
     return first.value.error;

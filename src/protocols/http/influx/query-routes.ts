@@ -19,7 +19,7 @@ import { encodeMsgpack } from "./encode-msgpack.ts";
 import { coalesceChunks } from "./coalesce-chunks.ts";
 import { gzipBuffer } from "./gzip-buffer.ts";
 import type { InfluxResponse, InfluxBackend, InfluxRequest, InfluxRoute } from "./influx-route.ts";
-import { influxError } from "./influx-route.ts";
+import { influxErrorResponse } from "./influx-route.ts";
 import { influxLegacyRoutes } from "./legacy-routes.ts";
 import { prometheusRoutes } from "./prometheus/prometheus-routes.ts";
 import { parseBoundParameters, parseEpochUnit, readRequestParameters } from "./query-parameters.ts";
@@ -41,18 +41,18 @@ const query: InfluxRoute = {
   async handle(request, backend) {
     const parameters = readRequestParameters(request);
     const text = (parameters.get("q") ?? "").trim();
-    if (text === "") return influxError(400, 'missing required parameter "q"');
+    if (text === "") return influxErrorResponse(400, 'missing required parameter "q"');
     let statements: readonly Statement[];
     try {
       statements = parseQuery(text, parseBoundParameters(parameters.get("params")));
     } catch (error) {
-      return influxError(400, isError(error) ? error.message : String(error));
+      return influxErrorResponse(400, isError(error) ? error.message : String(error));
     }
-    const place = { database: parameters.get("db") ?? "", client: request.client };
-    backend.access.authorizeQuery(request.caller, statements, place);
+    const scope = { database: parameters.get("db") ?? "", client: request.client };
+    backend.access.authorizeQuery(request.caller, statements, scope);
     if (hasWritingStatement(statements)) await request.beforeWriting();
-    const asked = { request, parameters, statements, text };
-    return parameters.has("stream") ? stream(asked, backend) : runQuery(asked, backend);
+    const parsedQuery = { request, parameters, statements, text };
+    return parameters.has("stream") ? stream(parsedQuery, backend) : runQuery(parsedQuery, backend);
   },
 };
 
@@ -62,7 +62,7 @@ const flux: InfluxRoute = {
   path: "/api/v2/query",
   reads: true,
   async handle() {
-    return influxError(403, "Flux query service disabled: use InfluxQL at /query");
+    return influxErrorResponse(403, "Flux query service disabled: use InfluxQL at /query");
   },
 };
 
@@ -83,8 +83,8 @@ interface ParsedQuery {
   readonly text: string;
 }
 
-async function runQuery(asked: ParsedQuery, backend: InfluxBackend): Promise<InfluxResponse> {
-  const { request, parameters, statements, text } = asked;
+async function runQuery(parsedQuery: ParsedQuery, backend: InfluxBackend): Promise<InfluxResponse> {
+  const { request, parameters, statements, text } = parsedQuery;
   const isAsync = parameters.get("async") === "true";
   const events = backend.queries.run({
     statements,
@@ -94,7 +94,7 @@ async function runQuery(asked: ParsedQuery, backend: InfluxBackend): Promise<Inf
     isReadOnly: request.method === "GET",
     chunkRows:
       parameters.get("chunked") === "true" ? chunkRows(parameters.get("chunk_size")) : PIECE_ROWS,
-    isGathered: !isAsync && isBuffered(asked),
+    isGathered: !isAsync && isBuffered(parsedQuery),
     asker: backend.access.queryCallerOf(request.caller, request.client),
     ...(isAsync ? {} : { signal: request.signal }),
   });
@@ -103,10 +103,11 @@ async function runQuery(asked: ParsedQuery, backend: InfluxBackend): Promise<Inf
     return { status: 204 };
   }
   try {
-    return await encoded(events, asked);
+    return await encoded(events, parsedQuery);
   } catch (error) {
     const isBusy = isCronosError(error, "OVERLOADED");
-    if (isBusy || isCronosError(error)) return influxError(isBusy ? 503 : 500, error.message);
+    if (isBusy || isCronosError(error))
+      return influxErrorResponse(isBusy ? 503 : 500, error.message);
     throw error;
   }
 }
@@ -115,12 +116,12 @@ async function runQuery(asked: ParsedQuery, backend: InfluxBackend): Promise<Inf
  * Starts a streaming query (stream=sse or ndjson). It resumes from the `token` parameter or the
  * Last-Event-ID header, if given.
  */
-function stream(asked: ParsedQuery, backend: InfluxBackend): InfluxResponse {
-  const { request, parameters, statements, text } = asked;
+function stream(parsedQuery: ParsedQuery, backend: InfluxBackend): InfluxResponse {
+  const { request, parameters, statements, text } = parsedQuery;
   const form = parameters.get("stream") ?? "";
   const { streams } = backend;
   if (!isStreamFormat(form) || streams === undefined) {
-    return influxError(400, `invalid stream "${form}": expected sse or ndjson`);
+    return influxErrorResponse(400, `invalid stream "${form}": expected sse or ndjson`);
   }
   const last = request.headers["last-event-id"];
   const token = parameters.get("token") ?? (typeof last === "string" ? last : undefined);
@@ -133,16 +134,16 @@ function stream(asked: ParsedQuery, backend: InfluxBackend): InfluxResponse {
       ...(token === undefined || token === "" ? {} : { token }),
     });
     const unit = parseEpochUnit(parameters.get("epoch"));
-    const place = { database: parameters.get("db") ?? "", client: request.client };
-    const check = (): void => backend.access.authorizeQuery(request.caller, statements, place);
+    const scope = { database: parameters.get("db") ?? "", client: request.client };
+    const check = (): void => backend.access.authorizeQuery(request.caller, statements, scope);
     const onChange = (listener: () => void): (() => void) => backend.access.onChange(listener);
     const allowed = iterateWhileAllowed(items, { check, onChange });
     const warnings = items.warnings();
     return streamResponse(allowed, { form, unit, clock: streams.clock, warnings });
   } catch (error) {
-    if (isCronosError(error, "OVERLOADED")) return influxError(503, error.message);
-    if (isCronosError(error, "NOT_FOUND")) return influxError(404, error.message);
-    return influxError(400, isError(error) ? error.message : String(error));
+    if (isCronosError(error, "OVERLOADED")) return influxErrorResponse(503, error.message);
+    if (isCronosError(error, "NOT_FOUND")) return influxErrorResponse(404, error.message);
+    return influxErrorResponse(400, isError(error) ? error.message : String(error));
   }
 }
 
@@ -176,9 +177,9 @@ async function awaitFirstEvent(
 
 async function encoded(
   events: AsyncGenerator<QueryResultItem>,
-  asked: ParsedQuery,
+  parsedQuery: ParsedQuery,
 ): Promise<InfluxResponse> {
-  const { request, parameters } = asked;
+  const { request, parameters } = parsedQuery;
   const unit = parseEpochUnit(parameters.get("epoch"));
   const type = negotiateMediaType(request);
   if (type === "application/x-msgpack") {
@@ -195,7 +196,7 @@ async function encoded(
     );
   }
   const document = encodeJsonDocument(events, unit);
-  if (!isBuffered(asked)) {
+  if (!isBuffered(parsedQuery)) {
     return compressedResponse({ type, body: await shortOrStream(document) }, request);
   }
   let text = "";

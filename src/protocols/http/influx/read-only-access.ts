@@ -4,7 +4,7 @@ import { isWriteStatement } from "../../../influxql/is-write-statement.ts";
 import type { InfluxBackend } from "./influx-route.ts";
 
 /** Wraps `access` so that every write throws PERMISSION_DENIED with the message `reason`. */
-export function readOnlyAccess(
+export function restrictToReadOnly(
   access: InfluxBackend["access"],
   reason: string,
 ): InfluxBackend["access"] {
@@ -17,9 +17,9 @@ export function readOnlyAccess(
     queryCallerOf: (caller, client) => access.queryCallerOf(caller, client),
     onChange: (listener) => access.onChange(listener),
     authorizeWrite: refuse,
-    authorizeQuery: (caller, statements, place) => {
+    authorizeQuery: (caller, statements, scope) => {
       if (statements.some(isWriteStatement)) refuse();
-      access.authorizeQuery(caller, statements, place);
+      access.authorizeQuery(caller, statements, scope);
     },
   };
 }

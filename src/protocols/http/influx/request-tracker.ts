@@ -12,7 +12,7 @@ export interface RequestCounts {
 /** The request counts of each sender, in the order of the senders' first requests. */
 type Profile = Map<string, RequestCounts>;
 
-export class RequestTracker {
+export class ClientRequestCounter {
   readonly #clock: Clock;
   readonly #profiles = new Set<Profile>();
 

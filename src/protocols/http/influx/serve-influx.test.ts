@@ -5,7 +5,7 @@ import { influxServer as serve } from "../../../../test/support/influx-server.ts
 import { openQueryFixture } from "../../../../test/support/query-fixture.ts";
 import { productVersion } from "../../../base/product-version.ts";
 import type { InfluxRoute } from "./influx-route.ts";
-import { RequestTracker } from "./request-tracker.ts";
+import { ClientRequestCounter } from "./request-tracker.ts";
 import { serveInflux } from "./serve-influx.ts";
 
 test("responses have the headers of 1.x, and unsupported methods get its 405", async () => {
@@ -57,7 +57,7 @@ test("a failed request is logged without its password", async () => {
   const server = fastify();
   serveInflux(server, {
     routes: [broken],
-    backend: { writes, queries, access, requests: new RequestTracker(clock) },
+    backend: { writes, queries, access, requests: new ClientRequestCounter(clock) },
     onFault: (_fault, { method, url }) => told.push(`${method} ${url}`),
   });
   await server.inject({ url: "/query?u=ann&p=s3cret&db=db&q=SHOW+SERIES" });

@@ -10,18 +10,18 @@ import { isCronosError } from "../../../base/errors.ts";
 import type { SeriesCaller } from "../../../engine/operations/series-access.ts";
 import { defaultUserName } from "../../../engine/auth/users.ts";
 import { admitRequest } from "../admit-request.ts";
-import { toHttpError, secondsToRetry, requestForLog } from "../http-errors.ts";
+import { toHttpError, retryAfterSecondsOf, requestForLog } from "../http-errors.ts";
 import { isFromConsole } from "../console/page-site.ts";
 import { browserContextOf } from "../console/browser-checks.ts";
 import { waitIfPaused } from "../open-request.ts";
 import { hasLargeBody } from "../read-body.ts";
 import { negotiateMediaType } from "./accepted-type.ts";
 import { authenticateCaller } from "./caller.ts";
-import { errorBody } from "./encode-error.ts";
+import { encodeErrorBody } from "./encode-error.ts";
 import type { InfluxResponse, InfluxBackend, InfluxRequest, InfluxRoute } from "./influx-route.ts";
-import { INFLUX_BODY_BYTES_MAX, influxError, influxVersion } from "./influx-route.ts";
+import { INFLUX_BODY_BYTES_MAX, influxErrorResponse, influxVersion } from "./influx-route.ts";
 import { stringifyLikeGo } from "./go-json.ts";
-import { readOnlyAccess } from "./read-only-access.ts";
+import { restrictToReadOnly } from "./read-only-access.ts";
 
 const noBody = Buffer.alloc(0);
 const allMethods = ["DELETE", "GET", "HEAD", "OPTIONS", "PATCH", "POST", "PUT"] as const;
@@ -99,16 +99,17 @@ async function handleRequest(
   if (request.method === "OPTIONS") return { status: 200 };
   const route = routeOf(routes, request);
   if (route === undefined) return notAllowed(routes);
-  const gone = new CancellationSource();
+  const disconnected = new CancellationSource();
   reply.raw.on("close", () => {
-    if (!reply.raw.writableFinished) gone.abort();
+    if (!reply.raw.writableFinished) disconnected.abort();
   });
-  const asked = requestOf(request, gone);
-  const caller = route.isOpen === true ? "nobody" : await authenticateCaller(asked, backend.access);
+  const received = requestOf(request, disconnected);
+  const caller =
+    route.isOpen === true ? "nobody" : await authenticateCaller(received, backend.access);
   const { limits } = backend;
   if (limits?.isOn === true && caller !== "nobody") {
-    const place = { account: caller.account, key: caller.key };
-    admitRequest(reply, { limits, place, bodyBytes: asked.body.length });
+    const limitScope = { account: caller.account, key: caller.key };
+    admitRequest(reply, { limits, place: limitScope, bodyBytes: received.body.length });
   }
   if (route.counts !== undefined) {
     backend.requests.count(route.counts, senderOf(caller, request.ip));
@@ -116,7 +117,10 @@ async function handleRequest(
   const writes = route.reads !== true && !route.methods.includes("GET");
   const held = route.isOpen !== true && waitIfPaused(request, writes);
   if (held) await held;
-  const answer = await route.handle(Object.assign(asked, { caller }), backendFor(request, backend));
+  const answer = await route.handle(
+    Object.assign(received, { caller }),
+    backendFor(request, backend),
+  );
   const { finish } = answer;
   if (finish !== undefined) {
     endless?.add(finish);
@@ -128,7 +132,7 @@ async function handleRequest(
 function backendFor(request: FastifyRequest, backend: InfluxBackend): InfluxBackend {
   const readOnly = browserContextOf(request)?.readOnly;
   if (readOnly === undefined) return backend;
-  return { ...backend, access: readOnlyAccess(backend.access, readOnly) };
+  return { ...backend, access: restrictToReadOnly(backend.access, readOnly) };
 }
 
 function routeOf(
@@ -167,8 +171,8 @@ function requestOf(request: FastifyRequest, signal: CancelSignal): Omit<InfluxRe
 function send(request: FastifyRequest, reply: FastifyReply, answer: InfluxResponse): FastifyReply {
   const { status, headers = {}, body } = withErrorBody(request, answer);
   reply.code(status).header("content-type", "application/json");
-  const asked = request.headers["x-request-id"] ?? request.headers["request-id"];
-  const id = typeof asked === "string" && asked !== "" ? asked : request.id;
+  const received = request.headers["x-request-id"] ?? request.headers["request-id"];
+  const id = typeof received === "string" && received !== "" ? received : request.id;
   reply.header("request-id", id).header("x-request-id", id);
   reply.header("x-influxdb-build", "OSS").header("x-influxdb-version", influxVersion);
   allowOrigin(request, reply);
@@ -184,9 +188,9 @@ function send(request: FastifyRequest, reply: FastifyReply, answer: InfluxRespon
 function withErrorBody(request: FastifyRequest, answer: InfluxResponse): InfluxResponse {
   const { status, error, detail } = answer;
   if (error === undefined) return answer;
-  const { type, body } = errorBody(error, negotiateMediaType(request), detail);
-  const told = { "x-influxdb-error": headerText(error), "content-type": type };
-  return { status, headers: { ...answer.headers, ...told }, body };
+  const { type, body } = encodeErrorBody(error, negotiateMediaType(request), detail);
+  const errorHeaders = { "x-influxdb-error": headerText(error), "content-type": type };
+  return { status, headers: { ...answer.headers, ...errorHeaders }, body };
 }
 
 const HEADER_CHARS_MAX = 4096;
@@ -232,7 +236,7 @@ function sendError(thrown: unknown, reply: FastifyReply, { onFault }: InfluxOpti
     reply.header("www-authenticate", 'Basic realm="InfluxDB"');
   }
   if (isCronosError(thrown, "LIMIT_EXCEEDED")) {
-    reply.header("retry-after", secondsToRetry(thrown));
+    reply.header("retry-after", retryAfterSecondsOf(thrown));
   }
-  return send(request, reply, influxError(status, text));
+  return send(request, reply, influxErrorResponse(status, text));
 }

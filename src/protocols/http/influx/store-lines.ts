@@ -50,9 +50,14 @@ export async function storeLinesCreatingDatabase(
   const text = "CREATE DATABASE $name";
   const statements = parseQuery(text, { name: { identifier: database } });
   access.authorizeQuery(caller, statements, { database, client });
-  const asked = { database, policy: "", isReadOnly: false, chunkRows: 1 };
-  const asker = access.queryCallerOf(caller, client);
-  for await (const event of queries.run({ ...asked, statements, text, asker })) {
+  const queryOptions = { database, policy: "", isReadOnly: false, chunkRows: 1 };
+  const queryCaller = access.queryCallerOf(caller, client);
+  for await (const event of queries.run({
+    ...queryOptions,
+    statements,
+    text,
+    asker: queryCaller,
+  })) {
     if (event.kind !== "end" || event.error === undefined) continue;
     const reason = `Cannot create database ${JSON.stringify(database)}: ${event.error}`;
     throw new CronosError(event.code ?? "INVALID_ARGUMENT", reason);

@@ -8,7 +8,7 @@ import fastify from "fastify";
 import { openSeriesEngine } from "../../../../test/support/series-engine.ts";
 import type { SeriesEngine } from "../../../../test/support/series-engine.ts";
 import { influxQueryRoutes } from "./query-routes.ts";
-import { RequestTracker } from "./request-tracker.ts";
+import { ClientRequestCounter } from "./request-tracker.ts";
 import { serveInflux } from "./serve-influx.ts";
 
 interface Fixture extends SeriesEngine {
@@ -32,7 +32,7 @@ async function openFixture(): Promise<Fixture> {
       writes,
       queries,
       access,
-      requests: new RequestTracker(clock),
+      requests: new ClientRequestCounter(clock),
       streams: { open, clock },
     },
     endless,

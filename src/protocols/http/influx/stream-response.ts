@@ -19,7 +19,7 @@ import type { QueryStreamItem } from "../../../engine/series/standing/query-stre
 import type { SeriesChunk } from "../../../influxql/result.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import { startHeartbeat } from "../heartbeat.ts";
-import { goJsonString, seriesJson } from "./encode-json.ts";
+import { quoteJsonStringLikeGo, encodeSeriesJson } from "./encode-json.ts";
 import type { InfluxResponse } from "./influx-route.ts";
 
 /** The amount of text buffered for a client before backpressure applies. */
@@ -101,18 +101,20 @@ function itemText(item: QueryStreamItem, form: StreamFormat, unit: bigint | unde
 }
 
 function warningText(warnings: readonly string[], form: StreamFormat): string {
-  const messages = warnings.map((text) => `{"level":"warning","text":${goJsonString(text)}}`);
+  const messages = warnings.map(
+    (text) => `{"level":"warning","text":${quoteJsonStringLikeGo(text)}}`,
+  );
   const data = `{"messages":[${messages.join(",")}]}`;
   return form === "sse" ? `event: warning\ndata: ${data}\n\n` : `${data}\n`;
 }
 
 function seriesText(chunk: SeriesChunk, unit: bigint | undefined): string {
   const known = getOrCreate(texts, chunk, () => new Map());
-  return getOrCreate(known, unit, () => seriesJson(chunk, unit));
+  return getOrCreate(known, unit, () => encodeSeriesJson(chunk, unit));
 }
 
 function lastText(failure: string | undefined, form: StreamFormat): string {
-  const data = failure === undefined ? "{}" : `{"error":${goJsonString(failure)}}`;
+  const data = failure === undefined ? "{}" : `{"error":${quoteJsonStringLikeGo(failure)}}`;
   if (form === "sse") return `event: end\ndata: ${data}\n\n`;
   return failure === undefined ? "" : `${data}\n`;
 }

@@ -4,7 +4,7 @@ import { normalizeEncodingAndNewlines } from "../../../models/series/lines/norma
 import type { RefusedLine, WriteOutcome } from "../../../models/series/lines/write-report.ts";
 import { forEachTimeSliced } from "./convert-lines.ts";
 import type { InfluxResponse, InfluxRoute } from "./influx-route.ts";
-import { influxError } from "./influx-route.ts";
+import { influxErrorResponse } from "./influx-route.ts";
 import { storeLinesCreatingDatabase } from "./store-lines.ts";
 import { decompressBody } from "./write-routes.ts";
 
@@ -31,7 +31,7 @@ export const writeV3Route: InfluxRoute = {
   async handle(request, backend) {
     const { query } = request;
     const [database = "", ...policy] = (query.get("db") ?? "").split("/");
-    if (database === "") return influxError(400, "missing query parameter 'db'");
+    if (database === "") return influxErrorResponse(400, "missing query parameter 'db'");
     const precision = precisions.get(query.get("precision") ?? "auto");
     if (precision === undefined) {
       return invalid(query, "precision", "auto, nanosecond, microsecond, millisecond or second");
@@ -51,7 +51,7 @@ export const writeV3Route: InfluxRoute = {
       if (outcome.message === undefined) return { status: 204 };
       return await refusal(lines, outcome, isAllOrNothing);
     } catch (error) {
-      if (isCronosError(error, "NOT_FOUND")) return influxError(404, error.message);
+      if (isCronosError(error, "NOT_FOUND")) return influxErrorResponse(404, error.message);
       throw error;
     }
   },
@@ -63,7 +63,7 @@ function invalid(
   expected: string,
 ): InfluxResponse {
   const shown = JSON.stringify(query.get(name)?.slice(0, 100));
-  return influxError(400, `invalid ${name} ${shown}: expected ${expected}`);
+  return influxErrorResponse(400, `invalid ${name} ${shown}: expected ${expected}`);
 }
 
 /**

@@ -9,7 +9,7 @@ import { isCronosError } from "../../../base/errors.ts";
 import { productVersion } from "../../../base/product-version.ts";
 import type { InfluxResponse, InfluxBackend, InfluxRequest, InfluxRoute } from "./influx-route.ts";
 import { jsonToLineProtocol } from "./json-points.ts";
-import { influxError, influxVersion } from "./influx-route.ts";
+import { influxErrorResponse, influxVersion } from "./influx-route.ts";
 import { collectLines, LINE_PROTOCOL_BYTES_MAX } from "./convert-lines.ts";
 import type { LineGenerator } from "./convert-lines.ts";
 import { storeLines } from "./store-lines.ts";
@@ -38,7 +38,7 @@ const write: InfluxRoute = {
   async handle(request, backend) {
     const { query } = request;
     const database = query.get("db") ?? "";
-    if (database === "") return influxError(400, "database is required");
+    if (database === "") return influxErrorResponse(400, "database is required");
     const target = {
       database,
       policy: query.get("rp") ?? "",
@@ -58,13 +58,13 @@ const writeV2: InfluxRoute = {
     const precision = precisionsV2.get(unit);
     if (precision === undefined) {
       const text = `invalid precision ${JSON.stringify(unit)} (use ns, us, ms or s)`;
-      return influxError(400, text);
+      return influxErrorResponse(400, text);
     }
     const bucket = query.get("bucket") ?? "";
     const [database = "", ...rest] = bucket.split("/");
     if (database === "") {
       const reason = bucket === "" ? slashMissing : "is in db/rp form but has an empty database";
-      return influxError(404, `bucket name ${JSON.stringify(bucket)} ${reason}`);
+      return influxErrorResponse(404, `bucket name ${JSON.stringify(bucket)} ${reason}`);
     }
     const target = { database, policy: rest.join("/"), precision };
     return writeTo(target, request, backend);
@@ -96,7 +96,7 @@ async function writeTo(
 ): Promise<InfluxResponse> {
   const consistency = request.query.get("consistency") ?? "";
   if (!consistencies.has(consistency.toLowerCase())) {
-    return influxError(400, "invalid consistency level");
+    return influxErrorResponse(400, "invalid consistency level");
   }
   const body = await decompressBody(request);
   if (!Buffer.isBuffer(body)) return body;
@@ -112,7 +112,7 @@ async function writeLines(
   try {
     const wanted = { ...target, isStrict: true, isUnordered: true };
     const { message } = await storeLines(wanted, request, backend);
-    return message === undefined ? noContent : influxError(400, message);
+    return message === undefined ? noContent : influxErrorResponse(400, message);
   } catch (error) {
     return responseForWriteError(error, target.database);
   }
@@ -124,13 +124,13 @@ async function writeLines(
  */
 export function responseForWriteError(error: unknown, database: string): InfluxResponse {
   if (isCronosError(error, "INVALID_ARGUMENT") && typeof error.details["detail"] === "string") {
-    return { ...influxError(400, error.message), detail: error.details["detail"] };
+    return { ...influxErrorResponse(400, error.message), detail: error.details["detail"] };
   }
   if (!isCronosError(error, "NOT_FOUND")) throw error;
   if (error.message.startsWith("database not found")) {
-    return influxError(404, `database not found: ${JSON.stringify(database)}`);
+    return influxErrorResponse(404, `database not found: ${JSON.stringify(database)}`);
   }
-  return influxError(500, error.message);
+  return influxErrorResponse(500, error.message);
 }
 
 const unpack = promisify(gunzip);
@@ -145,13 +145,17 @@ export async function decompressBody({
   // Content-Encoding. No valid text starts with them.
   const isPacked = /^(x-)?gzip$/.test(encoding) || (body[0] === 0x1f && body[1] === 0x8b);
   if (!isPacked && encoding === "identity") return body;
-  if (!isPacked) return influxError(415, `Content-Encoding must be gzip: got ${encoding}`);
+  if (!isPacked) return influxErrorResponse(415, `Content-Encoding must be gzip: got ${encoding}`);
   try {
     return await unpack(body, { maxOutputLength: LINE_PROTOCOL_BYTES_MAX });
   } catch (error) {
     const code = systemErrorCode(error);
-    if (code === "ERR_BUFFER_TOO_LARGE") return influxError(413, "Request Entity Too Large");
-    return influxError(400, code === "Z_BUF_ERROR" ? "unexpected EOF" : "gzip: invalid header");
+    if (code === "ERR_BUFFER_TOO_LARGE")
+      return influxErrorResponse(413, "Request Entity Too Large");
+    return influxErrorResponse(
+      400,
+      code === "Z_BUF_ERROR" ? "unexpected EOF" : "gzip: invalid header",
+    );
   }
 }
 

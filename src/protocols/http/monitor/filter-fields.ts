@@ -5,8 +5,8 @@ import type { EventFilter } from "../../../engine/monitor/filter.ts";
 import { unfinishedEventStates } from "../../../engine/monitor/bulk-task.ts";
 import { eventStates } from "../../../models/events/monitor/event-scan.ts";
 import { eventIdSchema, timeSchema, toUnixMs } from "../event-json.ts";
-import { integer, optional, record, string } from "../schema.ts";
-import type { ValueOf } from "../schema.ts";
+import { integerSchema, optionalSchema, recordSchema, stringSchema } from "../schema.ts";
+import type { InferSchemaValue } from "../schema.ts";
 
 const TEXT_CHARS_MAX = 1000;
 
@@ -20,59 +20,64 @@ const stateAliases: Readonly<Record<string, readonly EventState[]>> = {
 };
 
 const text = (description: string) => {
-  return optional(string({ description, minLength: 1, maxLength: TEXT_CHARS_MAX }));
+  return optionalSchema(stringSchema({ description, minLength: 1, maxLength: TEXT_CHARS_MAX }));
 };
 
-export const contentFilterFields = {
-  id: optional(eventIdSchema),
+export const contentFilterFieldSchemas = {
+  id: optionalSchema(eventIdSchema),
   prefix: text("Ids that start with this text"),
-  meta: optional(
-    record(string(), {
+  meta: optionalSchema(
+    recordSchema(stringSchema(), {
       description: "Every one of these tags with this value; in a query string meta.name=value",
     }),
   ),
   text: text("In the id, the payload or the value of a tag, in any letter case"),
 };
 
-export const stateField = text(
+export const stateFilterSchema = text(
   `Any of these, with commas between: ${[...eventStates, ...Object.keys(stateAliases)].join(", ")}`,
 );
 
-export const errorFilterFields = {
+export const errorFilterFieldSchemas = {
   error: text("Last error, where * stands for any text and ? for one character"),
-  pattern: optional(string({ description: "As in the list of errors", maxLength: TEXT_CHARS_MAX })),
+  pattern: optionalSchema(
+    stringSchema({ description: "As in the list of errors", maxLength: TEXT_CHARS_MAX }),
+  ),
 };
 
-export function timeRangeFields(what: string) {
+export function timeRangeFieldSchemas(what: string) {
   return {
-    from: optional(timeSchema(`${what} at or after`)),
-    to: optional(timeSchema(`${what} before`)),
+    from: optionalSchema(timeSchema(`${what} at or after`)),
+    to: optionalSchema(timeSchema(`${what} before`)),
   };
 }
 
-export const payloadBytesMaxSchema = optional(
-  integer({ description: "Truncate payloads to this many bytes; default: no limit", minimum: 0 }),
+export const payloadBytesMaxSchema = optionalSchema(
+  integerSchema({
+    description: "Truncate payloads to this many bytes; default: no limit",
+    minimum: 0,
+  }),
 );
 
 interface RawFilter {
   readonly state?: string;
-  readonly from?: ValueOf<ReturnType<typeof timeSchema>>;
-  readonly to?: ValueOf<ReturnType<typeof timeSchema>>;
+  readonly from?: InferSchemaValue<ReturnType<typeof timeSchema>>;
+  readonly to?: InferSchemaValue<ReturnType<typeof timeSchema>>;
 }
 
 /**
- * Converts a filter's states and times to the engine's types. `place` prefixes the field names in
- * error messages.
+ * Converts a filter's states and times to the engine's types. `location` prefixes the field names
+ * in error messages.
  */
 export function parseEventFilter<Fields extends RawFilter>(
   { state, from, to, ...rest }: Fields,
-  place: string,
+  location: string,
 ): Omit<Fields, keyof RawFilter> & Pick<EventFilter, "states" | "from" | "to"> {
   return {
     ...rest,
-    states: state === undefined ? undefined : statesOf(state, `${place}.state`),
-    from: from === undefined ? undefined : toUnixMs(from, `${place}.from`),
-    to: to === undefined ? undefined : toUnixMs(to, `${place}.to`),
+    states: state === undefined ? undefined : statesOf(state, `${location}.state`),
+    from: from === undefined ? undefined : toUnixMs(from, `${location}.from`),
+    to: to === undefined ? undefined : toUnixMs(to, `${location}.to`),
   };
 }
 

@@ -3,13 +3,23 @@ import type { StoredEvent } from "../../../engine/events/events-api.ts";
 import type { EventStateAndHistory } from "../../../engine/monitor/topic-reads.ts";
 import type { WithPayloadSize } from "../../../engine/monitor/search-events.ts";
 import { eventStates } from "../../../models/events/monitor/event-scan.ts";
-import { storedEventJson } from "../event-json.ts";
-import { array, boolean, integer, object, oneOf, optional, record, string } from "../schema.ts";
+import { storedEventToJson } from "../event-json.ts";
+import {
+  arraySchema,
+  booleanSchema,
+  integerSchema,
+  objectSchema,
+  enumSchema,
+  optionalSchema,
+  recordSchema,
+  stringSchema,
+} from "../schema.ts";
 
-const at = (description: string) => optional(integer({ description: `${description}, Unix ms` }));
-const count = (description: string) => optional(integer({ description }));
+const at = (description: string) =>
+  optionalSchema(integerSchema({ description: `${description}, Unix ms` }));
+const count = (description: string) => optionalSchema(integerSchema({ description }));
 
-export const eventStateSchema = oneOf(eventStates);
+export const eventStateSchema = enumSchema(eventStates);
 
 const backlogFields = {
   waiting: count("Due events that no consumer has received"),
@@ -20,47 +30,53 @@ const backlogFields = {
 };
 
 /** The status fields that GET responses add to a topic. */
-export const topicStatusFields = {
+export const topicStatusFieldSchemas = {
   ...backlogFields,
   nextDueAt: at("When the next pending event is due"),
   shard: count("With several shards: the one that has the topic, or its first partition"),
-  partitionShards: optional(
-    array(integer(), {
+  partitionShards: optionalSchema(
+    arraySchema(integerSchema(), {
       description: "If the topic is divided among shards: the shard of each partition",
     }),
   ),
   published: count("Events since the topic was created"),
   fired: count("Published events that have become due"),
-  groups: optional(
-    integer({ description: "With several groups, waiting and out are the highest of any group" }),
+  groups: optionalSchema(
+    integerSchema({
+      description: "With several groups, waiting and out are the highest of any group",
+    }),
   ),
 };
 
-const Member = object({
-  id: string(),
-  protocol: string({ description: "grpc, http, resp, or library for one in the server itself" }),
-  address: optional(string()),
-  credits: integer({ description: "Events that it may still be sent" }),
-  out: integer(),
+const Member = objectSchema({
+  id: stringSchema(),
+  protocol: stringSchema({
+    description: "grpc, http, resp, or library for one in the server itself",
+  }),
+  address: optionalSchema(stringSchema()),
+  credits: integerSchema({ description: "Events that it may still be sent" }),
+  out: integerSchema(),
   lastAckAt: at("When it last acknowledged"),
 });
 
-export const groupStatusFields = {
+export const groupStatusFieldSchemas = {
   ...backlogFields,
-  oldestDueAts: optional(record(integer(), { description: "The same by partition" })),
-  totals: optional(
-    object(
-      { acknowledged: integer(), failed: integer(), died: integer() },
+  oldestDueAts: optionalSchema(
+    recordSchema(integerSchema(), { description: "The same by partition" }),
+  ),
+  totals: optionalSchema(
+    objectSchema(
+      { acknowledged: integerSchema(), failed: integerSchema(), died: integerSchema() },
       { description: "Since the server started" },
     ),
   ),
   lastAckAt: at("When a member last acknowledged"),
   nextStartAt: at("While the group's rate is used up: when the next event may start"),
-  memberCount: optional(integer()),
-  members: optional(array(Member, { description: "The first 100" })),
+  memberCount: optionalSchema(integerSchema()),
+  members: optionalSchema(arraySchema(Member, { description: "The first 100" })),
 };
 
-const noteKinds = [
+const historyEntryKinds = [
   "acknowledged",
   "failed",
   "postponed",
@@ -72,61 +88,61 @@ const noteKinds = [
 ] as const;
 
 const attemptFields = {
-  group: optional(string()),
-  attempt: optional(integer()),
+  group: optionalSchema(stringSchema()),
+  attempt: optionalSchema(integerSchema()),
   startedAt: at("When a handler received it"),
-  member: optional(string()),
-  error: optional(string()),
+  member: optionalSchema(stringSchema()),
+  error: optionalSchema(stringSchema()),
   nextAt: at("When it may be delivered again"),
   from: at("For a move: the previous time"),
   to: at("For a move: the new time"),
 };
 
-const Note = object(
-  { time: integer(), kind: oneOf(noteKinds), ...attemptFields },
+const HistoryEntrySchema = objectSchema(
+  { time: integerSchema(), kind: enumSchema(historyEntryKinds), ...attemptFields },
   { title: "Note", description: "The end of an attempt, or a change" },
 );
 
-export const NoticeBody = object(
+export const TopicActivitySchema = objectSchema(
   {
-    id: string(),
-    time: integer(),
-    kind: oneOf(["fired", ...noteKinds]),
+    id: stringSchema(),
+    time: integerSchema(),
+    kind: enumSchema(["fired", ...historyEntryKinds]),
     ...attemptFields,
     skipped: count("Notices dropped before this one: the topic is too busy or the client slow"),
   },
   { title: "Notice" },
 );
 
-const GroupState = object({
-  group: string(),
+const GroupState = objectSchema({
+  group: stringSchema(),
   state: eventStateSchema,
   failures: count("Failed attempts"),
-  lastError: optional(string()),
-  stack: optional(string({ description: "Stack trace of a dead letter's last error" })),
+  lastError: optionalSchema(stringSchema()),
+  stack: optionalSchema(stringSchema({ description: "Stack trace of a dead letter's last error" })),
   nextAt: attemptFields.nextAt,
   deadAt: at("When it became a dead letter"),
-  member: optional(string({ description: "The subscription that has it" })),
+  member: optionalSchema(stringSchema({ description: "The subscription that has it" })),
   startedAt: attemptFields.startedAt,
 });
 
-export const lifecycleFields = {
-  state: oneOf([...eventStates, "cancelled", "removed"]),
+export const eventLifecycleFieldSchemas = {
+  state: enumSchema([...eventStates, "cancelled", "removed"]),
   dueAt: at("When it is or was due"),
-  groups: array(GroupState),
-  history: array(Note, { description: "Oldest first" }),
+  groups: arraySchema(GroupState),
+  history: arraySchema(HistoryEntrySchema, { description: "Oldest first" }),
 };
 
-export const payloadSizeSchema = integer({ description: "Length of the whole payload" });
+export const payloadSizeSchema = integerSchema({ description: "Length of the whole payload" });
 
-export const searchFields = {
-  scanned: integer({ description: "Events examined for this page" }),
-  complete: boolean({
+export const searchProgressFieldSchemas = {
+  scanned: integerSchema({ description: "Events examined for this page" }),
+  complete: booleanSchema({
     description: "False if the 200 ms limit was reached before the page was full; ask again",
   }),
 };
 
-export function lifecycleJson(
+export function eventLifecycleToJson(
   { whereabouts, history }: EventStateAndHistory,
   event: { topic: string; id: string },
 ): object {
@@ -141,7 +157,7 @@ export function lifecycleJson(
   }
   const { dueAt, groups } = whereabouts;
   return {
-    ...storedEventJson(whereabouts.event),
+    ...storedEventToJson(whereabouts.event),
     state: whereabouts.state,
     dueAt,
     groups,
@@ -153,11 +169,11 @@ export function lifecycleJson(
  * Converts a listed event to JSON. A truncated payload is cut back to a character boundary, so that
  * it remains valid UTF-8.
  */
-export function listedEventJson<Event extends StoredEvent>(item: WithPayloadSize<Event>): object {
+export function listedEventToJson<Event extends StoredEvent>(item: WithPayloadSize<Event>): object {
   const { payload, ...rest } = item;
   const isCut = payload.length > 0 && payload.length < item.payloadBytes;
   const whole = isCut ? payload.subarray(0, wholeCharactersEnd(payload)) : payload;
-  return { ...storedEventJson({ ...item, payload: whole }), ...rest };
+  return { ...storedEventToJson({ ...item, payload: whole }), ...rest };
 }
 
 function wholeCharactersEnd(bytes: Uint8Array): number {

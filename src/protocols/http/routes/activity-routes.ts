@@ -10,22 +10,28 @@ import {
   defineRoute,
   defineRouteGroup,
 } from "../route.ts";
-import { array, integer, object, optional, string } from "../schema.ts";
-import { afterTokenSchema, pageLimitSchema, nextTokenSchema } from "./event-routes.ts";
+import {
+  arraySchema,
+  integerSchema,
+  objectSchema,
+  optionalSchema,
+  stringSchema,
+} from "../schema.ts";
+import { afterPageTokenSchema, pageLimitSchema, nextPageTokenSchema } from "./event-routes.ts";
 import { groupNameSchema } from "./group-routes.ts";
 
 const QUERIES_MAX = 1000;
 const TEXT_CHARACTERS_MAX = 4000;
 
-const Change = object(
+const Change = objectSchema(
   {
-    time: integer(),
-    user: string(),
-    operation: string({ description: "A few plain words, such as: paused the group" }),
-    topic: optional(string()),
-    group: optional(string()),
-    id: optional(string({ description: "Id of the event, if one was named" })),
-    detail: optional(string()),
+    time: integerSchema(),
+    user: stringSchema(),
+    operation: stringSchema({ description: "A few plain words, such as: paused the group" }),
+    topic: optionalSchema(stringSchema()),
+    group: optionalSchema(stringSchema()),
+    id: optionalSchema(stringSchema({ description: "Id of the event, if one was named" })),
+    detail: optionalSchema(stringSchema()),
   },
   { title: "OperatorChange" },
 );
@@ -35,17 +41,17 @@ const listChanges = defineRoute({
   path: "/api/v1/changes",
   operation: eventOperations.listGroups,
   summary: "Audit log of pauses, moves, deletions and configuration changes, newest first",
-  query: object({
-    topic: optional(topicNameSchema),
-    group: optional(groupNameSchema),
-    id: optional(eventIdSchema),
-    limit: optional(pageLimitSchema),
-    after: optional(afterTokenSchema),
+  query: objectSchema({
+    topic: optionalSchema(topicNameSchema),
+    group: optionalSchema(groupNameSchema),
+    id: optionalSchema(eventIdSchema),
+    limit: optionalSchema(pageLimitSchema),
+    after: optionalSchema(afterPageTokenSchema),
   }),
   responses: {
     200: jsonResponseSpec(
       "A page",
-      object({ changes: array(Change), next: optional(nextTokenSchema) }),
+      objectSchema({ changes: arraySchema(Change), next: optionalSchema(nextPageTokenSchema) }),
     ),
   },
   async handle({ query }, backend) {
@@ -58,14 +64,16 @@ const listChanges = defineRoute({
   },
 });
 
-const Query = object(
+const Query = objectSchema(
   {
-    id: integer({ description: "For KILL QUERY" }),
-    text: string({ description: "Without passwords; at most 4000 characters" }),
-    database: string(),
-    startedAt: integer(),
-    user: string({ description: "The user, or api key and its name; empty for internal queries" }),
-    client: string({ description: "Its address" }),
+    id: integerSchema({ description: "For KILL QUERY" }),
+    text: stringSchema({ description: "Without passwords; at most 4000 characters" }),
+    database: stringSchema(),
+    startedAt: integerSchema(),
+    user: stringSchema({
+      description: "The user, or api key and its name; empty for internal queries",
+    }),
+    client: stringSchema({ description: "Its address" }),
   },
   { title: "RunningQuery" },
 );
@@ -78,7 +86,7 @@ const listQueries = defineRoute({
   responses: {
     200: jsonResponseSpec(
       "Own queries, and those on readable databases",
-      object({ queries: array(Query) }),
+      objectSchema({ queries: arraySchema(Query) }),
     ),
   },
   async handle(_request, { queries: registry, asker, clock }) {

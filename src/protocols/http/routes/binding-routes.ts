@@ -12,54 +12,70 @@ import type {
   TopicToBucketBindingManager,
 } from "../../../engine/documents/bindings/document-bindings.ts";
 import { documentOperations } from "../../../engine/operations/document-operations.ts";
-import { toBodySchema } from "../documents/document-schemas.ts";
-import { requireDocumentBindings, openScopedDocuments } from "../documents/http-documents.ts";
-import type { ScopedDocuments } from "../documents/http-documents.ts";
-import { RequestFields } from "../documents/request-fields.ts";
+import { queryFieldsToBodySchema } from "../documents/document-schemas.ts";
+import { requireDocumentBindings, openCallerDocumentAccess } from "../documents/http-documents.ts";
+import type { CallerDocumentAccess } from "../documents/http-documents.ts";
+import { RequestFieldReader } from "../documents/request-fields.ts";
 import { jsonResponseSpec, okResponse, defineRoute, defineRouteGroup } from "../route.ts";
-import { array, boolean, object, optional, string } from "../schema.ts";
+import {
+  arraySchema,
+  booleanSchema,
+  objectSchema,
+  optionalSchema,
+  stringSchema,
+} from "../schema.ts";
 
 const path = "/api/v1/bindings/{name}";
-const params = object({ name: string({ description: "Name of the binding", minLength: 1 }) });
+const params = objectSchema({
+  name: stringSchema({ description: "Name of the binding", minLength: 1 }),
+});
 
-const placeFields = {
-  topic: optional(string({ description: "The topic whose events are written" })),
-  pattern: optional(string({ description: "Glob pattern of topics, such as orders.*" })),
-  bucket: string({ description: "The bucket that is written to" }),
-  namespace: optional(
-    string({
+const endpointFields = {
+  topic: optionalSchema(stringSchema({ description: "The topic whose events are written" })),
+  pattern: optionalSchema(
+    stringSchema({ description: "Glob pattern of topics, such as orders.*" }),
+  ),
+  bucket: stringSchema({ description: "The bucket that is written to" }),
+  namespace: optionalSchema(
+    stringSchema({
       description: "Namespace of the bucket; default: the topic's namespace",
     }),
   ),
 };
 const changeFields = {
-  upsert: optional(boolean({ description: "Insert a document if none matches" })),
-  multi: optional(boolean({ description: "Change all that match; default: the first" })),
+  upsert: optionalSchema(booleanSchema({ description: "Insert a document if none matches" })),
+  multi: optionalSchema(
+    booleanSchema({ description: "Change all that match; default: the first" }),
+  ),
 };
 const bodyFields = {
-  ...placeFields,
-  filter: optional(
-    string({ description: 'Which documents to update, such as {"_id": "$$event.payload.id"}' }),
+  ...endpointFields,
+  filter: optionalSchema(
+    stringSchema({
+      description: 'Which documents to update, such as {"_id": "$$event.payload.id"}',
+    }),
   ),
-  update: optional(
-    string({ description: "Update operators or a pipeline; default: the payload is inserted" }),
+  update: optionalSchema(
+    stringSchema({
+      description: "Update operators or a pipeline; default: the payload is inserted",
+    }),
   ),
   ...changeFields,
 };
 
-const Binding = object(
+const Binding = objectSchema(
   {
-    name: string(),
-    ...placeFields,
-    filter: optional({ json: { type: "object" } }),
-    update: optional({ json: { description: "An object, or an array of stages" } }),
+    name: stringSchema(),
+    ...endpointFields,
+    filter: optionalSchema({ json: { type: "object" } }),
+    update: optionalSchema({ json: { description: "An object, or an array of stages" } }),
     ...changeFields,
-    user: optional(
-      string({
+    user: optionalSchema(
+      stringSchema({
         description: "The user whose permissions apply; absent: the server's",
       }),
     ),
-    status: string({ description: "running, or stopped: and the reason" }),
+    status: stringSchema({ description: "running, or stopped: and the reason" }),
   },
   { title: "Binding" },
 );
@@ -80,11 +96,14 @@ const listBindings = defineRoute({
   operation: documentOperations.list,
   summary: "The bindings of the namespace's topics to buckets",
   responses: {
-    200: jsonResponseSpec("In the order of their names", object({ bindings: array(Binding) })),
+    200: jsonResponseSpec(
+      "In the order of their names",
+      objectSchema({ bindings: arraySchema(Binding) }),
+    ),
   },
   async handle(_request, backend) {
-    const place = openScopedDocuments(backend);
-    const bindings = await place.settled(requireDocumentBindings(backend).list(place.context));
+    const scope = openCallerDocumentAccess(backend);
+    const bindings = await scope.settled(requireDocumentBindings(backend).list(scope.context));
     return okResponse({ bindings: bindings.map(bindingJson) });
   },
 });
@@ -94,24 +113,24 @@ const putBinding = defineRoute({
   path,
   summary: "Make due events of a topic write documents, each exactly once",
   params,
-  body: toBodySchema(bodyFields, "NewBinding"),
+  body: queryFieldsToBodySchema(bodyFields, "NewBinding"),
   bodyForm: "text",
   responses: { 200: jsonResponseSpec("The binding", Binding) },
   async handle({ params: { name }, body }, backend) {
-    const place = openScopedDocuments(backend);
+    const scope = openCallerDocumentAccess(backend);
     const bindings = requireDocumentBindings(backend);
-    const fields = RequestFields.fromBody(body, Object.keys(bodyFields));
-    const request = { ...requestIn(fields), name, user: bindingRunAsUser(place.caller.account) };
-    const { namespace } = place.caller;
-    const places = {
+    const fields = RequestFieldReader.fromBody(body, Object.keys(bodyFields));
+    const request = { ...requestIn(fields), name, user: bindingRunAsUser(scope.caller.account) };
+    const { namespace } = scope.caller;
+    const endpoints = {
       topic: { namespace, name: request.topic ?? request.pattern ?? "" },
       target: { namespace: request.namespace ?? namespace, bucket: request.bucket },
       isUpdate: request.update !== undefined,
     };
-    place.requireAll(bindingAccessRequests(places));
-    authorizeExisting(place, bindings, name);
+    scope.requireAll(bindingAccessRequests(endpoints));
+    authorizeExisting(scope, bindings, name);
     return okResponse(
-      bindingJson(await place.writeDurably(() => bindings.put(place.context, request))),
+      bindingJson(await scope.writeDurably(() => bindings.put(scope.context, request))),
     );
   },
 });
@@ -121,18 +140,18 @@ const putBinding = defineRoute({
  * replace or delete the binding. Returns false if it does not exist.
  */
 function authorizeExisting(
-  place: ScopedDocuments,
+  scope: CallerDocumentAccess,
   bindings: TopicToBucketBindingManager,
   name: string,
 ): boolean {
-  const binding = bindings.list(place.context).find((each) => each.name === name);
+  const binding = bindings.list(scope.context).find((each) => each.name === name);
   if (binding === undefined) return false;
-  const { bucket, namespace = place.caller.namespace } = binding;
-  place.requireAll(documentOperations.put.needs([], { namespace, bucket }));
+  const { bucket, namespace = scope.caller.namespace } = binding;
+  scope.requireAll(documentOperations.put.needs([], { namespace, bucket }));
   return true;
 }
 
-function requestIn(fields: RequestFields): Omit<TopicToBucketBindingSpec, "name"> {
+function requestIn(fields: RequestFieldReader): Omit<TopicToBucketBindingSpec, "name"> {
   const update = fields.value("update");
   return {
     topic: fields.text("topic"),
@@ -151,16 +170,18 @@ const deleteBinding = defineRoute({
   path,
   summary: "Delete a binding; the documents that it wrote remain",
   params,
-  responses: { 200: jsonResponseSpec("Whether it existed", object({ deleted: boolean() })) },
+  responses: {
+    200: jsonResponseSpec("Whether it existed", objectSchema({ deleted: booleanSchema() })),
+  },
   async handle({ params: { name } }, backend) {
-    const place = openScopedDocuments(backend);
+    const scope = openCallerDocumentAccess(backend);
     const bindings = requireDocumentBindings(backend);
-    if (!authorizeExisting(place, bindings, name)) return okResponse({ deleted: false });
-    return okResponse({ deleted: await place.settled(bindings.delete(place.context, name)) });
+    if (!authorizeExisting(scope, bindings, name)) return okResponse({ deleted: false });
+    return okResponse({ deleted: await scope.settled(bindings.delete(scope.context, name)) });
   },
 });
 
-export const bindingRoutes = defineRouteGroup("Documents", {
+export const documentBindingRoutes = defineRouteGroup("Documents", {
   listBindings,
   putBinding,
   deleteBinding,

@@ -13,40 +13,50 @@ import type {
 import { documentOperations } from "../../../engine/operations/document-operations.ts";
 import { defaultIndexName } from "../../../models/documents/define-index.ts";
 import {
-  toBodySchema,
+  queryFieldsToBodySchema,
   bucketNameSchema,
-  bucketParams,
+  bucketParamsSchema,
   IndexStateSchema,
 } from "../documents/document-schemas.ts";
-import { openScopedDocuments } from "../documents/http-documents.ts";
-import { RequestFields } from "../documents/request-fields.ts";
+import { openCallerDocumentAccess } from "../documents/http-documents.ts";
+import { RequestFieldReader } from "../documents/request-fields.ts";
 import { jsonResponseSpec, okResponse, defineRoute, defineRouteGroup } from "../route.ts";
-import { array, boolean, integer, object, oneOf, optional, string } from "../schema.ts";
+import {
+  arraySchema,
+  booleanSchema,
+  integerSchema,
+  objectSchema,
+  enumSchema,
+  optionalSchema,
+  stringSchema,
+} from "../schema.ts";
 
 const bucketPath = "/api/v1/buckets/{bucket}";
 const levels = ["off", "strict", "moderate"] as const;
 const actions = ["error", "warn"] as const;
 
 const optionFields = {
-  validator: optional(string({ description: "A filter that documents must match" })),
-  validationLevel: optional(
-    oneOf(levels, { description: "moderate: documents that did not match before may stay so" }),
+  validator: optionalSchema(stringSchema({ description: "A filter that documents must match" })),
+  validationLevel: optionalSchema(
+    enumSchema(levels, {
+      description: "moderate: documents that did not match before may stay so",
+    }),
   ),
-  validationAction: optional(oneOf(actions)),
-  collation: optional(
-    string({ description: "How strings are compared; fixed when the bucket is created" }),
+  validationAction: optionalSchema(enumSchema(actions)),
+  collation: optionalSchema(
+    stringSchema({ description: "How strings are compared; fixed when the bucket is created" }),
   ),
 };
 
 const bucketFields = {
-  name: string(),
-  validator: optional({ json: { type: "object" } }),
-  validationLevel: optional(oneOf(levels)),
-  validationAction: optional(oneOf(actions)),
-  collation: optional({ json: { type: "object" } }),
+  name: stringSchema(),
+  validator: optionalSchema({ json: { type: "object" } }),
+  validationLevel: optionalSchema(enumSchema(levels)),
+  validationAction: optionalSchema(enumSchema(actions)),
+  collation: optionalSchema({ json: { type: "object" } }),
 };
 
-const Bucket = object(bucketFields, { title: "Bucket" });
+const Bucket = objectSchema(bucketFields, { title: "Bucket" });
 
 function bucketJson({ name, options }: BucketInfo): object {
   const { validator, validationLevel, validationAction, collation } = options;
@@ -69,11 +79,14 @@ const listBuckets = defineRoute({
   operation: documentOperations.list,
   summary: "The buckets of the namespace",
   responses: {
-    200: jsonResponseSpec("In the order of their names", object({ buckets: array(Bucket) })),
+    200: jsonResponseSpec(
+      "In the order of their names",
+      objectSchema({ buckets: arraySchema(Bucket) }),
+    ),
   },
   async handle(_request, backend) {
-    const place = openScopedDocuments(backend);
-    const buckets = await place.settled(place.documents.listBuckets(place.context));
+    const scope = openCallerDocumentAccess(backend);
+    const buckets = await scope.settled(scope.documents.listBuckets(scope.context));
     return okResponse({ buckets: buckets.filter(({ isRemoved }) => !isRemoved).map(bucketJson) });
   },
 });
@@ -83,28 +96,32 @@ const getBucket = defineRoute({
   path: bucketPath,
   operation: documentOperations.describe,
   summary: "One bucket with its size",
-  params: bucketParams,
+  params: bucketParamsSchema,
   responses: {
     200: jsonResponseSpec(
       "The bucket",
-      object(
+      objectSchema(
         {
           ...bucketFields,
-          documents: integer({ description: "Number of documents" }),
-          bytes: integer({ description: "Size of the documents" }),
-          shards: optional(array(integer({ description: "Absent with one process" }))),
-          shardKey: optional(array(string({ description: "Fields by which it is divided" }))),
+          documents: integerSchema({ description: "Number of documents" }),
+          bytes: integerSchema({ description: "Size of the documents" }),
+          shards: optionalSchema(
+            arraySchema(integerSchema({ description: "Absent with one process" })),
+          ),
+          shardKey: optionalSchema(
+            arraySchema(stringSchema({ description: "Fields by which it is divided" })),
+          ),
         },
         { title: "BucketWithSize" },
       ),
     ),
   },
   async handle({ params: { bucket } }, backend) {
-    const place = openScopedDocuments(backend);
-    const { documents: service, context } = place;
+    const scope = openCallerDocumentAccess(backend);
+    const { documents: service, context } = scope;
     const found = service.findBucket(context, bucket);
     if (found === undefined) throw noBucket(bucket);
-    const { documents, bytes } = await place.settled(service.stats(context, bucket));
+    const { documents, bytes } = await scope.settled(service.stats(context, bucket));
     const { shards, key } = found.layout;
     const where = backend.shards !== undefined && { shards };
     return okResponse({
@@ -127,16 +144,16 @@ const configureBucket = defineRoute({
   path: bucketPath,
   operation: documentOperations.create,
   summary: "Create a bucket, or change how its documents are validated",
-  params: bucketParams,
-  body: toBodySchema(optionFields, "BucketOptions"),
+  params: bucketParamsSchema,
+  body: queryFieldsToBodySchema(optionFields, "BucketOptions"),
   isBodyOptional: true,
   bodyForm: "text",
   responses: { 200: jsonResponseSpec("The bucket", Bucket) },
   async handle({ params: { bucket }, body }, backend) {
-    const place = openScopedDocuments(backend);
-    const options = optionsIn(RequestFields.fromBody(body, Object.keys(optionFields)));
-    const { documents, context } = place;
-    await place.writeDurably(() => {
+    const scope = openCallerDocumentAccess(backend);
+    const options = optionsIn(RequestFieldReader.fromBody(body, Object.keys(optionFields)));
+    const { documents, context } = scope;
+    await scope.writeDurably(() => {
       const before = documents.findBucket(context, bucket);
       if (before === undefined) documents.createBucket(context, bucket, options);
       else change(before);
@@ -155,7 +172,7 @@ const configureBucket = defineRoute({
   },
 });
 
-function optionsIn(fields: RequestFields): BucketOptions {
+function optionsIn(fields: RequestFieldReader): BucketOptions {
   return {
     validator: fields.document("validator"),
     validationLevel: enumField(fields, "validationLevel", levels),
@@ -165,7 +182,7 @@ function optionsIn(fields: RequestFields): BucketOptions {
 }
 
 function enumField<T extends string>(
-  fields: RequestFields,
+  fields: RequestFieldReader,
   name: string,
   known: readonly T[],
 ): T | undefined {
@@ -180,12 +197,14 @@ const dropBucket = defineRoute({
   path: bucketPath,
   operation: documentOperations.drop,
   summary: "Delete a bucket with its documents and indexes",
-  params: bucketParams,
-  responses: { 200: jsonResponseSpec("Whether it existed", object({ deleted: boolean() })) },
+  params: bucketParamsSchema,
+  responses: {
+    200: jsonResponseSpec("Whether it existed", objectSchema({ deleted: booleanSchema() })),
+  },
   async handle({ params: { bucket } }, backend) {
-    const place = openScopedDocuments(backend);
+    const scope = openCallerDocumentAccess(backend);
     return okResponse({
-      deleted: await place.settled(place.documents.dropBucket(place.context, bucket)),
+      deleted: await scope.settled(scope.documents.dropBucket(scope.context, bucket)),
     });
   },
 });
@@ -195,13 +214,16 @@ const listIndexes = defineRoute({
   path: `${bucketPath}/indexes`,
   operation: documentOperations.listIndexes,
   summary: "The indexes of a bucket, with their build progress",
-  params: bucketParams,
+  params: bucketParamsSchema,
   responses: {
-    200: jsonResponseSpec("Excludes the _id index", object({ indexes: array(IndexStateSchema) })),
+    200: jsonResponseSpec(
+      "Excludes the _id index",
+      objectSchema({ indexes: arraySchema(IndexStateSchema) }),
+    ),
   },
   async handle({ params: { bucket } }, backend) {
-    const place = openScopedDocuments(backend);
-    const indexes = await place.settled(place.documents.listIndexes(place.context, bucket));
+    const scope = openCallerDocumentAccess(backend);
+    const indexes = await scope.settled(scope.documents.listIndexes(scope.context, bucket));
     return okResponse({ indexes: indexes.map(indexJson) });
   },
 });
@@ -224,16 +246,27 @@ function indexJson(index: IndexInfo): object {
 }
 
 const indexFields = {
-  key: string({ description: 'Fields in their order, such as {"city": 1, "age": -1}' }),
-  name: optional(string({ description: "Default: made of the key, such as city_1_age_-1" })),
-  unique: optional(boolean({ description: "Refuse documents with the same values" })),
-  sparse: optional(boolean({ description: "Leave out documents without any of the fields" })),
-  hidden: optional(boolean({ description: "Maintain the index, but do not use it for queries" })),
-  partialFilter: optional(string({ description: "Only matching documents are indexed" })),
-  expireAfterSeconds: optional(
-    integer({ description: "Delete documents this long after the date in the field", minimum: 0 }),
+  key: stringSchema({ description: 'Fields in their order, such as {"city": 1, "age": -1}' }),
+  name: optionalSchema(
+    stringSchema({ description: "Default: made of the key, such as city_1_age_-1" }),
   ),
-  collation: optional(string({ description: "How strings are compared" })),
+  unique: optionalSchema(booleanSchema({ description: "Refuse documents with the same values" })),
+  sparse: optionalSchema(
+    booleanSchema({ description: "Leave out documents without any of the fields" }),
+  ),
+  hidden: optionalSchema(
+    booleanSchema({ description: "Maintain the index, but do not use it for queries" }),
+  ),
+  partialFilter: optionalSchema(
+    stringSchema({ description: "Only matching documents are indexed" }),
+  ),
+  expireAfterSeconds: optionalSchema(
+    integerSchema({
+      description: "Delete documents this long after the date in the field",
+      minimum: 0,
+    }),
+  ),
+  collation: optionalSchema(stringSchema({ description: "How strings are compared" })),
 };
 
 const createIndex = defineRoute({
@@ -241,18 +274,18 @@ const createIndex = defineRoute({
   path: `${bucketPath}/indexes`,
   operation: documentOperations.createIndex,
   summary: "Create an index; the response comes when it is built",
-  params: bucketParams,
-  query: object({
-    wait: optional(boolean({ description: "false: it is built in the background" })),
+  params: bucketParamsSchema,
+  query: objectSchema({
+    wait: optionalSchema(booleanSchema({ description: "false: it is built in the background" })),
   }),
-  body: toBodySchema(indexFields, "NewIndex"),
+  body: queryFieldsToBodySchema(indexFields, "NewIndex"),
   bodyForm: "text",
-  responses: { 201: jsonResponseSpec("Its name", object({ name: string() })) },
+  responses: { 201: jsonResponseSpec("Its name", objectSchema({ name: stringSchema() })) },
   async handle({ params: { bucket }, query: { wait = true }, body }, backend) {
-    const place = openScopedDocuments(backend);
-    const index = indexIn(RequestFields.fromBody(body, Object.keys(indexFields)));
-    const { documents, context } = place;
-    await place.writeDurably(async () => {
+    const scope = openCallerDocumentAccess(backend);
+    const index = indexIn(RequestFieldReader.fromBody(body, Object.keys(indexFields)));
+    const { documents, context } = scope;
+    await scope.writeDurably(async () => {
       if (wait) await documents.createIndexes(context, bucket, [index]);
       else await documents.beginIndexes(context, bucket, [index]);
     });
@@ -260,7 +293,7 @@ const createIndex = defineRoute({
   },
 });
 
-function indexIn(fields: RequestFields): IndexRequest {
+function indexIn(fields: RequestFieldReader): IndexRequest {
   return {
     key: fields.required("key", fields.document("key")),
     name: fields.text("name"),
@@ -278,13 +311,13 @@ const dropIndex = defineRoute({
   path: `${bucketPath}/indexes/{name}`,
   operation: documentOperations.dropIndex,
   summary: "Delete an index",
-  params: object({ bucket: bucketNameSchema, name: string({ minLength: 1 }) }),
-  responses: { 200: jsonResponseSpec("It existed", object({ deleted: boolean() })) },
+  params: objectSchema({ bucket: bucketNameSchema, name: stringSchema({ minLength: 1 }) }),
+  responses: { 200: jsonResponseSpec("It existed", objectSchema({ deleted: booleanSchema() })) },
   async handle({ params: { bucket, name } }, backend) {
-    const place = openScopedDocuments(backend);
+    const scope = openCallerDocumentAccess(backend);
     // Reject "*", which the engine would treat as a request to drop all indexes.
     if (name === "*") throw invalidFieldError("path.name", name, "the name of one index");
-    await place.settled(place.documents.dropIndexes(place.context, bucket, name));
+    await scope.settled(scope.documents.dropIndexes(scope.context, bucket, name));
     return okResponse({ deleted: true });
   },
 });

@@ -2,10 +2,10 @@
 import { CronosError } from "../../../base/errors.ts";
 import { invalidFieldError } from "../../../base/invalid-argument.ts";
 import { globalNamespace } from "../../../engine/common/session-namespace.ts";
-import type { CommandWords } from "../../resp/connectionless-commands.ts";
+import type { CommandNameAndArguments } from "../../resp/connectionless-commands.ts";
 import { decodeBase64Field } from "../event-json.ts";
 import { jsonResponseSpec, okResponse, defineRoute, defineRouteGroup } from "../route.ts";
-import { anyJsonValue, array, object } from "../schema.ts";
+import { anyJsonSchema, arraySchema, objectSchema } from "../schema.ts";
 
 const WORDS_MAX = 10_000;
 const BODY_BYTES_MAX = 32 * 1024 * 1024;
@@ -18,8 +18,8 @@ const runCommand = defineRoute({
   isUnlimited: true,
   summary: "Run a command of the Redis protocol, or a list of them as one transaction",
   bodyBytesMax: BODY_BYTES_MAX,
-  body: object({
-    command: array(anyJsonValue(), {
+  body: objectSchema({
+    command: arraySchema(anyJsonSchema(), {
       description: 'Arguments: strings, numbers or {"base64": "…"}. Or a list of such commands',
       minItems: 1,
       maxItems: WORDS_MAX,
@@ -28,8 +28,8 @@ const runCommand = defineRoute({
   responses: {
     200: jsonResponseSpec(
       "The reply, or the list of them",
-      object({
-        reply: anyJsonValue({
+      objectSchema({
+        reply: anyJsonSchema({
           description:
             'Bytes that are not UTF-8 are {"base64": "…"}, integers beyond 2^53 are strings, and ' +
             'the error of one command of a list is {"error": "…"}',
@@ -52,7 +52,7 @@ const runCommand = defineRoute({
 
 export const commandRoutes = defineRouteGroup("Commands", { runCommand });
 
-function wordsOf(command: unknown, field: string): CommandWords {
+function wordsOf(command: unknown, field: string): CommandNameAndArguments {
   const isList = Array.isArray(command) && command.length <= WORDS_MAX;
   const given: readonly unknown[] = isList ? command : [];
   const [name, ...args] = given.map((word, at) => bytesOf(word, `${field}.${at}`));

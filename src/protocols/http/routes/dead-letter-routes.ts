@@ -2,19 +2,24 @@
  * The routes that list, redrive and purge dead letters (events that have used up their attempts).
  */
 import { eventOperations } from "../../../engine/operations/event-operations.ts";
-import { DeadLetterBody, deadLetterJson, eventIdSchema, topicNameSchema } from "../event-json.ts";
+import {
+  DeadLetterSchema,
+  deadLetterToJson,
+  eventIdSchema,
+  topicNameSchema,
+} from "../event-json.ts";
 import { jsonResponseSpec, okResponse, defineRoute, defineRouteGroup } from "../route.ts";
-import { array, integer, object, optional } from "../schema.ts";
-import { afterTokenSchema, pageLimitSchema, nextTokenSchema } from "./event-routes.ts";
+import { arraySchema, integerSchema, objectSchema, optionalSchema } from "../schema.ts";
+import { afterPageTokenSchema, pageLimitSchema, nextPageTokenSchema } from "./event-routes.ts";
 import { groupNameSchema } from "./group-routes.ts";
 
 const selectedIdsMax = 10_000;
-const params = object({ topic: topicNameSchema });
+const params = objectSchema({ topic: topicNameSchema });
 
-const Selector = object(
+const Selector = objectSchema(
   {
-    group: optional(groupNameSchema),
-    ids: optional(array(eventIdSchema, { minItems: 1, maxItems: selectedIdsMax })),
+    group: optionalSchema(groupNameSchema),
+    ids: optionalSchema(arraySchema(eventIdSchema, { minItems: 1, maxItems: selectedIdsMax })),
   },
   { title: "DeadLetterSelector", description: "Without group and ids: all of the topic" },
 );
@@ -25,20 +30,23 @@ const listDeadLetters = defineRoute({
   operation: eventOperations.listDeadLetters,
   summary: "Dead letters with payload, attempts and last error",
   params,
-  query: object({
-    group: optional(groupNameSchema),
-    limit: optional(pageLimitSchema),
-    after: optional(afterTokenSchema),
+  query: objectSchema({
+    group: optionalSchema(groupNameSchema),
+    limit: optionalSchema(pageLimitSchema),
+    after: optionalSchema(afterPageTokenSchema),
   }),
   responses: {
     200: jsonResponseSpec(
       "A page",
-      object({ items: array(DeadLetterBody), next: optional(nextTokenSchema) }),
+      objectSchema({
+        items: arraySchema(DeadLetterSchema),
+        next: optionalSchema(nextPageTokenSchema),
+      }),
     ),
   },
   async handle({ params: { topic }, query }, { events }) {
     const { items, ...rest } = await events.listDeadLetters({ topic, ...query });
-    return okResponse({ items: items.map(deadLetterJson), ...rest });
+    return okResponse({ items: items.map(deadLetterToJson), ...rest });
   },
 });
 
@@ -50,7 +58,7 @@ const redriveDeadLetters = defineRoute({
   params,
   body: Selector,
   isBodyOptional: true,
-  responses: { 200: jsonResponseSpec("How many", object({ redriven: integer() })) },
+  responses: { 200: jsonResponseSpec("How many", objectSchema({ redriven: integerSchema() })) },
   async handle({ params: { topic }, body }, { events }) {
     return okResponse({ redriven: await events.redriveDeadLetters({ topic, ...body }) });
   },
@@ -63,7 +71,7 @@ const purgeDeadLetters = defineRoute({
   summary: "Delete dead letters",
   params,
   body: Selector,
-  responses: { 200: jsonResponseSpec("How many", object({ purged: integer() })) },
+  responses: { 200: jsonResponseSpec("How many", objectSchema({ purged: integerSchema() })) },
   async handle({ params: { topic }, body }, { events }) {
     return okResponse({ purged: await events.purgeDeadLetters({ topic, ...body }) });
   },

@@ -17,44 +17,55 @@ import { mqlError } from "../../../mql/mql-error.ts";
 import { isReplacement } from "../../../mql/update/compile-update.ts";
 import { documentResponse, jsonContentType } from "../documents/document-response.ts";
 import {
-  toBodySchema,
-  bucketParams,
+  queryFieldsToBodySchema,
+  bucketParamsSchema,
   DocumentSchema,
-  filterFields,
-  findFields,
-  formatFields,
-  jsonStyleFields,
+  filterFieldSchemas,
+  findQueryFieldSchemas,
+  outputFormatFieldSchemas,
+  jsonStyleFieldSchemas,
   UpdateResultSchema,
-  jsonFieldNames,
-  queryOptionFields,
+  jsonValuedFieldNames,
+  queryOptionFieldSchemas,
   jsonStyleOf,
 } from "../documents/document-schemas.ts";
 import { ndjsonContentType, streamDocuments } from "../documents/document-stream.ts";
-import { openScopedDocuments } from "../documents/http-documents.ts";
-import type { ScopedDocuments } from "../documents/http-documents.ts";
+import { openCallerDocumentAccess } from "../documents/http-documents.ts";
+import type { CallerDocumentAccess } from "../documents/http-documents.ts";
 import type { PagedQuery } from "../documents/page-cursors.ts";
-import { RequestFields } from "../documents/request-fields.ts";
-import type { Route, RouteResult, Routes } from "../route.ts";
+import { RequestFieldReader } from "../documents/request-fields.ts";
+import type { Route, RouteResult, RoutesByName } from "../route.ts";
 import { jsonResponseSpec, okResponse, defineRoute, defineRouteGroup } from "../route.ts";
-import { anyJsonValue, array, boolean, integer, object, optional, string } from "../schema.ts";
+import {
+  anyJsonSchema,
+  arraySchema,
+  booleanSchema,
+  integerSchema,
+  objectSchema,
+  optionalSchema,
+  stringSchema,
+} from "../schema.ts";
 import type { Schema } from "../schema.ts";
-import { nextTokenSchema } from "./event-routes.ts";
+import { nextPageTokenSchema } from "./event-routes.ts";
 
 const bucketPath = "/api/v1/buckets/{bucket}";
 
 interface QueryRequest {
   readonly bucket: string;
-  readonly fields: RequestFields;
+  readonly fields: RequestFieldReader;
   readonly form: { readonly json?: string; readonly format?: string };
   readonly accept: string;
 }
 
-type QueryHandler = (asked: QueryRequest, place: ScopedDocuments) => Promise<RouteResult>;
+type QueryHandler = (
+  queryRequest: QueryRequest,
+  scope: CallerDocumentAccess,
+) => Promise<RouteResult>;
 
 interface QueryDefinition {
   readonly name: string;
   readonly operation: OperationDefinition;
-  readonly argumentsOf?: (fields: RequestFields) => OperationArguments;
+  readonly argumentsOf?: (fields: RequestFieldReader) => OperationArguments;
   readonly summary: string;
   readonly fields: Readonly<Record<string, Schema<unknown>>>;
   /** The response format parameters, which are in the URL even for POST. */
@@ -64,44 +75,51 @@ interface QueryDefinition {
 }
 
 /** Defines a GET route that reads the query's fields from the URL. */
-function getRoute(path: string, question: QueryDefinition): Routes {
+function getRoute(path: string, question: QueryDefinition): RoutesByName {
   const { name, operation, argumentsOf, summary, fields, form, responses, answer } = question;
   const served = defineRoute({
     method: "GET",
     path,
     operation,
     summary,
-    params: bucketParams,
-    query: object({ ...fields, ...form }) as Schema<QueryRequest["form"]>,
+    params: bucketParamsSchema,
+    query: objectSchema({ ...fields, ...form }) as Schema<QueryRequest["form"]>,
     responses,
-    argumentsOf: ({ query }) => argumentsOf?.(RequestFields.fromQuery(query, jsonFieldNames)) ?? [],
+    argumentsOf: ({ query }) =>
+      argumentsOf?.(RequestFieldReader.fromQuery(query, jsonValuedFieldNames)) ?? [],
     async handle({ params: { bucket }, query, accept }, backend) {
-      const given = RequestFields.fromQuery(query, jsonFieldNames);
-      return answer({ bucket, fields: given, form: query, accept }, openScopedDocuments(backend));
+      const given = RequestFieldReader.fromQuery(query, jsonValuedFieldNames);
+      return answer(
+        { bucket, fields: given, form: query, accept },
+        openCallerDocumentAccess(backend),
+      );
     },
   });
   return { [name]: served };
 }
 
 /** Defines a POST route that reads the query's fields from the body. */
-function postRoute(path: string, question: QueryDefinition): Routes {
+function postRoute(path: string, question: QueryDefinition): RoutesByName {
   const { name, operation, argumentsOf, summary, fields, form, responses, answer } = question;
   const served = defineRoute({
     method: "POST",
     path,
     operation,
     summary,
-    params: bucketParams,
-    query: object(form) as Schema<QueryRequest["form"]>,
-    body: toBodySchema(fields, `${name[0]?.toUpperCase()}${name.slice(1)}`),
+    params: bucketParamsSchema,
+    query: objectSchema(form) as Schema<QueryRequest["form"]>,
+    body: queryFieldsToBodySchema(fields, `${name[0]?.toUpperCase()}${name.slice(1)}`),
     isBodyOptional: Object.values(fields).every(({ isOptional }) => isOptional === true),
     bodyForm: "text",
     responses,
     argumentsOf: ({ body }) =>
-      argumentsOf?.(RequestFields.fromBody(body, Object.keys(fields))) ?? [],
+      argumentsOf?.(RequestFieldReader.fromBody(body, Object.keys(fields))) ?? [],
     async handle({ params: { bucket }, query, body, accept }, backend) {
-      const given = RequestFields.fromBody(body, Object.keys(fields));
-      return answer({ bucket, fields: given, form: query, accept }, openScopedDocuments(backend));
+      const given = RequestFieldReader.fromBody(body, Object.keys(fields));
+      return answer(
+        { bucket, fields: given, form: query, accept },
+        openCallerDocumentAccess(backend),
+      );
     },
   });
   return { [name]: served };
@@ -111,7 +129,7 @@ function postRoute(path: string, question: QueryDefinition): Routes {
 function getAndPostRoutes(
   paths: { readonly get: string; readonly post: string; readonly postedName: string },
   question: QueryDefinition,
-): Routes {
+): RoutesByName {
   const summary = `${question.summary}; parameters in the body`;
   return {
     ...getRoute(`${bucketPath}/${paths.get}`, question),
@@ -119,7 +137,7 @@ function getAndPostRoutes(
   };
 }
 
-function optionsIn(fields: RequestFields) {
+function optionsIn(fields: RequestFieldReader) {
   const hint = fields.value("hint");
   return {
     collation: fields.document("collation"),
@@ -128,7 +146,7 @@ function optionsIn(fields: RequestFields) {
   };
 }
 
-function findRequest(bucket: string, fields: RequestFields): FindRequest {
+function findRequest(bucket: string, fields: RequestFieldReader): FindRequest {
   const limit = fields.count("limit") ?? 0;
   return {
     bucket,
@@ -145,16 +163,16 @@ const documentsAnswer = {
   200: {
     description: "The documents; one per line in NDJSON. Every page but the last has next",
     content: {
-      "application/json": object({
-        documents: array(DocumentSchema),
-        next: optional(nextTokenSchema),
+      "application/json": objectSchema({
+        documents: arraySchema(DocumentSchema),
+        next: optionalSchema(nextPageTokenSchema),
       }).json,
       [ndjsonContentType]: DocumentSchema.json,
     },
   },
 };
 
-const find: QueryHandler = async ({ bucket, fields, form, accept }, place) => {
+const find: QueryHandler = async ({ bucket, fields, form, accept }, scope) => {
   const after = fields.text("after");
   const pageSize = fields.count("pageSize", 1);
   if ((pageSize ?? after) !== undefined && form.format === "ndjson") {
@@ -162,14 +180,14 @@ const find: QueryHandler = async ({ bucket, fields, form, accept }, place) => {
   }
   if (after !== undefined) {
     checkNextPage(fields);
-    const query = place.cursors.take(after, place, bucket);
-    return answerPage(place, { ...query, pageSize: pageSize ?? query.pageSize }, form);
+    const query = scope.cursors.take(after, scope, bucket);
+    return answerPage(scope, { ...query, pageSize: pageSize ?? query.pageSize }, form);
   }
-  const cursor = await place.documents.find(place.context, findRequest(bucket, fields));
+  const cursor = await scope.documents.find(scope.context, findRequest(bucket, fields));
   if (pageSize !== undefined) {
-    return answerPage(place, { bucket, cursor, place, pageSize, ahead: [] }, form);
+    return answerPage(scope, { bucket, cursor, place: scope, pageSize, ahead: [] }, form);
   }
-  return streamDocuments(place, cursor, {
+  return streamDocuments(scope, cursor, {
     isNdjson: isNdjson(form, accept),
     style: jsonStyleOf(form),
   });
@@ -179,8 +197,10 @@ const find: QueryHandler = async ({ bucket, fields, form, accept }, place) => {
  * Rejects all fields except `after` and `pageSize`, because the request for the first page fixed
  * the query.
  */
-function checkNextPage(fields: RequestFields): void {
-  const others = Object.keys(findFields).filter((name) => name !== "after" && name !== "pageSize");
+function checkNextPage(fields: RequestFieldReader): void {
+  const others = Object.keys(findQueryFieldSchemas).filter(
+    (name) => name !== "after" && name !== "pageSize",
+  );
   const other = others.find((name) => fields.has(name));
   if (other !== undefined)
     throw invalidFieldError(other, undefined, "only pageSize together with after");
@@ -191,7 +211,7 @@ function isNdjson({ format }: QueryRequest["form"], accept: string): boolean {
 }
 
 async function answerPage(
-  { cursors }: ScopedDocuments,
+  { cursors }: CallerDocumentAccess,
   query: PagedQuery,
   form: QueryRequest["form"],
 ): Promise<RouteResult> {
@@ -202,38 +222,38 @@ async function answerPage(
   return { status: 200, body, contentType: jsonContentType };
 }
 
-const countAll: QueryHandler = async ({ bucket, fields }, place) => {
+const countAll: QueryHandler = async ({ bucket, fields }, scope) => {
   const request = findRequest(bucket, fields);
-  return okResponse({ count: await place.settled(place.documents.count(place.context, request)) });
+  return okResponse({ count: await scope.settled(scope.documents.count(scope.context, request)) });
 };
 
-const distinctValues: QueryHandler = async ({ bucket, fields, form }, place) => {
+const distinctValues: QueryHandler = async ({ bucket, fields, form }, scope) => {
   const path = fields.required("field", fields.text("field"));
   const request = { ...findRequest(bucket, fields), path };
-  const values = await place.settled(place.documents.distinct(place.context, request));
+  const values = await scope.settled(scope.documents.distinct(scope.context, request));
   return documentResponse({ values: { values }, ...jsonStyleOf(form) });
 };
 
-const aggregate: QueryHandler = async ({ bucket, fields, form, accept }, place) => {
+const aggregate: QueryHandler = async ({ bucket, fields, form, accept }, scope) => {
   const pipeline = fields.required("pipeline", fields.array("pipeline"));
-  if (documentOperations.aggregate.writes([pipeline])) await place.context.room();
+  if (documentOperations.aggregate.writes([pipeline])) await scope.context.room();
   const request = { bucket, pipeline, let: fields.document("let"), ...optionsIn(fields) };
-  const cursor = await place.documents.aggregate(place.context, request);
-  return streamDocuments(place, cursor, {
+  const cursor = await scope.documents.aggregate(scope.context, request);
+  return streamDocuments(scope, cursor, {
     isNdjson: isNdjson(form, accept),
     style: jsonStyleOf(form),
   });
 };
 
-const queries: Routes = {
+const queries: RoutesByName = {
   ...getAndPostRoutes(
     { get: "documents", post: "find", postedName: "postFind" },
     {
       name: "findDocuments",
       operation: documentOperations.find,
       summary: "Documents that match a filter, as a stream of any length or in pages",
-      fields: findFields,
-      form: formatFields,
+      fields: findQueryFieldSchemas,
+      form: outputFormatFieldSchemas,
       responses: documentsAnswer,
       answer: find,
     },
@@ -244,9 +264,9 @@ const queries: Routes = {
       name: "countDocuments",
       operation: documentOperations.count,
       summary: "How many documents match a filter",
-      fields: filterFields,
+      fields: filterFieldSchemas,
       form: {},
-      responses: { 200: jsonResponseSpec("The number", object({ count: integer() })) },
+      responses: { 200: jsonResponseSpec("The number", objectSchema({ count: integerSchema() })) },
       answer: countAll,
     },
   ),
@@ -256,9 +276,14 @@ const queries: Routes = {
       name: "distinctValues",
       operation: documentOperations.distinct,
       summary: "The distinct values of a field",
-      fields: { field: string({ description: "Its path, such as address.city" }), ...filterFields },
-      form: jsonStyleFields,
-      responses: { 200: jsonResponseSpec("The values", object({ values: array(anyJsonValue()) })) },
+      fields: {
+        field: stringSchema({ description: "Its path, such as address.city" }),
+        ...filterFieldSchemas,
+      },
+      form: jsonStyleFieldSchemas,
+      responses: {
+        200: jsonResponseSpec("The values", objectSchema({ values: arraySchema(anyJsonSchema()) })),
+      },
       answer: distinctValues,
     },
   ),
@@ -270,11 +295,11 @@ const queries: Routes = {
       argumentsOf: (fields) => [fields.array("pipeline")],
       summary: "Run an aggregation pipeline",
       fields: {
-        pipeline: string({ description: 'Its stages, such as [{"$match": {"age": 5}}]' }),
-        let: optional(string({ description: "Values of variables by their names" })),
-        ...queryOptionFields,
+        pipeline: stringSchema({ description: 'Its stages, such as [{"$match": {"age": 5}}]' }),
+        let: optionalSchema(stringSchema({ description: "Values of variables by their names" })),
+        ...queryOptionFieldSchemas,
       },
-      form: formatFields,
+      form: outputFormatFieldSchemas,
       responses: documentsAnswer,
       answer: aggregate,
     },
@@ -282,12 +307,14 @@ const queries: Routes = {
 };
 
 const updateFields = {
-  filter: string({ description: "Which documents; {} for all" }),
-  update: string({ description: "Update operators, a pipeline, or a whole document" }),
-  multi: optional(boolean({ description: "Change all that match; default true" })),
-  upsert: optional(boolean({ description: "Insert a document if none matches" })),
-  arrayFilters: optional(array(anyJsonValue(), { description: "Which items $[name] stands for" })),
-  ...queryOptionFields,
+  filter: stringSchema({ description: "Which documents; {} for all" }),
+  update: stringSchema({ description: "Update operators, a pipeline, or a whole document" }),
+  multi: optionalSchema(booleanSchema({ description: "Change all that match; default true" })),
+  upsert: optionalSchema(booleanSchema({ description: "Insert a document if none matches" })),
+  arrayFilters: optionalSchema(
+    arraySchema(anyJsonSchema(), { description: "Which items $[name] stands for" }),
+  ),
+  ...queryOptionFieldSchemas,
 };
 
 const updateMany = postRoute(`${bucketPath}/update`, {
@@ -295,9 +322,9 @@ const updateMany = postRoute(`${bucketPath}/update`, {
   operation: documentOperations.updateMany,
   summary: "Change the documents that match a filter",
   fields: updateFields,
-  form: jsonStyleFields,
+  form: jsonStyleFieldSchemas,
   responses: { 200: jsonResponseSpec("What was done", UpdateResultSchema) },
-  async answer({ bucket, fields, form }, place) {
+  async answer({ bucket, fields, form }, scope) {
     const update = fields.required("update", updateIn(fields));
     const isMulti = fields.flag("multi") ?? true;
     if (isMulti && isReplacement(update)) throw replacesMany();
@@ -310,8 +337,8 @@ const updateMany = postRoute(`${bucketPath}/update`, {
       isUpsert: fields.flag("upsert"),
       arrayFilters: fields.array("arrayFilters"),
     };
-    const { documents, context } = place;
-    const result = await place.writeDurably(() => documents.update(context, request));
+    const { documents, context } = scope;
+    const result = await scope.writeDurably(() => documents.update(context, request));
     const { matched, modified, upsertedId } = result;
     return documentResponse({
       values: { upsertedId },
@@ -331,7 +358,7 @@ function replacesMany(): CronosError {
   );
 }
 
-function updateIn(fields: RequestFields): BsonDocument | BsonArray | undefined {
+function updateIn(fields: RequestFieldReader): BsonDocument | BsonArray | undefined {
   const update = fields.value("update");
   return isArray(update) ? update : fields.document("update");
 }
@@ -341,22 +368,25 @@ const deleteMany = postRoute(`${bucketPath}/delete`, {
   operation: documentOperations.deleteMany,
   summary: "Delete the documents that match a filter",
   fields: {
-    filter: string({ description: "Which documents; {} for all" }),
-    multi: optional(boolean({ description: "Delete all that match; default true" })),
-    ...queryOptionFields,
+    filter: stringSchema({ description: "Which documents; {} for all" }),
+    multi: optionalSchema(booleanSchema({ description: "Delete all that match; default true" })),
+    ...queryOptionFieldSchemas,
   },
   form: {},
   responses: {
-    200: jsonResponseSpec("Number of documents deleted", object({ deleted: integer() })),
+    200: jsonResponseSpec(
+      "Number of documents deleted",
+      objectSchema({ deleted: integerSchema() }),
+    ),
   },
-  async answer({ bucket, fields }, place) {
+  async answer({ bucket, fields }, scope) {
     const request = {
       bucket,
       ...optionsIn(fields),
       filter: fields.required("filter", fields.document("filter")),
       isMulti: fields.flag("multi") ?? true,
     };
-    const { deletedIds } = await place.settled(place.documents.delete(place.context, request));
+    const { deletedIds } = await scope.settled(scope.documents.delete(scope.context, request));
     return okResponse({ deleted: deletedIds.length });
   },
 });

@@ -17,35 +17,41 @@ import { chargeBodyBytes } from "../admit-request.ts";
 import { documentResponse, jsonContentType } from "../documents/document-response.ts";
 import { parseIdCandidates } from "../documents/document-id.ts";
 import {
-  bucketParams,
+  bucketParamsSchema,
   documentJsonSchema,
   DocumentSchema,
-  DocumentBody,
-  documentParams,
+  DocumentBodySchema,
+  documentParamsSchema,
   extendedJsonSchema,
-  jsonStyleFields,
-  insertResultFields,
+  jsonStyleFieldSchemas,
+  insertResultFieldSchemas,
   jsonStyleOf,
 } from "../documents/document-schemas.ts";
-import { openScopedDocuments } from "../documents/http-documents.ts";
-import type { ScopedDocuments } from "../documents/http-documents.ts";
-import { insertArray, insertLines, insertOne } from "../documents/insert-documents.ts";
+import { openCallerDocumentAccess } from "../documents/http-documents.ts";
+import type { CallerDocumentAccess } from "../documents/http-documents.ts";
+import { insertFromJsonArray, insertFromNdjson, insertOne } from "../documents/insert-documents.ts";
 import { LINE_BYTES_MAX } from "../documents/json-lines.ts";
 import { mergePatch } from "../documents/merge-patch.ts";
 import type { RouteResult } from "../route.ts";
 import { jsonResponseSpec, okResponse, defineRoute, defineRouteGroup } from "../route.ts";
-import { anyJsonValue, array, boolean, object, optional } from "../schema.ts";
+import {
+  anyJsonSchema,
+  arraySchema,
+  booleanSchema,
+  objectSchema,
+  optionalSchema,
+} from "../schema.ts";
 
 const documentPath = "/api/v1/buckets/{bucket}/documents/{id}";
-const anyId = anyJsonValue({ description: "An _id" });
+const anyId = anyJsonSchema({ description: "An _id" });
 
 const insertDocuments = defineRoute({
   method: "POST",
   path: "/api/v1/buckets/{bucket}/documents",
   operation: documentOperations.insertMany,
   summary: "Insert a document or an array of them, or one per line (NDJSON) of any number",
-  params: bucketParams,
-  query: object(jsonStyleFields),
+  params: bucketParamsSchema,
+  query: objectSchema(jsonStyleFieldSchemas),
   body: extendedJsonSchema<Buffer | Readable>({
     description: "A document, or an array of documents",
     anyOf: [documentJsonSchema, { type: "array", items: documentJsonSchema }],
@@ -56,25 +62,25 @@ const insertDocuments = defineRoute({
     201: jsonResponseSpec(
       "For one document, its id. For many, their count; for an array also the ids in order, with " +
         "null for rejected documents",
-      object({
-        id: optional(anyId),
-        ids: optional(array(anyId)),
-        inserted: optional(insertResultFields.inserted),
-        failed: optional(insertResultFields.failed),
-        errors: optional(insertResultFields.errors),
+      objectSchema({
+        id: optionalSchema(anyId),
+        ids: optionalSchema(arraySchema(anyId)),
+        inserted: optionalSchema(insertResultFieldSchemas.inserted),
+        failed: optionalSchema(insertResultFieldSchemas.failed),
+        errors: optionalSchema(insertResultFieldSchemas.errors),
       }),
     ),
   },
   async handle({ params: { bucket }, query, body }, backend) {
-    const place = openScopedDocuments(backend);
+    const scope = openCallerDocumentAccess(backend);
     const style = { ...jsonStyleOf(query), status: 201 };
     if (body instanceof Readable) {
       const lines = { body, count: (bytes: number) => chargeBodyBytes(backend, bytes) };
-      return documentResponse({ ...style, plain: await insertLines(place, bucket, lines) });
+      return documentResponse({ ...style, plain: await insertFromNdjson(scope, bucket, lines) });
     }
-    const many = await insertArray(place, bucket, body);
+    const many = await insertFromJsonArray(scope, bucket, body);
     if (many === undefined) {
-      return documentResponse({ ...style, values: { id: await insertOne(place, bucket, body) } });
+      return documentResponse({ ...style, values: { id: await insertOne(scope, bucket, body) } });
     }
     const { ids, ...plain } = many;
     return documentResponse({ ...style, values: { ids }, plain });
@@ -91,12 +97,12 @@ interface NamedDocument {
  * Returns the filter for the _id in the path. It matches the string form of an ObjectId if only
  * that document exists.
  */
-async function idFilter(place: ScopedDocuments, params: NamedDocument): Promise<BsonDocument> {
+async function idFilter(scope: CallerDocumentAccess, params: NamedDocument): Promise<BsonDocument> {
   const [id, text] = parseIdCandidates(params.id);
   const own = equalTo(id);
   if (text === undefined) return own;
   const isThere = async (filter: BsonDocument): Promise<boolean> => {
-    return (await firstOf(place, params.bucket, filter)) !== undefined;
+    return (await firstOf(scope, params.bucket, filter)) !== undefined;
   };
   return !(await isThere(own)) && (await isThere(equalTo(text))) ? equalTo(text) : own;
 }
@@ -111,8 +117,8 @@ function notFound({ bucket, id }: NamedDocument): CronosError {
   const seen = text === undefined ? "" : ", neither as an ObjectId nor as a string";
   const quoted = `which is a number here: for a string write "${id}" with the quotes`;
   const hint = isNumber ? `, ${quoted}` : "";
-  const place = `Bucket ${JSON.stringify(bucket)}`;
-  const message = `${place} has no document with the _id ${id}${seen}${hint}`;
+  const scope = `Bucket ${JSON.stringify(bucket)}`;
+  const message = `${scope} has no document with the _id ${id}${seen}${hint}`;
   return new CronosError("NOT_FOUND", message, { details: { bucket, id } });
 }
 
@@ -121,20 +127,20 @@ const getDocument = defineRoute({
   path: documentPath,
   operation: documentOperations.find,
   summary: "The document with this _id",
-  params: documentParams,
-  query: object(jsonStyleFields),
+  params: documentParamsSchema,
+  query: objectSchema(jsonStyleFieldSchemas),
   responses: { 200: jsonResponseSpec("The document", DocumentSchema) },
   async handle({ params, query }, backend) {
-    const place = openScopedDocuments(backend);
+    const scope = openCallerDocumentAccess(backend);
     const { bucket } = params;
-    const found = await firstOf(place, bucket, await idFilter(place, params));
+    const found = await firstOf(scope, bucket, await idFilter(scope, params));
     if (found === undefined) throw notFound(params);
     return answerDocument(found, query);
   },
 });
 
 async function firstOf(
-  { documents, context }: ScopedDocuments,
+  { documents, context }: CallerDocumentAccess,
   bucket: string,
   filter: BsonDocument,
 ): Promise<Buffer | undefined> {
@@ -161,25 +167,25 @@ const replaceDocument = defineRoute({
   path: documentPath,
   operation: documentOperations.put,
   summary: "Replace the document with this _id, or insert it",
-  params: documentParams,
-  body: DocumentBody,
+  params: documentParamsSchema,
+  body: DocumentBodySchema,
   bodyBytesMax: LINE_BYTES_MAX,
   bodyForm: "text",
   responses: {
-    200: jsonResponseSpec("It was replaced", object({ created: boolean() })),
-    201: jsonResponseSpec("It was inserted", object({ created: boolean() })),
+    200: jsonResponseSpec("It was replaced", objectSchema({ created: booleanSchema() })),
+    201: jsonResponseSpec("It was inserted", objectSchema({ created: booleanSchema() })),
   },
   async handle({ params, body }, backend) {
-    const place = openScopedDocuments(backend);
+    const scope = openCallerDocumentAccess(backend);
     const { bucket } = params;
     const update = bodyOf(body);
     if (isOperators(update)) {
       throw invalidFieldError("body", undefined, "a whole document; PATCH takes update operators");
     }
-    const filter = await idFilter(place, params);
+    const filter = await idFilter(scope, params);
     const request = { bucket, filter, update, isMulti: false, isUpsert: true };
-    const { matched } = await place.writeDurably(() =>
-      place.documents.update(place.context, request),
+    const { matched } = await scope.writeDurably(() =>
+      scope.documents.update(scope.context, request),
     );
     const created = matched === 0;
     return { status: created ? 201 : 200, body: { created } };
@@ -200,8 +206,8 @@ const patchDocument = defineRoute({
   path: documentPath,
   operation: documentOperations.updateMany,
   summary: "Change the document with this _id, by update operators or a merge patch",
-  params: documentParams,
-  query: object(jsonStyleFields),
+  params: documentParamsSchema,
+  query: objectSchema(jsonStyleFieldSchemas),
   body: extendedJsonSchema({
     type: "object",
     description:
@@ -213,13 +219,13 @@ const patchDocument = defineRoute({
   bodyForm: "text",
   responses: { 200: jsonResponseSpec("The document as it is now", DocumentSchema) },
   async handle({ params, query, body }, backend) {
-    const place = openScopedDocuments(backend);
+    const scope = openCallerDocumentAccess(backend);
     const { bucket } = params;
     const update = bodyOf(body);
-    const change = { bucket, filter: await idFilter(place, params), returnsNew: true };
-    const { document: changed } = await place.writeDurably(() => {
-      if (!isOperators(update)) return merge(place, change, update);
-      return place.documents.findAndModify(place.context, { ...change, update });
+    const change = { bucket, filter: await idFilter(scope, params), returnsNew: true };
+    const { document: changed } = await scope.writeDurably(() => {
+      if (!isOperators(update)) return merge(scope, change, update);
+      return scope.documents.findAndModify(scope.context, { ...change, update });
     });
     if (changed === undefined) throw notFound(params);
     return answerDocument(changed, query);
@@ -228,7 +234,7 @@ const patchDocument = defineRoute({
 
 /** Applies a merge patch by reading and replacing the document atomically. */
 function merge(
-  { documents, context }: ScopedDocuments,
+  { documents, context }: CallerDocumentAccess,
   change: FindAndModifyRequest,
   fields: BsonDocument,
 ): MaybePromise<{ readonly document: Buffer | undefined }> {
@@ -248,13 +254,15 @@ const deleteDocument = defineRoute({
   path: documentPath,
   operation: documentOperations.deleteMany,
   summary: "Delete the document with this _id",
-  params: documentParams,
-  responses: { 200: jsonResponseSpec("Whether it existed", object({ deleted: boolean() })) },
+  params: documentParamsSchema,
+  responses: {
+    200: jsonResponseSpec("Whether it existed", objectSchema({ deleted: booleanSchema() })),
+  },
   async handle({ params }, backend) {
-    const place = openScopedDocuments(backend);
+    const scope = openCallerDocumentAccess(backend);
     const { bucket } = params;
-    const request = { bucket, filter: await idFilter(place, params), isMulti: false };
-    const { deletedIds } = await place.settled(place.documents.delete(place.context, request));
+    const request = { bucket, filter: await idFilter(scope, params), isMulti: false };
+    const { deletedIds } = await scope.settled(scope.documents.delete(scope.context, request));
     return okResponse({ deleted: deletedIds.length > 0 });
   },
 });

@@ -2,24 +2,42 @@
 import { invalidFieldError } from "../../../base/invalid-argument.ts";
 import { documentOperations } from "../../../engine/operations/document-operations.ts";
 import { streamChanges } from "../documents/change-stream.ts";
-import { bucketParams, formatFields, jsonStyleOf } from "../documents/document-schemas.ts";
+import {
+  bucketParamsSchema,
+  outputFormatFieldSchemas,
+  jsonStyleOf,
+} from "../documents/document-schemas.ts";
 import { ndjsonContentType } from "../documents/document-stream.ts";
-import { openScopedDocuments } from "../documents/http-documents.ts";
+import { openCallerDocumentAccess } from "../documents/http-documents.ts";
 import { defineRoute, defineRouteGroup } from "../route.ts";
-import { anyJsonValue, array, integer, object, oneOf, optional, string } from "../schema.ts";
+import {
+  anyJsonSchema,
+  arraySchema,
+  integerSchema,
+  objectSchema,
+  enumSchema,
+  optionalSchema,
+  stringSchema,
+} from "../schema.ts";
 
 const kinds = ["insert", "update", "replace", "delete", "drop", "rename", "dropDatabase"] as const;
 
-const Change = object(
+const Change = objectSchema(
   {
-    token: optional(string({ description: "In NDJSON; Server-Sent Events have it as id" })),
-    kind: oneOf([...kinds, "invalidate"]),
-    id: optional(anyJsonValue({ description: "The _id of the document" })),
-    time: integer({ description: "Unix ms" }),
-    document: optional({ json: { type: "object", description: "As it is after the change" } }),
-    updatedFields: optional({ json: { type: "object", description: "New values by their paths" } }),
-    removedFields: optional(array(string())),
-    renamedTo: optional(string()),
+    token: optionalSchema(
+      stringSchema({ description: "In NDJSON; Server-Sent Events have it as id" }),
+    ),
+    kind: enumSchema([...kinds, "invalidate"]),
+    id: optionalSchema(anyJsonSchema({ description: "The _id of the document" })),
+    time: integerSchema({ description: "Unix ms" }),
+    document: optionalSchema({
+      json: { type: "object", description: "As it is after the change" },
+    }),
+    updatedFields: optionalSchema({
+      json: { type: "object", description: "New values by their paths" },
+    }),
+    removedFields: optionalSchema(arraySchema(stringSchema())),
+    renamedTo: optionalSchema(stringSchema()),
   },
   { title: "DocumentChange" },
 );
@@ -29,10 +47,12 @@ const watchDocuments = defineRoute({
   path: "/api/v1/buckets/{bucket}/watch",
   operation: documentOperations.watch,
   summary: "Changes of a bucket, until the client disconnects",
-  params: bucketParams,
-  query: object({
-    ...formatFields,
-    after: optional(string({ description: "Resume after this token, like Last-Event-ID" })),
+  params: bucketParamsSchema,
+  query: objectSchema({
+    ...outputFormatFieldSchemas,
+    after: optionalSchema(
+      stringSchema({ description: "Resume after this token, like Last-Event-ID" }),
+    ),
   }),
   responses: {
     200: {
@@ -42,17 +62,17 @@ const watchDocuments = defineRoute({
     },
   },
   async handle({ params: { bucket }, query, accept, lastEventId }, backend) {
-    const place = openScopedDocuments(backend);
+    const scope = openCallerDocumentAccess(backend);
     const { format, after = lastEventId === "" ? undefined : lastEventId } = query;
     const isNdjson =
       format === undefined ? accept.includes(ndjsonContentType) : format === "ndjson";
     if (format === "json")
       throw invalidFieldError("query.format", format, "ndjson, or none for SSE");
-    const feed = place.documents.watch(place.context, { bucket, after });
+    const feed = scope.documents.watch(scope.context, { bucket, after });
     try {
       // Wait until the watch's registration is durable, because its resume token is not valid
       // before that.
-      await place.context.settled();
+      await scope.context.settled();
     } catch (error) {
       feed.close();
       throw error;

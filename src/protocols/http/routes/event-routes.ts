@@ -5,87 +5,95 @@ import { invalidFieldError } from "../../../base/invalid-argument.ts";
 import { eventOperations } from "../../../engine/operations/event-operations.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import {
-  dueTimeFields,
+  dueTimeFieldSchemas,
   parseDueTime,
   eventIdSchema,
   eventListSchema,
-  StoredEventBody,
-  storedEventJson,
-  storedEventFields,
+  StoredEventSchema,
+  storedEventToJson,
+  storedEventFieldSchemas,
   timeSchema,
-  timesInMs,
+  timeFieldsToUnixMs,
   topicNameSchema,
 } from "../event-json.ts";
 import { jsonResponseSpec, okResponse, defineRoute, defineRouteGroup } from "../route.ts";
 import {
-  array,
-  boolean,
-  either,
-  integer,
-  object,
-  oneOf,
-  optional,
-  record,
-  string,
+  arraySchema,
+  booleanSchema,
+  unionSchema,
+  integerSchema,
+  objectSchema,
+  enumSchema,
+  optionalSchema,
+  recordSchema,
+  stringSchema,
 } from "../schema.ts";
-import type { ValueOf } from "../schema.ts";
-import { lifecycleFields, lifecycleJson } from "../monitor/monitor-json.ts";
+import type { InferSchemaValue } from "../schema.ts";
+import { eventLifecycleFieldSchemas, eventLifecycleToJson } from "../monitor/monitor-json.ts";
 import { requireMonitor } from "../monitor/monitor-of.ts";
 
 export const pageItemsMax = 10_000;
 const selectedIdsMax = 10_000;
 
-const topicParams = object({ topic: topicNameSchema });
-const eventParams = object({ topic: topicNameSchema, id: eventIdSchema });
+const topicParams = objectSchema({ topic: topicNameSchema });
+const eventParams = objectSchema({ topic: topicNameSchema, id: eventIdSchema });
 
-export const pageLimitSchema = integer({
+export const pageLimitSchema = integerSchema({
   description: "Maximum number of items; default 100",
   minimum: 1,
   maximum: pageItemsMax,
 });
-export const afterTokenSchema = string({
+export const afterPageTokenSchema = stringSchema({
   description: "Start after the page that returned this as next",
 });
-export const nextTokenSchema = string({
+export const nextPageTokenSchema = stringSchema({
   description: "Pass as after for the next page; absent at the end",
 });
 
 const selectorFields = {
-  ids: optional(array(eventIdSchema, { minItems: 1, maxItems: selectedIdsMax })),
-  prefix: optional(string({ description: "Ids that start with this text", minLength: 1 })),
-  meta: optional(
-    record(string(), { description: "Every one of these tags with this value", minProperties: 1 }),
+  ids: optionalSchema(arraySchema(eventIdSchema, { minItems: 1, maxItems: selectedIdsMax })),
+  prefix: optionalSchema(
+    stringSchema({ description: "Ids that start with this text", minLength: 1 }),
+  ),
+  meta: optionalSchema(
+    recordSchema(stringSchema(), {
+      description: "Every one of these tags with this value",
+      minProperties: 1,
+    }),
   ),
 };
-const Selector = object(selectorFields, {
+const Selector = objectSchema(selectorFields, {
   title: "EventSelector",
   description: "Which unfinished events: exactly one of ids, prefix, meta",
 });
 
 /** The number of selected events in each state before the change. */
 const stateCountFields = {
-  pending: integer({ description: "Affected events that were not yet due" }),
-  ready: integer({ description: "Affected events that were waiting for a handler" }),
-  retrying: integer({ description: "Affected events that were waiting for a retry" }),
-  running: integer({ description: "Affected events that were in progress" }),
-  finished: integer({ description: "Ids that were acknowledged or dead, and not changed" }),
-  unknown: integer({ description: "Ids for which no event exists" }),
+  pending: integerSchema({ description: "Affected events that were not yet due" }),
+  ready: integerSchema({ description: "Affected events that were waiting for a handler" }),
+  retrying: integerSchema({ description: "Affected events that were waiting for a retry" }),
+  running: integerSchema({ description: "Affected events that were in progress" }),
+  finished: integerSchema({ description: "Ids that were acknowledged or dead, and not changed" }),
+  unknown: integerSchema({ description: "Ids for which no event exists" }),
 };
-const Cancelled = object({
-  cancelled: integer({ description: "Events that will not be handled" }),
+const Cancelled = objectSchema({
+  cancelled: integerSchema({ description: "Events that will not be handled" }),
   ...stateCountFields,
 });
-const Rescheduled = object({
-  rescheduled: integer({ description: "Events that have a new due time" }),
+const Rescheduled = objectSchema({
+  rescheduled: integerSchema({ description: "Events that have a new due time" }),
   ...stateCountFields,
 });
-const State = object({
-  state: oneOf(["pending", "ready", "retrying", "running", "acknowledged", "dead"]),
+const State = objectSchema({
+  state: enumSchema(["pending", "ready", "retrying", "running", "acknowledged", "dead"]),
 });
 
-const Life = object({ ...storedEventFields, ...lifecycleFields }, { title: "EventLife" });
-const History = object(
-  { topic: string(), id: string(), ...lifecycleFields },
+const EventLifecycleSchema = objectSchema(
+  { ...storedEventFieldSchemas, ...eventLifecycleFieldSchemas },
+  { title: "EventLife" },
+);
+const History = objectSchema(
+  { topic: stringSchema(), id: stringSchema(), ...eventLifecycleFieldSchemas },
   { title: "EventHistory", description: "For an event that is no longer stored" },
 );
 
@@ -95,17 +103,21 @@ const getEvent = defineRoute({
   operation: eventOperations.get,
   summary: "The stored event with this id, fired or not",
   params: eventParams,
-  query: object({
-    history: optional(
-      boolean({ description: "With its state in each group, attempts and changes" }),
+  query: objectSchema({
+    history: optionalSchema(
+      booleanSchema({ description: "With its state in each group, attempts and changes" }),
     ),
   }),
   responses: {
     200: jsonResponseSpec(
       "The event",
-      either(StoredEventBody, either(Life, History, { description: "With history" }), {
-        description: "The event",
-      }),
+      unionSchema(
+        StoredEventSchema,
+        unionSchema(EventLifecycleSchema, History, { description: "With history" }),
+        {
+          description: "The event",
+        },
+      ),
     ),
   },
   async handle({ params: { topic, id }, query }, backend) {
@@ -113,10 +125,10 @@ const getEvent = defineRoute({
       const life = await requireMonitor(backend).eventDetails(topic, id);
       return life === undefined
         ? noEvent(topic, id)
-        : okResponse(lifecycleJson(life, { topic, id }));
+        : okResponse(eventLifecycleToJson(life, { topic, id }));
     }
     const event = await backend.events.get(topic, id);
-    return event === undefined ? noEvent(topic, id) : okResponse(storedEventJson(event));
+    return event === undefined ? noEvent(topic, id) : okResponse(storedEventToJson(event));
   },
 });
 
@@ -153,7 +165,7 @@ const rescheduleEvent = defineRoute({
   operation: eventOperations.rescheduleEvents,
   summary: "Reschedule an unfinished event",
   params: eventParams,
-  body: object(dueTimeFields("the new due time")),
+  body: objectSchema(dueTimeFieldSchemas("the new due time")),
   responses: { 200: jsonResponseSpec("How many were rescheduled: 0 or 1", Rescheduled) },
   async handle({ params: { topic, id }, body }, { events, clock }) {
     const at = newTime(body, clock);
@@ -180,7 +192,7 @@ const rescheduleEvents = defineRoute({
   operation: eventOperations.rescheduleEvents,
   summary: "Reschedule the unfinished events that match a selector",
   params: topicParams,
-  body: object({ ...selectorFields, ...dueTimeFields("the new due time") }),
+  body: objectSchema({ ...selectorFields, ...dueTimeFieldSchemas("the new due time") }),
   responses: { 200: jsonResponseSpec("How many were rescheduled", Rescheduled) },
   async handle({ params: { topic }, body: { at, delayMs, ...selected } }, { events, clock }) {
     const due = newTime({ at, delayMs }, clock);
@@ -194,23 +206,23 @@ const listPendingEvents = defineRoute({
   operation: eventOperations.listPending,
   summary: "Events not yet due, in order of due time",
   params: topicParams,
-  query: object({
-    from: optional(timeSchema("due at or after")),
-    to: optional(timeSchema("due before")),
-    limit: optional(pageLimitSchema),
-    after: optional(afterTokenSchema),
+  query: objectSchema({
+    from: optionalSchema(timeSchema("due at or after")),
+    to: optionalSchema(timeSchema("due before")),
+    limit: optionalSchema(pageLimitSchema),
+    after: optionalSchema(afterPageTokenSchema),
   }),
   responses: {
     200: jsonResponseSpec(
       "A page",
-      object({ items: eventListSchema, next: optional(nextTokenSchema) }),
+      objectSchema({ items: eventListSchema, next: optionalSchema(nextPageTokenSchema) }),
     ),
   },
   async handle({ params: { topic }, query }, { events }) {
     const { from, to, ...page } = query;
-    const times = timesInMs("query", { from, to });
+    const times = timeFieldsToUnixMs("query", { from, to });
     const { items, ...rest } = await events.listPending({ topic, ...times, ...page });
-    return okResponse({ items: items.map(storedEventJson), ...rest });
+    return okResponse({ items: items.map(storedEventToJson), ...rest });
   },
 });
 
@@ -230,11 +242,11 @@ function noEvent(topic: string, id: string): never {
   });
 }
 
-function cancelled({ changed, ...where }: ChangedEvents): ValueOf<typeof Cancelled> {
+function cancelled({ changed, ...where }: ChangedEvents): InferSchemaValue<typeof Cancelled> {
   return { cancelled: changed, ...where };
 }
 
-function rescheduled({ changed, ...where }: ChangedEvents): ValueOf<typeof Rescheduled> {
+function rescheduled({ changed, ...where }: ChangedEvents): InferSchemaValue<typeof Rescheduled> {
   return { rescheduled: changed, ...where };
 }
 

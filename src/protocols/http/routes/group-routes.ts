@@ -6,55 +6,59 @@ import { timeSchema, toUnixMs, topicNameSchema } from "../event-json.ts";
 import type { HttpBackend } from "../route.ts";
 import { jsonResponseSpec, okResponse, defineRoute, defineRouteGroup } from "../route.ts";
 import {
-  array,
-  boolean,
-  either,
-  integer,
-  object,
-  oneOf,
-  optional,
-  record,
-  string,
+  arraySchema,
+  booleanSchema,
+  unionSchema,
+  integerSchema,
+  objectSchema,
+  enumSchema,
+  optionalSchema,
+  recordSchema,
+  stringSchema,
 } from "../schema.ts";
-import type { ValueOf } from "../schema.ts";
-import { groupStatusFields } from "../monitor/monitor-json.ts";
+import type { InferSchemaValue } from "../schema.ts";
+import { groupStatusFieldSchemas } from "../monitor/monitor-json.ts";
 import { findMonitor } from "../monitor/monitor-of.ts";
 
-export const groupNameSchema = string({
+export const groupNameSchema = stringSchema({
   description: "Name of the group",
   minLength: 1,
   maxLength: 255,
 });
-const groupParams = object({ group: groupNameSchema });
-const params = object({ topic: topicNameSchema, group: groupNameSchema });
+const groupParams = objectSchema({ group: groupNameSchema });
+const params = objectSchema({ topic: topicNameSchema, group: groupNameSchema });
 
 const limitFields = {
-  concurrency: optional(integer({ description: "Events processed at the same time", minimum: 1 })),
-  rate: optional(
-    object(
-      { events: integer({ minimum: 1 }), perMs: integer({ minimum: 1 }) },
+  concurrency: optionalSchema(
+    integerSchema({ description: "Events processed at the same time", minimum: 1 }),
+  ),
+  rate: optionalSchema(
+    objectSchema(
+      { events: integerSchema({ minimum: 1 }), perMs: integerSchema({ minimum: 1 }) },
       { description: "Maximum events delivered within any perMs" },
     ),
   ),
 };
 
 const orderFields = {
-  ordered: optional(
-    boolean({ description: "Events of a key run one at a time and in order, also across retries" }),
+  ordered: optionalSchema(
+    booleanSchema({
+      description: "Events of a key run one at a time and in order, also across retries",
+    }),
   ),
-  onDead: optional(
-    oneOf(["block", "continue"], {
+  onDead: optionalSchema(
+    enumSchema(["block", "continue"], {
       description: "With ordered: whether a dead letter holds up its key; default block",
     }),
   ),
 };
 
-const Limits = object(
+const Limits = objectSchema(
   {
     ...limitFields,
-    perKey: optional(
-      object(
-        { tag: string({ minLength: 1 }), ...limitFields, ...orderFields },
+    perKey: optionalSchema(
+      objectSchema(
+        { tag: stringSchema({ minLength: 1 }), ...limitFields, ...orderFields },
         { description: "Limits for the events that share a value of a meta tag" },
       ),
     ),
@@ -62,45 +66,47 @@ const Limits = object(
   { title: "GroupLimits", description: "A limit that is not set does not apply" },
 );
 
-export const GroupSchema = object(
+export const GroupSchema = objectSchema(
   {
-    group: string(),
-    topic: string(),
-    partitions: array(integer()),
-    committedOffsets: record(integer(), {
+    group: stringSchema(),
+    topic: stringSchema(),
+    partitions: arraySchema(integerSchema()),
+    committedOffsets: recordSchema(integerSchema(), {
       description:
         "By partition: the offset after the last event, in firing order, up to which all are " +
         "finished. Events not yet due may have smaller offsets; lag counts the remaining work",
     }),
-    memberOffsets: record(integer(), {
+    memberOffsets: recordSchema(integerSchema(), {
       description: "By subscription: one past the highest offset delivered to it",
     }),
-    lastRebalanceAt: integer({ description: "When a member last joined or left, Unix ms" }),
-    lag: record(integer(), {
+    lastRebalanceAt: integerSchema({ description: "When a member last joined or left, Unix ms" }),
+    lag: recordSchema(integerSchema(), {
       description: "By partition: due events that are neither acknowledged nor dead",
     }),
-    paused: boolean({ description: "Whether deliveries to it are paused" }),
+    paused: booleanSchema({ description: "Whether deliveries to it are paused" }),
     limits: Limits,
-    ...groupStatusFields,
+    ...groupStatusFieldSchemas,
   },
   { title: "Group" },
 );
-const Groups = object({ groups: array(GroupSchema) });
+const Groups = objectSchema({ groups: arraySchema(GroupSchema) });
 
-const Seek = object({
-  partition: optional(integer({ description: "One partition; default all", minimum: 0 })),
-  position: either(
-    oneOf(["earliest", "latest"]),
-    either(
-      object({
-        offset: integer({
+const Seek = objectSchema({
+  partition: optionalSchema(
+    integerSchema({ description: "One partition; default all", minimum: 0 }),
+  ),
+  position: unionSchema(
+    enumSchema(["earliest", "latest"]),
+    unionSchema(
+      objectSchema({
+        offset: integerSchema({
           description:
             "Partitions that have not reached the offset start at their end; one must have " +
             "reached it",
           minimum: 0,
         }),
       }),
-      object({ time: timeSchema("the first stored event that is due at or after it") }),
+      objectSchema({ time: timeSchema("the first stored event that is due at or after it") }),
       { description: '{"offset": 0} or {"time": 0}' },
     ),
     { description: '"earliest", "latest", {"offset": 0} or {"time": 0}' },
@@ -112,7 +118,7 @@ const listGroups = defineRoute({
   path: "/api/v1/groups",
   operation: eventOperations.listGroups,
   summary: "All groups, with an entry for each topic of a group",
-  query: object({ topic: optional(topicNameSchema) }),
+  query: objectSchema({ topic: optionalSchema(topicNameSchema) }),
   responses: { 200: jsonResponseSpec("The groups", Groups) },
   async handle({ query }, backend) {
     return okResponse({
@@ -170,7 +176,9 @@ const deleteGroup = defineRoute({
   operation: eventOperations.deleteGroup,
   summary: "Delete a group's position in a topic",
   params,
-  responses: { 200: jsonResponseSpec("Whether it existed", object({ deleted: boolean() })) },
+  responses: {
+    200: jsonResponseSpec("Whether it existed", objectSchema({ deleted: booleanSchema() })),
+  },
   async handle({ params: { topic, group } }, { events }) {
     return okResponse({ deleted: await events.deleteGroup(group, topic) });
   },
@@ -203,11 +211,13 @@ const limitGroup = defineRoute({
   },
 });
 
-const BlockedKey = object(
+const BlockedKey = objectSchema(
   {
-    key: string({ description: "The value of the tag" }),
-    id: string({ description: "The id of the dead letter" }),
-    waiting: integer({ description: "Events behind it, as far as the group has read the topic" }),
+    key: stringSchema({ description: "The value of the tag" }),
+    id: stringSchema({ description: "The id of the dead letter" }),
+    waiting: integerSchema({
+      description: "Events behind it, as far as the group has read the topic",
+    }),
   },
   { title: "BlockedKey" },
 );
@@ -218,14 +228,16 @@ const listBlockedKeys = defineRoute({
   operation: eventOperations.listBlockedKeys,
   summary: "The keys of an ordered group that wait until a dead letter is redriven or purged",
   params,
-  query: object({
-    limit: optional(integer({ description: "Default 100", minimum: 1, maximum: 10_000 })),
-    after: optional(string({ description: "The next of the previous page" })),
+  query: objectSchema({
+    limit: optionalSchema(
+      integerSchema({ description: "Default 100", minimum: 1, maximum: 10_000 }),
+    ),
+    after: optionalSchema(stringSchema({ description: "The next of the previous page" })),
   }),
   responses: {
     200: jsonResponseSpec(
       "A page of keys",
-      object({ items: array(BlockedKey), next: optional(string()) }),
+      objectSchema({ items: arraySchema(BlockedKey), next: optionalSchema(stringSchema()) }),
     ),
   },
   async handle({ params: name, query }, { events }) {
@@ -261,7 +273,7 @@ export const groupRoutes = defineRouteGroup("Groups", {
   seekGroup,
 });
 
-function seekPosition(position: ValueOf<typeof Seek>["position"]): SeekPosition {
+function seekPosition(position: InferSchemaValue<typeof Seek>["position"]): SeekPosition {
   if (typeof position === "string") return position;
   if ("offset" in position) return position;
   return { time: toUnixMs(position.time, "body.position.time") };
@@ -272,7 +284,7 @@ async function withStatus(groups: readonly GroupInfo[], backend: HttpBackend): P
   return groups.map((group, at) => ({ ...groupJson(group), ...standings?.[at] }));
 }
 
-function groupJson(info: GroupInfo): ValueOf<typeof GroupSchema> {
+function groupJson(info: GroupInfo): InferSchemaValue<typeof GroupSchema> {
   return {
     group: info.group,
     topic: info.topic,

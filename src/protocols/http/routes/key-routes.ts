@@ -5,16 +5,23 @@ import type { Key } from "../../../base/key.ts";
 import { keyTypeNames } from "../../../models/keys/key-types.ts";
 import { requireMonitor } from "../monitor/monitor-of.ts";
 import { jsonResponseSpec, okResponse, defineRoute, defineRouteGroup } from "../route.ts";
-import { array, integer, object, oneOf, optional, string } from "../schema.ts";
-import { afterTokenSchema, pageLimitSchema, nextTokenSchema } from "./event-routes.ts";
+import {
+  arraySchema,
+  integerSchema,
+  objectSchema,
+  enumSchema,
+  optionalSchema,
+  stringSchema,
+} from "../schema.ts";
+import { afterPageTokenSchema, pageLimitSchema, nextPageTokenSchema } from "./event-routes.ts";
 
-const ListedKey = object(
+const ListedKey = objectSchema(
   {
-    key: optional(string({ description: "If it is UTF-8" })),
-    keyBase64: optional(string({ description: "If it is not" })),
-    type: oneOf(keyTypeNames),
-    size: integer({ description: "Bytes of a string; otherwise the number of elements" }),
-    expiresAt: optional(integer()),
+    key: optionalSchema(stringSchema({ description: "If it is UTF-8" })),
+    keyBase64: optionalSchema(stringSchema({ description: "If it is not" })),
+    type: enumSchema(keyTypeNames),
+    size: integerSchema({ description: "Bytes of a string; otherwise the number of elements" }),
+    expiresAt: optionalSchema(integerSchema()),
   },
   { title: "ListedKey" },
 );
@@ -23,21 +30,27 @@ const listKeys = defineRoute({
   method: "GET",
   path: "/api/v1/keys",
   summary: "Keys with a prefix and the levels below it, in byte order; scans for at most 200 ms",
-  query: object({
-    prefix: optional(string()),
-    separator: optional(string({ description: "Separator between levels; default: none" })),
-    limit: optional(pageLimitSchema),
-    after: optional(afterTokenSchema),
+  query: objectSchema({
+    prefix: optionalSchema(stringSchema()),
+    separator: optionalSchema(
+      stringSchema({ description: "Separator between levels; default: none" }),
+    ),
+    limit: optionalSchema(pageLimitSchema),
+    after: optionalSchema(afterPageTokenSchema),
   }),
   responses: {
     200: jsonResponseSpec(
       "A page of what the user may read",
-      object({
-        levels: array(string(), { description: "Prefixes up to and including the next separator" }),
-        items: array(ListedKey, { description: "Keys without a further separator" }),
-        next: optional(nextTokenSchema),
-        before: optional(string({ description: "If nothing has the prefix: the key before it" })),
-        behind: optional(string({ description: "And the key after it" })),
+      objectSchema({
+        levels: arraySchema(stringSchema(), {
+          description: "Prefixes up to and including the next separator",
+        }),
+        items: arraySchema(ListedKey, { description: "Keys without a further separator" }),
+        next: optionalSchema(nextPageTokenSchema),
+        before: optionalSchema(
+          stringSchema({ description: "If nothing has the prefix: the key before it" }),
+        ),
+        behind: optionalSchema(stringSchema({ description: "And the key after it" })),
       }),
     ),
   },

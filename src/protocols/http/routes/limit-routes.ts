@@ -21,30 +21,40 @@ import {
   defineRoute,
   defineRouteGroup,
 } from "../route.ts";
-import { array, boolean, integer, object, oneOf, optional, string } from "../schema.ts";
+import {
+  arraySchema,
+  booleanSchema,
+  integerSchema,
+  objectSchema,
+  enumSchema,
+  optionalSchema,
+  stringSchema,
+} from "../schema.ts";
 import type { OptionalSchema } from "../schema.ts";
 
 const subjectFields = {
-  kind: oneOf(limitSubjectKindNames),
-  name: string({ description: "For an API key: DATABASE/KEY", minLength: 1 }),
+  kind: enumSchema(limitSubjectKindNames),
+  name: stringSchema({ description: "For an API key: DATABASE/KEY", minLength: 1 }),
 };
 
-const Limit = object(
+const Limit = objectSchema(
   {
     ...subjectFields,
-    limit: oneOf(limitNames),
-    max: integer(),
-    used: integer({ description: "Current usage; for a rate, in the last second" }),
-    refused: integer({ description: "Since this node became the leader, or the server started" }),
+    limit: enumSchema(limitNames),
+    max: integerSchema(),
+    used: integerSchema({ description: "Current usage; for a rate, in the last second" }),
+    refused: integerSchema({
+      description: "Since this node became the leader, or the server started",
+    }),
   },
   { title: "Limit" },
 );
-const LimitList = object({ limits: array(Limit) }, { title: "LimitList" });
+const LimitList = objectSchema({ limits: arraySchema(Limit) }, { title: "LimitList" });
 
 const valueFields = Object.fromEntries(
   limitNames.map((limit) => {
     const description = `For ${limitDefinitions[limit].kinds.join(", ")}`;
-    return [limit, optional(integer({ description, minimum: 1 }))];
+    return [limit, optionalSchema(integerSchema({ description, minimum: 1 }))];
   }),
 ) as Record<LimitName, OptionalSchema<number>>;
 
@@ -66,8 +76,11 @@ const putLimits = defineRoute({
   path: `${limitsPath}/{kind}/{name}`,
   isUnlimited: true,
   summary: "Replace the limits of a user, an API key, a namespace or a database",
-  params: object(subjectFields),
-  body: object(valueFields, { title: "LimitValues", description: "Omitted limits do not apply" }),
+  params: objectSchema(subjectFields),
+  body: objectSchema(valueFields, {
+    title: "LimitValues",
+    description: "Omitted limits do not apply",
+  }),
   responses: { 200: jsonResponseSpec("Its limits", LimitList) },
   async handle({ params, body }, backend) {
     return okResponse({ limits: await changeable(backend).set(params, body) });
@@ -79,8 +92,10 @@ const deleteLimits = defineRoute({
   path: `${limitsPath}/{kind}/{name}`,
   isUnlimited: true,
   summary: "Remove all limits of a user, an API key, a namespace or a database",
-  params: object(subjectFields),
-  responses: { 200: jsonResponseSpec("Whether it had any", object({ deleted: boolean() })) },
+  params: objectSchema(subjectFields),
+  responses: {
+    200: jsonResponseSpec("Whether it had any", objectSchema({ deleted: booleanSchema() })),
+  },
   async handle({ params }, backend) {
     return okResponse({ deleted: await changeable(backend).remove(params) });
   },

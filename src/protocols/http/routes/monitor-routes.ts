@@ -2,68 +2,79 @@
  * The read-only routes for monitoring events: the timeline, searches, dead-letter errors and rates.
  */
 import { eventOperations } from "../../../engine/operations/event-operations.ts";
-import { deadLetterFields, storedEventFields, topicNameSchema } from "../event-json.ts";
+import { deadLetterFieldSchemas, storedEventFieldSchemas, topicNameSchema } from "../event-json.ts";
 import {
-  contentFilterFields,
-  errorFilterFields,
+  contentFilterFieldSchemas,
+  errorFilterFieldSchemas,
   parseEventFilter,
   payloadBytesMaxSchema,
-  stateField,
-  timeRangeFields,
+  stateFilterSchema,
+  timeRangeFieldSchemas,
 } from "../monitor/filter-fields.ts";
 import {
-  listedEventJson,
-  NoticeBody,
+  listedEventToJson,
+  TopicActivitySchema,
   payloadSizeSchema,
-  searchFields,
+  searchProgressFieldSchemas,
   eventStateSchema,
 } from "../monitor/monitor-json.ts";
 import { requireMonitor } from "../monitor/monitor-of.ts";
 import { streamTopicActivity } from "../monitor/notice-stream.ts";
 import { jsonResponseSpec, okResponse, defineRoute, defineRouteGroup } from "../route.ts";
-import { array, boolean, integer, number, object, oneOf, optional, string } from "../schema.ts";
-import { afterTokenSchema, pageLimitSchema, nextTokenSchema } from "./event-routes.ts";
+import {
+  arraySchema,
+  booleanSchema,
+  integerSchema,
+  numberSchema,
+  objectSchema,
+  enumSchema,
+  optionalSchema,
+  stringSchema,
+} from "../schema.ts";
+import { afterPageTokenSchema, pageLimitSchema, nextPageTokenSchema } from "./event-routes.ts";
 import { groupNameSchema } from "./group-routes.ts";
 
 const HOUR_MS = 3_600_000;
 const DAY_MS = 24 * HOUR_MS;
 
-const scope = { topic: optional(topicNameSchema), group: optional(groupNameSchema) };
+const scope = { topic: optionalSchema(topicNameSchema), group: optionalSchema(groupNameSchema) };
 const page = {
-  limit: optional(pageLimitSchema),
-  after: optional(afterTokenSchema),
+  limit: optionalSchema(pageLimitSchema),
+  after: optionalSchema(afterPageTokenSchema),
   payloadBytesMax: payloadBytesMaxSchema,
 };
-const bins = optional(
-  integer({ description: "Maximum number; default 60", minimum: 1, maximum: 1000 }),
+const bins = optionalSchema(
+  integerSchema({ description: "Maximum number; default 60", minimum: 1, maximum: 1000 }),
 );
-const counting = boolean({ description: "False: they are still being counted; ask again" });
+const counting = booleanSchema({ description: "False: they are still being counted; ask again" });
 
 const counts = {
-  due: integer({ description: "Not yet due" }),
-  waiting: integer({ description: "Due, and neither acknowledged nor dead" }),
-  done: integer(),
-  dead: integer(),
+  due: integerSchema({ description: "Not yet due" }),
+  waiting: integerSchema({ description: "Due, and neither acknowledged nor dead" }),
+  done: integerSchema(),
+  dead: integerSchema(),
 };
 const binNames = ["due", "waiting", "done", "dead"] as const;
-const byBin = array(integer());
+const byBin = arraySchema(integerSchema());
 
-const Timeline = object({
-  now: integer(),
-  bins: array(object({ from: integer(), to: integer(), ...counts }), {
+const Timeline = objectSchema({
+  now: integerSchema(),
+  bins: arraySchema(objectSchema({ from: integerSchema(), to: integerSchema(), ...counts }), {
     description: "The sums of the topics of this page",
   }),
-  topics: array(
-    object({
-      topic: string(),
+  topics: arraySchema(
+    objectSchema({
+      topic: stringSchema(),
       due: byBin,
       waiting: byBin,
       done: byBin,
       dead: byBin,
-      exact: boolean({ description: "False if some counts were estimated across adjacent bins" }),
+      exact: booleanSchema({
+        description: "False if some counts were estimated across adjacent bins",
+      }),
     }),
   ),
-  next: optional(nextTokenSchema),
+  next: optionalSchema(nextPageTokenSchema),
   complete: counting,
 });
 
@@ -72,17 +83,21 @@ const getTimeline = defineRoute({
   path: "/api/v1/timeline",
   operation: eventOperations.listPartitions,
   summary: "How many events are due, waiting, done and dead in each span of time",
-  query: object({
-    topic: optional(topicNameSchema),
-    ...timeRangeFields("default 7 days ago to 30 days from now; due"),
+  query: objectSchema({
+    topic: optionalSchema(topicNameSchema),
+    ...timeRangeFieldSchemas("default 7 days ago to 30 days from now; due"),
     bins,
-    scale: optional(
-      oneOf(["linear", "log"], { description: "log: bins grow with the distance from now" }),
+    scale: optionalSchema(
+      enumSchema(["linear", "log"], { description: "log: bins grow with the distance from now" }),
     ),
-    limit: optional(
-      integer({ description: "Maximum number of topics; default 100", minimum: 1, maximum: 1000 }),
+    limit: optionalSchema(
+      integerSchema({
+        description: "Maximum number of topics; default 100",
+        minimum: 1,
+        maximum: 1000,
+      }),
     ),
-    after: optional(afterTokenSchema),
+    after: optionalSchema(afterPageTokenSchema),
   }),
   responses: { 200: jsonResponseSpec("The bins", Timeline) },
   async handle({ query }, backend) {
@@ -107,12 +122,12 @@ const getTimeline = defineRoute({
   },
 });
 
-const FoundEvent = object(
+const FoundEvent = objectSchema(
   {
-    ...storedEventFields,
+    ...storedEventFieldSchemas,
     payloadBytes: payloadSizeSchema,
     state: eventStateSchema,
-    dueAt: integer({ description: "at, or when it was stored if that was later" }),
+    dueAt: integerSchema({ description: "at, or when it was stored if that was later" }),
   },
   { title: "FoundEvent" },
 );
@@ -122,27 +137,31 @@ const searchEvents = defineRoute({
   path: "/api/v1/events",
   operation: eventOperations.replay,
   summary: "Search events in any state by id, tags, text and due time; scans for at most 200 ms",
-  query: object({
+  query: objectSchema({
     ...scope,
-    state: stateField,
-    ...timeRangeFields("due"),
-    ...contentFilterFields,
-    order: optional(
-      oneOf(["oldest", "newest", "any"], { description: "any is fastest; default oldest" }),
+    state: stateFilterSchema,
+    ...timeRangeFieldSchemas("due"),
+    ...contentFilterFieldSchemas,
+    order: optionalSchema(
+      enumSchema(["oldest", "newest", "any"], { description: "any is fastest; default oldest" }),
     ),
     ...page,
   }),
   responses: {
     200: jsonResponseSpec(
       "A page",
-      object({ items: array(FoundEvent), next: optional(nextTokenSchema), ...searchFields }),
+      objectSchema({
+        items: arraySchema(FoundEvent),
+        next: optionalSchema(nextPageTokenSchema),
+        ...searchProgressFieldSchemas,
+      }),
     ),
   },
   async handle({ query }, backend) {
     const { items, ...rest } = await requireMonitor(backend).search(
       parseEventFilter(query, "query"),
     );
-    return okResponse({ items: items.map(listedEventJson), ...rest });
+    return okResponse({ items: items.map(listedEventToJson), ...rest });
   },
 });
 
@@ -151,11 +170,11 @@ const watchTopic = defineRoute({
   path: "/api/v1/topics/{topic}/watch",
   operation: eventOperations.replay,
   summary: "Watch events fire and settle, as Server-Sent Events, without consuming them",
-  params: object({ topic: topicNameSchema }),
+  params: objectSchema({ topic: topicNameSchema }),
   responses: {
     200: {
       description: "A message for each notice, named by its kind; then `end`",
-      content: { "text/event-stream": NoticeBody.json },
+      content: { "text/event-stream": TopicActivitySchema.json },
     },
   },
   async handle({ params: { topic } }, backend) {
@@ -169,21 +188,23 @@ const searchDeadLetters = defineRoute({
   operation: eventOperations.listDeadLetters,
   tag: "Dead letters",
   summary: "Dead letters of all topics, newest first; scans for at most 200 ms",
-  query: object({
+  query: objectSchema({
     ...scope,
-    ...errorFilterFields,
-    ...timeRangeFields("died"),
-    ...contentFilterFields,
-    order: optional(oneOf(["newest", "oldest"])),
+    ...errorFilterFieldSchemas,
+    ...timeRangeFieldSchemas("died"),
+    ...contentFilterFieldSchemas,
+    order: optionalSchema(enumSchema(["newest", "oldest"])),
     ...page,
   }),
   responses: {
     200: jsonResponseSpec(
       "A page",
-      object({
-        items: array(object({ ...deadLetterFields, payloadBytes: payloadSizeSchema })),
-        next: optional(nextTokenSchema),
-        ...searchFields,
+      objectSchema({
+        items: arraySchema(
+          objectSchema({ ...deadLetterFieldSchemas, payloadBytes: payloadSizeSchema }),
+        ),
+        next: optionalSchema(nextPageTokenSchema),
+        ...searchProgressFieldSchemas,
       }),
     ),
   },
@@ -191,19 +212,19 @@ const searchDeadLetters = defineRoute({
     const { items, ...rest } = await requireMonitor(backend).deadLetters(
       parseEventFilter(query, "query"),
     );
-    return okResponse({ items: items.map(listedEventJson), ...rest });
+    return okResponse({ items: items.map(listedEventToJson), ...rest });
   },
 });
 
-export const DeadLetterErrorBody = object(
+export const DeadLetterErrorSchema = objectSchema(
   {
-    topic: string(),
-    group: string(),
-    pattern: string({ description: "The error with * for numbers, ids and addresses" }),
-    count: integer(),
-    firstAt: integer(),
-    lastAt: integer(),
-    example: string({ description: "The beginning of the latest error" }),
+    topic: stringSchema(),
+    group: stringSchema(),
+    pattern: stringSchema({ description: "The error with * for numbers, ids and addresses" }),
+    count: integerSchema(),
+    firstAt: integerSchema(),
+    lastAt: integerSchema(),
+    example: stringSchema({ description: "The beginning of the latest error" }),
   },
   { title: "DeadLetterError" },
 );
@@ -214,11 +235,11 @@ const listDeadLetterErrors = defineRoute({
   operation: eventOperations.listDeadLetters,
   tag: "Dead letters",
   summary: "How many dead letters each error has, the most frequent first",
-  query: object(scope),
+  query: objectSchema(scope),
   responses: {
     200: jsonResponseSpec(
       "At most 1000",
-      object({ errors: array(DeadLetterErrorBody), complete: counting }),
+      objectSchema({ errors: arraySchema(DeadLetterErrorSchema), complete: counting }),
     ),
   },
   async handle({ query }, backend) {
@@ -226,21 +247,21 @@ const listDeadLetterErrors = defineRoute({
   },
 });
 
-const perSecond = array(number(), { description: "Events per second" });
-const highest = array(number(), { description: "The maximum of each bin" });
+const perSecond = arraySchema(numberSchema(), { description: "Events per second" });
+const highest = arraySchema(numberSchema(), { description: "The maximum of each bin" });
 
 const getRates = defineRoute({
   method: "GET",
   path: "/api/v1/rates",
   operation: eventOperations.listPartitions,
   summary: "Rates and backlog over time, of all topics, a topic or a group",
-  query: object({ ...scope, ...timeRangeFields("default the last hour;"), bins }),
+  query: objectSchema({ ...scope, ...timeRangeFieldSchemas("default the last hour;"), bins }),
   responses: {
     200: jsonResponseSpec(
       "A value for each bin",
-      object({
-        from: integer({ description: "Where the first bin begins" }),
-        stepMs: integer(),
+      objectSchema({
+        from: integerSchema({ description: "Where the first bin begins" }),
+        stepMs: integerSchema(),
         published: perSecond,
         fired: perSecond,
         acknowledged: perSecond,
@@ -250,7 +271,7 @@ const getRates = defineRoute({
         waiting: highest,
         out: highest,
         dead: highest,
-        age: array(number(), {
+        age: arraySchema(numberSchema(), {
           description: "Age of the oldest waiting or delivered event, in seconds",
         }),
       }),

@@ -15,19 +15,27 @@ import {
   defineRoute,
   defineRouteGroup,
 } from "../route.ts";
-import { array, boolean, integer, number, object, optional, string } from "../schema.ts";
+import {
+  arraySchema,
+  booleanSchema,
+  integerSchema,
+  numberSchema,
+  objectSchema,
+  optionalSchema,
+  stringSchema,
+} from "../schema.ts";
 import type { Schema } from "../schema.ts";
-import { ReusedBufferBody } from "../reused-buffer-body.ts";
+import { BufferReusingResponseBody } from "../reused-buffer-body.ts";
 
-const text = string().json;
-const Ready = object({ ready: boolean(), reason: optional(string()) });
+const text = stringSchema().json;
+const Ready = objectSchema({ ready: booleanSchema(), reason: optionalSchema(stringSchema()) });
 
-const Health = object({
-  name: string(),
-  message: string(),
-  status: string(),
-  checks: array(string()),
-  version: string(),
+const Health = objectSchema({
+  name: stringSchema(),
+  message: stringSchema(),
+  status: stringSchema(),
+  checks: arraySchema(stringSchema()),
+  version: stringSchema(),
 });
 const healthy = {
   name: "influxdb",
@@ -90,37 +98,37 @@ const getMetrics = defineRoute({
 });
 
 const statsFields = {
-  topics: integer(),
-  subscriptions: integer(),
-  schedules: integer(),
-  eventsPending: integer({ description: "Not yet due" }),
-  eventsReady: integer({ description: "Due, waiting for a consumer" }),
-  eventsInFlight: integer({ description: "Delivered, not acknowledged" }),
-  deadLetters: integer(),
-  logBytes: integer(),
-  logSegments: integer(),
-  logFirstIndex: integer(),
-  logHeadIndex: integer(),
-  memtableBytes: integer(),
-  transactionsOpen: integer(),
-  transactionAgeMsMax: integer(),
-  snapshotAgeMsMax: integer(),
-  snapshotPinnedBytes: integer(),
-  documentCursors: integer(),
-  documentWatches: integer(),
-  indexBuilds: integer(),
-  storeBytesOnDisk: integer(),
-  storeBytesUsed: integer(),
-  storeRows: integer(),
-  readOnly: integer({
+  topics: integerSchema(),
+  subscriptions: integerSchema(),
+  schedules: integerSchema(),
+  eventsPending: integerSchema({ description: "Not yet due" }),
+  eventsReady: integerSchema({ description: "Due, waiting for a consumer" }),
+  eventsInFlight: integerSchema({ description: "Delivered, not acknowledged" }),
+  deadLetters: integerSchema(),
+  logBytes: integerSchema(),
+  logSegments: integerSchema(),
+  logFirstIndex: integerSchema(),
+  logHeadIndex: integerSchema(),
+  memtableBytes: integerSchema(),
+  transactionsOpen: integerSchema(),
+  transactionAgeMsMax: integerSchema(),
+  snapshotAgeMsMax: integerSchema(),
+  snapshotPinnedBytes: integerSchema(),
+  documentCursors: integerSchema(),
+  documentWatches: integerSchema(),
+  indexBuilds: integerSchema(),
+  storeBytesOnDisk: integerSchema(),
+  storeBytesUsed: integerSchema(),
+  storeRows: integerSchema(),
+  readOnly: integerSchema({
     description: "1 while writes are rejected: all, or those that free no space",
   }),
-  clockBehindMs: integer({ description: "Time that the clock is behind the newest record" }),
-  seriesStreams: integer({ description: "Open streams of time series" }),
-  standingQueryLagMsMax: integer({
+  clockBehindMs: integerSchema({ description: "Time that the clock is behind the newest record" }),
+  seriesStreams: integerSchema({ description: "Open streams of time series" }),
+  standingQueryLagMsMax: integerSchema({
     description: "Lag of the slowest continuous query, subscription or stream of series",
   }),
-  standingQueriesFailing: integer({
+  standingQueriesFailing: integerSchema({
     description: "Continuous queries, subscriptions and bindings whose last run failed",
   }),
 } as const satisfies Record<keyof EngineStats, Schema<number>>;
@@ -129,7 +137,7 @@ const getStats = defineRoute({
   method: "GET",
   path: "/api/v1/stats",
   summary: "Counts and sizes of the stored data",
-  responses: { 200: jsonResponseSpec("Figures", object(statsFields, { title: "Stats" })) },
+  responses: { 200: jsonResponseSpec("Figures", objectSchema(statsFields, { title: "Stats" })) },
   async handle(_request, backend) {
     return okResponse(await backend.stats.stats());
   },
@@ -142,27 +150,33 @@ const getCluster = defineRoute({
   responses: {
     200: jsonResponseSpec(
       "The cluster as this node sees it; `nodes` is empty if the database is in one process",
-      object(
+      objectSchema(
         {
-          node: string({ description: "The node that answers" }),
-          leader: optional(string({ description: "Absent while there is no leader" })),
-          epoch: integer({ description: "Increases with each new leader" }),
-          leaseAgeMs: integer({ description: "Since the leader was seen to renew its lease" }),
-          differing: optional(array(string({ description: "A node whose rows differ" }))),
-          nodes: array(
-            object({
-              name: string(),
-              role: string({ description: "leading, following, joining, taking over or gone" }),
-              index: integer({ description: "The newest record that it has" }),
-              recordsBehind: integer(),
-              lagMs: integer({ description: "How long it has been lagging" }),
-              isFull: boolean({
+          node: stringSchema({ description: "The node that answers" }),
+          leader: optionalSchema(stringSchema({ description: "Absent while there is no leader" })),
+          epoch: integerSchema({ description: "Increases with each new leader" }),
+          leaseAgeMs: integerSchema({
+            description: "Since the leader was seen to renew its lease",
+          }),
+          differing: optionalSchema(
+            arraySchema(stringSchema({ description: "A node whose rows differ" })),
+          ),
+          nodes: arraySchema(
+            objectSchema({
+              name: stringSchema(),
+              role: stringSchema({
+                description: "leading, following, joining, taking over or gone",
+              }),
+              index: integerSchema({ description: "The newest record that it has" }),
+              recordsBehind: integerSchema(),
+              lagMs: integerSchema({ description: "How long it has been lagging" }),
+              isFull: booleanSchema({
                 description: "Its disk is full: it becomes the leader only if all disks are full",
               }),
-              addresses: object({
-                grpc: optional(string()),
-                http: optional(string()),
-                resp: optional(string()),
+              addresses: objectSchema({
+                grpc: optionalSchema(stringSchema()),
+                http: optionalSchema(stringSchema()),
+                resp: optionalSchema(stringSchema()),
               }),
             }),
           ),
@@ -183,30 +197,36 @@ const getClusterBrokers = defineRoute({
   responses: {
     200: jsonResponseSpec(
       "Each server is asked for this",
-      object(
+      objectSchema(
         {
-          servers: array(
-            object({
-              address: string(),
-              version: optional(string({ description: "Absent if it cannot be reached" })),
-              problem: optional(string()),
+          servers: arraySchema(
+            objectSchema({
+              address: stringSchema(),
+              version: optionalSchema(
+                stringSchema({ description: "Absent if it cannot be reached" }),
+              ),
+              problem: optionalSchema(stringSchema()),
             }),
           ),
-          streams: array(
-            object({
-              stream: string(),
-              copies: integer({ description: "How many are current" }),
-              wanted: integer(),
-              replicas: array(
-                object({
-                  server: string(),
-                  state: string({ description: "current, behind or offline" }),
-                  lastSequence: optional(integer({ description: "Absent if it cannot be read" })),
+          streams: arraySchema(
+            objectSchema({
+              stream: stringSchema(),
+              copies: integerSchema({ description: "How many are current" }),
+              wanted: integerSchema(),
+              replicas: arraySchema(
+                objectSchema({
+                  server: stringSchema(),
+                  state: stringSchema({ description: "current, behind or offline" }),
+                  lastSequence: optionalSchema(
+                    integerSchema({ description: "Absent if it cannot be read" }),
+                  ),
                 }),
               ),
             }),
           ),
-          findings: array(string({ description: "Each problem, with its effect and remedy" })),
+          findings: arraySchema(
+            stringSchema({ description: "Each problem, with its effect and remedy" }),
+          ),
         },
         { title: "ClusterBrokers" },
       ),
@@ -231,11 +251,13 @@ const transferLeadership = defineRoute({
   method: "POST",
   path: "/api/v1/cluster/transfer",
   summary: "Transfer leadership to another node",
-  body: object({
-    to: optional(string({ description: "Default: the follower that is most up to date" })),
+  body: objectSchema({
+    to: optionalSchema(
+      stringSchema({ description: "Default: the follower that is most up to date" }),
+    ),
   }),
   isBodyOptional: true,
-  responses: { 200: jsonResponseSpec("The new leader", object({ leader: string() })) },
+  responses: { 200: jsonResponseSpec("The new leader", objectSchema({ leader: stringSchema() })) },
   async handle({ body }, backend) {
     if (backend.transfer === undefined) return throwNotClustered();
     return okResponse({ leader: await backend.transfer(body.to) });
@@ -246,16 +268,18 @@ const verifyReplicas = defineRoute({
   method: "POST",
   path: "/api/v1/cluster/verify",
   summary: "Compare the rows of all nodes",
-  body: object({ after: optional(string({ description: "`next` of the previous response" })) }),
+  body: objectSchema({
+    after: optionalSchema(stringSchema({ description: "`next` of the previous response" })),
+  }),
   isBodyOptional: true,
   responses: {
     200: jsonResponseSpec(
       "What was found in about a second; `next` is absent at the end",
-      object({
-        rows: integer(),
-        differing: array(string()),
-        notCompared: array(string()),
-        next: optional(string()),
+      objectSchema({
+        rows: integerSchema(),
+        differing: arraySchema(stringSchema()),
+        notCompared: arraySchema(stringSchema()),
+        next: optionalSchema(stringSchema()),
       }),
     ),
   },
@@ -269,15 +293,15 @@ const getSchedulerStatus = defineRoute({
   path: "/api/v1/scheduler",
   operation: eventOperations.schedulerStatus,
   summary: "Waiting events, and the delay of first deliveries since the start",
-  query: object({ partition: optional(integer({ minimum: 0 })) }),
+  query: objectSchema({ partition: optionalSchema(integerSchema({ minimum: 0 })) }),
   responses: {
     200: jsonResponseSpec(
       "The scheduler",
-      object({
-        pending: integer({ description: "Not yet due" }),
-        ready: integer({ description: "Due, waiting for a consumer" }),
-        delayMsAverage: number(),
-        delayMsMax: number(),
+      objectSchema({
+        pending: integerSchema({ description: "Not yet due" }),
+        ready: integerSchema({ description: "Due, waiting for a consumer" }),
+        delayMsAverage: numberSchema(),
+        delayMsMax: numberSchema(),
       }),
     ),
   },
@@ -291,13 +315,15 @@ const runRetention = defineRoute({
   path: "/api/v1/retention",
   operation: eventOperations.runRetention,
   summary: "Remove old events now, except those that are not fired or not acknowledged",
-  body: object(
+  body: objectSchema(
     {
-      topic: optional(topicNameSchema),
-      partition: optional(integer({ minimum: 0 })),
-      maxAgeMs: optional(integer({ minimum: 0 })),
-      maxBytes: optional(integer({ minimum: 0 })),
-      minOffset: optional(integer({ description: "Keep events from this offset on", minimum: 0 })),
+      topic: optionalSchema(topicNameSchema),
+      partition: optionalSchema(integerSchema({ minimum: 0 })),
+      maxAgeMs: optionalSchema(integerSchema({ minimum: 0 })),
+      maxBytes: optionalSchema(integerSchema({ minimum: 0 })),
+      minOffset: optionalSchema(
+        integerSchema({ description: "Keep events from this offset on", minimum: 0 }),
+      ),
     },
     { description: "Fields that are set override the topics' settings" },
   ),
@@ -305,10 +331,10 @@ const runRetention = defineRoute({
   responses: {
     200: jsonResponseSpec(
       "What was removed, and what could not be",
-      object({
-        eventsRemoved: integer(),
-        bytesFreed: integer(),
-        eventsHeldBack: integer({
+      objectSchema({
+        eventsRemoved: integerSchema(),
+        bytesFreed: integerSchema(),
+        eventsHeldBack: integerSchema({
           description:
             "Due events that cannot be removed yet: a group has not finished them or an earlier " +
             "event of their partition, or their topic has no group",
@@ -328,11 +354,15 @@ const getBackup = defineRoute({
   method: "GET",
   path: "/api/v1/backup",
   summary: "A backup of the whole database in one file, for `cronosdb restore`",
-  query: object({
-    since: optional(integer({ description: "Only the log after this record", minimum: 0 })),
-    checksum: optional(integer({ description: "Of that record; needed with it", minimum: 0 })),
-    shards: optional(
-      string({ description: "The same for each further shard: shard:record:checksum,…" }),
+  query: objectSchema({
+    since: optionalSchema(
+      integerSchema({ description: "Only the log after this record", minimum: 0 }),
+    ),
+    checksum: optionalSchema(
+      integerSchema({ description: "Of that record; needed with it", minimum: 0 }),
+    ),
+    shards: optionalSchema(
+      stringSchema({ description: "The same for each further shard: shard:record:checksum,…" }),
     ),
   }),
   responses: {
@@ -361,14 +391,18 @@ const getBackup = defineRoute({
     });
     const isFull = index === undefined || chain === undefined;
     const since = isFull ? undefined : { index, chain, further };
-    const body = new ReusedBufferBody(await backend.backup(since));
+    const body = new BufferReusingResponseBody(await backend.backup(since));
     return { status: 200, body, contentType: "application/octet-stream" };
   },
 });
 
-export const probeRoutes = defineRouteGroup("Operation", { getHealth, getLiveness, getReadiness });
+export const healthProbeRoutes = defineRouteGroup("Operation", {
+  getHealth,
+  getLiveness,
+  getReadiness,
+});
 
-export const operatorRoutes = defineRouteGroup("Operation", {
+export const serverAdminRoutes = defineRouteGroup("Operation", {
   getMetrics,
   getStats,
   getCluster,

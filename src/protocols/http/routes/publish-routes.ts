@@ -3,17 +3,17 @@ import { forEachInTimeSlices } from "../../../engine/common/time-slices.ts";
 import { eventOperations } from "../../../engine/operations/event-operations.ts";
 import { admitEvents } from "../admit-request.ts";
 import { ValidatedEventBatch } from "../batch-inputs.ts";
-import { eventInputFromBody, EventBody, topicNameSchema } from "../event-json.ts";
+import { eventInputFromBody, EventBodySchema, topicNameSchema } from "../event-json.ts";
 import { jsonResponseSpec, okResponse, defineRoute, defineRouteGroup } from "../route.ts";
 import {
-  array,
-  boolean,
-  either,
-  integer,
-  object,
-  oneOf,
-  optional,
-  string,
+  arraySchema,
+  booleanSchema,
+  unionSchema,
+  integerSchema,
+  objectSchema,
+  enumSchema,
+  optionalSchema,
+  stringSchema,
   withoutValidation,
 } from "../schema.ts";
 
@@ -25,41 +25,45 @@ export const publishBytesMax = 8 * 1024 * 1024;
 const batchBytesMax = 32 * 1024 * 1024;
 const batchEventsMax = 10_000;
 
-const params = object({ topic: topicNameSchema });
-const allowDuplicate = boolean({ description: "Store it even if its id was published before" });
+const params = objectSchema({ topic: topicNameSchema });
+const allowDuplicate = booleanSchema({
+  description: "Store it even if its id was published before",
+});
 
-const replace = either(boolean(), oneOf(["unless-running"]), {
+const replace = unionSchema(booleanSchema(), enumSchema(["unless-running"]), {
   description:
     "true to replace the unfinished event with this id, or unless-running to let an attempt in " +
     "progress finish first",
 });
 
 const optionFields = {
-  allowDuplicate: optional(allowDuplicate),
-  replace: optional(replace),
-  maxWaitMs: optional(
-    integer({
+  allowDuplicate: optionalSchema(allowDuplicate),
+  replace: optionalSchema(replace),
+  maxWaitMs: optionalSchema(
+    integerSchema({
       description: "With replace: due at most this long after the first replaced event was stored",
       minimum: 0,
     }),
   ),
-  keepTime: optional(boolean({ description: "With replace: keep the replaced event's due time" })),
+  keepTime: optionalSchema(
+    booleanSchema({ description: "With replace: keep the replaced event's due time" }),
+  ),
 };
 
-export const receiptFields = {
-  partition: integer(),
-  offset: integer({
+export const publishReceiptFieldSchemas = {
+  partition: integerSchema(),
+  offset: integerSchema({
     description: "Offset of the event; for a duplicate, of the first event with its id",
   }),
-  at: integer({ description: "When the stored event is due, Unix ms" }),
-  duplicate: boolean({ description: "The id was published before: nothing was stored" }),
+  at: integerSchema({ description: "When the stored event is due, Unix ms" }),
+  duplicate: booleanSchema({ description: "The id was published before: nothing was stored" }),
 };
 
-const Receipt = object(
+const Receipt = objectSchema(
   {
-    ...receiptFields,
-    replaced: optional(
-      oneOf(["pending", "ready", "retrying", "running", "acknowledged", "dead"], {
+    ...publishReceiptFieldSchemas,
+    replaced: optionalSchema(
+      enumSchema(["pending", "ready", "retrying", "running", "acknowledged", "dead"], {
         description: "State of the event that was replaced; absent if there was none",
       }),
     ),
@@ -67,21 +71,25 @@ const Receipt = object(
   { title: "PublishReceipt" },
 );
 
-const BatchReceipt = object(
+const BatchReceipt = objectSchema(
   {
-    published: integer(),
-    duplicates: integer(),
-    errors: array(
-      object({
-        index: integer({ description: "Position in the batch" }),
-        code: string({ description: "As in an error response" }),
-        message: string(),
+    published: integerSchema(),
+    duplicates: integerSchema(),
+    errors: arraySchema(
+      objectSchema({
+        index: integerSchema({ description: "Position in the batch" }),
+        code: stringSchema({ description: "As in an error response" }),
+        message: stringSchema(),
       }),
       { description: "Events that were rejected; the others are stored" },
     ),
-    firstOffset: integer({ description: "Smallest offset assigned; -1 when nothing was stored" }),
-    lastOffset: integer({ description: "Largest offset assigned; -1 when nothing was stored" }),
-    replaced: optional(integer({ description: "Events that were replaced" })),
+    firstOffset: integerSchema({
+      description: "Smallest offset assigned; -1 when nothing was stored",
+    }),
+    lastOffset: integerSchema({
+      description: "Largest offset assigned; -1 when nothing was stored",
+    }),
+    replaced: optionalSchema(integerSchema({ description: "Events that were replaced" })),
   },
   { title: "BatchReceipt" },
 );
@@ -92,8 +100,8 @@ const publishEvent = defineRoute({
   operation: eventOperations.publish,
   summary: "Publish an event with a due time; the response comes when it is durable",
   params,
-  query: object(optionFields),
-  body: EventBody,
+  query: objectSchema(optionFields),
+  body: EventBodySchema,
   bodyBytesMax: publishBytesMax,
   responses: {
     200: jsonResponseSpec("The id was published before: nothing was stored", Receipt),
@@ -114,8 +122,11 @@ const publishEvents = defineRoute({
   operation: eventOperations.publish,
   summary: "Publish many events at once; a rejected one does not affect the others",
   params,
-  body: object({
-    events: array(withoutValidation(EventBody), { minItems: 1, maxItems: batchEventsMax }),
+  body: objectSchema({
+    events: arraySchema(withoutValidation(EventBodySchema), {
+      minItems: 1,
+      maxItems: batchEventsMax,
+    }),
     ...optionFields,
   }),
   bodyBytesMax: batchBytesMax,
@@ -124,7 +135,11 @@ const publishEvents = defineRoute({
     const { events, clock } = backend;
     const { events: batch, ...given } = body;
     admitEvents(backend, batch.length);
-    const inputs = new ValidatedEventBatch({ topic, now: clock.now(), check: checkOf(EventBody) });
+    const inputs = new ValidatedEventBatch({
+      topic,
+      now: clock.now(),
+      check: checkOf(EventBodySchema),
+    });
     await forEachInTimeSlices(batch, (event) => inputs.add(event), clock);
     const options = { allowDuplicate: false, replace: false, ...given };
     return okResponse(inputs.receipt(await events.publishBatch(inputs.valid, options)));

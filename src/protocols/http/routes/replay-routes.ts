@@ -4,48 +4,65 @@ import { eventOperations } from "../../../engine/operations/event-operations.ts"
 import { ndjsonContentType } from "../documents/document-stream.ts";
 import {
   eventListSchema,
-  StoredEventBody,
+  StoredEventSchema,
   timeSchema,
-  timesInMs,
+  timeFieldsToUnixMs,
   topicNameSchema,
 } from "../event-json.ts";
-import { jsonFormat, ndjsonFormat, replayStream } from "../event-stream.ts";
+import { jsonReplayFormat, ndjsonReplayFormat, createReplayStream } from "../event-stream.ts";
 import { defineRoute, defineRouteGroup } from "../route.ts";
-import { integer, number, object, oneOf, optional } from "../schema.ts";
+import {
+  integerSchema,
+  numberSchema,
+  objectSchema,
+  enumSchema,
+  optionalSchema,
+} from "../schema.ts";
 
 const replayEvents = defineRoute({
   method: "GET",
   path: "/api/v1/topics/{topic}/replay",
   operation: eventOperations.replay,
   summary: "Stored events, fired or not, by schedule time, as a stream of any length",
-  params: object({ topic: topicNameSchema }),
-  query: object({
-    format: optional(
-      oneOf(["json", "ndjson"], { description: "Default: as the Accept header says, else json" }),
+  params: objectSchema({ topic: topicNameSchema }),
+  query: objectSchema({
+    format: optionalSchema(
+      enumSchema(["json", "ndjson"], {
+        description: "Default: as the Accept header says, else json",
+      }),
     ),
-    partition: optional(integer({ description: "One partition; default all", minimum: 0 })),
-    from: optional(timeSchema("schedule time at or after")),
-    to: optional(timeSchema("schedule time before")),
-    startOffset: optional(integer({ description: "Offset at or after", minimum: 0 })),
-    count: optional(integer({ description: "Maximum number of events; default all", minimum: 1 })),
-    speed: optional(number({ description: "1 = real time; 0 = as fast as possible", minimum: 0 })),
+    partition: optionalSchema(
+      integerSchema({ description: "One partition; default all", minimum: 0 }),
+    ),
+    from: optionalSchema(timeSchema("schedule time at or after")),
+    to: optionalSchema(timeSchema("schedule time before")),
+    startOffset: optionalSchema(integerSchema({ description: "Offset at or after", minimum: 0 })),
+    count: optionalSchema(
+      integerSchema({ description: "Maximum number of events; default all", minimum: 1 }),
+    ),
+    speed: optionalSchema(
+      numberSchema({ description: "1 = real time; 0 = as fast as possible", minimum: 0 }),
+    ),
   }),
   responses: {
     200: {
       description: "The events; one per line in NDJSON",
       content: {
-        "application/json": object({ events: eventListSchema }).json,
-        [ndjsonContentType]: StoredEventBody.json,
+        "application/json": objectSchema({ events: eventListSchema }).json,
+        [ndjsonContentType]: StoredEventSchema.json,
       },
     },
   },
   async handle({ params: { topic }, query, accept }, { events }) {
     const { format, from, to, ...rest } = query;
-    const options: ReplayOptions = { topic, ...rest, ...timesInMs("query", { from, to }) };
+    const options: ReplayOptions = { topic, ...rest, ...timeFieldsToUnixMs("query", { from, to }) };
     const isNdjson =
       format === undefined ? accept.includes(ndjsonContentType) : format === "ndjson";
-    const form = { ...(isNdjson ? ndjsonFormat : jsonFormat), isPaced: (query.speed ?? 0) > 0 };
-    const body = await replayStream(events.replay(options), form);
+    const form = {
+      ...(isNdjson ? ndjsonReplayFormat : jsonReplayFormat),
+      isPaced: (query.speed ?? 0) > 0,
+    };
+    const body = await createReplayStream(events.replay(options), form);
     return {
       status: 200,
       body,

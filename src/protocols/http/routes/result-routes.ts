@@ -5,65 +5,86 @@ import { DELAY_MS_MAX } from "../../../engine/events/check-delay.ts";
 import { eventOperations } from "../../../engine/operations/event-operations.ts";
 import { eventIdSchema, eventIdCharsMax, topicNameSchema } from "../event-json.ts";
 import { jsonResponseSpec, okResponse, defineRoute, defineRouteGroup } from "../route.ts";
-import { array, either, integer, number, object, oneOf, optional, string } from "../schema.ts";
-import { afterTokenSchema, pageLimitSchema, nextTokenSchema } from "./event-routes.ts";
+import {
+  arraySchema,
+  unionSchema,
+  integerSchema,
+  numberSchema,
+  objectSchema,
+  enumSchema,
+  optionalSchema,
+  stringSchema,
+} from "../schema.ts";
+import { afterPageTokenSchema, pageLimitSchema, nextPageTokenSchema } from "./event-routes.ts";
 
-const batchParams = object({
-  id: string({ description: "Id of the batch", minLength: 1, maxLength: eventIdCharsMax }),
+const batchParams = objectSchema({
+  id: stringSchema({ description: "Id of the batch", minLength: 1, maxLength: eventIdCharsMax }),
 });
 
-const result = optional(string({ description: "The text that was stored with the ack" }));
-const error = optional(string({ description: "The last error of a dead letter" }));
+const result = optionalSchema(
+  stringSchema({ description: "The text that was stored with the ack" }),
+);
+const error = optionalSchema(stringSchema({ description: "The last error of a dead letter" }));
 
-const EventResult = object(
+const EventResult = objectSchema(
   {
-    state: oneOf(["pending", "ready", "retrying", "running", "acknowledged", "dead"]),
+    state: enumSchema(["pending", "ready", "retrying", "running", "acknowledged", "dead"]),
     result,
-    progress: optional(string({ description: "The latest progress report" })),
-    updates: integer({ description: "The number of progress reports so far" }),
+    progress: optionalSchema(stringSchema({ description: "The latest progress report" })),
+    updates: integerSchema({ description: "The number of progress reports so far" }),
     error,
-    stack: optional(string()),
+    stack: optionalSchema(stringSchema()),
   },
   { title: "EventResult" },
 );
 
-const Retry = object({
-  attempts: optional(integer({ description: "Including the first attempt", minimum: 1 })),
-  backoffMs: optional(
-    either(integer({ minimum: 0 }), array(integer({ minimum: 0 }), { minItems: 1 }), {
-      description: "a delay that doubles with each failure, or a list of delays",
-    }),
+const Retry = objectSchema({
+  attempts: optionalSchema(
+    integerSchema({ description: "Including the first attempt", minimum: 1 }),
   ),
-  maxBackoffMs: optional(integer({ description: "The longest delay", minimum: 0 })),
-  jitter: optional(
-    number({ description: "Shortens each delay by up to this fraction", minimum: 0, maximum: 1 }),
+  backoffMs: optionalSchema(
+    unionSchema(
+      integerSchema({ minimum: 0 }),
+      arraySchema(integerSchema({ minimum: 0 }), { minItems: 1 }),
+      {
+        description: "a delay that doubles with each failure, or a list of delays",
+      },
+    ),
+  ),
+  maxBackoffMs: optionalSchema(integerSchema({ description: "The longest delay", minimum: 0 })),
+  jitter: optionalSchema(
+    numberSchema({
+      description: "Shortens each delay by up to this fraction",
+      minimum: 0,
+      maximum: 1,
+    }),
   ),
 });
 
-const FailurePolicy = object(
-  { retry: optional(Retry), deadLetterTopic: optional(topicNameSchema) },
+const FailurePolicy = objectSchema(
+  { retry: optionalSchema(Retry), deadLetterTopic: optionalSchema(topicNameSchema) },
   { title: "FailurePolicy" },
 );
 
-const Batch = object(
+const Batch = objectSchema(
   {
-    total: integer({ description: "The number of children" }),
-    done: integer(),
-    dead: integer(),
-    cancelled: integer(),
-    join: object(
-      { topic: string(), id: string() },
+    total: integerSchema({ description: "The number of children" }),
+    done: integerSchema(),
+    dead: integerSchema(),
+    cancelled: integerSchema(),
+    join: objectSchema(
+      { topic: stringSchema(), id: stringSchema() },
       { description: "The event that is delivered when all children have ended" },
     ),
   },
   { title: "Batch" },
 );
 
-const BatchChild = object(
+const BatchChild = objectSchema(
   {
-    topic: string(),
-    id: string(),
-    state: oneOf(["unfinished", "done", "dead", "cancelled"]),
+    topic: stringSchema(),
+    id: stringSchema(),
+    state: enumSchema(["unfinished", "done", "dead", "cancelled"]),
     result,
     error,
   },
@@ -75,17 +96,20 @@ const getEventResult = defineRoute({
   path: "/api/v1/topics/{topic}/events/{id}/result",
   operation: eventOperations.result,
   summary: "The result, progress or final error of an event; can wait for the event to finish",
-  params: object({ topic: topicNameSchema, id: eventIdSchema }),
-  query: object({
-    waitMs: optional(
-      integer({
+  params: objectSchema({ topic: topicNameSchema, id: eventIdSchema }),
+  query: objectSchema({
+    waitMs: optionalSchema(
+      integerSchema({
         description: "Wait up to this long for the event to finish; default 0",
         minimum: 0,
         maximum: DELAY_MS_MAX,
       }),
     ),
-    knownUpdates: optional(
-      integer({ description: "Also stop waiting when updates differs from this", minimum: 0 }),
+    knownUpdates: optionalSchema(
+      integerSchema({
+        description: "Also stop waiting when updates differs from this",
+        minimum: 0,
+      }),
     ),
   }),
   responses: {
@@ -105,7 +129,7 @@ const setFailurePolicy = defineRoute({
   path: "/api/v1/topics/{topic}/failure-policy",
   operation: eventOperations.setFailurePolicy,
   summary: "Replace the retry policy and the dead-letter topic of a topic",
-  params: object({ topic: topicNameSchema }),
+  params: objectSchema({ topic: topicNameSchema }),
   body: FailurePolicy,
   responses: { 200: jsonResponseSpec("The new policy", FailurePolicy) },
   async handle({ params: { topic }, body }, { events }) {
@@ -134,11 +158,14 @@ const listBatchChildren = defineRoute({
   operation: eventOperations.listBatchChildren,
   summary: "The children of a batch with their results, in their original order",
   params: batchParams,
-  query: object({ limit: optional(pageLimitSchema), after: optional(afterTokenSchema) }),
+  query: objectSchema({
+    limit: optionalSchema(pageLimitSchema),
+    after: optionalSchema(afterPageTokenSchema),
+  }),
   responses: {
     200: jsonResponseSpec(
       "A page",
-      object({ items: array(BatchChild), next: optional(nextTokenSchema) }),
+      objectSchema({ items: arraySchema(BatchChild), next: optionalSchema(nextPageTokenSchema) }),
     ),
   },
   async handle({ params: { id }, query }, { events }) {
@@ -146,7 +173,7 @@ const listBatchChildren = defineRoute({
   },
 });
 
-export const resultRoutes = defineRouteGroup("Results", {
+export const eventResultRoutes = defineRouteGroup("Results", {
   getEventResult,
   setFailurePolicy,
   getBatch,

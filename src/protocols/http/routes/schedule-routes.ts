@@ -9,40 +9,56 @@ import { scheduleRunOutcomes } from "../../../models/events/schedules/past-runs.
 import { SCHEDULE_NAME_CHARACTERS_MAX } from "../../../models/events/schedules/schedule.ts";
 import {
   cronExpressionSchema,
-  payloadOf,
-  ScheduleBody,
-  scheduleJson,
-  StoredScheduleBody,
+  payloadFromBody,
+  ScheduleBodySchema,
+  scheduleToJson,
+  StoredScheduleSchema,
   timeSchema,
-  timesInMs,
+  timeFieldsToUnixMs,
   topicNameSchema,
 } from "../event-json.ts";
-import { parseEventFilter, timeRangeFields } from "../monitor/filter-fields.ts";
+import { parseEventFilter, timeRangeFieldSchemas } from "../monitor/filter-fields.ts";
 import { findMonitor, requireMonitor } from "../monitor/monitor-of.ts";
 import type { HttpBackend, RouteResult } from "../route.ts";
 import { jsonResponseSpec, okResponse, defineRoute, defineRouteGroup } from "../route.ts";
-import { array, boolean, integer, object, oneOf, optional, string } from "../schema.ts";
-import type { ValueOf } from "../schema.ts";
-import { afterTokenSchema, pageLimitSchema, nextTokenSchema } from "./event-routes.ts";
-import { publishBytesMax, receiptFields } from "./publish-routes.ts";
+import {
+  arraySchema,
+  booleanSchema,
+  integerSchema,
+  objectSchema,
+  enumSchema,
+  optionalSchema,
+  stringSchema,
+} from "../schema.ts";
+import type { InferSchemaValue } from "../schema.ts";
+import { afterPageTokenSchema, pageLimitSchema, nextPageTokenSchema } from "./event-routes.ts";
+import { publishBytesMax, publishReceiptFieldSchemas } from "./publish-routes.ts";
 
 const DAY_MS = 86_400_000;
 
-const scheduleName = string({
+const scheduleName = stringSchema({
   description: "Name of the schedule, unique in its topic",
   minLength: 1,
   maxLength: SCHEDULE_NAME_CHARACTERS_MAX,
 });
-const params = object({ topic: topicNameSchema, name: scheduleName });
-const search = optional(
-  string({ description: "Text in the name or the topic, in any letter case", maxLength: 1000 }),
+const params = objectSchema({ topic: topicNameSchema, name: scheduleName });
+const search = optionalSchema(
+  stringSchema({
+    description: "Text in the name or the topic, in any letter case",
+    maxLength: 1000,
+  }),
 );
-const Schedules = object({
-  schedules: array(StoredScheduleBody),
-  next: optional(nextTokenSchema),
-  total: optional(integer({ description: "Total of all pages; with search, limit or after" })),
+const Schedules = objectSchema({
+  schedules: arraySchema(StoredScheduleSchema),
+  next: optionalSchema(nextPageTokenSchema),
+  total: optionalSchema(
+    integerSchema({ description: "Total of all pages; with search, limit or after" }),
+  ),
 });
-const RunReceipt = object({ id: string(), ...receiptFields }, { title: "RunReceipt" });
+const RunReceipt = objectSchema(
+  { id: stringSchema(), ...publishReceiptFieldSchemas },
+  { title: "RunReceipt" },
+);
 
 const putSchedule = defineRoute({
   method: "PUT",
@@ -50,9 +66,9 @@ const putSchedule = defineRoute({
   operation: eventOperations.schedule,
   summary: "Create or replace a recurring schedule; its runs are events of the topic",
   params,
-  body: ScheduleBody,
+  body: ScheduleBodySchema,
   bodyBytesMax: publishBytesMax,
-  responses: { 200: jsonResponseSpec("The schedule with its next run", StoredScheduleBody) },
+  responses: { 200: jsonResponseSpec("The schedule with its next run", StoredScheduleSchema) },
   async handle({ params: { topic, name }, body }, backend) {
     return scheduleResponse(
       await backend.events.schedule(scheduleInput(topic, name, body)),
@@ -66,11 +82,11 @@ const listSchedules = defineRoute({
   path: "/api/v1/schedules",
   operation: eventOperations.listSchedules,
   summary: "All recurring schedules, or those of a topic; in pages with search, limit or after",
-  query: object({
-    topic: optional(topicNameSchema),
+  query: objectSchema({
+    topic: optionalSchema(topicNameSchema),
     search,
-    limit: optional(pageLimitSchema),
-    after: optional(afterTokenSchema),
+    limit: optionalSchema(pageLimitSchema),
+    after: optionalSchema(afterPageTokenSchema),
   }),
   responses: { 200: jsonResponseSpec("The schedules", Schedules) },
   async handle({ query }, backend) {
@@ -79,30 +95,32 @@ const listSchedules = defineRoute({
       return okResponse({ schedules: await schedulesJson(all, backend) });
     }
     const page = await requireMonitor(backend).schedules(query);
-    return okResponse({ ...page, schedules: page.schedules.map(scheduleJson) });
+    return okResponse({ ...page, schedules: page.schedules.map(scheduleToJson) });
   },
 });
 
-const Run = object(
+const Run = objectSchema(
   {
-    at: integer(),
-    outcome: oneOf(scheduleRunOutcomes, {
+    at: integerSchema(),
+    outcome: enumSchema(scheduleRunOutcomes, {
       description:
         "late: published a second or more after its time; missed: the server was not running; " +
         "skipped: the run before it was not finished; refused: a quota rejected it",
     }),
-    id: optional(string({ description: "Id of its event" })),
-    publishedAt: optional(integer()),
+    id: optionalSchema(stringSchema({ description: "Id of its event" })),
+    publishedAt: optionalSchema(integerSchema()),
   },
   { title: "ScheduleRun" },
 );
 
-const ScheduleRuns = object(
+const ScheduleRuns = objectSchema(
   {
-    topic: string(),
-    name: string(),
-    runs: array(Run, { description: "Oldest first; the 100 past and 100 planned nearest to now" }),
-    isCut: boolean({ description: "There are more between from and to, or may have been" }),
+    topic: stringSchema(),
+    name: stringSchema(),
+    runs: arraySchema(Run, {
+      description: "Oldest first; the 100 past and 100 planned nearest to now",
+    }),
+    isCut: booleanSchema({ description: "There are more between from and to, or may have been" }),
   },
   { title: "ScheduleRuns" },
 );
@@ -112,22 +130,26 @@ const listScheduleRuns = defineRoute({
   path: "/api/v1/schedules/runs",
   operation: eventOperations.listSchedules,
   summary: "The runs of schedules: on time, late, missed, skipped, refused and planned",
-  query: object({
-    ...timeRangeFields("default a day before and after now;"),
-    topic: optional(topicNameSchema),
-    name: optional(scheduleName),
+  query: objectSchema({
+    ...timeRangeFieldSchemas("default a day before and after now;"),
+    topic: optionalSchema(topicNameSchema),
+    name: optionalSchema(scheduleName),
     search,
-    limit: optional(
-      integer({
+    limit: optionalSchema(
+      integerSchema({
         description: `Maximum number of schedules; at most ${SCHEDULES_PER_RUNS_PAGE_MAX} are returned`,
       }),
     ),
-    after: optional(afterTokenSchema),
+    after: optionalSchema(afterPageTokenSchema),
   }),
   responses: {
     200: jsonResponseSpec(
       "A page, in the order of topic and name",
-      object({ schedules: array(ScheduleRuns), next: optional(nextTokenSchema), total: integer() }),
+      objectSchema({
+        schedules: arraySchema(ScheduleRuns),
+        next: optionalSchema(nextPageTokenSchema),
+        total: integerSchema(),
+      }),
     ),
   },
   async handle({ query }, backend) {
@@ -148,20 +170,22 @@ const previewSchedule = defineRoute({
   path: "/api/v1/schedules/preview",
   operation: eventOperations.previewSchedule,
   summary: "The next run times of a cron line, without storing anything",
-  query: object({
+  query: objectSchema({
     cron: cronExpressionSchema,
-    timeZone: optional(string({ description: "IANA time zone; default UTC" })),
-    count: optional(
-      integer({ description: "Default 10", minimum: 1, maximum: CRON_PREVIEW_INSTANTS_MAX }),
+    timeZone: optionalSchema(stringSchema({ description: "IANA time zone; default UTC" })),
+    count: optionalSchema(
+      integerSchema({ description: "Default 10", minimum: 1, maximum: CRON_PREVIEW_INSTANTS_MAX }),
     ),
-    from: optional(timeSchema("run times after it; default now")),
-    startAt: optional(timeSchema("no run before")),
-    endAt: optional(timeSchema("no run at or after")),
+    from: optionalSchema(timeSchema("run times after it; default now")),
+    startAt: optionalSchema(timeSchema("no run before")),
+    endAt: optionalSchema(timeSchema("no run at or after")),
   }),
-  responses: { 200: jsonResponseSpec("Unix ms", object({ instants: array(integer()) })) },
+  responses: {
+    200: jsonResponseSpec("Unix ms", objectSchema({ instants: arraySchema(integerSchema()) })),
+  },
   async handle({ query: { count, from, startAt, endAt, ...line } }, { events }) {
-    const input = { ...line, ...timesInMs("query", { startAt, endAt }) };
-    const options = { ...withoutUndefined({ count }), ...timesInMs("query", { from }) };
+    const input = { ...line, ...timeFieldsToUnixMs("query", { startAt, endAt }) };
+    const options = { ...withoutUndefined({ count }), ...timeFieldsToUnixMs("query", { from }) };
     return okResponse({ instants: await events.previewSchedule(input, options) });
   },
 });
@@ -173,7 +197,7 @@ function pauseRoute(verb: "pause" | "resume", summary: string) {
     operation: eventOperations.pauseSchedule,
     summary,
     params,
-    responses: { 200: jsonResponseSpec("The schedule", StoredScheduleBody) },
+    responses: { 200: jsonResponseSpec("The schedule", StoredScheduleSchema) },
     async handle({ params: { topic, name } }, backend) {
       return scheduleResponse(
         await backend.events.pauseSchedule(topic, name, verb === "pause"),
@@ -202,7 +226,9 @@ const deleteSchedule = defineRoute({
   operation: eventOperations.deleteSchedule,
   summary: "Remove a schedule; its events that are already stored remain",
   params,
-  responses: { 200: jsonResponseSpec("Whether it existed", object({ deleted: boolean() })) },
+  responses: {
+    200: jsonResponseSpec("Whether it existed", objectSchema({ deleted: booleanSchema() })),
+  },
   async handle({ params: { topic, name } }, { events }) {
     return okResponse({ deleted: await events.deleteSchedule(topic, name) });
   },
@@ -224,7 +250,7 @@ async function schedulesJson(
   schedules: readonly Schedule[],
   backend: HttpBackend,
 ): Promise<object[]> {
-  return ((await findMonitor(backend)?.withLastRuns(schedules)) ?? schedules).map(scheduleJson);
+  return ((await findMonitor(backend)?.withLastRuns(schedules)) ?? schedules).map(scheduleToJson);
 }
 
 async function scheduleResponse(schedule: Schedule, backend: HttpBackend): Promise<RouteResult> {
@@ -235,9 +261,9 @@ async function scheduleResponse(schedule: Schedule, backend: HttpBackend): Promi
 function scheduleInput(
   topic: string,
   name: string,
-  body: ValueOf<typeof ScheduleBody>,
+  body: InferSchemaValue<typeof ScheduleBodySchema>,
 ): ScheduleInput {
   const { startAt, endAt, payloadBase64: _, ...rest } = body;
-  const payload = payloadOf(body, "body");
-  return { ...rest, topic, name, payload, ...timesInMs("body", { startAt, endAt }) };
+  const payload = payloadFromBody(body, "body");
+  return { ...rest, topic, name, payload, ...timeFieldsToUnixMs("body", { startAt, endAt }) };
 }

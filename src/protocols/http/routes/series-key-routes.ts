@@ -5,21 +5,35 @@
 import { CronosError } from "../../../base/errors.ts";
 import type { HttpBackend } from "../route.ts";
 import { jsonResponseSpec, okResponse, defineRoute, defineRouteGroup } from "../route.ts";
-import { array, boolean, integer, object, oneOf, optional, string } from "../schema.ts";
+import {
+  arraySchema,
+  booleanSchema,
+  integerSchema,
+  objectSchema,
+  enumSchema,
+  optionalSchema,
+  stringSchema,
+} from "../schema.ts";
 
-const database = string({ description: "Name of the database of time series" });
-const access = oneOf(["read", "write"], { description: "What the key permits" });
-const pattern = string({
+const database = stringSchema({ description: "Name of the database of time series" });
+const access = enumSchema(["read", "write"], { description: "What the key permits" });
+const pattern = stringSchema({
   description: "Regular expression (RE2) of the measurements it permits; absent: all",
 });
 
-const NewKey = object({ name: string(), access, pattern: optional(pattern) }, { title: "NewKey" });
-const CreatedKey = object(
-  { name: string(), key: string({ description: "The key; it is returned only this once" }) },
+const NewKey = objectSchema(
+  { name: stringSchema(), access, pattern: optionalSchema(pattern) },
+  { title: "NewKey" },
+);
+const CreatedKey = objectSchema(
+  {
+    name: stringSchema(),
+    key: stringSchema({ description: "The key; it is returned only this once" }),
+  },
   { title: "CreatedKey" },
 );
-const KeyInfo = object(
-  { name: string(), access, pattern: optional(pattern), createdAt: integer() },
+const KeyInfo = objectSchema(
+  { name: stringSchema(), access, pattern: optionalSchema(pattern), createdAt: integerSchema() },
   { title: "ApiKey" },
 );
 
@@ -29,7 +43,7 @@ const createSeriesKey = defineRoute({
   method: "POST",
   path,
   summary: "Create an API key",
-  params: object({ database }),
+  params: objectSchema({ database }),
   body: NewKey,
   responses: { 201: jsonResponseSpec("The key", CreatedKey) },
   async handle({ params, body }, backend) {
@@ -48,9 +62,12 @@ const listSeriesKeys = defineRoute({
   method: "GET",
   path,
   summary: "The API keys of a database, without the keys themselves",
-  params: object({ database }),
+  params: objectSchema({ database }),
   responses: {
-    200: jsonResponseSpec("In the order of their creation", object({ keys: array(KeyInfo) })),
+    200: jsonResponseSpec(
+      "In the order of their creation",
+      objectSchema({ keys: arraySchema(KeyInfo) }),
+    ),
   },
   async handle({ params }, backend) {
     const keys = keysOf(backend)
@@ -66,15 +83,15 @@ const revokeSeriesKey = defineRoute({
   method: "DELETE",
   path: `${path}/{name}`,
   summary: "Revoke an API key, from the next request on",
-  params: object({ database, name: string() }),
-  responses: { 200: jsonResponseSpec("It existed", object({ deleted: boolean() })) },
+  params: objectSchema({ database, name: stringSchema() }),
+  responses: { 200: jsonResponseSpec("It existed", objectSchema({ deleted: booleanSchema() })) },
   async handle({ params }, backend) {
     await keysOf(backend).drop(params.database, params.name);
     return okResponse({ deleted: true });
   },
 });
 
-export const seriesKeyRoutes = defineRouteGroup("Time series", {
+export const seriesApiKeyRoutes = defineRouteGroup("Time series", {
   createSeriesKey,
   listSeriesKeys,
   revokeSeriesKey,

@@ -11,15 +11,17 @@ import type { UserStore } from "../../../engine/auth/users.ts";
 import { describeSession, SessionSchema } from "../console/describe-session.ts";
 import { formatSetCookie, cookieName, parseSessionCookies } from "../console/session-cookie.ts";
 import { crossSiteError } from "../cross-origin.ts";
-import type { BrowserInfo, HttpBackend, RouteResult } from "../route.ts";
+import type { SessionRequestInfo, HttpBackend, RouteResult } from "../route.ts";
 import { jsonResponseSpec, defineRoute, defineRouteGroup, sessionPath as path } from "../route.ts";
-import { boolean, object, optional, string } from "../schema.ts";
+import { booleanSchema, objectSchema, optionalSchema, stringSchema } from "../schema.ts";
 
 const BODY_BYTES_MAX = 64 * 1024;
 const ORIGIN_CHARACTERS_MAX = 300;
 const refusedLogin = { reason: "auth", object: "AUTH" } as const;
-const query = object({
-  namespace: optional(string({ description: "Default: the user's home", maxLength: 4096 })),
+const query = objectSchema({
+  namespace: optionalSchema(
+    stringSchema({ description: "Default: the user's home", maxLength: 4096 }),
+  ),
 });
 
 const getSession = defineRoute({
@@ -34,7 +36,7 @@ const getSession = defineRoute({
     ),
   },
   async handle({ query: { namespace }, address }, backend) {
-    const { users, browser } = partsOf(backend);
+    const { users, browser } = requireSessionDependencies(backend);
     const { authorization } = browser.headers;
     await preverifyHeaderPassword(users, authorization, address);
     const account = accountForHeader(users, authorization);
@@ -52,11 +54,11 @@ const createSession = defineRoute({
   path,
   summary: "Log in for 24 hours; the response sets a cookie",
   query,
-  body: object({ user: string(), password: string() }),
+  body: objectSchema({ user: stringSchema(), password: stringSchema() }),
   bodyBytesMax: BODY_BYTES_MAX,
   responses: { 200: jsonResponseSpec("The new session", SessionSchema) },
   async handle({ query: { namespace }, body, address }, backend) {
-    const { users, browser } = partsOf(backend);
+    const { users, browser } = requireSessionDependencies(backend);
     const { headers, isSecure, isReadOnly } = browser;
     if (browser.isOfOtherSite) throw crossSiteError(headers, "log in");
     const name = toBinaryString(body.user);
@@ -90,10 +92,13 @@ const deleteSession = defineRoute({
   path,
   summary: "Log out",
   responses: {
-    200: jsonResponseSpec("Whether there was a session", object({ deleted: boolean() })),
+    200: jsonResponseSpec(
+      "Whether there was a session",
+      objectSchema({ deleted: booleanSchema() }),
+    ),
   },
   async handle(_request, backend) {
-    const { users, browser } = partsOf(backend);
+    const { users, browser } = requireSessionDependencies(backend);
     if (browser.isOfOtherSite) throw crossSiteError(browser.headers, "log out");
     const cookies = await endSessions(users, browser);
     return answer({ deleted: cookies.length > 0 }, cookies);
@@ -112,7 +117,7 @@ export const sessionRoutes = defineRouteGroup("Session", {
  */
 async function endSessions(
   { logins }: UserStore,
-  { headers, isSecure }: BrowserInfo,
+  { headers, isSecure }: SessionRequestInfo,
 ): Promise<string[]> {
   const own = parseSessionCookies(headers.cookie).filter(({ token }) => logins.find(token));
   await Promise.all(own.map(({ token }) => logins.end(token)));
@@ -124,7 +129,10 @@ function answer(body: object, cookies: readonly string[]): RouteResult {
   return { status: 200, body, headers: { "cache-control": "no-store", ...set } };
 }
 
-function partsOf({ users, browser }: HttpBackend): { users: UserStore; browser: BrowserInfo } {
+function requireSessionDependencies({ users, browser }: HttpBackend): {
+  users: UserStore;
+  browser: SessionRequestInfo;
+} {
   if (users !== undefined && browser !== undefined) return { users, browser };
   throw new CronosError("NOT_FOUND", "This server has no users");
 }

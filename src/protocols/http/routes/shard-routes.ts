@@ -11,38 +11,60 @@ import type { ShardPlanChange, TopicMoveRequest } from "../../../sharding/shard-
 import { PARTITIONS_MAX } from "../../../models/events/topics/topic.ts";
 import type { HttpBackend, RouteResult } from "../route.ts";
 import { jsonResponseSpec, okResponse, defineRoute, defineRouteGroup } from "../route.ts";
-import { array, boolean, integer, object, optional, string } from "../schema.ts";
+import {
+  arraySchema,
+  booleanSchema,
+  integerSchema,
+  objectSchema,
+  optionalSchema,
+  stringSchema,
+} from "../schema.ts";
 
-const shard = integer({ minimum: 0, maximum: SHARDS_MAX - 1 });
-const node = string({ description: "The --node-id of a node of the cluster", maxLength: 256 });
+const shard = integerSchema({ minimum: 0, maximum: SHARDS_MAX - 1 });
+const node = stringSchema({
+  description: "The --node-id of a node of the cluster",
+  maxLength: 256,
+});
 
-const Shards = object(
+const Shards = objectSchema(
   {
-    isMoving: boolean({ description: "Slots, topics, replicas or leaders are still being moved" }),
-    problem: optional(
-      string({
+    isMoving: booleanSchema({
+      description: "Slots, topics, replicas or leaders are still being moved",
+    }),
+    problem: optionalSchema(
+      stringSchema({
         description: "What blocks the move, or why a topic was not moved",
       }),
     ),
-    drainedNodes: array(string()),
-    replicas: optional(integer({ description: "Nodes that store each shard; absent: all" })),
-    zones: optional(array(object({ node: string(), zone: string() }))),
-    shards: array(
-      object({
-        shard: integer(),
-        isUp: boolean(),
-        slots: integer(),
-        plannedSlots: integer({ description: "After all moves have finished" }),
-        topics: integer(),
-        keys: optional(integer()),
-        diskBytes: optional(integer()),
-        notWritable: optional(string({ description: "Why it rejects writes" })),
-        problems: optional(array(string({ description: "A background task that is failing" }))),
-        leader: optional(string({ description: "In a cluster: its leader" })),
-        pinnedTo: optional(string({ description: "The node that it was moved to" })),
-        followers: array(string()),
-        holders: optional(array(string({ description: "A node that is to store the shard" }))),
-        behind: optional(array(string({ description: "A holder that is down or catching up" }))),
+    drainedNodes: arraySchema(stringSchema()),
+    replicas: optionalSchema(
+      integerSchema({ description: "Nodes that store each shard; absent: all" }),
+    ),
+    zones: optionalSchema(
+      arraySchema(objectSchema({ node: stringSchema(), zone: stringSchema() })),
+    ),
+    shards: arraySchema(
+      objectSchema({
+        shard: integerSchema(),
+        isUp: booleanSchema(),
+        slots: integerSchema(),
+        plannedSlots: integerSchema({ description: "After all moves have finished" }),
+        topics: integerSchema(),
+        keys: optionalSchema(integerSchema()),
+        diskBytes: optionalSchema(integerSchema()),
+        notWritable: optionalSchema(stringSchema({ description: "Why it rejects writes" })),
+        problems: optionalSchema(
+          arraySchema(stringSchema({ description: "A background task that is failing" })),
+        ),
+        leader: optionalSchema(stringSchema({ description: "In a cluster: its leader" })),
+        pinnedTo: optionalSchema(stringSchema({ description: "The node that it was moved to" })),
+        followers: arraySchema(stringSchema()),
+        holders: optionalSchema(
+          arraySchema(stringSchema({ description: "A node that is to store the shard" })),
+        ),
+        behind: optionalSchema(
+          arraySchema(stringSchema({ description: "A holder that is down or catching up" })),
+        ),
       }),
     ),
   },
@@ -72,9 +94,11 @@ const addShards = defineRoute({
   method: "POST",
   path: "/api/v1/shards/add",
   summary: "Add shards, or let a drained node lead again",
-  body: object({
-    count: optional(integer({ minimum: 1, maximum: SHARDS_MAX, description: "Default: 1" })),
-    node: optional(node),
+  body: objectSchema({
+    count: optionalSchema(
+      integerSchema({ minimum: 1, maximum: SHARDS_MAX, description: "Default: 1" }),
+    ),
+    node: optionalSchema(node),
   }),
   isBodyOptional: true,
   responses,
@@ -90,7 +114,7 @@ const drainShards = defineRoute({
   method: "POST",
   path: "/api/v1/shards/drain",
   summary: "Move the slots of a shard, or the shards of a node, to the others",
-  body: object({ shard: optional(shard), node: optional(node) }),
+  body: objectSchema({ shard: optionalSchema(shard), node: optionalSchema(node) }),
   responses,
   handle({ body }, backend) {
     return change(backend, () => {
@@ -101,21 +125,25 @@ const drainShards = defineRoute({
   },
 });
 
-const bucketName = string({ maxLength: 1024 });
-const namespaceName = string({ description: "Default: global", maxLength: 1024 });
+const bucketName = stringSchema({ maxLength: 1024 });
+const namespaceName = stringSchema({ description: "Default: global", maxLength: 1024 });
 
 const moveShards = defineRoute({
   method: "POST",
   path: "/api/v1/shards/move",
   summary: "Move slots, a topic or a bucket to a shard, or a shard to a node",
-  body: object({
+  body: objectSchema({
     shard,
-    slots: optional(string({ description: "One, or first-last: 0-4095", maxLength: 32 })),
-    node: optional(node),
-    topic: optional(string({ maxLength: 1024 })),
-    partitions: optional(string({ description: "Topic only: 0-3. Default: all", maxLength: 32 })),
-    bucket: optional(bucketName),
-    namespace: optional(namespaceName),
+    slots: optionalSchema(
+      stringSchema({ description: "One, or first-last: 0-4095", maxLength: 32 }),
+    ),
+    node: optionalSchema(node),
+    topic: optionalSchema(stringSchema({ maxLength: 1024 })),
+    partitions: optionalSchema(
+      stringSchema({ description: "Topic only: 0-3. Default: all", maxLength: 32 }),
+    ),
+    bucket: optionalSchema(bucketName),
+    namespace: optionalSchema(namespaceName),
   }),
   responses,
   handle({ body }, backend) {
@@ -145,10 +173,12 @@ const divideBucket = defineRoute({
   method: "POST",
   path: "/api/v1/shards/divide",
   summary: "Divide a bucket among all shards by the hash of a key",
-  body: object({
+  body: objectSchema({
     bucket: bucketName,
-    key: optional(string({ description: "Comma-separated fields. Default: _id", maxLength: 1024 })),
-    namespace: optional(namespaceName),
+    key: optionalSchema(
+      stringSchema({ description: "Comma-separated fields. Default: _id", maxLength: 1024 }),
+    ),
+    namespace: optionalSchema(namespaceName),
   }),
   responses,
   handle({ body: { bucket, key = "_id", namespace = "global" } }, backend) {
@@ -169,9 +199,9 @@ const setReplicas = defineRoute({
   method: "POST",
   path: "/api/v1/shards/replicas",
   summary: "Set how many nodes store each shard",
-  body: object({
-    count: optional(integer({ minimum: REPLICAS_MIN, maximum: REPLICAS_MAX })),
-    all: optional(boolean({ description: "Every node stores every shard" })),
+  body: objectSchema({
+    count: optionalSchema(integerSchema({ minimum: REPLICAS_MIN, maximum: REPLICAS_MAX })),
+    all: optionalSchema(booleanSchema({ description: "Every node stores every shard" })),
   }),
   responses,
   handle({ body: { count, all = false } }, backend) {
@@ -198,8 +228,8 @@ async function change(
 ): Promise<RouteResult> {
   if (caller?.account !== undefined) requireAccess(caller.account, adminAccessRequest("failover"));
   if (shards === undefined) {
-    const way = "start it, and each node of a cluster, with --processes 2 or more";
-    throw new CronosError("NOT_FOUND", `The server runs as one process with one shard: ${way}`);
+    const advice = "start it, and each node of a cluster, with --processes 2 or more";
+    throw new CronosError("NOT_FOUND", `The server runs as one process with one shard: ${advice}`);
   }
   await shards.change(wanted());
   return okResponse(await shards.status());

@@ -12,7 +12,7 @@ import {
   eventOperations,
 } from "../../../engine/operations/event-operations.ts";
 import { checkTextSize, RESULT_BYTES_MAX } from "../../../models/events/results/result-row.ts";
-import { DeliveryBody, topicNameSchema } from "../event-json.ts";
+import { DeliverySchema, topicNameSchema } from "../event-json.ts";
 import { toPayloadText } from "../json-payload.ts";
 import { SubscriptionStream } from "../subscription-stream.ts";
 import { groupNameSchema } from "./group-routes.ts";
@@ -20,37 +20,44 @@ import { publishBytesMax } from "./publish-routes.ts";
 import type { HttpBackend } from "../route.ts";
 import { jsonResponseSpec, okResponse, defineRoute, defineRouteGroup } from "../route.ts";
 import {
-  anyJsonValue,
-  array,
-  boolean,
-  either,
-  integer,
-  object,
-  oneOf,
-  optional,
-  string,
+  anyJsonSchema,
+  arraySchema,
+  booleanSchema,
+  unionSchema,
+  integerSchema,
+  objectSchema,
+  enumSchema,
+  optionalSchema,
+  stringSchema,
 } from "../schema.ts";
 
 const settledIdsMax = 10_000;
 const creditsMax = 100_000;
 const errorCharsMax = 1_000;
 
-const deliveryId = string({ description: "Id of the delivery", minLength: 1, maxLength: 1_000 });
-const deliveryParams = object({ deliveryId });
-const nackError = string({ description: "Kept in the dead letter", maxLength: errorCharsMax });
+const deliveryId = stringSchema({
+  description: "Id of the delivery",
+  minLength: 1,
+  maxLength: 1_000,
+});
+const deliveryParams = objectSchema({ deliveryId });
+const nackError = stringSchema({
+  description: "Kept in the dead letter",
+  maxLength: errorCharsMax,
+});
 
 const waitMs = (description: string) => {
-  return integer({ description, minimum: 0, maximum: DELAY_MS_MAX });
+  return integerSchema({ description, minimum: 0, maximum: DELAY_MS_MAX });
 };
 
 const textOrJson = (description: string) => {
-  return anyJsonValue({
+  return anyJsonSchema({
     description: `${description}. A value that is not text is stored as JSON`,
   });
 };
 
-const Settled = object({
-  committedOffset: integer({
+const Settled = objectSchema({
+  committedOffset: integerSchema({
     description: "The group's position in the delivery's partition: all before it is acknowledged",
   }),
 });
@@ -60,26 +67,30 @@ const subscribe = defineRoute({
   path: "/api/v1/topics/{topic}/subscribe",
   operation: eventOperations.subscribe,
   summary: "Due events as Server-Sent Events, until the client disconnects",
-  params: object({ topic: topicNameSchema }),
-  query: object({
-    group: optional(groupNameSchema),
-    partition: optional(integer({ description: "One partition; default all", minimum: 0 })),
-    from: optional(
-      either(oneOf(["earliest", "latest"]), integer({ minimum: 0 }), {
+  params: objectSchema({ topic: topicNameSchema }),
+  query: objectSchema({
+    group: optionalSchema(groupNameSchema),
+    partition: optionalSchema(
+      integerSchema({ description: "One partition; default all", minimum: 0 }),
+    ),
+    from: optionalSchema(
+      unionSchema(enumSchema(["earliest", "latest"]), integerSchema({ minimum: 0 }), {
         description: "Start of a group without a position: earliest, latest or an existing offset",
       }),
     ),
-    replay: optional(boolean({ description: "Move the group to from even if it has a position" })),
-    credits: optional(
-      integer({
+    replay: optionalSchema(
+      booleanSchema({ description: "Move the group to from even if it has a position" }),
+    ),
+    credits: optionalSchema(
+      integerSchema({
         description:
           "Maximum unacknowledged deliveries; default: a few, and more for a fast consumer",
         minimum: 1,
         maximum: creditsMax,
       }),
     ),
-    handlers: optional(
-      integer({
+    handlers: optionalSchema(
+      integerSchema({
         description:
           "Events that the client processes at once, in order of arrival; others wait in " +
           "its buffer. Default 1",
@@ -87,8 +98,11 @@ const subscribe = defineRoute({
         maximum: creditsMax,
       }),
     ),
-    subscriptionId: optional(
-      string({ description: "Member name; replaces a subscription that has it", minLength: 1 }),
+    subscriptionId: optionalSchema(
+      stringSchema({
+        description: "Member name; replaces a subscription that has it",
+        minLength: 1,
+      }),
     ),
   }),
   responses: {
@@ -96,7 +110,7 @@ const subscribe = defineRoute({
       description:
         "Messages `delivery` (data is the schema), `revoked` (deliveryId, reason) when one was " +
         "revoked, then `end` if the server ends the stream",
-      content: { "text/event-stream": DeliveryBody.json },
+      content: { "text/event-stream": DeliverySchema.json },
     },
   },
   async handle({ params: { topic }, query, lastEventId, address }, backend) {
@@ -130,7 +144,7 @@ const acknowledgeDelivery = defineRoute({
   operation: deliveryOperations.ack,
   summary: "Acknowledge a delivery; the response comes when that is durable",
   params: deliveryParams,
-  body: object({ result: optional(textOrJson("The event's result, up to 1 MiB")) }),
+  body: objectSchema({ result: optionalSchema(textOrJson("The event's result, up to 1 MiB")) }),
   isBodyOptional: true,
   bodyBytesMax: publishBytesMax,
   responses: { 200: jsonResponseSpec("Acknowledged", Settled) },
@@ -148,11 +162,15 @@ const rejectDelivery = defineRoute({
   operation: deliveryOperations.nack,
   summary: "Reject a delivery: it is retried after the backoff, or becomes a dead letter",
   params: deliveryParams,
-  body: object({
-    error: optional(nackError),
-    stack: optional(string({ description: "Where it failed; a dead letter keeps 8 KiB of it" })),
-    delayMs: optional(waitMs("Wait before the next attempt, instead of the topic's backoff")),
-    final: optional(boolean({ description: "Make it a dead letter without further attempts" })),
+  body: objectSchema({
+    error: optionalSchema(nackError),
+    stack: optionalSchema(
+      stringSchema({ description: "Where it failed; a dead letter keeps 8 KiB of it" }),
+    ),
+    delayMs: optionalSchema(waitMs("Wait before the next attempt, instead of the topic's backoff")),
+    final: optionalSchema(
+      booleanSchema({ description: "Make it a dead letter without further attempts" }),
+    ),
   }),
   isBodyOptional: true,
   responses: { 200: jsonResponseSpec("Rejected", Settled) },
@@ -170,9 +188,11 @@ const postponeDelivery = defineRoute({
   operation: deliveryOperations.postpone,
   summary: "Postpone a delivery: it is redelivered after a delay, as the same attempt",
   params: deliveryParams,
-  body: object({
+  body: objectSchema({
     delayMs: waitMs("Time until it is delivered again"),
-    key: optional(boolean({ description: "Postpone all events of its key; needs a perKey limit" })),
+    key: optionalSchema(
+      booleanSchema({ description: "Postpone all events of its key; needs a perKey limit" }),
+    ),
   }),
   responses: { 200: jsonResponseSpec("Postponed", Settled) },
   async handle({ params, body: { delayMs, key: postponesKey = false } }, { encoded }) {
@@ -187,14 +207,16 @@ const extendDelivery = defineRoute({
   operation: deliveryOperations.extend,
   summary: "Extend the time to acknowledge a delivery",
   params: deliveryParams,
-  body: object({
-    ms: optional(waitMs("New time to acknowledge, from now on; default the topic's ackTimeoutMs")),
+  body: objectSchema({
+    ms: optionalSchema(
+      waitMs("New time to acknowledge, from now on; default the topic's ackTimeoutMs"),
+    ),
   }),
   isBodyOptional: true,
   responses: {
     200: jsonResponseSpec(
       "Extended",
-      object({ ms: integer({ description: "Time left to acknowledge" }) }),
+      objectSchema({ ms: integerSchema({ description: "Time left to acknowledge" }) }),
     ),
   },
   async handle({ params, body }, { encoded }) {
@@ -208,8 +230,8 @@ const reportProgress = defineRoute({
   operation: eventOperations.reportProgress,
   summary: "Report the progress of a delivery",
   params: deliveryParams,
-  body: object({ progress: textOrJson("Replaces the previous report, up to 16 KiB") }),
-  responses: { 200: jsonResponseSpec("Stored", object({})) },
+  body: objectSchema({ progress: textOrJson("Replaces the previous report, up to 16 KiB") }),
+  responses: { 200: jsonResponseSpec("Stored", objectSchema({})) },
   async handle({ params, body }, { events }) {
     await events.reportProgress(params.deliveryId, toPayloadText(body.progress, "body.progress"));
     return okResponse({});
@@ -221,13 +243,15 @@ const acknowledgeDeliveries = defineRoute({
   path: "/api/v1/deliveries/ack",
   operation: deliveryOperations.ack,
   summary: "Acknowledge many deliveries at once",
-  body: object({ deliveryIds: array(deliveryId, { minItems: 1, maxItems: settledIdsMax }) }),
+  body: objectSchema({
+    deliveryIds: arraySchema(deliveryId, { minItems: 1, maxItems: settledIdsMax }),
+  }),
   responses: {
     200: jsonResponseSpec(
       "The result",
-      object({
-        acknowledged: integer(),
-        errors: array(object({ deliveryId: string(), message: string() })),
+      objectSchema({
+        acknowledged: integerSchema(),
+        errors: arraySchema(objectSchema({ deliveryId: stringSchema(), message: stringSchema() })),
       }),
     ),
   },

@@ -6,35 +6,46 @@
  */
 import { bulkTaskActions, bulkTaskStates } from "../../../engine/monitor/bulk-task.ts";
 import type { BulkTask } from "../../../engine/monitor/bulk-task.ts";
-import { dueTimeFields, parseDueTime, topicNameSchema } from "../event-json.ts";
+import { dueTimeFieldSchemas, parseDueTime, topicNameSchema } from "../event-json.ts";
 import {
-  contentFilterFields,
-  errorFilterFields,
+  contentFilterFieldSchemas,
+  errorFilterFieldSchemas,
   parseEventFilter,
-  stateField,
-  timeRangeFields,
+  stateFilterSchema,
+  timeRangeFieldSchemas,
 } from "../monitor/filter-fields.ts";
 import { requireMonitor } from "../monitor/monitor-of.ts";
 import { jsonResponseSpec, okResponse, defineRoute, defineRouteGroup } from "../route.ts";
 import type { Route } from "../route.ts";
-import { array, boolean, integer, number, object, oneOf, optional, string } from "../schema.ts";
+import {
+  arraySchema,
+  booleanSchema,
+  integerSchema,
+  numberSchema,
+  objectSchema,
+  enumSchema,
+  optionalSchema,
+  stringSchema,
+} from "../schema.ts";
 import { groupNameSchema } from "./group-routes.ts";
 import { invalidFieldError } from "../../../base/invalid-argument.ts";
 
-const params = object({ id: string({ description: "Number of the task", maxLength: 10 }) });
+const params = objectSchema({
+  id: stringSchema({ description: "Number of the task", maxLength: 10 }),
+});
 
 /** The word for a task in paths, operation ids and schema titles. */
 type Noun = "Task" | "Job";
 
 function requestFields(noun: Noun) {
-  const filter = object(
+  const filter = objectSchema(
     {
-      topic: optional(topicNameSchema),
-      group: optional(groupNameSchema),
-      state: stateField,
-      ...timeRangeFields("due, or for dead letters failed,"),
-      ...contentFilterFields,
-      ...errorFilterFields,
+      topic: optionalSchema(topicNameSchema),
+      group: optionalSchema(groupNameSchema),
+      state: stateFilterSchema,
+      ...timeRangeFieldSchemas("due, or for dead letters failed,"),
+      ...contentFilterFieldSchemas,
+      ...errorFilterFieldSchemas,
     },
     {
       title: `${noun}Filter`,
@@ -42,43 +53,50 @@ function requestFields(noun: Noun) {
     },
   );
   return {
-    action: oneOf(bulkTaskActions, {
+    action: enumSchema(bulkTaskActions, {
       description:
         "cancel and move apply to unfinished events, retry and purge to dead letters, " +
         "delete-keys to the keys with a prefix",
     }),
     filter,
-    dryRun: optional(boolean({ description: "Only counts them" })),
-    perSecond: optional(number({ description: "Default: as fast as possible", minimum: 0.001 })),
-    limit: optional(integer({ description: "Maximum number of events to change", minimum: 1 })),
-    asOf: optional(
-      integer({ description: "The createdAt of a dry run: later events are skipped", minimum: 0 }),
+    dryRun: optionalSchema(booleanSchema({ description: "Only counts them" })),
+    perSecond: optionalSchema(
+      numberSchema({ description: "Default: as fast as possible", minimum: 0.001 }),
+    ),
+    limit: optionalSchema(
+      integerSchema({ description: "Maximum number of events to change", minimum: 1 }),
+    ),
+    asOf: optionalSchema(
+      integerSchema({
+        description: "The createdAt of a dry run: later events are skipped",
+        minimum: 0,
+      }),
     ),
   };
 }
 
 function taskSchema(noun: Noun) {
-  return object(
+  return objectSchema(
     {
-      id: integer(),
+      id: integerSchema(),
       ...requestFields(noun),
-      at: optional(integer()),
-      state: oneOf(bulkTaskStates),
-      user: string({ description: "Who started it" }),
-      createdAt: integer({
+      at: optionalSchema(integerSchema()),
+      state: enumSchema(bulkTaskStates),
+      user: stringSchema({ description: "Who started it" }),
+      createdAt: integerSchema({
         description: "Events published or dead-lettered later are not changed",
       }),
-      endedAt: optional(integer()),
-      scanned: integer({ description: "Events examined" }),
-      matched: integer({ description: "Events changed, or that a dry run would change" }),
-      sample: array(string(), { description: "Ids or keys of the first ten" }),
-      error: optional(string({ description: "Why it has failed" })),
+      endedAt: optionalSchema(integerSchema()),
+      scanned: integerSchema({ description: "Events examined" }),
+      matched: integerSchema({ description: "Events changed, or that a dry run would change" }),
+      sample: arraySchema(stringSchema(), { description: "Ids or keys of the first ten" }),
+      error: optionalSchema(stringSchema({ description: "Why it has failed" })),
     },
     { title: noun },
   );
 }
 
-export const TaskBody = taskSchema("Task");
+export const BulkTaskSchema = taskSchema("Task");
 
 function routesNamed(noun: Noun): readonly Route[] {
   const plural = `${noun.toLowerCase()}s`;
@@ -102,9 +120,9 @@ function routesNamed(noun: Noun): readonly Route[] {
       method: "POST",
       path,
       summary: "Start a task; the response comes when it is done, or after 200 ms",
-      body: object({
+      body: objectSchema({
         ...requestFields(noun),
-        ...dueTimeFields("for move the new time, otherwise when the task starts"),
+        ...dueTimeFieldSchemas("for move the new time, otherwise when the task starts"),
       }),
       responses: { 201: jsonResponseSpec("The task", Task) },
       async handle({ body: { at, delayMs, filter, ...rest } }, backend) {
@@ -118,7 +136,10 @@ function routesNamed(noun: Noun): readonly Route[] {
       path,
       summary: "Unfinished tasks and the last 100 finished ones, newest first",
       responses: {
-        200: jsonResponseSpec("The tasks, without dry runs", object({ [plural]: array(Task) })),
+        200: jsonResponseSpec(
+          "The tasks, without dry runs",
+          objectSchema({ [plural]: arraySchema(Task) }),
+        ),
       },
       async handle(_request, backend) {
         return okResponse({ [plural]: (await requireMonitor(backend).tasks()).map(taskJson) });
@@ -145,7 +166,7 @@ function asFormerName(former: Route): Route {
   return { ...former, summary, aliasOf: former.name.replace("Job", "Task") };
 }
 
-export const taskRoutes = [...routesNamed("Task"), ...routesNamed("Job").map(asFormerName)];
+export const bulkTaskRoutes = [...routesNamed("Task"), ...routesNamed("Job").map(asFormerName)];
 
 function numberOf(id: string): number {
   if (/^\d+$/.test(id)) return Number(id);
@@ -157,6 +178,6 @@ function taskJson(task: BulkTask): object {
   const { states, skipsPayloads: _, ...rest } = task.filter;
   const filter = { ...rest, state: states?.join(",") };
   const { scanned, matched, sample, error } = task;
-  const asked = { action, filter, dryRun, at, perSecond, limit, asOf: task.asOf };
-  return { id, ...asked, state, user, createdAt, endedAt, scanned, matched, sample, error };
+  const requested = { action, filter, dryRun, at, perSecond, limit, asOf: task.asOf };
+  return { id, ...requested, state, user, createdAt, endedAt, scanned, matched, sample, error };
 }

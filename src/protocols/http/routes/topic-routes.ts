@@ -4,60 +4,71 @@ import { eventOperations } from "../../../engine/operations/event-operations.ts"
 import { topicNameSchema } from "../event-json.ts";
 import type { HttpBackend } from "../route.ts";
 import { jsonResponseSpec, okResponse, defineRoute, defineRouteGroup } from "../route.ts";
-import { array, boolean, integer, object, optional, string } from "../schema.ts";
+import {
+  arraySchema,
+  booleanSchema,
+  integerSchema,
+  objectSchema,
+  optionalSchema,
+  stringSchema,
+} from "../schema.ts";
 import type { TopicInfo } from "../../../engine/events/events-api.ts";
-import { topicStatusFields } from "../monitor/monitor-json.ts";
+import { topicStatusFieldSchemas } from "../monitor/monitor-json.ts";
 import { findMonitor } from "../monitor/monitor-of.ts";
 
-const params = object({ topic: topicNameSchema });
+const params = objectSchema({ topic: topicNameSchema });
 
 const settingFields = {
-  partitions: integer({ description: "1 to 1024; fixed when the topic is created" }),
-  retentionMs: integer({
+  partitions: integerSchema({ description: "1 to 1024; fixed when the topic is created" }),
+  retentionMs: integerSchema({
     description: "Fired and acknowledged events older than this are removed; 0 = keep",
   }),
-  retentionBytes: integer({
+  retentionBytes: integerSchema({
     description: "Oldest fired and acknowledged events are removed above this size; 0 = no limit",
   }),
-  dedupTtlMs: integer({ description: "How long an id is remembered" }),
-  maxAttempts: integer({ description: "Deliveries to a group before an event is a dead letter" }),
-  ackTimeoutMs: integer({ description: "Time a consumer has to acknowledge" }),
-  retryBackoffMs: integer({ description: "Wait before the first retry; doubles with each one" }),
+  dedupTtlMs: integerSchema({ description: "How long an id is remembered" }),
+  maxAttempts: integerSchema({
+    description: "Deliveries to a group before an event is a dead letter",
+  }),
+  ackTimeoutMs: integerSchema({ description: "Time a consumer has to acknowledge" }),
+  retryBackoffMs: integerSchema({
+    description: "Wait before the first retry; doubles with each one",
+  }),
 };
 
-const SettingsBody = object(
+const SettingsBody = objectSchema(
   {
-    partitions: optional(settingFields.partitions),
-    retentionMs: optional(settingFields.retentionMs),
-    retentionBytes: optional(settingFields.retentionBytes),
-    dedupTtlMs: optional(settingFields.dedupTtlMs),
-    maxAttempts: optional(settingFields.maxAttempts),
-    ackTimeoutMs: optional(settingFields.ackTimeoutMs),
-    retryBackoffMs: optional(settingFields.retryBackoffMs),
+    partitions: optionalSchema(settingFields.partitions),
+    retentionMs: optionalSchema(settingFields.retentionMs),
+    retentionBytes: optionalSchema(settingFields.retentionBytes),
+    dedupTtlMs: optionalSchema(settingFields.dedupTtlMs),
+    maxAttempts: optionalSchema(settingFields.maxAttempts),
+    ackTimeoutMs: optionalSchema(settingFields.ackTimeoutMs),
+    retryBackoffMs: optionalSchema(settingFields.retryBackoffMs),
   },
   { title: "TopicSettings", description: "Absent settings keep their value, or get the default" },
 );
 
-export const TopicSchema = object(
+export const TopicSchema = objectSchema(
   {
-    topic: string(),
+    topic: stringSchema(),
     ...settingFields,
-    createdAt: integer(),
-    paused: boolean({ description: "Whether deliveries of its events are paused" }),
-    pending: integer({ description: "Events not yet due" }),
-    ...topicStatusFields,
+    createdAt: integerSchema(),
+    paused: booleanSchema({ description: "Whether deliveries of its events are paused" }),
+    pending: integerSchema({ description: "Events not yet due" }),
+    ...topicStatusFieldSchemas,
   },
   { title: "Topic" },
 );
 
-const Partition = object(
+const Partition = objectSchema(
   {
-    topic: string(),
-    partition: integer(),
-    highWatermark: integer({ description: "Events with a smaller offset are durable" }),
-    firstOffset: integer({ description: "Oldest stored offset" }),
-    lastOffset: integer({ description: "Newest stored offset; -1 if there never was one" }),
-    bytes: integer({ description: "Size of the stored events" }),
+    topic: stringSchema(),
+    partition: integerSchema(),
+    highWatermark: integerSchema({ description: "Events with a smaller offset are durable" }),
+    firstOffset: integerSchema({ description: "Oldest stored offset" }),
+    lastOffset: integerSchema({ description: "Newest stored offset; -1 if there never was one" }),
+    bytes: integerSchema({ description: "Size of the stored events" }),
   },
   { title: "Partition" },
 );
@@ -67,7 +78,9 @@ const listTopics = defineRoute({
   path: "/api/v1/topics",
   operation: eventOperations.listTopics,
   summary: "All topics with their settings",
-  responses: { 200: jsonResponseSpec("The topics", object({ topics: array(TopicSchema) })) },
+  responses: {
+    200: jsonResponseSpec("The topics", objectSchema({ topics: arraySchema(TopicSchema) })),
+  },
   async handle(_request, backend) {
     return okResponse({ topics: await withStatus(await backend.events.listTopics(), backend) });
   },
@@ -125,7 +138,9 @@ const deleteTopic = defineRoute({
   operation: eventOperations.deleteTopic,
   summary: "Remove a topic with its events, groups, schedules and dead letters",
   params,
-  responses: { 200: jsonResponseSpec("Whether it existed", object({ deleted: boolean() })) },
+  responses: {
+    200: jsonResponseSpec("Whether it existed", objectSchema({ deleted: booleanSchema() })),
+  },
   async handle({ params: { topic } }, { events }) {
     return okResponse({ deleted: await events.deleteTopic(topic) });
   },
@@ -137,7 +152,9 @@ const listPartitions = defineRoute({
   operation: eventOperations.listPartitions,
   summary: "The partitions of a topic",
   params,
-  responses: { 200: jsonResponseSpec("The partitions", object({ partitions: array(Partition) })) },
+  responses: {
+    200: jsonResponseSpec("The partitions", objectSchema({ partitions: arraySchema(Partition) })),
+  },
   async handle({ params: { topic } }, { events }) {
     return okResponse({ partitions: await events.listPartitions(topic) });
   },

@@ -5,27 +5,37 @@ import { eventOperations } from "../../../engine/operations/event-operations.ts"
 import { topicNameSchema } from "../event-json.ts";
 import type { HttpBackend } from "../route.ts";
 import { jsonResponseSpec, okResponse, defineRoute, defineRouteGroup } from "../route.ts";
-import { array, boolean, integer, object, optional, record, string } from "../schema.ts";
+import {
+  arraySchema,
+  booleanSchema,
+  integerSchema,
+  objectSchema,
+  optionalSchema,
+  recordSchema,
+  stringSchema,
+} from "../schema.ts";
 import { groupNameSchema } from "./group-routes.ts";
 
 const path = "/api/v1/topics/{topic}/groups/{group}/webhook";
-const params = object({ topic: topicNameSchema, group: groupNameSchema });
+const params = objectSchema({ topic: topicNameSchema, group: groupNameSchema });
 
-const Webhook = object(
+const Webhook = objectSchema(
   {
-    topic: string(),
-    group: string(),
-    url: string({ description: "Without its password" }),
-    secret: optional(string({ description: "Only in the response that created it" })),
-    concurrency: integer(),
-    timeoutMs: integer(),
-    headerNames: optional(array(string(), { description: "Custom headers, without values" })),
-    user: optional(
-      string({
+    topic: stringSchema(),
+    group: stringSchema(),
+    url: stringSchema({ description: "Without its password" }),
+    secret: optionalSchema(stringSchema({ description: "Only in the response that created it" })),
+    concurrency: integerSchema(),
+    timeoutMs: integerSchema(),
+    headerNames: optionalSchema(
+      arraySchema(stringSchema(), { description: "Custom headers, without values" }),
+    ),
+    user: optionalSchema(
+      stringSchema({
         description: "The user whose permissions apply; absent: the server's",
       }),
     ),
-    status: string({ description: "running, or stopped: and the reason" }),
+    status: stringSchema({ description: "running, or stopped: and the reason" }),
   },
   { title: "Webhook" },
 );
@@ -35,18 +45,20 @@ const putWebhook = defineRoute({
   path,
   summary: "Post each due event of a group to a URL, signed; the group is created if it is new",
   params,
-  body: object({
-    url: string({ description: "Its host must be in --webhook-hosts" }),
-    secret: optional(
-      string({ description: "whsec_ and base64; default: the present one, or a new one" }),
+  body: objectSchema({
+    url: stringSchema({ description: "Its host must be in --webhook-hosts" }),
+    secret: optionalSchema(
+      stringSchema({ description: "whsec_ and base64; default: the present one, or a new one" }),
     ),
-    concurrency: optional(
-      integer({ description: "Concurrent requests; default 8", minimum: 1, maximum: 256 }),
+    concurrency: optionalSchema(
+      integerSchema({ description: "Concurrent requests; default 8", minimum: 1, maximum: 256 }),
     ),
-    timeoutMs: optional(
-      integer({ description: "Per request; default 15000", minimum: 1, maximum: 600_000 }),
+    timeoutMs: optionalSchema(
+      integerSchema({ description: "Per request; default 15000", minimum: 1, maximum: 600_000 }),
     ),
-    headers: optional(record(string(), { description: "Sent with each request; default none" })),
+    headers: optionalSchema(
+      recordSchema(stringSchema(), { description: "Sent with each request; default none" }),
+    ),
   }),
   responses: { 200: jsonResponseSpec("The webhook", Webhook) },
   async handle({ params: name, body }, backend) {
@@ -61,7 +73,9 @@ const deleteWebhook = defineRoute({
   operation: eventOperations.createGroup,
   summary: "Delete a webhook; the events of its group then wait",
   params,
-  responses: { 200: jsonResponseSpec("Whether it existed", object({ deleted: boolean() })) },
+  responses: {
+    200: jsonResponseSpec("Whether it existed", objectSchema({ deleted: booleanSchema() })),
+  },
   async handle({ params: name }, backend) {
     const { webhooks, caller } = webhooksOf(backend);
     return okResponse({ deleted: await webhooks.delete(caller, name) });
@@ -74,7 +88,10 @@ const listWebhooks = defineRoute({
   operation: eventOperations.listGroups,
   summary: "The webhooks of the namespace",
   responses: {
-    200: jsonResponseSpec("Without their secrets", object({ webhooks: array(Webhook) })),
+    200: jsonResponseSpec(
+      "Without their secrets",
+      objectSchema({ webhooks: arraySchema(Webhook) }),
+    ),
   },
   async handle(_request, backend) {
     const { webhooks, caller } = webhooksOf(backend);

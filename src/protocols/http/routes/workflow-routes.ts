@@ -26,84 +26,92 @@ import { findMonitor } from "../monitor/monitor-of.ts";
 import type { HttpBackend } from "../route.ts";
 import { jsonResponseSpec, okResponse, defineRoute, defineRouteGroup } from "../route.ts";
 import {
-  anyJsonValue,
-  array,
-  boolean,
-  integer,
-  object,
-  oneOf,
-  optional,
-  string,
+  anyJsonSchema,
+  arraySchema,
+  booleanSchema,
+  integerSchema,
+  objectSchema,
+  enumSchema,
+  optionalSchema,
+  stringSchema,
 } from "../schema.ts";
 import { createPermissionCheckedStore } from "../workflows/guarded-store.ts";
-import { workflowPermissions } from "../workflows/workflow-permissions.ts";
+import { workflowAccessRequests } from "../workflows/workflow-permissions.ts";
 import type { WorkflowAction } from "../workflows/workflow-permissions.ts";
-import { afterTokenSchema, pageLimitSchema, nextTokenSchema } from "./event-routes.ts";
+import { afterPageTokenSchema, pageLimitSchema, nextPageTokenSchema } from "./event-routes.ts";
 import { publishBytesMax } from "./publish-routes.ts";
 
 const runsPath = "/api/v1/workflows/{workflow}/runs";
 const runPath = `${runsPath}/{id}`;
 
-const workflowName = string({ description: "Name of the workflow", minLength: 1 });
-const runId = string({ description: "Id of the run", minLength: 1, maxLength: eventIdCharsMax });
-const workflowParams = object({ workflow: workflowName });
-const runParams = object({ workflow: workflowName, id: runId });
-const runState = oneOf(["running", "waiting", "completed", "failed", "cancelled"]);
-const RunRef = object({ workflow: string(), id: string() });
+const workflowName = stringSchema({ description: "Name of the workflow", minLength: 1 });
+const runId = stringSchema({
+  description: "Id of the run",
+  minLength: 1,
+  maxLength: eventIdCharsMax,
+});
+const workflowParams = objectSchema({ workflow: workflowName });
+const runParams = objectSchema({ workflow: workflowName, id: runId });
+const runState = enumSchema(["running", "waiting", "completed", "failed", "cancelled"]);
+const RunRef = objectSchema({ workflow: stringSchema(), id: stringSchema() });
 
-export const WorkflowSchema = object(
+export const WorkflowSchema = objectSchema(
   {
-    workflow: string(),
-    running: integer({ description: "Runs that a worker has, or that wait for a worker" }),
-    waiting: integer({ description: "Runs that wait for a time, a signal or a child" }),
-    failed: integer({ description: "Dead letters of failed runs" }),
-    paused: boolean({ description: "Whether its topic is paused" }),
+    workflow: stringSchema(),
+    running: integerSchema({ description: "Runs that a worker has, or that wait for a worker" }),
+    waiting: integerSchema({ description: "Runs that wait for a time, a signal or a child" }),
+    failed: integerSchema({ description: "Dead letters of failed runs" }),
+    paused: booleanSchema({ description: "Whether its topic is paused" }),
   },
   { title: "Workflow", description: "The counts are those of the events in the workflow's topic" },
 );
 
 const summaryFields = {
-  workflow: string(),
-  id: string(),
+  workflow: stringSchema(),
+  id: stringSchema(),
   state: runState,
-  createdAt: integer(),
-  finishedAt: optional(integer()),
-  error: optional(string()),
+  createdAt: integerSchema(),
+  finishedAt: optionalSchema(integerSchema()),
+  error: optionalSchema(stringSchema()),
 };
-const RunSummary = object(summaryFields, { title: "WorkflowRunSummary" });
+const RunSummary = objectSchema(summaryFields, { title: "WorkflowRunSummary" });
 
-const Step = object(
+const Step = objectSchema(
   {
-    name: string(),
-    kind: oneOf(["step", "transact", "sleep", "signal", "child"]),
-    state: oneOf(["running", "waiting", "done", "failed"]),
-    startedAt: integer(),
-    finishedAt: optional(integer()),
-    failures: integer({ description: "The number of failed attempts" }),
-    until: optional(integer({ description: "The end of a sleep or a wait, or the next attempt" })),
-    signal: optional(string({ description: "The signal that it waits for" })),
-    child: optional(RunRef),
-    result: optional(anyJsonValue()),
-    error: optional(string()),
-    stack: optional(string()),
+    name: stringSchema(),
+    kind: enumSchema(["step", "transact", "sleep", "signal", "child"]),
+    state: enumSchema(["running", "waiting", "done", "failed"]),
+    startedAt: integerSchema(),
+    finishedAt: optionalSchema(integerSchema()),
+    failures: integerSchema({ description: "The number of failed attempts" }),
+    until: optionalSchema(
+      integerSchema({ description: "The end of a sleep or a wait, or the next attempt" }),
+    ),
+    signal: optionalSchema(stringSchema({ description: "The signal that it waits for" })),
+    child: optionalSchema(RunRef),
+    result: optionalSchema(anyJsonSchema()),
+    error: optionalSchema(stringSchema()),
+    stack: optionalSchema(stringSchema()),
   },
   { title: "WorkflowStep" },
 );
 
-const Run = object(
+const Run = objectSchema(
   {
     ...summaryFields,
-    input: anyJsonValue(),
-    result: optional(anyJsonValue()),
-    stack: optional(string()),
-    parent: optional(RunRef),
-    steps: array(Step),
-    signals: array(object({ name: string(), data: anyJsonValue(), at: integer() })),
+    input: anyJsonSchema(),
+    result: optionalSchema(anyJsonSchema()),
+    stack: optionalSchema(stringSchema()),
+    parent: optionalSchema(RunRef),
+    steps: arraySchema(Step),
+    signals: arraySchema(
+      objectSchema({ name: stringSchema(), data: anyJsonSchema(), at: integerSchema() }),
+    ),
   },
   { title: "WorkflowRun" },
 );
 
-const Started = object({ started: boolean() });
+const Started = objectSchema({ started: booleanSchema() });
 
 const listWorkflows = defineRoute({
   method: "GET",
@@ -111,7 +119,10 @@ const listWorkflows = defineRoute({
   operation: eventOperations.listTopics,
   summary: "The workflows that have had a run or a worker",
   responses: {
-    200: jsonResponseSpec("The workflows", object({ workflows: array(WorkflowSchema) })),
+    200: jsonResponseSpec(
+      "The workflows",
+      objectSchema({ workflows: arraySchema(WorkflowSchema) }),
+    ),
   },
   async handle(_request, backend) {
     const topics = (await backend.events.listTopics()).filter(({ topic }) => {
@@ -134,15 +145,15 @@ const listWorkflowRuns = defineRoute({
   path: runsPath,
   summary: "The runs of a workflow, ordered by id",
   params: workflowParams,
-  query: object({
-    state: optional(runState),
-    limit: optional(pageLimitSchema),
-    after: optional(afterTokenSchema),
+  query: objectSchema({
+    state: optionalSchema(runState),
+    limit: optionalSchema(pageLimitSchema),
+    after: optionalSchema(afterPageTokenSchema),
   }),
   responses: {
     200: jsonResponseSpec(
       "A page",
-      object({ items: array(RunSummary), next: optional(nextTokenSchema) }),
+      objectSchema({ items: arraySchema(RunSummary), next: optionalSchema(nextPageTokenSchema) }),
     ),
   },
   async handle({ params: { workflow }, query }, backend) {
@@ -174,11 +185,13 @@ const startWorkflowRun = defineRoute({
   path: runsPath,
   summary: "Start a run, unless there is one with this id",
   params: workflowParams,
-  body: object({
+  body: objectSchema({
     id: runId,
-    input: optional(anyJsonValue({ description: "Any JSON value of up to 1 MiB; default null" })),
-    retentionMs: optional(
-      integer({
+    input: optionalSchema(
+      anyJsonSchema({ description: "Any JSON value of up to 1 MiB; default null" }),
+    ),
+    retentionMs: optionalSchema(
+      integerSchema({
         description: "How long the history is kept after the run's end; default 7 days",
         minimum: 0,
         maximum: DELAY_MS_MAX,
@@ -212,15 +225,21 @@ const signalWorkflowRun = defineRoute({
   path: `${runPath}/signal`,
   summary: "Send a signal to a run; it is kept until the run waits for it",
   params: runParams,
-  body: object({
-    name: string({ description: "Name of the signal", minLength: 1, maxLength: eventIdCharsMax }),
-    data: optional(anyJsonValue({ description: "Any JSON value of up to 1 MiB; default null" })),
+  body: objectSchema({
+    name: stringSchema({
+      description: "Name of the signal",
+      minLength: 1,
+      maxLength: eventIdCharsMax,
+    }),
+    data: optionalSchema(
+      anyJsonSchema({ description: "Any JSON value of up to 1 MiB; default null" }),
+    ),
   }),
   bodyBytesMax: publishBytesMax,
   responses: {
     200: jsonResponseSpec(
       "False if the run is completed or cancelled",
-      object({ signalled: boolean() }),
+      objectSchema({ signalled: booleanSchema() }),
     ),
   },
   async handle({ params: { workflow, id }, body: { name, data } }, backend) {
@@ -239,7 +258,7 @@ const cancelWorkflowRun = defineRoute({
   responses: {
     200: jsonResponseSpec(
       "False if the run is unknown or has ended",
-      object({ cancelled: boolean() }),
+      objectSchema({ cancelled: booleanSchema() }),
     ),
   },
   async handle({ params: { workflow, id } }, backend) {
@@ -254,7 +273,10 @@ const retryWorkflowRun = defineRoute({
   summary: "Continue a failed run at the step that failed",
   params: runParams,
   responses: {
-    200: jsonResponseSpec("False if the run has not failed", object({ retried: boolean() })),
+    200: jsonResponseSpec(
+      "False if the run has not failed",
+      objectSchema({ retried: booleanSchema() }),
+    ),
   },
   async handle({ params: { workflow, id } }, backend) {
     const { workflows } = authorize(backend, "retry", workflow);
@@ -280,7 +302,7 @@ function authorize({ library, caller }: HttpBackend, action: WorkflowAction, wor
   const { account, namespace = globalNamespace.name } = caller ?? {};
   checkWorkflowName(workflow);
   if (account !== undefined) {
-    const needs = workflowPermissions(action, workflowStorageName({ workflow }), namespace);
+    const needs = workflowAccessRequests(action, workflowStorageName({ workflow }), namespace);
     for (const request of needs) requireAccess(account, request);
   }
   if (library === undefined) throw new CronosError("NOT_FOUND", "This server has no workflows");

@@ -15,15 +15,15 @@ const EXAMPLES_MAX = 64;
 export type WorkflowAction = "read" | "start" | "signal" | "cancel" | "retry";
 
 /** `topic` is the name of the workflow's topic and bucket. */
-export function workflowPermissions(
+export function workflowAccessRequests(
   action: WorkflowAction,
   topic: string,
   namespace: string,
 ): readonly AccessRequest[] {
-  const place = { namespace, bucket: topic };
-  const read = documentOperations.findOne.needs([], place);
-  const update = documentOperations.updateOne.needs([], place);
-  const publish = eventOperations.publish.needs([{ topic }, { replace: true }], place);
+  const scope = { namespace, bucket: topic };
+  const read = documentOperations.findOne.needs([], scope);
+  const update = documentOperations.updateOne.needs([], scope);
+  const publish = eventOperations.publish.needs([{ topic }, { replace: true }], scope);
   switch (action) {
     case "read":
       return read;
@@ -32,17 +32,17 @@ export function workflowPermissions(
     case "signal":
       return [...read, ...update, ...publish];
     case "cancel":
-      return [...read, ...update, ...eventOperations.cancel.needs([{ topic }], place)];
+      return [...read, ...update, ...eventOperations.cancel.needs([{ topic }], scope)];
     case "retry": {
-      const result = eventOperations.result.needs([topic], place);
-      const redrive = eventOperations.redriveDeadLetters.needs([{ topic }], place);
+      const result = eventOperations.result.needs([topic], scope);
+      const redrive = eventOperations.redriveDeadLetters.needs([{ topic }], scope);
       return [...read, ...update, ...publish, ...result, ...redrive];
     }
   }
 }
 
 /** Topics to try in order to learn whether a user may act on any workflow. */
-export function exampleWorkflowTopics({ state }: UserPermissions): readonly string[] {
+export function topicsForPermissionProbe({ state }: UserPermissions): readonly string[] {
   const patterns = ruleSetsOf(state).flatMap(({ keys }) => keys.map(({ pattern }) => pattern));
   const names = patterns
     .map((pattern) =>

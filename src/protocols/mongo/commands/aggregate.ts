@@ -9,17 +9,17 @@ import type { AggregateRequest, MaybePromise } from "../../../engine/documents/d
 import { documentOperations } from "../../../engine/operations/document-operations.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
 import { andThen } from "../../../engine/documents/maybe-promise.ts";
-import { commandScope, withAccessDetails } from "../access.ts";
-import type { CommandCall, CommandDefinitions, OperationCall } from "../command.ts";
+import { commandTargetScope, extendFirstAccessRequest } from "../access.ts";
+import type { CommandCall, CommandDefinitions, ScopedOperation } from "../command.ts";
 import { replyWithCursor } from "../cursors/reply-with-cursor.ts";
 import { QueryBatchSource } from "../cursors/batch-source.ts";
-import type { BatchSource } from "../cursors/batch-source.ts";
+import type { CursorBatchSource } from "../cursors/batch-source.ts";
 import type { CommandReply } from "../request/reply.ts";
 import { aggregateArgumentNames, parseAggregateRequest } from "../request/aggregate-request.ts";
 import { FieldReader } from "../request/fields.ts";
 import { openChangeStream, CHANGE_STREAM_WAIT_MS } from "./change-streams.ts";
 import { explainQuery } from "./explain.ts";
-import { runRemainingStages } from "./remaining-stages.ts";
+import { runStagesAfterFirst } from "./remaining-stages.ts";
 import { serverInfoStages } from "./special-stages.ts";
 
 /** The name of the first stage, with its argument. */
@@ -63,7 +63,7 @@ function aggregate(call: CommandCall): MaybePromise<CommandReply> {
   });
 }
 
-function sourceOf(call: CommandCall, request: AggregateRequest): MaybePromise<BatchSource> {
+function sourceOf(call: CommandCall, request: AggregateRequest): MaybePromise<CursorBatchSource> {
   const { pipeline } = request;
   const [name, argument] = firstStage(pipeline);
   if (name === "$changeStream") return openChangeStream(call, request, argument);
@@ -75,18 +75,24 @@ function sourceOf(call: CommandCall, request: AggregateRequest): MaybePromise<Ba
     });
   }
   return andThen(special(call, request.bucket, argument), (found) => {
-    return runRemainingStages(call, found, request);
+    return runStagesAfterFirst(call, found, request);
   });
 }
 
 /** Stages that show no documents, and are allowed for roles that only monitor. */
 const statistics: ReadonlySet<string> = new Set(["$collStats", "$indexStats", "$currentOp"]);
 
-function operationsIn(call: CommandCall): readonly OperationCall[] {
+function operationsIn(call: CommandCall): readonly ScopedOperation[] {
   const pipeline = call.args.value("pipeline");
-  const own = { ...commandScope(call), operation: documentOperations.aggregate, args: [pipeline] };
+  const own = {
+    ...commandTargetScope(call),
+    operation: documentOperations.aggregate,
+    args: [pipeline],
+  };
   const isStatistics = isArray(pipeline) && statistics.has(firstStage(pipeline)[0]);
-  return [isStatistics ? withAccessDetails(own, { rules: [allowCollectionStatsRule] }) : own];
+  return [
+    isStatistics ? extendFirstAccessRequest(own, { rules: [allowCollectionStatsRule] }) : own,
+  ];
 }
 
 export const aggregateCommands: CommandDefinitions = {

@@ -13,7 +13,7 @@ import { documentOperations } from "../../../engine/operations/document-operatio
 import type { SessionCallContext } from "../../../engine/sessions/call-context.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
 import { andThen } from "../../../engine/documents/maybe-promise.ts";
-import type { CommandCall, CommandDefinitions, OperationCall } from "../command.ts";
+import type { CommandCall, CommandDefinitions, ScopedOperation } from "../command.ts";
 import { replyWithCursor } from "../cursors/reply-with-cursor.ts";
 import { ArrayBatchSource } from "../cursors/batch-source.ts";
 import type { CommandReply } from "../request/reply.ts";
@@ -22,9 +22,9 @@ import { splitNamespace } from "../request/names.ts";
 import { retryableStatementId } from "../request/retryable-statement.ts";
 import { readMaxTimeMs } from "../request/query-options.ts";
 import { RawFieldReader } from "../request/raw-fields.ts";
-import { runBatch } from "../request/batches.ts";
+import { runStatementsAsBatch } from "../request/batches.ts";
 import { checkStatementCount } from "../request/statements.ts";
-import { omitIfEmpty, readUpdateSpec, withConstants } from "./writes.ts";
+import { omitIfEmpty, readUpdateSpec, addConstantsToLetVariables } from "./writes.ts";
 
 const kinds = ["insert", "update", "delete"] as const;
 type Kind = (typeof kinds)[number];
@@ -74,9 +74,9 @@ const { insertMany, updateMany, deleteMany } = documentOperations;
 const operationOf = { insert: insertMany, update: updateMany, delete: deleteMany };
 
 /** Returns one operation for each distinct pair of statement kind and collection. */
-function operationsIn(call: CommandCall): readonly OperationCall[] {
+function operationsIn(call: CommandCall): readonly ScopedOperation[] {
   const targets = targetsOf(call);
-  const found = new Map<string, OperationCall>();
+  const found = new Map<string, ScopedOperation>();
   for (const bytes of call.args.documents("ops")) {
     const { kind, database: namespace, collection: bucket } = statementOf(bytes, targets);
     const operation = operationOf[kind];
@@ -109,13 +109,18 @@ interface StatementContext {
 }
 
 function runStatement(outer: StatementContext, statement: Statement): MaybePromise<Outcome> {
-  const place = { ...outer, context: outer.context.inNamespace(statement.database) };
-  if (statement.kind === "insert") return runInsert(place, statement);
-  return statement.kind === "update" ? runUpdate(place, statement) : runDelete(place, statement);
+  const statementContext = { ...outer, context: outer.context.inNamespace(statement.database) };
+  if (statement.kind === "insert") return runInsert(statementContext, statement);
+  return statement.kind === "update"
+    ? runUpdate(statementContext, statement)
+    : runDelete(statementContext, statement);
 }
 
-function runInsert(place: StatementContext, statement: Statement): MaybePromise<Outcome> {
-  const { documents, context, args, once } = place;
+function runInsert(
+  statementContext: StatementContext,
+  statement: Statement,
+): MaybePromise<Outcome> {
+  const { documents, context, args, once } = statementContext;
   const { collection: bucket, fields } = statement;
   const bypassValidation = args.flag("bypassDocumentValidation");
   const request = { bucket, documents: [fields.bytes("document")], bypassValidation, once };
@@ -127,8 +132,11 @@ function runInsert(place: StatementContext, statement: Statement): MaybePromise<
   });
 }
 
-function runUpdate(place: StatementContext, statement: Statement): MaybePromise<Outcome> {
-  const { documents, context, args, once } = place;
+function runUpdate(
+  statementContext: StatementContext,
+  statement: Statement,
+): MaybePromise<Outcome> {
+  const { documents, context, args, once } = statementContext;
   const { collection: bucket, fields } = statement;
   const update = readUpdateSpec(fields, "updateMods");
   const isMulti = fields.flag("multi") === true;
@@ -143,7 +151,7 @@ function runUpdate(place: StatementContext, statement: Statement): MaybePromise<
     collation: fields.document("collation"),
     hint: fields.hint(),
     sort: fields.document("sort"),
-    let: withConstants(args.document("let"), fields.document("constants")),
+    let: addConstantsToLetVariables(args.document("let"), fields.document("constants")),
     bypassValidation: args.flag("bypassDocumentValidation"),
     maxTimeMs: readMaxTimeMs(args),
     once,
@@ -159,8 +167,11 @@ function runUpdate(place: StatementContext, statement: Statement): MaybePromise<
   });
 }
 
-function runDelete(place: StatementContext, statement: Statement): MaybePromise<Outcome> {
-  const { documents, context, args, once } = place;
+function runDelete(
+  statementContext: StatementContext,
+  statement: Statement,
+): MaybePromise<Outcome> {
+  const { documents, context, args, once } = statementContext;
   const { collection: bucket, fields } = statement;
   const result = documents.delete(context, {
     bucket,
@@ -187,7 +198,7 @@ function bulkWrite(call: CommandCall): MaybePromise<CommandReply> {
   const repeated: number[] = [];
   const counts: Counts = { nInserted: 0, nMatched: 0, nModified: 0, nUpserted: 0, nDeleted: 0 };
   const outcomes = new Map<number, BsonDocument>();
-  const errors = runBatch(call, {
+  const errors = runStatementsAsBatch(call, {
     count: statements.length,
     isOrdered: args.flag("ordered") !== false,
     run: (idx) => {

@@ -14,7 +14,7 @@ import { FieldReader } from "../request/fields.ts";
 
 const options = ["expireAfterSeconds", "hidden", "unique", "prepareUnique", "forceNonUnique"];
 
-export function changeIndex(
+export function modifyIndexOptions(
   { args, client, context }: CommandCall,
   bucket: string,
   spec: BsonDocument,
@@ -30,7 +30,7 @@ export function changeIndex(
     return name === index || (isDocument(index) && areEqual(key, index));
   });
   return andThen(documents.changeIndex(context, bucket, change), () => {
-    return change.isDryRun ? new Map() : answerOf(change, before);
+    return change.isDryRun ? new Map() : indexChangeReply(change, before);
   });
 }
 
@@ -61,7 +61,7 @@ function changeIn(spec: BsonDocument): IndexOptionsUpdate {
   };
 }
 
-function answerOf(change: IndexOptionsUpdate, before: IndexInfo | undefined): BsonDocument {
+function indexChangeReply(change: IndexOptionsUpdate, before: IndexInfo | undefined): BsonDocument {
   const { expireAfterSeconds, isHidden, isUnique, preparesUnique } = change;
   const { isUnique: wasUnique = false, preparesUnique: wasPrepared = false } = before ?? {};
   const hasTime = expireAfterSeconds !== undefined;

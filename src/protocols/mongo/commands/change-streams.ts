@@ -5,15 +5,15 @@ import type { AggregateRequest, MaybePromise } from "../../../engine/documents/d
 import { andThen } from "../../../engine/documents/maybe-promise.ts";
 import { notSupportedOnViewError } from "../../../engine/documents/view-definition.ts";
 import { topLevelValue } from "../../../mql/mql-document.ts";
-import { invalidChoiceError, mqlError } from "../../../mql/mql-error.ts";
+import { invalidEnumValueError, mqlError } from "../../../mql/mql-error.ts";
 import { timestampToMs } from "../cluster-time.ts";
 import type { CommandCall } from "../command.ts";
-import type { BatchSource } from "../cursors/batch-source.ts";
+import type { CursorBatchSource } from "../cursors/batch-source.ts";
 import { ChangeStream, checkChangeStreamStages } from "../cursors/change-stream.ts";
 import type { ChangeEventOptions } from "../cursors/change-stream.ts";
 import { FieldReader } from "../request/fields.ts";
 import { isViewInfo } from "../view-options.ts";
-import { runRemainingStages } from "./remaining-stages.ts";
+import { runStagesAfterFirst } from "./remaining-stages.ts";
 
 /** How long getMore waits for changes if the client sets no maxTimeMS. */
 export const CHANGE_STREAM_WAIT_MS = 1000;
@@ -32,7 +32,7 @@ export function openChangeStream(
   call: CommandCall,
   request: AggregateRequest,
   argument: BsonValue,
-): MaybePromise<BatchSource> {
+): MaybePromise<CursorBatchSource> {
   const { context, args } = call;
   const { clock, documents } = call.client.server;
   if (!isDocument(argument)) {
@@ -50,7 +50,7 @@ export function openChangeStream(
   const info = request.bucket === "" ? undefined : documents.findBucket(context, request.bucket);
   if (info !== undefined && isViewInfo(info))
     throw notSupportedOnViewError(`${args.database}.${request.bucket}`);
-  const shown = { ...shownDocuments(fields), hasImages: imagesOf(call) };
+  const shown = { ...readFullDocumentModes(fields), hasImages: prePostImagesChecker(call) };
   const opened = documents.watchWithRecent(context, {
     bucket: request.bucket === "" ? undefined : request.bucket,
     isEverywhere,
@@ -61,17 +61,17 @@ export function openChangeStream(
     includesPending: true,
     showsDefinitions: shown.isExpanded,
   });
-  const transform = (events: readonly BsonDocument[]) => transformed(call, events, request);
+  const transform = (events: readonly BsonDocument[]) => transformEvents(call, events, request);
   return andThen(opened, (feed) => new ChangeStream({ feed, clock, shown, transform }));
 }
 
 /** Runs change events through the stages that follow $changeStream. */
-async function transformed(
+async function transformEvents(
   call: CommandCall,
   events: readonly BsonDocument[],
   request: AggregateRequest,
-): Promise<BatchSource> {
-  const source = await runRemainingStages(call, events, request);
+): Promise<CursorBatchSource> {
+  const source = await runStagesAfterFirst(call, events, request);
   if (request.pipeline.length === 1) return source;
   return {
     async next(count) {
@@ -106,7 +106,7 @@ function tokenIn(id: BsonValue | undefined): BsonValue | undefined {
 /**
  * Returns a function that checks whether a collection currently has pre- and post-images enabled.
  */
-function imagesOf({ client }: CommandCall): ChangeEventOptions["hasImages"] {
+function prePostImagesChecker({ client }: CommandCall): ChangeEventOptions["hasImages"] {
   const { documents, engine } = client.server;
   const { context } = engine.openSession();
   return ({ namespace, bucket }) => {
@@ -142,15 +142,15 @@ function startTime(fields: FieldReader): number | undefined {
 const documentModes = ["default", "updateLookup", "whenAvailable", "required"] as const;
 const beforeModes = ["off", "whenAvailable", "required"] as const;
 
-function shownDocuments(fields: FieldReader): Omit<ChangeEventOptions, "hasImages"> {
+function readFullDocumentModes(fields: FieldReader): Omit<ChangeEventOptions, "hasImages"> {
   return {
-    ofUpdates: chosen(fields, "fullDocument", documentModes),
-    before: chosen(fields, "fullDocumentBeforeChange", beforeModes),
+    ofUpdates: readEnumOption(fields, "fullDocument", documentModes),
+    before: readEnumOption(fields, "fullDocumentBeforeChange", beforeModes),
     isExpanded: fields.flag("showExpandedEvents") === true,
   };
 }
 
-function chosen<T extends string>(
+function readEnumOption<T extends string>(
   fields: FieldReader,
   name: string,
   modes: readonly [T, ...T[]],
@@ -158,5 +158,5 @@ function chosen<T extends string>(
   const text = fields.text(name) ?? modes[0];
   const mode = modes.find((each) => each === text);
   if (mode !== undefined) return mode;
-  throw invalidChoiceError(`$changeStream.${name}`, text);
+  throw invalidEnumValueError(`$changeStream.${name}`, text);
 }

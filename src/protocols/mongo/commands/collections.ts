@@ -9,34 +9,34 @@ import type {
   MaybePromise,
 } from "../../../engine/documents/documents-api.ts";
 import { documentOperations } from "../../../engine/operations/document-operations.ts";
-import { invalidChoiceError, mqlError } from "../../../mql/mql-error.ts";
+import { invalidEnumValueError, mqlError } from "../../../mql/mql-error.ts";
 import { andThen } from "../../../engine/documents/maybe-promise.ts";
-import { collectionOperation, databaseOperation } from "../access.ts";
-import { parseCappedOptions, changedCappedLimits } from "../capped.ts";
+import { declareCollectionOperation, declareDatabaseOperation } from "../access.ts";
+import { parseCappedOptions, parseCappedLimitChanges } from "../capped.ts";
 import { describeIdIndex, describeCollectionOptions } from "../describe-definitions.ts";
 import { parseCollectionExpiry, isTimeseries } from "../collection-expiry.ts";
-import { operationsOfCreate, isViewInfo, parseViewOptions } from "../view-options.ts";
-import type { CommandCall, CommandDefinitions, OperationCall } from "../command.ts";
+import { createCommandAccessChecks, isViewInfo, parseViewOptions } from "../view-options.ts";
+import type { CommandCall, CommandDefinitions, ScopedOperation } from "../command.ts";
 import { replyWithCursor } from "../cursors/reply-with-cursor.ts";
 import { ArrayBatchSource } from "../cursors/batch-source.ts";
 import type { CommandReply } from "../request/reply.ts";
 import { FieldReader } from "../request/fields.ts";
 import { requireCollectionName, splitNamespace } from "../request/names.ts";
 import { compileListFilter, requireAdminDatabase } from "./databases.ts";
-import { changeIndex } from "./change-index.ts";
+import { modifyIndexOptions } from "./change-index.ts";
 
 const levels = ["off", "strict", "moderate"] as const;
 const actions = ["error", "warn"] as const;
 
-export const clusteredIndex = "clusteredIndex";
-const images = "changeStreamPreAndPostImages";
+export const clusteredIndexOptionName = "clusteredIndex";
+const prePostImagesOptionName = "changeStreamPreAndPostImages";
 /** Options that are stored and returned, but do not affect how the collection is stored. */
 const storageOptions = [
   "storageEngine",
   "indexOptionDefaults",
   "flags",
   // Unlike the other options here, this one has an effect: change streams read it.
-  images,
+  prePostImagesOptionName,
 ] as const;
 /** Options that request an unsupported kind of collection. */
 const unsupportedKinds = ["encryptedFields"];
@@ -55,7 +55,7 @@ function optionsIn(args: FieldReader): BucketOptions {
 function oneOf<T extends string>(text: string, values: readonly T[], field: string): T {
   const found = values.find((each) => each === text);
   if (found !== undefined) return found;
-  throw invalidChoiceError(`create.${field}`, text);
+  throw invalidEnumValueError(`create.${field}`, text);
 }
 
 /**
@@ -63,7 +63,7 @@ function oneOf<T extends string>(text: string, values: readonly T[], field: stri
  * ordered by _id.
  */
 function clusteredIndexOf(args: FieldReader): BsonDocument {
-  const spec = args.value(clusteredIndex);
+  const spec = args.value(clusteredIndexOptionName);
   if (!isDocument(spec)) {
     const text = "is only supported for specific internal collections and vice versa";
     throw mqlError(5979703, `The 'clusteredIndex' legacy format {clusteredIndex: <bool>} ${text}`);
@@ -97,8 +97,8 @@ function create({ args, client, context }: CommandCall): MaybePromise<CommandRep
     const value = args.value(name);
     if (value !== undefined) others.set(name, value);
   }
-  const clustered = args.value(clusteredIndex);
-  if (clustered !== undefined) others.set(clusteredIndex, clusteredIndexOf(args));
+  const clustered = args.value(clusteredIndexOptionName);
+  if (clustered !== undefined) others.set(clusteredIndexOptionName, clusteredIndexOf(args));
   const options = { ...optionsIn(args), ...(others.size === 0 ? {} : { others }) };
   const { documents } = client.server;
   documents.createBucket(context, bucket, options);
@@ -129,7 +129,7 @@ function renamingOf({ args }: CommandCall): Renaming {
   return { from: splitNamespace(from), to: splitNamespace(to) };
 }
 
-function renameOperations(call: CommandCall): readonly OperationCall[] {
+function renameOperations(call: CommandCall): readonly ScopedOperation[] {
   const {
     from: [namespace, bucket],
     to,
@@ -163,13 +163,13 @@ function collMod(call: CommandCall): MaybePromise<CommandReply> {
   const { documents } = client.server;
   const info = documents.findBucket(context, bucket);
   if (info === undefined) throw mqlError("NamespaceNotFound", "ns does not exist");
-  const options = { ...optionsIn(args), others: changedOthers(info, args) };
+  const options = { ...optionsIn(args), others: updatedStoredOptions(info, args) };
   const change = args.document("index");
   const hasOptions = Object.values(options).some((value) => value !== undefined);
   if (args.flag("dryRun") === true && (change === undefined || hasOptions)) {
     throw mqlError("InvalidOptions", "dry run mode requires an valid index modification.");
   }
-  const changed = change === undefined ? new Map() : changeIndex(call, bucket, change);
+  const changed = change === undefined ? new Map() : modifyIndexOptions(call, bucket, change);
   return andThen(changed, (answer) => {
     if (hasOptions || (change === undefined && !isViewInfo(info))) {
       documents.changeBucket(context, bucket, options);
@@ -182,9 +182,14 @@ function collMod(call: CommandCall): MaybePromise<CommandReply> {
  * Returns `options.others` with collMod's changes to pre- and post-images and capped limits, or
  * undefined if there are no such changes.
  */
-function changedOthers({ options }: BucketInfo, args: FieldReader): BsonDocument | undefined {
-  const withImages = bsonDocumentFromFields({ [images]: args.document(images) });
-  const given = [...withImages, ...changedCappedLimits(options, args)];
+function updatedStoredOptions(
+  { options }: BucketInfo,
+  args: FieldReader,
+): BsonDocument | undefined {
+  const withImages = bsonDocumentFromFields({
+    [prePostImagesOptionName]: args.document(prePostImagesOptionName),
+  });
+  const given = [...withImages, ...parseCappedLimitChanges(options, args)];
   return given.length === 0 ? undefined : new Map([...(options.others ?? []), ...given]);
 }
 
@@ -235,7 +240,7 @@ function describe(info: BucketInfo): BsonDocument {
     type: "collection",
     options: shown,
     info: bsonDocumentFromFields({ readOnly: false, uuid: new Binary(4, uuid) }),
-    idIndex: shown.has(clusteredIndex) ? undefined : describeIdIndex(options),
+    idIndex: shown.has(clusteredIndexOptionName) ? undefined : describeIdIndex(options),
   });
 }
 
@@ -247,14 +252,20 @@ const validation = ["validator", "validationLevel", "validationAction"] as const
 
 export const collectionCommands: CommandDefinitions = {
   create: {
-    takes: [...createFields, ...validation, ...storageOptions, ...unsupportedKinds, clusteredIndex],
-    operations: operationsOfCreate,
+    takes: [
+      ...createFields,
+      ...validation,
+      ...storageOptions,
+      ...unsupportedKinds,
+      clusteredIndexOptionName,
+    ],
+    operations: createCommandAccessChecks,
     inTransaction: true,
     run: create,
   },
   drop: {
     takes: [],
-    operations: collectionOperation(documentOperations.drop),
+    operations: declareCollectionOperation(documentOperations.drop),
     run: drop,
   },
   renameCollection: {
@@ -263,13 +274,13 @@ export const collectionCommands: CommandDefinitions = {
     run: rename,
   },
   collMod: {
-    takes: ["index", "dryRun", "cappedSize", "cappedMax", images, ...validation],
-    operations: collectionOperation(documentOperations.create),
+    takes: ["index", "dryRun", "cappedSize", "cappedMax", prePostImagesOptionName, ...validation],
+    operations: declareCollectionOperation(documentOperations.create),
     run: collMod,
   },
   listCollections: {
     takes: ["filter", "nameOnly", "authorizedCollections", "cursor"],
-    operations: databaseOperation(documentOperations.list),
+    operations: declareDatabaseOperation(documentOperations.list),
     run: listCollections,
   },
 };

@@ -5,13 +5,13 @@ import type { BsonValue } from "../../../bson/types.ts";
 import type { MaybePromise } from "../../../engine/documents/documents-api.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
 import type { CommandCall, CommandDefinitions } from "../command.ts";
-import type { CursorBatch, CursorWait } from "../cursors/batch-source.ts";
+import type { CursorBatch, CursorWaitOptions } from "../cursors/batch-source.ts";
 import { ChangeStream } from "../cursors/change-stream.ts";
 import type { OpenCursor } from "../cursors/cursors.ts";
 import { checkCollectionExists } from "../cursors/collection-identity.ts";
 import { cursorReply } from "../request/reply.ts";
 import type { CommandReply } from "../request/reply.ts";
-import { toChangeStreamError, toSnapshotError } from "../request/failure.ts";
+import { toChangeStreamError, conflictToSnapshotTooOld } from "../request/failure.ts";
 import { readMaxTimeMs } from "../request/query-options.ts";
 
 function getMore(call: CommandCall): MaybePromise<CommandReply> {
@@ -26,11 +26,11 @@ function getMore(call: CommandCall): MaybePromise<CommandReply> {
   const collection = args.text("collection") ?? args.missing("collection");
   const cursor = cursors.use(id, client.account);
   const { ns, source, waitMs } = cursor;
-  let wait: CursorWait | undefined;
+  let wait: CursorWaitOptions | undefined;
   try {
-    const asked = `${args.database}.${collection}`;
-    if (asked !== ns) {
-      const text = `Requested getMore on namespace '${asked}', but cursor belongs to a different`;
+    const requestedNamespace = `${args.database}.${collection}`;
+    if (requestedNamespace !== ns) {
+      const text = `Requested getMore on namespace '${requestedNamespace}', but cursor belongs to a different`;
       throw mqlError("Unauthorized", `${text} namespace ${ns}`);
     }
     wait = waitMs === undefined ? undefined : client.wait(readMaxTimeMs(args) ?? waitMs);
@@ -75,7 +75,8 @@ function fail(
   client.server.cursors.end(id);
   if (source instanceof ChangeStream) throw toChangeStreamError(error);
   // OVERLOADED becomes CursorKilled, because drivers would retry it only to find the cursor closed.
-  if (!isCronosError(error, "OVERLOADED")) throw isSnapshot ? toSnapshotError(error) : error;
+  if (!isCronosError(error, "OVERLOADED"))
+    throw isSnapshot ? conflictToSnapshotTooOld(error) : error;
   throw mqlError("CursorKilled", error.message, { kind: "OVERLOADED" });
 }
 

@@ -8,9 +8,9 @@ import { mapInOrder } from "../../../engine/documents/maybe-promise.ts";
 import { documentOperations } from "../../../engine/operations/document-operations.ts";
 import { compileFilter } from "../../../mql/filter/compile-filter.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
-import { databaseOperation } from "../access.ts";
+import { declareDatabaseOperation } from "../access.ts";
 import type { CommandCall, CommandDefinitions } from "../command.ts";
-import { bsonInteger } from "../request/reply.ts";
+import { toBsonInt32OrInt64 } from "../request/reply.ts";
 import { checkDatabaseName } from "../request/names.ts";
 import { databaseStatistics } from "./statistics.ts";
 
@@ -54,12 +54,16 @@ async function listDatabases(call: CommandCall): Promise<BsonDocument> {
     const { bytes, indexBytes } = await databaseStatistics(inDatabase);
     const sizeOnDisk = bytes + indexBytes;
     total += sizeOnDisk;
-    return bsonDocumentFromFields({ name, sizeOnDisk: bsonInteger(sizeOnDisk), empty: false });
+    return bsonDocumentFromFields({
+      name,
+      sizeOnDisk: toBsonInt32OrInt64(sizeOnDisk),
+      empty: false,
+    });
   });
   return bsonDocumentFromFields({
     databases: databases.filter(matches),
-    totalSize: isNameOnly ? undefined : bsonInteger(total),
-    totalSizeMb: isNameOnly ? undefined : bsonInteger(Math.floor(total / 2 ** 20)),
+    totalSize: isNameOnly ? undefined : toBsonInt32OrInt64(total),
+    totalSizeMb: isNameOnly ? undefined : toBsonInt32OrInt64(Math.floor(total / 2 ** 20)),
   });
 }
 
@@ -81,7 +85,7 @@ export const databaseCommands: CommandDefinitions = {
   },
   dropDatabase: {
     takes: [],
-    operations: databaseOperation(documentOperations.dropAll),
+    operations: declareDatabaseOperation(documentOperations.dropAll),
     run({ client, context }) {
       client.server.documents.dropAll(context);
       return new Map();

@@ -8,16 +8,16 @@ import type {
   MaybePromise,
 } from "../../../engine/documents/documents-api.ts";
 import { documentOperations } from "../../../engine/operations/document-operations.ts";
-import { invalidChoiceError, mqlError } from "../../../mql/mql-error.ts";
+import { invalidEnumValueError, mqlError } from "../../../mql/mql-error.ts";
 import { andThen } from "../../../engine/documents/maybe-promise.ts";
 import type { CommandCall, CommandDefinitions } from "../command.ts";
 import { parseAggregateRequest } from "../request/aggregate-request.ts";
-import { bsonInteger } from "../request/reply.ts";
+import { toBsonInt32OrInt64 } from "../request/reply.ts";
 import type { CommandReply } from "../request/reply.ts";
 import { CommandArguments } from "../request/arguments.ts";
 import { parseSkipAndLimit, parseCountRequest, parseFindRequest } from "../request/find-request.ts";
 import { requireCollectionName } from "../request/names.ts";
-import { serverVersion } from "./server-version.ts";
+import { reportedMongoVersion } from "./server-version.ts";
 
 const verbosities = ["queryPlanner", "executionStats", "allPlansExecution"] as const;
 
@@ -60,7 +60,7 @@ function explain(call: CommandCall): MaybePromise<CommandReply> {
   const command = args.document(args.name) ?? args.missing(args.name);
   const verbosity = args.text("verbosity") ?? "allPlansExecution";
   if (!(verbosities as readonly string[]).includes(verbosity)) {
-    throw invalidChoiceError("explain.verbosity", verbosity);
+    throw invalidEnumValueError("explain.verbosity", verbosity);
   }
   const query = queryOf(CommandArguments.nested(command, args.database));
   return explainQuery(call, query, { command, verbosity });
@@ -95,7 +95,7 @@ export function explainQuery(
       command,
       serverInfo: bsonDocumentFromFields({
         host: client.server.publicAddress ?? client.connection.reachedAt,
-        version: serverVersion,
+        version: reportedMongoVersion,
         localTime: new BsonDate(client.server.clock.now()),
       }),
     }),
@@ -110,12 +110,12 @@ function executionStats(
   const { documentsReturned = 0, durationMs = 0, keysExamined = 0, documentsExamined = 0 } = found;
   return bsonDocumentFromFields({
     executionSuccess: true,
-    nReturned: isCount ? 0 : bsonInteger(documentsReturned),
+    nReturned: isCount ? 0 : toBsonInt32OrInt64(documentsReturned),
     executionTimeMillis: Math.round(durationMs),
-    totalKeysExamined: bsonInteger(keysExamined),
-    totalDocsExamined: bsonInteger(documentsExamined),
+    totalKeysExamined: toBsonInt32OrInt64(keysExamined),
+    totalDocsExamined: toBsonInt32OrInt64(documentsExamined),
     executionStages: isCount
-      ? new Map([...found.winningPlan, ["nCounted", bsonInteger(documentsReturned)]])
+      ? new Map([...found.winningPlan, ["nCounted", toBsonInt32OrInt64(documentsReturned)]])
       : found.winningPlan,
     // The list is empty because the planner compares plans by sampling their indexes, not by
     // running them.

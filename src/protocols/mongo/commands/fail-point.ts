@@ -4,13 +4,13 @@
  */
 import { bsonDocumentFromFields } from "../../../bson/types.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
-import { serverOperation } from "../access.ts";
+import { declareAdminOperation } from "../access.ts";
 import type { CommandDefinitions } from "../command.ts";
 
 export const failPointCommands: CommandDefinitions = {
   configureFailPoint: {
     takes: ["mode", "data"],
-    operations: serverOperation("debug"),
+    operations: declareAdminOperation("debug"),
     run({ args, client }) {
       const { failPoints } = client.server;
       if (failPoints === undefined) {

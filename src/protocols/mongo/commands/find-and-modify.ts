@@ -9,9 +9,9 @@ import type {
 import { documentOperations } from "../../../engine/operations/document-operations.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
 import { andThen } from "../../../engine/documents/maybe-promise.ts";
-import { collectionOperation } from "../access.ts";
+import { declareCollectionOperation } from "../access.ts";
 import type { CommandDefinitions } from "../command.ts";
-import { writeDocument } from "../request/reply.ts";
+import { writeRawDocumentField } from "../request/reply.ts";
 import type { CommandReply } from "../request/reply.ts";
 import type { CommandArguments } from "../request/arguments.ts";
 import { isInternalError } from "../request/failure.ts";
@@ -52,7 +52,10 @@ function fail(text: string): never {
   throw mqlError("FailedToParse", text);
 }
 
-function answerOf(request: FindAndModifyRequest, result: FindAndModifyResult): CommandReply {
+function findAndModifyReply(
+  request: FindAndModifyRequest,
+  result: FindAndModifyResult,
+): CommandReply {
   const { matched, upsertedId, document, isRepeated } = result;
   const isUpdate = request.update !== undefined;
   const changed = bsonDocumentFromFields({
@@ -63,7 +66,7 @@ function answerOf(request: FindAndModifyRequest, result: FindAndModifyResult): C
   return (writer) => {
     writer.field("lastErrorObject", changed);
     if (document === undefined) writer.field("value", null);
-    else writeDocument(writer, "value", document);
+    else writeRawDocumentField(writer, "value", document);
     if (isRepeated === true) writer.field("retriedStmtId", 0);
   };
 }
@@ -100,7 +103,7 @@ export const findAndModifyCommands: CommandDefinitions = {
       "let",
       "stmtId",
     ],
-    operations: collectionOperation(documentOperations.findOneAndUpdate),
+    operations: declareCollectionOperation(documentOperations.findOneAndUpdate),
     inTransaction: true,
     isRetryable: true,
     run(call) {
@@ -108,7 +111,7 @@ export const findAndModifyCommands: CommandDefinitions = {
       const request = { ...requestOf(args), once: retryableStatementId(call, 0) };
       try {
         const result = client.server.documents.findAndModify(context, request);
-        const answer = andThen(result, (found) => answerOf(request, found));
+        const answer = andThen(result, (found) => findAndModifyReply(request, found));
         if (!(answer instanceof Promise)) return answer;
         return answer.catch((error: unknown) => {
           throw withExecutorPrefix(error);

@@ -14,12 +14,12 @@ import type { CommandArguments } from "../request/arguments.ts";
 import { FieldReader } from "../request/fields.ts";
 import { negotiateCompressors } from "../wire/compression.ts";
 import { MESSAGE_BYTES_MAX } from "../wire/message-reader.ts";
-import { startLogin } from "./login.ts";
+import { startScramLogin } from "./login.ts";
 
 /** The wire protocol version of MongoDB 8.0. */
 export const WIRE_VERSION = 25;
 export const DOCUMENT_BYTES_MAX = 16 * 1024 * 1024;
-export const STATEMENTS_MAX = 100_000;
+export const WRITE_BATCH_STATEMENTS_MAX = 100_000;
 export const SESSION_TIMEOUT_MINUTES = 30;
 
 /** The prefix that MongoDB uses for election ids. */
@@ -32,7 +32,7 @@ async function hello(
   isOld: boolean,
 ): Promise<BsonDocument> {
   const { server } = client;
-  noteClient(client, args.document("client"));
+  storeClientMetadata(client, args.document("client"));
   const waiting = untilChange(client, args);
   if (waiting !== undefined) await waiting;
   const compression = args.array("compression") ?? [];
@@ -41,7 +41,7 @@ async function hello(
   const isHere = login !== undefined && server.leader === undefined;
   const speculation = isHere ? await speculate(client, login) : undefined;
   const known = server.leader === undefined ? negotiateCompressors(compression) : [];
-  const { isLeading, ...member } = replicaSetMembership(client);
+  const { isLeading, ...member } = describeReplicaSetMembership(client);
   const version = server.topology?.version;
   if (waiting !== undefined) client.awaitedVersion = version;
   return bsonDocumentFromFields({
@@ -52,7 +52,7 @@ async function hello(
     secondary: server.topology?.state === "secondary",
     maxBsonObjectSize: DOCUMENT_BYTES_MAX,
     maxMessageSizeBytes: MESSAGE_BYTES_MAX,
-    maxWriteBatchSize: STATEMENTS_MAX,
+    maxWriteBatchSize: WRITE_BATCH_STATEMENTS_MAX,
     localTime: new BsonDate(server.clock.now()),
     logicalSessionTimeoutMinutes: SESSION_TIMEOUT_MINUTES,
     connectionId: client.id,
@@ -100,14 +100,14 @@ async function speculate(
   login: BsonDocument,
 ): Promise<BsonDocument | undefined> {
   try {
-    return await startLogin(client, FieldReader.of("speculativeAuthenticate", login));
+    return await startScramLogin(client, FieldReader.of("speculativeAuthenticate", login));
   } catch {
     return undefined;
   }
 }
 
 /** Describes the replica set and this server's role in it. */
-export function replicaSetMembership({ server, connection }: MongoClient) {
+export function describeReplicaSetMembership({ server, connection }: MongoClient) {
   const me = server.publicAddress ?? connection.reachedAt;
   const view = server.cluster?.();
   const leader = view && view.leader !== view.node ? leaderOf(view) : undefined;
@@ -129,7 +129,7 @@ export function replicaSetMembership({ server, connection }: MongoClient) {
 }
 
 /** Stores the client's metadata, which only the first hello of a connection may contain. */
-function noteClient(client: MongoClient, facts: BsonDocument | undefined): void {
+function storeClientMetadata(client: MongoClient, facts: BsonDocument | undefined): void {
   if (facts === undefined) return;
   if (client.metadata !== undefined) {
     const text = "The client metadata document may only be sent in the first hello";

@@ -11,9 +11,9 @@ import { documentOperations } from "../../../engine/operations/document-operatio
 import { searchIndexNameOf } from "../../../models/documents/vector/vector-index.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
 import type { MongoCodeName } from "../../../mql/mql-error.ts";
-import { showValue } from "../../../mql/show-value.ts";
+import { formatValueForError } from "../../../mql/show-value.ts";
 import { andThen } from "../../../engine/documents/maybe-promise.ts";
-import { collectionOperation } from "../access.ts";
+import { declareCollectionOperation } from "../access.ts";
 import type { CommandCall, CommandDefinitions } from "../command.ts";
 import { replyWithCursor } from "../cursors/reply-with-cursor.ts";
 import { ArrayBatchSource } from "../cursors/batch-source.ts";
@@ -46,7 +46,7 @@ const indexFields: readonly string[] = [
 ];
 
 function indexRequest(spec: BsonDocument, ignoresUnknown: boolean): IndexRequest {
-  const shown = showValue(spec);
+  const shown = formatValueForError(spec);
   const wrong = (code: MongoCodeName, text: string): Error => {
     return mqlError(code, `Error in specification ${shown} :: caused by :: ${text}`);
   };
@@ -159,19 +159,19 @@ export const indexCommands: CommandDefinitions = {
   ...searchIndexCommands,
   createIndexes: {
     takes: ["indexes", "commitQuorum", "ignoreUnknownIndexOptions"],
-    operations: collectionOperation(documentOperations.createIndex),
+    operations: declareCollectionOperation(documentOperations.createIndex),
     inTransaction: true,
     run: createIndexes,
   },
   listIndexes: {
     takes: ["cursor"],
-    operations: collectionOperation(documentOperations.listIndexes),
+    operations: declareCollectionOperation(documentOperations.listIndexes),
     run: listIndexes,
   },
   dropIndexes: {
     aliases: ["deleteIndexes"],
     takes: ["index"],
-    operations: collectionOperation(documentOperations.dropIndex),
+    operations: declareCollectionOperation(documentOperations.dropIndex),
     run: dropIndexes,
   },
 };

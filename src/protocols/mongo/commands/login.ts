@@ -13,7 +13,10 @@ import { FieldReader } from "../request/fields.ts";
 const mechanism = "SCRAM-SHA-256";
 
 /** Starts a SCRAM conversation, for saslStart or for speculative authentication in hello. */
-export async function startLogin(client: MongoClient, fields: FieldReader): Promise<BsonDocument> {
+export async function startScramLogin(
+  client: MongoClient,
+  fields: FieldReader,
+): Promise<BsonDocument> {
   const wanted = fields.text("mechanism");
   if (wanted !== mechanism) {
     const text = `Received authentication for mechanism ${wanted} which is not enabled`;
@@ -76,7 +79,7 @@ export const loginCommands: CommandDefinitions = {
   saslStart: {
     takes: ["mechanism", "payload", "options", "autoAuthorize"],
     operations: "login",
-    run: ({ client, args }) => startLogin(client, args),
+    run: ({ client, args }) => startScramLogin(client, args),
   },
   saslContinue: {
     takes: ["conversationId", "payload"],

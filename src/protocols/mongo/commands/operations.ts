@@ -10,11 +10,11 @@ import { compileFilter } from "../../../mql/filter/compile-filter.ts";
 import { isTruthy } from "../../../mql/filter/parse-conditions.ts";
 import { awaitWithTimeout } from "../../../ports/sleep.ts";
 import type { Client } from "../../clients.ts";
-import { serverOperation } from "../access.ts";
+import { declareAdminOperation } from "../access.ts";
 import { MongoClient } from "../client.ts";
 import type { CommandCall, CommandDefinitions } from "../command.ts";
 import type { MongoServer } from "../mongo-server.ts";
-import { bsonInteger } from "../request/reply.ts";
+import { toBsonInt32OrInt64 } from "../request/reply.ts";
 
 /** The value of the `op` field for each command. Commands that are not listed have "command". */
 const kinds: ReadonlyMap<string, string> = new Map([
@@ -37,22 +37,22 @@ export interface CurrentOpOptions {
 const ANSWER_MS_MAX = 1_000;
 
 /** Returns the current operations of all processes that serve the MongoDB port. */
-export async function operationsInProgress(
+export async function listCurrentOperations(
   call: CommandCall,
   { withIdle, withOtherUsers }: CurrentOpOptions,
 ): Promise<readonly BsonDocument[]> {
   const { server, userName } = call.client;
   const { relayLink, clock } = server;
   const user = withOtherUsers ? undefined : userName;
-  const own = localOperations(server, { withIdle, user }, call);
-  const asked = relayLink?.others.map(async (other) => {
+  const own = listLocalCurrentOperations(server, { withIdle, user }, call);
+  const requests = relayLink?.others.map(async (other) => {
     const answer = relayLink.service.call(other, "operations", withIdle, user).catch(() => []);
     return (await awaitWithTimeout(clock, ANSWER_MS_MAX, answer)) ?? [];
   });
-  return [...own, ...(await Promise.all(asked ?? [])).flat().map((each) => readDocument(each))];
+  return [...own, ...(await Promise.all(requests ?? [])).flat().map((each) => readDocument(each))];
 }
 
-export function localOperations(
+export function listLocalCurrentOperations(
   { clients, clock }: MongoServer,
   { withIdle, user }: { readonly withIdle: boolean; readonly user: string | undefined },
   call?: CommandCall,
@@ -68,7 +68,7 @@ export function localOperations(
 function describe(client: Client, at: { isHeld: boolean; now: number }): BsonDocument {
   const { id, protocol, remoteAddress, facts, transaction, userName } = client;
   const name = Buffer.from(userName, "latin1").toString("utf8");
-  const timeOpenMicros = bsonInteger((transaction?.ageMs ?? 0) * 1000);
+  const timeOpenMicros = toBsonInt32OrInt64((transaction?.ageMs ?? 0) * 1000);
   const last = client instanceof MongoClient ? client.running : undefined;
   // A waiting hello does not count as activity, because drivers always keep one pending.
   const running = last?.name === "hello" || last?.name === "isMaster" ? undefined : last;
@@ -84,7 +84,7 @@ function describe(client: Client, at: { isHeld: boolean; now: number }): BsonDoc
     active: running !== undefined || client.isBlocked(at.isHeld),
     opid: id,
     secs_running: Math.floor(ms / 1000),
-    microsecs_running: bsonInteger(Math.floor(ms * 1000)),
+    microsecs_running: toBsonInt32OrInt64(Math.floor(ms * 1000)),
     op: kinds.get(running?.name ?? "") ?? "command",
     ns: running === undefined ? database : `${database}.${running.collection ?? "$cmd"}`,
     // Omit filters and documents, because permission to list clients does not imply permission to
@@ -101,15 +101,15 @@ async function currentOp(call: CommandCall): Promise<BsonDocument> {
   const withOtherUsers = !isTruthy(given.get("$ownOps"));
   for (const name of ["$all", "$ownOps", "$truncateOps"]) given.delete(name);
   const { matches } = compileFilter(given, { now: call.client.server.clock.now() });
-  const all = await operationsInProgress(call, { withIdle, withOtherUsers });
+  const all = await listCurrentOperations(call, { withIdle, withOtherUsers });
   return bsonDocumentFromFields({ inprog: all.filter((each) => matches(encodeDocument(each))) });
 }
 
 export const currentOpCommands: CommandDefinitions = {
-  currentOp: { operations: serverOperation("client|list"), run: currentOp },
+  currentOp: { operations: declareAdminOperation("client|list"), run: currentOp },
   killOp: {
     takes: ["op"],
-    operations: serverOperation("client|kill"),
+    operations: declareAdminOperation("client|kill"),
     run({ args, client }) {
       const other = client.server.clients.get(args.number("op") ?? args.missing("op"));
       // Prefer interrupting to disconnecting, because a driver retries a read whose connection was

@@ -8,20 +8,20 @@ import { documentOperations } from "../../../engine/operations/document-operatio
 import { comparePausablyIfLarge } from "../../../mql/compare-large.ts";
 import { compileProjection } from "../../../mql/compile-projection.ts";
 import { compileFilter } from "../../../mql/filter/compile-filter.ts";
-import { encodeInSteps, isLargeValue } from "../../../mql/large-values.ts";
+import { encodeDocumentInSteps, isLargeValue } from "../../../mql/large-values.ts";
 import { makeCollation } from "../../../mql/make-collation.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
-import { sortedInSteps } from "../../../mql/sorted-runs.ts";
+import { mergeSortInSteps } from "../../../mql/sorted-runs.ts";
 import { andThen } from "../../../engine/documents/maybe-promise.ts";
 import { parseCappedLimits } from "../../../models/documents/capped.ts";
 import type { Clock } from "../../../ports/clock.ts";
-import { collectionOperation } from "../access.ts";
+import { declareCollectionOperation } from "../access.ts";
 import type { CommandCall, CommandDefinition, CommandDefinitions } from "../command.ts";
 import { replyWithCursor } from "../cursors/reply-with-cursor.ts";
 import { QueryBatchSource, ArrayBatchSource } from "../cursors/batch-source.ts";
-import type { BatchSource } from "../cursors/batch-source.ts";
+import type { CursorBatchSource } from "../cursors/batch-source.ts";
 import { TailableBatchSource } from "../cursors/tailing-documents.ts";
-import { bsonInteger } from "../request/reply.ts";
+import { toBsonInt32OrInt64 } from "../request/reply.ts";
 import {
   parseSkipAndLimit,
   parseCountRequest,
@@ -35,7 +35,10 @@ const AWAIT_MS = 1000;
 /** The number of distinct values to encode before checking whether to yield to the event loop. */
 const STEP_VALUES = 2048;
 
-async function tail({ client, context }: CommandCall, request: FindRequest): Promise<BatchSource> {
+async function tail(
+  { client, context }: CommandCall,
+  request: FindRequest,
+): Promise<CursorBatchSource> {
   const { clock, documents } = client.server;
   const { bucket, filter, projection, collation } = request;
   const info = documents.findBucket(context, bucket);
@@ -69,7 +72,7 @@ async function tail({ client, context }: CommandCall, request: FindRequest): Pro
 
 const find: CommandDefinition = {
   takes: findArgumentNames,
-  operations: collectionOperation(documentOperations.find),
+  operations: declareCollectionOperation(documentOperations.find),
   inTransaction: true,
   readsSnapshots: true,
   run(call) {
@@ -84,8 +87,8 @@ const find: CommandDefinition = {
         return replyWithCursor(call, { ns, source, batchSize, isSingleBatch, waitMs });
       });
     }
-    const asked = batchSize === 0 ? { ...request, isLazy: true } : request;
-    return andThen(client.server.documents.find(context, asked), (cursor) => {
+    const effectiveRequest = batchSize === 0 ? { ...request, isLazy: true } : request;
+    return andThen(client.server.documents.find(context, effectiveRequest), (cursor) => {
       const source = new QueryBatchSource(cursor, request.limit);
       const { bucket } = request;
       return replyWithCursor(call, { ns, source, batchSize, isSingleBatch, bucket });
@@ -95,19 +98,19 @@ const find: CommandDefinition = {
 
 const count: CommandDefinition = {
   takes: ["query", "limit", "skip", "fields", ...queryArgumentNames],
-  operations: collectionOperation(documentOperations.count),
+  operations: declareCollectionOperation(documentOperations.count),
   run({ args, context, client }) {
     const { documents } = client.server;
     const request = { ...parseCountRequest(args), ...parseSkipAndLimit(args) };
     return andThen(documents.count(context, request), (n) =>
-      bsonDocumentFromFields({ n: bsonInteger(n) }),
+      bsonDocumentFromFields({ n: toBsonInt32OrInt64(n) }),
     );
   },
 };
 
 const distinct: CommandDefinition = {
   takes: ["key", "query", ...queryArgumentNames],
-  operations: collectionOperation(documentOperations.distinct),
+  operations: declareCollectionOperation(documentOperations.distinct),
   inTransaction: true,
   readsSnapshots: true,
   run({ args, context, client, snapshotTime }) {
@@ -128,11 +131,11 @@ const distinct: CommandDefinition = {
  * run.
  */
 function* sortedArray(values: BsonArray): Generator<undefined, Buffer> {
-  const sorted = yield* sortedInSteps(values, comparePausablyIfLarge);
+  const sorted = yield* mergeSortInSteps(values, comparePausablyIfLarge);
   const writer = new BsonWriter();
   for (const [at, value] of sorted.entries()) {
     if (isLargeValue(value)) {
-      const bytes = yield* encodeInSteps(new Map([[String(at), value]]));
+      const bytes = yield* encodeDocumentInSteps(new Map([[String(at), value]]));
       writer.elements(bytes, 4, bytes.length - 1);
     } else writer.item(at, value);
     if ((at + 1) % STEP_VALUES === 0) yield undefined;

@@ -8,14 +8,14 @@ import type { AggregateRequest, MaybePromise } from "../../../engine/documents/d
 import { andThen } from "../../../engine/documents/maybe-promise.ts";
 import type { CommandCall } from "../command.ts";
 import { QueryBatchSource, ArrayBatchSource } from "../cursors/batch-source.ts";
-import type { BatchSource } from "../cursors/batch-source.ts";
+import type { CursorBatchSource } from "../cursors/batch-source.ts";
 
 /** Runs all stages of the pipeline except the first on the documents in `found`. */
-export function runRemainingStages(
+export function runStagesAfterFirst(
   call: CommandCall,
   found: readonly BsonDocument[],
   request: AggregateRequest,
-): MaybePromise<BatchSource> {
+): MaybePromise<CursorBatchSource> {
   const rest = request.pipeline.slice(1);
   if (rest.length === 0) return new ArrayBatchSource(found.map(encodeDocument));
   // Use $literal so that strings starting with "$" are not taken for field paths.

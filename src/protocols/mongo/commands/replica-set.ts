@@ -7,11 +7,11 @@ import {
 } from "../../../bson/types.ts";
 import type { BsonDocument } from "../../../bson/types.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
-import { replicaSetOperation } from "../access.ts";
-import { timestampOf } from "../cluster-time.ts";
+import { resolveReplicaSetOperations } from "../access.ts";
+import { timestampFromMs } from "../cluster-time.ts";
 import type { CommandCall, CommandDefinitions } from "../command.ts";
 import { requireAdminDatabase } from "./databases.ts";
-import { replicaSetMembership } from "./hello.ts";
+import { describeReplicaSetMembership } from "./hello.ts";
 
 const PRIMARY = 1;
 const SECONDARY = 2;
@@ -20,7 +20,7 @@ export function replicaSetStatus(call: CommandCall): BsonDocument {
   requireAdminDatabase(call);
   const { client } = call;
   const { server } = client;
-  const { hosts, me, primary, isLeading, setName } = replicaSetMembership(client);
+  const { hosts, me, primary, isLeading, setName } = describeReplicaSetMembership(client);
   const date = new BsonDate(server.clock.now());
   const seconds = Math.floor((server.clock.now() - server.startedAt) / 1000);
   const members = hosts.map((name, _id) =>
@@ -31,7 +31,8 @@ export function replicaSetStatus(call: CommandCall): BsonDocument {
       state: name === primary ? PRIMARY : SECONDARY,
       stateStr: name === primary ? "PRIMARY" : "SECONDARY",
       uptime: name === me ? seconds : undefined,
-      optime: name === me ? bsonDocumentFromFields({ ts: timestampOf(date.ms), t: 1n }) : undefined,
+      optime:
+        name === me ? bsonDocumentFromFields({ ts: timestampFromMs(date.ms), t: 1n }) : undefined,
       optimeDate: name === me ? date : undefined,
       self: name === me ? true : undefined,
     }),
@@ -46,7 +47,7 @@ export function replicaSetStatus(call: CommandCall): BsonDocument {
 
 function config(call: CommandCall): BsonDocument {
   requireAdminDatabase(call);
-  const { hosts, setName } = replicaSetMembership(call.client);
+  const { hosts, setName } = describeReplicaSetMembership(call.client);
   const members = hosts.map((host, _id) =>
     bsonDocumentFromFields({ _id, host, priority: 1, votes: 1 }),
   );
@@ -66,7 +67,7 @@ function initiate(call: CommandCall): BsonDocument {
   const name = (isDocument(given) ? given.get("_id") : undefined) ?? setName;
   if (name === setName) {
     const info2 = "The replica set needs no initiation: its configuration is unchanged";
-    return bsonDocumentFromFields({ info2, me: replicaSetMembership(call.client).me });
+    return bsonDocumentFromFields({ info2, me: describeReplicaSetMembership(call.client).me });
   }
   const text = "Rejecting initiate with a set name that differs from the server's";
   const shown = typeof name === "string" ? `'${name.slice(0, 100)}'` : typeNameOfValue(name);
@@ -77,9 +78,13 @@ function initiate(call: CommandCall): BsonDocument {
 export const replicaSetCommands: CommandDefinitions = {
   replSetGetStatus: {
     takes: ["initialSync"],
-    operations: replicaSetOperation,
+    operations: resolveReplicaSetOperations,
     run: replicaSetStatus,
   },
-  replSetGetConfig: { takes: ["commitmentStatus"], operations: replicaSetOperation, run: config },
-  replSetInitiate: { takes: [], operations: replicaSetOperation, run: initiate },
+  replSetGetConfig: {
+    takes: ["commitmentStatus"],
+    operations: resolveReplicaSetOperations,
+    run: config,
+  },
+  replSetInitiate: { takes: [], operations: resolveReplicaSetOperations, run: initiate },
 };

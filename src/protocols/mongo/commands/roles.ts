@@ -9,9 +9,9 @@ import type { Role } from "../../../engine/auth/roles.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
 import type { CommandCall, CommandDefinition, CommandDefinitions } from "../command.ts";
 import { describeRole, parseRole } from "../login/roles.ts";
-import { userAdminOperation } from "../login/user-admin.ts";
+import { userAdminAccessRequirement } from "../login/user-admin.ts";
 
-function rolesAskedFor({ args }: CommandCall): readonly Role[] {
+function requestedRoles({ args }: CommandCall): readonly Role[] {
   const wanted = args.value(args.name) ?? null;
   if (typeof wanted === "string" || isDocument(wanted) || isArray(wanted)) {
     const roles = (isArray(wanted) ? wanted : [wanted]).map((each) =>
@@ -26,12 +26,12 @@ function rolesAskedFor({ args }: CommandCall): readonly Role[] {
 
 function rolesInfo(call: CommandCall): BsonDocument {
   const fields = bsonDocumentFromFields({ isBuiltin: true, roles: [], inheritedRoles: [] });
-  const roles = rolesAskedFor(call).map((role) => new Map([...describeRole(role), ...fields]));
+  const roles = requestedRoles(call).map((role) => new Map([...describeRole(role), ...fields]));
   return bsonDocumentFromFields({ roles });
 }
 
 const unsupported: CommandDefinition = {
-  operations: userAdminOperation("acl|setuser"),
+  operations: userAdminAccessRequirement("acl|setuser"),
   run() {
     const text = "User-defined roles are not supported: use built-in roles, or ACL SETUSER";
     throw mqlError("CommandNotSupported", text);

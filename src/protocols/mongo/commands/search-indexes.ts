@@ -12,7 +12,7 @@ import {
 } from "../../../models/documents/vector/search-index.ts";
 import type { SearchIndex } from "../../../models/documents/vector/search-index.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
-import { collectionOperation } from "../access.ts";
+import { declareCollectionOperation } from "../access.ts";
 import type { CommandCall, CommandDefinitions } from "../command.ts";
 import { FieldReader } from "../request/fields.ts";
 import { requireCollectionName } from "../request/names.ts";
@@ -132,17 +132,17 @@ export function listSearchIndexes(
 export const searchIndexCommands: CommandDefinitions = {
   createSearchIndexes: {
     takes: ["indexes"],
-    operations: collectionOperation(documentOperations.createIndex),
+    operations: declareCollectionOperation(documentOperations.createIndex),
     run: createSearchIndexes,
   },
   updateSearchIndex: {
     takes: ["name", "id", "definition"],
-    operations: collectionOperation(documentOperations.createIndex),
+    operations: declareCollectionOperation(documentOperations.createIndex),
     run: updateSearchIndex,
   },
   dropSearchIndex: {
     takes: ["name", "id"],
-    operations: collectionOperation(documentOperations.dropIndex),
+    operations: declareCollectionOperation(documentOperations.dropIndex),
     run: dropSearchIndex,
   },
 };

@@ -7,14 +7,18 @@ import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
 import { awaitWithTimeout } from "../../../ports/sleep.ts";
 import { sumStatistics } from "../../../sharding/documents/divided-reads.ts";
-import { serverOperation } from "../access.ts";
+import { declareAdminOperation } from "../access.ts";
 import type { CommandCall, CommandDefinitions } from "../command.ts";
-import { describeRole, rolesOf } from "../login/roles.ts";
-import { bsonInteger } from "../request/reply.ts";
-import { countsDocument } from "../traffic.ts";
+import { describeRole, rolesOfUser } from "../login/roles.ts";
+import { toBsonInt32OrInt64 } from "../request/reply.ts";
+import { countersToBsonDocument } from "../traffic.ts";
 import { DOCUMENT_BYTES_MAX } from "./hello.ts";
 import { replicaSetStatus } from "./replica-set.ts";
-import { compatibilityVersion, serverVersion, versionNumbers } from "./server-version.ts";
+import {
+  mongoFeatureCompatibilityVersion,
+  reportedMongoVersion,
+  reportedMongoVersionArray,
+} from "./server-version.ts";
 
 const MEGABYTE = 2 ** 20;
 /**
@@ -25,8 +29,8 @@ const ANSWER_MS_MAX = 1_000;
 
 function buildInfo(): BsonDocument {
   return bsonDocumentFromFields({
-    version: serverVersion,
-    versionArray: versionNumbers,
+    version: reportedMongoVersion,
+    versionArray: reportedMongoVersionArray,
     gitVersion: "cronosdb",
     modules: [],
     sysInfo: "deprecated",
@@ -42,20 +46,20 @@ async function serverStatus({ client }: CommandCall): Promise<BsonDocument> {
   const { server } = client;
   const { clock, sessions, startedAt, relayLink } = server;
   const uptime = Math.max(0, clock.now() - startedAt);
-  const asked = relayLink?.others.map((other) => {
+  const requests = relayLink?.others.map((other) => {
     return awaitWithTimeout(
       clock,
       ANSWER_MS_MAX,
       relayLink.service.call(other, "status").catch(() => {}),
     );
   });
-  const others = (await Promise.all(asked ?? [])).flatMap((status) => status ?? []);
+  const others = (await Promise.all(requests ?? [])).flatMap((status) => status ?? []);
   const { operations, network, open } = others.reduce(sumStatistics, server.status);
   const { setName } = server;
   const isLeading = server.leader === undefined;
   return bsonDocumentFromFields({
     host: server.publicAddress ?? client.connection.reachedAt,
-    version: serverVersion,
+    version: reportedMongoVersion,
     process: "cronosdb",
     uptime: new Double(Math.floor(uptime / 1000)),
     uptimeMillis: BigInt(uptime),
@@ -71,8 +75,8 @@ async function serverStatus({ client }: CommandCall): Promise<BsonDocument> {
         open: bsonDocumentFromFields({ total: BigInt(open.cursors) }),
       }),
     }),
-    network: countsDocument(network),
-    opcounters: countsDocument(operations),
+    network: countersToBsonDocument(network),
+    opcounters: countersToBsonDocument(operations),
     repl: bsonDocumentFromFields({ setName, isWritablePrimary: isLeading, ismaster: isLeading }),
     storageEngine: bsonDocumentFromFields({ name: "cronosdb", persistent: true }),
     transactions: bsonDocumentFromFields({ currentOpen: BigInt(sessions.openTransactions) }),
@@ -98,7 +102,7 @@ function hostInfo({ client }: CommandCall): BsonDocument {
       currentTime: new BsonDate(client.server.clock.now()),
       hostname: hostname(),
       cpuAddrSize: 64,
-      memSizeMB: bsonInteger(Math.floor(totalmem() / MEGABYTE)),
+      memSizeMB: toBsonInt32OrInt64(Math.floor(totalmem() / MEGABYTE)),
       numCores: cpus().length,
       cpuArch: arch(),
     }),
@@ -109,7 +113,9 @@ function hostInfo({ client }: CommandCall): BsonDocument {
 
 /** The server parameters that getParameter reports. */
 const parameters: BsonDocument = bsonDocumentFromFields({
-  featureCompatibilityVersion: bsonDocumentFromFields({ version: compatibilityVersion }),
+  featureCompatibilityVersion: bsonDocumentFromFields({
+    version: mongoFeatureCompatibilityVersion,
+  }),
   authenticationMechanisms: ["SCRAM-SHA-256"],
   enableTestCommands: false,
 });
@@ -141,7 +147,7 @@ function connectionStatus({ args, client }: CommandCall): BsonDocument {
   return bsonDocumentFromFields({
     authInfo: bsonDocumentFromFields({
       authenticatedUsers: hasProved ? [bsonDocumentFromFields({ user, db: "admin" })] : [],
-      authenticatedUserRoles: hasProved ? rolesOf(account.access.state).map(describeRole) : [],
+      authenticatedUserRoles: hasProved ? rolesOfUser(account.access.state).map(describeRole) : [],
       authenticatedUserPrivileges: args.flag("showPrivileges") === true ? [] : undefined,
     }),
   });
@@ -158,16 +164,16 @@ function listCommands({ commands: { all } }: CommandCall): BsonDocument {
 export const serverCommands: CommandDefinitions = {
   ping: { takes: [], operations: "login", run: () => new Map() },
   buildInfo: { aliases: ["buildinfo"], takes: [], operations: "login", run: buildInfo },
-  serverStatus: { operations: serverOperation("info"), run: serverStatus },
+  serverStatus: { operations: declareAdminOperation("info"), run: serverStatus },
   hostInfo: {
     aliases: ["hostinfo"],
     takes: [],
-    operations: serverOperation("info"),
+    operations: declareAdminOperation("info"),
     run: hostInfo,
   },
-  getDiagnosticData: { takes: [], operations: serverOperation("info"), run: diagnosticData },
+  getDiagnosticData: { takes: [], operations: declareAdminOperation("info"), run: diagnosticData },
   getParameter: { operations: "user", run: getParameter },
-  getLog: { takes: [], operations: serverOperation("info"), run: getLog },
+  getLog: { takes: [], operations: declareAdminOperation("info"), run: getLog },
   connectionStatus: {
     takes: ["showPrivileges"],
     operations: "login",
@@ -175,7 +181,7 @@ export const serverCommands: CommandDefinitions = {
   },
   getCmdLineOpts: {
     takes: [],
-    operations: serverOperation("info"),
+    operations: declareAdminOperation("info"),
     run: () => bsonDocumentFromFields({ argv: ["cronosdb", "serve"], parsed: new Map() }),
   },
   whatsmyuri: {

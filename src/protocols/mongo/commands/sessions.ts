@@ -3,10 +3,10 @@ import { Binary, bsonDocumentFromFields } from "../../../bson/types.ts";
 import type { BsonDocument } from "../../../bson/types.ts";
 import { receiptSessionKey } from "../../../models/documents/receipts.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
-import { serverOperation } from "../access.ts";
+import { declareAdminOperation } from "../access.ts";
 import type { CommandCall, CommandDefinitions } from "../command.ts";
-import { withIsolationAdvice } from "../sessions/isolation.ts";
-import { parseSessionId, sessionIdPrefix, transactionNumber } from "../sessions/session-id.ts";
+import { addIsolationHintToError } from "../sessions/isolation.ts";
+import { parseSessionId, sessionIdPrefix, readTransactionNumber } from "../sessions/session-id.ts";
 import type { ClientSession } from "../sessions/client-session.ts";
 import { SESSION_TIMEOUT_MINUTES } from "./hello.ts";
 
@@ -38,7 +38,7 @@ async function endSessions({ args, client }: CommandCall): Promise<BsonDocument>
 
 /** Returns the session and number of the transaction to commit or abort. */
 function transactionOf({ args, transaction }: CommandCall): readonly [ClientSession, bigint] {
-  if (transaction !== undefined) return [transaction, transactionNumber(args)];
+  if (transaction !== undefined) return [transaction, readTransactionNumber(args)];
   const text = `${args.name} must be run within a transaction: lsid and txnNumber are missing`;
   throw mqlError("NoSuchTransaction", text);
 }
@@ -60,7 +60,7 @@ export const sessionCommands: CommandDefinitions = {
   },
   killAllSessions: {
     takes: [],
-    operations: serverOperation("client|kill"),
+    operations: declareAdminOperation("client|kill"),
     run({ client }) {
       client.server.sessions.endAll("");
       return done;
@@ -73,7 +73,7 @@ export const sessionCommands: CommandDefinitions = {
     async run(call) {
       const [session, number] = transactionOf(call);
       await session.commit(number).catch((error: unknown) => {
-        throw withIsolationAdvice(error, call.client.server.isolation);
+        throw addIsolationHintToError(error, call.client.server.isolation);
       });
       return done;
     },

@@ -7,21 +7,21 @@ import type { BsonDocument } from "../../../bson/types.ts";
 import { documentOperations } from "../../../engine/operations/document-operations.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
 import {
-  collectionOperation,
-  databaseOperation,
-  replicaSetOperation,
-  serverOperation,
+  declareCollectionOperation,
+  declareDatabaseOperation,
+  resolveReplicaSetOperations,
+  declareAdminOperation,
 } from "../access.ts";
 import type { CommandCall, CommandDefinition, CommandDefinitions } from "../command.ts";
 import { requireCollectionName } from "../request/names.ts";
 import { requireAdminDatabase } from "./databases.ts";
-import { compatibilityVersion } from "./server-version.ts";
+import { mongoFeatureCompatibilityVersion } from "./server-version.ts";
 
 function setVersion({ args }: CommandCall): BsonDocument {
   const version = args.text(args.name);
-  if (version === compatibilityVersion) return new Map();
+  if (version === mongoFeatureCompatibilityVersion) return new Map();
   const text = `Invalid feature compatibility version value '${version?.slice(0, 20)}'`;
-  throw mqlError(4926900, `${text}; expected '${compatibilityVersion}'`);
+  throw mqlError(4926900, `${text}; expected '${mongoFeatureCompatibilityVersion}'`);
 }
 
 /**
@@ -73,14 +73,16 @@ const done = (): BsonDocument => new Map();
 const noTotals = bsonDocumentFromFields({ note: "Times are not counted by collection" });
 
 export const settingCommands: CommandDefinitions = {
-  setFeatureCompatibilityVersion: adminCommand(replicaSetOperation, setVersion),
-  getDefaultRWConcern: adminCommand(replicaSetOperation, defaultConcerns),
-  setDefaultRWConcern: adminCommand(replicaSetOperation, defaultConcerns),
-  fsync: adminCommand(serverOperation("client|kill"), fsync),
-  logRotate: adminCommand(serverOperation("client|kill"), done),
-  top: adminCommand(serverOperation("info"), () => bsonDocumentFromFields({ totals: noTotals })),
+  setFeatureCompatibilityVersion: adminCommand(resolveReplicaSetOperations, setVersion),
+  getDefaultRWConcern: adminCommand(resolveReplicaSetOperations, defaultConcerns),
+  setDefaultRWConcern: adminCommand(resolveReplicaSetOperations, defaultConcerns),
+  fsync: adminCommand(declareAdminOperation("client|kill"), fsync),
+  logRotate: adminCommand(declareAdminOperation("client|kill"), done),
+  top: adminCommand(declareAdminOperation("info"), () =>
+    bsonDocumentFromFields({ totals: noTotals }),
+  ),
   connPoolStats: {
-    operations: serverOperation("info"),
+    operations: declareAdminOperation("info"),
     run: () =>
       bsonDocumentFromFields({
         totalInUse: 0,
@@ -89,7 +91,7 @@ export const settingCommands: CommandDefinitions = {
         hosts: new Map(),
       }),
   },
-  profile: { operations: databaseOperation(documentOperations.describe), run: profile },
-  compact: { operations: collectionOperation(documentOperations.create), run: compact },
-  planCacheClear: { operations: collectionOperation(documentOperations.create), run: done },
+  profile: { operations: declareDatabaseOperation(documentOperations.describe), run: profile },
+  compact: { operations: declareCollectionOperation(documentOperations.create), run: compact },
+  planCacheClear: { operations: declareCollectionOperation(documentOperations.create), run: done },
 };

@@ -10,7 +10,7 @@ import { FieldReader } from "../request/fields.ts";
 import { collectionStatistics } from "./statistics.ts";
 import { describeSession, sessionIdOf, sessionIdPrefix } from "../sessions/session-id.ts";
 import { visibleIndexSpecs } from "./indexes.ts";
-import { operationsInProgress } from "./operations.ts";
+import { listCurrentOperations } from "./operations.ts";
 import { listSearchIndexes } from "./search-indexes.ts";
 
 /** A function that produces the output documents of a first stage. */
@@ -33,14 +33,14 @@ async function collStats(
   }
   const storage = fields.document("storageStats");
   const scale = storage && FieldReader.of("$collStats.storageStats", storage).count("scale");
-  const figures = await collectionStatistics(call, bucket, Math.max(scale ?? 1, 1));
+  const collectionStats = await collectionStatistics(call, bucket, Math.max(scale ?? 1, 1));
   return [
     bsonDocumentFromFields({
       ns: `${args.database}.${bucket}`,
       host: client.server.publicAddress ?? client.connection.reachedAt,
       localTime: new BsonDate(client.server.clock.now()),
-      storageStats: storage === undefined ? undefined : figures,
-      count: fields.value("count") === undefined ? undefined : figures.get("count"),
+      storageStats: storage === undefined ? undefined : collectionStats,
+      count: fields.value("count") === undefined ? undefined : collectionStats.get("count"),
     }),
   ];
 }
@@ -68,11 +68,11 @@ function localSessions(
 ): readonly BsonDocument[] {
   const { client, args } = call;
   const { clock, sessions } = client.server;
-  const isOfAll = isDocument(argument) && argument.get("allUsers") === true;
+  const includesAllUsers = isDocument(argument) && argument.get("allUsers") === true;
   const own = sessionIdOf(client, args);
   const now = { wall: clock.now(), monotonic: clock.monotonic() };
   const uses = new Map(own === undefined ? [] : [[own, now.monotonic]]);
-  for (const { id, lastMove } of sessions.all(isOfAll ? "" : sessionIdPrefix(client))) {
+  for (const { id, lastMove } of sessions.all(includesAllUsers ? "" : sessionIdPrefix(client))) {
     uses.set(id, lastMove);
   }
   return [...uses].map(([id, lastUse]) =>
@@ -85,7 +85,7 @@ function localSessions(
 
 function currentOp(call: CommandCall, _bucket: string, argument: BsonValue): ReturnType<Stage> {
   const withIdle = isDocument(argument) && argument.get("idleConnections") === true;
-  return operationsInProgress(call, { withIdle, withOtherUsers: true });
+  return listCurrentOperations(call, { withIdle, withOtherUsers: true });
 }
 
 export const serverInfoStages: ReadonlyMap<string, Stage> = new Map<string, Stage>([

@@ -10,13 +10,13 @@ import type { BucketCheckResult } from "../../../models/documents/check-bucket.t
 import { notSupportedOnViewError } from "../../../engine/documents/view-definition.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
 import {
-  collectionOperation,
-  databaseOperation,
-  commandScope,
-  withAccessDetails,
+  declareCollectionOperation,
+  declareDatabaseOperation,
+  commandTargetScope,
+  extendFirstAccessRequest,
 } from "../access.ts";
 import type { CommandCall, CommandDefinitions } from "../command.ts";
-import { bsonInteger } from "../request/reply.ts";
+import { toBsonInt32OrInt64 } from "../request/reply.ts";
 import { requireCollectionName, splitNamespace } from "../request/names.ts";
 import { readMaxTimeMs } from "../request/query-options.ts";
 import { isViewInfo } from "../view-options.ts";
@@ -35,7 +35,7 @@ function statsOf({ client, context }: CommandCall, bucket: string): MaybePromise
 
 /** Divides a size by the scale factor, rounding down. */
 function scaled(bytes: number, scale: number): number | bigint {
-  return bsonInteger(Math.floor(bytes / scale));
+  return toBsonInt32OrInt64(Math.floor(bytes / scale));
 }
 
 function scaleIn({ args }: CommandCall): number {
@@ -59,8 +59,8 @@ export async function collectionStatistics(
   const sizes = indexes.map((index) => [index.name, scaled(index.bytes, scale)] as const);
   return bsonDocumentFromFields({
     size: scaled(bytes, scale),
-    count: bsonInteger(documents),
-    avgObjSize: documents === 0 ? undefined : bsonInteger(Math.floor(bytes / documents)),
+    count: toBsonInt32OrInt64(documents),
+    avgObjSize: documents === 0 ? undefined : toBsonInt32OrInt64(Math.floor(bytes / documents)),
     numOrphanDocs: 0,
     storageSize: scaled(bytes, scale),
     totalIndexSize: scaled(indexBytes, scale),
@@ -107,9 +107,9 @@ async function dbStats(call: CommandCall): Promise<BsonDocument> {
     await databaseStatistics(call);
   return bsonDocumentFromFields({
     db: call.args.database,
-    collections: bsonInteger(collections),
-    views: bsonInteger(views),
-    objects: bsonInteger(documents),
+    collections: toBsonInt32OrInt64(collections),
+    views: toBsonInt32OrInt64(views),
+    objects: toBsonInt32OrInt64(documents),
     avgObjSize: new Double(documents === 0 ? 0 : bytes / documents),
     dataSize: scaled(bytes, scale),
     storageSize: scaled(bytes, scale),
@@ -127,8 +127,8 @@ async function dataSize(call: CommandCall): Promise<BsonDocument> {
   const { documents, bytes } = await statsOf(inDatabase, collection);
   const millis = Math.max(0, client.server.clock.now() - client.server.time.now);
   return bsonDocumentFromFields({
-    size: bsonInteger(bytes),
-    numObjects: bsonInteger(documents),
+    size: toBsonInt32OrInt64(bytes),
+    numObjects: toBsonInt32OrInt64(documents),
     millis,
     estimate: false,
   });
@@ -167,11 +167,11 @@ function checkFields(check: BucketCheckResult, skipped: readonly string[]): Bson
   if (counted !== known) errors.push(`There are ${counted}, and not ${known}`);
   const refused = `${invalid} documents do not match the validator of the collection`;
   return bsonDocumentFromFields({
-    nInvalidDocuments: bsonInteger(misplaced),
-    nNonCompliantDocuments: bsonInteger(invalid),
-    nrecords: bsonInteger(found.documents),
+    nInvalidDocuments: toBsonInt32OrInt64(misplaced),
+    nNonCompliantDocuments: toBsonInt32OrInt64(invalid),
+    nrecords: toBsonInt32OrInt64(found.documents),
     nIndexes: all.length,
-    keysPerIndex: new Map(all.map(({ name, keys }) => [name, bsonInteger(keys)])),
+    keysPerIndex: new Map(all.map(({ name, keys }) => [name, toBsonInt32OrInt64(keys)])),
     indexDetails: new Map(
       all.map(({ name, missing, extra }) => [name, new Map([["valid", missing + extra === 0]])]),
     ),
@@ -189,7 +189,7 @@ export const statisticsCommands: CommandDefinitions = {
   collStats: {
     aliases: ["collstats"],
     takes: ["scale"],
-    operations: collectionOperation(documentOperations.describe),
+    operations: declareCollectionOperation(documentOperations.describe),
     async run(call) {
       const bucket = requireCollectionName(call.args);
       const ns = `${call.args.database}.${bucket}`;
@@ -199,7 +199,7 @@ export const statisticsCommands: CommandDefinitions = {
   dbStats: {
     aliases: ["dbstats"],
     takes: ["scale", "freeStorage"],
-    operations: databaseOperation(documentOperations.describe),
+    operations: declareDatabaseOperation(documentOperations.describe),
     run: dbStats,
   },
   dataSize: {
@@ -214,8 +214,8 @@ export const statisticsCommands: CommandDefinitions = {
   validate: {
     takes: ["full", "background", "metadata", "repair", "checkBSONConformance"],
     operations: (call) => {
-      const described = { ...commandScope(call), operation: documentOperations.describe };
-      return [withAccessDetails(described, { includes: [validateCollectionAction] })];
+      const described = { ...commandTargetScope(call), operation: documentOperations.describe };
+      return [extendFirstAccessRequest(described, { includes: [validateCollectionAction] })];
     },
     run: validate,
   },

@@ -17,18 +17,18 @@ import { mqlError } from "../../../mql/mql-error.ts";
 import type { CommandCall, CommandDefinitions } from "../command.ts";
 import {
   describeRole,
-  hasOnlyRoles,
+  rolesCoverAllAclRules,
   parseRoles,
-  rolesOf,
+  rolesOfUser,
   binaryToUtf8,
-  withChangedRoles,
-  withOnlyRoles,
+  replaceRolesKeepingAclRules,
+  replaceAclRulesWithRoles,
 } from "../login/roles.ts";
 import {
-  requireUserAdminOf,
+  requireUserAdminOnDatabases,
   checkMayManageUser,
-  isManagedByCaller,
-  userAdminOperation,
+  callerAdministersUser,
+  userAdminAccessRequirement,
 } from "../login/user-admin.ts";
 
 const userArguments = ["pwd", "roles", "mechanisms", "digestPassword", "customData"] as const;
@@ -59,9 +59,9 @@ function changed(
   const { args } = call;
   const given = args.array("roles");
   const roles = given && parseRoles(given, args.database);
-  requireUserAdminOf(call, roles ?? []);
+  requireUserAdminOnDatabases(call, roles ?? []);
   return {
-    ...(roles === undefined ? before : withOnlyRoles(before, roles)),
+    ...(roles === undefined ? before : replaceAclRulesWithRoles(before, roles)),
     ...(password === undefined ? {} : { noPassword: false, passwords: [password.sha256] }),
   };
 }
@@ -70,7 +70,7 @@ async function createUser(call: CommandCall): Promise<BsonDocument> {
   const { args, client } = call;
   const name = nameIn(call);
   if (args.value("roles") === undefined) args.missing("roles");
-  requireUserAdminOf(call, [{ database: toBinaryString(args.database) }]);
+  requireUserAdminOnDatabases(call, [{ database: toBinaryString(args.database) }]);
   const password = passwordIn(call);
   if (password === undefined) {
     const text = "Must provide a 'pwd' field for all user documents, except those with '$external'";
@@ -108,10 +108,12 @@ async function changeRoles(call: CommandCall, isGrant: boolean): Promise<BsonDoc
     throw mqlError("BadValue", `${args.name} command requires a non-empty "roles" array`);
   }
   const change = (before: StoredUserState | undefined): StoredUserState => {
-    requireUserAdminOf(call, given);
+    requireUserAdminOnDatabases(call, given);
     if (before === undefined) throw noUser(call);
-    const kept = rolesOf(before).filter((role) => !given.some((each) => isSameRole(each, role)));
-    return withChangedRoles(before, isGrant ? [...kept, ...given] : kept);
+    const kept = rolesOfUser(before).filter(
+      (role) => !given.some((each) => isSameRole(each, role)),
+    );
+    return replaceRolesKeepingAclRules(before, isGrant ? [...kept, ...given] : kept);
   };
   await client.server.engine.users.update(toBinaryString(name), change, []);
   await audit(call, "changed the user", name);
@@ -139,13 +141,13 @@ async function dropUser(call: CommandCall): Promise<BsonDocument> {
 async function dropAllUsersFromDatabase(call: CommandCall): Promise<BsonDocument> {
   const { args, client } = call;
   const { users } = client.server.engine;
-  const isOfDatabase = ({ name, access }: Account): boolean => {
-    const roles = rolesOf(access.state);
+  const belongsToDatabase = ({ name, access }: Account): boolean => {
+    const roles = rolesOfUser(access.state);
     const isElsewhere = roles.some(({ database }) => database !== toBinaryString(args.database));
-    if (name === users.default.name || !hasOnlyRoles(access.state)) return false;
+    if (name === users.default.name || !rolesCoverAllAclRules(access.state)) return false;
     return roles.length > 0 && !isElsewhere && mayRun(call, access.state, "acl|deluser");
   };
-  const names = users.all.filter(isOfDatabase).map(({ name }) => name);
+  const names = users.all.filter(belongsToDatabase).map(({ name }) => name);
   const n = names.length === 0 ? 0 : await users.delete(names);
   if (n > 0) await audit(call, "deleted users", `${n} of ${args.database}`);
   return bsonDocumentFromFields({ n });
@@ -153,7 +155,9 @@ async function dropAllUsersFromDatabase(call: CommandCall): Promise<BsonDocument
 
 function mayRun(call: CommandCall, user: StoredUserState, command: string): boolean {
   const { access } = call.client.account;
-  return access.denial(adminAccessRequest(command)) === undefined || isManagedByCaller(call, user);
+  return (
+    access.denial(adminAccessRequest(command)) === undefined || callerAdministersUser(call, user)
+  );
 }
 
 function audit({ client }: CommandCall, operation: string, detail: string): Promise<void> {
@@ -175,12 +179,12 @@ function describe({ name, access: { state } }: Account, database: string): BsonD
     _id: `${database}.${user}`,
     user,
     db: database,
-    roles: rolesOf(state).map(describeRole),
+    roles: rolesOfUser(state).map(describeRole),
     mechanisms: canLogIn ? ["SCRAM-SHA-256"] : [],
   });
 }
 
-function asksForItself({ args, client }: CommandCall): boolean {
+function requestsOwnUser({ args, client }: CommandCall): boolean {
   const names = namesIn(args.value(args.name)) ?? [];
   return names.length > 0 && names.every((name) => toBinaryString(name) === client.account.name);
 }
@@ -192,33 +196,34 @@ const shown = ["Credentials", "CustomData", "Privileges", "AuthenticationRestric
 export const userCommands: CommandDefinitions = {
   createUser: {
     takes: userArguments,
-    operations: userAdminOperation("acl|setuser"),
+    operations: userAdminAccessRequirement("acl|setuser"),
     run: createUser,
   },
   updateUser: {
     takes: userArguments,
-    operations: userAdminOperation("acl|setuser"),
+    operations: userAdminAccessRequirement("acl|setuser"),
     run: updateUser,
   },
   grantRolesToUser: {
     takes: ["roles"],
-    operations: userAdminOperation("acl|setuser"),
+    operations: userAdminAccessRequirement("acl|setuser"),
     run: (call) => changeRoles(call, true),
   },
   revokeRolesFromUser: {
     takes: ["roles"],
-    operations: userAdminOperation("acl|setuser"),
+    operations: userAdminAccessRequirement("acl|setuser"),
     run: (call) => changeRoles(call, false),
   },
-  dropUser: { takes: [], operations: userAdminOperation("acl|deluser"), run: dropUser },
+  dropUser: { takes: [], operations: userAdminAccessRequirement("acl|deluser"), run: dropUser },
   dropAllUsersFromDatabase: {
     takes: [],
-    operations: userAdminOperation("acl|deluser"),
+    operations: userAdminAccessRequirement("acl|deluser"),
     run: dropAllUsersFromDatabase,
   },
   usersInfo: {
     takes: [...shown, "filter"],
-    operations: (call) => (asksForItself(call) ? [] : userAdminOperation("acl|list")(call)),
+    operations: (call) =>
+      requestsOwnUser(call) ? [] : userAdminAccessRequirement("acl|list")(call),
     run(call) {
       const { args, client } = call;
       const names = namesIn(args.value(args.name))?.map(toBinaryString);

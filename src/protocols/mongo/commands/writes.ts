@@ -9,7 +9,7 @@ import type {
 import { documentOperations } from "../../../engine/operations/document-operations.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
 import { andThen } from "../../../engine/documents/maybe-promise.ts";
-import { collectionOperation } from "../access.ts";
+import { declareCollectionOperation } from "../access.ts";
 import type { CommandCall, CommandDefinition, CommandDefinitions } from "../command.ts";
 import type { CommandReply } from "../request/reply.ts";
 import { limitErrInfoSize } from "../request/failure.ts";
@@ -18,8 +18,8 @@ import { requireCollectionName } from "../request/names.ts";
 import { retryableStatementId } from "../request/retryable-statement.ts";
 import { readMaxTimeMs } from "../request/query-options.ts";
 import { RawFieldReader } from "../request/raw-fields.ts";
-import { batchWrites, runBatch } from "../request/batches.ts";
-import { checkStatementCount, statementError } from "../request/statements.ts";
+import { runWritesAsBatch, runStatementsAsBatch } from "../request/batches.ts";
+import { checkStatementCount, toWriteErrorOrRethrow } from "../request/statements.ts";
 
 const writeArguments = ["ordered", "bypassDocumentValidation", "stmtId", "stmtIds"] as const;
 /**
@@ -30,7 +30,7 @@ const timestamps = "bypassEmptyTsReplacement";
 
 const insert: CommandDefinition = {
   takes: ["documents", timestamps, ...writeArguments],
-  operations: collectionOperation(documentOperations.insertMany),
+  operations: declareCollectionOperation(documentOperations.insertMany),
   inTransaction: true,
   isRetryable: true,
   run(call) {
@@ -48,10 +48,12 @@ const insert: CommandDefinition = {
       maxTimeMs: readMaxTimeMs(args),
       once: retryableStatementId(call, 0),
     };
-    const result = batchWrites(call, 1, () => client.server.documents.insert(context, request));
+    const result = runWritesAsBatch(call, 1, () =>
+      client.server.documents.insert(context, request),
+    );
     const answer = ({ inserted, failed, repeated }: InsertResult): CommandReply => {
-      const errors = failed.map(({ index, error }) => statementError(index, error));
-      return writeAnswer({ n: inserted, retriedStmtIds: repeated }, errors);
+      const errors = failed.map(({ index, error }) => toWriteErrorOrRethrow(index, error));
+      return buildWriteReply({ n: inserted, retriedStmtIds: repeated }, errors);
     };
     return andThen(result, answer);
   },
@@ -62,7 +64,7 @@ export function omitIfEmpty(values: readonly number[]): readonly number[] | unde
   return values.length === 0 ? undefined : values;
 }
 
-function writeAnswer(
+function buildWriteReply(
   counts: Readonly<Record<string, BsonValue | undefined>>,
   errors: readonly BsonDocument[],
 ): BsonDocument {
@@ -103,7 +105,7 @@ function updateRequest(args: CommandCall["args"], bytes: Buffer): Omit<UpdateReq
     collation: fields.document("collation"),
     hint: fields.hint(),
     sort: fields.document("sort"),
-    let: withConstants(args.document("let"), fields.document("c")),
+    let: addConstantsToLetVariables(args.document("let"), fields.document("c")),
     maxTimeMs: readMaxTimeMs(args),
     bypassValidation: args.flag("bypassDocumentValidation"),
   };
@@ -113,7 +115,7 @@ function updateRequest(args: CommandCall["args"], bytes: Buffer): Omit<UpdateReq
  * Adds the constants of an update statement (`c`) to the `let` variables. Constants are values
  * rather than expressions, so they are wrapped in $literal.
  */
-export function withConstants(
+export function addConstantsToLetVariables(
   variables: BsonDocument | undefined,
   constants: BsonDocument | undefined,
 ): BsonDocument | undefined {
@@ -125,7 +127,7 @@ export function withConstants(
 
 const update: CommandDefinition = {
   takes: ["updates", "let", timestamps, ...writeArguments],
-  operations: collectionOperation(documentOperations.updateMany),
+  operations: declareCollectionOperation(documentOperations.updateMany),
   inTransaction: true,
   isRetryable: true,
   run(call) {
@@ -140,7 +142,7 @@ const update: CommandDefinition = {
     const repeated: number[] = [];
     let n = 0;
     let nModified = 0;
-    const errors = runBatch(call, {
+    const errors = runStatementsAsBatch(call, {
       count: requests.length,
       isOrdered: args.flag("ordered") !== false,
       run: (index) => {
@@ -158,7 +160,7 @@ const update: CommandDefinition = {
     });
     return andThen(errors, (found): CommandReply => {
       const ids = upserted.length === 0 ? undefined : upserted;
-      return writeAnswer(
+      return buildWriteReply(
         { n, upserted: ids, nModified, retriedStmtIds: omitIfEmpty(repeated) },
         found,
       );
@@ -187,7 +189,7 @@ function deleteRequest(args: CommandCall["args"], bytes: Buffer): Omit<DeleteReq
 
 const remove: CommandDefinition = {
   takes: ["deletes", "let", ...writeArguments],
-  operations: collectionOperation(documentOperations.deleteMany),
+  operations: declareCollectionOperation(documentOperations.deleteMany),
   inTransaction: true,
   isRetryable: true,
   run(call) {
@@ -200,7 +202,7 @@ const remove: CommandDefinition = {
     const { documents } = client.server;
     const repeated: number[] = [];
     let n = 0;
-    const errors = runBatch(call, {
+    const errors = runStatementsAsBatch(call, {
       count: requests.length,
       isOrdered: args.flag("ordered") !== false,
       run: (index) => {
@@ -213,7 +215,7 @@ const remove: CommandDefinition = {
       },
     });
     return andThen(errors, (found): CommandReply => {
-      return writeAnswer({ n, retriedStmtIds: omitIfEmpty(repeated) }, found);
+      return buildWriteReply({ n, retriedStmtIds: omitIfEmpty(repeated) }, found);
     });
   },
 };

@@ -20,20 +20,20 @@ export interface CursorBatch {
 }
 
 /** How long to wait for documents. */
-export interface CursorWait {
+export interface CursorWaitOptions {
   readonly ms: number;
   /** Resolves when the client or the server cancels the wait. */
   readonly cancelled: Promise<void>;
 }
 
-export interface BatchSource {
+export interface CursorBatchSource {
   /** Returns up to `count` documents. It waits for new documents only if `wait` is given. */
-  next(count: number, wait?: CursorWait): MaybePromise<CursorBatch>;
+  next(count: number, wait?: CursorWaitOptions): MaybePromise<CursorBatch>;
   close(): void;
 }
 
 /** A batch source that reads the result of a query. */
-export class QueryBatchSource implements BatchSource {
+export class QueryBatchSource implements CursorBatchSource {
   readonly #cursor: DocumentCursor;
   /** The number of documents left until the query's limit is reached. */
   #left: number;
@@ -66,7 +66,7 @@ export class QueryBatchSource implements BatchSource {
 }
 
 /** A batch source for documents that are already in memory. */
-export class ArrayBatchSource implements BatchSource {
+export class ArrayBatchSource implements CursorBatchSource {
   readonly #documents: readonly Buffer[];
   #at = 0;
 

@@ -7,10 +7,10 @@ import type { BsonArray, BsonDocument, BsonValue } from "../../../bson/types.ts"
 import { readDocument } from "../../../bson/read.ts";
 import type { ChangeFeed, DocumentChange } from "../../../engine/documents/documents-api.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
-import { stageRules } from "../../../mql/pipeline/stage-table.ts";
+import { stageDefinitions } from "../../../mql/pipeline/stage-table.ts";
 import type { Clock } from "../../../ports/clock.ts";
-import { timestampOf } from "../cluster-time.ts";
-import type { CursorBatch, BatchSource, CursorWait } from "./batch-source.ts";
+import { timestampFromMs } from "../cluster-time.ts";
+import type { CursorBatch, CursorBatchSource, CursorWaitOptions } from "./batch-source.ts";
 import { expandedEventFields } from "./expanded-event.ts";
 
 /** The maximum number of changes read from the feed at a time. */
@@ -36,23 +36,23 @@ export interface ChangeStreamOptions {
   readonly clock: Clock;
   readonly shown: ChangeEventOptions;
   /** Runs the remaining pipeline stages, whose output may exceed one batch. */
-  readonly transform: (events: readonly BsonDocument[]) => Promise<BatchSource>;
+  readonly transform: (events: readonly BsonDocument[]) => Promise<CursorBatchSource>;
 }
 
-export class ChangeStream implements BatchSource {
+export class ChangeStream implements CursorBatchSource {
   readonly #options: ChangeStreamOptions;
   #isInvalid = false;
   /** The events that did not fit into the last batch. */
   #waiting: readonly Buffer[] = [];
   /** The unread pipeline output that follows `#waiting`, if any. */
-  #transformed: BatchSource | undefined;
+  #transformed: CursorBatchSource | undefined;
   #isClosed = false;
 
   constructor(options: ChangeStreamOptions) {
     this.#options = options;
   }
 
-  async next(count: number, wait?: CursorWait): Promise<CursorBatch> {
+  async next(count: number, wait?: CursorWaitOptions): Promise<CursorBatch> {
     const { clock, feed } = this.#options;
     const until = clock.monotonic() + (wait?.ms ?? 0);
     let isOver = false;
@@ -63,7 +63,7 @@ export class ChangeStream implements BatchSource {
     let documents = this.#waiting;
     while (documents.length === 0) {
       if (this.#transformed !== undefined) {
-        documents = await this.#take(this.#transformed);
+        documents = await this.#readReplyBatch(this.#transformed);
         continue;
       }
       if (this.#isInvalid) break;
@@ -91,7 +91,7 @@ export class ChangeStream implements BatchSource {
   }
 
   /** Reads as many events as fit into one reply. */
-  async #take(source: BatchSource): Promise<readonly Buffer[]> {
+  async #readReplyBatch(source: CursorBatchSource): Promise<readonly Buffer[]> {
     const { documents, isLast } = await source.next(Number.POSITIVE_INFINITY);
     if (isLast) {
       source.close();
@@ -123,14 +123,15 @@ export function resumeTokenDocument(token: string): BsonDocument {
 
 function eventOf(change: DocumentChange, shown: ChangeEventOptions): BsonDocument {
   const { kind, namespace, bucket, id, description, to } = change;
-  const place = kind === "dropDatabase" ? { db: namespace } : { db: namespace, coll: bucket };
+  const eventNamespace =
+    kind === "dropDatabase" ? { db: namespace } : { db: namespace, coll: bucket };
   return bsonDocumentFromFields({
     _id: resumeTokenDocument(change.token),
     operationType: kind,
-    clusterTime: timestampOf(change.time),
+    clusterTime: timestampFromMs(change.time),
     wallTime: new BsonDate(change.time),
     fullDocument: id === undefined ? undefined : after(change, shown),
-    ns: kind === "invalidate" ? undefined : bsonDocumentFromFields(place),
+    ns: kind === "invalidate" ? undefined : bsonDocumentFromFields(eventNamespace),
     to: to && bsonDocumentFromFields({ db: to.namespace, coll: to.bucket }),
     documentKey: id === undefined ? undefined : bsonDocumentFromFields({ _id: id }),
     updateDescription:
@@ -195,7 +196,7 @@ export function checkChangeStreamStages(stages: BsonArray): void {
   for (const stage of stages) {
     const [name = ""] = isDocument(stage) ? stage.keys() : [];
     if (allowed.has(name)) continue;
-    if (!stageRules.has(name)) {
+    if (!stageDefinitions.has(name)) {
       throw mqlError(40324, `Unrecognized pipeline stage name: '${name}'`);
     }
     throw mqlError("IllegalOperation", `${name} is not permitted in a $changeStream pipeline`);

@@ -5,9 +5,9 @@ import { UserPermissions, unrestrictedUserState } from "../../../engine/auth/acc
 import { mongoCodeOf } from "../../../mql/mql-error.ts";
 import { SeededRandom } from "../../../ports/seeded-random.ts";
 import { SimulatedClock } from "../../../ports/simulated-clock.ts";
-import type { BatchSource } from "./batch-source.ts";
+import type { CursorBatchSource } from "./batch-source.ts";
 import { QueryBatchSource, ArrayBatchSource } from "./batch-source.ts";
-import { CURSOR_IDLE_MS, MongoCursorRegistry } from "./cursors.ts";
+import { CURSOR_IDLE_TIMEOUT_MS, MongoCursorRegistry } from "./cursors.ts";
 
 const accountOf = (name: string): Account => {
   return { name, access: new UserPermissions(unrestrictedUserState), refused: () => {} };
@@ -15,7 +15,7 @@ const accountOf = (name: string): Account => {
 const ann = accountOf("ann");
 const bob = accountOf("bob");
 
-function source(onClose: () => void): BatchSource {
+function source(onClose: () => void): CursorBatchSource {
   return { next: () => ({ documents: [], isLast: false }), close: onClose };
 }
 
@@ -61,11 +61,11 @@ test("MongoCursorRegistry closes idle cursors", async () => {
   };
   open("old");
   const busy = open("busy");
-  await clock.advance(CURSOR_IDLE_MS / 2);
+  await clock.advance(CURSOR_IDLE_TIMEOUT_MS / 2);
   cursors.release(cursors.use(busy.id, ann));
-  await clock.advance(CURSOR_IDLE_MS / 2);
+  await clock.advance(CURSOR_IDLE_TIMEOUT_MS / 2);
   assert.deepEqual(closed, ["old"]);
-  await clock.advance(CURSOR_IDLE_MS);
+  await clock.advance(CURSOR_IDLE_TIMEOUT_MS);
   assert.deepEqual([closed, cursors.size], [["old", "busy"], 0]);
 });
 

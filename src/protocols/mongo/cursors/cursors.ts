@@ -7,15 +7,15 @@ import type { Clock } from "../../../ports/clock.ts";
 import type { Random } from "../../../ports/random.ts";
 import type { Account } from "../../../engine/auth/users.ts";
 import { CursorRegistry } from "../../cursors/cursor-registry.ts";
-import type { BatchSource } from "./batch-source.ts";
+import type { CursorBatchSource } from "./batch-source.ts";
 import type { CollectionIdentity } from "./collection-identity.ts";
 
 const CURSORS_MAX = 10_000;
-export const CURSOR_IDLE_MS = 600_000;
+export const CURSOR_IDLE_TIMEOUT_MS = 600_000;
 
 export interface CursorOptions {
   readonly ns: string;
-  readonly source: BatchSource;
+  readonly source: CursorBatchSource;
   readonly account: Account;
   /** The id of the client's logical session, if it has one. */
   readonly lsid: string | undefined;
@@ -35,7 +35,7 @@ export interface OpenCursor extends CursorOptions {
 
 export class MongoCursorRegistry {
   readonly #random: Random;
-  /** The low byte of every cursor id, which identifies this process. See processOfCursor(). */
+  /** The low byte of every cursor id, which identifies this process. See cursorOwnerProcess(). */
   readonly #lowByte: number;
   readonly #cursors: CursorRegistry<bigint, OpenCursor>;
 
@@ -44,7 +44,7 @@ export class MongoCursorRegistry {
     this.#random = random;
     this.#cursors = new CursorRegistry(clock, {
       countMax: CURSORS_MAX,
-      idleMs: CURSOR_IDLE_MS,
+      idleMs: CURSOR_IDLE_TIMEOUT_MS,
       close: ({ source }) => source.close(),
       isInUse: ({ isInUse }) => isInUse,
     });
@@ -112,6 +112,6 @@ export class MongoCursorRegistry {
   }
 }
 
-export function processOfCursor(id: bigint): number {
+export function cursorOwnerProcess(id: bigint): number {
   return Number(id & 0xffn) >> 1;
 }

@@ -27,8 +27,8 @@ export function expandedEventFields(change: DocumentChange): BsonFieldValues {
   if (index !== undefined) described = { indexes: [describeIndex(index)] };
   else if (is !== undefined) described = creation(is.options);
   else if (to !== undefined) {
-    const place = bsonDocumentFromFields({ db: to.namespace, coll: to.bucket });
-    described = { to: place, dropTarget: uuidOf(droppedUuid) };
+    const targetNamespace = bsonDocumentFromFields({ db: to.namespace, coll: to.bucket });
+    described = { to: targetNamespace, dropTarget: uuidOf(droppedUuid) };
   }
   return { collectionUUID, operationDescription: described && bsonDocumentFromFields(described) };
 }

@@ -6,17 +6,17 @@ import type { CommandCall } from "../command.ts";
 import { cursorReply } from "../request/reply.ts";
 import type { CommandReply } from "../request/reply.ts";
 import { sessionIdOf } from "../sessions/session-id.ts";
-import type { BatchSource } from "./batch-source.ts";
+import type { CursorBatchSource } from "./batch-source.ts";
 import { resolveCollection } from "./collection-identity.ts";
 import type { CollectionIdentity } from "./collection-identity.ts";
 
 /** The default number of documents in the first batch. */
-export const FIRST_BATCH_SIZE = 101;
+export const FIRST_BATCH_DOCUMENTS_DEFAULT = 101;
 
-export interface CursorRequest {
+export interface CursorReplyOptions {
   readonly ns: string;
-  readonly source: BatchSource;
-  /** The size of the first batch; `FIRST_BATCH_SIZE` if undefined. */
+  readonly source: CursorBatchSource;
+  /** The size of the first batch; `FIRST_BATCH_DOCUMENTS_DEFAULT` if undefined. */
   readonly batchSize: number | undefined;
   /** Whether to close the cursor after the first batch. */
   readonly isSingleBatch?: boolean | undefined;
@@ -32,17 +32,23 @@ export interface CursorRequest {
 
 export function replyWithCursor(
   call: CommandCall,
-  request: CursorRequest,
+  request: CursorReplyOptions,
 ): MaybePromise<CommandReply> {
-  const { ns, source, batchSize = FIRST_BATCH_SIZE, isSingleBatch = false, others } = request;
+  const {
+    ns,
+    source,
+    batchSize = FIRST_BATCH_DOCUMENTS_DEFAULT,
+    isSingleBatch = false,
+    others,
+  } = request;
   let isKept = false;
   let collection: CollectionIdentity | undefined;
-  const finish = (batch: Awaited<ReturnType<BatchSource["next"]>>): CommandReply => {
+  const finish = (batch: Awaited<ReturnType<CursorBatchSource["next"]>>): CommandReply => {
     const { documents, resumeToken } = batch;
     let id = 0n;
     if (!isSingleBatch && !batch.isLast) {
       isKept = true;
-      id = keep(call, request, collection);
+      id = registerCursor(call, request, collection);
     } else {
       source.close();
     }
@@ -69,9 +75,9 @@ export function replyWithCursor(
   }
 }
 
-function keep(
+function registerCursor(
   { client, args, transaction, snapshotTime }: CommandCall,
-  request: CursorRequest,
+  request: CursorReplyOptions,
   collection: CollectionIdentity | undefined,
 ): bigint {
   const { cursors } = client.server;

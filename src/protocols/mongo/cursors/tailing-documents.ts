@@ -3,10 +3,10 @@
  * are inserted.
  */
 import type { ChangeFeed, DocumentChange } from "../../../engine/documents/documents-api.ts";
-import type { CursorBatch, BatchSource, CursorWait } from "./batch-source.ts";
+import type { CursorBatch, CursorBatchSource, CursorWaitOptions } from "./batch-source.ts";
 
-export interface TailingOptions {
-  readonly found: BatchSource;
+export interface TailableBatchSourceOptions {
+  readonly found: CursorBatchSource;
   /** The collection's changes after the snapshot that the initial query (`found`) reads. */
   readonly feed: ChangeFeed;
   /** Returns the projected document, or undefined if it does not match the filter. */
@@ -16,15 +16,15 @@ export interface TailingOptions {
 /** The maximum number of changes read from the feed at a time. */
 const CHANGES_MAX = 1000;
 
-export class TailableBatchSource implements BatchSource {
-  readonly #options: TailingOptions;
+export class TailableBatchSource implements CursorBatchSource {
+  readonly #options: TailableBatchSourceOptions;
   #hasMore = true;
 
-  constructor(options: TailingOptions) {
+  constructor(options: TailableBatchSourceOptions) {
     this.#options = options;
   }
 
-  async next(count: number, wait?: CursorWait): Promise<CursorBatch> {
+  async next(count: number, wait?: CursorWaitOptions): Promise<CursorBatch> {
     const { found, feed } = this.#options;
     if (this.#hasMore) {
       const { documents, isLast } = await found.next(count);
@@ -34,8 +34,10 @@ export class TailableBatchSource implements BatchSource {
     const changes = feed.next(Math.min(count, CHANGES_MAX), wait?.ms ?? 0);
     const nothing: readonly DocumentChange[] = [];
     const cancelled = wait?.cancelled.then(() => nothing);
-    const news = await (cancelled === undefined ? changes : Promise.race([changes, cancelled]));
-    const documents = news.flatMap(({ kind, document }) => {
+    const newChanges = await (cancelled === undefined
+      ? changes
+      : Promise.race([changes, cancelled]));
+    const documents = newChanges.flatMap(({ kind, document }) => {
       const isNew = kind === "insert" && document !== undefined;
       return (isNew ? this.#options.choose(document) : undefined) ?? [];
     });

@@ -5,10 +5,11 @@ import type { BsonArray } from "../../../bson/types.ts";
 import { unrestrictedUserState, initialUserState } from "../../../engine/auth/access.ts";
 import type { StoredUserState } from "../../../engine/auth/access.ts";
 import { mongoCodeOf } from "../../../mql/mql-error.ts";
-import { describeRole, parseRoles, rolesOf, withOnlyRoles } from "./roles.ts";
+import { describeRole, parseRoles, rolesOfUser, replaceAclRulesWithRoles } from "./roles.ts";
 
-const userWith = (roles: BsonArray) => withOnlyRoles(initialUserState, parseRoles(roles, "shop"));
-const listed = (state: StoredUserState) => rolesOf(state).map(describeRole);
+const userWith = (roles: BsonArray) =>
+  replaceAclRulesWithRoles(initialUserState, parseRoles(roles, "shop"));
+const listed = (state: StoredUserState) => rolesOfUser(state).map(describeRole);
 
 const role = (name: string, db: string) => bson({ role: name, db });
 
@@ -26,7 +27,7 @@ const kept: readonly BsonArray[] = [
 
 for (const roles of kept) {
   const names = roles.map((each) => (each as ReadonlyMap<string, string>).get("role"));
-  test(`rolesOf() gives ${JSON.stringify(names)} back`, () => {
+  test(`rolesOfUser() gives ${JSON.stringify(names)} back`, () => {
     assert.deepEqual(listed(userWith(roles)), roles);
   });
 }
@@ -47,13 +48,13 @@ test("parseRoles() refuses roles that do not exist", () => {
 
 const selectors = [{ commands: ["+@all"], keys: unrestrictedUserState.keys, channels: [] }];
 
-test("rolesOf() has no role for rules that allow more or less than it", () => {
+test("rolesOfUser() has no role for rules that allow more or less than it", () => {
   const reader = userWith(["read"]);
   const keys = [{ pattern: "a*", read: true, write: true }];
   for (const other of [{ selectors }, { keys }, { namespaces: ["shop*"] }]) {
-    assert.deepEqual(rolesOf({ ...reader, ...other }), [], JSON.stringify(other));
+    assert.deepEqual(rolesOfUser({ ...reader, ...other }), [], JSON.stringify(other));
   }
-  assert.deepEqual(rolesOf({ ...unrestrictedUserState, keys }), []);
+  assert.deepEqual(rolesOfUser({ ...unrestrictedUserState, keys }), []);
   assert.deepEqual(listed({ ...unrestrictedUserState, selectors }), [role("root", "admin")]);
 });
 

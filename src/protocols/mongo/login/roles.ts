@@ -61,7 +61,10 @@ export function parseRoles(values: BsonArray, database: string): readonly Role[]
 }
 
 /** Returns the user's state with all of its rules replaced by `roles`. */
-export function withOnlyRoles(state: StoredUserState, roles: readonly Role[]): StoredUserState {
+export function replaceAclRulesWithRoles(
+  state: StoredUserState,
+  roles: readonly Role[],
+): StoredUserState {
   const ruled = withRoles({ ...withoutSelectors(state), ...aclRulesFor(roles) }, []);
   return withNamed(ruled, roles);
 }
@@ -70,11 +73,16 @@ export function withOnlyRoles(state: StoredUserState, roles: readonly Role[]): S
  * Returns the user's state with new roles. ACL rules that represent no role are kept, unless root
  * replaces them.
  */
-export function withChangedRoles(state: StoredUserState, roles: readonly Role[]): StoredUserState {
+export function replaceRolesKeepingAclRules(
+  state: StoredUserState,
+  roles: readonly Role[],
+): StoredUserState {
   const isRoot = roles.some(({ name }) => name === "root");
   const wasRoot = rolesFromAclRules(state).some(({ name }) => name === "root");
   if (isRoot && wasRoot) return withNamed(state, roles);
-  return isRoot || hasOnlyRoles(state) ? withOnlyRoles(state, roles) : withNamed(state, roles);
+  return isRoot || rolesCoverAllAclRules(state)
+    ? replaceAclRulesWithRoles(state, roles)
+    : withNamed(state, roles);
 }
 
 /** Stores by name the roles that the user's ACL rules do not already represent. */
@@ -107,12 +115,12 @@ function pattern(name: string): string {
 }
 
 /** Returns a user's roles. ACL rules count as a role only if they match it exactly. */
-export function rolesOf(state: StoredUserState): readonly Role[] {
+export function rolesOfUser(state: StoredUserState): readonly Role[] {
   return [...rolesFromAclRules(state), ...(state.roles ?? [])];
 }
 
-/** Returns whether rolesOf() describes everything that the user's ACL rules allow. */
-export function hasOnlyRoles(state: StoredUserState): boolean {
+/** Returns whether rolesOfUser() describes everything that the user's ACL rules allow. */
+export function rolesCoverAllAclRules(state: StoredUserState): boolean {
   const hasNoRules = state.commands.join(" ") === "-@all" && (state.selectors ?? []).length === 0;
   return hasNoRules || rolesFromAclRules(state).length > 0;
 }

@@ -6,9 +6,9 @@
 import type { StoredUserState } from "../../../engine/auth/access.ts";
 import { allowUserManagementRule } from "../../../engine/auth/roles.ts";
 import type { Role } from "../../../engine/auth/roles.ts";
-import { checkAccess, serverOperation, withAccessDetails } from "../access.ts";
-import type { CommandCall, OperationsOfCall } from "../command.ts";
-import { hasOnlyRoles, rolesOf } from "./roles.ts";
+import { checkAccess, declareAdminOperation, extendFirstAccessRequest } from "../access.ts";
+import type { CommandCall, CommandOperationsResolver } from "../command.ts";
+import { rolesCoverAllAclRules, rolesOfUser } from "./roles.ts";
 
 function administers({ client }: CommandCall, database: string): boolean {
   const { roles = [] } = client.account.access.state;
@@ -17,28 +17,29 @@ function administers({ client }: CommandCall, database: string): boolean {
 
 /**
  * Declares a command that requires the Redis command `command` or the role userAdmin.
- * requireUserAdminOf() and checkMayManageUser() then restrict a userAdmin further.
+ * requireUserAdminOnDatabases() and checkMayManageUser() then restrict a userAdmin further.
  */
-export function userAdminOperation(command: string): OperationsOfCall {
+export function userAdminAccessRequirement(command: string): CommandOperationsResolver {
   return (call) =>
-    serverOperation(command)(call).map((each) =>
-      withAccessDetails(each, { rules: [allowUserManagementRule] }),
+    declareAdminOperation(command)(call).map((each) =>
+      extendFirstAccessRequest(each, { rules: [allowUserManagementRule] }),
     );
 }
 
 /** Throws Unauthorized unless the caller administers the users of all of these databases. */
-export function requireUserAdminOf(
+export function requireUserAdminOnDatabases(
   call: CommandCall,
-  places: readonly Pick<Role, "database">[],
+  scopes: readonly Pick<Role, "database">[],
 ): void {
-  if (places.every(({ database }) => administers(call, database))) return;
-  checkAccess(call, call.args.name, serverOperation("acl|setuser")(call));
+  if (scopes.every(({ database }) => administers(call, database))) return;
+  checkAccess(call, call.args.name, declareAdminOperation("acl|setuser")(call));
 }
 
 /** Returns whether all permissions of a user are roles in databases that the caller administers. */
-export function isManagedByCaller(call: CommandCall, state: StoredUserState): boolean {
-  const roles = rolesOf(state);
-  const isPlain = hasOnlyRoles(state) && state.series === undefined && state.channels.length === 0;
+export function callerAdministersUser(call: CommandCall, state: StoredUserState): boolean {
+  const roles = rolesOfUser(state);
+  const isPlain =
+    rolesCoverAllAclRules(state) && state.series === undefined && state.channels.length === 0;
   return isPlain && roles.length > 0 && roles.every(({ database }) => administers(call, database));
 }
 
@@ -48,6 +49,6 @@ export function checkMayManageUser(
   state: StoredUserState,
   command: string,
 ): void {
-  if (!isManagedByCaller(call, state))
-    checkAccess(call, call.args.name, serverOperation(command)(call));
+  if (!callerAdministersUser(call, state))
+    checkAccess(call, call.args.name, declareAdminOperation(command)(call));
 }

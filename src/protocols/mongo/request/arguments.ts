@@ -144,7 +144,7 @@ export class CommandArguments extends FieldReader {
 }
 
 /** Returns the collection that a command names, if any, without validating the name. */
-export function collectionOf(args: CommandArguments): string | undefined {
+export function targetCollectionName(args: CommandArguments): string | undefined {
   const named = args.value(args.name === "getMore" ? "collection" : args.name);
   return typeof named === "string" ? named : undefined;
 }

@@ -10,7 +10,7 @@ import { runStatements } from "./statements.ts";
 import type { StatementBatch } from "./statements.ts";
 
 /** Runs the writes of a command, which has `count` statements. */
-export function batchWrites<T>(
+export function runWritesAsBatch<T>(
   call: CommandCall,
   count: number,
   run: () => MaybePromise<T>,
@@ -21,7 +21,7 @@ export function batchWrites<T>(
 }
 
 /** Works like runStatements(), but waits for the disk only once. */
-export function runBatch(
+export function runStatementsAsBatch(
   call: CommandCall,
   statements: StatementBatch,
 ): MaybePromise<BsonDocument[]> {
@@ -30,7 +30,9 @@ export function runBatch(
     current = index;
     return statements.run(index);
   };
-  const errors = batchWrites(call, statements.count, () => runStatements({ ...statements, run }));
+  const errors = runWritesAsBatch(call, statements.count, () =>
+    runStatements({ ...statements, run }),
+  );
   if (!(errors instanceof Promise) || !wantsAcknowledgement(call)) return errors;
   return awaitMultiCommitWrite(call.context, errors, () => current > 0);
 }

@@ -5,9 +5,9 @@
  */
 import { bsonDocumentFromFields, isDocument } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
-import { invalidChoiceError, mongoCodes, mqlError } from "../../../mql/mql-error.ts";
+import { invalidEnumValueError, mongoErrorCodes, mqlError } from "../../../mql/mql-error.ts";
 import type { CommandArguments } from "./arguments.ts";
-import { FieldReader, numberOf } from "./fields.ts";
+import { FieldReader, bsonToNumber } from "./fields.ts";
 
 const levels: ReadonlySet<BsonValue> = new Set([
   "local",
@@ -21,18 +21,18 @@ const writeFields = ["w", "j", "wtimeout", "fsync", "provenance", "getLastError"
 const NODES_MAX = 50;
 
 /** Throws if the read concern or the write concern is malformed. */
-export function checkConcerns(args: CommandArguments): void {
+export function checkReadAndWriteConcerns(args: CommandArguments): void {
   if (args.has("readConcern")) {
     const level = args.document("readConcern")?.get("level");
     if (level !== undefined && !levels.has(level)) {
-      throw invalidChoiceError("readConcern.level", String(level));
+      throw invalidEnumValueError("readConcern.level", String(level));
     }
   }
   if (!args.has("writeConcern")) return;
   const concern = args.document("writeConcern") ?? new Map<string, BsonValue>();
   const fields = FieldReader.of("WriteConcernOptions", concern);
   for (const name of concern.keys()) fields.checkName(name, writeFields);
-  const nodes = numberOf(concern.get("w")) ?? 0;
+  const nodes = bsonToNumber(concern.get("w")) ?? 0;
   if (nodes >= 0 && nodes <= NODES_MAX) return;
   const text = `w has to be a non-negative number and not greater than ${NODES_MAX}`;
   throw mqlError("FailedToParse", `${text}; found: ${nodes}`);
@@ -52,9 +52,9 @@ export function writeConcernError(args: CommandArguments, nodes: number): BsonDo
       errInfo,
     });
   }
-  if ((numberOf(w) ?? 0) <= nodes) return undefined;
+  if ((bsonToNumber(w) ?? 0) <= nodes) return undefined;
   return bsonDocumentFromFields({
-    code: mongoCodes.UnsatisfiableWriteConcern,
+    code: mongoErrorCodes.UnsatisfiableWriteConcern,
     codeName: "UnsatisfiableWriteConcern",
     errmsg: "Not enough data-bearing nodes",
     errInfo,

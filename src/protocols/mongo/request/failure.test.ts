@@ -6,12 +6,12 @@ import type { BsonValue } from "../../../bson/types.ts";
 import { bson } from "../../../../test/support/mongo-fixture.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
 import { errorReply, limitErrInfoSize, toWriteErrorEntry } from "./failure.ts";
-import type { ErrorContext } from "./failure.ts";
+import type { ErrorLabelContext } from "./failure.ts";
 
 const conflict = new CronosError("CONFLICT", "changed");
 const ending = new CronosError("UNAVAILABLE", "ending");
 
-const cases: readonly (readonly [Error, ErrorContext, readonly string[] | undefined])[] = [
+const cases: readonly (readonly [Error, ErrorLabelContext, readonly string[] | undefined])[] = [
   [conflict, {}, undefined],
   [conflict, { isInTransaction: true }, ["TransientTransactionError"]],
   [ending, { isRetryable: true }, ["RetryableWriteError"]],

@@ -9,31 +9,31 @@ import { bsonDocumentFromFields, isArray, isDocument } from "../../../bson/types
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { encodeDocument } from "../../../bson/write.ts";
 import { isQuotaRefusal } from "../../../engine/limits/subject.ts";
-import { codeNameOf, mongoCodeOf, mongoCodes, mqlError } from "../../../mql/mql-error.ts";
-import { okFalse } from "./reply.ts";
+import { codeNameOf, mongoCodeOf, mongoErrorCodes, mqlError } from "../../../mql/mql-error.ts";
+import { replyOkFailure } from "./reply.ts";
 
 /** The MongoDB code to use for an error that does not carry one. */
 const codesOf: Readonly<Record<ErrorCode, number>> = {
-  INVALID_ARGUMENT: mongoCodes.BadValue,
-  NOT_FOUND: mongoCodes.NamespaceNotFound,
-  ALREADY_EXISTS: mongoCodes.NamespaceExists,
-  TOO_LARGE: mongoCodes.BSONObjectTooLarge,
-  OUT_OF_RANGE: mongoCodes.BadValue,
-  UNAUTHENTICATED: mongoCodes.AuthenticationFailed,
-  PERMISSION_DENIED: mongoCodes.Unauthorized,
-  CONFLICT: mongoCodes.WriteConflict,
-  DISK_FULL: mongoCodes.OutOfDiskSpace,
-  READ_ONLY: mongoCodes.NotWritablePrimary,
-  FENCED: mongoCodes.NotWritablePrimary,
-  UNAVAILABLE: mongoCodes.ShutdownInProgress,
-  OVERLOADED: mongoCodes.IngressRequestRateLimitExceeded,
-  LIMIT_EXCEEDED: mongoCodes.IngressRequestRateLimitExceeded,
-  TIMEOUT: mongoCodes.MaxTimeMSExpired,
-  CORRUPTION: mongoCodes.UnknownError,
-  LOCKED: mongoCodes.LockBusy,
-  CLOSED: mongoCodes.InterruptedAtShutdown,
-  IO: mongoCodes.InternalError,
-  INTERNAL: mongoCodes.InternalError,
+  INVALID_ARGUMENT: mongoErrorCodes.BadValue,
+  NOT_FOUND: mongoErrorCodes.NamespaceNotFound,
+  ALREADY_EXISTS: mongoErrorCodes.NamespaceExists,
+  TOO_LARGE: mongoErrorCodes.BSONObjectTooLarge,
+  OUT_OF_RANGE: mongoErrorCodes.BadValue,
+  UNAUTHENTICATED: mongoErrorCodes.AuthenticationFailed,
+  PERMISSION_DENIED: mongoErrorCodes.Unauthorized,
+  CONFLICT: mongoErrorCodes.WriteConflict,
+  DISK_FULL: mongoErrorCodes.OutOfDiskSpace,
+  READ_ONLY: mongoErrorCodes.NotWritablePrimary,
+  FENCED: mongoErrorCodes.NotWritablePrimary,
+  UNAVAILABLE: mongoErrorCodes.ShutdownInProgress,
+  OVERLOADED: mongoErrorCodes.IngressRequestRateLimitExceeded,
+  LIMIT_EXCEEDED: mongoErrorCodes.IngressRequestRateLimitExceeded,
+  TIMEOUT: mongoErrorCodes.MaxTimeMSExpired,
+  CORRUPTION: mongoErrorCodes.UnknownError,
+  LOCKED: mongoErrorCodes.LockBusy,
+  CLOSED: mongoErrorCodes.InterruptedAtShutdown,
+  IO: mongoErrorCodes.InternalError,
+  INTERNAL: mongoErrorCodes.InternalError,
 };
 
 /**
@@ -41,46 +41,46 @@ const codesOf: Readonly<Record<ErrorCode, number>> = {
  * retry may reach another server. Some of them occur only through fail points.
  */
 const retryableCodes: ReadonlySet<number> = new Set([
-  mongoCodes.HostUnreachable,
-  mongoCodes.HostNotFound,
-  mongoCodes.NetworkTimeout,
-  mongoCodes.SocketException,
-  mongoCodes.ShutdownInProgress,
-  mongoCodes.PrimarySteppedDown,
-  mongoCodes.ExceededTimeLimit,
-  mongoCodes.NotWritablePrimary,
-  mongoCodes.InterruptedAtShutdown,
-  mongoCodes.InterruptedDueToReplStateChange,
-  mongoCodes.NotPrimaryNoSecondaryOk,
-  mongoCodes.NotPrimaryOrSecondary,
+  mongoErrorCodes.HostUnreachable,
+  mongoErrorCodes.HostNotFound,
+  mongoErrorCodes.NetworkTimeout,
+  mongoErrorCodes.SocketException,
+  mongoErrorCodes.ShutdownInProgress,
+  mongoErrorCodes.PrimarySteppedDown,
+  mongoErrorCodes.ExceededTimeLimit,
+  mongoErrorCodes.NotWritablePrimary,
+  mongoErrorCodes.InterruptedAtShutdown,
+  mongoErrorCodes.InterruptedDueToReplStateChange,
+  mongoErrorCodes.NotPrimaryNoSecondaryOk,
+  mongoErrorCodes.NotPrimaryOrSecondary,
 ]);
 
 /** The codes after which a whole transaction can be retried. */
 const transient: ReadonlySet<number> = new Set([
   ...retryableCodes,
-  mongoCodes.WriteConflict,
-  mongoCodes.NoSuchTransaction,
-  mongoCodes.LockTimeout,
-  mongoCodes.SnapshotTooOld,
-  mongoCodes.SnapshotUnavailable,
-  mongoCodes.PreparedTransactionInProgress,
+  mongoErrorCodes.WriteConflict,
+  mongoErrorCodes.NoSuchTransaction,
+  mongoErrorCodes.LockTimeout,
+  mongoErrorCodes.SnapshotTooOld,
+  mongoErrorCodes.SnapshotUnavailable,
+  mongoErrorCodes.PreparedTransactionInProgress,
 ]);
 
 /** The codes after which a change stream can resume. */
 const resumable: ReadonlySet<number> = new Set([
   ...retryableCodes,
-  mongoCodes.StaleShardVersion,
-  mongoCodes.FailedToSatisfyReadPreference,
-  mongoCodes.StaleEpoch,
-  mongoCodes.RetryChangeStream,
-  mongoCodes.StaleConfig,
+  mongoErrorCodes.StaleShardVersion,
+  mongoErrorCodes.FailedToSatisfyReadPreference,
+  mongoErrorCodes.StaleEpoch,
+  mongoErrorCodes.RetryChangeStream,
+  mongoErrorCodes.StaleConfig,
 ]);
 
 /** The error details that are copied into replies, because clients read them. */
 const shownDetails = ["keyPattern", "keyValue", "errInfo", "violations"] as const;
 
 /** The properties of a failed command that determine its error labels. */
-export interface ErrorContext {
+export interface ErrorLabelContext {
   readonly isInTransaction?: boolean | undefined;
   /** Whether the command is commitTransaction or abortTransaction, which can be retried. */
   readonly isEnd?: boolean | undefined;
@@ -90,15 +90,15 @@ export interface ErrorContext {
   readonly isRetryable?: boolean | undefined;
 }
 
-export function toMongoCode(error: unknown): number {
+export function toMongoErrorCode(error: unknown): number {
   const known = toCronosError(error);
-  if (isQuotaRefusal(known)) return mongoCodes.QuotaExceeded;
+  if (isQuotaRefusal(known)) return mongoErrorCodes.QuotaExceeded;
   return mongoCodeOf(error) ?? codesOf[known.code];
 }
 
 /** Adds the label that makes drivers resume a change stream, if the error's code is resumable. */
 export function toChangeStreamError(error: unknown): CronosError {
-  const code = toMongoCode(error);
+  const code = toMongoErrorCode(error);
   const known = toCronosError(error);
   if (!resumable.has(code)) return known;
   const details = { ...known.details, errorLabels: ["ResumableChangeStreamError"] };
@@ -109,8 +109,9 @@ export function toChangeStreamError(error: unknown): CronosError {
  * Converts a conflict in a snapshot read to SnapshotTooOld. Such a conflict means that the snapshot
  * was lost, for example when a bucket moved.
  */
-export function toSnapshotError(error: unknown): unknown {
-  if (!isCronosError(error) || toMongoCode(error) !== mongoCodes.WriteConflict) return error;
+export function conflictToSnapshotTooOld(error: unknown): unknown {
+  if (!isCronosError(error) || toMongoErrorCode(error) !== mongoErrorCodes.WriteConflict)
+    return error;
   const why = String(error.details["why"] ?? error.message);
   return mqlError("SnapshotTooOld", `Snapshot is no longer available, start a new session: ${why}`);
 }
@@ -121,13 +122,15 @@ export function isInternalError(error: unknown): boolean {
 }
 
 /** Builds the reply for a failed command. */
-export function errorReply(error: unknown, place: ErrorContext = {}): BsonDocument {
-  const code = toMongoCode(error);
+export function errorReply(error: unknown, labelContext: ErrorLabelContext = {}): BsonDocument {
+  const code = toMongoErrorCode(error);
   const { message, details } = toCronosError(error);
   const given = details["errorLabels"] as BsonValue | undefined;
-  const labels = isArray(given) ? given : (limitLabels(error, place) ?? errorLabelsOf(code, place));
+  const labels = isArray(given)
+    ? given
+    : (limitLabels(error, labelContext) ?? errorLabelsOf(code, labelContext));
   return bsonDocumentFromFields({
-    ok: okFalse,
+    ok: replyOkFailure,
     errmsg: textOf(code, message),
     code,
     codeName: codeNameOf(code),
@@ -140,40 +143,48 @@ export function errorReply(error: unknown, place: ErrorContext = {}): BsonDocume
  * Returns the labels for an overload or limit error after which the command must not simply be
  * resent. Returns undefined if the usual labels apply.
  */
-function limitLabels(error: unknown, place: ErrorContext): readonly string[] | undefined {
-  if (place.isInTransaction !== true) {
-    const isOverload = toMongoCode(error) === mongoCodes.IngressRequestRateLimitExceeded;
-    const wouldRepeat = isPartlyApplied(error) && place.isRetryable !== true;
+function limitLabels(
+  error: unknown,
+  labelContext: ErrorLabelContext,
+): readonly string[] | undefined {
+  if (labelContext.isInTransaction !== true) {
+    const isOverload = toMongoErrorCode(error) === mongoErrorCodes.IngressRequestRateLimitExceeded;
+    const wouldRepeat = isPartlyApplied(error) && labelContext.isRetryable !== true;
     return isOverload && wouldRepeat ? ["SystemOverloadedError"] : undefined;
   }
   // Never ask the driver to rerun the transaction after a rejected commit, because an earlier
   // attempt of that commit may have succeeded.
-  if (place.isEnd === true || !isCronosError(error, "LIMIT_EXCEEDED")) return undefined;
+  if (labelContext.isEnd === true || !isCronosError(error, "LIMIT_EXCEEDED")) return undefined;
   // Exceeding a limit aborts the transaction. Let the driver rerun it, unless the limit is a quota.
   return isQuotaRefusal(error) ? [] : ["SystemOverloadedError", "TransientTransactionError"];
 }
 
 /** Returns the error labels for the code of a command error or a write concern error. */
-export function errorLabelsOf(code: number, place: ErrorContext): readonly string[] {
-  if (code === mongoCodes.ChangeStreamFatalError || code === mongoCodes.ChangeStreamHistoryLost) {
+export function errorLabelsOf(code: number, labelContext: ErrorLabelContext): readonly string[] {
+  if (
+    code === mongoErrorCodes.ChangeStreamFatalError ||
+    code === mongoErrorCodes.ChangeStreamHistoryLost
+  ) {
     return ["NonResumableChangeStreamError"];
   }
-  if (code === mongoCodes.IngressRequestRateLimitExceeded) {
+  if (code === mongoErrorCodes.IngressRequestRateLimitExceeded) {
     return ["SystemOverloadedError", "RetryableError"];
   }
-  if (place.isEnd === true && retryableCodes.has(code)) {
+  if (labelContext.isEnd === true && retryableCodes.has(code)) {
     // Drivers add the label UnknownTransactionCommitResult themselves.
     return ["RetryableWriteError"];
   }
-  if (place.isInTransaction === true) {
+  if (labelContext.isInTransaction === true) {
     return transient.has(code) ? ["TransientTransactionError"] : [];
   }
-  return place.isRetryable === true && retryableCodes.has(code) ? ["RetryableWriteError"] : [];
+  return labelContext.isRetryable === true && retryableCodes.has(code)
+    ? ["RetryableWriteError"]
+    : [];
 }
 
 /** Builds the entry in `writeErrors` for a failed statement. */
 export function toWriteErrorEntry(index: number, error: unknown): BsonDocument {
-  const code = toMongoCode(error);
+  const code = toMongoErrorCode(error);
   const { message } = toCronosError(error);
   return bsonDocumentFromFields({
     index,
@@ -204,7 +215,7 @@ export function limitErrInfoSize(errors: readonly BsonDocument[]): readonly Bson
  * `errInfo`.
  */
 function textOf(code: number, message: string): string {
-  if (code !== mongoCodes.DocumentValidationFailure) return message;
+  if (code !== mongoErrorCodes.DocumentValidationFailure) return message;
   return message.replace(/(failed validation): [^]*/, "$1");
 }
 

@@ -48,7 +48,7 @@ export class FieldReader {
   flag(name: string): boolean | undefined {
     const value = this.value(name);
     if (value === undefined || typeof value === "boolean") return value;
-    const number = numberOf(value);
+    const number = bsonToNumber(value);
     if (number !== undefined) return number !== 0;
     throw this.#mismatch(name, "[bool, long, int, decimal, double]");
   }
@@ -57,7 +57,7 @@ export class FieldReader {
   number(name: string): number | undefined {
     const value = this.value(name);
     if (value === undefined) return undefined;
-    const number = numberOf(value);
+    const number = bsonToNumber(value);
     if (number === undefined || Number.isNaN(number)) {
       throw this.#mismatch(name, "[long, int, decimal, double]");
     }
@@ -106,6 +106,6 @@ export class FieldReader {
 }
 
 /** Converts any BSON number to a JavaScript number. Returns undefined for other values. */
-export function numberOf(value: BsonValue | undefined): number | undefined {
+export function bsonToNumber(value: BsonValue | undefined): number | undefined {
   return isNumeric(value) ? toDouble(value) : undefined;
 }

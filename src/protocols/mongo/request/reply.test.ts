@@ -4,7 +4,7 @@ import { bson } from "../../../../test/support/mongo-fixture.ts";
 import { readDocument } from "../../../bson/read.ts";
 import { Double } from "../../../bson/types.ts";
 import { encodeDocument } from "../../../bson/write.ts";
-import { cursorReply, encodeReply, bsonInteger, withField } from "./reply.ts";
+import { cursorReply, encodeReply, toBsonInt32OrInt64, appendReplyField } from "./reply.ts";
 
 test("encodeReply() adds ok and the common fields", () => {
   const more = encodeDocument(bson({ time: 5 })).subarray(4, -1);
@@ -25,13 +25,13 @@ test("cursorReply() includes the documents unchanged", () => {
   const documents = [document, document];
   const answer = cursorReply({ ns: "d.c", id: 7n, documents, isFirst: true });
   const { cursor, more } = Object.fromEntries(
-    readDocument(encodeReply(withField(answer, ["more", 1]))),
+    readDocument(encodeReply(appendReplyField(answer, ["more", 1]))),
   );
   const firstBatch = [bson({ a: 1 }), bson({ a: 1 })];
   assert.deepEqual(cursor, bson({ firstBatch, id: 7n, ns: "d.c" }));
   assert.equal(more, 1);
 });
 
-test("bsonInteger() is an int64 when it has to be", () => {
-  assert.deepEqual([bsonInteger(5), bsonInteger(2 ** 31)], [5, 2n ** 31n]);
+test("toBsonInt32OrInt64() is an int64 when it has to be", () => {
+  assert.deepEqual([toBsonInt32OrInt64(5), toBsonInt32OrInt64(2 ** 31)], [5, 2n ** 31n]);
 });

@@ -9,8 +9,8 @@ import type { BsonWriter } from "../../../bson/write.ts";
 
 export type CommandReply = BsonDocument | ((writer: BsonWriter) => void);
 
-export const okTrue = new Double(1);
-export const okFalse = new Double(0);
+export const replyOkSuccess = new Double(1);
+export const replyOkFailure = new Double(0);
 
 /** Encodes a reply as BSON, adding `ok` and the already encoded elements in `more`. */
 export function encodeReply(answer: CommandReply, more?: Buffer): Buffer {
@@ -20,13 +20,13 @@ export function encodeReply(answer: CommandReply, more?: Buffer): Buffer {
     } else {
       for (const [name, value] of answer) writer.field(name, value);
     }
-    if (typeof answer === "function" || !answer.has("ok")) writer.field("ok", okTrue);
+    if (typeof answer === "function" || !answer.has("ok")) writer.field("ok", replyOkSuccess);
     if (more !== undefined) writer.elements(more, 0, more.length);
   });
 }
 
 /** Returns the reply with one field appended. */
-export function withField(
+export function appendReplyField(
   answer: CommandReply,
   [name, value]: readonly [string, BsonValue],
 ): CommandReply {
@@ -38,7 +38,7 @@ export function withField(
 }
 
 /** Writes a document that is in BSON already. */
-export function writeDocument(writer: BsonWriter, name: string, bytes: Buffer): void {
+export function writeRawDocumentField(writer: BsonWriter, name: string, bytes: Buffer): void {
   writer.rawField(name, { bytes, type: bsonTypes.document, at: 0, end: bytes.length });
 }
 
@@ -61,7 +61,7 @@ export function cursorReply(cursor: CursorReply): CommandReply {
     writer.beginDocument("cursor");
     writer.beginArray(cursor.isFirst ? "firstBatch" : "nextBatch");
     let at = 0;
-    for (const document of cursor.documents) writeDocument(writer, String(at++), document);
+    for (const document of cursor.documents) writeRawDocumentField(writer, String(at++), document);
     writer.end();
     if (cursor.resumeToken !== undefined) {
       writer.field("postBatchResumeToken", cursor.resumeToken);
@@ -75,6 +75,6 @@ export function cursorReply(cursor: CursorReply): CommandReply {
 }
 
 /** Returns a value that encodes as an int32 if it fits, and as an int64 otherwise. */
-export function bsonInteger(value: number): number | bigint {
+export function toBsonInt32OrInt64(value: number): number | bigint {
   return value === (value | 0) ? value : BigInt(value);
 }

@@ -2,38 +2,38 @@
 import { partlyAppliedError } from "../../../base/outcome.ts";
 import type { BsonDocument } from "../../../bson/types.ts";
 import type { MaybePromise } from "../../../engine/documents/documents-api.ts";
-import { mongoCodes, mqlError } from "../../../mql/mql-error.ts";
-import { toMongoCode, toWriteErrorEntry } from "./failure.ts";
+import { mongoErrorCodes, mqlError } from "../../../mql/mql-error.ts";
+import { toMongoErrorCode, toWriteErrorEntry } from "./failure.ts";
 
 /** The maximum number of statements in one command. */
-export const STATEMENTS_MAX = 100_000;
+export const COMMAND_STATEMENTS_MAX = 100_000;
 /** The error codes that fail the whole command rather than a single statement. */
 const fatal: ReadonlySet<number> = new Set([
-  mongoCodes.WriteConflict,
-  mongoCodes.MaxTimeMSExpired,
-  mongoCodes.NotWritablePrimary,
-  mongoCodes.ShutdownInProgress,
-  mongoCodes.InterruptedAtShutdown,
-  mongoCodes.NoSuchTransaction,
-  mongoCodes.IngressRequestRateLimitExceeded,
+  mongoErrorCodes.WriteConflict,
+  mongoErrorCodes.MaxTimeMSExpired,
+  mongoErrorCodes.NotWritablePrimary,
+  mongoErrorCodes.ShutdownInProgress,
+  mongoErrorCodes.InterruptedAtShutdown,
+  mongoErrorCodes.NoSuchTransaction,
+  mongoErrorCodes.IngressRequestRateLimitExceeded,
 ]);
 
 /**
  * Returns the `writeErrors` entry for a statement's error, or throws if the error fails the whole
  * command.
  */
-export function statementError(index: number, error: unknown): BsonDocument {
-  const code = toMongoCode(error);
+export function toWriteErrorOrRethrow(index: number, error: unknown): BsonDocument {
+  const code = toMongoErrorCode(error);
   // Drivers resend the whole command after a rate limit error. If earlier statements have run, mark
   // the error as partly applied so that they are not repeated.
-  const invitesRetry = code === mongoCodes.IngressRequestRateLimitExceeded;
+  const invitesRetry = code === mongoErrorCodes.IngressRequestRateLimitExceeded;
   if (fatal.has(code)) throw invitesRetry && index > 0 ? partlyAppliedError(error) : error;
   return toWriteErrorEntry(index, error);
 }
 
 export function checkStatementCount(count: number): void {
-  if (count > 0 && count <= STATEMENTS_MAX) return;
-  const text = `Write batch sizes must be between 1 and ${STATEMENTS_MAX}`;
+  if (count > 0 && count <= COMMAND_STATEMENTS_MAX) return;
+  const text = `Write batch sizes must be between 1 and ${COMMAND_STATEMENTS_MAX}`;
   throw mqlError("InvalidLength", `${text}. Got ${count} operations.`);
 }
 
@@ -63,13 +63,13 @@ export function runStatements({
           return done.then(
             () => from(index + 1),
             (error: unknown) => {
-              errors.push(statementError(index, error));
+              errors.push(toWriteErrorOrRethrow(index, error));
               return isOrdered ? errors : from(index + 1);
             },
           );
         }
       } catch (error) {
-        errors.push(statementError(index, error));
+        errors.push(toWriteErrorOrRethrow(index, error));
         if (isOrdered) return errors;
       }
     }

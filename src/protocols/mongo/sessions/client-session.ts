@@ -25,7 +25,8 @@ type State = "none" | "open" | "committed" | "aborted";
 export class ClientSession {
   readonly id: string;
   /**
-   * When the session was last moved to the end of the LRU order in ClientSessions, in monotonic ms.
+   * When the session was last moved to the end of the LRU order in ClientSessionRegistry, in
+   * monotonic ms.
    */
   lastMove = 0;
   /** The key under which the results of the session's retryable writes are stored. */

@@ -3,12 +3,13 @@ import { test } from "node:test";
 import { memoryEngine } from "../../../../test/support/memory-engine.ts";
 import { mongoCodeOf } from "../../../mql/mql-error.ts";
 import { RealClock } from "../../../ports/real-clock.ts";
-import { ClientSessions } from "./client-sessions.ts";
+import { ClientSessionRegistry } from "./client-sessions.ts";
 
 async function sessionsOf() {
   const { engine } = await memoryEngine();
   const clock = new RealClock();
-  const open = (): ClientSessions => new ClientSessions(clock, () => engine.openSession());
+  const open = (): ClientSessionRegistry =>
+    new ClientSessionRegistry(clock, () => engine.openSession());
   return { open, close: () => engine.close() };
 }
 

@@ -9,7 +9,7 @@ import { ClientSession } from "./client-session.ts";
 const SESSIONS_MAX = 10_000;
 const MOVE_MS = 1_000;
 
-export class ClientSessions {
+export class ClientSessionRegistry {
   readonly #clock: Clock;
   readonly #openSession: () => Session;
   /** The sessions in least-recently-used order, accurate to `MOVE_MS`. */

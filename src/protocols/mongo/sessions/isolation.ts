@@ -9,9 +9,9 @@ export type MongoIsolation = (typeof mongoIsolationLevels)[number];
  * Adds advice about --mongo-isolation to a conflict on data that was only read, because MongoDB
  * would not report such a conflict.
  */
-export function withIsolationAdvice(error: unknown, isolation: MongoIsolation): unknown {
-  const isOfRead = isCronosError(error, "CONFLICT") && error.details["isOnlyRead"] === true;
-  if (!isOfRead || isolation === "snapshot") return error;
+export function addIsolationHintToError(error: unknown, isolation: MongoIsolation): unknown {
+  const isReadConflict = isCronosError(error, "CONFLICT") && error.details["isOnlyRead"] === true;
+  if (!isReadConflict || isolation === "snapshot") return error;
   const advice =
     "This transaction had read it, and transactions are serializable. Retry it, or " +
     "start the server with --mongo-isolation snapshot, where only writes conflict, as in MongoDB";

@@ -43,7 +43,7 @@ export function describeSession(id: string): BsonDocument {
  * Returns the command's txnNumber, which identifies a retryable write or a transaction within its
  * session.
  */
-export function transactionNumber(args: FieldReader): bigint {
+export function readTransactionNumber(args: FieldReader): bigint {
   const number = args.value("txnNumber");
   const isWhole = typeof number === "bigint" || Number.isInteger(number);
   if (isWhole && (number as bigint | number) >= 0) return BigInt(number as bigint | number);

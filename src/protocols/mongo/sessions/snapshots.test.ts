@@ -13,12 +13,12 @@ import { isBlockedByMove } from "../../../models/documents/placement.ts";
 import { globalNamespaceId } from "../../../models/namespaces/rows.ts";
 import { mongoCodeOf } from "../../../mql/mql-error.ts";
 import { SimulatedClock } from "../../../ports/simulated-clock.ts";
-import { ClusterTime } from "../cluster-time.ts";
+import { ClusterTimeTracker } from "../cluster-time.ts";
 import { SnapshotRegistry } from "./snapshots.ts";
 
 test("SnapshotRegistry: each snapshot is identified by a unique time", async () => {
   const { engine } = await memoryEngine();
-  const clusterTime = new ClusterTime(new SimulatedClock());
+  const clusterTime = new ClusterTimeTracker(new SimulatedClock());
   const snapshots = new SnapshotRegistry(clusterTime, () => engine.openSession());
   const first = snapshots.use(undefined);
   const second = snapshots.use(undefined);

@@ -8,14 +8,14 @@ import type { BsonValue } from "../../../bson/types.ts";
 import type { DocumentService } from "../../../engine/documents/documents.ts";
 import type { Session } from "../../../engine/sessions/session.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
-import { timestampToMs, timestampOf } from "../cluster-time.ts";
-import type { ClusterTime } from "../cluster-time.ts";
+import { timestampToMs, timestampFromMs } from "../cluster-time.ts";
+import type { ClusterTimeTracker } from "../cluster-time.ts";
 import { ClientSession } from "./client-session.ts";
 
 const SNAPSHOTS_MAX = 100;
-const NUMBER = 0n;
+const TRANSACTION_NUMBER = 0n;
 
-export interface Snapshot {
+export interface PinnedReadSnapshot {
   readonly time: Timestamp;
   readonly transaction: ClientSession;
   /** If set, this promise must be awaited before the snapshot is read. */
@@ -23,19 +23,19 @@ export interface Snapshot {
 }
 
 export class SnapshotRegistry {
-  readonly #time: ClusterTime;
+  readonly #time: ClusterTimeTracker;
   readonly #openSession: () => Session;
   /** The snapshots by their time in Unix ms, in least-recently-used order. */
-  readonly #snapshots = new Map<number, Snapshot>();
+  readonly #snapshots = new Map<number, PinnedReadSnapshot>();
   #newest = 0;
 
-  constructor(time: ClusterTime, openSession: () => Session) {
+  constructor(time: ClusterTimeTracker, openSession: () => Session) {
     this.#time = time;
     this.#openSession = openSession;
   }
 
   /** Returns the existing snapshot for `time`, or takes a new snapshot if `time` is undefined. */
-  use(time: BsonValue | undefined, documents?: DocumentService): Snapshot {
+  use(time: BsonValue | undefined, documents?: DocumentService): PinnedReadSnapshot {
     if (time === undefined) return this.#begin(documents);
     if (!(time instanceof Timestamp)) {
       const text = "BSON field 'readConcern.atClusterTime' must be of the type 'timestamp'";
@@ -54,15 +54,15 @@ export class SnapshotRegistry {
     this.#snapshots.clear();
   }
 
-  #begin(documents: DocumentService | undefined): Snapshot {
+  #begin(documents: DocumentService | undefined): PinnedReadSnapshot {
     this.#evict();
     // The time identifies the snapshot, so it must be unique.
     const at = Math.max(this.#time.now, this.#newest + 1);
     this.#newest = at;
     this.#time.fields(at);
     const transaction = new ClientSession(`snapshot ${at}`, this.#openSession);
-    const begun = transaction.begin(NUMBER, documents);
-    const snapshot = { time: timestampOf(at), transaction, begun };
+    const begun = transaction.begin(TRANSACTION_NUMBER, documents);
+    const snapshot = { time: timestampFromMs(at), transaction, begun };
     this.#snapshots.set(at, snapshot);
     return snapshot;
   }
@@ -79,15 +79,15 @@ export class SnapshotRegistry {
     const shown = `Timestamp(${time.seconds}, ${time.increment})`;
     if (timestampToMs(time) > this.#time.now) {
       const text = "readConcern atClusterTime value must not be greater than the current";
-      const asked = `Requested clusterTime: { ts: ${shown} }`;
-      return mqlError("InvalidOptions", `${text} clusterTime. ${asked}`);
+      const requestedTimeText = `Requested clusterTime: { ts: ${shown} }`;
+      return mqlError("InvalidOptions", `${text} clusterTime. ${requestedTimeText}`);
     }
     const text = `Read timestamp ${shown} is older than the oldest available timestamp.`;
     return mqlError("SnapshotTooOld", text);
   }
 }
 
-function isKept({ transaction, begun }: Snapshot): boolean {
+function isKept({ transaction, begun }: PinnedReadSnapshot): boolean {
   if (!transaction.isOpen) return false;
   const own = transaction.session.transaction;
   // A snapshot that is still waiting to begin has no engine transaction yet.

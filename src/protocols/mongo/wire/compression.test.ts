@@ -1,7 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { encodeSnappy } from "../../../base/snappy.ts";
-import { compress, compressedOpcode, decompress, shouldCompressReply } from "./compression.ts";
+import {
+  compressMessage,
+  compressedOpcode,
+  decompressMessage,
+  shouldCompressReply,
+} from "./compression.ts";
 
 const OP_MSG = 2013;
 const BYTES_MAX = 10_000;
@@ -25,16 +30,16 @@ const body = Buffer.from("text ".repeat(200));
 const plain = messageOf(OP_MSG, body);
 
 test("every supported compressor is read, and zlib requests get compressed replies", async () => {
-  const zlib = await compress(plain);
+  const zlib = await compressMessage(plain);
   assert.ok(zlib.length < plain.length);
   const snappy = compressedOf(1, body.length, encodeSnappy(body));
   for (const message of [zlib, snappy, compressedOf(0, body.length, body)]) {
-    assert.deepEqual(await decompress(message, BYTES_MAX), plain);
+    assert.deepEqual(await decompressMessage(message, BYTES_MAX), plain);
     assert.equal(shouldCompressReply(message), message === zlib);
   }
 });
 
-test("decompress() refuses what is damaged, too long or unknown", async () => {
+test("decompressMessage() refuses what is damaged, too long or unknown", async () => {
   const cases: readonly (readonly [Buffer, RegExp])[] = [
     [messageOf(compressedOpcode), /is truncated/],
     [compressedOf(1, body.length, body), /as 1000 bytes of Snappy/],
@@ -43,5 +48,6 @@ test("decompress() refuses what is damaged, too long or unknown", async () => {
     [compressedOf(1, BYTES_MAX, encodeSnappy(body)), /at most 10000/],
     [compressedOf(1, 1_001, encodeSnappy(body)), /has 1000 bytes: expected 1001/],
   ];
-  for (const [message, text] of cases) await assert.rejects(decompress(message, BYTES_MAX), text);
+  for (const [message, text] of cases)
+    await assert.rejects(decompressMessage(message, BYTES_MAX), text);
 });

@@ -8,7 +8,7 @@ import { promisify } from "node:util";
 import { deflate, inflate } from "node:zlib";
 import { decompressSnappy } from "../../../base/snappy.ts";
 import { int32At } from "../../../bson/read.ts";
-import { HEADER_BYTES } from "./message-reader.ts";
+import { MESSAGE_HEADER_BYTES } from "./message-reader.ts";
 import { ProtocolError } from "./protocol-error.ts";
 
 export const compressedOpcode = 2012;
@@ -30,15 +30,15 @@ export function negotiateCompressors(names: readonly unknown[]): readonly string
 
 /** Whether the answer to a compressed message should be compressed as well. */
 export function shouldCompressReply(message: Buffer): boolean {
-  return message[HEADER_BYTES + PREFIX_BYTES - 1] === compressors.zlib;
+  return message[MESSAGE_HEADER_BYTES + PREFIX_BYTES - 1] === compressors.zlib;
 }
 
 /** Restores the original message from an OP_COMPRESSED message. Rejects with ProtocolError. */
-export async function decompress(message: Buffer, bytesMax: number): Promise<Buffer> {
-  const dataAt = HEADER_BYTES + PREFIX_BYTES;
+export async function decompressMessage(message: Buffer, bytesMax: number): Promise<Buffer> {
+  const dataAt = MESSAGE_HEADER_BYTES + PREFIX_BYTES;
   if (message.length < dataAt) throw new ProtocolError("Compressed message is truncated");
-  const length = int32At(message, HEADER_BYTES + 4);
-  if (length < 0 || length + HEADER_BYTES > bytesMax) {
+  const length = int32At(message, MESSAGE_HEADER_BYTES + 4);
+  if (length < 0 || length + MESSAGE_HEADER_BYTES > bytesMax) {
     throw new ProtocolError(`Compressed message has the length ${length}: at most ${bytesMax}`);
   }
   const data = message.subarray(dataAt);
@@ -46,9 +46,9 @@ export async function decompress(message: Buffer, bytesMax: number): Promise<Buf
   if (body.length !== length) {
     throw new ProtocolError(`Compressed message has ${body.length} bytes: expected ${length}`);
   }
-  const header = Buffer.from(message.subarray(0, HEADER_BYTES));
-  header.writeInt32LE(HEADER_BYTES + length, 0);
-  message.copy(header, 12, HEADER_BYTES, HEADER_BYTES + 4);
+  const header = Buffer.from(message.subarray(0, MESSAGE_HEADER_BYTES));
+  header.writeInt32LE(MESSAGE_HEADER_BYTES + length, 0);
+  message.copy(header, 12, MESSAGE_HEADER_BYTES, MESSAGE_HEADER_BYTES + 4);
   return Buffer.concat([header, body]);
 }
 
@@ -75,14 +75,14 @@ function unreadable(name: string, length: number): ProtocolError {
 }
 
 /** Compresses a message with zlib, unless it is too short to benefit. */
-export async function compress(message: Buffer): Promise<Buffer> {
+export async function compressMessage(message: Buffer): Promise<Buffer> {
   if (message.length < COMPRESSED_BYTES_MIN) return message;
-  const data = await deflated(message.subarray(HEADER_BYTES), { level: FAST });
-  const prefix = Buffer.from(message.subarray(0, HEADER_BYTES + PREFIX_BYTES));
+  const data = await deflated(message.subarray(MESSAGE_HEADER_BYTES), { level: FAST });
+  const prefix = Buffer.from(message.subarray(0, MESSAGE_HEADER_BYTES + PREFIX_BYTES));
   prefix.writeInt32LE(prefix.length + data.length, 0);
-  message.copy(prefix, HEADER_BYTES, 12, HEADER_BYTES);
+  message.copy(prefix, MESSAGE_HEADER_BYTES, 12, MESSAGE_HEADER_BYTES);
   prefix.writeInt32LE(compressedOpcode, 12);
-  prefix.writeInt32LE(message.length - HEADER_BYTES, HEADER_BYTES + 4);
-  prefix[HEADER_BYTES + 8] = compressors.zlib;
+  prefix.writeInt32LE(message.length - MESSAGE_HEADER_BYTES, MESSAGE_HEADER_BYTES + 4);
+  prefix[MESSAGE_HEADER_BYTES + 8] = compressors.zlib;
   return Buffer.concat([prefix, data]);
 }

@@ -5,8 +5,8 @@
  */
 
 /** Messages up to this size need no reservation. */
-export const UNRESERVED_MESSAGE_BYTES_MAX = 1024 * 1024;
-export const INPUT_BUDGET_BYTES = 256 * 1024 * 1024;
+export const BUDGET_EXEMPT_MESSAGE_BYTES_MAX = 1024 * 1024;
+export const INPUT_MEMORY_BUDGET_BYTES = 256 * 1024 * 1024;
 
 interface Waiting {
   readonly bytes: number;
@@ -14,7 +14,7 @@ interface Waiting {
 }
 
 export class InputMemoryBudget {
-  #taken = 0;
+  #reservedBytes = 0;
   readonly #waiting = new Set<Waiting>();
 
   /**
@@ -29,7 +29,7 @@ export class InputMemoryBudget {
     return () => {
       if (isOver) return;
       isOver = true;
-      if (!this.#waiting.delete(waiting)) this.#taken -= bytes;
+      if (!this.#waiting.delete(waiting)) this.#reservedBytes -= bytes;
       this.#admit();
     };
   }
@@ -40,9 +40,13 @@ export class InputMemoryBudget {
    */
   #admit(): void {
     for (const waiting of this.#waiting) {
-      if (this.#taken > 0 && this.#taken + waiting.bytes > INPUT_BUDGET_BYTES) return;
+      if (
+        this.#reservedBytes > 0 &&
+        this.#reservedBytes + waiting.bytes > INPUT_MEMORY_BUDGET_BYTES
+      )
+        return;
       this.#waiting.delete(waiting);
-      this.#taken += waiting.bytes;
+      this.#reservedBytes += waiting.bytes;
       waiting.begin();
     }
   }

@@ -7,11 +7,11 @@
 import { int32At } from "../../../bson/read.ts";
 import { ProtocolError } from "./protocol-error.ts";
 
-export const HEADER_BYTES = 16;
+export const MESSAGE_HEADER_BYTES = 16;
 /** The maximum size of a message, which hello advertises. */
 export const MESSAGE_BYTES_MAX = 48_000_000;
 /** The maximum size of a message from a client that has not logged in. */
-export const UNAUTHENTICATED_BYTES_MAX = 64 * 1024;
+export const PRE_AUTH_MESSAGE_BYTES_MAX = 64 * 1024;
 
 export class MessageReader {
   /** The current size limit for messages. */
@@ -27,7 +27,7 @@ export class MessageReader {
   /** The length of the next message, or 0 if its header is not available yet. */
   get expectedBytes(): number {
     const [first] = this.#chunks;
-    return first === undefined || first.length < HEADER_BYTES ? 0 : int32At(first, 0);
+    return first === undefined || first.length < MESSAGE_HEADER_BYTES ? 0 : int32At(first, 0);
   }
 
   push(chunk: Buffer): void {
@@ -40,12 +40,12 @@ export class MessageReader {
    * ProtocolError for an invalid length.
    */
   next(): Buffer | undefined {
-    if (this.#bytes < HEADER_BYTES) return undefined;
+    if (this.#bytes < MESSAGE_HEADER_BYTES) return undefined;
     let [first] = this.#chunks as [Buffer];
-    if (first.length < HEADER_BYTES) first = this.#join();
+    if (first.length < MESSAGE_HEADER_BYTES) first = this.#join();
     const length = int32At(first, 0);
-    if (length < HEADER_BYTES || length > this.bytesMax) {
-      const expected = `from ${HEADER_BYTES} to ${this.bytesMax}`;
+    if (length < MESSAGE_HEADER_BYTES || length > this.bytesMax) {
+      const expected = `from ${MESSAGE_HEADER_BYTES} to ${this.bytesMax}`;
       throw new ProtocolError(`Message has the length ${length}: expected ${expected}`);
     }
     if (this.#bytes < length) return undefined;

@@ -3,13 +3,13 @@ import { test } from "node:test";
 import { bson, opMsg } from "../../../../test/support/mongo-fixture.ts";
 import { readDocument } from "../../../bson/read.ts";
 import { encodeDocument } from "../../../bson/write.ts";
-import { compress, compressedOpcode, decompress } from "./compression.ts";
+import { compressMessage, compressedOpcode, decompressMessage } from "./compression.ts";
 import {
-  replyMessage,
-  checkSequences,
+  encodeReplyMessage,
+  validateDocumentSequences,
   commandNameOf,
   opcodeOf,
-  readMessage,
+  parseRequestMessage,
   SYNC_VALIDATION_BYTES_MAX,
 } from "./message.ts";
 import { MessageReader } from "./message-reader.ts";
@@ -26,37 +26,39 @@ function sequence(name: string, of: readonly Buffer[]): Buffer {
 
 const command = Buffer.concat([Buffer.from([0]), encodeDocument(bson({ insert: "c" }))]);
 
-test("readMessage() finds document sequences before and after the body", () => {
+test("parseRequestMessage() finds document sequences before and after the body", () => {
   const before = Buffer.concat([sequence("documents", documents), command]);
   const behind = Buffer.concat([command, sequence("documents", documents), sequence("more", [])]);
   for (const sections of [before, behind]) {
-    const { body, sequences, wantsAnswer } = readMessage(opMsg(sections));
+    const { body, sequences, wantsAnswer } = parseRequestMessage(opMsg(sections));
     assert.equal(commandNameOf(body), "insert");
     assert.deepEqual(sequences.get("documents"), documents);
     assert.equal(wantsAnswer, true);
   }
 });
 
-test("readMessage() rejects truncated and duplicate sequences", () => {
+test("parseRequestMessage() rejects truncated and duplicate sequences", () => {
   const whole = sequence("documents", documents);
   const long = Buffer.from(whole);
   long.writeInt32LE(whole.length + 9, 1);
   for (const wrong of [long, whole.subarray(0, 8), Buffer.concat([whole, whole])]) {
-    assert.throws(() => readMessage(opMsg(Buffer.concat([command, wrong]))), ProtocolError);
+    assert.throws(() => parseRequestMessage(opMsg(Buffer.concat([command, wrong]))), ProtocolError);
   }
 });
 
-test("checkSequences() checks the documents of a large message in steps", () => {
+test("validateDocumentSequences() checks the documents of a large message in steps", () => {
   const large = Array.from({ length: 30 }, (_, _id) => {
     return encodeDocument(bson({ _id, text: "x".repeat(SYNC_VALIDATION_BYTES_MAX / 10) }));
   });
   const bytes = opMsg(Buffer.concat([command, sequence("documents", large)]));
-  const message = readMessage(bytes);
+  const message = parseRequestMessage(bytes);
   assert.deepEqual(message.sequences.get("documents"), large);
-  assert.equal([...checkSequences(message)].length, 3);
+  assert.equal([...validateDocumentSequences(message)].length, 3);
   // Corrupt the type byte of the string in the last document.
   bytes[bytes.lastIndexOf("text") - 1] = 99;
-  assert.throws(() => [...checkSequences(readMessage(bytes))], { code: "INVALID_ARGUMENT" });
+  assert.throws(() => [...validateDocumentSequences(parseRequestMessage(bytes))], {
+    code: "INVALID_ARGUMENT",
+  });
 });
 
 test("an OP_QUERY hello is answered with OP_REPLY", () => {
@@ -65,23 +67,23 @@ test("an OP_QUERY hello is answered with OP_REPLY", () => {
   head.writeInt32LE(2004, 12);
   const message = Buffer.concat([head, Buffer.from("admin.$cmd\0"), Buffer.alloc(8), body]);
   message.writeInt32LE(message.length, 0);
-  const read = readMessage(message);
+  const read = parseRequestMessage(message);
   assert.deepEqual([read.isOld, read.database], [true, "admin"]);
   assert.equal(commandNameOf(read.body), "isMaster");
-  const answer = replyMessage(read, encodeDocument(bson({ ok: 1 })));
+  const answer = encodeReplyMessage(read, encodeDocument(bson({ ok: 1 })));
   assert.equal(opcodeOf(answer), 1);
   assert.deepEqual(readDocument(answer, 36), bson({ ok: 1 }));
 });
 
-test("compress() and decompress() give the message back; a wrong length is refused", async () => {
+test("compressMessage() and decompressMessage() give the message back; a wrong length is refused", async () => {
   const message = opMsg({ insert: "c", text: "long ".repeat(1000) });
-  const compressed = await compress(message);
+  const compressed = await compressMessage(message);
   assert.equal(opcodeOf(compressed), compressedOpcode);
   assert.ok(compressed.length < message.length / 10);
-  assert.deepEqual(await decompress(compressed, 1_000_000), message);
-  await assert.rejects(decompress(compressed, 1000), ProtocolError);
+  assert.deepEqual(await decompressMessage(compressed, 1_000_000), message);
+  await assert.rejects(decompressMessage(compressed, 1000), ProtocolError);
   compressed.writeInt32LE(100, 20);
-  await assert.rejects(decompress(compressed, 1_000_000), ProtocolError);
+  await assert.rejects(decompressMessage(compressed, 1_000_000), ProtocolError);
 });
 
 test("MessageReader gives whole messages, and refuses those that are too long", () => {

@@ -9,7 +9,7 @@
  */
 import { validateBsonDocument, ElementCursor, int32At } from "../../../bson/read.ts";
 import { crc32c } from "./crc32c.ts";
-import { HEADER_BYTES } from "./message-reader.ts";
+import { MESSAGE_HEADER_BYTES } from "./message-reader.ts";
 import { ProtocolError } from "./protocol-error.ts";
 
 const opcodes = { reply: 1, query: 2004, msg: 2013 } as const;
@@ -54,9 +54,9 @@ export const SYNC_VALIDATION_BYTES_MAX = 1024 * 1024;
 /**
  * Parses a complete message. Throws ProtocolError, or INVALID_ARGUMENT for malformed BSON. If the
  * message exceeds `SYNC_VALIDATION_BYTES_MAX`, the caller must validate its sequences with
- * checkSequences().
+ * validateDocumentSequences().
  */
-export function readMessage(message: Buffer): RequestMessage {
+export function parseRequestMessage(message: Buffer): RequestMessage {
   const opcode = opcodeOf(message);
   if (opcode === opcodes.msg) return readMsg(message);
   if (opcode === opcodes.query) return readQuery(message);
@@ -67,7 +67,7 @@ export function readMessage(message: Buffer): RequestMessage {
  * Validates the documents in a message's sequences. Yields where the caller may let the event loop
  * run.
  */
-export function* checkSequences({ sequences }: RequestMessage): Iterable<undefined> {
+export function* validateDocumentSequences({ sequences }: RequestMessage): Iterable<undefined> {
   let bytes = 0;
   for (const documents of sequences.values()) {
     for (const document of documents) {
@@ -81,21 +81,21 @@ export function* checkSequences({ sequences }: RequestMessage): Iterable<undefin
 }
 
 function readMsg(message: Buffer): RequestMessage {
-  if (message.length < HEADER_BYTES + 4) throw new ProtocolError("Message is truncated");
-  const set = int32At(message, HEADER_BYTES);
+  if (message.length < MESSAGE_HEADER_BYTES + 4) throw new ProtocolError("Message is truncated");
+  const set = int32At(message, MESSAGE_HEADER_BYTES);
   const unknown = set & REQUIRED_FLAGS & ~(flags.hasChecksum | flags.hasMore);
   if (unknown !== 0) throw new ProtocolError(`Message has unknown flags: ${unknown}`);
   let end = message.length;
   if ((set & flags.hasChecksum) !== 0) {
     end -= CHECKSUM_BYTES;
-    const isWhole = end >= HEADER_BYTES + 4;
+    const isWhole = end >= MESSAGE_HEADER_BYTES + 4;
     if (!isWhole || message.readUInt32LE(end) !== crc32c(message.subarray(0, end))) {
       throw new ProtocolError("Message has a wrong checksum");
     }
   }
   let body: Buffer | undefined;
   let sequences: Map<string, readonly Buffer[]> | undefined;
-  for (let at = HEADER_BYTES + 4; at < end;) {
+  for (let at = MESSAGE_HEADER_BYTES + 4; at < end;) {
     const kind = message[at++];
     if (kind === 0) {
       if (body !== undefined) throw new ProtocolError("Message has two commands");
@@ -143,7 +143,7 @@ function readSequence(message: Buffer, at: number, end: number) {
 }
 
 function readQuery(message: Buffer): RequestMessage {
-  const nameAt = HEADER_BYTES + 4;
+  const nameAt = MESSAGE_HEADER_BYTES + 4;
   const nameEnd = message.indexOf(0, nameAt);
   const [, database] = /^([^.]*)\.\$cmd$/.exec(message.toString("utf8", nameAt, nameEnd)) ?? [];
   const bodyAt = nameEnd + 9;
@@ -162,18 +162,18 @@ function readQuery(message: Buffer): RequestMessage {
 }
 
 /** Wraps a reply document in an OP_MSG or OP_REPLY message. */
-export function replyMessage(
+export function encodeReplyMessage(
   { requestId, isOld }: Pick<RequestMessage, "requestId" | "isOld">,
   document: Buffer,
 ): Buffer {
-  const headBytes = HEADER_BYTES + (isOld ? 20 : 5);
+  const headBytes = MESSAGE_HEADER_BYTES + (isOld ? 20 : 5);
   const message = Buffer.allocUnsafe(headBytes + document.length);
   message.fill(0, 0, headBytes);
   message.writeInt32LE(message.length, 0);
   message.writeInt32LE(requestId, 8);
   message.writeInt32LE(isOld ? opcodes.reply : opcodes.msg, 12);
   if (isOld) {
-    message.writeInt32LE(AWAIT_CAPABLE, HEADER_BYTES);
+    message.writeInt32LE(AWAIT_CAPABLE, MESSAGE_HEADER_BYTES);
     message.writeInt32LE(1, headBytes - 4);
   }
   document.copy(message, headBytes);
@@ -181,8 +181,8 @@ export function replyMessage(
 }
 
 /** Sets the moreToCome flag in an OP_MSG reply. */
-export function setMoreToCome(answer: Buffer): void {
-  answer.writeInt32LE(flags.hasMore, HEADER_BYTES);
+export function setMoreToComeFlag(answer: Buffer): void {
+  answer.writeInt32LE(flags.hasMore, MESSAGE_HEADER_BYTES);
 }
 
 /** Returns the command's name, which is the name of the body's first field. */

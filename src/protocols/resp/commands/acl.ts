@@ -17,12 +17,12 @@ import {
 import type { AclCommandCatalog } from "../../../engine/auth/rules.ts";
 import type { Account } from "../../../engine/auth/users.ts";
 import { topicAccessRequests } from "../../../engine/operations/guarded-events.ts";
-import { findCommandDenial, supportsFirstArgumentRules } from "../access.ts";
+import { findAccountCommandDenial, supportsFirstArgumentAclRules } from "../access.ts";
 import {
-  allCategories,
-  categoriesOf,
-  isRuleCategory,
-  ruleCategoriesOf,
+  allAclCategories,
+  aclCategoriesOf,
+  isAclRuleCategory,
+  aclRuleCategoriesOf,
   commandsAndSubcommands,
 } from "../categories.ts";
 import { formatMinimalClientInfo } from "../client-line.ts";
@@ -30,20 +30,26 @@ import type { CommandLookup, RespClient } from "../command.ts";
 import { arityError, notAnIntegerError, ReplyError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
 import {
-  subcommandSpec,
+  buildSubcommandSpec,
   checkSubcommand,
   findSubcommand,
   tooManyArgumentsError,
-  withSubcommands,
+  defineSubcommands,
 } from "../subcommands.ts";
-import type { Subcommands } from "../subcommands.ts";
-import { argumentAt, defineCommands, integerAt, isKeyword, keyAt } from "./arguments.ts";
+import type { SubcommandDefinitions } from "../subcommands.ts";
+import {
+  argumentAt,
+  defineCommands,
+  parseIntegerAt,
+  isKeyword,
+  keyArgumentAt,
+} from "./arguments.ts";
 
 const PASSWORD_BITS = 256;
 const PASSWORD_BITS_MAX = 4096;
 const LOG_ENTRIES = 10;
 
-const subcommands: Subcommands = {
+const subcommands: SubcommandDefinitions = {
   whoami: {
     arity: 2,
     summary: "Returns the user of the connection",
@@ -127,7 +133,7 @@ export const aclCommands = defineCommands(
       flags: ["admin", "noscript", "loading", "stale"],
       since: "6.0.0",
       summary: "Lists and changes users and their permissions",
-      ...withSubcommands("acl", subcommands),
+      ...defineSubcommands("acl", subcommands),
     },
   },
 );
@@ -140,10 +146,10 @@ function ruleNames(table: CommandLookup): AclCommandCatalog {
   return {
     isCommand: (name) => isNoOpRule(`+${name}`) || categoriesNamed(name, table).length > 0,
     resolveAlias: (name) => table.find(Buffer.from(name, "latin1"))?.name.toLowerCase(),
-    isCategory: (name) => isRuleCategory(name, table),
+    isCategory: (name) => isAclRuleCategory(name, table),
     takesFirstArgument: (name) => {
       const spec = table.find(Buffer.from(name, "latin1"));
-      return spec !== undefined && supportsFirstArgumentRules(spec);
+      return spec !== undefined && supportsFirstArgumentAclRules(spec);
     },
     isWithin: (name, category) => {
       // A rule for @observe never makes a rule for a single command redundant, because only the
@@ -167,13 +173,13 @@ function categoriesNamed(name: string, table: CommandLookup): readonly (readonly
   const spec = table.find(Buffer.from(command, "latin1"));
   if (spec === undefined || more !== undefined) return [];
   if (subcommand === undefined)
-    return commandsAndSubcommands({ all: [spec] }).map(ruleCategoriesOf);
+    return commandsAndSubcommands({ all: [spec] }).map(aclRuleCategoriesOf);
   const shape = findSubcommand(spec, Buffer.from(subcommand));
-  return shape === undefined ? [] : [ruleCategoriesOf(subcommandSpec(spec, shape))];
+  return shape === undefined ? [] : [aclRuleCategoriesOf(buildSubcommandSpec(spec, shape))];
 }
 
 function getUser({ server }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
-  const account = server.engine.users.find(keyAt(args, 0));
+  const account = server.engine.users.find(keyArgumentAt(args, 0));
   if (account === undefined) {
     reply.null();
     return;
@@ -202,15 +208,15 @@ function cat({ server }: RespClient, args: readonly Buffer[], reply: ReplyWriter
   if (args.length > 1) throw tooManyArgumentsError("acl", "cat");
   const [name] = args;
   if (name === undefined) {
-    reply.value([...allCategories(server.allCommands)].toSorted());
+    reply.value([...allAclCategories(server.allCommands)].toSorted());
     return;
   }
   const category = String(name).toLowerCase();
-  if (!allCategories(server.allCommands).has(category)) {
+  if (!allAclCategories(server.allCommands).has(category)) {
     throw new ReplyError(`ERR Unknown category '${String(name)}'`);
   }
   const all = commandsAndSubcommands(server.allCommands);
-  const specs = all.filter((spec) => categoriesOf(spec).includes(category));
+  const specs = all.filter((spec) => aclCategoriesOf(spec).includes(category));
   const operations = [...eventOperationsByAclName.keys()].filter((each) => {
     return eventOperationsByAclName.get(each)?.rule.categories.includes(category);
   });
@@ -225,7 +231,7 @@ function log({ server }: RespClient, args: readonly Buffer[], reply: ReplyWriter
     reply.ok();
     return;
   }
-  const count = argument === undefined ? LOG_ENTRIES : integerAt(args, 0);
+  const count = argument === undefined ? LOG_ENTRIES : parseIntegerAt(args, 0);
   const entries = server.accessLog.entries.slice(0, Math.max(0, count));
   reply.array(entries.length);
   for (const { entry, count: times } of entries) {
@@ -243,7 +249,7 @@ function log({ server }: RespClient, args: readonly Buffer[], reply: ReplyWriter
 
 function genPass({ server }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
   if (args.length > 1) throw tooManyArgumentsError("acl", "genpass");
-  const bits = args.length === 0 ? PASSWORD_BITS : integerAt(args, 0);
+  const bits = args.length === 0 ? PASSWORD_BITS : parseIntegerAt(args, 0);
   if (!Number.isSafeInteger(bits)) throw notAnIntegerError();
   if (bits <= 0 || bits > PASSWORD_BITS_MAX) {
     throw new ReplyError(
@@ -255,7 +261,7 @@ function genPass({ server }: RespClient, args: readonly Buffer[], reply: ReplyWr
 }
 
 function dryRun(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
-  const name = keyAt(args, 0);
+  const name = keyArgumentAt(args, 0);
   const account = client.server.engine.users.find(name);
   if (account === undefined) throw new ReplyError(`ERR User '${name}' not found`);
   const denial = dryDenial(client, account, args.slice(1));
@@ -269,7 +275,7 @@ function dryDenial(
   account: Account,
   words: readonly Buffer[],
 ): AccessDenial | undefined {
-  const name = keyAt(words, 0);
+  const name = keyArgumentAt(words, 0);
   const args = words.slice(1);
   const operation = eventOperationsByAclName.get(name.toLowerCase());
   if (operation !== undefined) {
@@ -282,7 +288,7 @@ function dryDenial(
   if (arity >= 0 ? words.length !== arity : words.length < -arity) throw arityError(spec.name);
   checkSubcommand(spec, args);
   if (spec.flags.includes("no-auth")) return undefined;
-  return findCommandDenial(account, { spec, args, session, events: server.engine.encoded });
+  return findAccountCommandDenial(account, { spec, args, session, events: server.engine.encoded });
 }
 
 function dryRefusal({ reason, object }: AccessDenial): string {

@@ -15,7 +15,7 @@ interface CommandFields extends Omit<CommandSpec, "name" | "keys" | "handler"> {
 /**
  * The definition of one command in a family. It may omit or override the family's shared fields.
  */
-export type CommandRow<Shared extends keyof CommandFields> = Omit<CommandFields, Shared> &
+export type CommandDefinition<Shared extends keyof CommandFields> = Omit<CommandFields, Shared> &
   Partial<CommandFields>;
 
 export const fastReadFlags: readonly CommandFlag[] = ["readonly", "fast"];
@@ -34,7 +34,7 @@ export const alternatingKeyPositions: KeyPositions = { first: 1, last: -1, step:
 /** Builds commands from the fields that they share, and a row for each name. */
 export function defineCommands<Shared extends keyof CommandFields>(
   shared: Pick<CommandFields, Shared>,
-  rows: Readonly<Record<string, CommandRow<NoInfer<Shared>>>>,
+  rows: Readonly<Record<string, CommandDefinition<NoInfer<Shared>>>>,
 ): readonly CommandSpec[] {
   return Object.entries(rows).map(([name, row]) => {
     const { run, keys = "none", arity, flags, ...rest } = { ...shared, ...row } as CommandFields;
@@ -43,7 +43,7 @@ export function defineCommands<Shared extends keyof CommandFields>(
 }
 
 /** Returns the argument at index `at` as a key. The arity check must guarantee that it exists. */
-export function keyAt(args: readonly Buffer[], at: number): Key {
+export function keyArgumentAt(args: readonly Buffer[], at: number): Key {
   const bytes = args[at] as Buffer;
   return decodeLatin1(bytes, 0, bytes.length);
 }
@@ -54,26 +54,26 @@ export function argumentAt(args: readonly Buffer[], at: number): Buffer {
 }
 
 /** Returns the arguments from index `from` onward as keys. */
-export function keysFrom(args: readonly Buffer[], from: number): Key[] {
+export function keyArgumentsFrom(args: readonly Buffer[], from: number): Key[] {
   const keys: Key[] = [];
-  for (let at = from; at < args.length; at++) keys.push(keyAt(args, at));
+  for (let at = from; at < args.length; at++) keys.push(keyArgumentAt(args, at));
   return keys;
 }
 
 /** Parses a 64-bit integer, or throws "value is not an integer or out of range". */
-export function int64At(args: readonly Buffer[], at: number): bigint {
+export function parseInt64At(args: readonly Buffer[], at: number): bigint {
   return parseInt64(argumentAt(args, at));
 }
 
 /**
  * Parses a 64-bit integer as a number. Rounding above 2^53 is harmless for positions and lengths.
  */
-export function integerAt(args: readonly Buffer[], at: number): number {
+export function parseIntegerAt(args: readonly Buffer[], at: number): number {
   return Number(parseInt64(argumentAt(args, at)));
 }
 
 /** Parses an integer of at least `lowest`. Any invalid argument throws the message `error`. */
-export function integerAtLeast(
+export function parseIntegerWithMinimum(
   args: readonly Buffer[],
   at: number,
   { lowest, error }: { readonly lowest: number; readonly error: string },
@@ -84,8 +84,8 @@ export function integerAtLeast(
 }
 
 /** Parses a 32-bit signed integer. */
-export function int32At(args: readonly Buffer[], at: number): number {
-  const value = integerAt(args, at);
+export function parseInt32At(args: readonly Buffer[], at: number): number {
+  const value = parseIntegerAt(args, at);
   if (value !== (value | 0)) throw outOfRangeError(-0x80000000, 0x7fffffff);
   return value;
 }
@@ -107,6 +107,6 @@ export function isKeyword(argument: Buffer | undefined, word: string): boolean {
 }
 
 /** Returns the argument in upper case, for comparison with keywords. */
-export function keywordAt(args: readonly Buffer[], at: number): string {
-  return keyAt(args, at).toUpperCase();
+export function upperCaseArgumentAt(args: readonly Buffer[], at: number): string {
+  return keyArgumentAt(args, at).toUpperCase();
 }

@@ -20,13 +20,13 @@ import {
   argumentAt,
   defineCommands,
   firstKeyPositions,
-  int64At,
-  integerAt,
-  keyAt,
-  keysFrom,
+  parseInt64At,
+  parseIntegerAt,
+  keyArgumentAt,
+  keyArgumentsFrom,
   fastReadFlags,
   slowReadFlags,
-  keywordAt,
+  upperCaseArgumentAt,
   slowWriteFlags,
 } from "./arguments.ts";
 
@@ -108,7 +108,7 @@ function setbit({ session }: RespClient, args: readonly Buffer[], reply: ReplyWr
   const offset = offsetAt(args, 1);
   const bit = Number(parseInt64(argumentAt(args, 2), bitError));
   if (bit !== 0 && bit !== 1) throw new ReplyError(bitError);
-  const key = keyAt(args, 0);
+  const key = keyArgumentAt(args, 0);
   const at = session.keys();
   const change = (bytes: Buffer): number => {
     const before = bitAt(bytes, offset);
@@ -121,14 +121,16 @@ function setbit({ session }: RespClient, args: readonly Buffer[], reply: ReplyWr
 
 function getbit({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
   const offset = offsetAt(args, 1);
-  reply.integer(bitAt(getString(session.view(), session.keys(), keyAt(args, 0)) ?? none, offset));
+  reply.integer(
+    bitAt(getString(session.view(), session.keys(), keyArgumentAt(args, 0)) ?? none, offset),
+  );
 }
 
 /** Parses the optional BIT or BYTE argument, and returns true for BIT. */
 function countsBits(args: readonly Buffer[], at: number): boolean {
   if (args.length <= at) return false;
   if (args.length > at + 1) throw syntaxError();
-  const word = keywordAt(args, at);
+  const word = upperCaseArgumentAt(args, at);
   if (word !== "BIT" && word !== "BYTE") throw syntaxError();
   return word === "BIT";
 }
@@ -147,50 +149,50 @@ function bitRange(
 }
 
 function bitcount({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
-  const bytes = getString(session.view(), session.keys(), keyAt(args, 0));
+  const bytes = getString(session.view(), session.keys(), keyArgumentAt(args, 0));
   if (bytes === undefined) {
     reply.integer(0);
     return;
   }
   if (args.length === 2 || args.length > 4) throw syntaxError();
-  const start = args.length === 1 ? 0 : integerAt(args, 1);
-  const end = args.length === 1 ? -1 : integerAt(args, 2);
+  const start = args.length === 1 ? 0 : parseIntegerAt(args, 1);
+  const end = args.length === 1 ? -1 : parseIntegerAt(args, 2);
   const isEmpty = start < 0 && end < 0 && start > end;
   const range = isEmpty ? undefined : bitRange(bytes, { start, end, inBits: countsBits(args, 3) });
   reply.integer(range === undefined ? 0 : countOnes(bytes, range.first, range.last));
 }
 
 function bitpos({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
-  const bit = integerAt(args, 1);
+  const bit = parseIntegerAt(args, 1);
   if (bit !== 0 && bit !== 1) throw new ReplyError("ERR The bit argument must be 1 or 0.");
-  const bytes = getString(session.view(), session.keys(), keyAt(args, 0));
+  const bytes = getString(session.view(), session.keys(), keyArgumentAt(args, 0));
   if (bytes === undefined) {
     reply.integer(bit === 1 ? -1 : 0);
     return;
   }
   if (args.length > 5) throw syntaxError();
-  const start = args.length > 2 ? integerAt(args, 2) : 0;
+  const start = args.length > 2 ? parseIntegerAt(args, 2) : 0;
   const inBits = countsBits(args, 4);
   const hasEnd = args.length > 3;
-  const end = hasEnd ? integerAt(args, 3) : -1;
+  const end = hasEnd ? parseIntegerAt(args, 3) : -1;
   const range = bitRange(bytes, { start, end, inBits });
   const found = range === undefined ? -1 : findBit(bytes, bit, range);
   // Without an end the string is treated as followed by zeros.
-  const isBehind = found < 0 && bit === 0 && !hasEnd && range !== undefined;
-  reply.integer(isBehind ? bytes.length * 8 : found);
+  const isPastEnd = found < 0 && bit === 0 && !hasEnd && range !== undefined;
+  reply.integer(isPastEnd ? bytes.length * 8 : found);
 }
 
 const operations: readonly string[] = ["AND", "OR", "XOR", "NOT"];
 
 function bitop({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
-  const operation = keywordAt(args, 0);
+  const operation = upperCaseArgumentAt(args, 0);
   if (!operations.includes(operation)) throw syntaxError();
   if (operation === "NOT" && args.length !== 3) {
     throw new ReplyError("ERR BITOP NOT must be called with a single source key.");
   }
   const at = session.keys();
-  const key = keyAt(args, 1);
-  const sources = keysFrom(args, 2);
+  const key = keyArgumentAt(args, 1);
+  const sources = keyArgumentsFrom(args, 2);
   const length = session.write((tx) => {
     const strings = sources.map((source) => getString(tx, at, source) ?? none);
     const value = combineBits(operation as BitOperation, strings);
@@ -212,7 +214,7 @@ interface FieldStep {
 
 function bitfield(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
   const steps = fieldSteps(args);
-  const key = keyAt(args, 0);
+  const key = keyArgumentAt(args, 0);
   const writes = steps.filter((step) => step.kind !== "GET");
   const { session } = client;
   const at = session.keys();
@@ -232,7 +234,7 @@ function bitfieldRo(client: RespClient, args: readonly Buffer[], reply: ReplyWri
     throw new ReplyError("ERR BITFIELD_RO only supports the GET subcommand");
   }
   const { session } = client;
-  const bytes = getString(session.view(), session.keys(), keyAt(args, 0)) ?? none;
+  const bytes = getString(session.view(), session.keys(), keyArgumentAt(args, 0)) ?? none;
   reply.value(applySteps(bytes, steps));
 }
 
@@ -270,10 +272,10 @@ function fieldSteps(args: readonly Buffer[]): FieldStep[] {
   const steps: FieldStep[] = [];
   let overflow: BitfieldOverflow = "WRAP";
   for (let at = 1; at < args.length;) {
-    const kind = keywordAt(args, at);
+    const kind = upperCaseArgumentAt(args, at);
     const left = args.length - at - 1;
     if (kind === "OVERFLOW" && left >= 1) {
-      const word = keywordAt(args, at + 1);
+      const word = upperCaseArgumentAt(args, at + 1);
       if (!overflows.includes(word)) throw new ReplyError("ERR Invalid OVERFLOW type specified");
       overflow = word as BitfieldOverflow;
       at += 2;
@@ -283,7 +285,7 @@ function fieldSteps(args: readonly Buffer[]): FieldStep[] {
     if (!isWrite && (kind !== "GET" || left < 2)) throw syntaxError();
     const type = integerType(argumentAt(args, at + 1));
     const offset = offsetAt(args, at + 2, type.bits);
-    const operand = isWrite ? int64At(args, at + 3) : 0n;
+    const operand = isWrite ? parseInt64At(args, at + 3) : 0n;
     steps.push({ kind: kind as FieldStep["kind"], type, offset, operand, overflow });
     at += isWrite ? 4 : 3;
   }

@@ -5,11 +5,11 @@ import type { Key } from "../../../base/key.ts";
 import type { KeyWaitRequest } from "../../../engine/keys/key-waiters.ts";
 import { parseLongDouble } from "../../../models/keys/long-double.ts";
 import { isOutcomeUnknown } from "../../../sharding/links/local-shard.ts";
-import { checkAccess } from "../access.ts";
+import { checkCommandAccess } from "../access.ts";
 import { commandKeys } from "../command-keys.ts";
 import type { RespClient } from "../command.ts";
-import { ReplyError, unblockedError } from "../reply-error.ts";
-import { argumentAt, keyAt } from "./arguments.ts";
+import { ReplyError, clientUnblockedError } from "../reply-error.ts";
+import { argumentAt, keyArgumentAt } from "./arguments.ts";
 
 export interface BlockingCommand<T> extends Omit<KeyWaitRequest<T>, "space" | "heldBy"> {
   /** Writes the reply. `result` is undefined after a timeout. */
@@ -25,7 +25,7 @@ let deferred: BlockingCommand<unknown>[] | undefined;
 
 /**
  * Runs a handler without letting it block. If the handler would block, it writes no reply, and this
- * returns the command to pass to startBlocking().
+ * returns the command to pass to startBlockingCommand().
  */
 export function runWithoutBlocking(handle: () => void): BlockingCommand<unknown> | undefined {
   deferred = [];
@@ -43,11 +43,13 @@ export function replyOrBlock<T>(
   args: readonly Buffer[],
   command: BlockingCommand<T>,
 ): void | Promise<void> {
-  const result = firstResult(command.keys, command.attempt);
-  return result === undefined ? waitForKeys(client, args, command) : command.answer(result);
+  const result = tryKeysUntilResult(command.keys, command.attempt);
+  return result === undefined
+    ? blockUntilKeysHaveData(client, args, command)
+    : command.answer(result);
 }
 
-export function firstResult<T>(
+export function tryKeysUntilResult<T>(
   keys: readonly Key[],
   attempt: (key: Key) => T | undefined,
 ): T | undefined {
@@ -61,23 +63,23 @@ export function firstResult<T>(
 /**
  * Whether the client may block. In MULTI, scripts and BEGIN, blocking commands reply immediately.
  */
-export function mayBlock({ session, connection }: RespClient): boolean {
+export function clientMayBlock({ session, connection }: RespClient): boolean {
   const isAlone = !session.isAtomic && session.transaction === undefined;
   return (isAlone || deferred !== undefined) && connection.isEnding !== true;
 }
 
 /** Blocks a command that has just found no data in the newest state of its keys. */
-export function waitForKeys<T>(
+export function blockUntilKeysHaveData<T>(
   client: RespClient,
   args: readonly Buffer[],
   command: BlockingCommand<T>,
 ): void | Promise<void> {
-  if (!mayBlock(client)) return command.answer(undefined);
-  if (deferred === undefined) return startBlocking(client, args, command);
+  if (!clientMayBlock(client)) return command.answer(undefined);
+  if (deferred === undefined) return startBlockingCommand(client, args, command);
   return void deferred.push(command as BlockingCommand<unknown>);
 }
 
-export function startBlocking<T>(
+export function startBlockingCommand<T>(
   client: RespClient,
   args: readonly Buffer[],
   command: BlockingCommand<T>,
@@ -90,7 +92,7 @@ export function startBlocking<T>(
     space: () => session.keys().space,
     heldBy: () => server.clients.pause.holds(isWrite),
     attempt: (key) => {
-      checkAccess(client, spec, args);
+      checkCommandAccess(client, spec, args);
       session.seeNewest();
       const result = command.attempt(key);
       // Once the command has its result, it can no longer be cancelled. The exception is a
@@ -113,7 +115,7 @@ export function startBlocking<T>(
   return wait.result
     .finally(() => (client.cancelWait = undefined))
     .then((result) => {
-      if (isRefused && result === undefined) throw unblockedError();
+      if (isRefused && result === undefined) throw clientUnblockedError();
       command.answer(result);
     })
     .catch((error: unknown) => {
@@ -123,8 +125,8 @@ export function startBlocking<T>(
 }
 
 /** Parses a timeout in fractional seconds, and returns milliseconds. 0 means no timeout. */
-export function timeoutAt(args: readonly Buffer[], at: number): number {
-  const text = keyAt(args, at);
+export function parseBlockTimeoutAt(args: readonly Buffer[], at: number): number {
+  const text = keyArgumentAt(args, at);
   const seconds = /^\d{1,9}(?:\.\d{1,20})?$/.test(text) ? Number(text) : anySeconds(args, at);
   return validateBlockTimeout(Math.ceil(seconds * 1_000));
 }

@@ -12,22 +12,22 @@ import { handleExplainQuery } from "../documents/explain.ts";
 import { indexSubcommands } from "../documents/indexes.ts";
 import {
   handleAggregate,
-  isWritingPipeline,
+  pipelineHasWriteStage,
   handleCountDocuments,
   handleDistinct,
   handleFindAndModify,
 } from "../documents/more-queries.ts";
 import {
-  advanceCursor,
-  closeCursor,
-  listCursors,
+  handleAdvanceCursor,
+  handleCloseCursor,
+  handleListCursors,
   handleQueryDocuments,
   handleDeleteDocuments,
   handleUpdateDocuments,
 } from "../documents/queries.ts";
 import { handleVectorSearch } from "../documents/vectors.ts";
 import { handleWatchBucket } from "../documents/watch.ts";
-import { withSubcommands } from "../subcommands.ts";
+import { defineSubcommands } from "../subcommands.ts";
 import {
   defineCommands,
   firstKeyPositions,
@@ -110,21 +110,21 @@ export const bucketCommands = defineCommands(
       flags: slowReadFlags,
       summary: "Continues a query, an update or a delete",
       keys: "none",
-      run: advanceCursor,
+      run: handleAdvanceCursor,
     },
     "BUCKET.CLOSE": {
       arity: 3,
       flags: fastReadFlags,
       summary: "Closes a cursor",
       keys: "none",
-      run: closeCursor,
+      run: handleCloseCursor,
     },
     "BUCKET.CURSORS": {
       arity: -1,
       flags: fastReadFlags,
       summary: "Lists the cursors of this connection",
       keys: "none",
-      run: listCursors,
+      run: handleListCursors,
     },
     "BUCKET.COUNT": {
       arity: -2,
@@ -142,7 +142,7 @@ export const bucketCommands = defineCommands(
       arity: -3,
       flags: slowReadFlags,
       summary: "Runs an aggregation pipeline",
-      writes: isWritingPipeline,
+      writes: pipelineHasWriteStage,
       run: handleAggregate,
     },
     "BUCKET.FINDANDMODIFY": {
@@ -173,7 +173,7 @@ export const bucketCommands = defineCommands(
       flags: slowWriteFlags,
       summary: "Creates, lists, describes and drops indexes",
       keys: "none",
-      ...withSubcommands("BUCKET.INDEX", indexSubcommands),
+      ...defineSubcommands("BUCKET.INDEX", indexSubcommands),
     },
   },
 );

@@ -6,13 +6,13 @@ import { formatClientInfo } from "../client-line.ts";
 import type { RespClient } from "../command.ts";
 import { notAnIntegerError, ReplyError, syntaxError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
-import { withSubcommands } from "../subcommands.ts";
-import type { Subcommands } from "../subcommands.ts";
-import { defineCommands, isKeyword, keyAt } from "./arguments.ts";
+import { defineSubcommands } from "../subcommands.ts";
+import type { SubcommandDefinitions } from "../subcommands.ts";
+import { defineCommands, isKeyword, keyArgumentAt } from "./arguments.ts";
 import { validateClientName } from "./connection.ts";
 import { trackingSubcommands } from "./tracking.ts";
 
-const subcommands: Subcommands = {
+const subcommands: SubcommandDefinitions = {
   id: {
     arity: 2,
     summary: "Returns the id of the connection",
@@ -84,7 +84,7 @@ export const clientCommands = defineCommands(
       flags: ["noscript", "loading", "stale"],
       since: "2.4.0",
       summary: "Lists, configures and closes connections",
-      ...withSubcommands("client", subcommands),
+      ...defineSubcommands("client", subcommands),
     },
   },
 );
@@ -130,7 +130,7 @@ function kill(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): 
   let skipMe = true;
   for (let at = 0; at < texts.length; at += 2) {
     const value = texts[at + 1] ?? "";
-    if (isKeyword(args[at], "USER")) checkUser(client, keyAt(args, at + 1));
+    if (isKeyword(args[at], "USER")) checkUser(client, keyArgumentAt(args, at + 1));
     if (isKeyword(args[at], "SKIPME")) skipMe = yesNo(value);
     else filters.push(parseClientFilter(texts[at] ?? "", value));
   }

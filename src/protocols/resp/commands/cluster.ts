@@ -6,21 +6,21 @@ import { hashSlotOfKey, HASH_SLOT_COUNT } from "../../../base/crc16.ts";
 import type { Key } from "../../../base/key.ts";
 import { listKeys } from "../../../models/keys/generic.ts";
 import type { RespClient } from "../command.ts";
-import { knownShards, nodeId } from "../known-nodes.ts";
+import { listAdvertisedShards, nodeIdFromName } from "../known-nodes.ts";
 import { ReplyError, TransactionAbortError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
-import { withSubcommands } from "../subcommands.ts";
-import type { Subcommands } from "../subcommands.ts";
-import { argumentAt, defineCommands, integerAt } from "./arguments.ts";
-import type { CommandRow } from "./arguments.ts";
-import { staleReadTrackingError } from "./tracking.ts";
+import { defineSubcommands } from "../subcommands.ts";
+import type { SubcommandDefinitions } from "../subcommands.ts";
+import { argumentAt, defineCommands, parseIntegerAt } from "./arguments.ts";
+import type { CommandDefinition } from "./arguments.ts";
+import { trackingWithReadonlyError } from "./tracking.ts";
 
 /**
  * The offset of Redis Cluster's bus port from the client port. It is reported, but not listened on.
  */
 const BUS_OFFSET = 10_000;
 
-const subcommands: Subcommands = {
+const subcommands: SubcommandDefinitions = {
   keyslot: {
     arity: 3,
     summary: "Returns the hash slot of a key",
@@ -33,10 +33,10 @@ const subcommands: Subcommands = {
     arity: 2,
     summary: "Returns the id of this node",
     run: (client, _args, reply) => {
-      const own = knownShards(client)
+      const own = listAdvertisedShards(client)
         .flatMap(({ nodes }) => nodes)
         .find(({ isSelf }) => isSelf);
-      reply.text(own?.id ?? nodeId(client.server.nodeName));
+      reply.text(own?.id ?? nodeIdFromName(client.server.nodeName));
     },
   },
   links: {
@@ -63,11 +63,11 @@ export const clusterCommands = defineCommands(
       flags: ["loading", "stale"],
       since: "3.0.0",
       summary: "Redis Cluster commands; a single node appears with all slots",
-      ...withSubcommands("cluster", subcommands),
+      ...defineSubcommands("cluster", subcommands),
     },
     readonly: okCommand("Allows stale reads from a follower", (client) => {
       if (client.tracking !== undefined && client.server.leader !== undefined)
-        throw staleReadTrackingError();
+        throw trackingWithReadonlyError();
       client.readsOld = true;
     }),
     readwrite: okCommand("Ends READONLY", (client) => {
@@ -81,7 +81,7 @@ export const clusterCommands = defineCommands(
 );
 
 /** Defines a command that takes no arguments and replies OK. */
-function okCommand(summary: string, run: (client: RespClient) => void): CommandRow<"group"> {
+function okCommand(summary: string, run: (client: RespClient) => void): CommandDefinition<"group"> {
   return {
     arity: 1,
     flags: ["loading", "stale", "fast"],
@@ -95,7 +95,7 @@ function okCommand(summary: string, run: (client: RespClient) => void): CommandR
 }
 
 function slots(client: RespClient, _args: readonly Buffer[], reply: ReplyWriter): void {
-  const all = knownShards(client).flatMap(({ ranges, nodes }) => {
+  const all = listAdvertisedShards(client).flatMap(({ ranges, nodes }) => {
     return nodes.length === 0 ? [] : ranges.map((range) => ({ range, nodes }));
   });
   all.sort((a, b) => a.range[0] - b.range[0]);
@@ -108,7 +108,7 @@ function slots(client: RespClient, _args: readonly Buffer[], reply: ReplyWriter)
 
 function shards(client: RespClient, _args: readonly Buffer[], reply: ReplyWriter): void {
   reply.value(
-    knownShards(client).map(({ ranges, nodes, isUp }) => ({
+    listAdvertisedShards(client).map(({ ranges, nodes, isUp }) => ({
       slots: ranges.flat(),
       nodes: nodes.map(({ id, host, port, isLeader, index }) => ({
         id,
@@ -124,7 +124,7 @@ function shards(client: RespClient, _args: readonly Buffer[], reply: ReplyWriter
 }
 
 function listNodes(client: RespClient, _args: readonly Buffer[], reply: ReplyWriter): void {
-  const lines = knownShards(client).flatMap(({ ranges, nodes, isUp }) => {
+  const lines = listAdvertisedShards(client).flatMap(({ ranges, nodes, isUp }) => {
     const leader = nodes.find(({ isLeader }) => isLeader);
     const owned = ranges.map(([first, last]) => ` ${first}-${last}`).join("");
     return nodes.map(({ id, host, port, isLeader, isSelf }) => {
@@ -165,14 +165,14 @@ function keysInSlot({ session }: RespClient, slot: number, countMax: number): re
 }
 
 function countKeysInSlot(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
-  const slot = integerAt(args, 0);
+  const slot = parseIntegerAt(args, 0);
   if (slot < 0 || slot >= HASH_SLOT_COUNT) throw new ReplyError("ERR Invalid slot");
   reply.integer(keysInSlot(client, slot, Number.POSITIVE_INFINITY).length);
 }
 
 function getKeysInSlot(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
-  const slot = integerAt(args, 0);
-  const count = integerAt(args, 1);
+  const slot = parseIntegerAt(args, 0);
+  const count = parseIntegerAt(args, 1);
   if (slot < 0 || slot >= HASH_SLOT_COUNT || count < 0) {
     throw new ReplyError("ERR Invalid slot or number of keys");
   }
@@ -181,7 +181,7 @@ function getKeysInSlot(client: RespClient, args: readonly Buffer[], reply: Reply
 }
 
 function info(client: RespClient, _args: readonly Buffer[], reply: ReplyWriter): void {
-  const known = knownShards(client);
+  const known = listAdvertisedShards(client);
   const lines = {
     cluster_state: known.every(({ isUp }) => isUp) ? "ok" : "fail",
     cluster_slots_assigned: HASH_SLOT_COUNT,

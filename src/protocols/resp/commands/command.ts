@@ -1,26 +1,31 @@
 /** Implements COMMAND, which describes the commands in the dispatch table. */
 import { globMatches } from "../../../base/glob.ts";
-import { keyAccessOptions } from "../access.ts";
-import { withAlias } from "../command-table.ts";
-import { isRefusedByMulti } from "../in-transaction.ts";
-import { categoriesOf, commandsAndSubcommands } from "../categories.ts";
+import { parseOptionsAffectingKeyAccess } from "../access.ts";
+import { expandCommandAlias } from "../command-table.ts";
+import { isForbiddenInMulti } from "../in-transaction.ts";
+import { aclCategoriesOf, commandsAndSubcommands } from "../categories.ts";
 import { commandKeys } from "../command-keys.ts";
 import type {
   CommandHandler,
   CommandSpec,
   KeyPositions,
-  KeySearch,
+  KeySearchSpec,
   RespClient,
   RespServer,
 } from "../command.ts";
-import { keyFlags } from "../key-flags.ts";
+import { accessFlagsPerKey } from "../key-flags.ts";
 import { ReplyError, syntaxError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
-import { subcommandSpec, findSubcommand, helpSubcommand, withSubcommands } from "../subcommands.ts";
-import type { Subcommands } from "../subcommands.ts";
+import {
+  buildSubcommandSpec,
+  findSubcommand,
+  helpSubcommand,
+  defineSubcommands,
+} from "../subcommands.ts";
+import type { SubcommandDefinitions } from "../subcommands.ts";
 import { defineCommands } from "./arguments.ts";
 
-const subcommands: Subcommands = {
+const subcommands: SubcommandDefinitions = {
   count: {
     arity: 2,
     summary: "Counts the commands",
@@ -52,14 +57,14 @@ const subcommands: Subcommands = {
   },
 };
 
-const container = withSubcommands("command", subcommands);
+const container = defineSubcommands("command", subcommands);
 
 const command: CommandHandler = (client, args, reply) => {
   if (args.length > 0) return container.run(client, args, reply);
   return all(listedCommands(client.server), client.server.table.size, reply);
 };
 
-export const commandCommands = defineCommands(
+export const commandIntrospectionCommands = defineCommands(
   { group: "server" },
   {
     command: {
@@ -91,7 +96,7 @@ function describe(spec: CommandSpec, reply: ReplyWriter): void {
   const flags = spec.flags
     .filter((flag) => flag !== "when-subscribed")
     .map((flag) => wireFlags[flag] ?? flag);
-  if (isRefusedByMulti(spec.name)) flags.push("no_multi");
+  if (isForbiddenInMulti(spec.name)) flags.push("no_multi");
   reply.array(10);
   reply.text(spec.name.toLowerCase());
   reply.integer(spec.arity);
@@ -101,7 +106,7 @@ function describe(spec: CommandSpec, reply: ReplyWriter): void {
   reply.integer(keys?.step ?? 0);
   replyFlags(
     reply,
-    categoriesOf(spec).map((category) => `@${category}`),
+    aclCategoriesOf(spec).map((category) => `@${category}`),
   );
   reply.array(0); // There are no command tips.
   const specifications = keySpecifications(spec, keys);
@@ -109,7 +114,7 @@ function describe(spec: CommandSpec, reply: ReplyWriter): void {
   for (const each of specifications) describeKeys(each, reply);
   const shapes = words === undefined ? [] : [...words, helpSubcommand];
   reply.array(shapes.length);
-  for (const shape of shapes) describe(subcommandSpec(spec, shape), reply);
+  for (const shape of shapes) describe(buildSubcommandSpec(spec, shape), reply);
 }
 
 function replyFlags(reply: ReplyWriter, flags: readonly string[]): void {
@@ -118,7 +123,7 @@ function replyFlags(reply: ReplyWriter, flags: readonly string[]): void {
 }
 
 /** A Redis 7 key specification: a group of keys that a command accesses in the same way. */
-interface KeySpecification extends KeySearch {
+interface KeySpecification extends KeySearchSpec {
   readonly flags: readonly string[];
 }
 
@@ -126,7 +131,10 @@ interface KeySpecification extends KeySearch {
 function keySpecifications(spec: CommandSpec, keys?: KeyPositions): readonly KeySpecification[] {
   const name = spec.name.toLowerCase();
   const { keySearch } = spec;
-  const [flags = [], others = []] = keyFlags({ name, writes: spec.flags.includes("write") }, 2);
+  const [flags = [], others = []] = accessFlagsPerKey(
+    { name, writes: spec.flags.includes("write") },
+    2,
+  );
   if (keys === undefined) return keySearch === undefined ? [] : [{ ...keySearch, flags }];
   const search = searchAt(keys);
   if (keySearch !== undefined) {
@@ -146,7 +154,7 @@ function keySpecifications(spec: CommandSpec, keys?: KeyPositions): readonly Key
   ];
 }
 
-function searchAt({ first, last, step }: KeyPositions): KeySearch {
+function searchAt({ first, last, step }: KeyPositions): KeySearchSpec {
   // In a key specification, `lastkey` is relative to the first key, or to the end if it is
   // negative.
   const lastkey = last < 0 ? last : last - first;
@@ -167,7 +175,7 @@ function describeKeys({ begin, find, flags }: KeySpecification, reply: ReplyWrit
 }
 
 function listedCommands({ table }: RespServer): readonly CommandSpec[] {
-  return [...table.all].flatMap(withAlias);
+  return [...table.all].flatMap(expandCommandAlias);
 }
 
 /** Finds a command or subcommand by a name such as GET or OBJECT|ENCODING. */
@@ -176,11 +184,12 @@ function findByName({ table }: RespServer, name: Buffer): CommandSpec | undefine
   if (third !== undefined) return undefined;
   const spec = table.find(Buffer.from(first, "latin1"));
   if (spec === undefined) return undefined;
-  if (second === undefined) return withAlias(spec)[first.toUpperCase() === spec.alias ? 1 : 0];
+  if (second === undefined)
+    return expandCommandAlias(spec)[first.toUpperCase() === spec.alias ? 1 : 0];
   const shape = findSubcommand(spec, Buffer.from(second, "latin1"));
   return shape === undefined || spec.subcommands === undefined
     ? undefined
-    : subcommandSpec(spec, shape);
+    : buildSubcommandSpec(spec, shape);
 }
 
 function docs({ server }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
@@ -201,7 +210,7 @@ function document(specs: readonly CommandSpec[], reply: ReplyWriter): void {
     if (shapes === undefined) continue;
     reply.text("subcommands");
     document(
-      [...shapes, helpSubcommand].map((shape) => subcommandSpec(spec, shape)),
+      [...shapes, helpSubcommand].map((shape) => buildSubcommandSpec(spec, shape)),
       reply,
     );
   }
@@ -222,7 +231,7 @@ function listFilter(kind: string, value: string): (spec: CommandSpec) => boolean
     case "module":
       return () => false;
     case "aclcat":
-      return (spec) => categoriesOf(spec).includes(value.toLowerCase());
+      return (spec) => aclCategoriesOf(spec).includes(value.toLowerCase());
     case "pattern":
       return ({ name }) => globMatches(value.toLowerCase(), name.toLowerCase());
     default:
@@ -238,7 +247,10 @@ function getKeysAndFlags(client: RespClient, words: readonly Buffer[], reply: Re
   const { spec, keys } = keysIn(client.server, words);
   const name = spec.name.toLowerCase();
   const writes = spec.flags.includes("write");
-  const flags = keyFlags({ name, writes, ...keyAccessOptions(name, words.slice(1)) }, keys.length);
+  const flags = accessFlagsPerKey(
+    { name, writes, ...parseOptionsAffectingKeyAccess(name, words.slice(1)) },
+    keys.length,
+  );
   reply.array(keys.length);
   for (const [at, key] of keys.entries()) {
     reply.array(2);
@@ -270,5 +282,5 @@ function requested({ table }: RespServer, words: readonly Buffer[]): CommandSpec
   const spec = name === undefined ? undefined : table.find(name);
   if (spec?.subcommands === undefined || second === undefined) return spec;
   const shape = findSubcommand(spec, second);
-  return shape === undefined ? undefined : subcommandSpec(spec, shape);
+  return shape === undefined ? undefined : buildSubcommandSpec(spec, shape);
 }

@@ -9,14 +9,14 @@ import { globMatches } from "../../../base/glob.ts";
 import { ACCESS_LOG_LENGTH_LIMIT } from "../../../engine/auth/access-log.ts";
 import { DATABASES_PER_NAMESPACE } from "../../../models/namespaces/databases.ts";
 import { initialClientCounters } from "../../clients.ts";
-import { checkAccess } from "../access.ts";
+import { checkCommandAccess } from "../access.ts";
 import type { RespClient, RespServer } from "../command.ts";
-import { requestLimits } from "../parser.ts";
+import { defaultRequestLimits } from "../parser.ts";
 import { ReplyError, syntaxError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
-import { withSubcommands } from "../subcommands.ts";
-import type { Subcommands } from "../subcommands.ts";
-import { defineCommands, keyAt } from "./arguments.ts";
+import { defineSubcommands } from "../subcommands.ts";
+import type { SubcommandDefinitions } from "../subcommands.ts";
+import { defineCommands, keyArgumentAt } from "./arguments.ts";
 
 /** The maximum number of latency percentiles that INFO shows per command. */
 const PERCENTILES_MAX = 64;
@@ -69,7 +69,7 @@ const parameters: Readonly<Record<string, Parameter>> = {
   appendonly: fixed("yes"),
   bind: { get: ({ host }) => host },
   "busy-reply-threshold": slowScriptTime,
-  "client-query-buffer-limit": fixed(String(requestLimits.queryBytes)),
+  "client-query-buffer-limit": fixed(String(defaultRequestLimits.queryBytes)),
   "cluster-enabled": { get: ({ cluster }) => (cluster === undefined ? "no" : "yes") },
   databases: fixed(String(DATABASES_PER_NAMESPACE)),
   "set-max-intset-entries": ignoredSetting("set-max-intset-entries", "512"),
@@ -114,7 +114,7 @@ const parameters: Readonly<Record<string, Parameter>> = {
     },
   },
   port: { get: ({ port }) => String(port) },
-  "proto-max-bulk-len": fixed(String(requestLimits.bulkBytes)),
+  "proto-max-bulk-len": fixed(String(defaultRequestLimits.bulkBytes)),
   requirepass: requirePass,
   save: fixed(""),
   "slowlog-log-slower-than": {
@@ -141,7 +141,7 @@ const parameters: Readonly<Record<string, Parameter>> = {
   },
 };
 
-const subcommands: Subcommands = {
+const subcommands: SubcommandDefinitions = {
   get: { arity: -3, summary: "Returns the settings that match patterns", run: get },
   set: { arity: -4, summary: "Changes settings", run: set },
   resetstat: {
@@ -172,7 +172,7 @@ export const configCommands = defineCommands(
       flags: ["admin", "noscript", "loading", "stale"],
       since: "2.0.0",
       summary: "Returns and changes settings",
-      ...withSubcommands("config", subcommands),
+      ...defineSubcommands("config", subcommands),
     },
   },
 );
@@ -246,8 +246,8 @@ function set(
     named.add(parameter);
   }
   const at = changes.findIndex(([name]) => name === "requirepass");
-  const password = at < 0 ? undefined : newPassword(client, keyAt(args, 2 * at + 1));
-  const restore = applySettings(server, changes);
+  const password = at < 0 ? undefined : newPassword(client, keyArgumentAt(args, 2 * at + 1));
+  const restore = applySettingsWithUndo(server, changes);
   if (password === undefined) return reply.ok();
   const { users } = server.engine;
   const entry = { operation: "changed the password", detail: users.default.name };
@@ -262,7 +262,7 @@ function set(
 }
 
 /** Applies the changes, and returns a function that restores the previous values. */
-export function applySettings(
+export function applySettingsWithUndo(
   server: RespServer,
   changes: readonly (readonly [string, string])[],
 ): () => void {
@@ -293,7 +293,7 @@ function newPassword(client: RespClient, value: string): string | undefined {
   // Changing the password requires permission for ACL SETUSER. Otherwise anyone who may change
   // settings could become the administrator.
   const acl = must(server.allCommands.find(Buffer.from("acl")));
-  checkAccess(client, acl, [Buffer.from("setuser")]);
+  checkCommandAccess(client, acl, [Buffer.from("setuser")]);
   if (value === hiddenPassword) {
     throw setFailed("requirepass", `${hiddenPassword} is what CONFIG GET shows, not a password`);
   }

@@ -3,10 +3,10 @@ import { keyFromBytes } from "../../../base/key.ts";
 import { tryOrUndefined } from "../../../base/or-undefined.ts";
 import { defaultUserName } from "../../../engine/auth/users.ts";
 import { numberedDatabasePath } from "../../../models/namespaces/databases.ts";
-import { admitLogin } from "../admit-command.ts";
+import { enforceUserConnectionLimit } from "../admit-command.ts";
 import { formatClientInfo } from "../client-line.ts";
 import type { RespClient } from "../command.ts";
-import { databaseAt } from "../database-arguments.ts";
+import { parseDatabaseIndexAt } from "../database-arguments.ts";
 import { arityError, ReplyError, syntaxError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
 import { redisVersion } from "../versions.ts";
@@ -89,7 +89,7 @@ function ping(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): 
 }
 
 function select({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
-  const name = numberedDatabasePath(session.namespaceName, databaseAt(args, 0));
+  const name = numberedDatabasePath(session.namespaceName, parseDatabaseIndexAt(args, 0));
   if (name !== session.namespaceName) session.enterNamespace(name);
   reply.ok();
 }
@@ -104,7 +104,7 @@ function auth(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): 
     );
   }
   authenticate(client, user, password);
-  admitLogin(client);
+  enforceUserConnectionLimit(client);
   reply.ok();
 }
 
@@ -165,7 +165,7 @@ function hello(client: RespClient, args: readonly Buffer[], reply: ReplyWriter):
   }
   if (options.name !== undefined) client.name = validateClientName(options.name);
   setVersion(client, reply, version);
-  if (options.password !== undefined) admitLogin(client);
+  if (options.password !== undefined) enforceUserConnectionLimit(client);
   reply.value({
     server: "cronosdb",
     version: redisVersion,

@@ -26,8 +26,8 @@ import type { EncodedDeliveryOutcome } from "../../../engine/events/encoded-even
 import { globalNamespace } from "../../../engine/common/session-namespace.ts";
 import { ackOutcome } from "../../../engine/events/nack-options.ts";
 import type { RespClient } from "../command.ts";
-import { EventSubscriptions } from "../event-feeds.ts";
-import { errorText, ReplyError, syntaxError, TransactionAbortError } from "../reply-error.ts";
+import { ClientEventSubscriptions } from "../event-feeds.ts";
+import { errorReplyText, ReplyError, syntaxError, TransactionAbortError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
 import { ArgumentReader } from "../argument-reader.ts";
 import { defineCommands, isKeyword } from "./arguments.ts";
@@ -51,13 +51,13 @@ export const consumerCommands = defineCommands(
       arity: -2,
       flags: ["write"],
       summary: "Acknowledges deliveries",
-      run: (client, args, reply) => settle(client, parseAck(args), reply),
+      run: (client, args, reply) => applyOutcome(client, parseAckArguments(args), reply),
     },
     "EVENT.NACK": {
       arity: -2,
       flags: ["write"],
       summary: "Rejects a delivery; a single word after the id is the error, even DELAY",
-      run: (client, args, reply) => settle(client, parseNack(args), reply),
+      run: (client, args, reply) => applyOutcome(client, parseNackArguments(args), reply),
     },
     "EVENT.POSTPONE": {
       arity: -3,
@@ -91,7 +91,7 @@ async function subscribe(
     subscriptionId: options.text("NAME"),
     from: options.text("FROM"),
   });
-  const name = await EventSubscriptions.of(client).open({
+  const name = await ClientEventSubscriptions.of(client).open({
     topic,
     batchSize: 1,
     ...given,
@@ -105,11 +105,11 @@ async function unsubscribe(
   args: readonly Buffer[],
   reply: ReplyWriter,
 ): Promise<void> {
-  const isClosed = await EventSubscriptions.of(client).close(new ArgumentReader(args).text());
+  const isClosed = await ClientEventSubscriptions.of(client).close(new ArgumentReader(args).text());
   reply.integer(isClosed ? 1 : 0);
 }
 
-export function parseAck(args: readonly Buffer[]): DeliveryOutcomeRequest {
+export function parseAckArguments(args: readonly Buffer[]): DeliveryOutcomeRequest {
   if (args.some((arg) => isKeyword(arg, "RESULT"))) {
     const words = new ArgumentReader(args);
     const id = words.text();
@@ -120,7 +120,7 @@ export function parseAck(args: readonly Buffer[]): DeliveryOutcomeRequest {
   return { ids, outcome: { ok: true } };
 }
 
-export function parseNack(args: readonly Buffer[]): DeliveryOutcomeRequest {
+export function parseNackArguments(args: readonly Buffer[]): DeliveryOutcomeRequest {
   const [delivery, ...texts] = args as [Buffer, ...Buffer[]];
   const isFinal = texts.at(-1)?.toString("latin1") === "FINAL";
   if (isFinal) texts.pop();
@@ -136,11 +136,18 @@ function postpone(
   args: readonly Buffer[],
   reply: ReplyWriter,
 ): void | Promise<void> {
-  const answer = parsePostpone(args, isInTransaction(client));
-  return ("postponesKey" in answer.outcome ? settleAndWait : settle)(client, answer, reply);
+  const answer = parsePostponeArguments(args, isInTransaction(client));
+  return ("postponesKey" in answer.outcome ? applyOutcomeAndWait : applyOutcome)(
+    client,
+    answer,
+    reply,
+  );
 }
 
-export function parsePostpone(args: readonly Buffer[], isInside: boolean): DeliveryOutcomeRequest {
+export function parsePostponeArguments(
+  args: readonly Buffer[],
+  isInside: boolean,
+): DeliveryOutcomeRequest {
   const postponesKey = args.length === 3 && isKeyword(args[2] as Buffer, "KEY");
   const words = new ArgumentReader(postponesKey ? args.slice(0, 2) : args);
   const ids = [words.text()];
@@ -179,16 +186,16 @@ export interface DeliveryOutcomeRequest {
  * Acks, nacks or postpones deliveries, in the open transaction if any. Replies with the number that
  * were in progress.
  */
-function settle(
+function applyOutcome(
   client: RespClient,
   wanted: DeliveryOutcomeRequest,
   reply: ReplyWriter,
 ): void | Promise<void> {
   const { session } = client;
-  if (isInTransaction(client)) return settleInTransaction(client, wanted, reply);
+  if (isInTransaction(client)) return applyOutcomeInTransaction(client, wanted, reply);
   const ids = new Set(wanted.ids);
   const isAtHand = wanted.ids.every((id) => client.server.engine.isOpenDelivery(id));
-  if (!isAtHand) return settleAndWait(client, wanted, reply);
+  if (!isAtHand) return applyOutcomeAndWait(client, wanted, reply);
   // Use session.write(), which does not block the connection: only the reply waits for the disk,
   // while the next commands of a pipeline run and share the same log record.
   session.write((tx) => {
@@ -202,7 +209,7 @@ function settle(
  * Acks, nacks or postpones deliveries on the slow path, which handles late and unknown ids, and
  * those of other shards.
  */
-async function settleAndWait(
+async function applyOutcomeAndWait(
   { server }: RespClient,
   { ids, outcome }: DeliveryOutcomeRequest,
   reply: ReplyWriter,
@@ -217,7 +224,7 @@ async function settleAndWait(
  * Acks, nacks or postpones deliveries in a transaction. The transaction fails if a delivery is no
  * longer in progress, because another consumer may repeat its work.
  */
-function settleInTransaction(
+function applyOutcomeInTransaction(
   { server, session }: RespClient,
   { ids, outcome }: DeliveryOutcomeRequest,
   reply: ReplyWriter,
@@ -227,7 +234,7 @@ function settleInTransaction(
     try {
       for (const id of ids) endDeliveryInTransaction(events, id, outcome);
     } catch (error) {
-      throw new TransactionAbortError(errorText(error));
+      throw new TransactionAbortError(errorReplyText(error));
     }
     return ids.length;
   });

@@ -4,7 +4,7 @@ import { copyKey, moveKeyToNamespace } from "../../../models/keys/generic.ts";
 import { swapNamespaceKeys } from "../../../models/keys/swap-keys.ts";
 import { branchOf } from "../../../sharding/transactions/branch.ts";
 import type { RespClient } from "../command.ts";
-import { databaseAt } from "../database-arguments.ts";
+import { parseDatabaseIndexAt } from "../database-arguments.ts";
 import { ReplyError, syntaxError, TransactionAbortError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
 import { usesClientSideRouting } from "../routing/redirects.ts";
@@ -12,9 +12,9 @@ import {
   defineCommands,
   firstKeyPositions,
   firstTwoKeyPositions,
-  int32At,
+  parseInt32At,
   isKeyword,
-  keyAt,
+  keyArgumentAt,
   fastRemoveFlags,
   slowWriteFlags,
 } from "./arguments.ts";
@@ -30,7 +30,7 @@ export const databaseCommands = defineCommands(
       since: "1.0.0",
       summary: "Moves a key to another database",
       keys: firstKeyPositions,
-      findDatabase: (args) => databaseAt(args, 1),
+      findDatabase: (args) => parseDatabaseIndexAt(args, 1),
       run: move,
     },
     copy: {
@@ -56,9 +56,9 @@ export const databaseCommands = defineCommands(
 );
 
 function move({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
-  const database = databaseAt(args, 1);
+  const database = parseDatabaseIndexAt(args, 1);
   const keys = session.keys();
-  const target = { keys: keys.inDatabase(database), key: keyAt(args, 0) };
+  const target = { keys: keys.inDatabase(database), key: keyArgumentAt(args, 0) };
   if (target.keys === keys) throw new ReplyError(sameObjects);
   reply.integer(session.write((tx) => moveKeyToNamespace(tx, keys, target)) ? 1 : 0);
 }
@@ -68,7 +68,8 @@ function copyOptions(args: readonly Buffer[]) {
   let database: number | undefined;
   for (let at = 2; at < args.length; at++) {
     if (isKeyword(args[at], "REPLACE")) replace = true;
-    else if (isKeyword(args[at], "DB") && at + 1 < args.length) database = databaseAt(args, ++at);
+    else if (isKeyword(args[at], "DB") && at + 1 < args.length)
+      database = parseDatabaseIndexAt(args, ++at);
     else throw syntaxError();
   }
   return { replace, database };
@@ -78,7 +79,7 @@ function copy({ session }: RespClient, args: readonly Buffer[], reply: ReplyWrit
   const { replace, database } = copyOptions(args);
   const keys = session.keys();
   const into = database === undefined ? keys : keys.inDatabase(database);
-  const names = { from: keyAt(args, 0), to: keyAt(args, 1), replace, into };
+  const names = { from: keyArgumentAt(args, 0), to: keyArgumentAt(args, 1), replace, into };
   if (names.from === names.to && into === keys) throw new ReplyError(sameObjects);
   reply.integer(session.write((tx) => copyKey(tx, keys, names)) ? 1 : 0);
 }
@@ -88,13 +89,13 @@ function swap(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): 
   if (usesClientSideRouting(client))
     throw new ReplyError("ERR SWAPDB is not allowed in cluster mode");
   for (const [at, which] of ["first", "second"].entries()) {
-    const isInteger = tryOrUndefined(() => int32At(args, at)) !== undefined;
+    const isInteger = tryOrUndefined(() => parseInt32At(args, at)) !== undefined;
     if (!isInteger) throw new ReplyError(`ERR invalid ${which} DB index`);
   }
   const { session, server } = client;
   const keys = session.keys();
-  const first = keys.inDatabase(databaseAt(args, 0));
-  const second = keys.inDatabase(databaseAt(args, 1));
+  const first = keys.inDatabase(parseDatabaseIndexAt(args, 0));
+  const second = keys.inDatabase(parseDatabaseIndexAt(args, 1));
   // Reject SWAPDB while hash slots move between shards. A move copies one database after another,
   // so it would miss swapped keys.
   if (server.engine.shards !== undefined && branchOf(session).admission.routing.map.isMoving) {

@@ -1,18 +1,18 @@
 /** Implements the diagnostic commands MONITOR and LATENCY. */
-import type { CommandCounts } from "../command-stats.ts";
+import type { PerCommandCounters } from "../command-stats.ts";
 import type { RespClient } from "../command.ts";
 import type { LatencySample } from "../latency-monitor.ts";
 import { ReplyError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
-import { withSubcommands } from "../subcommands.ts";
-import type { Subcommands } from "../subcommands.ts";
+import { defineSubcommands } from "../subcommands.ts";
+import type { SubcommandDefinitions } from "../subcommands.ts";
 import { defineCommands } from "./arguments.ts";
 
 /** The size of the output of LATENCY GRAPH, in characters. */
 const GRAPH_ROWS = 4;
 const GRAPH_COLUMNS = 80;
 
-const latencySubcommands: Subcommands = {
+const latencySubcommands: SubcommandDefinitions = {
   latest: { arity: 2, summary: "Returns each event's latest sample", run: latest },
   history: { arity: 3, summary: "Returns the samples of an event", run: history },
   reset: { arity: -2, summary: "Resets events, all if none is named", run: reset },
@@ -32,7 +32,7 @@ export const diagnosticCommands = defineCommands(
       flags: ["admin", "noscript", "loading", "stale"],
       since: "2.8.13",
       summary: "Reports the latency of commands and events",
-      ...withSubcommands("latency", latencySubcommands),
+      ...defineSubcommands("latency", latencySubcommands),
     },
     monitor: {
       arity: 1,
@@ -126,7 +126,7 @@ function age(seconds: number): string {
  */
 function histogram({ server }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
   const names = args.map((name) => String(name).toLowerCase());
-  const isWanted = ({ name, hasTimes }: CommandCounts): boolean => {
+  const isWanted = ({ name, hasTimes }: PerCommandCounters): boolean => {
     const [command = "", second] = name.toLowerCase().split("|");
     const all = second === undefined ? [command] : [command, `${command}|${second}`];
     return hasTimes && (names.length === 0 || names.some((wanted) => all.includes(wanted)));

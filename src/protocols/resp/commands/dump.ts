@@ -8,14 +8,14 @@ import {
   argumentAt,
   defineCommands,
   firstKeyPositions,
-  int64At,
-  integerAt,
-  keyAt,
+  parseInt64At,
+  parseIntegerAt,
+  keyArgumentAt,
   slowReadFlags,
-  keywordAt,
+  upperCaseArgumentAt,
   slowWriteFlags,
 } from "./arguments.ts";
-import { expiryTime } from "./expiry-options.ts";
+import { expiryToUnixMs } from "./expiry-options.ts";
 
 export const dumpCommands = defineCommands(
   { group: "generic", since: "2.6.0", keys: firstKeyPositions },
@@ -25,7 +25,7 @@ export const dumpCommands = defineCommands(
       flags: slowReadFlags,
       summary: "Returns the value of a key in the RDB format",
       run: ({ session }, args, reply) => {
-        reply.bulkOrNull(dumpKey(session.view(), session.keys(), keyAt(args, 0)));
+        reply.bulkOrNull(dumpKey(session.view(), session.keys(), keyArgumentAt(args, 0)));
       },
     },
     restore: {
@@ -39,14 +39,14 @@ export const dumpCommands = defineCommands(
 
 function restore({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
   const options = optionsIn(args);
-  const ttl = int64At(args, 1);
+  const ttl = parseInt64At(args, 1);
   const keys = session.keys();
   if (ttl < 0n) throw new ReplyError("ERR Invalid TTL value, must be >= 0");
   const form = { unitMs: 1, absolute: options.has("ABSTTL") } as const;
   const request = {
-    key: keyAt(args, 0),
+    key: keyArgumentAt(args, 0),
     payload: argumentAt(args, 2),
-    expiry: ttl === 0n ? 0 : expiryTime(ttl, { form, now: keys.now, command: "restore" }),
+    expiry: ttl === 0n ? 0 : expiryToUnixMs(ttl, { form, now: keys.now, command: "restore" }),
     replace: options.has("REPLACE"),
   };
   session.write((tx) => restoreKey(tx, keys, request));
@@ -59,13 +59,13 @@ function restore({ session }: RespClient, args: readonly Buffer[], reply: ReplyW
 function optionsIn(args: readonly Buffer[]): ReadonlySet<string> {
   const options = new Set<string>();
   for (let at = 3; at < args.length; at++) {
-    const word = keywordAt(args, at);
+    const word = upperCaseArgumentAt(args, at);
     const hasValue = at + 1 < args.length;
     if (word === "IDLETIME" && hasValue && !options.has("FREQ")) {
-      const seconds = integerAt(args, ++at);
+      const seconds = parseIntegerAt(args, ++at);
       if (seconds < 0) throw new ReplyError("ERR Invalid IDLETIME value, must be >= 0");
     } else if (word === "FREQ" && hasValue && !options.has("IDLETIME")) {
-      const frequency = integerAt(args, ++at);
+      const frequency = parseIntegerAt(args, ++at);
       if (frequency < 0 || frequency > 255) {
         throw new ReplyError("ERR Invalid FREQ value, must be >= 0 and <= 255");
       }

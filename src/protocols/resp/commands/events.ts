@@ -37,7 +37,7 @@ import type { CommandSpec, RespClient } from "../command.ts";
 import { ReplyError, syntaxError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
 import { ArgumentReader } from "../argument-reader.ts";
-import { writeIntegerEntry, writeEvent } from "../write-event.ts";
+import { writeIntegerMapEntry, writeEventReply } from "../write-event.ts";
 
 /** The approximate storage overhead of one event. */
 const EVENT_ROWS_BYTES = 256;
@@ -70,7 +70,7 @@ function command(
   return { name, arity, flags, group: "event", since: "0.1.0", summary, handler };
 }
 
-export function parsePublish(client: RespClient, args: readonly Buffer[]) {
+export function parsePublishArguments(client: RespClient, args: readonly Buffer[]) {
   const words = new ArgumentReader(args);
   const topic = words.text();
   const id = words.text();
@@ -88,13 +88,13 @@ export function parsePublish(client: RespClient, args: readonly Buffer[]) {
 }
 
 function publish(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): Done {
-  const { event, options } = parsePublish(client, args);
+  const { event, options } = parsePublishArguments(client, args);
   const { engine } = client.server;
   const { topic, id } = event;
   const replace = hasReplaceOption(options.replace);
-  const away = remoteEvents(client, topic);
-  if (away !== undefined) {
-    return away.publish(event, options).then((done) => writePublishReceipt(reply, done, replace));
+  const remote = remoteEvents(client, topic);
+  if (remote !== undefined) {
+    return remote.publish(event, options).then((done) => writePublishReceipt(reply, done, replace));
   }
   const { id: namespaceId } = client.session.namespace;
   const expected = expectedOf(client, { topic, id, namespaceId });
@@ -133,10 +133,10 @@ export function writePublishReceipt(
   replace: boolean,
 ): void {
   reply.map(replace ? 5 : 4);
-  writeIntegerEntry(reply, "partition", receipt.partition);
-  writeIntegerEntry(reply, "offset", receipt.offset);
-  writeIntegerEntry(reply, "at", receipt.at);
-  writeIntegerEntry(reply, "duplicate", receipt.duplicate ? 1 : 0);
+  writeIntegerMapEntry(reply, "partition", receipt.partition);
+  writeIntegerMapEntry(reply, "offset", receipt.offset);
+  writeIntegerMapEntry(reply, "at", receipt.at);
+  writeIntegerMapEntry(reply, "duplicate", receipt.duplicate ? 1 : 0);
   if (!replace) return;
   reply.text("replaced");
   reply.text(receipt.replaced ?? "");
@@ -167,12 +167,12 @@ function expectChange({ session }: RespClient, selector: EventSelector): void {
   DuplicatePredictor.of(transaction).changed({ ...selector, topic });
 }
 
-export function parseCancel(args: readonly Buffer[]) {
+export function parseCancelArguments(args: readonly Buffer[]) {
   const words = new ArgumentReader(args);
   return { kind: "cancel", selector: selectorOf(words.text(), words) } as const;
 }
 
-export function parseReschedule(client: RespClient, args: readonly Buffer[]) {
+export function parseRescheduleArguments(client: RespClient, args: readonly Buffer[]) {
   const words = new ArgumentReader(args);
   const topic = words.text();
   const at = time(client, words);
@@ -180,11 +180,11 @@ export function parseReschedule(client: RespClient, args: readonly Buffer[]) {
 }
 
 function cancel(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): Done {
-  return change(client, parseCancel(args), reply);
+  return change(client, parseCancelArguments(args), reply);
 }
 
 function reschedule(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): Done {
-  return change(client, parseReschedule(client, args), reply);
+  return change(client, parseRescheduleArguments(client, args), reply);
 }
 
 /**
@@ -204,9 +204,9 @@ function change(
     const entry = eventsAuditEntry({ ...wanted, count }, account);
     if (entry !== false) void engine.users.changes.record(account, { ...entry, namespace });
   };
-  const away = remoteEvents(client, selector.topic);
-  if (away !== undefined) {
-    const changed = at === undefined ? away.cancel(selector) : away.reschedule(selector, at);
+  const remote = remoteEvents(client, selector.topic);
+  if (remote !== undefined) {
+    const changed = at === undefined ? remote.cancel(selector) : remote.reschedule(selector, at);
     return changed.then((count) => {
       note(count);
       reply.integer(count);
@@ -236,19 +236,19 @@ async function pending(
     limit: options.integer("LIMIT"),
     after: options.text("AFTER"),
   });
-  const page = await (await settledEvents(client)).listPending({ topic, ...given });
+  const page = await (await eventsOnceDurable(client)).listPending({ topic, ...given });
   reply.array(2);
   reply.value(page.next);
   reply.array(page.items.length);
-  for (const event of page.items) writeEvent(reply, event);
+  for (const event of page.items) writeEventReply(reply, event);
 }
 
 async function get(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): Promise<void> {
   const words = new ArgumentReader(args);
-  const events = await settledEvents(client);
+  const events = await eventsOnceDurable(client);
   const event = await events.get(words.text(), words.text());
   if (event === undefined) reply.null();
-  else writeEvent(reply, event);
+  else writeEventReply(reply, event);
 }
 
 async function state(
@@ -257,7 +257,7 @@ async function state(
   reply: ReplyWriter,
 ): Promise<void> {
   const words = new ArgumentReader(args);
-  const events = await settledEvents(client);
+  const events = await eventsOnceDurable(client);
   const found = await events.eventState(words.text(), words.text());
   reply.value(found);
 }
@@ -281,14 +281,14 @@ async function replay(
     partition: options.integer("PARTITION"),
   });
   const found: StoredEvent[] = [];
-  const events = (await settledEvents(client)).replay({ topic, count, ...given });
+  const events = (await eventsOnceDurable(client)).replay({ topic, count, ...given });
   for await (const event of events) found.push(event);
   reply.array(found.length);
-  for (const event of found) writeEvent(reply, event);
+  for (const event of found) writeEventReply(reply, event);
 }
 
 /** Waits until the session's writes are durable, for commands that read only durable events. */
-async function settledEvents(client: RespClient): Promise<EventsApi> {
+async function eventsOnceDurable(client: RespClient): Promise<EventsApi> {
   const events = eventsOf(client);
   await client.session.settled();
   return events;

@@ -4,7 +4,7 @@ import type { ExpireCondition } from "../../../models/keys/generic.ts";
 import { parseInt64 } from "../../../models/keys/numbers.ts";
 import { KEY_U48_MAX } from "../../../base/key.ts";
 import { ReplyError, syntaxError } from "../reply-error.ts";
-import { argumentAt, keywordAt } from "./arguments.ts";
+import { argumentAt, upperCaseArgumentAt } from "./arguments.ts";
 
 /** The unit and origin of an expiry argument. */
 export interface ExpiryFormat {
@@ -45,12 +45,12 @@ export function parseSetOptions(
     persist: false,
   };
   for (let at = from; at < args.length; at++) {
-    const word = keywordAt(args, at);
+    const word = upperCaseArgumentAt(args, at);
     const form = timeForms.get(word);
     if (form !== undefined && at + 1 < args.length && mayHave(words, form)) {
       words.form = form;
       words.time = argumentAt(args, ++at);
-    } else if (!takeWord(words, word, command)) throw syntaxError();
+    } else if (!applyOptionKeyword(words, word, command)) throw syntaxError();
   }
   return words;
 }
@@ -62,7 +62,11 @@ function mayHave(words: ParsedSetOptions, form: ExpiryFormat): boolean {
   return (words.form === undefined || words.form === form) && !words.keep && !words.persist;
 }
 
-function takeWord(words: ParsedSetOptions, word: string, command: "set" | "getex"): boolean {
+function applyOptionKeyword(
+  words: ParsedSetOptions,
+  word: string,
+  command: "set" | "getex",
+): boolean {
   if (command === "getex") {
     if (word !== "PERSIST" || words.form !== undefined) return false;
     words.persist = true;
@@ -76,7 +80,7 @@ function takeWord(words: ParsedSetOptions, word: string, command: "set" | "getex
   return true;
 }
 
-export interface ExpiryContext {
+export interface ExpiryParseContext {
   readonly form: ExpiryFormat;
   /** The current time, in Unix milliseconds. */
   readonly now: number;
@@ -85,14 +89,17 @@ export interface ExpiryContext {
 }
 
 /** Parses the expiry argument of a SET-like command into Unix milliseconds. It must be positive. */
-export function parsePositiveExpiry(text: Buffer, { form, now, command }: ExpiryContext): number {
+export function parsePositiveExpiry(
+  text: Buffer,
+  { form, now, command }: ExpiryParseContext,
+): number {
   const value = parseInt64(text);
   if (value <= 0n) throw invalidExpireTimeError(command);
-  return expiryTime(value, { form, now, command });
+  return expiryToUnixMs(value, { form, now, command });
 }
 
 /** Converts an expiry argument to Unix milliseconds. The result may be in the past. */
-export function expiryTime(value: bigint, { form, now, command }: ExpiryContext): number {
+export function expiryToUnixMs(value: bigint, { form, now, command }: ExpiryParseContext): number {
   const ms = value * BigInt(form.unitMs);
   const at = form.absolute ? ms : ms + BigInt(now);
   if (!isInt64(ms) || at > INT64_MAX) throw invalidExpireTimeError(command);
@@ -109,7 +116,7 @@ export function invalidExpireTimeError(command: string): ReplyError {
 export function parseExpireCondition(args: readonly Buffer[], from: number): ExpireCondition {
   const condition = { onlyNone: false, onlySome: false, onlyLater: false, onlyEarlier: false };
   for (let at = from; at < args.length; at++) {
-    const word = keywordAt(args, at);
+    const word = upperCaseArgumentAt(args, at);
     if (word === "NX") condition.onlyNone = true;
     else if (word === "XX") condition.onlySome = true;
     else if (word === "GT") condition.onlyLater = true;

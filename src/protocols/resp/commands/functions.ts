@@ -7,9 +7,15 @@ import { deleteLibrary, deleteAllLibraries } from "../../../engine/scripts/funct
 import type { RespClient } from "../command.ts";
 import { ReplyError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
-import { tooManyArgumentsError, withSubcommands } from "../subcommands.ts";
-import { argumentAt, defineCommands, isKeyword, keyAt, keywordAt } from "./arguments.ts";
-import { killSubcommand } from "./scripts.ts";
+import { tooManyArgumentsError, defineSubcommands } from "../subcommands.ts";
+import {
+  argumentAt,
+  defineCommands,
+  isKeyword,
+  keyArgumentAt,
+  upperCaseArgumentAt,
+} from "./arguments.ts";
+import { scriptKillSubcommand } from "./scripts.ts";
 
 const adding = ["write", "denyoom", "noscript"] as const;
 const removing = ["write", "noscript"] as const;
@@ -22,7 +28,7 @@ export const functionCommands = defineCommands(
       summary: "Manages libraries of Lua functions",
       writes: ([word]) =>
         ["LOAD", "DELETE", "FLUSH", "RESTORE"].some((each) => isKeyword(word, each)),
-      ...withSubcommands("function", {
+      ...defineSubcommands("function", {
         load: { arity: -3, flags: adding, summary: "Stores a library", run: load },
         delete: { arity: 3, flags: removing, summary: "Removes a library", run: remove },
         flush: { arity: -2, flags: removing, summary: "Removes all libraries", run: flush },
@@ -30,7 +36,7 @@ export const functionCommands = defineCommands(
         stats: { arity: 2, summary: "Returns the numbers of libraries and functions", run: stats },
         dump: { arity: 2, summary: "Returns all libraries in the RDB format", run: dump },
         restore: { arity: -3, flags: adding, summary: "Stores dumped libraries", run: restore },
-        kill: killSubcommand,
+        kill: scriptKillSubcommand,
       }),
     },
   },
@@ -39,13 +45,13 @@ export const functionCommands = defineCommands(
 function load({ server, session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
   const unknown = args.slice(0, -1).find((option) => !isKeyword(option, "REPLACE"));
   if (unknown !== undefined) throw new ReplyError(`ERR Unknown option given: ${String(unknown)}`);
-  const source = keyAt(args, args.length - 1);
+  const source = keyArgumentAt(args, args.length - 1);
   const policy = args.length > 1 ? "REPLACE" : "APPEND";
   reply.value(server.engine.scripts.functions.load(session, [source], policy)[0]);
 }
 
 function remove({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
-  const existed = session.writeApart((tx) => deleteLibrary(tx, keyAt(args, 0)));
+  const existed = session.writeApart((tx) => deleteLibrary(tx, keyArgumentAt(args, 0)));
   if (!existed) throw new ReplyError("ERR Library not found");
   reply.ok();
 }
@@ -85,7 +91,7 @@ function listOptions(args: readonly Buffer[]) {
     if (!withCode && isKeyword(args[at], "WITHCODE")) withCode = true;
     else if (pattern === undefined && isKeyword(args[at], "LIBRARYNAME")) {
       if (++at === args.length) throw new ReplyError("ERR library name argument was not given");
-      pattern = keyAt(args, at).toLowerCase();
+      pattern = keyArgumentAt(args, at).toLowerCase();
     } else throw new ReplyError(`ERR Unknown argument ${String(args[at])}`);
   }
   return { pattern, withCode };
@@ -114,7 +120,7 @@ function dump({ server, session }: RespClient, _: readonly Buffer[], reply: Repl
 
 function restore(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
   if (args.length > 2) throw tooManyArgumentsError("function", "restore");
-  const policy = args.length === 2 ? keywordAt(args, 1) : "APPEND";
+  const policy = args.length === 2 ? upperCaseArgumentAt(args, 1) : "APPEND";
   if (policy !== "FLUSH" && policy !== "APPEND" && policy !== "REPLACE") {
     const expected = "value should be either FLUSH, APPEND or REPLACE";
     throw new ReplyError(`ERR Wrong restore policy given, ${expected}.`);

@@ -21,15 +21,15 @@ import {
   defineCommands,
   firstKeyPositions,
   firstTwoKeyPositions,
-  int64At,
-  keyAt,
-  keysFrom,
+  parseInt64At,
+  keyArgumentAt,
+  keyArgumentsFrom,
   fastReadFlags,
   slowReadFlags,
   fastRemoveFlags,
   slowRemoveFlags,
 } from "./arguments.ts";
-import { parseExpireCondition, expiryTime } from "./expiry-options.ts";
+import { parseExpireCondition, expiryToUnixMs } from "./expiry-options.ts";
 import type { ExpiryFormat } from "./expiry-options.ts";
 
 const objectKeys: KeyPositions = { first: 2, last: 2, step: 1 };
@@ -40,7 +40,7 @@ const objectWords = [
   ["refcount", "Tells 1"],
 ] as const;
 
-export const genericCommands = defineCommands(
+export const genericKeyCommands = defineCommands(
   { group: "generic", keys: firstKeyPositions },
   {
     del: {
@@ -180,7 +180,7 @@ function del({ session }: RespClient, args: readonly Buffer[], reply: ReplyWrite
   const removed = session.write((tx) => {
     let count = 0;
     for (let index = 0; index < args.length; index++) {
-      if (deleteKey(tx, at, keyAt(args, index))) count++;
+      if (deleteKey(tx, at, keyArgumentAt(args, index))) count++;
     }
     return count;
   });
@@ -190,11 +190,13 @@ function del({ session }: RespClient, args: readonly Buffer[], reply: ReplyWrite
 function exists({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
   const view = session.view();
   const keys = session.keys();
-  reply.integer(keysFrom(args, 0).filter((key) => typeOfKey(view, keys, key) !== undefined).length);
+  reply.integer(
+    keyArgumentsFrom(args, 0).filter((key) => typeOfKey(view, keys, key) !== undefined).length,
+  );
 }
 
 function type({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
-  const found = typeOfKey(session.view(), session.keys(), keyAt(args, 0));
+  const found = typeOfKey(session.view(), session.keys(), keyArgumentAt(args, 0));
   if (found === undefined) reply.simple("none");
   else reply.simple(keyTypeInfo(found).name);
 }
@@ -203,8 +205,8 @@ function expireAs(form: ExpiryFormat, command: string) {
   return ({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void => {
     const condition = parseExpireCondition(args, 2);
     const at = session.keys();
-    const expiresAt = expiryTime(int64At(args, 1), { form, now: at.now, command });
-    const change = { key: keyAt(args, 0), expiresAt, condition };
+    const expiresAt = expiryToUnixMs(parseInt64At(args, 1), { form, now: at.now, command });
+    const change = { key: keyArgumentAt(args, 0), expiresAt, condition };
     reply.integer(session.write((tx) => setKeyExpiry(tx, at, change)) ? 1 : 0);
   };
 }
@@ -213,7 +215,7 @@ function expiryReader({ unitMs, absolute }: ExpiryFormat) {
   return ({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void => {
     const view = session.view();
     const keys = session.keys();
-    const expiry = expiryOfKey(view, keys, keyAt(args, 0));
+    const expiry = expiryOfKey(view, keys, keyArgumentAt(args, 0));
     if (expiry < 0) {
       reply.integer(expiry);
       return;
@@ -225,19 +227,19 @@ function expiryReader({ unitMs, absolute }: ExpiryFormat) {
 
 function persist({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
   const at = session.keys();
-  reply.integer(session.write((tx) => removeKeyExpiry(tx, at, keyAt(args, 0))) ? 1 : 0);
+  reply.integer(session.write((tx) => removeKeyExpiry(tx, at, keyArgumentAt(args, 0))) ? 1 : 0);
 }
 
 function rename({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
   const at = session.keys();
-  const names = { from: keyAt(args, 0), to: keyAt(args, 1), onlyIfAbsent: false };
+  const names = { from: keyArgumentAt(args, 0), to: keyArgumentAt(args, 1), onlyIfAbsent: false };
   session.write((tx) => renameKey(tx, at, names));
   reply.ok();
 }
 
 function renamenx({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
   const at = session.keys();
-  const names = { from: keyAt(args, 0), to: keyAt(args, 1), onlyIfAbsent: true };
+  const names = { from: keyArgumentAt(args, 0), to: keyArgumentAt(args, 1), onlyIfAbsent: true };
   reply.integer(session.write((tx) => renameKey(tx, at, names)) ? 1 : 0);
 }
 
@@ -247,7 +249,7 @@ function object({ session }: RespClient, args: readonly Buffer[], reply: ReplyWr
     objectHelp(reply);
     return;
   }
-  const encoding = redisObjectEncodingOf(session.view(), session.keys(), keyAt(args, 1));
+  const encoding = redisObjectEncodingOf(session.view(), session.keys(), keyArgumentAt(args, 1));
   if (encoding === undefined) reply.null();
   else if (word === "encoding") reply.text(encoding);
   else if (word === "refcount") reply.integer(1);

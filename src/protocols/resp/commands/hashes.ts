@@ -21,16 +21,16 @@ import {
   argumentAt,
   defineCommands,
   firstKeyPositions,
-  int64At,
-  keyAt,
-  keysFrom,
+  parseInt64At,
+  keyArgumentAt,
+  keyArgumentsFrom,
   fastReadFlags,
   slowReadFlags,
   fastRemoveFlags,
   fastWriteFlags,
 } from "./arguments.ts";
-import { validateSampleCount, parseSampleCount } from "./member-arguments.ts";
-import { hscan } from "./scan.ts";
+import { validateRandomMemberCount, parseRandomMemberCount } from "./member-arguments.ts";
+import { handleHscanCommand } from "./scan.ts";
 
 export const hashCommands = defineCommands(
   { group: "hash", keys: firstKeyPositions },
@@ -102,7 +102,7 @@ export const hashCommands = defineCommands(
       since: "2.0.0",
       summary: "Returns the number of fields",
       run: ({ session }, args, reply) => {
-        reply.integer(countHashFields(session.view(), session.keys(), keyAt(args, 0)));
+        reply.integer(countHashFields(session.view(), session.keys(), keyArgumentAt(args, 0)));
       },
     },
     hstrlen: {
@@ -154,7 +154,7 @@ export const hashCommands = defineCommands(
       flags: slowReadFlags,
       since: "2.8.0",
       summary: "Iterates over the fields; returns some of them and a cursor",
-      run: hscan,
+      run: handleHscanCommand,
     },
   },
 );
@@ -165,23 +165,27 @@ function setAll({ session }: RespClient, args: readonly Buffer[], name: string):
   if (args.length % 2 !== 1) throw arityError(name);
   const fields: [string, Buffer][] = [];
   for (let index = 1; index < args.length; index += 2) {
-    fields.push([keyAt(args, index), argumentAt(args, index + 1)]);
+    fields.push([keyArgumentAt(args, index), argumentAt(args, index + 1)]);
   }
   const at = session.keys();
-  const key = keyAt(args, 0);
+  const key = keyArgumentAt(args, 0);
   return session.write((tx) => setHashFields(tx, at, { key, fields }));
 }
 
 function hsetnx({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
   const at = session.keys();
-  const field = { key: keyAt(args, 0), name: keyAt(args, 1), value: argumentAt(args, 2) };
+  const field = {
+    key: keyArgumentAt(args, 0),
+    name: keyArgumentAt(args, 1),
+    value: argumentAt(args, 2),
+  };
   reply.integer(session.write((tx) => setHashFieldIfAbsent(tx, at, field)) ? 1 : 0);
 }
 
 function fieldOf(session: KeySession, args: readonly Buffer[]): Buffer | undefined {
   return getHashField(session.view(), session.keys(), {
-    key: keyAt(args, 0),
-    name: keyAt(args, 1),
+    key: keyArgumentAt(args, 0),
+    name: keyArgumentAt(args, 1),
   });
 }
 
@@ -190,14 +194,17 @@ function hget({ session }: RespClient, args: readonly Buffer[], reply: ReplyWrit
 }
 
 function hmget({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
-  const names = keysFrom(args, 1);
-  const values = getHashFields(session.view(), session.keys(), { key: keyAt(args, 0), names });
+  const names = keyArgumentsFrom(args, 1);
+  const values = getHashFields(session.view(), session.keys(), {
+    key: keyArgumentAt(args, 0),
+    names,
+  });
   reply.array(values.length);
   for (const value of values) reply.bulkOrNull(value);
 }
 
 function allFields(session: KeySession, args: readonly Buffer[]): HashField[] {
-  return listHashFields(session.view(), session.keys(), { key: keyAt(args, 0) });
+  return listHashFields(session.view(), session.keys(), { key: keyArgumentAt(args, 0) });
 }
 
 function hgetall({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
@@ -223,13 +230,17 @@ function hvals({ session }: RespClient, args: readonly Buffer[], reply: ReplyWri
 
 function hdel({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
   const at = session.keys();
-  const removal = { key: keyAt(args, 0), names: keysFrom(args, 1) };
+  const removal = { key: keyArgumentAt(args, 0), names: keyArgumentsFrom(args, 1) };
   reply.integer(session.write((tx) => deleteHashFields(tx, at, removal)));
 }
 
 function hincrby({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
   const at = session.keys();
-  const change = { key: keyAt(args, 0), name: keyAt(args, 1), by: int64At(args, 2) };
+  const change = {
+    key: keyArgumentAt(args, 0),
+    name: keyArgumentAt(args, 1),
+    by: parseInt64At(args, 2),
+  };
   reply.integer(session.write((tx) => incrementHashField(tx, at, change)));
 }
 
@@ -237,12 +248,12 @@ function hincrbyfloat({ session }: RespClient, args: readonly Buffer[], reply: R
   const at = session.keys();
   const by = parseLongDouble(argumentAt(args, 2));
   if (by === "infinite") throw new ReplyError(nonFiniteValueMessage);
-  const change = { key: keyAt(args, 0), name: keyAt(args, 1), by };
+  const change = { key: keyArgumentAt(args, 0), name: keyArgumentAt(args, 1), by };
   reply.binary(session.write((tx) => incrementHashFieldFloat(tx, at, change)));
 }
 
 function hrandfield({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
-  const count = args.length > 1 ? parseSampleCount(args, "WITHVALUES") : 1;
+  const count = args.length > 1 ? parseRandomMemberCount(args, "WITHVALUES") : 1;
   const fields = allFields(session, args);
   const { random } = session;
   const population = {
@@ -252,7 +263,7 @@ function hrandfield({ session }: RespClient, args: readonly Buffer[], reply: Rep
     memberOf: ([name]: HashField) => name,
   };
   const chosen =
-    fields.length === 0 ? [] : randomSample(population, validateSampleCount(count), random);
+    fields.length === 0 ? [] : randomSample(population, validateRandomMemberCount(count), random);
   if (args.length > 1) writeFields(chosen, reply, args.length === 3);
   else if (chosen[0] === undefined) reply.null();
   else reply.binary(chosen[0][0]);

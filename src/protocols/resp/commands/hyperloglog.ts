@@ -8,8 +8,8 @@ import {
   allKeyPositions,
   defineCommands,
   firstKeyPositions,
-  keyAt,
-  keysFrom,
+  keyArgumentAt,
+  keyArgumentsFrom,
   slowReadFlags,
   fastWriteFlags,
   slowWriteFlags,
@@ -24,7 +24,7 @@ export const hyperLogLogCommands = defineCommands(
       summary: "Adds elements to a HyperLogLog",
       run: ({ session }, args, reply) => {
         const keys = session.keys();
-        const added = { key: keyAt(args, 0), elements: args.slice(1) };
+        const added = { key: keyArgumentAt(args, 0), elements: args.slice(1) };
         reply.integer(session.write((tx) => addToSketch(tx, keys, added)) ? 1 : 0);
       },
     },
@@ -33,7 +33,9 @@ export const hyperLogLogCommands = defineCommands(
       keys: allKeyPositions,
       summary: "Estimates the number of different elements in HyperLogLogs",
       run: ({ session }, args, reply) => {
-        reply.integer(estimateUnionCardinality(session.view(), session.keys(), keysFrom(args, 0)));
+        reply.integer(
+          estimateUnionCardinality(session.view(), session.keys(), keyArgumentsFrom(args, 0)),
+        );
       },
     },
     pfmerge: {
@@ -42,7 +44,7 @@ export const hyperLogLogCommands = defineCommands(
       summary: "Merges HyperLogLogs into the first",
       run: ({ session }, args, reply) => {
         const keys = session.keys();
-        const merge = { key: keyAt(args, 0), sources: keysFrom(args, 1) };
+        const merge = { key: keyArgumentAt(args, 0), sources: keyArgumentsFrom(args, 1) };
         session.write((tx) => mergeSketches(tx, keys, merge));
         reply.ok();
       },

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { respDatabase } from "../../../../test/support/resp-database.ts";
 import { respScenario } from "../../../../test/support/resp-fixture.ts";
-import { humanBytes } from "./info.ts";
+import { formatHumanReadableBytes } from "./info.ts";
 
 respScenario("INFO shows sections, or those that were asked for", async (_, client) => {
   client.ask("INFO");
@@ -42,7 +42,11 @@ test("INFO has the fields that dashboards use: keyspace hits, commands and memor
     assert.match(told, /\r\nused_memory_human:0B\r\n/);
     client.ask("CONFIG RESETSTAT", "INFO stats");
     await client.match(/keyspace_hits:0\r\nkeyspace_misses:0\r\n[^]*\r\n\r\n$/);
-    assert.deepEqual([512, 1024, 1_572_864].map(humanBytes), ["512B", "1.00K", "1.50M"]);
+    assert.deepEqual([512, 1024, 1_572_864].map(formatHumanReadableBytes), [
+      "512B",
+      "1.00K",
+      "1.50M",
+    ]);
   } finally {
     await database.close();
   }

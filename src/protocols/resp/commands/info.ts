@@ -4,7 +4,7 @@ import { averageTtlMs } from "../../../models/keys/average-ttl.ts";
 import { countKeys, countKeysWithExpiry } from "../../../models/keys/keys.ts";
 import { DATABASES_PER_NAMESPACE } from "../../../models/namespaces/databases.ts";
 import type { RespClient, RespServer } from "../command.ts";
-import { isCluster, knownNodes } from "../known-nodes.ts";
+import { isCluster, listAdvertisedNodes } from "../known-nodes.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
 import { redisVersion } from "../versions.ts";
 import { defineCommands } from "./arguments.ts";
@@ -36,9 +36,9 @@ const sections: Readonly<Record<string, (client: RespClient) => readonly InfoFie
   ],
   memory: ({ server }) => [
     ["used_memory", server.memoryBytes()],
-    ["used_memory_human", humanBytes(server.memoryBytes())],
+    ["used_memory_human", formatHumanReadableBytes(server.memoryBytes())],
     ["used_memory_rss", server.memoryBytes()],
-    ["used_memory_rss_human", humanBytes(server.memoryBytes())],
+    ["used_memory_rss_human", formatHumanReadableBytes(server.memoryBytes())],
     // Report 0, because Lua values last only as long as their script runs.
     ["used_memory_lua", 0],
     ["used_memory_scripts", server.engine.scripts.cached.bytes],
@@ -50,7 +50,7 @@ const sections: Readonly<Record<string, (client: RespClient) => readonly InfoFie
   persistence: ({ server: { engine, clients, clock } }) => [
     ["loading", 0],
     ["async_loading", 0],
-    ["rdb_changes_since_last_save", writeOperationCount(engine) - clients.writtenAtSave],
+    ["rdb_changes_since_last_save", totalWritesSinceStartup(engine) - clients.writtenAtSave],
     ["rdb_bgsave_in_progress", 0],
     // Report the current time, like LASTSAVE, because every acknowledged write is already in the
     // log.
@@ -143,7 +143,7 @@ const sections: Readonly<Record<string, (client: RespClient) => readonly InfoFie
 };
 
 /** Returns the number of operations that have written data since startup. */
-export function writeOperationCount(engine: RespServer["engine"]): number {
+export function totalWritesSinceStartup(engine: RespServer["engine"]): number {
   return engine.shardParts?.shard.written ?? 0;
 }
 
@@ -167,7 +167,7 @@ function traffic(
 }
 
 function replication(client: RespClient): readonly InfoField[] {
-  const nodes = knownNodes(client);
+  const nodes = listAdvertisedNodes(client);
   const own = nodes.find(({ isSelf }) => isSelf);
   const leader = nodes.find(({ isLeader }) => isLeader);
   const offset: InfoField = ["master_repl_offset", own?.index ?? 0];
@@ -231,7 +231,7 @@ function opsPerSecond({ rate, counts }: RespServer["clients"], clock: RespServer
 }
 
 /** Formats a size as Redis does, for example 1.50M. */
-export function humanBytes(bytes: number): string {
+export function formatHumanReadableBytes(bytes: number): string {
   if (bytes < 1024) return `${bytes}B`;
   const power = Math.min(4, Math.floor(Math.log2(bytes) / 10));
   return `${(bytes / 1024 ** power).toFixed(2)}${"KMGT".charAt(power - 1)}`;

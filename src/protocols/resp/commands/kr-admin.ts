@@ -7,10 +7,10 @@ import { must } from "../../../base/assert.ts";
 import type { RespClient } from "../command.ts";
 import { arityError, ReplyError } from "../reply-error.ts";
 import type { ReplyFields, ReplyWriter } from "../reply-writer.ts";
-import { withSubcommands } from "../subcommands.ts";
-import type { Subcommands } from "../subcommands.ts";
-import { knownNodes } from "../known-nodes.ts";
-import type { KnownNode } from "../known-nodes.ts";
+import { defineSubcommands } from "../subcommands.ts";
+import type { SubcommandDefinitions } from "../subcommands.ts";
+import { listAdvertisedNodes } from "../known-nodes.ts";
+import type { AdvertisedNode } from "../known-nodes.ts";
 import { defineCommands } from "./arguments.ts";
 
 const METADATA_VERSION = "1.0.0";
@@ -20,7 +20,7 @@ const PREFIX_DIGITS = 4;
 
 const shardStatuses = new Set(["READWRITE", "READONLY", "INOPERABLE"]);
 
-const memberSubcommands: Subcommands = {
+const memberSubcommands: SubcommandDefinitions = {
   "initialize-cluster": {
     arity: 2,
     summary: "Always an error: the cluster is initialized from the start",
@@ -33,22 +33,22 @@ const memberSubcommands: Subcommands = {
     summary: "Describes this member",
     run: (client, _args, reply) => {
       const own = ownMember(client);
-      reply.value({ member_id: own.id, ...memberFacts(client, own) });
+      reply.value({ member_id: own.id, ...describeMember(client, own) });
     },
   },
   "list-members": {
     arity: 2,
     summary: "Describes all members",
     run: (client, _args, reply) => {
-      const nodes = knownNodes(client);
-      reply.value(new Map(nodes.map((node) => [node.id, memberFacts(client, node)])));
+      const nodes = listAdvertisedNodes(client);
+      reply.value(new Map(nodes.map((node) => [node.id, describeMember(client, node)])));
     },
   },
   "find-member": {
     arity: 3,
     summary: "Describes the member with an id, or with its first four digits",
     run: (client, [id], reply) => {
-      reply.value(memberFacts(client, checkedMember(client, String(id))));
+      reply.value(describeMember(client, checkedMember(client, String(id))));
     },
   },
   "list-silent-members": {
@@ -66,12 +66,12 @@ const memberSubcommands: Subcommands = {
   },
 };
 
-const shardSubcommands: Subcommands = {
+const shardSubcommands: SubcommandDefinitions = {
   "describe-cluster": {
     arity: 2,
     summary: "Describes the cluster and its shard",
     run: (client, _args, reply) => {
-      const bucket = new Map([[0, shardFacts(client)]]);
+      const bucket = new Map([[0, describeShard(client)]]);
       reply.value({ metadata_version: METADATA_VERSION, cluster_name: CLUSTER_NAME, bucket });
     },
   },
@@ -80,14 +80,14 @@ const shardSubcommands: Subcommands = {
     summary: "Describes a shard",
     run: (client, [kind, id], reply) => {
       checkShard(kind, id);
-      reply.value(shardFacts(client));
+      reply.value(describeShard(client));
     },
   },
   "set-shard-status": { arity: 5, summary: "Accepts READWRITE", run: setShardStatus },
   route: { arity: 7, summary: "Always an error: there is one member", run: route },
 };
 
-const volumeSubcommands: Subcommands = {
+const volumeSubcommands: SubcommandDefinitions = {
   list: {
     arity: 2,
     summary: "Lists the volumes",
@@ -104,22 +104,22 @@ const volumeSubcommands: Subcommands = {
   replication: { arity: 4, summary: "Always an error: no standbys", run: replication },
 };
 
-export const krAdminCommands = defineCommands(
+export const kronotopAdminCommands = defineCommands(
   { group: "server", since: "0.2.0", flags: ["admin"] },
   {
     "KR.ADMIN": {
       summary: "Describes the cluster and its members",
-      ...withSubcommands("KR.ADMIN", { ...memberSubcommands, ...shardSubcommands }),
+      ...defineSubcommands("KR.ADMIN", { ...memberSubcommands, ...shardSubcommands }),
     },
     "VOLUME.ADMIN": {
       summary: "Describes the volume of the shard",
-      ...withSubcommands("VOLUME.ADMIN", volumeSubcommands),
+      ...defineSubcommands("VOLUME.ADMIN", volumeSubcommands),
     },
   },
 );
 
 /** Returns the reply fields of a member, except for its id. */
-function memberFacts(client: RespClient, { host, port }: KnownNode): ReplyFields {
+function describeMember(client: RespClient, { host, port }: AdvertisedNode): ReplyFields {
   const { clock, startedAt } = client.server;
   return {
     status: "RUNNING",
@@ -132,13 +132,13 @@ function memberFacts(client: RespClient, { host, port }: KnownNode): ReplyFields
   };
 }
 
-function ownMember(client: RespClient): KnownNode {
-  return must(knownNodes(client).find(({ isSelf }) => isSelf));
+function ownMember(client: RespClient): AdvertisedNode {
+  return must(listAdvertisedNodes(client).find(({ isSelf }) => isSelf));
 }
 
 /** Finds a member by its id or a four-digit prefix. Throws if there is none. */
-function checkedMember(client: RespClient, id: string): KnownNode {
-  const found = knownNodes(client).find((node) => {
+function checkedMember(client: RespClient, id: string): AdvertisedNode {
+  const found = listAdvertisedNodes(client).find((node) => {
     return id === node.id || (id.length === PREFIX_DIGITS && node.id.startsWith(id));
   });
   if (found !== undefined) return found;
@@ -155,8 +155,8 @@ function checkShard(kind: Buffer | undefined, id: Buffer | undefined, all = ""):
   if (text !== "0" && text !== all) throw new ReplyError("ERR invalid shard id");
 }
 
-function shardFacts(client: RespClient): ReplyFields {
-  const nodes = knownNodes(client);
+function describeShard(client: RespClient): ReplyFields {
+  const nodes = listAdvertisedNodes(client);
   return {
     primary: nodes.find(({ isLeader }) => isLeader)?.id ?? "",
     standbys: nodes.filter(({ isLeader }) => !isLeader).map(({ id }) => id),

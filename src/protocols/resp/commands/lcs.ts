@@ -10,14 +10,18 @@ import { getString } from "../../../models/keys/strings.ts";
 import type { RespClient } from "../command.ts";
 import { ReplyError, syntaxError, TransactionAbortError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
-import { integerAt, keyAt, keywordAt } from "./arguments.ts";
+import { parseIntegerAt, keyArgumentAt, upperCaseArgumentAt } from "./arguments.ts";
 
 /** The maximum size of the LCS table. Filling it blocks the thread for a few tenths of a second. */
 const CELLS_MAX = 32 * 1024 * 1024;
 
-export function lcs({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
+export function handleLcsCommand(
+  { session }: RespClient,
+  args: readonly Buffer[],
+  reply: ReplyWriter,
+): void {
   const stringAt = (at: number): Buffer => {
-    const key = keyAt(args, at);
+    const key = keyArgumentAt(args, at);
     const type = typeOfKey(session.view(), session.keys(), key);
     if (type !== undefined && type !== keyTypeCodes.string) {
       throw new ReplyError("ERR The specified keys must contain string values");
@@ -48,12 +52,12 @@ interface LcsOptions {
 function lcsOptions(args: readonly Buffer[]): LcsOptions {
   const options = { length: false, indexes: false, withLength: false, lengthMin: 0 };
   for (let at = 2; at < args.length; at++) {
-    const word = keywordAt(args, at);
+    const word = upperCaseArgumentAt(args, at);
     if (word === "IDX") options.indexes = true;
     else if (word === "LEN") options.length = true;
     else if (word === "WITHMATCHLEN") options.withLength = true;
     else if (word === "MINMATCHLEN" && at + 1 < args.length) {
-      options.lengthMin = Math.max(0, integerAt(args, ++at));
+      options.lengthMin = Math.max(0, parseIntegerAt(args, ++at));
     } else throw syntaxError();
   }
   if (options.length && options.indexes) {

@@ -6,18 +6,23 @@ import type { ListEnd } from "../../../models/keys/lists/lists.ts";
 import type { CommandHandler, RespClient } from "../command.ts";
 import { arityError, syntaxError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
-import { numKeysSpec } from "../command-keys.ts";
+import { keySpecForNumKeysArgument } from "../command-keys.ts";
 import {
   defineCommands,
   firstKeyPositions,
   firstTwoKeyPositions,
   isKeyword,
-  keyAt,
-  keysFrom,
+  keyArgumentAt,
+  keyArgumentsFrom,
   fastRemoveFlags,
   slowWriteFlags,
 } from "./arguments.ts";
-import { firstResult, mayBlock, replyOrBlock, timeoutAt } from "./blocking.ts";
+import {
+  tryKeysUntilResult,
+  clientMayBlock,
+  replyOrBlock,
+  parseBlockTimeoutAt,
+} from "./blocking.ts";
 import { parseMultiPopArguments, parsePopCount } from "./member-arguments.ts";
 
 const type = keyTypeCodes.list;
@@ -69,23 +74,27 @@ export const listPopCommands = defineCommands(
     lmpop: {
       arity: -4,
       flags: ["write", "movablekeys"],
-      ...numKeysSpec(1),
+      ...keySpecForNumKeysArgument(1),
       since: "7.0.0",
       summary: "Removes and returns elements of the first list that exists",
       run: (client, args, reply) => {
         const { keys, attempt, answer } = multiPop(client, args, reply);
-        answer(firstResult(keys, attempt));
+        answer(tryKeysUntilResult(keys, attempt));
       },
     },
     blmpop: {
       arity: -5,
       flags: ["write", "blocking", "movablekeys"],
-      ...numKeysSpec(2),
+      ...keySpecForNumKeysArgument(2),
       since: "7.0.0",
       summary: "LMPOP that waits for one of the lists",
       run: (client, args, reply) => {
         const command = multiPop(client, args.slice(1), reply);
-        return replyOrBlock(client, args, { ...command, type, timeoutMs: timeoutAt(args, 0) });
+        return replyOrBlock(client, args, {
+          ...command,
+          type,
+          timeoutMs: parseBlockTimeoutAt(args, 0),
+        });
       },
     },
   },
@@ -109,7 +118,7 @@ function pop(end: ListEnd): CommandHandler {
   return (client, args, reply) => {
     if (args.length > 2) throw arityError(end === "left" ? "lpop" : "rpop");
     const count = parsePopCount(args);
-    const popped = popFrom(client, { key: keyAt(args, 0), end, count });
+    const popped = popFrom(client, { key: keyArgumentAt(args, 0), end, count });
     if (args.length === 1) reply.bulkOrNull(popped?.values[0]);
     else if (popped === undefined) reply.nullArray();
     else reply.value(popped.values);
@@ -119,9 +128,9 @@ function pop(end: ListEnd): CommandHandler {
 function bpop(end: ListEnd): CommandHandler {
   return (client, args, reply) => {
     return replyOrBlock(client, args, {
-      keys: keysFrom(args.slice(0, -1), 0),
+      keys: keyArgumentsFrom(args.slice(0, -1), 0),
       type,
-      timeoutMs: timeoutAt(args, args.length - 1),
+      timeoutMs: parseBlockTimeoutAt(args, args.length - 1),
       attempt: (key) => popFrom(client, { key, end, count: 1 }),
       answer: (popped) => {
         if (popped === undefined) return reply.nullArray();
@@ -154,7 +163,7 @@ function multiPop(client: RespClient, args: readonly Buffer[], reply: ReplyWrite
 function moving({ session }: RespClient, args: readonly Buffer[]): () => Uint8Array | undefined {
   const from = args.length < 4 ? "right" : endAt(args, 2);
   const to = args.length < 4 ? "left" : endAt(args, 3);
-  const move = { source: keyAt(args, 0), destination: keyAt(args, 1), from, to };
+  const move = { source: keyArgumentAt(args, 0), destination: keyArgumentAt(args, 1), from, to };
   return () => {
     const at = session.keys();
     return session.write((tx) => moveElement(tx, at, move));
@@ -166,12 +175,12 @@ function lmove(client: RespClient, args: readonly Buffer[], reply: ReplyWriter):
 }
 
 function blmove(client: RespClient, args: readonly Buffer[], reply: ReplyWriter) {
-  const waits = mayBlock(client);
+  const waits = clientMayBlock(client);
   return replyOrBlock(client, args, {
-    keys: [keyAt(args, 0)],
+    keys: [keyArgumentAt(args, 0)],
     type,
     attempt: moving(client, args),
-    timeoutMs: timeoutAt(args, args.length - 1),
+    timeoutMs: parseBlockTimeoutAt(args, args.length - 1),
     answer: (value) => (value === undefined && waits ? reply.nullArray() : reply.bulkOrNull(value)),
   });
 }

@@ -20,14 +20,14 @@ import {
   argumentAt,
   defineCommands,
   firstKeyPositions,
-  integerAt,
-  integerAtLeast,
+  parseIntegerAt,
+  parseIntegerWithMinimum,
   isKeyword,
-  keyAt,
+  keyArgumentAt,
   fastReadFlags,
   slowReadFlags,
   slowRemoveFlags,
-  keywordAt,
+  upperCaseArgumentAt,
   fastWriteFlags,
   slowWriteFlags,
 } from "./arguments.ts";
@@ -114,13 +114,13 @@ export const listCommands = defineCommands(
 function pushing(end: ListEnd, { onlyIfExists }: { onlyIfExists: boolean }): CommandHandler {
   return ({ session }, args, reply) => {
     const at = session.keys();
-    const push = { key: keyAt(args, 0), end, values: args.slice(1), onlyIfExists };
+    const push = { key: keyArgumentAt(args, 0), end, values: args.slice(1), onlyIfExists };
     reply.integer(session.write((tx) => pushElements(tx, at, push)));
   };
 }
 
 function lengthOf({ session }: RespClient, args: readonly Buffer[]): number {
-  return listLength(session.view(), session.keys(), keyAt(args, 0));
+  return listLength(session.view(), session.keys(), keyArgumentAt(args, 0));
 }
 
 /**
@@ -129,40 +129,47 @@ function lengthOf({ session }: RespClient, args: readonly Buffer[]): number {
  */
 function indexOf(client: RespClient, args: readonly Buffer[]): number | undefined {
   const isParsed = isInt64Text(argumentAt(args, 1)) || lengthOf(client, args) > 0;
-  return isParsed ? integerAt(args, 1) : undefined;
+  return isParsed ? parseIntegerAt(args, 1) : undefined;
 }
 
 function rangeOf(args: readonly Buffer[]): ListRange {
-  return { key: keyAt(args, 0), start: integerAt(args, 1), stop: integerAt(args, 2) };
+  return {
+    key: keyArgumentAt(args, 0),
+    start: parseIntegerAt(args, 1),
+    stop: parseIntegerAt(args, 2),
+  };
 }
 
 function lindex(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
   const { session } = client;
   const index = indexOf(client, args);
   if (index === undefined) reply.null();
-  else reply.bulkOrNull(getElement(session.view(), session.keys(), { key: keyAt(args, 0), index }));
+  else
+    reply.bulkOrNull(
+      getElement(session.view(), session.keys(), { key: keyArgumentAt(args, 0), index }),
+    );
 }
 
 function lset(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
   const index = indexOf(client, args);
   if (index === undefined) throw new ReplyError(noSuchKeyMessage);
   const at = client.session.keys();
-  const change = { key: keyAt(args, 0), index, value: argumentAt(args, 2) };
+  const change = { key: keyArgumentAt(args, 0), index, value: argumentAt(args, 2) };
   client.session.write((tx) => setElement(tx, at, change));
   reply.ok();
 }
 
 function lpos({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
   const value = argumentAt(args, 1);
-  const search = { key: keyAt(args, 0), value, rank: 1, count: 1, comparedMax: 0 };
+  const search = { key: keyArgumentAt(args, 0), value, rank: 1, count: 1, comparedMax: 0 };
   let hasCount = false;
   for (let at = 2; at < args.length; at += 2) {
-    const word = keywordAt(args, at);
+    const word = upperCaseArgumentAt(args, at);
     const bounds = { lowest: 0, error: `ERR ${word} can't be negative` };
     if (at + 1 === args.length) throw syntaxError();
     if (word === "RANK") search.rank = rankAt(args, at + 1);
-    else if (word === "COUNT") search.count = integerAtLeast(args, at + 1, bounds);
-    else if (word === "MAXLEN") search.comparedMax = integerAtLeast(args, at + 1, bounds);
+    else if (word === "COUNT") search.count = parseIntegerWithMinimum(args, at + 1, bounds);
+    else if (word === "MAXLEN") search.comparedMax = parseIntegerWithMinimum(args, at + 1, bounds);
     else throw syntaxError();
     hasCount ||= word === "COUNT";
   }
@@ -171,7 +178,7 @@ function lpos({ session }: RespClient, args: readonly Buffer[], reply: ReplyWrit
 }
 
 function rankAt(args: readonly Buffer[], at: number): number {
-  const rank = integerAt(args, at);
+  const rank = parseIntegerAt(args, at);
   if (rank !== 0) return rank;
   throw new ReplyError(
     "ERR RANK can't be zero: use 1 to start from the first match, 2 from the second ... " +
@@ -183,7 +190,7 @@ function linsert({ session }: RespClient, args: readonly Buffer[], reply: ReplyW
   const isAfter = isKeyword(args[1], "AFTER");
   if (!isAfter && !isKeyword(args[1], "BEFORE")) throw syntaxError();
   const at = session.keys();
-  const key = keyAt(args, 0);
+  const key = keyArgumentAt(args, 0);
   const pivot = argumentAt(args, 2);
   const value = argumentAt(args, 3);
   reply.integer(session.write((tx) => insertElement(tx, at, { key, pivot, value, isAfter })));
@@ -191,7 +198,11 @@ function linsert({ session }: RespClient, args: readonly Buffer[], reply: ReplyW
 
 function lrem({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
   const at = session.keys();
-  const removal = { key: keyAt(args, 0), count: integerAt(args, 1), value: argumentAt(args, 2) };
+  const removal = {
+    key: keyArgumentAt(args, 0),
+    count: parseIntegerAt(args, 1),
+    value: argumentAt(args, 2),
+  };
   reply.integer(session.write((tx) => removeElements(tx, at, removal)));
 }
 

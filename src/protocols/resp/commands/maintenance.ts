@@ -8,16 +8,16 @@ import { countKeys } from "../../../models/keys/keys.ts";
 import type { KeyPositions, RespClient } from "../command.ts";
 import { ReplyError, syntaxError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
-import { tooManyArgumentsError, withSubcommands } from "../subcommands.ts";
-import type { Subcommands } from "../subcommands.ts";
-import { defineCommands, integerAt, isKeyword, keyAt } from "./arguments.ts";
-import { writeOperationCount } from "./info.ts";
+import { tooManyArgumentsError, defineSubcommands } from "../subcommands.ts";
+import type { SubcommandDefinitions } from "../subcommands.ts";
+import { defineCommands, parseIntegerAt, isKeyword, keyArgumentAt } from "./arguments.ts";
+import { totalWritesSinceStartup } from "./info.ts";
 
 /** The number of elements that MEMORY USAGE samples by default. */
 const USAGE_SAMPLES = 5;
 const usageKeys: KeyPositions = { first: 2, last: 2, step: 1 };
 
-const memorySubcommands: Subcommands = {
+const memorySubcommands: SubcommandDefinitions = {
   usage: {
     arity: -3,
     summary: "Returns the size of a key's rows, in bytes",
@@ -34,7 +34,7 @@ const memorySubcommands: Subcommands = {
   purge: { arity: 2, summary: "A no-op", run: replyOk },
 };
 
-const slowlogSubcommands: Subcommands = {
+const slowlogSubcommands: SubcommandDefinitions = {
   get: { arity: -2, summary: "Returns the slowest commands", run: slowlogGet },
   len: {
     arity: 2,
@@ -60,13 +60,13 @@ export const maintenanceCommands = defineCommands(
       flags: ["readonly"],
       since: "4.0.0",
       summary: "Returns the size of a key, and reports on memory",
-      ...withSubcommands("memory", memorySubcommands),
+      ...defineSubcommands("memory", memorySubcommands),
     },
     slowlog: {
       flags: adminFlags,
       since: "2.2.12",
       summary: "Returns and resets the log of slow commands",
-      ...withSubcommands("slowlog", slowlogSubcommands),
+      ...defineSubcommands("slowlog", slowlogSubcommands),
     },
     lastsave: {
       arity: 1,
@@ -81,7 +81,7 @@ export const maintenanceCommands = defineCommands(
       since: "1.0.0",
       summary: "A no-op: every acknowledged write is already on disk",
       run: (client, _args, reply) => {
-        noteSave(client);
+        recordSave(client);
         reply.ok();
       },
     },
@@ -94,7 +94,7 @@ export const maintenanceCommands = defineCommands(
         if (args.length > 1 || (args.length === 1 && !isKeyword(args[0], "SCHEDULE"))) {
           throw syntaxError();
         }
-        noteSave(client);
+        recordSave(client);
         reply.simple("Background saving started");
       },
     },
@@ -102,20 +102,20 @@ export const maintenanceCommands = defineCommands(
 );
 
 /** Resets rdb_changes_since_last_save of INFO. */
-function noteSave({ server }: RespClient): void {
-  server.clients.writtenAtSave = writeOperationCount(server.engine);
+function recordSave({ server }: RespClient): void {
+  server.clients.writtenAtSave = totalWritesSinceStartup(server.engine);
 }
 
 function usage({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
   let samples = USAGE_SAMPLES;
   for (let at = 1; at < args.length; at += 2) {
     if (!isKeyword(args[at], "SAMPLES") || at + 1 >= args.length) throw syntaxError();
-    samples = integerAt(args, at + 1);
+    samples = parseIntegerAt(args, at + 1);
     if (samples < 0) throw syntaxError();
   }
   const limit = samples === 0 ? Number.POSITIVE_INFINITY : samples;
   const bytes = estimateKeyBytes(session.view(), session.keys(), {
-    key: keyAt(args, 0),
+    key: keyArgumentAt(args, 0),
     samples: limit,
   });
   reply.value(bytes);
@@ -124,17 +124,17 @@ function usage({ session }: RespClient, args: readonly Buffer[], reply: ReplyWri
 /** Replies with those statistics of Redis that apply to CronosDB. Keys are counted as in INFO. */
 function stats(client: RespClient, _args: readonly Buffer[], reply: ReplyWriter): void {
   const { server, session, account } = client;
-  const ofClients = server.clients.all.reduce((sum, { facts }) => {
+  const clientBytes = server.clients.all.reduce((sum, { facts }) => {
     return sum + Number(facts["tot-mem"] ?? 0);
   }, 0);
-  const figures: [string, number][] = [
+  const memoryStatistics: [string, number][] = [
     ["total.allocated", server.memoryBytes()],
-    ["clients.normal", ofClients],
+    ["clients.normal", clientBytes],
   ];
   if (account.access.mayUseNamespace(toBinaryString(session.namespaceName))) {
-    figures.push(["keys.count", countKeys(session.view(), session.keys().space)]);
+    memoryStatistics.push(["keys.count", countKeys(session.view(), session.keys().space)]);
   }
-  reply.value(new Map(figures));
+  reply.value(new Map(memoryStatistics));
 }
 
 function slowlogGet({ server }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {

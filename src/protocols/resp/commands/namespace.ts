@@ -7,14 +7,14 @@ import { listNamespaces, namespaceExistsInView } from "../../../models/namespace
 import type { RespClient } from "../command.ts";
 import { ReplyError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
-import { withSubcommands } from "../subcommands.ts";
-import type { Subcommands } from "../subcommands.ts";
+import { defineSubcommands } from "../subcommands.ts";
+import type { SubcommandDefinitions } from "../subcommands.ts";
 import { defineCommands } from "./arguments.ts";
 
 /** The flags of the read-only subcommands. */
 const readOnlyFlags = ["readonly"] as const;
 
-const subcommands: Subcommands = {
+const subcommands: SubcommandDefinitions = {
   create: {
     arity: 3,
     summary: "Creates a namespace and its missing parents",
@@ -83,7 +83,7 @@ export const namespaceCommands = defineCommands(
       flags: ["write", "denyoom"],
       since: "0.2.0",
       summary: "Creates, selects, lists, moves and removes namespaces",
-      ...withSubcommands("NAMESPACE", subcommands),
+      ...defineSubcommands("NAMESPACE", subcommands),
     },
   },
 );

@@ -1,16 +1,16 @@
 /** Implements the pub/sub commands for channels, patterns and shard channels. */
 import type { SubscriptionKind } from "../../../engine/keys/pubsub.ts";
 import type { CommandHandler } from "../command.ts";
-import { publishMessage } from "../messages.ts";
+import { publishOrDeferMessage } from "../messages.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
-import { tooManyArgumentsError, withSubcommands } from "../subcommands.ts";
-import type { Subcommands } from "../subcommands.ts";
+import { tooManyArgumentsError, defineSubcommands } from "../subcommands.ts";
+import type { SubcommandDefinitions } from "../subcommands.ts";
 import { defineCommands } from "./arguments.ts";
 
 const subscriberFlags = ["pubsub", "noscript", "loading", "stale", "when-subscribed"] as const;
 const shardKeys = { first: 1, last: -1, step: 1 } as const;
 
-const pubsubSubcommands: Subcommands = {
+const pubsubSubcommands: SubcommandDefinitions = {
   channels: {
     arity: -2,
     summary: "Lists channels with subscribers",
@@ -106,14 +106,14 @@ export const pubsubCommands = defineCommands(
       flags: ["pubsub", "loading", "stale"],
       since: "2.8.0",
       summary: "Lists and counts subscriptions",
-      ...withSubcommands("pubsub", pubsubSubcommands),
+      ...defineSubcommands("pubsub", pubsubSubcommands),
     },
   },
 );
 
 function publishTo(kind: "channel" | "shard"): CommandHandler {
   return (client, [channel, payload = Buffer.alloc(0)], reply) => {
-    const listeners = publishMessage(client, { kind, channel: binary(channel), payload });
+    const listeners = publishOrDeferMessage(client, { kind, channel: binary(channel), payload });
     if (typeof listeners !== "number") return listeners.then((count) => reply.integer(count));
     reply.integer(listeners);
     return undefined;

@@ -11,14 +11,14 @@ import {
 } from "../../../engine/operations/payload-permissions.ts";
 import type { EventResult } from "../../../models/events/results/event-results.ts";
 import type { RespClient } from "../command.ts";
-import { unblockedError } from "../reply-error.ts";
+import { clientUnblockedError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
 import { ArgumentReader } from "../argument-reader.ts";
 import { defineCommands } from "./arguments.ts";
 import { ignoreNotFound } from "./consumers.ts";
 import { blockTimeoutMs } from "./take.ts";
 
-export const resultCommands = defineCommands(
+export const eventResultCommands = defineCommands(
   { group: "event", since: "0.2.0" },
   {
     "EVENT.PROGRESS": {
@@ -60,7 +60,7 @@ async function readResult(client: RespClient, args: readonly Buffer[], reply: Re
     found = await events.result(topic, id, { waitMs, knownUpdates, signal: wait.signal });
   } catch (error) {
     if (!wait.signal.aborted) throw error;
-    if (wait.signal.reason === "error") throw unblockedError();
+    if (wait.signal.reason === "error") throw clientUnblockedError();
     found = await events.result(topic, id);
   } finally {
     client.cancelWait = undefined;

@@ -17,10 +17,10 @@ import type { ReplyWriter } from "../reply-writer.ts";
 import {
   argumentAt,
   defineCommands,
-  integerAt,
-  keyAt,
+  parseIntegerAt,
+  keyArgumentAt,
   slowReadFlags,
-  keywordAt,
+  upperCaseArgumentAt,
 } from "./arguments.ts";
 
 export const scanCommands = defineCommands(
@@ -55,7 +55,7 @@ const PAGE_KEYS = 1000;
 /**
  * A hash or sorted set with at most this many short elements is returned in one call, as in Redis.
  */
-export const SINGLE_PAGE_ELEMENTS_MAX = 128;
+export const UNPAGED_SCAN_ELEMENTS_MAX = 128;
 const SHORT_BYTES_MAX = 64;
 
 interface ScanOptions {
@@ -67,7 +67,7 @@ interface ScanOptions {
 const typeNames: ReadonlyMap<string, number> = new Map(Object.entries(keyTypeCodes));
 
 function keys({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
-  const pattern = keyAt(args, 0);
+  const pattern = keyArgumentAt(args, 0);
   const prefix = globPrefix(pattern);
   const found: Key[] = [];
   let from: Key | undefined = shortenedPrefix(prefix);
@@ -132,7 +132,7 @@ export interface ScanSource<T> {
 }
 
 /** Scans one page of a key's elements. `open` returns undefined if the key does not exist. */
-export function scanElements<T>(
+export function scanKeyElementsPage<T>(
   { session }: RespClient,
   args: readonly Buffer[],
   open: () => ScanSource<T> | undefined,
@@ -145,7 +145,7 @@ export function scanElements<T>(
     space,
     watcher: { cursors },
   } = session.keys();
-  const of = space.hashFields(keyAt(args, 0));
+  const of = space.hashFields(keyArgumentAt(args, 0));
   const { items, next } = scanned.page(cursors.find(cursor, of), count);
   return {
     cursor: next === undefined ? "0" : String(cursors.add(of, next)),
@@ -157,7 +157,7 @@ export function scanElements<T>(
  * Returns all elements, or undefined if any is long. Redis honours COUNT in that case, and programs
  * rely on it for paging.
  */
-export function collectIfAllShort<T>(elements: Iterable<T>, bytesOf: (item: T) => number) {
+export function collectElementsIfAllSmall<T>(elements: Iterable<T>, bytesOf: (item: T) => number) {
   const items: T[] = [];
   for (const item of elements) {
     if (bytesOf(item) > SHORT_BYTES_MAX) return undefined;
@@ -166,17 +166,23 @@ export function collectIfAllShort<T>(elements: Iterable<T>, bytesOf: (item: T) =
   return items;
 }
 
-export function hscan(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
+export function handleHscanCommand(
+  client: RespClient,
+  args: readonly Buffer[],
+  reply: ReplyWriter,
+): void {
   const { session } = client;
-  const key = keyAt(args, 0);
-  const { cursor, items } = scanElements<HashField>(client, args, () => {
+  const key = keyArgumentAt(args, 0);
+  const { cursor, items } = scanKeyElementsPage<HashField>(client, args, () => {
     const length = countHashFields(session.view(), session.keys(), key);
     const whole = (): HashField[] | undefined => {
       const fields = listHashFields(session.view(), session.keys(), { key, limit: length });
-      return collectIfAllShort(fields, ([name, value]) => Math.max(name.length, value.length));
+      return collectElementsIfAllSmall(fields, ([name, value]) =>
+        Math.max(name.length, value.length),
+      );
     };
     const page = (from: Key, limit: number): MemberPage<HashField> => {
-      const all = from === "" && length <= SINGLE_PAGE_ELEMENTS_MAX && whole();
+      const all = from === "" && length <= UNPAGED_SCAN_ELEMENTS_MAX && whole();
       if (all) return { items: all, next: undefined };
       const after = from === "" ? {} : { after: from.slice(1) };
       const found = listHashFields(session.view(), session.keys(), {
@@ -211,11 +217,11 @@ function scanOptions(
   };
   for (let at = from; at < args.length; at += 2) {
     if (at + 1 >= args.length) throw syntaxError();
-    const word = keywordAt(args, at);
-    if (word === "MATCH") options.match = keyAt(args, at + 1);
-    else if (word === "TYPE" && withType) options.type = keyAt(args, at + 1).toLowerCase();
+    const word = upperCaseArgumentAt(args, at);
+    if (word === "MATCH") options.match = keyArgumentAt(args, at + 1);
+    else if (word === "TYPE" && withType) options.type = keyArgumentAt(args, at + 1).toLowerCase();
     else if (word === "COUNT") {
-      const count = integerAt(args, at + 1);
+      const count = parseIntegerAt(args, at + 1);
       if (count < 1) throw syntaxError();
       options.count = Math.min(count, COUNT_MAX);
     } else throw syntaxError();

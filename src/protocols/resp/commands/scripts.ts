@@ -2,15 +2,15 @@
 import type { ScriptCallRequest } from "../../../engine/scripts/scripts.ts";
 import type { Value } from "../../../lua/runtime/values.ts";
 import { RowsLockedError } from "../../../shard/cross-shard-hooks.ts";
-import { numKeysSpec } from "../command-keys.ts";
+import { keySpecForNumKeysArgument } from "../command-keys.ts";
 import type { CommandHandler, RespClient } from "../command.ts";
 import { ReplyError } from "../reply-error.ts";
 import type { ReplyWriter, RespVersion } from "../reply-writer.ts";
-import { needsOtherShards, OtherShardError } from "../routing/script-locality.ts";
-import { scriptCallOf, writeScriptResult } from "../scripts/evaluation.ts";
+import { isCrossShardRetryError, ScriptNeedsOtherShardError } from "../routing/script-locality.ts";
+import { parseScriptCall, writeScriptResult } from "../scripts/evaluation.ts";
 import { ScriptCommandRunner } from "../scripts/script-commands.ts";
-import { withSubcommands } from "../subcommands.ts";
-import { defineCommands, isKeyword, keyAt, keysFrom } from "./arguments.ts";
+import { defineSubcommands } from "../subcommands.ts";
+import { defineCommands, isKeyword, keyArgumentAt, keyArgumentsFrom } from "./arguments.ts";
 
 /**
  * After this many retries on locked keys, a script runs in a transaction that locks all its keys.
@@ -24,7 +24,7 @@ interface Evaluation extends ScriptCallRequest {
   readonly words: readonly Buffer[];
 }
 
-export const killSubcommand = {
+export const scriptKillSubcommand = {
   arity: 2,
   summary: "Returns NOTBUSY: a script that runs too long is stopped by its limits",
   run: (): never => {
@@ -52,13 +52,13 @@ export const scriptCommands = defineCommands(
       // Cache the source now, because an EVALSHA later in the same MULTI may run on another shard.
       prepare: (client, [word, ...args]) =>
         void (isKeyword(word, "LOAD") && remember(client, args)),
-      ...withSubcommands("script", {
+      ...defineSubcommands("script", {
         load: {
           arity: 3,
           flags: ["noscript", "stale"],
           summary: "Stores a script and returns its SHA-1",
           run: ({ server, session }, args, reply) => {
-            reply.binary(server.engine.scripts.load(session, keyAt(args, 0)).sha);
+            reply.binary(server.engine.scripts.load(session, keyArgumentAt(args, 0)).sha);
           },
         },
         exists: {
@@ -66,11 +66,11 @@ export const scriptCommands = defineCommands(
           summary: "Returns for each SHA-1 whether its script is known",
           run: ({ server: { engine }, session }, args, reply) => {
             const has = (sha: string): boolean => engine.scripts.has(session, sha.toLowerCase());
-            reply.value(keysFrom(args, 0).map(has).map(Number));
+            reply.value(keyArgumentsFrom(args, 0).map(has).map(Number));
           },
         },
         flush: { arity: -2, summary: "Removes all scripts", run: flush },
-        kill: killSubcommand,
+        kill: scriptKillSubcommand,
       }),
     },
   },
@@ -88,18 +88,25 @@ function flush({ server, session }: RespClient, args: readonly Buffer[], reply: 
 }
 
 function remember({ server }: RespClient, args: readonly Buffer[]): undefined {
-  server.engine.scripts.remember(keyAt(args, 0));
+  server.engine.scripts.remember(keyArgumentAt(args, 0));
 }
 
 function evaluating(name: string) {
   const hasSource = /^eval(?!sha)/.test(name);
   const isReadOnlyForm = name.endsWith("_ro");
   const run: CommandHandler = (client, args, reply) => {
-    return evaluate(client, { ...scriptCallOf(client, name, args), words: args }, reply);
+    return evaluate(client, { ...parseScriptCall(client, name, args), words: args }, reply);
   };
   const flags = isReadOnlyForm ? (["readonly", ...evalFlags] as const) : evalFlags;
   const prepare = hasSource ? { prepare: remember } : {};
-  return { arity: -3, flags, writes: () => !isReadOnlyForm, ...numKeysSpec(2), ...prepare, run };
+  return {
+    arity: -3,
+    flags,
+    writes: () => !isReadOnlyForm,
+    ...keySpecForNumKeysArgument(2),
+    ...prepare,
+    run,
+  };
 }
 
 function evaluate(
@@ -119,11 +126,11 @@ function evaluate(
     if (hasFailed) server.clients.stats.countsFor(name).failed++;
     return undefined;
   } catch (error) {
-    if (router === undefined || !needsOtherShards(error)) throw error;
-    if (session.isAtomic) throw new OtherShardError();
+    if (router === undefined || !isCrossShardRetryError(error)) throw error;
+    if (session.isAtomic) throw new ScriptNeedsOtherShardError();
     reply.rewind(length);
     if (!(error instanceof RowsLockedError) || reruns >= RERUNS_MAX) {
-      const shard = error instanceof OtherShardError ? error.shard : undefined;
+      const shard = error instanceof ScriptNeedsOtherShardError ? error.shard : undefined;
       const whole = shard === undefined ? undefined : { shard, args: evaluation.words };
       return router.runCrossShardScript(evaluation, whole).then((all) => reply.raw(all));
     }

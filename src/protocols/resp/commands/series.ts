@@ -17,7 +17,7 @@ import { parseQuery } from "../../../influxql/parse.ts";
 import type { RespClient } from "../command.ts";
 import { ReplyError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
-import { SeriesFeeds } from "../series-feeds.ts";
+import { ClientSeriesStreamer } from "../series-feeds.ts";
 import { ArgumentReader } from "../argument-reader.ts";
 import { defineCommands } from "./arguments.ts";
 
@@ -48,16 +48,16 @@ function stream(client: RespClient, args: readonly Buffer[], reply: ReplyWriter)
   }
   const caller = seriesAccess.connectionPrincipal(client.account, client.remoteAddress);
   const statements = parseQuery(text);
-  const place = { database, client: client.remoteAddress };
-  const check = (): void => seriesAccess.authorizeQuery(caller, statements, place);
+  const scope = { database, client: client.remoteAddress };
+  const check = (): void => seriesAccess.authorizeQuery(caller, statements, scope);
   check();
   const from = token === undefined ? {} : { token };
   const items = seriesWork.streams.open({ text, database, ...from });
   const onChange = (listener: () => void): (() => void) => seriesAccess.onChange(listener);
   const allowed = iterateWhileAllowed(items, { check, onChange });
-  reply.text(SeriesFeeds.of(client).start(allowed, items.warnings()));
+  reply.text(ClientSeriesStreamer.of(client).start(allowed, items.warnings()));
 }
 
 function unstream(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
-  reply.integer(SeriesFeeds.of(client).end(new ArgumentReader(args).text()) ? 1 : 0);
+  reply.integer(ClientSeriesStreamer.of(client).end(new ArgumentReader(args).text()) ? 1 : 0);
 }

@@ -1,10 +1,10 @@
 /** Implements TIME, TICK, WAIT and ROLE. */
 import { sleep } from "../../../ports/sleep.ts";
 import type { RespClient } from "../command.ts";
-import { knownNodes } from "../known-nodes.ts";
+import { listAdvertisedNodes } from "../known-nodes.ts";
 import { ReplyError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
-import { defineCommands, integerAt } from "./arguments.ts";
+import { defineCommands, parseIntegerAt } from "./arguments.ts";
 
 const WAIT_POLL_MS = 50;
 
@@ -47,7 +47,7 @@ export const serverCommands = defineCommands(
 );
 
 function role(client: RespClient, _args: readonly Buffer[], reply: ReplyWriter): void {
-  const nodes = knownNodes(client);
+  const nodes = listAdvertisedNodes(client);
   const own = nodes.find(({ isSelf }) => isSelf);
   const leader = nodes.find(({ isLeader }) => isLeader);
   if (own !== undefined && !own.isLeader) {
@@ -69,7 +69,7 @@ function wait(
   args: readonly Buffer[],
   reply: ReplyWriter,
 ): void | Promise<void> {
-  const wanted = integerAt(args, 0);
+  const wanted = parseIntegerAt(args, 0);
   const timeoutMs = timeoutAt(args, 1);
   if (timeoutMs < 0) throw new ReplyError("ERR timeout is negative");
   const {
@@ -78,7 +78,8 @@ function wait(
   } = client;
   const written = session.readIndex;
   const count = (): number => {
-    return knownNodes(client).filter(({ isSelf, index }) => !isSelf && index >= written).length;
+    return listAdvertisedNodes(client).filter(({ isSelf, index }) => !isSelf && index >= written)
+      .length;
   };
   // Do not wait inside a transaction: its writes are not committed yet, so no follower can apply
   // them.
@@ -91,19 +92,19 @@ function wait(
   client.cancelWait = () => {
     waiting.isOver = true;
   };
-  const look = async (): Promise<void> => {
+  const poll = async (): Promise<void> => {
     while (!waiting.isOver && count() < wanted && clock.monotonic() < until) {
       await sleep(clock, WAIT_POLL_MS);
     }
     client.cancelWait = undefined;
     reply.integer(count());
   };
-  return clock.handle(look);
+  return clock.handle(poll);
 }
 
 function timeoutAt(args: readonly Buffer[], at: number): number {
   try {
-    return integerAt(args, at);
+    return parseIntegerAt(args, at);
   } catch {
     throw new ReplyError("ERR timeout is not an integer or out of range");
   }

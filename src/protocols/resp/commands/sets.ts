@@ -13,7 +13,7 @@ import {
   storeSet,
 } from "../../../models/keys/sets/sets.ts";
 import type { SetOperation } from "../../../models/keys/sets/sets.ts";
-import { numKeysSpec } from "../command-keys.ts";
+import { keySpecForNumKeysArgument } from "../command-keys.ts";
 import type { CommandHandler, RespClient } from "../command.ts";
 import { ReplyError, syntaxError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
@@ -22,8 +22,8 @@ import {
   defineCommands,
   firstKeyPositions,
   firstTwoKeyPositions,
-  keyAt,
-  keysFrom,
+  keyArgumentAt,
+  keyArgumentsFrom,
   fastReadFlags,
   slowReadFlags,
   fastRemoveFlags,
@@ -31,14 +31,14 @@ import {
   slowWriteFlags,
 } from "./arguments.ts";
 import {
-  validateSampleCount,
+  validateRandomMemberCount,
   parseCardinalityLimit,
   countUpTo,
   parsePopCount,
-  positiveIntegerAt,
-  parseSampleCount,
+  parsePositiveIntegerAt,
+  parseRandomMemberCount,
 } from "./member-arguments.ts";
-import { collectIfAllShort, scanElements } from "./scan.ts";
+import { collectElementsIfAllSmall, scanKeyElementsPage } from "./scan.ts";
 
 export const setCommands = defineCommands(
   { group: "set", keys: firstKeyPositions },
@@ -168,37 +168,41 @@ export const setCommands = defineCommands(
       since: "7.0.0",
       summary: "Counts the intersection of sets",
       keys: "none",
-      ...numKeysSpec(1),
+      ...keySpecForNumKeysArgument(1),
       run: sintercard,
     },
   },
 );
 
 function setAt({ session }: RespClient, args: readonly Buffer[], at = 0) {
-  return readSet(session.view(), session.keys(), keyAt(args, at));
+  return readSet(session.view(), session.keys(), keyArgumentAt(args, at));
 }
 
 function changing(change: typeof addToSet): CommandHandler {
   return ({ session }, args, reply) => {
     const keys = session.keys();
-    const request = { key: keyAt(args, 0), members: keysFrom(args, 1) };
+    const request = { key: keyArgumentAt(args, 0), members: keyArgumentsFrom(args, 1) };
     reply.integer(session.write((tx) => change(tx, keys, request)));
   };
 }
 
 function sismember(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
-  reply.integer(setAt(client, args)?.has(keyAt(args, 1)) === true ? 1 : 0);
+  reply.integer(setAt(client, args)?.has(keyArgumentAt(args, 1)) === true ? 1 : 0);
 }
 
 function smismember(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
   const set = setAt(client, args);
   reply.array(args.length - 1);
-  for (const member of keysFrom(args, 1)) reply.integer(set?.has(member) === true ? 1 : 0);
+  for (const member of keyArgumentsFrom(args, 1)) reply.integer(set?.has(member) === true ? 1 : 0);
 }
 
 function smove({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
   const keys = session.keys();
-  const move = { from: keyAt(args, 0), to: keyAt(args, 1), member: keyAt(args, 2) };
+  const move = {
+    from: keyArgumentAt(args, 0),
+    to: keyArgumentAt(args, 1),
+    member: keyArgumentAt(args, 2),
+  };
   reply.integer(session.write((tx) => moveBetweenSets(tx, keys, move)) ? 1 : 0);
 }
 
@@ -206,7 +210,7 @@ function spop({ session }: RespClient, args: readonly Buffer[], reply: ReplyWrit
   if (args.length > 2) throw syntaxError();
   const count = parsePopCount(args);
   const keys = session.keys();
-  const pop = { key: keyAt(args, 0), count, random: session.random };
+  const pop = { key: keyArgumentAt(args, 0), count, random: session.random };
   const members = session.write((tx) => popFromSet(tx, keys, pop));
   if (args.length === 2) writeSet(reply, members);
   else if (members[0] === undefined) reply.null();
@@ -215,23 +219,23 @@ function spop({ session }: RespClient, args: readonly Buffer[], reply: ReplyWrit
 
 function srandmember(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
   if (args.length > 2) throw syntaxError();
-  const count = args.length === 2 ? parseSampleCount(args, "") : 1;
+  const count = args.length === 2 ? parseRandomMemberCount(args, "") : 1;
   const { random } = client.session;
-  const members = setAt(client, args)?.sample(validateSampleCount(count), random) ?? [];
+  const members = setAt(client, args)?.sample(validateRandomMemberCount(count), random) ?? [];
   if (args.length === 2) reply.binaries(members);
   else if (members[0] === undefined) reply.null();
   else reply.binary(members[0]);
 }
 
 function sscan(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
-  const { cursor, items } = scanElements<Key>(client, args, () => {
+  const { cursor, items } = scanKeyElementsPage<Key>(client, args, () => {
     const set = setAt(client, args);
     return (
       set && {
         nameOf: (member) => member,
         page: (from, limit) => {
           if (set.size > INTSET_MEMBERS_MAX || from !== "") return set.page(from, limit);
-          const all = collectIfAllShort(set.members(), (member) => member.length);
+          const all = collectElementsIfAllSmall(set.members(), (member) => member.length);
           // Redis 7.0 returns only integer sets in one call, and clients expect that version's
           // paging.
           if (all?.every(isIntegerMember) !== true) return set.page(from, limit);
@@ -256,16 +260,20 @@ function storing(operation: SetOperation): CommandHandler {
   return ({ session }, args, reply) => {
     const keys = session.keys();
     const size = session.write((tx) => {
-      const sets = keysFrom(args, 1).map((key) => readSet(tx, keys, key));
+      const sets = keyArgumentsFrom(args, 1).map((key) => readSet(tx, keys, key));
       const members = collectMembersWithinLimit(combineSets(operation, sets));
-      return storeSet(tx, keys, { key: keyAt(args, 0), members, event: `s${operation}store` });
+      return storeSet(tx, keys, {
+        key: keyArgumentAt(args, 0),
+        members,
+        event: `s${operation}store`,
+      });
     });
     reply.integer(size);
   };
 }
 
 function sintercard(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
-  const count = positiveIntegerAt(args, 0, "numkeys");
+  const count = parsePositiveIntegerAt(args, 0, "numkeys");
   if (count >= args.length) {
     throw new ReplyError("ERR Number of keys can't be greater than number of args");
   }

@@ -10,10 +10,10 @@ import { ReplyError, syntaxError } from "../reply-error.ts";
 import {
   defineCommands,
   firstKeyPositions,
-  integerAt,
-  keyAt,
+  parseIntegerAt,
+  keyArgumentAt,
   slowReadFlags,
-  keywordAt,
+  upperCaseArgumentAt,
   slowWriteFlags,
 } from "./arguments.ts";
 
@@ -52,7 +52,7 @@ export const sortCommands = defineCommands(
 function optionsIn(args: readonly Buffer[]) {
   const options: { readonly word: string; readonly at: number }[] = [];
   for (let at = 1; at < args.length;) {
-    const word = keywordAt(args, at++);
+    const word = upperCaseArgumentAt(args, at++);
     const end = at + (optionArguments.get(word) ?? 0);
     options.push({ word: end <= args.length ? word : "", at });
     at = end;
@@ -62,7 +62,7 @@ function optionsIn(args: readonly Buffer[]) {
 
 function hasPatterns(args: readonly Buffer[]): boolean {
   return optionsIn(args).some(({ word, at }) => {
-    return (word === "BY" || word === "GET") && keyAt(args, at).includes("*");
+    return (word === "BY" || word === "GET") && keyArgumentAt(args, at).includes("*");
   });
 }
 
@@ -82,7 +82,7 @@ function sortAs(command: string): CommandHandler {
 
 function parse(client: RespClient, command: string, args: readonly Buffer[]) {
   const request: SortRequest = {
-    key: keyAt(args, 0),
+    key: keyArgumentAt(args, 0),
     by: undefined,
     get: [],
     offset: 0,
@@ -96,13 +96,13 @@ function parse(client: RespClient, command: string, args: readonly Buffer[]) {
     if (word === "ASC" || word === "DESC") request.isDescending = word === "DESC";
     else if (word === "ALPHA") request.isAlphabetic = true;
     else if (word === "LIMIT") {
-      request.offset = integerAt(args, at);
-      request.count = integerAt(args, at + 1);
+      request.offset = parseIntegerAt(args, at);
+      request.count = parseIntegerAt(args, at + 1);
     } else if (word === "STORE" && command === "sort") {
-      store = keyAt(args, at);
+      store = keyArgumentAt(args, at);
       request.ordersSets = true;
     } else if (word === "BY" || word === "GET") {
-      const pattern = keyAt(args, at);
+      const pattern = keyArgumentAt(args, at);
       const reason = whyDenied(client, command, pattern);
       if (reason) throw new ReplyError(`ERR ${word} option of SORT denied ${reason}.`);
       if (word === "GET") request.get.push(pattern);

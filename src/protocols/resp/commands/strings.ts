@@ -28,10 +28,10 @@ import {
   defineCommands,
   firstKeyPositions,
   firstTwoKeyPositions,
-  int64At,
-  integerAt,
-  keyAt,
-  keysFrom,
+  parseInt64At,
+  parseIntegerAt,
+  keyArgumentAt,
+  keyArgumentsFrom,
   fastReadFlags,
   slowReadFlags,
   fastRemoveFlags,
@@ -40,7 +40,7 @@ import {
 } from "./arguments.ts";
 import { parsePositiveExpiry, parseSetOptions } from "./expiry-options.ts";
 import type { ParsedSetOptions, ExpiryFormat } from "./expiry-options.ts";
-import { lcs } from "./lcs.ts";
+import { handleLcsCommand } from "./lcs.ts";
 
 export const stringCommands = defineCommands(
   { group: "string", keys: firstKeyPositions },
@@ -166,14 +166,14 @@ export const stringCommands = defineCommands(
       flags: fastWriteFlags,
       since: "1.0.0",
       summary: "Adds one to an integer",
-      run: (client, args, reply) => increment(client, keyAt(args, 0), { reply, by: 1n }),
+      run: (client, args, reply) => increment(client, keyArgumentAt(args, 0), { reply, by: 1n }),
     },
     decr: {
       arity: 2,
       flags: fastWriteFlags,
       since: "1.0.0",
       summary: "Subtracts one from an integer",
-      run: (client, args, reply) => increment(client, keyAt(args, 0), { reply, by: -1n }),
+      run: (client, args, reply) => increment(client, keyArgumentAt(args, 0), { reply, by: -1n }),
     },
     incrby: {
       arity: 3,
@@ -181,7 +181,7 @@ export const stringCommands = defineCommands(
       since: "1.0.0",
       summary: "Adds to an integer",
       run: (client, args, reply) => {
-        increment(client, keyAt(args, 0), { reply, by: int64At(args, 1) });
+        increment(client, keyArgumentAt(args, 0), { reply, by: parseInt64At(args, 1) });
       },
     },
     decrby: {
@@ -204,19 +204,19 @@ export const stringCommands = defineCommands(
       since: "7.0.0",
       summary: "Finds the longest common subsequence of two strings",
       keys: firstTwoKeyPositions,
-      run: lcs,
+      run: handleLcsCommand,
     },
   },
 );
 
 function get({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
-  const row = findStringHeaderRow(session.view(), session.keys(), keyAt(args, 0));
+  const row = findStringHeaderRow(session.view(), session.keys(), keyArgumentAt(args, 0));
   if (row === undefined) reply.null();
   else reply.bulkFrom(row, headerBodyOffset(row));
 }
 
 function set({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
-  const key = keyAt(args, 0);
+  const key = keyArgumentAt(args, 0);
   const value = argumentAt(args, 1);
   const at = session.keys();
   if (args.length === 2) {
@@ -247,7 +247,7 @@ function newExpiry(
 
 function setnx({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
   const at = session.keys();
-  const key = keyAt(args, 0);
+  const key = keyArgumentAt(args, 0);
   const value = argumentAt(args, 1);
   const { stored } = session.write((tx) => {
     return setStringWithOptions(tx, at, { key, value, expiry: "none", only: "absent" });
@@ -267,7 +267,7 @@ function setExpiring(
     now: at.now,
     command: form.name,
   });
-  const change = { key: keyAt(args, 0), value: argumentAt(args, 2), expiry };
+  const change = { key: keyArgumentAt(args, 0), value: argumentAt(args, 2), expiry };
   session.write((tx) => setStringWithOptions(tx, at, change));
   form.reply.ok();
 }
@@ -275,7 +275,7 @@ function setExpiring(
 function getex({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
   const words = parseSetOptions(args, 1, "getex");
   const at = session.keys();
-  const key = keyAt(args, 0);
+  const key = keyArgumentAt(args, 0);
   const value = getString(session.view(), at, key);
   if (value === undefined || (words.form === undefined && !words.persist)) {
     reply.bulkOrNull(value);
@@ -287,12 +287,12 @@ function getex({ session }: RespClient, args: readonly Buffer[], reply: ReplyWri
 
 function getdel({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
   const at = session.keys();
-  reply.bulkOrNull(session.write((tx) => getAndDeleteString(tx, at, keyAt(args, 0))));
+  reply.bulkOrNull(session.write((tx) => getAndDeleteString(tx, at, keyArgumentAt(args, 0))));
 }
 
 function getset({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
   const at = session.keys();
-  const key = keyAt(args, 0);
+  const key = keyArgumentAt(args, 0);
   const value = argumentAt(args, 1);
   const { old } = session.write((tx) => {
     return setStringWithOptions(tx, at, { key, value, expiry: "none", wantsOld: true });
@@ -301,7 +301,7 @@ function getset({ session }: RespClient, args: readonly Buffer[], reply: ReplyWr
 }
 
 function mget({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
-  const values = getStrings(session.view(), session.keys(), keysFrom(args, 0));
+  const values = getStrings(session.view(), session.keys(), keyArgumentsFrom(args, 0));
   reply.array(values.length);
   for (const value of values) reply.bulkOrNull(value);
 }
@@ -310,7 +310,7 @@ function pairsOf(args: readonly Buffer[], name: string): [string, Buffer][] {
   if (args.length % 2 !== 0) throw arityError(name);
   const pairs: [string, Buffer][] = [];
   for (let at = 0; at < args.length; at += 2) {
-    pairs.push([keyAt(args, at), argumentAt(args, at + 1)]);
+    pairs.push([keyArgumentAt(args, at), argumentAt(args, at + 1)]);
   }
   return pairs;
 }
@@ -332,24 +332,28 @@ function msetnx({ session }: RespClient, args: readonly Buffer[], reply: ReplyWr
 
 function append({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
   const at = session.keys();
-  const change = { key: keyAt(args, 0), value: argumentAt(args, 1) };
+  const change = { key: keyArgumentAt(args, 0), value: argumentAt(args, 1) };
   reply.integer(session.write((tx) => appendString(tx, at, change)));
 }
 
 function strlen({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
-  reply.integer(getString(session.view(), session.keys(), keyAt(args, 0))?.length ?? 0);
+  reply.integer(getString(session.view(), session.keys(), keyArgumentAt(args, 0))?.length ?? 0);
 }
 
 function getrange({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
-  const start = integerAt(args, 1);
-  const end = integerAt(args, 2);
-  const value = getString(session.view(), session.keys(), keyAt(args, 0));
+  const start = parseIntegerAt(args, 1);
+  const end = parseIntegerAt(args, 2);
+  const value = getString(session.view(), session.keys(), keyArgumentAt(args, 0));
   reply.bulk(value === undefined ? noBytes : substring(value, start, end));
 }
 
 function setrange({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
   const at = session.keys();
-  const write = { key: keyAt(args, 0), offset: integerAt(args, 1), value: argumentAt(args, 2) };
+  const write = {
+    key: keyArgumentAt(args, 0),
+    offset: parseIntegerAt(args, 1),
+    value: argumentAt(args, 2),
+  };
   reply.integer(session.write((tx) => overwriteStringRange(tx, at, write)));
 }
 
@@ -363,14 +367,14 @@ function increment(
 }
 
 function decrby(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
-  const by = int64At(args, 1);
+  const by = parseInt64At(args, 1);
   if (by === -(2n ** 63n)) throw new KeyCommandError(decrementOverflowMessage);
-  increment(client, keyAt(args, 0), { reply, by: -by });
+  increment(client, keyArgumentAt(args, 0), { reply, by: -by });
 }
 
 function incrbyfloat({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
   const at = session.keys();
-  const change = { key: keyAt(args, 0), by: argumentAt(args, 1) };
+  const change = { key: keyArgumentAt(args, 0), by: argumentAt(args, 1) };
   reply.binary(session.write((tx) => incrementFloat(tx, at, change)));
 }
 

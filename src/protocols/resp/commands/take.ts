@@ -11,16 +11,16 @@
 import type { EncodedDelivery } from "../../../engine/events/encoded-events.ts";
 import { decodeEvent } from "../../../models/events/messages/stored-event.ts";
 import type { RespClient } from "../command.ts";
-import { syntaxError, unblockedError } from "../reply-error.ts";
+import { syntaxError, clientUnblockedError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
 import { ArgumentReader } from "../argument-reader.ts";
-import { writeEvent } from "../write-event.ts";
+import { writeEventReply } from "../write-event.ts";
 import { defineCommands } from "./arguments.ts";
 
 /** The maximum finite timeout, which is the longest delay that a timer supports. */
 const BLOCK_MS_MAX = 2 ** 31 - 1;
 
-export const takeCommands = defineCommands(
+export const eventTakeCommands = defineCommands(
   { group: "event" },
   {
     "EVENT.TAKE": {
@@ -59,7 +59,7 @@ async function take(
   };
   try {
     const deliveries = await wait.taken;
-    if (isRefused && deliveries.length === 0) throw unblockedError();
+    if (isRefused && deliveries.length === 0) throw clientUnblockedError();
     if (deliveries.length === 0) {
       reply.nullArray();
       return;
@@ -95,7 +95,7 @@ function writeDeliveries(reply: ReplyWriter, deliveries: readonly EncodedDeliver
       reply.array(3);
       reply.text(deliveryId);
       reply.integer(attempt);
-      writeEvent(reply, decodeEvent(event));
+      writeEventReply(reply, decodeEvent(event));
     }
   }
 }

@@ -2,11 +2,11 @@
 import { keyFromBytes } from "../../../base/key.ts";
 import type { Key } from "../../../base/key.ts";
 import { ClientTracking } from "../client-tracking.ts";
-import type { RespClient, ClientTrackingState, TrackingOptions } from "../command.ts";
+import type { RespClient, ClientTrackingState, ClientTrackingOptions } from "../command.ts";
 import { notAnIntegerError, ReplyError, syntaxError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
-import type { Subcommands } from "../subcommands.ts";
-import { keywordAt } from "./arguments.ts";
+import type { SubcommandDefinitions } from "../subcommands.ts";
+import { upperCaseArgumentAt } from "./arguments.ts";
 
 /** The maximum number of tracked prefixes per client. */
 const PREFIXES_MAX = 1_000;
@@ -20,11 +20,11 @@ const redirectOnFollowerError = "ERR REDIRECT needs connections to the leader: s
  * Returns the error for tracking with READONLY. A follower's reads may be stale, and replicated
  * changes cause no invalidations.
  */
-export function staleReadTrackingError(): ReplyError {
+export function trackingWithReadonlyError(): ReplyError {
   return new ReplyError("ERR CLIENT TRACKING is not possible with READONLY: reads may be stale");
 }
 
-export const trackingSubcommands: Subcommands = {
+export const trackingSubcommands: SubcommandDefinitions = {
   tracking: {
     arity: -3,
     summary: "Notifies the client when keys that it caches change",
@@ -48,7 +48,7 @@ export const trackingSubcommands: Subcommands = {
 };
 
 function tracking(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
-  const mode = keywordAt(args, 0);
+  const mode = upperCaseArgumentAt(args, 0);
   const words = parseOptions(client, args.slice(1));
   if (mode !== "ON" && mode !== "OFF") throw syntaxError();
   if (mode === "OFF") {
@@ -57,7 +57,7 @@ function tracking(client: RespClient, args: readonly Buffer[], reply: ReplyWrite
   } else {
     const options = validateOptions(words, client.tracking?.options);
     if (client.server.leader !== undefined) {
-      if (client.readsOld) throw staleReadTrackingError();
+      if (client.readsOld) throw trackingWithReadonlyError();
       if (options.redirect !== 0) throw new ReplyError(redirectOnFollowerError);
     }
     if (client.tracking === undefined) client.tracking = new ClientTracking(client, options);
@@ -84,7 +84,7 @@ function parseOptions({ server }: RespClient, args: readonly Buffer[]): ParsedOp
     prefixes: [],
   };
   for (let at = 0; at < args.length; at++) {
-    const word = keywordAt(args, at);
+    const word = upperCaseArgumentAt(args, at);
     const value = args[at + 1];
     if (word === "BCAST") words.isBroadcast = true;
     else if (word === "NOLOOP") words.skipsOwn = true;
@@ -118,8 +118,8 @@ function clientId(text: string): number {
 /** Validates the options against each other and against the options that are already active. */
 function validateOptions(
   words: ParsedOptions,
-  before: TrackingOptions | undefined,
-): TrackingOptions {
+  before: ClientTrackingOptions | undefined,
+): ClientTrackingOptions {
   const { redirect, isBroadcast, skipsOwn, choices, prefixes } = words;
   const [choice] = choices;
   const off =
@@ -171,7 +171,7 @@ function caching(client: RespClient, args: readonly Buffer[], reply: ReplyWriter
         "OPTOUT mode enabled",
     );
   }
-  const word = keywordAt(args, 0);
+  const word = upperCaseArgumentAt(args, 0);
   if (word !== "YES" && word !== "NO") throw syntaxError();
   const needed = word === "YES" ? "optin" : "optout";
   if (now.options.choice !== needed) {

@@ -16,7 +16,7 @@ import { checkCommitToken, recordTokenCommitted } from "../../../models/commits/
 import { versionOfStamp } from "../../../shard/stamps.ts";
 import type { RespClient } from "../command.ts";
 import { MultiQueue } from "../multi-queue.ts";
-import { errorText, ReplyError, syntaxError, TransactionAbortError } from "../reply-error.ts";
+import { errorReplyText, ReplyError, syntaxError, TransactionAbortError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
 import { defineCommands } from "./arguments.ts";
 
@@ -152,8 +152,8 @@ function commit(
   const { token, returning } = commitOptions(args);
   const { transaction } = session;
   if (session.isAtomic) {
-    const stamp = storeExecToken(session, token);
-    writeCommitReply(reply, returning, stamp);
+    const versionstamp = storeExecToken(session, token);
+    writeCommitReply(reply, returning, versionstamp);
     return undefined;
   }
   client.hasFailedBegin = false;
@@ -161,7 +161,7 @@ function commit(
     return transactionsOf(client)
       .commit(transaction, token)
       .then(
-        (place) => writeCommitReply(reply, returning, place?.stamp),
+        (position) => writeCommitReply(reply, returning, position?.stamp),
         (error: unknown) => {
           if (!isCronosError(error, "CONFLICT")) throw error;
           throw new ReplyError(`NOT_COMMITTED ${notCommitted(error)}`);
@@ -186,7 +186,7 @@ function storeExecToken(session: Session, token: Key | undefined): Uint8Array {
     }
     return session.write((tx) => recordTokenCommitted(tx, token));
   } catch (error) {
-    throw new TransactionAbortError(errorText(error));
+    throw new TransactionAbortError(errorReplyText(error));
   }
 }
 
@@ -194,13 +194,13 @@ function storeExecToken(session: Session, token: Key | undefined): Uint8Array {
 function writeCommitReply(
   reply: ReplyWriter,
   returning: Returning | undefined,
-  stamp: Uint8Array | undefined,
+  versionstamp: Uint8Array | undefined,
 ): void {
   if (returning === undefined) reply.ok();
   else if (returning === "COMMITTED-VERSION") {
-    reply.integer(stamp === undefined ? -1 : versionOfStamp(stamp));
-  } else if (stamp === undefined) reply.null();
-  else reply.bulk(stamp);
+    reply.integer(versionstamp === undefined ? -1 : versionOfStamp(versionstamp));
+  } else if (versionstamp === undefined) reply.null();
+  else reply.bulk(versionstamp);
 }
 
 function rollback(client: RespClient, _args: readonly Buffer[], reply: ReplyWriter): void {

@@ -30,11 +30,11 @@ import {
   argumentAt,
   defineCommands,
   firstKeyPositions,
-  keyAt,
+  keyArgumentAt,
   fastReadFlags,
   fastWriteFlags,
 } from "./arguments.ts";
-import type { CommandRow } from "./arguments.ts";
+import type { CommandDefinition } from "./arguments.ts";
 
 const since = "0.2.0";
 
@@ -79,7 +79,7 @@ export const zmapNumberCommands = defineCommands(
   Object.fromEntries(types.flatMap(commandsOf)),
 );
 
-function commandsOf(type: NumberType): [string, CommandRow<"group" | "since">][] {
+function commandsOf(type: NumberType): [string, CommandDefinition<"group" | "since">][] {
   const { name, what } = type;
   const write = { arity: 3, flags: fastWriteFlags };
   return [
@@ -94,7 +94,10 @@ function commandsOf(type: NumberType): [string, CommandRow<"group" | "since">][]
 
 function setter({ encode }: NumberType): CommandHandler {
   return ({ session }, args, reply) => {
-    const entry = { key: keyAt(args, 0), value: encode(argumentAt(args, 1).toString("latin1")) };
+    const entry = {
+      key: keyArgumentAt(args, 0),
+      value: encode(argumentAt(args, 1).toString("latin1")),
+    };
     const space = session.zmap;
     session.write((tx) => setZMapValue(tx, space, entry));
     reply.ok();
@@ -104,7 +107,7 @@ function setter({ encode }: NumberType): CommandHandler {
 function incrementer({ increment, isBlind }: NumberType): CommandHandler {
   return ({ session }, args, reply) => {
     const change = increment(argumentAt(args, 1).toString("latin1"));
-    const key = keyAt(args, 0);
+    const key = keyArgumentAt(args, 0);
     const space = session.zmap;
     session.write((tx) =>
       (isBlind ? modifyZMapValueWithoutRead : readModifyWriteZMapValue)(tx, space, { key, change }),
@@ -116,7 +119,7 @@ function incrementer({ increment, isBlind }: NumberType): CommandHandler {
 function getter(type: NumberType): CommandHandler {
   return ({ session }, args, reply) => {
     const space = session.zmap;
-    const value = getZMapValue(session.view(), space, keyAt(args, 0));
+    const value = getZMapValue(session.view(), space, keyArgumentAt(args, 0));
     if (value === undefined) reply.null();
     else type.reply(reply, value);
   };

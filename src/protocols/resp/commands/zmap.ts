@@ -23,12 +23,12 @@ import {
   argumentAt,
   defineCommands,
   firstKeyPositions,
-  keyAt,
+  keyArgumentAt,
   fastReadFlags,
   slowReadFlags,
   fastRemoveFlags,
   slowRemoveFlags,
-  keywordAt,
+  upperCaseArgumentAt,
   fastWriteFlags,
 } from "./arguments.ts";
 
@@ -49,7 +49,7 @@ export const zmapCommands = defineCommands(
       flags: fastWriteFlags,
       summary: "Stores a value under a key",
       run: ({ session }, args, reply) => {
-        const entry = { key: keyAt(args, 0), value: argumentAt(args, 1) };
+        const entry = { key: keyArgumentAt(args, 0), value: argumentAt(args, 1) };
         const space = session.zmap;
         session.write((tx) => setZMapValue(tx, space, entry));
         reply.ok();
@@ -61,7 +61,7 @@ export const zmapCommands = defineCommands(
       summary: "Returns the value under a key",
       run: ({ session }, args, reply) => {
         const space = session.zmap;
-        reply.bulkOrNull(getZMapValue(session.view(), space, keyAt(args, 0)));
+        reply.bulkOrNull(getZMapValue(session.view(), space, keyArgumentAt(args, 0)));
       },
     },
     ZDEL: {
@@ -70,7 +70,7 @@ export const zmapCommands = defineCommands(
       summary: "Deletes a key, if it exists",
       run: ({ session }, args, reply) => {
         const space = session.zmap;
-        session.write((tx) => deleteZMapKey(tx, space, keyAt(args, 0)));
+        session.write((tx) => deleteZMapKey(tx, space, keyArgumentAt(args, 0)));
         reply.ok();
       },
     },
@@ -127,7 +127,7 @@ const endOption = "END_KEY_SELECTOR";
 
 /** Parses a range bound. Returns undefined for `*`, which means unbounded. */
 function endAt(args: readonly Buffer[], at: number): Key | undefined {
-  const end = keyAt(args, at);
+  const end = keyArgumentAt(args, at);
   return end === "*" ? undefined : end;
 }
 
@@ -217,7 +217,7 @@ function getKey(
     selector = selectorAt(args, 2);
   }
   const space = session.zmap;
-  const key = keyAt(args, 0);
+  const key = keyArgumentAt(args, 0);
   const within = account.access.readableRangeAround(key);
   const found = resolveKeySelector(session.view(), space, { key, selector, within });
   if (found === undefined) reply.null();
@@ -225,7 +225,7 @@ function getKey(
 }
 
 function mutate({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
-  const word = keywordAt(args, 2);
+  const word = upperCaseArgumentAt(args, 2);
   const kind = mutationKinds.find((known) => known === word);
   if (kind === undefined) {
     throw new ReplyError(`ERR Unknown mutation type: '${argumentAt(args, 2).toString("latin1")}'`);
@@ -233,7 +233,7 @@ function mutate({ session }: RespClient, args: readonly Buffer[], reply: ReplyWr
   // Copy the argument, because it points into the input buffer and a transaction may retain it.
   const param = Buffer.from(argumentAt(args, 1));
   const change = {
-    key: keyAt(args, 0),
+    key: keyArgumentAt(args, 0),
     change: createAtomicMutation(kind, param),
     heldBytes: param.length,
   };
@@ -244,7 +244,7 @@ function mutate({ session }: RespClient, args: readonly Buffer[], reply: ReplyWr
 
 /** Returns an option name in upper case, treating "-" and "_" as equivalent. */
 function optionAt(args: readonly Buffer[], at: number): string {
-  return keywordAt(args, at).replaceAll("-", "_");
+  return upperCaseArgumentAt(args, at).replaceAll("-", "_");
 }
 
 function refuseTwice(word: string, before: unknown): void {
@@ -268,7 +268,7 @@ function selectorAt(args: readonly Buffer[], at: number): KeySelector {
     const option = argumentAt(args, at - 1).toString("latin1");
     throw new ReplyError(`ERR ${option} argument must be followed by a valid key selector`);
   }
-  const word = keywordAt(args, at).toLowerCase();
+  const word = upperCaseArgumentAt(args, at).toLowerCase();
   const selector = keySelectors.find((known) => known === word);
   if (selector !== undefined) return selector;
   throw new ReplyError(`ERR Unknown key selector: '${argumentAt(args, at).toString("latin1")}'`);

@@ -1,11 +1,11 @@
 /** Implements ZWATCH, which blocks until another connection changes a key of the ordered map. */
 import type { Timer } from "../../../ports/clock.ts";
 import type { UnblockReason } from "../../clients.ts";
-import { checkAccess } from "../access.ts";
+import { checkCommandAccess } from "../access.ts";
 import type { RespClient } from "../command.ts";
-import { notAnIntegerError, syntaxError, unblockedError } from "../reply-error.ts";
+import { notAnIntegerError, syntaxError, clientUnblockedError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
-import { defineCommands, firstKeyPositions, isKeyword, keyAt } from "./arguments.ts";
+import { defineCommands, firstKeyPositions, isKeyword, keyArgumentAt } from "./arguments.ts";
 
 /** The maximum timeout, which is the longest delay that a timer supports. */
 const TIMEOUT_MS_MAX = 2 ** 31 - 1;
@@ -30,7 +30,7 @@ async function watch(
 ): Promise<void> {
   const { session, server } = client;
   const timeoutMs = timeoutOf(args);
-  const key = keyAt(args, 0);
+  const key = keyArgumentAt(args, 0);
   // Wait for this connection's earlier writes, so that they do not trigger the watch.
   await session.settled();
   const { changed, cancel } = session.watchZMap(key);
@@ -41,9 +41,9 @@ async function watch(
   });
   try {
     const outcome = await Promise.race([changed, ended]);
-    if (outcome === "error") throw unblockedError();
+    if (outcome === "error") throw clientUnblockedError();
     // Check access again, because the user's permissions may have changed during the wait.
-    if (client.lastCommand !== undefined) checkAccess(client, client.lastCommand, args);
+    if (client.lastCommand !== undefined) checkCommandAccess(client, client.lastCommand, args);
     if (outcome === undefined) reply.ok();
     else reply.null();
   } finally {

@@ -9,7 +9,7 @@ import { must } from "../../../base/assert.ts";
 import { getOrCreate } from "../../../base/maps.ts";
 import type { MaybePromise } from "../../../engine/documents/documents-api.ts";
 import { CursorRegistry } from "../../cursors/cursor-registry.ts";
-import { checkAccess } from "../access.ts";
+import { checkCommandAccess } from "../access.ts";
 import type { RespClient } from "../command.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
 import { ReplyError } from "../reply-error.ts";
@@ -50,7 +50,7 @@ export interface BucketCursor {
 }
 
 /** Returns a small replacement for an exhausted cursor, since connections keep many of them. */
-export function exhaustedCursor(
+export function createExhaustedCursorStub(
   { bucket, query }: BucketCursor,
   { name }: CursorBatch,
 ): BucketCursor {
@@ -71,9 +71,9 @@ interface CursorEntry {
   readonly cursor: BucketCursor;
 }
 
-const cursorsByClient = new WeakMap<RespClient, BucketCursors>();
+const cursorsByClient = new WeakMap<RespClient, BucketCursorRegistry>();
 
-export class BucketCursors {
+export class BucketCursorRegistry {
   readonly #client: RespClient;
   readonly #cursors: CursorRegistry<number, CursorEntry>;
   #last = 0;
@@ -91,8 +91,8 @@ export class BucketCursors {
     });
   }
 
-  static of(client: RespClient): BucketCursors {
-    return getOrCreate(cursorsByClient, client, () => new BucketCursors(client));
+  static of(client: RespClient): BucketCursorRegistry {
+    return getOrCreate(cursorsByClient, client, () => new BucketCursorRegistry(client));
   }
 
   /** Registers a cursor and returns its id. */
@@ -146,7 +146,7 @@ export class BucketCursors {
       throw new ReplyError(`ERR The cursor belongs to the namespace '${namespace}': use it first`);
     }
     const spec = server.allCommands.find(Buffer.from(`BUCKET.${kind}`));
-    checkAccess(this.#client, must(spec), [Buffer.from(cursor.bucket)]);
+    checkCommandAccess(this.#client, must(spec), [Buffer.from(cursor.bucket)]);
   }
 
   /** Closes a cursor. Returns false if it does not exist. */

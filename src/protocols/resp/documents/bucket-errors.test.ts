@@ -3,9 +3,9 @@ import { test } from "node:test";
 import { Binary, bsonTypes } from "../../../bson/types.ts";
 import type { BsonValue } from "../../../bson/types.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
-import { withBucketErrors } from "./bucket-errors.ts";
+import { runTranslatingBucketErrors } from "./bucket-errors.ts";
 
-test("withBucketErrors() translates engine errors to BUCKET errors", async () => {
+test("runTranslatingBucketErrors() translates engine errors to BUCKET errors", async () => {
   const duplicate = (index: string, entries: readonly (readonly [string, BsonValue])[]) => {
     return mqlError("DuplicateKey", "", { details: { index, keyValue: new Map(entries) } });
   };
@@ -35,8 +35,8 @@ test("withBucketErrors() translates engine errors to BUCKET errors", async () =>
     [new TypeError("A bug"), "A bug"],
   ];
   for (const [error, message] of cases) {
-    assert.throws(() => withBucketErrors("b", () => assert.fail(error)), { message });
-    await assert.rejects(async () => withBucketErrors("b", () => Promise.reject(error)), {
+    assert.throws(() => runTranslatingBucketErrors("b", () => assert.fail(error)), { message });
+    await assert.rejects(async () => runTranslatingBucketErrors("b", () => Promise.reject(error)), {
       message,
     });
   }

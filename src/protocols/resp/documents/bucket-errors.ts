@@ -4,7 +4,7 @@ import type { CronosError } from "../../../base/errors.ts";
 import type { MaybePromise } from "../../../engine/documents/documents-api.ts";
 import { Binary, bsonTypes, isArray, isDocument, ObjectId } from "../../../bson/types.ts";
 import type { BsonValue } from "../../../bson/types.ts";
-import { mongoCodeOf, mongoCodes } from "../../../mql/mql-error.ts";
+import { mongoCodeOf, mongoErrorCodes } from "../../../mql/mql-error.ts";
 import { ReplyError } from "../reply-error.ts";
 import { formatAsJson } from "./document-forms.ts";
 
@@ -33,7 +33,7 @@ const typeWords: ReadonlyMap<number, string> = new Map([
   [bsonTypes.maxKey, "MAX_KEY"],
 ]);
 
-export function bucketTypeName(type: number): string {
+export function bsonTypeDisplayName(type: number): string {
   return typeWords.get(type) ?? "UNKNOWN";
 }
 
@@ -50,7 +50,10 @@ export function noSuchIndexError(name: string): ReplyError {
 }
 
 /** Runs an operation on a bucket, and translates its errors to BUCKET errors. */
-export function withBucketErrors<T>(name: string, run: () => MaybePromise<T>): MaybePromise<T> {
+export function runTranslatingBucketErrors<T>(
+  name: string,
+  run: () => MaybePromise<T>,
+): MaybePromise<T> {
   const fail = (error: unknown): never => {
     throw bucketError(error, name);
   };
@@ -68,17 +71,17 @@ const BAD_PATTERN = 51091;
 function bucketError(error: unknown, bucket: string): unknown {
   if (!isCronosError(error)) return error;
   switch (mongoCodeOf(error)) {
-    case mongoCodes.NamespaceNotFound:
+    case mongoErrorCodes.NamespaceNotFound:
       return noSuchBucketError(bucket);
-    case mongoCodes.NamespaceExists:
+    case mongoErrorCodes.NamespaceExists:
       return new ReplyError(`BUCKETALREADYEXISTS Bucket already exists: ${bucket}`);
-    case mongoCodes.DuplicateKey:
+    case mongoErrorCodes.DuplicateKey:
       return duplicateKey(error);
     case BAD_PATTERN: {
       const reason = error.message.replace("Regular expression is invalid: ", "");
       return new ReplyError(`ERR BQL parse error: Invalid $regex pattern: ${reason}`);
     }
-    case mongoCodes.TypeMismatch:
+    case mongoErrorCodes.TypeMismatch:
       return indexMismatch(error) ?? error;
     default:
       return error;
@@ -108,8 +111,8 @@ function plain(value: BsonValue): string {
 function indexMismatch({ details }: CronosError): ReplyError | undefined {
   const { index, path, expected, type } = details;
   if (typeof expected !== "number" || typeof type !== "number") return undefined;
-  const wanted = bucketTypeName(expected);
-  const found = bucketTypeName(type);
+  const wanted = bsonTypeDisplayName(expected);
+  const found = bsonTypeDisplayName(type);
   return new ReplyError(
     `INDEXTYPE_MISMATCH Index type mismatch: index '${String(index)}' expects '${wanted}', ` +
       `but selector '${String(path)}' matched a value of type '${found}'`,

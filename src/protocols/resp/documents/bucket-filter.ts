@@ -12,7 +12,7 @@ import { BsonRegex, bsonTypes, isArray, isDocument, isInt32 } from "../../../bso
 import type { BsonArray, BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { ReplyError } from "../reply-error.ts";
 import { coerceObjectId } from "./document-forms.ts";
-import { expandAlternatives, isScalarElementFilter } from "./element-filter.ts";
+import { expandFilterToOrBranches, isScalarElementFilter } from "./element-filter.ts";
 
 /** The top-level operators that need no translation. */
 const plainOperators = new Set(["$expr", "$jsonSchema", "$text", "$comment", "$where"]);
@@ -35,7 +35,7 @@ const plainFieldOperators = new Set([
 const regexOptions = "imsux";
 const matchesNothing: BsonDocument = new Map([["$in", []]]);
 
-export function filterError(message: string): ReplyError {
+export function invalidFilterError(message: string): ReplyError {
   return new ReplyError(`ERR BQL parse error: ${message}`);
 }
 
@@ -62,7 +62,7 @@ function translated(query: BsonDocument, hasId: boolean): BsonDocument {
     } else if (plainOperators.has(name)) {
       filter.set(name, value);
     } else {
-      throw filterError(`Unknown operator: ${name}`);
+      throw invalidFilterError(`Unknown operator: ${name}`);
     }
   }
   if (more.length === 0) return filter;
@@ -80,7 +80,7 @@ function withoutLogic(path: string, condition: BsonValue): BsonDocument | undefi
   const all: BsonDocument[] = [];
   const inner = condition.get("$elemMatch");
   if (isDocument(inner) && isScalarElementFilter(inner) && [...inner.keys()].some(isLogical)) {
-    const parts = expandAlternatives(inner);
+    const parts = expandFilterToOrBranches(inner);
     const either = parts.map((part) => new Map([[path, new Map([["$elemMatch", part]])]]));
     all.push(new Map([["$or", either]]));
     rest.delete("$elemMatch");
@@ -101,12 +101,12 @@ function isLogical(name: string): boolean {
 
 function nested(name: string, value: BsonValue): BsonDocument {
   if (isDocument(value)) return value;
-  throw filterError(`${name} expects a filter`);
+  throw invalidFilterError(`${name} expects a filter`);
 }
 
 function listed(name: string, value: BsonValue): BsonArray {
   if (isArray(value)) return value;
-  throw filterError(`${name} expects an array`);
+  throw invalidFilterError(`${name} expects an array`);
 }
 
 /** Translates the condition on a field, which is a literal value or a document of operators. */
@@ -115,13 +115,13 @@ function conditionOf(path: string, value: BsonValue, hasId: boolean): BsonValue 
   if (!isDocument(value)) return isId ? coerceObjectId(value) : value;
   const [first] = value.keys();
   if (first === undefined) {
-    throw filterError(`Empty selector operator document for: ${path}`);
+    throw invalidFilterError(`Empty selector operator document for: ${path}`);
   }
-  return isOperator(first) ? operatorsOf(path, value, isId) : value;
+  return isQueryOperatorName(first) ? operatorsOf(path, value, isId) : value;
 }
 
 /** Whether `name` is an operator. $ref, $id and $db are not: they are the fields of a DBRef. */
-export function isOperator(name: string): boolean {
+export function isQueryOperatorName(name: string): boolean {
   return name.startsWith("$") && !/^\$(?:ref|id|db)$/.test(name);
 }
 
@@ -167,7 +167,7 @@ function operandOf({ path, name, value, isId }: Operation): BsonValue {
     case "$lt":
     case "$lte":
       if (value === null && isRange(name)) {
-        throw filterError(`${name} operator does not support null values`);
+        throw invalidFilterError(`${name} operator does not support null values`);
       }
       return isId ? coerceObjectId(value) : value;
     case "$in":
@@ -176,10 +176,10 @@ function operandOf({ path, name, value, isId }: Operation): BsonValue {
       return isId ? listed(name, value).map(coerceObjectId) : listed(name, value);
     case "$size":
       if (typeof value === "number" && isInt32(value)) return value;
-      throw filterError("$size expects an integer");
+      throw invalidFilterError("$size expects an integer");
     case "$exists":
       if (typeof value === "boolean") return value;
-      throw filterError("$exists expects a boolean");
+      throw invalidFilterError("$exists expects a boolean");
     case "$elemMatch":
       return elementFilterOf(path, nested(name, value));
     case "$not":
@@ -189,7 +189,7 @@ function operandOf({ path, name, value, isId }: Operation): BsonValue {
       return value;
     default:
       if (plainFieldOperators.has(name)) return value;
-      throw filterError(`Unknown selector operator: ${name}`);
+      throw invalidFilterError(`Unknown selector operator: ${name}`);
   }
 }
 
@@ -198,7 +198,7 @@ function operandOf({ path, name, value, isId }: Operation): BsonValue {
  */
 function elementFilterOf(path: string, filter: BsonDocument): BsonDocument {
   const [first] = filter.keys();
-  const isValue = first !== undefined && isOperator(first) && !isLogical(first);
+  const isValue = first !== undefined && isQueryOperatorName(first) && !isLogical(first);
   return isValue ? operatorsOf(path, filter, false) : translated(filter, false);
 }
 
@@ -206,12 +206,12 @@ function checkRegex(operators: BsonDocument): void {
   const pattern = operators.get("$regex");
   const options = operators.get("$options");
   if (options !== undefined) {
-    if (pattern === undefined) throw filterError("$options requires $regex");
-    if (typeof options !== "string") throw filterError("$options expects a string");
+    if (pattern === undefined) throw invalidFilterError("$options requires $regex");
+    if (typeof options !== "string") throw invalidFilterError("$options expects a string");
     const unknown = [...options].find((letter) => !regexOptions.includes(letter));
-    if (unknown !== undefined) throw filterError(`Unsupported $regex option: ${unknown}`);
+    if (unknown !== undefined) throw invalidFilterError(`Unsupported $regex option: ${unknown}`);
   }
   if (pattern === undefined || typeof pattern === "string") return;
   if (pattern instanceof BsonRegex) return;
-  throw filterError("$regex expects a string pattern or a regular expression");
+  throw invalidFilterError("$regex expects a string pattern or a regular expression");
 }

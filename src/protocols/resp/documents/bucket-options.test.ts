@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { parseBucketOptions, parseCollationOption } from "./bucket-options.ts";
-import type { BucketOptionName } from "./bucket-options.ts";
+import { parseBucketQueryOptions, parseCollationOption } from "./bucket-options.ts";
+import type { BucketQueryOptionName } from "./bucket-options.ts";
 
-const words: readonly BucketOptionName[] = [
+const words: readonly BucketQueryOptionName[] = [
   "SORTBY",
   "RESULTSORT",
   "LIMIT",
@@ -13,14 +13,14 @@ const words: readonly BucketOptionName[] = [
 ];
 
 function read(...args: readonly string[]): object {
-  return parseBucketOptions(
+  return parseBucketQueryOptions(
     args.map((each) => Buffer.from(each)),
     0,
     words,
   );
 }
 
-test("parseBucketOptions() reads options in any order and any case", () => {
+test("parseBucketQueryOptions() reads options in any order and any case", () => {
   assert.deepEqual(read("limit", "20000", "NEW", "sortby", "a.b", "desc", "TOTAL", "0"), {
     limit: 10_000,
     returnsNew: true,
@@ -31,7 +31,7 @@ test("parseBucketOptions() reads options in any order and any case", () => {
   assert.deepEqual(read("HINT", "$natural"), { hint: new Map([["$natural", 1]]) });
 });
 
-test("parseBucketOptions() names what is wrong", () => {
+test("parseBucketQueryOptions() names what is wrong", () => {
   const cases: readonly (readonly [args: string, message: string])[] = [
     ["FOO", "Unknown 'FOO' argument"],
     ["SKIP 1", "'SKIP' is an unsupported argument"],

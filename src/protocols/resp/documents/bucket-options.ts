@@ -13,7 +13,7 @@
  */
 import type { BsonDocument } from "../../../bson/types.ts";
 import { makeCollation } from "../../../mql/make-collation.ts";
-import { keywordAt } from "../commands/arguments.ts";
+import { upperCaseArgumentAt } from "../commands/arguments.ts";
 import { ReplyError } from "../reply-error.ts";
 import { parseDocumentArgument } from "./document-forms.ts";
 import { toEngineIndexName } from "./index-names.ts";
@@ -26,7 +26,7 @@ export interface SortBy {
   readonly direction: 1 | -1;
 }
 
-export interface BucketOptions {
+export interface BucketQueryOptions {
   readonly sortBy?: SortBy;
   readonly resultSort?: SortBy;
   readonly sort?: BsonDocument;
@@ -46,7 +46,7 @@ export interface BucketOptions {
 }
 
 /** The number of values of an option, and the function that parses them. */
-type Parser = readonly [count: number, parse: (values: readonly Buffer[]) => BucketOptions];
+type Parser = readonly [count: number, parse: (values: readonly Buffer[]) => BucketQueryOptions];
 
 const parsers = {
   SORTBY: [2, (values) => ({ sortBy: sortIn("SORTBY", values) })],
@@ -68,19 +68,19 @@ const parsers = {
   ALL: [0, () => ({ isAll: true })],
 } satisfies Record<string, Parser>;
 
-export type BucketOptionName = keyof typeof parsers;
+export type BucketQueryOptionName = keyof typeof parsers;
 
 /** Parses the options starting at `args[from]`. Throws for an option that is not in `words`. */
-export function parseBucketOptions(
+export function parseBucketQueryOptions(
   args: readonly Buffer[],
   from: number,
-  words: readonly BucketOptionName[],
-): BucketOptions {
+  words: readonly BucketQueryOptionName[],
+): BucketQueryOptions {
   const seen = new Set<string>();
-  const options: BucketOptions = {};
+  const options: BucketQueryOptions = {};
   let at = from;
   while (at < args.length) {
-    const word = keywordAt(args, at) as BucketOptionName;
+    const word = upperCaseArgumentAt(args, at) as BucketQueryOptionName;
     if (!Object.hasOwn(parsers, word)) throw unknownArgumentError(word);
     if (!words.includes(word)) throw new ReplyError(`ERR '${word}' is an unsupported argument`);
     if (seen.has(word)) throw duplicateArgumentError(word);
@@ -152,11 +152,11 @@ const collationFields: ReadonlyMap<string, string> = new Map([
 ]);
 
 export function parseCollationOption(value: Buffer | undefined): BsonDocument {
-  return translateCollation(specIn("COLLATION", value));
+  return toMongoCollation(specIn("COLLATION", value));
 }
 
 /** Translates a collation to MongoDB's format. Throws if it is invalid. */
-export function translateCollation(spec: BsonDocument): BsonDocument {
+export function toMongoCollation(spec: BsonDocument): BsonDocument {
   const collation = new Map(
     Array.from(spec, ([name, value]) => [collationFields.get(name) ?? name, value]),
   );

@@ -14,7 +14,7 @@ import { encodeDocument } from "../../../bson/write.ts";
 import type { Collation } from "../../../mql/collation.ts";
 import { compileProjection } from "../../../mql/compile-projection.ts";
 import { ReplyError } from "../reply-error.ts";
-import { compileElementFinder } from "./matched-element.ts";
+import { compileMatchingElementFinder } from "./matched-element.ts";
 
 export interface BucketProjection {
   /** The projection to pass to the engine. If undefined, the engine returns whole documents. */
@@ -25,7 +25,7 @@ export interface BucketProjection {
   whole(document: Buffer): Buffer;
 }
 
-export interface ProjectedQuery {
+export interface ProjectionQueryContext {
   /** The query's filter, in MongoDB's format. */
   readonly filter: BsonDocument;
   readonly collation?: Collation | undefined;
@@ -39,7 +39,7 @@ const nothing: BucketProjection = {
 
 export function compileBucketProjection(
   spec: BsonDocument | undefined,
-  { filter, collation }: ProjectedQuery,
+  { filter, collation }: ProjectionQueryContext,
 ): BucketProjection {
   if (spec === undefined || spec.size === 0) return nothing;
   for (const value of spec.values()) checkSlice(value);
@@ -51,7 +51,7 @@ export function compileBucketProjection(
   }
   checkPositional(spec, positional);
   const array = path.slice(0, -2);
-  const findElement = compileElementFinder(filter, array, collation);
+  const findElement = compileMatchingElementFinder(filter, array, collation);
   const fields = Array.from(spec, ([name, value]): [string, BsonValue] => {
     return name === path ? [array, value] : [name, value];
   });

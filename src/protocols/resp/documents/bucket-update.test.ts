@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { parseExtendedDocument, printExtendedValue } from "../../../bson/extended-json.ts";
 import { encodeDocument } from "../../../bson/write.ts";
-import { parseBucketUpdate, translateUpdate } from "./bucket-update.ts";
+import { parseBucketUpdate, toMongoUpdates } from "./bucket-update.ts";
 
 /** Returns the updates for documents with the _id 0, 1, 2 …, formatted as "ids: update". */
 function groups(update: string, filter: string, documents: readonly string[]): readonly string[] {
@@ -10,14 +10,14 @@ function groups(update: string, filter: string, documents: readonly string[]): r
     return encodeDocument(new Map([["_id", _id], ...parseExtendedDocument(text)]));
   });
   const query = { filter: parseExtendedDocument(filter, { isQuery: true }) };
-  return translateUpdate(encoded, parseBucketUpdate(Buffer.from(update)), query).map((group) => {
+  return toMongoUpdates(encoded, parseBucketUpdate(Buffer.from(update)), query).map((group) => {
     const { ids, arrayFilters, update: own } = group;
     const filters = arrayFilters === undefined ? "" : printExtendedValue(arrayFilters);
     return `${ids.join()}: ${printExtendedValue(own)}${filters}`;
   });
 }
 
-test("translateUpdate() groups documents that need the same update", () => {
+test("toMongoUpdates() groups documents that need the same update", () => {
   const plain = groups('{"$set": {"a": 1}}', "{}", ["{}", '{"a": [1]}']);
   assert.deepEqual(plain, ['0,1: {"$set":{"a":1}}']);
   const documents = ['{"g": [1, 2]}', '{"g": [2]}', '{"g": 5}', "{}", '{"g": [3, 2]}'];
@@ -27,7 +27,7 @@ test("translateUpdate() groups documents that need the same update", () => {
   ]);
 });
 
-test("translateUpdate() skips paths that do not exist", () => {
+test("toMongoUpdates() skips paths that do not exist", () => {
   const documents = ['{"g": [1, 2]}', "{}"];
   assert.deepEqual(groups('{"$set": {"g.5": 0, "x": 1}}', "{}", documents), [
     '0: {"$set":{"x":1}}',
@@ -37,7 +37,7 @@ test("translateUpdate() skips paths that do not exist", () => {
   assert.deepEqual(groups('{"$set": {"g.$[]": 0}}', "{}", documents), ['0: {"$set":{"g.$[]":0}}']);
 });
 
-test("translateUpdate() removes the elements that $unset selects", () => {
+test("toMongoUpdates() removes the elements that $unset selects", () => {
   const filters = '"array_filters": [{"f": {"$gt": 1}}, {"h.n": 2}]';
   assert.deepEqual(groups(`{"$unset": ["g.$[f]"], ${filters}}`, "{}", ['{"g": [1, 2]}']), [
     '0: {"$pull":{"g":{"$gt":1}}}',

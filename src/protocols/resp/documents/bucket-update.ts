@@ -8,7 +8,7 @@
  * $unset also accepts a list of names. Unlike in MongoDB, $set and $unset skip an index past the
  * end of an array, "$[]" on a non-array, and a field name inside an array. $unset also removes the
  * elements selected by "$[]" and "$[name]" instead of setting them to null. The translation
- * therefore depends on the document, and translateUpdate() produces one update per group of
+ * therefore depends on the document, and toMongoUpdates() produces one update per group of
  * documents with the same shape.
  */
 import { pushToMapList } from "../../../base/maps.ts";
@@ -19,10 +19,10 @@ import type { Collation } from "../../../mql/collation.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
 import { isReplacement } from "../../../mql/update/compile-update.ts";
 import { ReplyError } from "../reply-error.ts";
-import { isOperator } from "./bucket-filter.ts";
+import { isQueryOperatorName } from "./bucket-filter.ts";
 import { parseDocumentOrArray } from "./document-forms.ts";
-import { compileElementFinder } from "./matched-element.ts";
-import type { ElementFinder } from "./matched-element.ts";
+import { compileMatchingElementFinder } from "./matched-element.ts";
+import type { MatchingElementFinder } from "./matched-element.ts";
 
 export interface BucketUpdate {
   readonly update: BsonDocument | BsonArray;
@@ -31,14 +31,14 @@ export interface BucketUpdate {
 }
 
 /** An update in MongoDB's format, and the ids of the documents to apply it to. */
-export interface UpdateGroup {
+export interface UpdateWithDocumentIds {
   readonly update: BsonDocument | BsonArray;
   readonly arrayFilters: BsonArray | undefined;
   readonly ids: readonly BsonValue[];
 }
 
 /** The operators that skip paths which do not exist. */
-const lenient: ReadonlySet<string> = new Set(["$set", "$unset"]);
+const operatorsSkippingMissingPaths: ReadonlySet<string> = new Set(["$set", "$unset"]);
 
 export function parseBucketUpdate(argument: Buffer): BucketUpdate {
   if (argument.length === 0) throw new ReplyError("ERR update parameter cannot be empty");
@@ -65,7 +65,7 @@ export function parseBucketUpdate(argument: Buffer): BucketUpdate {
  * Throws if a replacement could overwrite several documents, which would lose their data.
  * `countMax` is the maximum number of documents to change.
  */
-export function checkReplacement(
+export function rejectMultiDocumentReplace(
   { update }: Pick<BucketUpdate, "update">,
   { filter, countMax }: { readonly filter: BsonDocument; readonly countMax: number },
 ): void {
@@ -82,7 +82,7 @@ function hasOneId(filter: BsonDocument): boolean {
   const id = filter.get("_id");
   if (!isDocument(id)) return id !== undefined && !(id instanceof BsonRegex);
   const [first = ""] = id.keys();
-  return !isOperator(first) || id.has("$eq");
+  return !isQueryOperatorName(first) || id.has("$eq");
 }
 
 function namesOf(list: BsonArray): BsonDocument {
@@ -95,7 +95,7 @@ function namesOf(list: BsonArray): BsonDocument {
 }
 
 function checkId(update: BsonDocument): void {
-  for (const name of lenient) {
+  for (const name of operatorsSkippingMissingPaths) {
     const fields = update.get(name);
     if (!isDocument(fields) || !fields.has("_id")) continue;
     throw new ReplyError(`ERR _id field is immutable and cannot be modified with ${name}`);
@@ -113,7 +113,7 @@ function isPositional(path: string): boolean {
   return path.includes("$");
 }
 
-export interface UpdateQuery {
+export interface UpdateQueryContext {
   /** The query's filter, in MongoDB's format. */
   readonly filter: BsonDocument;
   readonly collation?: Collation | undefined;
@@ -122,22 +122,22 @@ export interface UpdateQuery {
 /**
  * Translates an update for the matched documents, grouping those that need the same translation.
  */
-export function translateUpdate(
+export function toMongoUpdates(
   documents: readonly Buffer[],
   { update, arrayFilters }: BucketUpdate,
-  query: UpdateQuery,
-): readonly UpdateGroup[] {
+  query: UpdateQueryContext,
+): readonly UpdateWithDocumentIds[] {
   const ids = documents.map((document) => readField(document, "_id") ?? null);
   const hasPaths = isDocument(update) && pathsOf(update).some((path) => path.includes("."));
   if (!hasPaths) {
     const filters = arrayFilters.length === 0 ? undefined : arrayFilters;
     return [{ update, arrayFilters: filters, ids }];
   }
-  const translator = new PathTranslator(update, arrayFilters, query);
+  const translator = new UpdatePathTranslator(update, arrayFilters, query);
   const groups = new Map<string, BsonValue[]>();
   documents.forEach((document, at) => {
-    const places = translator.resolvePaths(readDocument(document));
-    const key = JSON.stringify(places);
+    const resolvedPaths = translator.resolvePaths(readDocument(document));
+    const key = JSON.stringify(resolvedPaths);
     pushToMapList(groups, key, ids[at] as BsonValue);
   });
   return Array.from(groups, ([key, own]) => {
@@ -148,13 +148,13 @@ export function translateUpdate(
 /** An update path resolved for one document, or null if the path must be skipped. */
 type ResolvedPath = string | null;
 
-class PathTranslator {
+class UpdatePathTranslator {
   readonly #update: BsonDocument;
   readonly #arrayFilters: BsonArray;
-  readonly #query: UpdateQuery;
-  readonly #finders = new Map<string, ElementFinder | undefined>();
+  readonly #query: UpdateQueryContext;
+  readonly #finders = new Map<string, MatchingElementFinder | undefined>();
 
-  constructor(update: BsonDocument, arrayFilters: BsonArray, query: UpdateQuery) {
+  constructor(update: BsonDocument, arrayFilters: BsonArray, query: UpdateQueryContext) {
     this.#update = update;
     this.#arrayFilters = arrayFilters;
     this.#query = query;
@@ -163,13 +163,19 @@ class PathTranslator {
   /** Resolves each path of the update for a document, in the order of #fields(). */
   resolvePaths(document: BsonDocument): readonly ResolvedPath[] {
     return this.#fields().map(({ operator, path }) => {
-      const place = this.#resolvePath(path, document);
-      if (place === undefined || !lenient.has(operator)) return place ?? null;
-      return isUpdatablePath(place.split("."), document, operator === "$set") ? place : null;
+      const resolvedPath = this.#resolvePath(path, document);
+      if (resolvedPath === undefined || !operatorsSkippingMissingPaths.has(operator))
+        return resolvedPath ?? null;
+      return isUpdatablePath(resolvedPath.split("."), document, operator === "$set")
+        ? resolvedPath
+        : null;
     });
   }
 
-  updateWith(places: readonly ResolvedPath[]): Pick<UpdateGroup, "arrayFilters"> & {
+  updateWith(resolvedPaths: readonly ResolvedPath[]): Pick<
+    UpdateWithDocumentIds,
+    "arrayFilters"
+  > & {
     readonly update: BsonDocument;
   } {
     const update = new Map<string, Map<string, BsonValue>>();
@@ -178,11 +184,16 @@ class PathTranslator {
       update.set(operator, fields.set(path, value));
     };
     this.#fields().forEach(({ operator, path, value }, at) => {
-      const place = places[at];
-      if (place === null || place === undefined) return;
+      const resolvedPath = resolvedPaths[at];
+      if (resolvedPath === null || resolvedPath === undefined) return;
       const removed = operator === "$unset" ? /^(.+)\.\$\[(\w*)\]$/.exec(path) : null;
-      if (removed === null) add(operator, place, value);
-      else add("$pull", place.slice(0, place.lastIndexOf(".")), this.#removed(removed[2] ?? ""));
+      if (removed === null) add(operator, resolvedPath, value);
+      else
+        add(
+          "$pull",
+          resolvedPath.slice(0, resolvedPath.lastIndexOf(".")),
+          this.#removed(removed[2] ?? ""),
+        );
     });
     const paths = [...update.values()].flatMap((fields) => [...fields.keys()]);
     const used = this.#arrayFilters.filter((filter) => {
@@ -214,7 +225,7 @@ class PathTranslator {
     const key = array.join(".");
     if (!this.#finders.has(key)) {
       const { filter, collation } = this.#query;
-      this.#finders.set(key, compileElementFinder(filter, key, collation));
+      this.#finders.set(key, compileMatchingElementFinder(filter, key, collation));
     }
     const findElement = this.#finders.get(key);
     if (findElement === undefined || names.includes("$", at + 1)) {

@@ -4,18 +4,18 @@ import type { BsonDocument } from "../../../bson/types.ts";
 import type { MaybePromise } from "../../../engine/documents/documents-api.ts";
 import { hashedKeyPattern } from "../../../models/documents/placement.ts";
 import type { RespClient } from "../command.ts";
-import { argumentAt, keywordAt } from "../commands/arguments.ts";
-import { knownNodes } from "../known-nodes.ts";
+import { argumentAt, upperCaseArgumentAt } from "../commands/arguments.ts";
+import { listAdvertisedNodes } from "../known-nodes.ts";
 import { notAnIntegerError, ReplyError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
-import { withBucketErrors, noSuchBucketError } from "./bucket-errors.ts";
+import { runTranslatingBucketErrors, noSuchBucketError } from "./bucket-errors.ts";
 import {
   parseCollationOption,
   duplicateArgumentError,
   optionValueError,
   unknownArgumentError,
 } from "./bucket-options.ts";
-import { isBson, parseNewDocument, writeIds } from "./document-forms.ts";
+import { isBson, parseDocumentToInsert, writeDocumentIdsReply } from "./document-forms.ts";
 import { parseIndexSchema } from "./index-schema.ts";
 import type { RequestedIndex } from "./index-schema.ts";
 import { documentServiceOf, findBucket, parseBucketName, openBucket } from "./open-bucket.ts";
@@ -42,7 +42,7 @@ function parseCreateOptions(args: readonly Buffer[]): NewBucket {
   let collation: BsonDocument | undefined;
   let schema: Buffer | undefined;
   for (let at = 1; at < args.length; at++) {
-    const word = keywordAt(args, at);
+    const word = upperCaseArgumentAt(args, at);
     if (!createWords.has(word)) throw unknownArgumentError(word);
     if (seen.has(word)) throw duplicateArgumentError(word);
     seen.add(word);
@@ -63,7 +63,7 @@ function parseCreateOptions(args: readonly Buffer[]): NewBucket {
 /** Validates the shard ids starting at `args[from]`, and returns the index after the last id. */
 function afterShards(args: readonly Buffer[], from: number): number {
   let at = from;
-  for (; at < args.length && !createWords.has(keywordAt(args, at)); at++) {
+  for (; at < args.length && !createWords.has(upperCaseArgumentAt(args, at)); at++) {
     const text = argumentAt(args, at).toString("latin1");
     if (!/^-?\d{1,10}$/.test(text)) throw notAnIntegerError();
     if (Number(text) === SHARD) continue;
@@ -91,7 +91,9 @@ export function handleCreateBucket(
     documents.createBucket(context, name, { collation });
     if (indexes.length > 0) expectSync(documents.beginIndexes(context, name, indexes));
   };
-  withBucketErrors(name, () => documents.creating(context, name, () => context.atomically(define)));
+  runTranslatingBucketErrors(name, () =>
+    documents.creating(context, name, () => context.atomically(define)),
+  );
   reply.ok();
 }
 
@@ -121,7 +123,9 @@ export function handleLocateBucket(
   reply: ReplyWriter,
 ): void {
   const { layout } = must(findBucket(client, openBucket(client, argumentAt(args, 0)).name));
-  const [leader, ...others] = knownNodes(client).map(({ host, port }) => `${host}:${port}`);
+  const [leader, ...others] = listAdvertisedNodes(client).map(
+    ({ host, port }) => `${host}:${port}`,
+  );
   reply.value(layout.shards.flatMap((shard) => [shard, leader ?? "", others]));
 }
 
@@ -131,7 +135,7 @@ export function handleRemoveBucket(
   reply: ReplyWriter,
 ): void {
   const { name, documents } = openBucket(client, argumentAt(args, 0));
-  withBucketErrors(name, () => documents.removeBucket(client.session.context, name));
+  runTranslatingBucketErrors(name, () => documents.removeBucket(client.session.context, name));
   reply.ok();
 }
 
@@ -145,7 +149,7 @@ export function handlePurgeBucket(
   const found = documents.findBucket(client.session.context, name);
   if (found === undefined) throw noSuchBucketError(name);
   if (!found.isRemoved) throw new ReplyError(`ERR Bucket '${name}' is not removed`);
-  withBucketErrors(name, () => documents.purgeBucket(client.session.context, name));
+  runTranslatingBucketErrors(name, () => documents.purgeBucket(client.session.context, name));
   reply.ok();
 }
 
@@ -161,15 +165,17 @@ export function handleInsertDocuments(
   args: readonly Buffer[],
   reply: ReplyWriter,
 ): MaybePromise<void> {
-  const word = args.length > 1 ? keywordAt(args, 1) : "DOCS";
+  const word = args.length > 1 ? upperCaseArgumentAt(args, 1) : "DOCS";
   if (word !== "DOCS") throw withoutDocs(argumentAt(args, 1)) ?? unknownArgumentError(word);
   if (args.length < 3) throw new ReplyError("ERR No documents provided");
   const name = parseBucketName(argumentAt(args, 0));
   findBucket(client, name);
-  const documents = args.slice(2).map(parseNewDocument);
+  const documents = args.slice(2).map(parseDocumentToInsert);
   const request = { bucket: name, documents, isAtomic: true };
   return andThen(
-    withBucketErrors(name, () => documentServiceOf(client).insert(client.session.context, request)),
-    ({ ids }) => writeIds(reply, client.attributes, ids),
+    runTranslatingBucketErrors(name, () =>
+      documentServiceOf(client).insert(client.session.context, request),
+    ),
+    ({ ids }) => writeDocumentIdsReply(reply, client.attributes, ids),
   );
 }

@@ -13,9 +13,9 @@ import type { MaybePromise } from "../../../engine/documents/documents-api.ts";
 import type { SessionCallContext } from "../../../engine/sessions/call-context.ts";
 import { LookaheadCursor } from "./lookahead-cursor.ts";
 import type { CursorBatch, BucketCursor } from "./bucket-cursors.ts";
-import { withBucketErrors } from "./bucket-errors.ts";
-import { writeIds } from "./document-forms.ts";
-import { waitForWriteAdmission } from "../command-writes.ts";
+import { runTranslatingBucketErrors } from "./bucket-errors.ts";
+import { writeDocumentIdsReply } from "./document-forms.ts";
+import { waitUntilWritesAllowed } from "../command-writes.ts";
 import { andThen, expectSync } from "../../../engine/documents/maybe-promise.ts";
 import type { DocumentsCursorOptions } from "./find.ts";
 import { isReplyError, ReplyError } from "../reply-error.ts";
@@ -79,7 +79,7 @@ export class UpdateOrDeleteCursor implements BucketCursor {
         for (const id of await this.#change()) ids.push(id);
         if (this.#found.isExhausted) return this.#batch(ids);
         await new Promise<void>((resolve) => client.server.clock.soon(resolve));
-        await waitForWriteAdmission(client);
+        await waitUntilWritesAllowed(client);
       }
     } catch (error) {
       if (ids.length === 0) throw error;
@@ -98,7 +98,7 @@ export class UpdateOrDeleteCursor implements BucketCursor {
     const { client, context, limit, bucket, change, onNone } = this.#options;
     const isFirst = this.#isFirst;
     this.#isFirst = false;
-    return withBucketErrors(bucket, () => {
+    return runTranslatingBucketErrors(bucket, () => {
       return andThen(this.#found.next(limit), (documents) => {
         const insert = isFirst && documents.length === 0 ? onNone : undefined;
         if (documents.length === 0 && insert === undefined) return [];
@@ -115,7 +115,7 @@ export class UpdateOrDeleteCursor implements BucketCursor {
       isExhausted,
       isOver: isExhausted && tellsEnd,
       name: "object_ids",
-      write: (reply) => writeIds(reply, client.attributes, ids),
+      write: (reply) => writeDocumentIdsReply(reply, client.attributes, ids),
     };
   }
 

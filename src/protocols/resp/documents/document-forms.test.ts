@@ -4,7 +4,11 @@ import { bucketScenario } from "../../../../test/support/bucket-client.ts";
 import { readDocument } from "../../../bson/read.ts";
 import { ObjectId } from "../../../bson/types.ts";
 import { encodeDocument } from "../../../bson/write.ts";
-import { parseDocumentArgument, parseNewDocument, parseDocumentOrArray } from "./document-forms.ts";
+import {
+  parseDocumentArgument,
+  parseDocumentToInsert,
+  parseDocumentOrArray,
+} from "./document-forms.ts";
 
 const id = "65f0a1b2c3d4e5f601234567";
 
@@ -48,12 +52,12 @@ test("parseDocumentOrArray() treats a document with the keys 0, 1, 2 as an array
   );
 });
 
-test("parseNewDocument() converts a hexadecimal _id to an ObjectId, and keeps any other _id", () => {
+test("parseDocumentToInsert() converts a hexadecimal _id to an ObjectId, and keeps any other _id", () => {
   for (const given of [Buffer.from(`{"_id": "${id}"}`), encodeDocument(new Map([["_id", id]]))]) {
-    assert.deepEqual(readDocument(parseNewDocument(given)).get("_id"), new ObjectId(id));
+    assert.deepEqual(readDocument(parseDocumentToInsert(given)).get("_id"), new ObjectId(id));
   }
   for (const given of [Buffer.from('{"_id": 5}'), encodeDocument(new Map([["_id", 5]]))]) {
-    assert.equal(readDocument(parseNewDocument(given)).get("_id"), 5);
+    assert.equal(readDocument(parseDocumentToInsert(given)).get("_id"), 5);
   }
 });
 

@@ -61,7 +61,7 @@ export function parseDocumentOrArray(argument: Buffer, what: string): BsonDocume
 }
 
 /** Converts an argument to the BSON to store. A string _id is converted by coerceObjectId(). */
-export function parseNewDocument(argument: Buffer): Buffer {
+export function parseDocumentToInsert(argument: Buffer): Buffer {
   if (!isBson(argument)) {
     const plain = isUtf8(argument) ? simpleJsonToBson(argument) : undefined;
     if (plain !== undefined && findElement(plain, 0, idName) === undefined) return plain;
@@ -88,7 +88,7 @@ export function coerceObjectId(value: BsonValue): BsonValue {
   return isHex ? new ObjectId(value.toLowerCase()) : value;
 }
 
-export function writeDocument(
+export function writeDocumentReply(
   reply: ReplyWriter,
   form: DocumentReplyFormat,
   document: Buffer,
@@ -100,20 +100,32 @@ export function writeDocument(
 /**
  * Writes an _id: a string verbatim, an ObjectId in the session's format, and other types as JSON.
  */
-export function writeId(reply: ReplyWriter, form: DocumentReplyFormat, id: BsonValue): void {
+export function writeDocumentIdReply(
+  reply: ReplyWriter,
+  form: DocumentReplyFormat,
+  id: BsonValue,
+): void {
   if (typeof id === "string") reply.text(id);
   else if (!(id instanceof ObjectId)) reply.text(formatAsJson(id));
   else if (form.objectIdFormat === "hex") reply.text(id.hex);
   else reply.bulk(Buffer.from(id.hex, "hex"));
 }
 
-export function writeIds(reply: ReplyWriter, form: DocumentReplyFormat, ids: BsonArray): void {
+export function writeDocumentIdsReply(
+  reply: ReplyWriter,
+  form: DocumentReplyFormat,
+  ids: BsonArray,
+): void {
   reply.array(ids.length);
-  for (const id of ids) writeId(reply, form, id);
+  for (const id of ids) writeDocumentIdReply(reply, form, id);
 }
 
 /** Writes a single value as JSON, or as a BSON document with the field "value". */
-export function writeValue(reply: ReplyWriter, form: DocumentReplyFormat, value: BsonValue): void {
+export function writeBsonValueReply(
+  reply: ReplyWriter,
+  form: DocumentReplyFormat,
+  value: BsonValue,
+): void {
   if (form.replyType === "bson") reply.bulk(encodeDocument(new Map([["value", value]])));
   else reply.text(formatAsJson(value));
 }

@@ -1,14 +1,14 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { parseExtendedDocument, printExtendedJson } from "../../../bson/extended-json.ts";
-import { expandAlternatives, isScalarElementFilter } from "./element-filter.ts";
+import { expandFilterToOrBranches, isScalarElementFilter } from "./element-filter.ts";
 
 function parts(filter: string): readonly string[] {
   const parsed = parseExtendedDocument(filter, { isQuery: true });
-  return expandAlternatives(parsed).map((each) => printExtendedJson(each));
+  return expandFilterToOrBranches(parsed).map((each) => printExtendedJson(each));
 }
 
-test("expandAlternatives() returns one operator document for each way to match", () => {
+test("expandFilterToOrBranches() returns one operator document for each way to match", () => {
   assert.deepEqual(parts('{"$or": [{"$eq": 1}, {"$gt": 5}], "$lt": 9}'), [
     '{"$eq":1,"$lt":9}',
     '{"$gt":5,"$lt":9}',
@@ -19,7 +19,7 @@ test("expandAlternatives() returns one operator document for each way to match",
   assert.deepEqual(parts('{"$nor": [{"$eq": 1}, {"$gt": 5}]}'), ['{"$ne":1,"$not":{"$gt":5}}']);
 });
 
-test("expandAlternatives() rejects a filter that expands to too many alternatives", () => {
+test("expandFilterToOrBranches() rejects a filter that expands to too many alternatives", () => {
   const either = '{"$or": [{"$eq": 1}, {"$eq": 2}, {"$eq": 3}, {"$eq": 4}, {"$eq": 5}]}';
   assert.throws(() => parts(`{"$and": [${Array(4).fill(either).join(",")}]}`), /too complex/);
 });

@@ -27,7 +27,7 @@ export function isScalarElementFilter(filter: BsonValue): boolean {
 /**
  * Expands a filter to operator documents. An element matches the filter if it matches any of them.
  */
-export function expandAlternatives(filter: BsonDocument): readonly BsonDocument[] {
+export function expandFilterToOrBranches(filter: BsonDocument): readonly BsonDocument[] {
   let parts: readonly BsonDocument[] = [new Map()];
   for (const [name, value] of filter) {
     const own = logical.has(name) ? combined(name, value as BsonArray) : [new Map([[name, value]])];
@@ -37,7 +37,7 @@ export function expandAlternatives(filter: BsonDocument): readonly BsonDocument[
 }
 
 function combined(name: string, filters: BsonArray): readonly BsonDocument[] {
-  const all = filters.filter(isDocument).map(expandAlternatives);
+  const all = filters.filter(isDocument).map(expandFilterToOrBranches);
   if (name === "$or") return all.flat();
   const parts = name === "$and" ? all : all.flat().map((each) => [negated(each)]);
   return parts.reduce<readonly BsonDocument[]>((a, b) => everyPair(a, b), [new Map()]);

@@ -11,10 +11,10 @@ import type { FilterNode } from "../../../mql/filter/filter-node.ts";
 import type { RespClient } from "../command.ts";
 import { argumentAt } from "../commands/arguments.ts";
 import type { ReplyFields, ReplyValue, ReplyWriter } from "../reply-writer.ts";
-import { withBucketErrors } from "./bucket-errors.ts";
-import { parseBucketOptions } from "./bucket-options.ts";
+import { runTranslatingBucketErrors } from "./bucket-errors.ts";
+import { parseBucketQueryOptions } from "./bucket-options.ts";
 import { buildFindRequest, parseQueryArgument, truncatedJson } from "./find.ts";
-import { toBucketIndexName, primaryIndexName } from "./index-names.ts";
+import { fromEngineIndexName, primaryIndexName } from "./index-names.ts";
 import { openBucket } from "./open-bucket.ts";
 import { queryOptionNames } from "./queries.ts";
 import { andThen } from "../../../engine/documents/maybe-promise.ts";
@@ -26,14 +26,20 @@ export function handleExplainQuery(
   args: readonly Buffer[],
   reply: ReplyWriter,
 ): MaybePromise<void> {
-  const options = parseBucketOptions(args, 2, [...queryOptionNames, "ANALYZE", "COUNT"]);
+  const options = parseBucketQueryOptions(args, 2, [...queryOptionNames, "ANALYZE", "COUNT"]);
   const bucket = openBucket(client, argumentAt(args, 0));
-  const asked = parseQueryArgument(argumentAt(args, 1));
-  const { node } = compileFilter(asked.filter, { now: 0 });
+  const parsedFilter = parseQueryArgument(argumentAt(args, 1));
+  const { node } = compileFilter(parsedFilter.filter, { now: 0 });
   const { isAnalyzed: isRun, isCount } = options;
-  const request = { ...buildFindRequest(client, { bucket, asked, options }), isRun, isCount };
+  const request = {
+    ...buildFindRequest(client, { bucket, asked: parsedFilter, options }),
+    isRun,
+    isCount,
+  };
   return andThen(
-    withBucketErrors(bucket.name, () => bucket.documents.explain(bucket.context, request)),
+    runTranslatingBucketErrors(bucket.name, () =>
+      bucket.documents.explain(bucket.context, request),
+    ),
     (explanation) => {
       const plan = new PlanFormatter().of(explanation.winningPlan, node);
       // Plans are made for each query: there is no cache.
@@ -70,7 +76,7 @@ class PlanFormatter {
     if (name === "SORT" && isDocument(inner)) return this.#withSort(stage, inner, filter);
     if (name === "RECORD_STORE_FAST_COUNT") return this.#node("StoredCount", {});
     if (name === "COUNT_SCAN") {
-      const index = toBucketIndexName(String(stage.get("indexName")));
+      const index = fromEngineIndexName(String(stage.get("indexName")));
       const predicate = predicateOf(filter);
       return this.#node("CountScan", { scanType: "COUNT_SCAN", index, predicate });
     }
@@ -126,7 +132,7 @@ class PlanFormatter {
    */
   #scan(stage: BsonDocument, filter: FilterNode): ReplyFields {
     const pattern = stage.get("keyPattern");
-    const index = toBucketIndexName(String(stage.get("indexName")));
+    const index = fromEngineIndexName(String(stage.get("indexName")));
     const fields = isDocument(pattern) ? [...pattern.keys()] : [];
     const conditions = filter.kind === "and" ? filter.filters : [filter];
     const used = usedConditions(fields, conditions);
@@ -147,7 +153,7 @@ class PlanFormatter {
   /** Describes $in as a union of one index lookup per value. */
   #points(index: string, { path, values }: Extract<Comparison, { kind: "in" }>): ReplyFields {
     const children = values.slice(0, POINTS_SHOWN).map((value) => {
-      const own = comparisonFacts({ kind: "compare", path, operator: "eq", value });
+      const own = describeComparison({ kind: "compare", path, operator: "eq", value });
       return this.#node("IndexScan", { scanType: "INDEX_SCAN", index, ...own });
     });
     const [only] = children;
@@ -156,7 +162,7 @@ class PlanFormatter {
   }
 
   #compound(index: string, used: readonly Comparison[]): ReplyFields {
-    const filters = used.map(comparisonFacts);
+    const filters = used.map(describeComparison);
     return this.#node("CompoundIndexScan", { scanType: "COMPOUND_INDEX_SCAN", index, filters });
   }
 
@@ -164,7 +170,7 @@ class PlanFormatter {
     const [first, second] = used;
     if (first?.kind === "in" && first.regexes.length === 0) return this.#points(index, first);
     if (first === undefined || second === undefined) {
-      const facts = first === undefined ? {} : comparisonFacts(first);
+      const facts = first === undefined ? {} : describeComparison(first);
       return this.#node("IndexScan", { scanType: "INDEX_SCAN", index, ...facts });
     }
     const lower = used.find((each) => each.kind === "compare" && each.operator.startsWith("g"));
@@ -215,7 +221,7 @@ function usedConditions(
   return used;
 }
 
-function comparisonFacts(comparison: Comparison): ReplyFields {
+function describeComparison(comparison: Comparison): ReplyFields {
   const isIn = comparison.kind === "in";
   return {
     selector: comparison.path,
@@ -251,7 +257,7 @@ function predicateOf(node: FilterNode): ReplyFields {
       return negated(node.filter);
     case "compare":
     case "in":
-      return { type: "PREDICATE", ...comparisonFacts(node) };
+      return { type: "PREDICATE", ...describeComparison(node) };
     case "regex":
       return predicateWith(node.path, "REGEX", node.regex);
     case "exists":

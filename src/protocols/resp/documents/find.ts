@@ -15,11 +15,11 @@ import type { RespClient } from "../command.ts";
 import { ReplyError } from "../reply-error.ts";
 import { LookaheadCursor } from "./lookahead-cursor.ts";
 import type { CursorBatch, BucketCursor } from "./bucket-cursors.ts";
-import { withBucketErrors } from "./bucket-errors.ts";
-import type { BucketOptions, SortBy } from "./bucket-options.ts";
+import { runTranslatingBucketErrors } from "./bucket-errors.ts";
+import type { BucketQueryOptions, SortBy } from "./bucket-options.ts";
 import { translateBucketFilter } from "./bucket-filter.ts";
-import { parseDocumentArgument, formatAsJson, writeDocument } from "./document-forms.ts";
-import type { OpenBucket } from "./open-bucket.ts";
+import { parseDocumentArgument, formatAsJson, writeDocumentReply } from "./document-forms.ts";
+import type { BucketHandle } from "./open-bucket.ts";
 import { andThen } from "../../../engine/documents/maybe-promise.ts";
 
 /** The maximum length of a filter in the output of BUCKET.CURSORS. */
@@ -33,11 +33,11 @@ export interface ParsedBucketFilter {
 }
 
 export function parseQueryArgument(argument: Buffer): ParsedBucketFilter {
-  return new GivenQuery(parseDocumentArgument(argument, "Query"));
+  return new LazyTextBucketFilter(parseDocumentArgument(argument, "Query"));
 }
 
 /** This is a class because creating an object literal with a getter takes a microsecond. */
-class GivenQuery implements ParsedBucketFilter {
+class LazyTextBucketFilter implements ParsedBucketFilter {
   readonly filter: BsonDocument;
   readonly #given: BsonDocument;
 
@@ -57,25 +57,25 @@ export function truncatedJson(query: BsonValue): string {
 }
 
 /** Returns the query's collation, or the bucket's collation if the query has none. */
-export function collationFor(
-  bucket: OpenBucket,
-  { collation }: BucketOptions,
+export function effectiveCollation(
+  bucket: BucketHandle,
+  { collation }: BucketQueryOptions,
 ): Collation | undefined {
   const own = collation ?? bucket.collation;
   return own && makeCollation(own);
 }
 
 export interface FindArguments {
-  readonly bucket: OpenBucket;
+  readonly bucket: BucketHandle;
   readonly asked: ParsedBucketFilter;
-  readonly options: BucketOptions;
+  readonly options: BucketQueryOptions;
 }
 
 /** Throws unless the SORTBY field is indexed. Returns the index to scan if there is no filter. */
-export function indexForSort(
+export function requireSortIndex(
   { session: { context } }: RespClient,
-  { name, documents }: OpenBucket,
-  { sortBy, hint }: BucketOptions,
+  { name, documents }: BucketHandle,
+  { sortBy, hint }: BucketQueryOptions,
 ): string | undefined {
   if (sortBy === undefined || sortBy.field === "_id") return undefined;
   const { field } = sortBy;
@@ -101,7 +101,7 @@ export function buildFindRequest(
 ): FindRequest {
   const { filter } = asked;
   const { sort, sortBy, resultSort, total, skip, collation } = options;
-  const sorted = indexForSort(client, bucket, options);
+  const sorted = requireSortIndex(client, bucket, options);
   const hint = options.hint ?? (filter.size === 0 ? sorted : undefined);
   const by = sortBy ?? resultSort;
   return {
@@ -116,7 +116,7 @@ export function buildFindRequest(
 }
 
 /** Transforms the documents of a batch before they are sent to the client. */
-export type BatchTransform = (documents: readonly Buffer[]) => readonly Buffer[];
+export type DocumentBatchTransform = (documents: readonly Buffer[]) => readonly Buffer[];
 
 export interface DocumentsCursorOptions {
   readonly client: RespClient;
@@ -127,7 +127,7 @@ export interface DocumentsCursorOptions {
   readonly limit: number;
   /** Whether the last reply has the cursor id -1. The TOTAL option enables this. */
   readonly tellsEnd: boolean;
-  readonly shape?: BatchTransform | undefined;
+  readonly shape?: DocumentBatchTransform | undefined;
 }
 
 /** A cursor that returns the documents of a query in batches. */
@@ -150,7 +150,7 @@ export class DocumentsCursor implements BucketCursor {
 
   next(): MaybePromise<CursorBatch> {
     const { limit, bucket } = this.#options;
-    return withBucketErrors(bucket, () => {
+    return runTranslatingBucketErrors(bucket, () => {
       return andThen(this.#found.next(limit), (documents) => this.#batch(documents));
     });
   }
@@ -165,7 +165,7 @@ export class DocumentsCursor implements BucketCursor {
       name: "entries",
       write: (reply) => {
         reply.array(shaped.length);
-        for (const document of shaped) writeDocument(reply, client.attributes, document);
+        for (const document of shaped) writeDocumentReply(reply, client.attributes, document);
       },
     };
   }
@@ -176,10 +176,10 @@ export class DocumentsCursor implements BucketCursor {
 }
 
 /** Returns a transform that sorts each batch separately, for RESULTSORT combined with SORTBY. */
-export function batchSorter(
+export function createBatchSorter(
   { field, direction }: SortBy,
   collation: Collation | undefined,
-): BatchTransform {
+): DocumentBatchTransform {
   const order = compileSort(new Map([[field, direction]]), { now: 0, collation });
   return (documents) => {
     const entries = documents.map((document) => ({ document, key: order.keyOf(document) }));

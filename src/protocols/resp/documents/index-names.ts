@@ -13,7 +13,7 @@ export function toEngineIndexName(name: string): string {
   return name === primaryIndexName ? enginePrimary : name;
 }
 
-export function toBucketIndexName(name: string): string {
+export function fromEngineIndexName(name: string): string {
   return name === enginePrimary ? primaryIndexName : name;
 }
 

@@ -15,8 +15,8 @@ import { toGenericIndexDefinition } from "../../../models/documents/vector/vecto
 import type { VectorDistanceMetric } from "../../../models/documents/vector/distance.ts";
 import { ReplyError } from "../reply-error.ts";
 import { translateBucketFilter } from "./bucket-filter.ts";
-import { bucketTypeName } from "./bucket-errors.ts";
-import { translateCollation } from "./bucket-options.ts";
+import { bsonTypeDisplayName } from "./bucket-errors.ts";
+import { toMongoCollation } from "./bucket-options.ts";
 import { parseDocumentArgument } from "./document-forms.ts";
 import { defaultIndexName } from "./index-names.ts";
 
@@ -189,7 +189,7 @@ function requestOf(
   if (isUnique && isMultikey) throw new ReplyError("ERR A unique index cannot be multi-key");
   const types = fields.map(({ type }) => type);
   const words = fields.map(({ selector }, at) => {
-    return { selector, type: bucketTypeName(types[at] ?? 0) };
+    return { selector, type: bsonTypeDisplayName(types[at] ?? 0) };
   });
   return {
     name: nameOf(schema) ?? defaultIndexName(words),
@@ -236,7 +236,7 @@ function collationFor(
   const own = schema.get("collation") ?? undefined;
   if (own === undefined) return hasText ? inherited : undefined;
   if (!hasText) throw new ReplyError("ERR Collation is only supported for STRING indexes");
-  return translateCollation(documentOf("collation", own, '{"locale": "en"}'));
+  return toMongoCollation(documentOf("collation", own, '{"locale": "en"}'));
 }
 
 function vectorRequest(schema: BsonDocument): RequestedIndex {

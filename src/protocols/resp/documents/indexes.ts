@@ -9,11 +9,15 @@ import type { RespClient } from "../command.ts";
 import { argumentAt } from "../commands/arguments.ts";
 import { ReplyError } from "../reply-error.ts";
 import type { ReplyFields, ReplyWriter } from "../reply-writer.ts";
-import type { Subcommands } from "../subcommands.ts";
-import { withBucketErrors, noSuchIndexError, bucketTypeName } from "./bucket-errors.ts";
+import type { SubcommandDefinitions } from "../subcommands.ts";
+import {
+  runTranslatingBucketErrors,
+  noSuchIndexError,
+  bsonTypeDisplayName,
+} from "./bucket-errors.ts";
 import { findBucket, openBucket } from "./open-bucket.ts";
-import type { OpenBucket } from "./open-bucket.ts";
-import { toBucketIndexName, singleIndexField, primaryIndexName } from "./index-names.ts";
+import type { BucketHandle } from "./open-bucket.ts";
+import { fromEngineIndexName, singleIndexField, primaryIndexName } from "./index-names.ts";
 import { parseIndexSchema } from "./index-schema.ts";
 import type { RequestedIndex } from "./index-schema.ts";
 
@@ -21,7 +25,7 @@ const bucketKey = { first: 2, last: 2, step: 1 } as const;
 const reads = ["readonly"] as const;
 const writes = ["write", "denyoom"] as const;
 
-export const indexSubcommands: Subcommands = {
+export const indexSubcommands: SubcommandDefinitions = {
   create: {
     arity: 4,
     summary: "Creates indexes, which are built in the background",
@@ -75,7 +79,7 @@ function create(
   const collation = findBucket(client, name)?.options.collation;
   const indexes = parseIndexSchema(argumentAt(args, 1), collation);
   checkNew(documents.listIndexes(client.session.context, name), indexes);
-  const begun = withBucketErrors(name, () =>
+  const begun = runTranslatingBucketErrors(name, () =>
     documents.beginIndexes(client.session.context, name, indexes),
   );
   return andThen(begun, () => reply.ok());
@@ -116,14 +120,14 @@ function list(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): 
   const { name, documents } = openBucket(client, argumentAt(args, 0));
   const names = documents
     .listIndexes(client.session.context, name)
-    .map((index) => toBucketIndexName(index.name));
+    .map((index) => fromEngineIndexName(index.name));
   reply.value([primaryIndexName, ...names]);
 }
 
 /** Returns the index named by the second argument, or undefined for the _id index. */
 function indexAt(
   client: RespClient,
-  { name, documents }: OpenBucket,
+  { name, documents }: BucketHandle,
   args: readonly Buffer[],
 ): IndexInfo | undefined {
   const wanted = argumentAt(args, 1).toString("utf8");
@@ -142,7 +146,7 @@ function describe(
 ): MaybePromise<void> {
   const bucket = openBucket(client, argumentAt(args, 0));
   const index = indexAt(client, bucket, args);
-  const facts = index === undefined ? primary : factsOf(index);
+  const facts = index === undefined ? primary : describeIndexFields(index);
   return andThen(bucket.documents.stats(bucket.context, bucket.name), ({ documents }) => {
     reply.value({ ...facts, statistics: { cardinality: documents } });
   });
@@ -150,7 +154,7 @@ function describe(
 
 const states = { building: "BUILDING", ready: "READY", failed: "FAILED" } as const;
 
-function factsOf(index: IndexInfo): ReplyFields {
+function describeIndexFields(index: IndexInfo): ReplyFields {
   const { id, key, state, isUnique = false, collation } = index;
   const status = states[state];
   const vector = vectorIndexDefinitionOf(index);
@@ -160,7 +164,7 @@ function factsOf(index: IndexInfo): ReplyFields {
     return { index_type: "vector", id, selector, ...about, status };
   }
   const types = typesOf(index);
-  const rest = { status, unique: isUnique, collation: collationFacts(collation) };
+  const rest = { status, unique: isUnique, collation: describeCollation(collation) };
   const selector = singleIndexField(key);
   if (selector !== undefined) {
     return { index_type: "single_field", id, selector, bson_type: types[0] ?? "ANY", ...rest };
@@ -176,7 +180,7 @@ function factsOf(index: IndexInfo): ReplyFields {
  */
 function typesOf({ others, types = [] }: IndexInfo): readonly string[] {
   const names = others?.get("typeNames");
-  return isArray(names) ? names.map(String) : types.map(bucketTypeName);
+  return isArray(names) ? names.map(String) : types.map(bsonTypeDisplayName);
 }
 
 /** The collation fields, as pairs of BUCKET's name and MongoDB's name. */
@@ -192,7 +196,7 @@ const collationNames = [
   ["max_variable", "maxVariable"],
 ] as const;
 
-function collationFacts(collation: BsonDocument | undefined): ReplyFields {
+function describeCollation(collation: BsonDocument | undefined): ReplyFields {
   const options = collation && makeCollation(collation)?.options;
   return Object.fromEntries(collationNames.map(([name, own]) => [name, plain(options?.get(own))]));
 }
@@ -205,7 +209,7 @@ const primary: ReplyFields = {
   bson_type: "OBJECT_ID",
   status: "READY",
   unique: true,
-  collation: collationFacts(undefined),
+  collation: describeCollation(undefined),
 };
 
 function plain(value: BsonValue | undefined): string | number | boolean | null {
@@ -217,7 +221,7 @@ function drop(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): 
   const bucket = openBucket(client, argumentAt(args, 0));
   const index = indexAt(client, bucket, args);
   if (index === undefined) throw new ReplyError("ERR Cannot drop the primary index");
-  withBucketErrors(bucket.name, () => {
+  runTranslatingBucketErrors(bucket.name, () => {
     bucket.documents.dropIndexes(bucket.context, bucket.name, index.name);
   });
   reply.ok();

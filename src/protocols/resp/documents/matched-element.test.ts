@@ -2,9 +2,9 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { parseExtendedDocument, parseExtendedJson } from "../../../bson/extended-json.ts";
 import type { BsonArray } from "../../../bson/types.ts";
-import { compileElementFinder } from "./matched-element.ts";
+import { compileMatchingElementFinder } from "./matched-element.ts";
 
-test("compileElementFinder() finds the first element that satisfies all conditions", () => {
+test("compileMatchingElementFinder() finds the first element that satisfies all conditions", () => {
   const cases: readonly (readonly [filter: string, elements: string, at: number | undefined])[] = [
     ['{"g": {"$gte": 80, "$lte": 88}}', "[70, 87, 90]", 1],
     ['{"g": {"$in": [90]}}', "[70, 87, 90]", 2],
@@ -16,13 +16,20 @@ test("compileElementFinder() finds the first element that satisfies all conditio
     ['{"g": {"$elemMatch": {"$gt": 75}}, "x": 1}', "[70, 87, 90]", 1],
   ];
   for (const [filter, elements, at] of cases) {
-    const find = compileElementFinder(parseExtendedDocument(filter, { isQuery: true }), "g");
+    const find = compileMatchingElementFinder(
+      parseExtendedDocument(filter, { isQuery: true }),
+      "g",
+    );
     assert.equal(find?.(parseExtendedJson(elements) as BsonArray), at, filter);
   }
 });
 
-test("compileElementFinder() returns undefined if the filter has no condition on the elements", () => {
+test("compileMatchingElementFinder() returns undefined if the filter has no condition on the elements", () => {
   for (const filter of ['{"x": 1}', '{"g": {"$size": 2}}', "{}"]) {
-    assert.equal(compileElementFinder(parseExtendedDocument(filter), "g"), undefined, filter);
+    assert.equal(
+      compileMatchingElementFinder(parseExtendedDocument(filter), "g"),
+      undefined,
+      filter,
+    );
   }
 });

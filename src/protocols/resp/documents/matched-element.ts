@@ -8,23 +8,23 @@ import type { BsonArray, BsonDocument, BsonValue } from "../../../bson/types.ts"
 import { encodeDocument } from "../../../bson/write.ts";
 import type { Collation } from "../../../mql/collation.ts";
 import { compileFilter } from "../../../mql/filter/compile-filter.ts";
-import { isOperator } from "./bucket-filter.ts";
+import { isQueryOperatorName } from "./bucket-filter.ts";
 
 /** The field name under which an element is wrapped in a document for matching. */
 const element = "e";
 
 /** Returns the index of the first matching element, or undefined if none matches. */
-export type ElementFinder = (elements: BsonArray) => number | undefined;
+export type MatchingElementFinder = (elements: BsonArray) => number | undefined;
 
 /**
  * Compiles a finder for the array at `path`. Returns undefined if the filter has no condition on
  * its elements.
  */
-export function compileElementFinder(
+export function compileMatchingElementFinder(
   filter: BsonDocument,
   path: string,
   collation?: Collation,
-): ElementFinder | undefined {
+): MatchingElementFinder | undefined {
   const about = elementConditions(filter, path);
   if (about === undefined) return undefined;
   const compiled = compileFilter(about, { now: 0, collation });
@@ -95,5 +95,5 @@ function firstName(document: BsonDocument): string {
 }
 
 function isOperatorDocument(document: BsonDocument): boolean {
-  return isOperator(firstName(document));
+  return isQueryOperatorName(firstName(document));
 }

@@ -10,15 +10,15 @@ import type { RespClient } from "../command.ts";
 import { argumentAt, isKeyword } from "../commands/arguments.ts";
 import { ReplyError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
-import { withBucketErrors } from "./bucket-errors.ts";
-import { parseBucketOptions } from "./bucket-options.ts";
+import { runTranslatingBucketErrors } from "./bucket-errors.ts";
+import { parseBucketQueryOptions } from "./bucket-options.ts";
 import { compileBucketProjection } from "./bucket-projection.ts";
-import type { BucketOptions, BucketOptionName } from "./bucket-options.ts";
-import { parseBucketUpdate, translateUpdate } from "./bucket-update.ts";
+import type { BucketQueryOptions, BucketQueryOptionName } from "./bucket-options.ts";
+import { parseBucketUpdate, toMongoUpdates } from "./bucket-update.ts";
 import type { BucketUpdate } from "./bucket-update.ts";
-import { parseDocumentOrArray, writeDocument, writeValue } from "./document-forms.ts";
+import { parseDocumentOrArray, writeDocumentReply, writeBsonValueReply } from "./document-forms.ts";
 import {
-  collationFor,
+  effectiveCollation,
   DocumentsCursor,
   buildFindRequest,
   parseQueryArgument,
@@ -26,7 +26,7 @@ import {
 } from "./find.ts";
 import type { ParsedBucketFilter } from "./find.ts";
 import { openBucket } from "./open-bucket.ts";
-import type { OpenBucket } from "./open-bucket.ts";
+import type { BucketHandle } from "./open-bucket.ts";
 import { replyWithFirstBatch } from "./queries.ts";
 import { andThen } from "../../../engine/documents/maybe-promise.ts";
 
@@ -42,11 +42,11 @@ export function handleCountDocuments(
   args: readonly Buffer[],
   reply: ReplyWriter,
 ): MaybePromise<void> {
-  const options = parseBucketOptions(args, 2, ["COLLATION", "HINT", "SKIP", "TOTAL"]);
+  const options = parseBucketQueryOptions(args, 2, ["COLLATION", "HINT", "SKIP", "TOTAL"]);
   const bucket = openBucket(client, argumentAt(args, 0));
   const request = buildFindRequest(client, { bucket, asked: queryAt(args, 1), options });
   return andThen(
-    withBucketErrors(bucket.name, () => bucket.documents.count(bucket.context, request)),
+    runTranslatingBucketErrors(bucket.name, () => bucket.documents.count(bucket.context, request)),
     (found) => reply.integer(found),
   );
 }
@@ -56,16 +56,18 @@ export function handleDistinct(
   args: readonly Buffer[],
   reply: ReplyWriter,
 ): MaybePromise<void> {
-  const options = parseBucketOptions(args, 3, ["COLLATION", "HINT"]);
+  const options = parseBucketQueryOptions(args, 3, ["COLLATION", "HINT"]);
   const bucket = openBucket(client, argumentAt(args, 0));
   const path = argumentAt(args, 1).toString("utf8");
-  const asked = queryAt(args, 2);
-  const request = { ...buildFindRequest(client, { bucket, asked, options }), path };
+  const parsedFilter = queryAt(args, 2);
+  const request = { ...buildFindRequest(client, { bucket, asked: parsedFilter, options }), path };
   return andThen(
-    withBucketErrors(bucket.name, () => bucket.documents.distinct(bucket.context, request)),
+    runTranslatingBucketErrors(bucket.name, () =>
+      bucket.documents.distinct(bucket.context, request),
+    ),
     (values) => {
       reply.array(values.length);
-      for (const value of values) writeValue(reply, client.attributes, value);
+      for (const value of values) writeBsonValueReply(reply, client.attributes, value);
     },
   );
 }
@@ -75,15 +77,17 @@ export function handleAggregate(
   args: readonly Buffer[],
   reply: ReplyWriter,
 ): MaybePromise<void> {
-  const options = parseBucketOptions(args, 2, ["COLLATION", "HINT", "LIMIT"]);
+  const options = parseBucketQueryOptions(args, 2, ["COLLATION", "HINT", "LIMIT"]);
   const bucket = openBucket(client, argumentAt(args, 0));
   const pipeline = pipelineIn(args);
   const { collation, hint } = options;
   const request = { bucket: bucket.name, pipeline, collation, hint };
-  const place = { namespace: client.session.namespaceName, bucket: bucket.name };
-  checkPermissions(client, documentOperations.aggregate.needs([pipeline], place));
+  const scope = { namespace: client.session.namespaceName, bucket: bucket.name };
+  checkPermissions(client, documentOperations.aggregate.needs([pipeline], scope));
   return andThen(
-    withBucketErrors(bucket.name, () => bucket.documents.aggregate(bucket.context, request)),
+    runTranslatingBucketErrors(bucket.name, () =>
+      bucket.documents.aggregate(bucket.context, request),
+    ),
     (found) => {
       const cursor = new DocumentsCursor({
         client,
@@ -107,19 +111,22 @@ export function handleFindAndModify(
   args: readonly Buffer[],
   reply: ReplyWriter,
 ): MaybePromise<void> {
-  const options = parseBucketOptions(args, 3, modifyWords);
+  const options = parseBucketQueryOptions(args, 3, modifyWords);
   const isRemoved = isKeyword(args[2], "REMOVE");
   const given = isRemoved ? undefined : parseBucketUpdate(argumentAt(args, 2));
   if (isRemoved && (options.returnsNew === true || options.isUpsert === true)) {
     throw new ReplyError("ERR REMOVE cannot be combined with NEW and UPSERT");
   }
   const bucket = openBucket(client, argumentAt(args, 0));
-  const asked = parseQueryArgument(argumentAt(args, 1));
-  const { filter } = asked;
-  const collation = collationFor(bucket, options);
+  const parsedFilter = parseQueryArgument(argumentAt(args, 1));
+  const { filter } = parsedFilter;
+  const collation = effectiveCollation(bucket, options);
   const projection = compileBucketProjection(options.projection, { filter, collation });
-  const modified = withBucketErrors(bucket.name, () => {
-    const request = { ...buildFindRequest(client, { bucket, asked, options }), filter };
+  const modified = runTranslatingBucketErrors(bucket.name, () => {
+    const request = {
+      ...buildFindRequest(client, { bucket, asked: parsedFilter, options }),
+      filter,
+    };
     return bucket.documents.atomically(bucket.context, bucket.name, (context) => {
       if (given === undefined) return bucket.documents.findAndModify(context, request);
       const first = firstDocument(bucket.documents.find(context, { ...request, limit: 1 }));
@@ -129,11 +136,11 @@ export function handleFindAndModify(
   });
   return andThen(modified, ({ document }) => {
     if (document === undefined) reply.null();
-    else writeDocument(reply, client.attributes, projection.whole(document));
+    else writeDocumentReply(reply, client.attributes, projection.whole(document));
   });
 }
 
-const modifyWords: readonly BucketOptionName[] = [
+const modifyWords: readonly BucketQueryOptionName[] = [
   "SORT",
   "SORTBY",
   "PROJECTION",
@@ -144,10 +151,10 @@ const modifyWords: readonly BucketOptionName[] = [
 ];
 
 interface Modification {
-  readonly bucket: OpenBucket;
+  readonly bucket: BucketHandle;
   readonly request: FindRequest & { readonly filter: BsonDocument };
   readonly given: BucketUpdate;
-  readonly options: BucketOptions;
+  readonly options: BucketQueryOptions;
 }
 
 function modifyOne(
@@ -157,7 +164,7 @@ function modifyOne(
 ): MaybePromise<{ readonly document: Buffer | undefined }> {
   const { documents } = bucket;
   const { filter } = request;
-  const collation = collationFor(bucket, options);
+  const collation = effectiveCollation(bucket, options);
   const returnsNew = options.returnsNew === true;
   if (found === undefined) {
     if (!given.isUpsert && options.isUpsert !== true) return { document: undefined };
@@ -166,7 +173,7 @@ function modifyOne(
     const inserting = { ...request, update, arrayFilters: filters, isUpsert: true, returnsNew };
     return documents.findAndModify(context, inserting);
   }
-  const [group] = translateUpdate([found], given, { filter, collation });
+  const [group] = toMongoUpdates([found], given, { filter, collation });
   // No part of the update applies to this document.
   if (group === undefined) return { document: found };
   const { ids, ...changes } = group;
@@ -183,7 +190,7 @@ function pipelineIn(args: readonly Buffer[]): BsonArray {
   throw new ReplyError("ERR Pipeline must be an array of stages");
 }
 
-export function isWritingPipeline(args: readonly Buffer[]): boolean {
+export function pipelineHasWriteStage(args: readonly Buffer[]): boolean {
   try {
     return documentOperations.aggregate.writes([pipelineIn(args)]);
   } catch {

@@ -8,7 +8,7 @@ import { ReplyError } from "../reply-error.ts";
 import { bucketBeingRemovedError, noSuchBucketError } from "./bucket-errors.ts";
 import { isUtf8 } from "node:buffer";
 
-export interface OpenBucket {
+export interface BucketHandle {
   readonly name: string;
   /** The bucket's default collation, which a query may override. */
   readonly collation: BsonDocument | undefined;
@@ -38,7 +38,7 @@ export function findBucket(client: RespClient, name: string): BucketInfo | undef
 }
 
 /** Returns the bucket that the argument names, or throws NOSUCHBUCKET. */
-export function openBucket(client: RespClient, argument: Buffer): OpenBucket {
+export function openBucket(client: RespClient, argument: Buffer): BucketHandle {
   const name = parseBucketName(argument);
   const found = findBucket(client, name);
   if (found === undefined) throw noSuchBucketError(name);

@@ -4,33 +4,38 @@ import type { AtomicCallback } from "../../../engine/documents/document-calls.ts
 import type { MaybePromise } from "../../../engine/documents/documents-api.ts";
 import type { SessionCallContext } from "../../../engine/sessions/call-context.ts";
 import type { RespClient } from "../command.ts";
-import { argumentAt, keywordAt } from "../commands/arguments.ts";
+import { argumentAt, upperCaseArgumentAt } from "../commands/arguments.ts";
 import { arityError, notAnIntegerError, ReplyError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
-import { BucketCursors, exhaustedCursor, cursorKinds, writeCursorBatch } from "./bucket-cursors.ts";
+import {
+  BucketCursorRegistry,
+  createExhaustedCursorStub,
+  cursorKinds,
+  writeCursorBatch,
+} from "./bucket-cursors.ts";
 import type { BucketCursor, CursorKind } from "./bucket-cursors.ts";
-import { withBucketErrors } from "./bucket-errors.ts";
-import { BATCH_DOCUMENTS_MAX, parseBucketOptions } from "./bucket-options.ts";
-import type { BucketOptions, BucketOptionName } from "./bucket-options.ts";
+import { runTranslatingBucketErrors } from "./bucket-errors.ts";
+import { BATCH_DOCUMENTS_MAX, parseBucketQueryOptions } from "./bucket-options.ts";
+import type { BucketQueryOptions, BucketQueryOptionName } from "./bucket-options.ts";
 import { compileBucketProjection } from "./bucket-projection.ts";
-import { parseBucketUpdate, checkReplacement, translateUpdate } from "./bucket-update.ts";
+import { parseBucketUpdate, rejectMultiDocumentReplace, toMongoUpdates } from "./bucket-update.ts";
 import type { BucketUpdate } from "./bucket-update.ts";
 import { UpdateOrDeleteCursor, documentIds } from "./change-cursor.ts";
 import type { DocumentBatchMutator } from "./change-cursor.ts";
 import {
-  collationFor,
+  effectiveCollation,
   DocumentsCursor,
   buildFindRequest,
   parseQueryArgument,
-  batchSorter,
+  createBatchSorter,
 } from "./find.ts";
-import type { FindArguments, ParsedBucketFilter, BatchTransform } from "./find.ts";
+import type { FindArguments, ParsedBucketFilter, DocumentBatchTransform } from "./find.ts";
 import { openBucket } from "./open-bucket.ts";
-import type { OpenBucket } from "./open-bucket.ts";
-import { waitForWriteAdmission } from "../command-writes.ts";
+import type { BucketHandle } from "./open-bucket.ts";
+import { waitUntilWritesAllowed } from "../command-writes.ts";
 import { andThen, mapInOrder } from "../../../engine/documents/maybe-promise.ts";
 
-export const queryOptionNames: readonly BucketOptionName[] = [
+export const queryOptionNames: readonly BucketQueryOptionName[] = [
   "SORTBY",
   "RESULTSORT",
   "SORT",
@@ -41,8 +46,14 @@ export const queryOptionNames: readonly BucketOptionName[] = [
   "SKIP",
   "TOTAL",
 ];
-const deleteWords: readonly BucketOptionName[] = ["COLLATION", "HINT", "LIMIT", "TOTAL", "ALL"];
-const updateWords: readonly BucketOptionName[] = [
+const deleteWords: readonly BucketQueryOptionName[] = [
+  "COLLATION",
+  "HINT",
+  "LIMIT",
+  "TOTAL",
+  "ALL",
+];
+const updateWords: readonly BucketQueryOptionName[] = [
   ...deleteWords,
   "SORTBY",
   "SORT",
@@ -66,8 +77,12 @@ export function replyWithFirstBatch(
   if (first instanceof Promise) first.catch(() => cursor.close());
   return andThen(first, (batch) => {
     // An exhausted cursor is replaced by a stub, or not registered at all if the reply has no id.
-    const known = batch.isExhausted ? exhaustedCursor(cursor, batch) : cursor;
-    writeCursorBatch(reply, batch.isOver ? 0 : BucketCursors.of(client).add(kind, known), batch);
+    const known = batch.isExhausted ? createExhaustedCursorStub(cursor, batch) : cursor;
+    writeCursorBatch(
+      reply,
+      batch.isOver ? 0 : BucketCursorRegistry.of(client).add(kind, known),
+      batch,
+    );
   });
 }
 
@@ -76,33 +91,33 @@ export function handleQueryDocuments(
   args: readonly Buffer[],
   reply: ReplyWriter,
 ): MaybePromise<void> {
-  const options = parseBucketOptions(args, 2, queryOptionNames);
+  const options = parseBucketQueryOptions(args, 2, queryOptionNames);
   const bucket = openBucket(client, argumentAt(args, 0));
-  const asked = parseQueryArgument(argumentAt(args, 1));
-  const collation = collationFor(bucket, options);
+  const parsedFilter = parseQueryArgument(argumentAt(args, 1));
+  const collation = effectiveCollation(bucket, options);
   const projection = compileBucketProjection(options.projection, {
-    filter: asked.filter,
+    filter: parsedFilter.filter,
     collation,
   });
   const { sortBy, resultSort, limit, total } = options;
-  const sorted = sortBy && resultSort && batchSorter(resultSort, collation);
-  const shape: BatchTransform = (documents) => {
+  const sorted = sortBy && resultSort && createBatchSorter(resultSort, collation);
+  const shape: DocumentBatchTransform = (documents) => {
     const inOrder = sorted?.(documents) ?? documents;
     return projection.apply === undefined ? inOrder : inOrder.map(projection.apply);
   };
   const request = {
-    ...buildFindRequest(client, { bucket, asked, options }),
+    ...buildFindRequest(client, { bucket, asked: parsedFilter, options }),
     // Fetch whole documents if batches are sorted here, because sorting may need fields that the
     // projection removes.
     projection: sorted === undefined ? projection.spec : undefined,
   };
   return andThen(
-    withBucketErrors(bucket.name, () => bucket.documents.find(bucket.context, request)),
+    runTranslatingBucketErrors(bucket.name, () => bucket.documents.find(bucket.context, request)),
     (found) => {
       const cursor = new DocumentsCursor({
         client,
         bucket: bucket.name,
-        query: asked,
+        query: parsedFilter,
         found,
         limit: limit || client.attributes.limit,
         tellsEnd: total !== undefined,
@@ -115,9 +130,9 @@ export function handleQueryDocuments(
 
 interface Change {
   readonly kind: "UPDATE" | "DELETE";
-  readonly bucket: OpenBucket;
+  readonly bucket: BucketHandle;
   readonly asked: ParsedBucketFilter;
-  readonly options: BucketOptions;
+  readonly options: BucketQueryOptions;
   readonly change: DocumentBatchMutator;
   readonly onNone?: AtomicCallback<readonly BsonValue[]> | undefined;
 }
@@ -126,7 +141,7 @@ function changeInBatches(client: RespClient, work: Change, reply: ReplyWriter): 
   const { bucket, asked, options, change, onNone } = work;
   const request = buildFindRequest(client, { bucket, asked, options });
   return andThen(
-    withBucketErrors(bucket.name, () => bucket.documents.find(bucket.context, request)),
+    runTranslatingBucketErrors(bucket.name, () => bucket.documents.find(bucket.context, request)),
     (found) => {
       const cursor = new UpdateOrDeleteCursor({
         client,
@@ -150,17 +165,21 @@ export function handleDeleteDocuments(
   args: readonly Buffer[],
   reply: ReplyWriter,
 ): MaybePromise<void> {
-  const options = parseBucketOptions(args, 2, deleteWords);
+  const options = parseBucketQueryOptions(args, 2, deleteWords);
   const bucket = openBucket(client, argumentAt(args, 0));
-  const asked = parseQueryArgument(argumentAt(args, 1));
+  const parsedFilter = parseQueryArgument(argumentAt(args, 1));
   const { name, documents } = bucket;
   const { collation } = options;
   const change: DocumentBatchMutator = (context, found) => {
     const ids = documentIds(found);
-    const request = { bucket: name, filter: asked.filter, ids, collation, isMulti: true };
+    const request = { bucket: name, filter: parsedFilter.filter, ids, collation, isMulti: true };
     return andThen(documents.delete(context, request), ({ deletedIds }) => deletedIds);
   };
-  return changeInBatches(client, { kind: "DELETE", bucket, asked, options, change }, reply);
+  return changeInBatches(
+    client,
+    { kind: "DELETE", bucket, asked: parsedFilter, options, change },
+    reply,
+  );
 }
 
 export function handleUpdateDocuments(
@@ -168,22 +187,22 @@ export function handleUpdateDocuments(
   args: readonly Buffer[],
   reply: ReplyWriter,
 ): MaybePromise<void> {
-  const options = parseBucketOptions(args, 3, updateWords);
+  const options = parseBucketQueryOptions(args, 3, updateWords);
   const given = parseBucketUpdate(argumentAt(args, 2));
   const bucket = openBucket(client, argumentAt(args, 0));
-  const asked = parseQueryArgument(argumentAt(args, 1));
+  const parsedFilter = parseQueryArgument(argumentAt(args, 1));
   const { total, isAll, limit } = options;
   const batchMax = isAll === true ? BATCH_DOCUMENTS_MAX : limit || client.attributes.limit;
   const countMax = total === 1 ? 1 : batchMax;
-  checkReplacement(given, { filter: asked.filter, countMax });
+  rejectMultiDocumentReplace(given, { filter: parsedFilter.filter, countMax });
   const isUpsert = given.isUpsert || options.isUpsert === true;
-  const updating = { bucket, asked, options, given };
+  const updating = { bucket, asked: parsedFilter, options, given };
   return changeInBatches(
     client,
     {
       kind: "UPDATE",
       bucket,
-      asked,
+      asked: parsedFilter,
       options,
       change: (context, found) => updateMatched(context, updating, found),
       onNone: isUpsert ? (context) => upsert(context, updating) : undefined,
@@ -202,8 +221,8 @@ function updateMatched(
   found: readonly Buffer[],
 ): MaybePromise<readonly BsonValue[]> {
   const { filter } = asked;
-  const collation = collationFor(bucket, options);
-  const results = mapInOrder(translateUpdate(found, given, { filter, collation }), (group) => {
+  const collation = effectiveCollation(bucket, options);
+  const results = mapInOrder(toMongoUpdates(found, given, { filter, collation }), (group) => {
     const request = { bucket: bucket.name, filter, collation: options.collation, ...group };
     // Set `isMulti` only when needed, because the engine rejects it together with a replacement
     // document.
@@ -234,7 +253,7 @@ function upsert(
 }
 
 function kindAt(args: readonly Buffer[]): CursorKind {
-  const word = keywordAt(args, 0);
+  const word = upperCaseArgumentAt(args, 0);
   const kind = cursorKinds.find((each) => each === word);
   if (kind !== undefined) return kind;
   throw new ReplyError(`ERR Unknown '${argumentAt(args, 0).toString("latin1")}' action`);
@@ -246,16 +265,16 @@ function cursorAt(args: readonly Buffer[]): number {
   return Number(text);
 }
 
-export function advanceCursor(
+export function handleAdvanceCursor(
   client: RespClient,
   args: readonly Buffer[],
   reply: ReplyWriter,
 ): MaybePromise<void> {
   const kind = kindAt(args);
   const id = cursorAt(args);
-  const cursors = BucketCursors.of(client);
+  const cursors = BucketCursorRegistry.of(client);
   const cursor = cursors.use(kind, id);
-  const admission = kind === "QUERY" ? undefined : waitForWriteAdmission(client);
+  const admission = kind === "QUERY" ? undefined : waitUntilWritesAllowed(client);
   const next = (): MaybePromise<void> =>
     andThen(cursor.next(), (batch) => {
       if (batch.isOver) cursors.close(kind, id);
@@ -264,19 +283,27 @@ export function advanceCursor(
   return admission === undefined ? next() : admission.then(next);
 }
 
-export function closeCursor(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
+export function handleCloseCursor(
+  client: RespClient,
+  args: readonly Buffer[],
+  reply: ReplyWriter,
+): void {
   const kind = kindAt(args);
   const id = cursorAt(args);
-  if (!BucketCursors.of(client).close(kind, id)) throw new ReplyError("ERR no cursor found");
+  if (!BucketCursorRegistry.of(client).close(kind, id)) throw new ReplyError("ERR no cursor found");
   reply.ok();
 }
 
-export function listCursors(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
+export function handleListCursors(
+  client: RespClient,
+  args: readonly Buffer[],
+  reply: ReplyWriter,
+): void {
   if (args.length > 1) throw arityError("BUCKET.CURSORS");
   const kinds = args.length === 0 ? cursorKinds : [kindAt(args)];
   reply.map(kinds.length);
   for (const kind of kinds) {
-    const cursors = BucketCursors.of(client).list(kind);
+    const cursors = BucketCursorRegistry.of(client).list(kind);
     reply.text(kind);
     reply.map(cursors.length);
     for (const [id, text] of cursors) {

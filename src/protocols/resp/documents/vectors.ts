@@ -13,12 +13,12 @@ import type { MaybePromise } from "../../../engine/documents/documents-api.ts";
 import { isCronosError } from "../../../base/errors.ts";
 import { decodeFloat32s, vectorOfValue } from "../../../mql/vector-value.ts";
 import type { RespClient } from "../command.ts";
-import { argumentAt, keywordAt } from "../commands/arguments.ts";
+import { argumentAt, upperCaseArgumentAt } from "../commands/arguments.ts";
 import { ReplyError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
-import { doubleText } from "../reply-writer.ts";
+import { formatRedisDouble } from "../reply-writer.ts";
 import { translateBucketFilter } from "./bucket-filter.ts";
-import { withBucketErrors } from "./bucket-errors.ts";
+import { runTranslatingBucketErrors } from "./bucket-errors.ts";
 import {
   parseCollationOption,
   duplicateArgumentError,
@@ -26,8 +26,8 @@ import {
   unknownArgumentError,
 } from "./bucket-options.ts";
 import { compileBucketProjection } from "./bucket-projection.ts";
-import { parseDocumentArgument, writeDocument } from "./document-forms.ts";
-import { collationFor } from "./find.ts";
+import { parseDocumentArgument, writeDocumentReply } from "./document-forms.ts";
+import { effectiveCollation } from "./find.ts";
 import { openBucket } from "./open-bucket.ts";
 import { andThen } from "../../../engine/documents/maybe-promise.ts";
 
@@ -50,7 +50,7 @@ function optionsIn(args: readonly Buffer[]): VectorOptions {
   const options: Values = {};
   const seen = new Set<string>();
   for (let at = 3; at < args.length; at += 2) {
-    const word = keywordAt(args, at);
+    const word = upperCaseArgumentAt(args, at);
     if (seen.has(word)) throw duplicateArgumentError(word);
     seen.add(word);
     read(word, args[at + 1], options);
@@ -126,7 +126,7 @@ export function handleVectorSearch(
   const { filter, projection: spec, collation, candidates } = options;
   const projection = compileBucketProjection(spec, {
     filter: filter ?? new Map(),
-    collation: collationFor(bucket, { ...(collation && { collation }) }),
+    collation: effectiveCollation(bucket, { ...(collation && { collation }) }),
   });
   const request = {
     bucket: bucket.name,
@@ -138,7 +138,7 @@ export function handleVectorSearch(
     candidatesMax: candidates,
     collation,
   };
-  const found = withBucketErrors(bucket.name, () => {
+  const found = runTranslatingBucketErrors(bucket.name, () => {
     try {
       return bucket.documents.searchVectors(bucket.context, request);
     } catch (error) {
@@ -152,14 +152,14 @@ export function handleVectorSearch(
     for (const { score, document } of matches) {
       if (reply.version === 2) {
         reply.array(2);
-        reply.text(doubleText(score));
+        reply.text(formatRedisDouble(score));
       } else {
         reply.map(2);
         reply.text("score");
         reply.double(score);
         reply.text("entry");
       }
-      writeDocument(reply, client.attributes, projection.whole(document));
+      writeDocumentReply(reply, client.attributes, projection.whole(document));
     }
   });
 }

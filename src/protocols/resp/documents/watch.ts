@@ -11,14 +11,14 @@ import { readDocument } from "../../../bson/read.ts";
 import { encodeDocument } from "../../../bson/write.ts";
 import type { ChangeFeed, DocumentChange } from "../../../engine/documents/documents-api.ts";
 import type { UnblockReason } from "../../clients.ts";
-import { checkAccess } from "../access.ts";
+import { checkCommandAccess } from "../access.ts";
 import type { RespClient } from "../command.ts";
 import { argumentAt } from "../commands/arguments.ts";
-import { unblockedError } from "../reply-error.ts";
+import { clientUnblockedError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
 import { ArgumentReader } from "../argument-reader.ts";
-import { withBucketErrors } from "./bucket-errors.ts";
-import { writeDocument } from "./document-forms.ts";
+import { runTranslatingBucketErrors } from "./bucket-errors.ts";
+import { writeDocumentReply } from "./document-forms.ts";
 import { documentServiceOf, openBucket } from "./open-bucket.ts";
 
 const COUNT = 100;
@@ -40,7 +40,7 @@ export async function handleWatchBucket(
   const bucket = isAll ? undefined : openBucket(client, argument).name;
   const { context } = client.session;
   await context.settled();
-  const feed = await withBucketErrors(bucket ?? "*", () => {
+  const feed = await runTranslatingBucketErrors(bucket ?? "*", () => {
     return documentServiceOf(client).watch(context, { bucket, after });
   });
   let ended: UnblockReason | undefined;
@@ -50,9 +50,9 @@ export async function handleWatchBucket(
   };
   try {
     const changes = await changesOf(feed, { count, timeoutMs, isEnded: () => ended !== undefined });
-    if (ended === "error") throw unblockedError();
+    if (ended === "error") throw clientUnblockedError();
     // Check access again, because the user's permissions may have changed during the wait.
-    if (client.lastCommand !== undefined) checkAccess(client, client.lastCommand, args);
+    if (client.lastCommand !== undefined) checkCommandAccess(client, client.lastCommand, args);
     writeChanges(client, { token: feed.token, changes }, reply);
   } finally {
     client.cancelWait = undefined;
@@ -94,7 +94,7 @@ function writeChanges(
   }
   reply.array(changes.length);
   for (const change of changes) {
-    writeDocument(reply, attributes, encodeDocument(documentOf(change)));
+    writeDocumentReply(reply, attributes, encodeDocument(documentOf(change)));
   }
 }
 

@@ -5,11 +5,11 @@
  */
 import { tryOrUndefined } from "../../../base/or-undefined.ts";
 import { META_SHARD } from "../../../cluster/slot-map.ts";
-import type { SentCommand } from "../command.ts";
+import type { ParsedCommand } from "../command.ts";
 import { shardOfCursor } from "../documents/bucket-cursors.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
 import type { RoutingContext } from "./routing-context.ts";
-import { firstError, replyElements } from "./read-reply.ts";
+import { findFirstErrorReply, splitReplyElements } from "./read-reply.ts";
 
 const onOneBucket = /^BUCKET\.(?:INSERT|QUERY|UPDATE|DELETE|COUNT|DISTINCT|FINDANDMODIFY|VECTOR)$/;
 const withCursor = /^BUCKET\.(?:QUERY|UPDATE|DELETE|AGGREGATE)$/;
@@ -35,11 +35,14 @@ export class BucketRouter {
   readonly #last = new Map<string, number>();
   readonly #used = new Set([META_SHARD]);
 
-  routeOf(parts: RoutingContext, command: SentCommand): BucketRoute {
-    const { session, server } = parts.client;
+  routeOf(routingContext: RoutingContext, command: ParsedCommand): BucketRoute {
+    const { session, server } = routingContext.client;
     const { spec, args } = command;
-    if (parts.coordinator.isOpen || !onOneBucket.test(spec.name)) {
-      return { shard: cursorShard(parts, command), isNarrow: spec.name === "BUCKET.CLOSE" };
+    if (routingContext.coordinator.isOpen || !onOneBucket.test(spec.name)) {
+      return {
+        shard: shardOfCursorCommand(routingContext, command),
+        isNarrow: spec.name === "BUCKET.CLOSE",
+      };
     }
     const bucket = String(args[0]);
     const found = tryOrUndefined(() => server.engine.documents.findBucket(session.context, bucket));
@@ -74,21 +77,23 @@ export class BucketRouter {
 
   /** Runs BUCKET.CURSORS on every shard that the client has used, and merges the replies. */
   readonly listCursors = async (
-    parts: RoutingContext,
-    command: SentCommand,
+    routingContext: RoutingContext,
+    command: ParsedCommand,
     reply: ReplyWriter,
   ) => {
     const shards = [...this.#used].filter(
-      (shard) => shard === META_SHARD || parts.links.linkToken(shard),
+      (shard) => shard === META_SHARD || routingContext.links.linkToken(shard),
     );
-    const replies = await Promise.all(shards.map((shard) => parts.runOnShard(shard, command)));
-    const error = firstError(replies);
+    const replies = await Promise.all(
+      shards.map((shard) => routingContext.runOnShard(shard, command)),
+    );
+    const error = findFirstErrorReply(replies);
     if (error !== undefined) return reply.raw(error);
-    const maps = replies.map(replyElements);
+    const maps = replies.map(splitReplyElements);
     const kinds = (maps[0] ?? []).filter((_, at) => at % 2 === 0);
     reply.map(kinds.length);
     for (const [at, kind] of kinds.entries()) {
-      const items = maps.flatMap((each) => replyElements(each[2 * at + 1] as Buffer));
+      const items = maps.flatMap((each) => splitReplyElements(each[2 * at + 1] as Buffer));
       reply.raw(kind);
       reply.map(items.length / 2);
       for (const item of items) reply.raw(item);
@@ -99,21 +104,21 @@ export class BucketRouter {
 
 /** Sets the client's `cursorHome`, if this is its first command that can open a cursor. */
 export function initCursorHomeShard(
-  parts: RoutingContext,
-  { spec }: SentCommand,
+  routingContext: RoutingContext,
+  { spec }: ParsedCommand,
   shard: number,
 ): void {
-  if (parts.client.cursorHome !== undefined || !withCursor.test(spec.name)) return;
-  parts.client.cursorHome = shard;
-  parts.forwarder.context++;
+  if (routingContext.client.cursorHome !== undefined || !withCursor.test(spec.name)) return;
+  routingContext.client.cursorHome = shard;
+  routingContext.forwarder.context++;
 }
 
 /**
  * Returns the shard of a command's cursor. If that shard is down, the meta shard reports the error.
  */
-export function cursorShard(
+export function shardOfCursorCommand(
   { links, client }: RoutingContext,
-  { spec, args }: SentCommand,
+  { spec, args }: ParsedCommand,
 ): number {
   if (spec.name !== "BUCKET.ADVANCE" && spec.name !== "BUCKET.CLOSE") return META_SHARD;
   const shard = shardOfCursor(client, Number(String(args[1])));

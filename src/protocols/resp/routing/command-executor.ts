@@ -12,29 +12,29 @@ import type { CommandWithStats, RespClient } from "../command.ts";
 import { ReplyError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
 import { runCommand } from "../run-command.ts";
-import { processEndedMessage } from "./forwarder.ts";
+import { shardProcessDownMessage } from "./forwarder.ts";
 import { RoutingContext } from "./routing-context.ts";
-import type { RoutingHost } from "./routing-context.ts";
-import { isWrite } from "./command-routes.ts";
-import { runWithDelayedReply } from "./delay-blocking-replies.ts";
+import type { RoutingDependencies } from "./routing-context.ts";
+import { isWriteCommand } from "./command-routes.ts";
+import { runDelayingBlockingReply } from "./delay-blocking-replies.ts";
 import {
-  runWhenAdmitted,
+  runWhenKeysUnlocked,
   connectionClosedError,
-  canSkipAdmission,
+  canSkipKeyLockWait,
   waitForDurableLocalWrites,
 } from "./run-locally.ts";
-import { WatchedKeys } from "./watches.ts";
+import { CrossShardWatchTracker } from "./watches.ts";
 
 type Done = void | Promise<void>;
 export type CrossShardHandler = (
-  parts: RoutingContext,
+  routingContext: RoutingContext,
   command: CommandWithStats,
   reply: ReplyWriter,
 ) => Promise<void>;
 
 interface RoutingState {
   readonly parts: RoutingContext;
-  readonly watches: WatchedKeys;
+  readonly watches: CrossShardWatchTracker;
 }
 
 const outdatedReply = Buffer.from(`-TRYAGAIN ${outdatedSlotMapMessage}\r\n`);
@@ -43,9 +43,9 @@ export class CommandExecutor {
   /** The routing state, or undefined before its first use and after reset(). */
   existingState: RoutingState | undefined;
   readonly #client: RespClient;
-  readonly #host: RoutingHost;
+  readonly #host: RoutingDependencies;
 
-  constructor(client: RespClient, host: RoutingHost) {
+  constructor(client: RespClient, host: RoutingDependencies) {
     this.#client = client;
     this.#host = host;
   }
@@ -53,8 +53,11 @@ export class CommandExecutor {
   /** The routing state, which is created on first use. */
   get state(): RoutingState {
     if (this.existingState !== undefined) return this.existingState;
-    const parts = new RoutingContext(this.#client, this.#host);
-    return (this.existingState = { parts, watches: new WatchedKeys(parts) });
+    const routingContext = new RoutingContext(this.#client, this.#host);
+    return (this.existingState = {
+      parts: routingContext,
+      watches: new CrossShardWatchTracker(routingContext),
+    });
   }
 
   reset(): void {
@@ -76,11 +79,11 @@ export class CommandExecutor {
   runLocally(command: CommandWithStats, reply: ReplyWriter): Done {
     const client = this.#client;
     const { parts } = this.state;
-    if (canSkipAdmission(parts, command)) return runWithDelayedReply(client, command, reply);
+    if (canSkipKeyLockWait(parts, command)) return runDelayingBlockingReply(client, command, reply);
     const before = this.existingState;
-    const done = runWhenAdmitted(parts, command, () => {
+    const done = runWhenKeysUnlocked(parts, command, () => {
       if (this.existingState !== before) throw connectionClosedError();
-      return runWithDelayedReply(client, command, reply);
+      return runDelayingBlockingReply(client, command, reply);
     });
     if (done === undefined || command.spec.flags.includes("blocking")) return done;
     const { routes } = this.#host.shards;
@@ -96,9 +99,9 @@ export class CommandExecutor {
     const isBlocking = command.spec.flags.includes("blocking");
     if (isBlocking) client.cancelWait = (why) => proxy.cancel(why);
     try {
-      const asked = forwarder.ask(shard, command, "commands");
+      const pendingReply = forwarder.ask(shard, command, "commands");
       if (isBlocking && client.connection.isEnding === true) proxy.cancel("timeout");
-      const answer = await this.closeIfOutcomeUnknown(asked, isWrite(command));
+      const answer = await this.closeIfOutcomeUnknown(pendingReply, isWriteCommand(command));
       if (answer.equals(outdatedReply)) throw outdatedSlotMapError();
       reply.raw(answer);
       if (isBlocking) client.connection.whenSent((isSent) => isSent && proxy.sent());
@@ -126,7 +129,7 @@ export class CommandExecutor {
     const client = this.#client;
     const { parts } = this.state;
     const endTracking = client.tracking?.willRun([command]);
-    const mayWrite = isWrite(command) || command.spec.name === "exec";
+    const mayWrite = isWriteCommand(command) || command.spec.name === "exec";
     const run = async (): Promise<void> => {
       const earlier = mayWrite ? waitForDurableLocalWrites(client) : undefined;
       // Always await, because an asynchronous command must not write before earlier replies are
@@ -148,7 +151,7 @@ export class CommandExecutor {
     } catch (error) {
       if (!isOutcomeUnknown(error)) throw error;
       if (!mayWrite || this.existingState?.parts.coordinator.isOpen === true)
-        throw new ReplyError(processEndedMessage);
+        throw new ReplyError(shardProcessDownMessage);
       this.#client.connection.destroy();
       throw error;
     }
@@ -156,7 +159,7 @@ export class CommandExecutor {
 }
 
 /** Calls `end` when `run` has finished, whether `run` is synchronous or not. */
-export function withFinally(end: () => void, run: () => Done): Done {
+export function runWithCleanup(end: () => void, run: () => Done): Done {
   let done: Done;
   try {
     done = run();

@@ -3,7 +3,7 @@ import { Fifo } from "../../../base/fifo.ts";
 import type { PendingWrites } from "../../../shard/batch.ts";
 
 /** A sequence of consecutive commands that were forwarded to another shard. */
-export interface ForwardedCommands {
+export interface ForwardedCommandCountdown {
   /** The number of replies that have not arrived. */
   readonly left: number;
 }
@@ -14,11 +14,11 @@ interface OrderedCallback {
   readonly run: () => void;
 }
 
-export class CommandOrder {
-  readonly #entries = new Fifo<ForwardedCommands | OrderedCallback>();
+export class CommandCompletionQueue {
+  readonly #entries = new Fifo<ForwardedCommandCountdown | OrderedCallback>();
   #awaited: PendingWrites | undefined;
 
-  add(entry: ForwardedCommands | OrderedCallback): void {
+  add(entry: ForwardedCommandCountdown | OrderedCallback): void {
     this.#entries.push(entry);
   }
 

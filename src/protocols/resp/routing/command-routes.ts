@@ -13,9 +13,9 @@ import { keyFromBytes } from "../../../base/key.ts";
 import type { Key } from "../../../base/key.ts";
 import type { MapEntryKeys } from "../../../sharding/transactions/lock-names.ts";
 import { commandKeys } from "../command-keys.ts";
-import type { CommandGroup, CommandSpec, SentCommand } from "../command.ts";
-import { mayWrite } from "../command-writes.ts";
-import { isKeyword, keyAt } from "../commands/arguments.ts";
+import type { CommandGroup, CommandSpec, ParsedCommand } from "../command.ts";
+import { mayWriteOrPublish } from "../command-writes.ts";
+import { isKeyword, keyArgumentAt } from "../commands/arguments.ts";
 import { findSubcommand, resolveSubcommand } from "../subcommands.ts";
 
 export type CommandRoute = "keys" | "keyspace" | "map" | "meta" | "all" | "shared" | "here";
@@ -59,39 +59,39 @@ const names: Readonly<Record<CommandRoute, string>> = {
 };
 
 const named: ReadonlyMap<string, CommandRoute> = new Map(
-  (Object.keys(names) as CommandRoute[]).flatMap((place) => {
-    return names[place]
+  (Object.keys(names) as CommandRoute[]).flatMap((route) => {
+    return names[route]
       .trim()
       .split(/\s+/)
-      .map((name) => [name, place] as const);
+      .map((name) => [name, route] as const);
   }),
 );
 
-const known = new WeakMap<CommandSpec, CommandRoute>();
+const routeCache = new WeakMap<CommandSpec, CommandRoute>();
 
-export function routeOfCommand({ spec, args }: Omit<SentCommand, "name">): CommandRoute {
-  let place = known.get(spec);
-  if (place === undefined) {
-    place = named.get(spec.name.toLowerCase()) ?? routesByGroup[spec.group];
-    known.set(spec, place);
+export function routeOfCommand({ spec, args }: Omit<ParsedCommand, "name">): CommandRoute {
+  let route = routeCache.get(spec);
+  if (route === undefined) {
+    route = named.get(spec.name.toLowerCase()) ?? routesByGroup[spec.group];
+    routeCache.set(spec, route);
   }
   return spec.subcommands === undefined
-    ? place
-    : (named.get(fullCommandName({ spec, args })) ?? place);
+    ? route
+    : (named.get(fullCommandName({ spec, args })) ?? route);
 }
 
 /** Returns the lower-case name of a command, including any subcommand, such as config|get. */
-export function fullCommandName({ spec, args: [second] }: Omit<SentCommand, "name">): string {
+export function fullCommandName({ spec, args: [second] }: Omit<ParsedCommand, "name">): string {
   const word = spec.subcommands && second && findSubcommand(spec, second)?.name;
   return word === undefined ? spec.name.toLowerCase() : `${spec.name.toLowerCase()}|${word}`;
 }
 
 /** Returns the key arguments of WATCH or of a command that is routed by key. */
-export function keyArguments({ spec, args }: Omit<SentCommand, "name">): readonly Buffer[] {
+export function keyArguments({ spec, args }: Omit<ParsedCommand, "name">): readonly Buffer[] {
   return commandKeys(resolveSubcommand(spec, args), args);
 }
 
-export function keyNames(command: SentCommand): Key[] {
+export function commandKeyNames(command: ParsedCommand): Key[] {
   return keyArguments(command).map(keyFromBytes);
 }
 
@@ -99,17 +99,17 @@ export function keyNames(command: SentCommand): Key[] {
  * Returns the ordered map entries that a command uses. A versionstamped write counts as using all
  * entries, so that its versionstamp cannot overtake that of a prepared cross-shard transaction.
  */
-export function mapEntriesOf({ spec, args }: SentCommand): MapEntryKeys {
+export function orderedMapKeysOfCommand({ spec, args }: ParsedCommand): MapEntryKeys {
   if (spec.keys === undefined || spec.name === "ZGETKEY") return "all";
   const isStamped = spec.name === "ZMUTATE" && isKeyword(args[2], "SET_VERSIONSTAMPED_VALUE");
-  return isStamped ? "all" : [keyAt(args, 0)];
+  return isStamped ? "all" : [keyArgumentAt(args, 0)];
 }
 
-export function isPublish({ name }: CommandSpec): boolean {
+export function isPublishCommand({ name }: CommandSpec): boolean {
   return name === "publish" || name === "spublish";
 }
 
 /** Whether a command may write. BUCKET.ADVANCE always counts, because its cursor may write. */
-export function isWrite(command: SentCommand): boolean {
-  return mayWrite(command) || command.spec.name === "BUCKET.ADVANCE";
+export function isWriteCommand(command: ParsedCommand): boolean {
+  return mayWriteOrPublish(command) || command.spec.name === "BUCKET.ADVANCE";
 }

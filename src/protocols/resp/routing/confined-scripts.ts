@@ -6,9 +6,9 @@
 import { getOrCreate } from "../../../base/maps.ts";
 import { tryOrUndefined } from "../../../base/or-undefined.ts";
 import type { CompiledLuaScript } from "../../../engine/scripts/script.ts";
-import type { CommandLookup, RespClient, SentCommand } from "../command.ts";
-import { keyAt } from "../commands/arguments.ts";
-import { isPublish, routeOfCommand } from "./command-routes.ts";
+import type { CommandLookup, RespClient, ParsedCommand } from "../command.ts";
+import { keyArgumentAt } from "../commands/arguments.ts";
+import { isPublishCommand, routeOfCommand } from "./command-routes.ts";
 
 const declared = String.raw`KEYS\[[\w +*-]{1,40}\]`;
 const commandCall = new RegExp(
@@ -26,20 +26,20 @@ const binding =
 /** Matches indirect command calls and modifications of KEYS. */
 const indirect = /\bredis\b(?!\.\w)|\.p?call\b|\bKEYS\[[^\]]{0,40}\]\s*=(?!=)|insert\(KEYS/;
 
-const known = new WeakMap<CompiledLuaScript, boolean>();
+const resultCache = new WeakMap<CompiledLuaScript, boolean>();
 
 export function mayUseUndeclaredKeys(
   { server, session }: RespClient,
-  command: SentCommand,
+  command: ParsedCommand,
 ): boolean {
   const { spec, args } = command;
   if (spec.group !== "scripting") return false;
   const { scripts } = server.engine;
   const script = spec.name.startsWith("evalsha")
-    ? tryOrUndefined(() => scripts.find(session, keyAt(args, 0).toLowerCase()))
-    : tryOrUndefined(() => scripts.compile(session, keyAt(args, 0)));
+    ? tryOrUndefined(() => scripts.find(session, keyArgumentAt(args, 0).toLowerCase()))
+    : tryOrUndefined(() => scripts.compile(session, keyArgumentAt(args, 0)));
   if (script === undefined) return true;
-  return !getOrCreate(known, script, () => usesOnlyDeclaredKeys(script.source, server.table));
+  return !getOrCreate(resultCache, script, () => usesOnlyDeclaredKeys(script.source, server.table));
 }
 
 export function usesOnlyDeclaredKeys(source: string, table: CommandLookup): boolean {
@@ -53,10 +53,10 @@ export function usesOnlyDeclaredKeys(source: string, table: CommandLookup): bool
     if (spec === undefined || spec.readsOtherKeys !== undefined) return false;
     // A script that publishes does not qualify, because its message must follow the client's
     // earlier writes on all shards.
-    if (isPublish(spec)) return false;
-    const place = routeOfCommand({ spec, args: [] });
-    if (place === "here") return spec.subcommands === undefined;
+    if (isPublishCommand(spec)) return false;
+    const route = routeOfCommand({ spec, args: [] });
+    if (route === "here") return spec.subcommands === undefined;
     const hasOneKey = next === ")" || (spec.keys?.last === 1 && spec.findKeys === undefined);
-    return place === "keys" && hasOneKey && (first.startsWith("KEYS[") || variables.has(first));
+    return route === "keys" && hasOneKey && (first.startsWith("KEYS[") || variables.has(first));
   });
 }

@@ -7,14 +7,14 @@ import type { Key } from "../../../base/key.ts";
 import type { ShardLinkManager, ShardRpcClient } from "../../../cluster/links.ts";
 import { SHARDS_MAX } from "../../../cluster/slot-map.ts";
 import type { ScanCursorRegistry } from "../../../engine/keys/scan-cursors.ts";
-import { sendInvalidation } from "../client-tracking.ts";
-import type { RespServer, ShardPort } from "../command.ts";
-import { applySettings } from "../commands/config.ts";
+import { sendCacheInvalidation } from "../client-tracking.ts";
+import type { RespServer, ShardClientAddress } from "../command.ts";
+import { applySettingsWithUndo } from "../commands/config.ts";
 
 type Settings = readonly (readonly [name: string, value: string])[];
 
 interface Calls {
-  joined(port: ShardPort | undefined, settings: Settings): void;
+  joined(port: ShardClientAddress | undefined, settings: Settings): void;
   configure(settings: Settings): void;
   monitored(isOn: boolean): void;
   show(line: Buffer): void;
@@ -24,7 +24,7 @@ interface Calls {
 
 export class CrossProcessRespState {
   /** The address of each shard for Redis Cluster clients, indexed by shard. */
-  readonly ports: (ShardPort | undefined)[] = [];
+  readonly ports: (ShardClientAddress | undefined)[] = [];
   readonly cursors: ScanCursorRegistry;
   readonly #links: ShardLinkManager;
   readonly #service: ShardRpcClient<Calls>;
@@ -41,7 +41,7 @@ export class CrossProcessRespState {
     this.cursors = server.engine.openSession().keys().watcher.cursors;
     for (const numbered of [clients, this.cursors]) numbered.numberFrom(links.own, SHARDS_MAX);
     const configure = (settings: Settings): void => {
-      applySettings(server, settings);
+      applySettingsWithUndo(server, settings);
       for (const [name, value] of settings) this.#settings.set(name, value);
     };
     const monitored = this.#monitored;
@@ -53,7 +53,7 @@ export class CrossProcessRespState {
       configure: (_from, settings) => configure(settings),
       monitored: (from, isOn) => void (isOn ? monitored.add(from) : monitored.delete(from)),
       show: (_from, line) => monitors.show(line),
-      invalidate: (_from, id, keys) => void sendInvalidation(clients.get(id), keys, true),
+      invalidate: (_from, id, keys) => void sendCacheInvalidation(clients.get(id), keys, true),
       placeOf: (_from, cursor, of) => this.cursors.find(cursor, of),
     });
     this.#service = service;
@@ -73,7 +73,7 @@ export class CrossProcessRespState {
   }
 
   /** Resolves when the other processes know the port of this shard. */
-  listensAt(port: ShardPort): Promise<void> {
+  listensAt(port: ShardClientAddress): Promise<void> {
     this.ports[this.#links.own] = port;
     for (const other of this.#links.others) this.#join(other);
     return this.#links.awaitDelivery();

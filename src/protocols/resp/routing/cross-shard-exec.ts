@@ -21,39 +21,49 @@ import {
   reasonEnded,
 } from "../../../sharding/links/local-shard.ts";
 import { LockPlan } from "../../../sharding/keys/several-keys.ts";
-import { checkAccess } from "../access.ts";
+import { checkCommandAccess } from "../access.ts";
 import type { CommandWithStats } from "../command.ts";
-import { otherDatabases, selectedNamespace } from "../database-arguments.ts";
+import { extraDatabasesUsedByCommand, namespaceSelectedByCommand } from "../database-arguments.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
 import { runCommand } from "../run-command.ts";
-import { errorOfReply, isFatalToTransaction } from "../transaction-failure.ts";
-import { cursorShard } from "./bucket-router.ts";
+import { parseErrorReply, isFatalToTransaction } from "../transaction-failure.ts";
+import { shardOfCursorCommand } from "./bucket-router.ts";
 import { DeferredEventCommand } from "./deferred-command.ts";
 import { runInAllProcesses, runOnAllShards } from "./fan-out.ts";
 import {
   changesNamespaceTree,
-  predictNamespaces,
+  predictNamespacesInMulti,
   switchesNamespace,
 } from "./predict-namespaces.ts";
 import type { PredictedNamespaces } from "./predict-namespaces.ts";
-import { MULTIPLE_SHARDS } from "./routing-context.ts";
+import { MULTIPLE_SHARDS_SENTINEL } from "./routing-context.ts";
 import type { RoutingContext } from "./routing-context.ts";
-import { mapEntriesOf, isPublish, isWrite, keyNames, routeOfCommand } from "./command-routes.ts";
+import {
+  orderedMapKeysOfCommand,
+  isPublishCommand,
+  isWriteCommand,
+  commandKeyNames,
+  routeOfCommand,
+} from "./command-routes.ts";
 import type { CommandRoute } from "./command-routes.ts";
-import { firstError } from "./read-reply.ts";
+import { findFirstErrorReply } from "./read-reply.ts";
 import { usesClientSideRouting } from "./redirects.ts";
 import {
-  runWhenAdmitted,
-  errorReply,
+  runWhenKeysUnlocked,
+  encodeErrorReply,
   captureReply,
-  runAtCommit,
+  deferCommandToCommit,
   replyWriterFor,
 } from "./run-locally.ts";
 import { runCrossShardCommand } from "./split-commands.ts";
-import { changesEvents, isDeferredToCommit, shardOfEventChange } from "./topic-routes.ts";
-import type { WatchedKeys } from "./watches.ts";
+import {
+  isEventMutationCommand,
+  isDeferredToCommit,
+  shardOfEventMutation,
+} from "./topic-routes.ts";
+import type { CrossShardWatchTracker } from "./watches.ts";
 
-export class CrossShardExec {
+export class CrossShardMultiExecutor {
   readonly plan: LockPlan;
   /** The namespace id of each command. The value is arbitrary if the namespace does not exist. */
   readonly namespaceIds: number[] = [];
@@ -68,26 +78,28 @@ export class CrossShardExec {
    * need other shards, or a later script may use their documents.
    */
   readonly #usesBuckets: boolean;
-  readonly #parts: RoutingContext;
+  readonly #routingContext: RoutingContext;
   readonly #commands: readonly CommandWithStats[];
   readonly #predicted: ReadonlyMap<number, PredictedNamespaces>;
 
-  constructor(parts: RoutingContext, commands: readonly CommandWithStats[]) {
-    const { client, coordinator } = parts;
-    this.#parts = parts;
+  constructor(routingContext: RoutingContext, commands: readonly CommandWithStats[]) {
+    const { client, coordinator } = routingContext;
+    this.#routingContext = routingContext;
     this.#commands = commands;
     this.plan = new LockPlan(coordinator);
-    this.#predicted = coordinator.isOpen ? new Map() : predictNamespaces(parts, commands);
-    this.needsSteps = commands.some((command) => parts.needsBuckets(command));
+    this.#predicted = coordinator.isOpen
+      ? new Map()
+      : predictNamespacesInMulti(routingContext, commands);
+    this.needsSteps = commands.some((command) => routingContext.needsBuckets(command));
     this.#usesBuckets = this.needsSteps || hasDocumentsBeforeScript(commands);
     if (this.needsSteps) this.plan.addBuckets();
     let name = client.session.namespaceName;
     // The id is undefined if the namespace does not exist, in which case its commands fail.
     let id = coordinator.namespaceIdOf(name);
     for (const [at, command] of commands.entries()) {
-      const place = this.#routeOf(command);
+      const route = this.#routeOf(command);
       const assumed = this.#predicted.get(at)?.[0];
-      const selected = selectedNamespace(command, name);
+      const selected = namespaceSelectedByCommand(command, name);
       if (assumed !== undefined) {
         name = assumed.name;
         id = typeof assumed.id === "number" ? assumed.id : undefined;
@@ -96,35 +108,37 @@ export class CrossShardExec {
         name = selected;
       }
       this.namespaceIds.push(id ?? 0);
-      if (place === "keys") this.plan.addKeys(id ?? 0, keyNames(command), otherDatabases(command));
-      if (place === "map") this.#addEntries(id, command);
-      if (place === "keyspace")
-        this.plan.addAll(usesClientSideRouting(client) ? [parts.links.own] : undefined);
-      const isScript = place === "keys" && command.spec.group === "scripting";
-      const isOfMeta = isScript ? keyNames(command).length === 0 : place === "meta";
-      const isOfTopic = changesEvents(command);
-      if (isOfTopic) this.plan.addShard(shardOfEventChange(parts.shards.topics, command, id));
-      else if (isOfMeta) this.plan.addShard(META_SHARD);
-      this.mayNeedOthers ||= isScript || isOfTopic;
-      this.needsSteps ||= isOfTopic && name !== client.session.namespaceName;
-      const isData = place.startsWith("key") || place === "map" || place === "meta";
-      this.plan.isWrite ||= isData && isWrite(command);
+      if (route === "keys")
+        this.plan.addKeys(id ?? 0, commandKeyNames(command), extraDatabasesUsedByCommand(command));
+      if (route === "map") this.#addEntries(id, command);
+      if (route === "keyspace")
+        this.plan.addAll(usesClientSideRouting(client) ? [routingContext.links.own] : undefined);
+      const isScript = route === "keys" && command.spec.group === "scripting";
+      const runsOnMetaShard = isScript ? commandKeyNames(command).length === 0 : route === "meta";
+      const isEventChange = isEventMutationCommand(command);
+      if (isEventChange)
+        this.plan.addShard(shardOfEventMutation(routingContext.shards.topics, command, id));
+      else if (runsOnMetaShard) this.plan.addShard(META_SHARD);
+      this.mayNeedOthers ||= isScript || isEventChange;
+      this.needsSteps ||= isEventChange && name !== client.session.namespaceName;
+      const isData = route.startsWith("key") || route === "map" || route === "meta";
+      this.plan.isWrite ||= isData && isWriteCommand(command);
       const isStep = assumed !== undefined || command.spec.readsOtherKeys?.(command.args) === true;
       this.usesOnlyData &&= isData && !isStep;
       this.needsSteps ||=
-        switchesNamespace(command) || isStep || place === "all" || place === "shared";
+        switchesNamespace(command) || isStep || route === "all" || route === "shared";
     }
   }
 
   /** Runs the queue and writes the reply. Rejects if it was rolled back or the commit fails. */
-  async run(reply: ReplyWriter, watches: Pick<WatchedKeys, "areLost">): Promise<void> {
-    const { client, forwarder, found } = this.#parts;
+  async run(reply: ReplyWriter, watches: Pick<CrossShardWatchTracker, "areLost">): Promise<void> {
+    const { client, forwarder, found } = this.#routingContext;
     // Not in the constructor: a queue that stays on one shard runs there in order anyway.
     if (this.#usesBuckets) this.plan.addBuckets();
     if (found !== undefined && this.#usesBuckets) found.usesBuckets = found.usesMeta = true;
     const { namespaceName, context } = client.session;
-    this.#parts.changesTree =
-      !this.#parts.coordinator.isOpen && this.#commands.some(changesNamespaceTree);
+    this.#routingContext.changesTree =
+      !this.#routingContext.coordinator.isOpen && this.#commands.some(changesNamespaceTree);
     try {
       await this.#run(reply, watches);
     } catch (error) {
@@ -133,18 +147,18 @@ export class CrossShardExec {
       if (hasLeft && !context.isAbandoned) client.session.enterNamespace(namespaceName);
       throw error;
     } finally {
-      this.#parts.changesTree = false;
+      this.#routingContext.changesTree = false;
       client.session.assumed = undefined;
       forwarder.context++;
     }
   }
 
-  async #run(reply: ReplyWriter, watches: Pick<WatchedKeys, "areLost">): Promise<void> {
-    const { coordinator, client, links } = this.#parts;
+  async #run(reply: ReplyWriter, watches: Pick<CrossShardWatchTracker, "areLost">): Promise<void> {
+    const { coordinator, client, links } = this.#routingContext;
     const isOwn = !coordinator.isOpen;
     const replies: (Buffer | Promise<Buffer> | undefined)[] = [];
     const atCommit: number[] = [];
-    const ofEvents = new Map<number, () => Buffer>();
+    const eventReplies = new Map<number, () => Buffer>();
     try {
       // Check for lost watches after locking, because a shard may have restarted while the locks
       // were being acquired.
@@ -154,17 +168,17 @@ export class CrossShardExec {
       }
       for (const [at, command] of this.#commands.entries()) {
         if (this.#runsAfterCommit(command)) continue;
-        if (isDeferredToCommit(this.#parts, command)) {
-          ofEvents.set(at, await this.#changeEvents(command));
+        if (isDeferredToCommit(this.#routingContext, command)) {
+          eventReplies.set(at, await this.#changeEvents(command));
           continue;
         }
-        const foreseen = this.#predicted.get(at);
-        const isAtCommit = foreseen !== undefined || (isOwn && this.#runsAtCommit(command));
+        const predicted = this.#predicted.get(at);
+        const isAtCommit = predicted !== undefined || (isOwn && this.#runsAtCommit(command));
         if (isAtCommit) atCommit.push(at);
         if (!this.#canPipeline(command)) await Promise.all(replies);
         const own = isAtCommit ? this.#defer(command) : this.#step(command);
         replies[at] = this.#canPipeline(command) ? markHandled(own) : await own;
-        if (foreseen !== undefined) await this.#assume(foreseen);
+        if (predicted !== undefined) await this.#assume(predicted);
         // Inside BEGIN a namespace change applies immediately, and reaches all shards once it is
         // durable.
         else if (changesNamespaceTree(command)) await client.session.settled();
@@ -180,7 +194,7 @@ export class CrossShardExec {
     }
     const results = isOwn ? (await coordinator.end()).results : [];
     for (const [index, at] of atCommit.entries()) replies[at] = results[index];
-    for (const [at, replyTo] of ofEvents) replies[at] = replyTo();
+    for (const [at, replyTo] of eventReplies) replies[at] = replyTo();
     for (const [at, command] of this.#commands.entries()) {
       replies[at] = await (replies[at] ?? this.#step(command));
     }
@@ -194,38 +208,45 @@ export class CrossShardExec {
    * Runs one command, and returns its reply or error reply. Rejects if the transaction must abort.
    */
   async #step(command: CommandWithStats): Promise<Buffer> {
-    const parts = this.#parts;
-    const { client, coordinator, forwarder, links } = parts;
-    const place = this.#routeOf(command);
+    const routingContext = this.#routingContext;
+    const { client, coordinator, forwarder, links } = routingContext;
+    const route = this.#routeOf(command);
     const shard = this.#shardOf(command);
-    if (shard !== undefined && shard !== MULTIPLE_SHARDS) coordinator.use(shard, isWrite(command));
-    if (shard !== undefined && shard !== MULTIPLE_SHARDS && shard !== links.own) {
+    if (shard !== undefined && shard !== MULTIPLE_SHARDS_SENTINEL)
+      coordinator.use(shard, isWriteCommand(command));
+    if (shard !== undefined && shard !== MULTIPLE_SHARDS_SENTINEL && shard !== links.own) {
       return forwarder.askInExec(shard, command);
     }
     if (shard === undefined) forwarder.context++;
-    const spread =
-      place === "keys"
+    const runSharded =
+      route === "keys"
         ? runCrossShardCommand
-        : place === "all"
+        : route === "all"
           ? runInAllProcesses
           : runOnAllShards;
-    const isSpread = shard === MULTIPLE_SHARDS || place === "all";
+    const isMultiShard = shard === MULTIPLE_SHARDS_SENTINEL || route === "all";
     try {
-      checkAccess(client, command.spec, command.args);
+      checkCommandAccess(client, command.spec, command.args);
       return await captureReply(client, (reply) => {
-        if (!isSpread)
-          return runWhenAdmitted(parts, command, () => runCommand(client, command, reply));
-        return runCommand(client, { ...command, run: () => spread(parts, command, reply) }, reply);
+        if (!isMultiShard)
+          return runWhenKeysUnlocked(routingContext, command, () =>
+            runCommand(client, command, reply),
+          );
+        return runCommand(
+          client,
+          { ...command, run: () => runSharded(routingContext, command, reply) },
+          reply,
+        );
       });
     } catch (error) {
       if (this.#failsExec(error)) throw error;
-      return errorReply(error);
+      return encodeErrorReply(error);
     }
   }
 
   /** Whether an error aborts the EXEC. Commands that run after the commit cannot do so. */
   #failsExec(error: unknown): boolean {
-    const { coordinator } = this.#parts;
+    const { coordinator } = this.#routingContext;
     return coordinator.isOpen && (coordinator.failure !== undefined || isFatalToTransaction(error));
   }
 
@@ -233,47 +254,50 @@ export class CrossShardExec {
    * Defers a command that changes events. The returned function gives its reply after the commit.
    */
   async #changeEvents(command: CommandWithStats): Promise<() => Buffer> {
-    const { client, coordinator } = this.#parts;
+    const { client, coordinator } = this.#routingContext;
     const reply = replyWriterFor(client);
     let replyTo: (() => Buffer) | undefined;
     const run = async (): Promise<void> => {
-      const deferred = new DeferredEventCommand(this.#parts, command);
+      const deferred = new DeferredEventCommand(this.#routingContext, command);
       if (coordinator.isLocked) replyTo = deferred.atCommit();
       else await deferred.queue(reply);
     };
     try {
-      checkAccess(client, command.spec, command.args);
+      checkCommandAccess(client, command.spec, command.args);
       await runCommand(client, { ...command, run }, reply);
       const queued = reply.take();
       return replyTo ?? (() => must(queued));
     } catch (error) {
       if (this.#failsExec(error)) throw error;
-      return () => errorReply(error);
+      return () => encodeErrorReply(error);
     }
   }
 
   async #defer(command: CommandWithStats): Promise<Buffer> {
-    const parts = this.#parts;
-    if (changesEvents(command) && !parts.shards.topics.places.runsEarlierRelease(META_SHARD)) {
-      tryOrUndefined(() => new DeferredEventCommand(parts, command).registerTopics());
+    const routingContext = this.#routingContext;
+    if (
+      isEventMutationCommand(command) &&
+      !routingContext.shards.topics.places.runsEarlierRelease(META_SHARD)
+    ) {
+      tryOrUndefined(() => new DeferredEventCommand(routingContext, command).registerTopics());
     }
     // Count the command as a write on the meta shard, so that the transaction's keys stay locked
     // and consistent with what the command reads at commit.
-    parts.coordinator.use(META_SHARD, true);
-    if (parts.links.own === META_SHARD) {
-      runAtCommit(parts, command);
+    routingContext.coordinator.use(META_SHARD, true);
+    if (routingContext.links.own === META_SHARD) {
+      deferCommandToCommit(routingContext, command);
       return Buffer.alloc(0);
     }
-    const answer = await parts.forwarder.ask(META_SHARD, command, "commit");
-    if (firstError([answer]) === undefined) return answer;
-    throw errorOfReply(answer);
+    const answer = await routingContext.forwarder.ask(META_SHARD, command, "commit");
+    if (findFirstErrorReply([answer]) === undefined) return answer;
+    throw parseErrorReply(answer);
   }
 
   /** Makes the following commands run as if the namespace tree had already changed. */
-  async #assume(foreseen: PredictedNamespaces): Promise<void> {
-    const { client, coordinator, forwarder } = this.#parts;
-    const [current] = foreseen;
-    await coordinator.assume(foreseen);
+  async #assume(predicted: PredictedNamespaces): Promise<void> {
+    const { client, coordinator, forwarder } = this.#routingContext;
+    const [current] = predicted;
+    await coordinator.assume(predicted);
     if (!coordinator.isOpen) throw abortedError(reasonEnded);
     client.session.enterNamespace(current.name);
     client.session.assumed = current;
@@ -282,13 +306,14 @@ export class CrossShardExec {
 
   /** Returns the shard of a command, or undefined if the command uses no data. */
   #shardOf(command: CommandWithStats): number | undefined {
-    const { client, links } = this.#parts;
-    const place = this.#routeOf(command);
-    if (place === "keys") return this.#parts.ownerOf(command);
-    if (place === "map") return this.#parts.ownerOfMap;
-    if (place === "keyspace") return usesClientSideRouting(client) ? links.own : MULTIPLE_SHARDS;
-    if (this.#isOnBuckets(command)) return cursorShard(this.#parts, command);
-    return place === "meta" ? META_SHARD : undefined;
+    const { client, links } = this.#routingContext;
+    const route = this.#routeOf(command);
+    if (route === "keys") return this.#routingContext.ownerOf(command);
+    if (route === "map") return this.#routingContext.ownerOfMap;
+    if (route === "keyspace")
+      return usesClientSideRouting(client) ? links.own : MULTIPLE_SHARDS_SENTINEL;
+    if (this.#isOnBuckets(command)) return shardOfCursorCommand(this.#routingContext, command);
+    return route === "meta" ? META_SHARD : undefined;
   }
 
   /**
@@ -296,10 +321,10 @@ export class CrossShardExec {
    * it.
    */
   #canPipeline(command: CommandWithStats): boolean {
-    const shard = this.#shardOf(command) ?? MULTIPLE_SHARDS;
-    const { links, coordinator } = this.#parts;
+    const shard = this.#shardOf(command) ?? MULTIPLE_SHARDS_SENTINEL;
+    const { links, coordinator } = this.#routingContext;
     if (changesNamespaceTree(command) || this.#isOnBuckets(command)) return false;
-    return shard !== MULTIPLE_SHARDS && (shard !== links.own || !coordinator.map.isMoving);
+    return shard !== MULTIPLE_SHARDS_SENTINEL && (shard !== links.own || !coordinator.map.isMoving);
   }
 
   #runsAtCommit(command: CommandWithStats): boolean {
@@ -316,14 +341,14 @@ export class CrossShardExec {
         session: { assumed },
       },
       coordinator,
-    } = this.#parts;
+    } = this.#routingContext;
     const isNew = assumed && readExpectedNamespace(coordinator.tip, assumed.name).id !== assumed.id;
     return this.#usesBuckets && spec.group === "document" && isNew !== true;
   }
 
   #runsAfterCommit(command: CommandWithStats): boolean {
-    if (!this.#parts.coordinator.isLocked) return false;
-    return routeOfCommand(command) === "all" || isPublish(command.spec);
+    if (!this.#routingContext.coordinator.isLocked) return false;
+    return routeOfCommand(command) === "all" || isPublishCommand(command.spec);
   }
 
   #routeOf(command: CommandWithStats): CommandRoute {
@@ -335,8 +360,8 @@ export class CrossShardExec {
    * locally.
    */
   #addEntries(id: number | undefined, command: CommandWithStats): void {
-    if (id === undefined) this.plan.addShard(this.#parts.links.own);
-    else this.plan.addEntries(id, mapEntriesOf(command));
+    if (id === undefined) this.plan.addShard(this.#routingContext.links.own);
+    else this.plan.addEntries(id, orderedMapKeysOfCommand(command));
   }
 }
 

@@ -32,14 +32,14 @@ import { runCommand } from "../run-command.ts";
 import { writeScriptResult } from "../scripts/evaluation.ts";
 import { replyToLua } from "../scripts/reply-to-lua.ts";
 import { ScriptCommandRunner } from "../scripts/script-commands.ts";
-import { errorOfReply, isFatalToTransaction } from "../transaction-failure.ts";
+import { parseErrorReply, isFatalToTransaction } from "../transaction-failure.ts";
 import { DeferredEventCommand } from "./deferred-command.ts";
 import { runOnAllShards } from "./fan-out.ts";
-import { ignoresPublishReplies } from "./ignored-receipts.ts";
+import { scriptIgnoresPublishReplies } from "./ignored-receipts.ts";
 import type { RoutingContext } from "./routing-context.ts";
-import { isWrite, keyNames, routeOfCommand } from "./command-routes.ts";
-import { firstError } from "./read-reply.ts";
-import { errorReply, hasNamespace, captureReply } from "./run-locally.ts";
+import { isWriteCommand, commandKeyNames, routeOfCommand } from "./command-routes.ts";
+import { findFirstErrorReply } from "./read-reply.ts";
+import { encodeErrorReply, clientNamespaceExists, captureReply } from "./run-locally.ts";
 import { isDeferredToCommit } from "./topic-routes.ts";
 
 const RUNS_MAX = 5_000;
@@ -52,10 +52,10 @@ const endOfRun = new Error("The script needs another process");
 
 /** Runs a script in a cross-shard transaction, and resolves with its reply. */
 export function runCrossShardScript(
-  parts: RoutingContext,
+  routingContext: RoutingContext,
   call: ScriptCallRequest,
 ): Promise<Buffer> {
-  const { coordinator, client, found } = parts;
+  const { coordinator, client, found } = routingContext;
   const seed = client.session.random.below(2 ** 31);
   const plan = (): LockPlan => {
     const keys = new LockPlan(coordinator);
@@ -63,31 +63,32 @@ export function runCrossShardScript(
     if (call.keys.length === 0) keys.addShard(META_SHARD);
     return keys.addKeys(coordinator.namespaceIdOf(client.session.namespaceName) ?? 0, call.keys);
   };
-  const run = (work: CrossShardKeyRunner) => new CrossShardScript(parts, work, call).complete(seed);
+  const run = (work: CrossShardKeyRunner) =>
+    new CrossShardScriptRunner(routingContext, work, call).complete(seed);
   // The script may have run SELECT, so other shards need the client's context again.
   return runAcrossShards(coordinator, { plan, found }, run).finally(
-    () => parts.forwarder.context++,
+    () => routingContext.forwarder.context++,
   );
 }
 
 /**
  * Sends a script to another shard, which runs it alone or coordinates its cross-shard transaction.
  */
-export async function sendScript(
-  parts: RoutingContext,
+export async function forwardScriptToShard(
+  routingContext: RoutingContext,
   call: ScriptCallRequest,
   { shard, args }: SingleShardScript,
 ) {
-  await parts.links.whenUp(shard);
-  parts.forwarder.context++;
+  await routingContext.links.whenUp(shard);
+  routingContext.forwarder.context++;
   // Send EVAL instead of EVALSHA, because a restarted shard may not know the script's hash.
   const name = call.name.replace("evalsha", "eval");
   const sent = name === call.name ? args : args.with(0, Buffer.from(call.script.source, "latin1"));
-  return parts.forwarder.ask(shard, { name: Buffer.from(name), args: sent }, "parts");
+  return routingContext.forwarder.ask(shard, { name: Buffer.from(name), args: sent }, "parts");
 }
 
-class CrossShardScript implements ScriptCommandExecutor {
-  readonly #parts: RoutingContext;
+class CrossShardScriptRunner implements ScriptCommandExecutor {
+  readonly #routingContext: RoutingContext;
   readonly #work: CrossShardKeyRunner;
   readonly #call: ScriptCallRequest;
   readonly #commands: ScriptCommandRunner;
@@ -99,22 +100,22 @@ class CrossShardScript implements ScriptCommandExecutor {
   /** Whether commands were sent to shards, so that a failure must abort the whole transaction. */
   #hasSent = false;
 
-  constructor(parts: RoutingContext, work: CrossShardKeyRunner, call: ScriptCallRequest) {
-    this.#parts = parts;
+  constructor(routingContext: RoutingContext, work: CrossShardKeyRunner, call: ScriptCallRequest) {
+    this.#routingContext = routingContext;
     this.#work = work;
     this.#call = call;
-    this.#commands = new ScriptCommandRunner(parts.client, call.keys, call.isReadOnly);
+    this.#commands = new ScriptCommandRunner(routingContext.client, call.keys, call.isReadOnly);
   }
 
   async complete(seed: number): Promise<Buffer> {
-    const { client, coordinator } = this.#parts;
+    const { client, coordinator } = this.#routingContext;
     const {
       session,
       server: { clock },
     } = client;
     const { namespaceName } = session;
     try {
-      if (hasNamespace(client)) this.#work.expect(this.#call.keys);
+      if (clientNamespaceExists(client)) this.#work.expect(this.#call.keys);
       for (let runs = 0, spentMs = 0; runs < RUNS_MAX; runs++) {
         await (this.#work.isGuessing ? this.#work.fetch() : this.#sendNext());
         const since = clock.monotonic();
@@ -153,7 +154,7 @@ class CrossShardScript implements ScriptCommandExecutor {
 
   /** Runs the script once. Returns its reply, or undefined if it must run again. */
   #run(seed: number, spentMs: number): Buffer | undefined {
-    const { client } = this.#parts;
+    const { client } = this.#routingContext;
     const { engine, clients } = client.server;
     this.#position = 0;
     this.#guessesLeft = GUESSES_MIN;
@@ -180,10 +181,10 @@ class CrossShardScript implements ScriptCommandExecutor {
   }
 
   #attempt(command: CommandWithStats, version: RespVersion): AttemptOutcome<Buffer> {
-    const { client } = this.#parts;
+    const { client } = this.#routingContext;
     const { spec, args } = command;
-    if (routeOfCommand(command) === "keys" && hasNamespace(client))
-      this.#work.expect(keyNames(command));
+    if (routeOfCommand(command) === "keys" && clientNamespaceExists(client))
+      this.#work.expect(commandKeyNames(command));
     return this.#work.attempt(() => {
       const handle = (reply: ReplyWriter) => spec.handler(client, args, reply);
       const reply = captureReply({ server: client.server, version }, handle);
@@ -197,7 +198,7 @@ class CrossShardScript implements ScriptCommandExecutor {
    * Counts the pending command and saves its reply for replay. Throws errors that undo the script.
    */
   #record(outcome: AttemptOutcome<Buffer>): Buffer {
-    const { client } = this.#parts;
+    const { client } = this.#routingContext;
     const command = this.#next?.command;
     let bytes: Buffer;
     try {
@@ -207,7 +208,7 @@ class CrossShardScript implements ScriptCommandExecutor {
       bytes = unwrapOutcome(outcome);
     } catch (error) {
       if (isFatalToTransaction(error)) throw error;
-      bytes = errorReply(error);
+      bytes = encodeErrorReply(error);
       client.server.clients.stats.error(bytes.toString("utf8", 1));
     }
     this.#next = undefined;
@@ -219,50 +220,52 @@ class CrossShardScript implements ScriptCommandExecutor {
 
   async #sendNext(): Promise<void> {
     if (this.#next === undefined) return;
-    const { client, forwarder } = this.#parts;
+    const { client, forwarder } = this.#routingContext;
     const own = client.version;
     client.version = this.#next.version;
     forwarder.context++;
     try {
       const value = await this.#send(this.#next.command);
-      this.#record(firstError([value]) === undefined ? { value } : { error: errorOfReply(value) });
+      this.#record(
+        findFirstErrorReply([value]) === undefined ? { value } : { error: parseErrorReply(value) },
+      );
     } finally {
       client.version = own;
     }
   }
 
   async #send(command: CommandWithStats): Promise<Buffer> {
-    const parts = this.#parts;
+    const routingContext = this.#routingContext;
     const { found } = this.#work;
-    const { client, coordinator } = parts;
-    if (isDeferredToCommit(parts, command)) return this.#changeEvents(command);
-    const place = routeOfCommand(command);
+    const { client, coordinator } = routingContext;
+    if (isDeferredToCommit(routingContext, command)) return this.#changeEvents(command);
+    const route = routeOfCommand(command);
     const id =
-      place === "map" ? coordinator.namespaceIdOf(client.session.namespaceName) : undefined;
+      route === "map" ? coordinator.namespaceIdOf(client.session.namespaceName) : undefined;
     const isNewMap = id !== undefined && !found.maps.has(id);
-    const isNewBucket = !found.usesBuckets && parts.needsBuckets(command);
+    const isNewBucket = !found.usesBuckets && routingContext.needsBuckets(command);
     found.usesBuckets ||= isNewBucket;
-    const isNew = isNewMap || isNewBucket || (place === "keyspace" && !found.usesAllKeys);
+    const isNew = isNewMap || isNewBucket || (route === "keyspace" && !found.usesAllKeys);
     this.#hasSent = true;
-    found.usesAllKeys ||= place === "keyspace";
-    found.usesMeta ||= place === "meta";
+    found.usesAllKeys ||= route === "keyspace";
+    found.usesMeta ||= route === "meta";
     if (id !== undefined) found.maps.add(id);
     if (isNew && coordinator.isLocked) throw abortedError(reasonLocksNeeded);
-    if (place === "keyspace") {
+    if (route === "keyspace") {
       await this.#work.flush();
       const reply = Promise.resolve(
-        captureReply(client, (own) => runOnAllShards(parts, command, own)),
+        captureReply(client, (own) => runOnAllShards(routingContext, command, own)),
       );
       return reply.catch((error: unknown) => {
         if (!isFatalToTransaction(error) && coordinator.failure === undefined)
-          return errorReply(error);
+          return encodeErrorReply(error);
         throw error;
       });
     }
-    const shard = place === "map" ? parts.ownerOfMap : META_SHARD;
+    const shard = route === "map" ? routingContext.ownerOfMap : META_SHARD;
     await coordinator.join(shard);
-    coordinator.use(shard, isWrite(command));
-    return parts.runOnShard(shard, command);
+    coordinator.use(shard, isWriteCommand(command));
+    return routingContext.runOnShard(shard, command);
   }
 
   /**
@@ -270,28 +273,31 @@ class CrossShardScript implements ScriptCommandExecutor {
    * commit, so most scripts get QUEUED instead.
    */
   async #changeEvents(command: CommandWithStats): Promise<Buffer> {
-    const { client, coordinator } = this.#parts;
+    const { client, coordinator } = this.#routingContext;
     const { script, keys } = this.#call;
-    const isOfMeta = keys.every((key) => coordinator.ownerOf(key) === META_SHARD);
+    const runsOnMetaShard = keys.every((key) => coordinator.ownerOf(key) === META_SHARD);
     this.#hasSent = true;
     try {
-      const deferred = new DeferredEventCommand(this.#parts, command, this.#work.found);
+      const deferred = new DeferredEventCommand(this.#routingContext, command, this.#work.found);
       return await captureReply(client, (reply) => {
-        const isIgnored = command.spec.name === "EVENT.PUBLISH" && ignoresPublishReplies(script);
+        const isIgnored =
+          command.spec.name === "EVENT.PUBLISH" && scriptIgnoresPublishReplies(script);
         if (isIgnored && coordinator.isLocked) return deferred.queueUnchecked(reply);
-        return isOfMeta && coordinator.isLocked ? deferred.predict(reply) : deferred.queue(reply);
+        return runsOnMetaShard && coordinator.isLocked
+          ? deferred.predict(reply)
+          : deferred.queue(reply);
       });
     } catch (error) {
       if (!isFatalToTransaction(error) && coordinator.failure === undefined)
-        return errorReply(error);
+        return encodeErrorReply(error);
       throw error;
     }
   }
 }
 
 function isSent(command: CommandWithStats): boolean {
-  const place = routeOfCommand(command);
-  return place === "keyspace" || place === "map" || place === "meta";
+  const route = routeOfCommand(command);
+  return route === "keyspace" || route === "map" || route === "meta";
 }
 
 function guessed(outcome: AttemptOutcome<Buffer>): Value {

@@ -17,30 +17,38 @@ import { hasReplaceOption } from "../../../engine/events/publish-options.ts";
 import type { PendingTopicChange, RoutedChanges } from "../../../sharding/topics/routed-changes.ts";
 import { topicNameOf } from "../../../sharding/topics/topic-change.ts";
 import type { TopicChange } from "../../../sharding/topics/topic-change.ts";
-import type { RespClient, SentCommand } from "../command.ts";
-import { parseAck, parseNack, parsePostpone } from "../commands/consumers.ts";
+import type { RespClient, ParsedCommand } from "../command.ts";
+import {
+  parseAckArguments,
+  parseNackArguments,
+  parsePostponeArguments,
+} from "../commands/consumers.ts";
 import type { DeliveryOutcomeRequest } from "../commands/consumers.ts";
 import {
-  parseCancel,
-  parsePublish,
-  parseReschedule,
+  parseCancelArguments,
+  parsePublishArguments,
+  parseRescheduleArguments,
   estimateEventBytes,
   writePublishReceipt,
 } from "../commands/events.ts";
-import { errorText } from "../reply-error.ts";
+import { errorReplyText } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
 import type { RoutingContext } from "./routing-context.ts";
 import { captureReply } from "./run-locally.ts";
 
 export class DeferredEventCommand {
-  readonly #parts: RoutingContext;
+  readonly #routingContext: RoutingContext;
   readonly #changes: RoutedChanges;
   readonly #own: readonly TopicChange[];
   readonly #bytes: number;
 
   /** Parses the command, and throws the same errors as its handler. */
-  constructor(parts: RoutingContext, command: SentCommand, found = parts.found) {
-    const { client, coordinator, shards } = (this.#parts = parts);
+  constructor(
+    routingContext: RoutingContext,
+    command: ParsedCommand,
+    found = routingContext.found,
+  ) {
+    const { client, coordinator, shards } = (this.#routingContext = routingContext);
     if (coordinator.failure !== undefined) throw coordinator.failure;
     const parsed = parse(client, command);
     const { session, account } = client;
@@ -49,7 +57,7 @@ export class DeferredEventCommand {
     const about = { namespaceId: id, namespace: isChecked ? name : undefined };
     this.#own = parsed.map((change) => {
       const audited = "selector" in change && { actor: { name: account.name } };
-      const avoidsMeta = parts.changesTree && change.kind !== "settle";
+      const avoidsMeta = routingContext.changesTree && change.kind !== "settle";
       return { ...change, ...about, ...audited, avoidsMeta };
     });
     this.#bytes = estimateEventBytes(command.args) / parsed.length;
@@ -58,10 +66,11 @@ export class DeferredEventCommand {
 
   async queue(reply: ReplyWriter): Promise<void> {
     const first = must(this.#own[0]);
-    const isAsked = first.kind === "publish" && !hasReplaceOption(first.options.replace);
-    const isKnown = await (isAsked && this.#changes.isKnown(first.namespaceId, first.event));
+    const checksDuplicate = first.kind === "publish" && !hasReplaceOption(first.options.replace);
+    const isKnown = await (checksDuplicate &&
+      this.#changes.isKnown(first.namespaceId, first.event));
     const expectation = this.#expect(first, isKnown);
-    const expected = isAsked ? expectation : undefined;
+    const expected = checksDuplicate ? expectation : undefined;
     for (const change of this.#own) this.#changes.add({ ...change, expected }, this.#bytes);
     if (expected === "known") reply.simple("DUPLICATE");
     else reply.queued();
@@ -78,7 +87,7 @@ export class DeferredEventCommand {
   /** Adds the changes, and returns a function that builds the reply after the commit. */
   atCommit(): () => Buffer {
     const added = this.#add();
-    const { server, version } = this.#parts.client;
+    const { server, version } = this.#routingContext.client;
     if (added !== undefined) added.wantsResult = true;
     return () => captureReply({ server, version }, (reply) => this.#write(reply, added)) as Buffer;
   }
@@ -123,7 +132,7 @@ export class DeferredEventCommand {
     const { change } = added;
     const results = [...added.results.values()];
     const { error, receipt } = must(results[0]);
-    if (error) return reply.error(errorText(new CronosError(error.code, error.message)));
+    if (error) return reply.error(errorReplyText(new CronosError(error.code, error.message)));
     if (change.kind === "publish") {
       return writePublishReceipt(reply, must(receipt), hasReplaceOption(change.options.replace));
     }
@@ -131,22 +140,22 @@ export class DeferredEventCommand {
   }
 }
 
-function parse(client: RespClient, { spec, args }: SentCommand) {
+function parse(client: RespClient, { spec, args }: ParsedCommand) {
   const settle = ({ ids, outcome }: DeliveryOutcomeRequest) => {
     return ids.map((deliveryId) => ({ kind: "settle", deliveryId, outcome }) as const);
   };
   switch (spec.name) {
     case "EVENT.PUBLISH":
-      return [parsePublish(client, args)];
+      return [parsePublishArguments(client, args)];
     case "EVENT.CANCEL":
-      return [parseCancel(args)];
+      return [parseCancelArguments(args)];
     case "EVENT.RESCHEDULE":
-      return [parseReschedule(client, args)];
+      return [parseRescheduleArguments(client, args)];
     case "EVENT.ACK":
-      return settle(parseAck(args));
+      return settle(parseAckArguments(args));
     case "EVENT.NACK":
-      return settle(parseNack(args));
+      return settle(parseNackArguments(args));
     default:
-      return settle(parsePostpone(args, true));
+      return settle(parsePostponeArguments(args, true));
   }
 }

@@ -4,17 +4,17 @@
  * notification-delays.ts.
  */
 import { must } from "../../../base/assert.ts";
-import type { CommandWithStats, RespClient, SentCommand } from "../command.ts";
+import type { CommandWithStats, RespClient, ParsedCommand } from "../command.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
 import { runCommand } from "../run-command.ts";
-import { keyNames, routeOfCommand } from "./command-routes.ts";
-import { hasNamespace, replyWriterFor } from "./run-locally.ts";
+import { commandKeyNames, routeOfCommand } from "./command-routes.ts";
+import { clientNamespaceExists, replyWriterFor } from "./run-locally.ts";
 
 /**
  * Runs a command. A blocking command replies only once the notifications of its keys are no longer
  * delayed.
  */
-export function runWithDelayedReply(
+export function runDelayingBlockingReply(
   client: RespClient,
   command: CommandWithStats,
   reply: ReplyWriter,
@@ -24,7 +24,7 @@ export function runWithDelayedReply(
   const writer = replyWriterFor(client);
   const write = (): void | Promise<void> => {
     const bytes = must(writer.take());
-    const released = waitForDelayedNotifications(client, command);
+    const released = waitForDelayedKeyNotifications(client, command);
     return released === undefined ? reply.raw(bytes) : released.then(() => reply.raw(bytes));
   };
   const done = runCommand(client, command, writer);
@@ -35,13 +35,13 @@ export function runWithDelayedReply(
  * Resolves when the notifications of a command's keys are no longer delayed. Rejects if the
  * command's write is lost.
  */
-export function waitForDelayedNotifications(
+export function waitForDelayedKeyNotifications(
   client: RespClient,
-  command: SentCommand,
+  command: ParsedCommand,
 ): Promise<unknown> | undefined {
   const { session, router } = client;
-  if (session.transaction !== undefined || !hasNamespace(client)) return undefined;
+  if (session.transaction !== undefined || !clientNamespaceExists(client)) return undefined;
   const namespaceId = session.namespace.id;
-  const released = router?.shards?.holds.released({ namespaceId, keys: keyNames(command) });
+  const released = router?.shards?.holds.released({ namespaceId, keys: commandKeyNames(command) });
   return released && Promise.all([released, session.awaited?.settled]);
 }

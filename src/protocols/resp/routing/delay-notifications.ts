@@ -1,8 +1,8 @@
 /** Decides which commands must delay their key notifications. See notification-delays.ts. */
-import type { CommandGroup, SentCommand } from "../command.ts";
+import type { CommandGroup, ParsedCommand } from "../command.ts";
 import type { RoutingContext } from "./routing-context.ts";
-import { isWrite, keyNames } from "./command-routes.ts";
-import { hasNamespace } from "./run-locally.ts";
+import { isWriteCommand, commandKeyNames } from "./command-routes.ts";
+import { clientNamespaceExists } from "./run-locally.ts";
 
 /** No blocking command waits for keys of these types. */
 const neverAwaited: ReadonlySet<CommandGroup> = new Set(["string", "hash", "set", "hyperloglog"]);
@@ -10,19 +10,19 @@ const neverAwaited: ReadonlySet<CommandGroup> = new Set(["string", "hash", "set"
 const creating: ReadonlySet<string> = new Set("copy move rename renamenx restore sort".split(" "));
 
 /** Delays wake-ups and notifications for the keys of a write that may overtake an earlier write. */
-export function delayNotificationsIfOvertaking(
-  parts: RoutingContext,
+export function delayKeyNotificationsForOrdering(
+  routingContext: RoutingContext,
   shard: number,
-  command: SentCommand,
+  command: ParsedCommand,
 ): void {
-  const { client, coordinator, forwarder, shards } = parts;
+  const { client, coordinator, forwarder, shards } = routingContext;
   const { group, name } = command.spec;
   const mayWake = group === "generic" ? creating.has(name) : !neverAwaited.has(group);
   if (!mayWake && !client.server.engine.keyspaceEvents.enabled) return;
-  if (coordinator.isOpen || !forwarder.mayOvertake(shard) || !isWrite(command)) return;
-  if (!hasNamespace(client)) return;
+  if (coordinator.isOpen || !forwarder.mayOvertake(shard) || !isWriteCommand(command)) return;
+  if (!clientNamespaceExists(client)) return;
   const namespaceId = client.session.namespace.id;
-  const keys = keyNames(command);
+  const keys = commandKeyNames(command);
   shards.holds.add(shard, { namespaceId, keys }, forwarder.chunkAnswered());
   client.tracking?.invalidateOwn(namespaceId, keys);
 }

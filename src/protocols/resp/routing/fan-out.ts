@@ -6,14 +6,19 @@ import { allSettledOrThrow } from "../../../engine/common/all-settled-or-throw.t
 import type { KeyListSlice } from "../../../sharding/transactions/key-operations.ts";
 import { LockPlan, listKeysAcrossShards } from "../../../sharding/keys/several-keys.ts";
 import { keyTypeCodes } from "../../../models/keys/header.ts";
-import type { RespClient, SentCommand } from "../command.ts";
+import type { RespClient, ParsedCommand } from "../command.ts";
 import { matchesScanOptions, parseScanRequest } from "../commands/scan.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
-import { errorOfReply } from "../transaction-failure.ts";
-import { mergeInfo } from "./merge-info.ts";
+import { parseErrorReply } from "../transaction-failure.ts";
+import { mergeInfoReplies } from "./merge-info.ts";
 import type { RoutingContext } from "./routing-context.ts";
-import { isWrite, fullCommandName } from "./command-routes.ts";
-import { replyBytes, firstError, replyElements, replyNumber } from "./read-reply.ts";
+import { isWriteCommand, fullCommandName } from "./command-routes.ts";
+import {
+  bulkReplyPayload,
+  findFirstErrorReply,
+  splitReplyElements,
+  parseReplyHeaderNumber,
+} from "./read-reply.ts";
 
 interface Merging {
   readonly replies: readonly Buffer[];
@@ -28,7 +33,7 @@ const zero = Buffer.from(":0\r\n");
 const first: Merge = (reply, { replies }) => reply.raw(replies[0] as Buffer);
 
 const sum: Merge = (reply, { replies }) => {
-  reply.integer(replies.reduce((total, each) => total + replyNumber(each), 0));
+  reply.integer(replies.reduce((total, each) => total + parseReplyHeaderNumber(each), 0));
 };
 
 /** The merge function of each command. Unlisted commands use the first reply. */
@@ -38,30 +43,35 @@ const merges: Readonly<Record<string, Merge>> = {
   "client|unblock": sum,
   "slowlog|len": sum,
   "client|kill": (reply, merging) => (merging.args.length === 2 ? first : sum)(reply, merging),
-  "client|list": (reply, { replies }) => reply.verbatim(replies.map(replyBytes).join("")),
+  "client|list": (reply, { replies }) => reply.verbatim(replies.map(bulkReplyPayload).join("")),
   info: (reply, { replies }) =>
-    reply.verbatim(mergeInfo(replies.map((each) => String(replyBytes(each))))),
+    reply.verbatim(mergeInfoReplies(replies.map((each) => String(bulkReplyPayload(each))))),
   "memory|stats": (reply, { replies }) => {
-    const all = replies.map(replyElements);
+    const all = replies.map(splitReplyElements);
     const [names = []] = all;
     reply.map(names.length / 2);
     for (let at = 0; at < names.length; at += 2) {
       reply.raw(names[at] as Buffer);
-      reply.integer(all.reduce((total, items) => total + replyNumber(items[at + 1] ?? zero), 0));
+      reply.integer(
+        all.reduce((total, items) => total + parseReplyHeaderNumber(items[at + 1] ?? zero), 0),
+      );
     }
   },
   keys: (reply, { replies }) => {
-    const keys = replies.flatMap(replyElements).map((item) => replyBytes(item).toString("latin1"));
+    const keys = replies
+      .flatMap(splitReplyElements)
+      .map((item) => bulkReplyPayload(item).toString("latin1"));
     reply.binaries(keys.sort());
   },
   randomkey: (reply, { replies, client }) => {
-    const found = replies.filter((each) => replyNumber(each) >= 0);
+    const found = replies.filter((each) => parseReplyHeaderNumber(each) >= 0);
     const { random } = client.session.keys().watcher;
     reply.raw(found[random.below(Math.max(1, found.length))] ?? (replies[0] as Buffer));
   },
   "slowlog|get": (reply, { replies, args }) => {
-    const timeOf = (entry: Buffer): number => replyNumber(replyElements(entry)[1] as Buffer);
-    const all = replies.flatMap(replyElements).sort((a, b) => timeOf(b) - timeOf(a));
+    const timeOf = (entry: Buffer): number =>
+      parseReplyHeaderNumber(splitReplyElements(entry)[1] as Buffer);
+    const all = replies.flatMap(splitReplyElements).sort((a, b) => timeOf(b) - timeOf(a));
     const count = Number(String(args[1] ?? 10));
     const shown = count < 0 ? all : all.slice(0, count);
     reply.array(shown.length);
@@ -71,25 +81,25 @@ const merges: Readonly<Record<string, Merge>> = {
 
 /** Runs a command that covers the whole keyspace, such as DBSIZE, on all shards that have keys. */
 export async function runOnAllShards(
-  parts: RoutingContext,
-  command: SentCommand,
+  routingContext: RoutingContext,
+  command: ParsedCommand,
   reply: ReplyWriter,
 ): Promise<void> {
-  if (command.spec.name === "scan") return scan(parts, command.args, reply);
-  const { coordinator, client } = parts;
+  if (command.spec.name === "scan") return scan(routingContext, command.args, reply);
+  const { coordinator, client } = routingContext;
   const plan = new LockPlan(coordinator).addAll();
-  plan.isWrite = isWrite(command);
+  plan.isWrite = isWriteCommand(command);
   const replies = await plan.atomically(async () => {
     for (const shard of plan.shards) coordinator.use(shard, plan.isWrite);
     // Wait for all shards, or a part that is still pending at rollback would run outside the
     // transaction.
     const all = await allSettledOrThrow(
-      plan.shards.map((shard) => parts.runOnShard(shard, command)),
+      plan.shards.map((shard) => routingContext.runOnShard(shard, command)),
     );
-    const failed = all.filter((each) => firstError([each]) !== undefined);
+    const failed = all.filter((each) => findFirstErrorReply([each]) !== undefined);
     // Abort an enclosing MULTI or BEGIN, which would otherwise commit the successful parts.
     if (plan.isWrite && failed.length > 0 && failed.length < all.length) {
-      coordinator.fail(errorOfReply(failed[0] as Buffer));
+      coordinator.fail(parseErrorReply(failed[0] as Buffer));
     }
     throwIfError(all);
     return all;
@@ -101,42 +111,44 @@ export async function runOnAllShards(
  * Runs a command in every process. Processes that are down are skipped, as they have no clients.
  */
 export async function runInAllProcesses(
-  parts: RoutingContext,
-  command: SentCommand,
+  routingContext: RoutingContext,
+  command: ParsedCommand,
   reply: ReplyWriter,
 ): Promise<void> {
-  const { links, client } = parts;
+  const { links, client } = routingContext;
   const name = fullCommandName(command);
-  if (name === "config|set") return configure(parts, command, reply);
-  const asked = [links.own, ...links.others].map((shard) => parts.runOnShard(shard, command));
-  const all = (await Promise.allSettled(asked)).flatMap((each) => {
+  if (name === "config|set") return configure(routingContext, command, reply);
+  const requests = [links.own, ...links.others].map((shard) =>
+    routingContext.runOnShard(shard, command),
+  );
+  const all = (await Promise.allSettled(requests)).flatMap((each) => {
     return each.status === "fulfilled" ? [each.value] : [];
   });
   // Some errors are expected, because a given client or transaction exists only in some processes.
-  const replies = all.filter((each) => firstError([each]) === undefined);
+  const replies = all.filter((each) => findFirstErrorReply([each]) === undefined);
   if (replies.length === 0) throwIfError(all);
   (merges[name] ?? first)(reply, { replies, args: command.args, client });
 }
 
 /** Runs CONFIG SET everywhere. The meta shard validates the values, and alone stores a password. */
 async function configure(
-  parts: RoutingContext,
-  command: SentCommand,
+  routingContext: RoutingContext,
+  command: ParsedCommand,
   reply: ReplyWriter,
 ): Promise<void> {
-  await parts.links.whenUp(META_SHARD);
-  throwIfError([await parts.runOnShard(META_SHARD, command)]);
+  await routingContext.links.whenUp(META_SHARD);
+  throwIfError([await routingContext.runOnShard(META_SHARD, command)]);
   const words = command.args.slice(1).map(String);
   const settings = words.flatMap((name, at) => {
     const isName = at % 2 === 0 && name.toLowerCase() !== "requirepass";
     return isName ? [[name.toLowerCase(), words[at + 1] ?? ""] as const] : [];
   });
-  await parts.shared.configure(settings);
+  await routingContext.shared.configure(settings);
   reply.ok();
 }
 
 async function scan(
-  parts: RoutingContext,
+  routingContext: RoutingContext,
   args: readonly Buffer[],
   reply: ReplyWriter,
 ): Promise<void> {
@@ -144,7 +156,7 @@ async function scan(
     coordinator,
     client: { session },
     shared,
-  } = parts;
+  } = routingContext;
   const { cursor, options } = parseScanRequest(args);
   const { namespace } = session;
   const of = session.keys().space.headers;
@@ -168,6 +180,6 @@ async function scan(
 }
 
 function throwIfError(replies: readonly Buffer[]): void {
-  const error = firstError(replies);
-  if (error !== undefined) throw errorOfReply(error);
+  const error = findFirstErrorReply(replies);
+  if (error !== undefined) throw parseErrorReply(error);
 }

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SimulatedShards } from "../../../../test/support/simulated-shards.ts";
 import { closedReply } from "../../../../test/support/pipe-client.ts";
-import { processEndedMessage } from "./forwarder.ts";
+import { shardProcessDownMessage } from "./forwarder.ts";
 
 test("a pipeline does not wait for a slow shard, but its replies do", async (t) => {
   const all = await SimulatedShards.start(t, { count: 3 });
@@ -26,7 +26,7 @@ test("a lost read fails, a lost write closes the connection, and later commands 
   const lost = Promise.all([reader.call(`GET ${b}`), writer.call(`INCR ${b}`)]);
   await all.settle();
   all.kill(1);
-  assert.deepEqual(await lost, [`-${processEndedMessage}`, closedReply]);
+  assert.deepEqual(await lost, [`-${shardProcessDownMessage}`, closedReply]);
   const next = reader.call(`INCR ${b}`);
   await all.restart(1);
   assert.equal(await next, "1");

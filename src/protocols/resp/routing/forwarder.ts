@@ -5,17 +5,17 @@
 import { shardDownError } from "../../../cluster/links.ts";
 import type { Coordinator } from "../../../sharding/transactions/coordinator.ts";
 import type { Shards } from "../../../sharding/shards.ts";
-import type { ReplyPlaceholder, RespClient, SentCommand } from "../command.ts";
-import { CommandOrder } from "./command-order.ts";
-import type { BatchKind } from "./proxied-session.ts";
-import type { SessionProxy, CommandBatchOptions, ReplyWaiter } from "./session-proxy.ts";
+import type { ReplyPlaceholder, RespClient, ParsedCommand } from "../command.ts";
+import { CommandCompletionQueue } from "./command-order.ts";
+import type { ForwardedBatchKind } from "./proxied-session.ts";
+import type { SessionProxy, ForwardedBatchOptions, ReplyWaiter } from "./session-proxy.ts";
 import { reasonProcessDown } from "../../../sharding/links/local-shard.ts";
 
 /** The limits on the number and size of in-flight commands. Beyond them, the next command waits. */
 const COMMANDS_MAX = 1024;
 const BYTES_MAX = 4 * 1024 * 1024;
 
-export interface ShardForwarderHost {
+export interface ShardForwarderDependencies {
   readonly shards: Shards;
   createSessionProxy(client: RespClient, number: number, shard: number): SessionProxy;
   /** Unregisters the proxied sessions of the coordinator with this number. */
@@ -27,22 +27,22 @@ export class ShardForwarder {
   /** A version number that must be incremented whenever the client's context may have changed. */
   context = 0;
   readonly #client: RespClient;
-  readonly #host: ShardForwarderHost;
+  readonly #host: ShardForwarderDependencies;
   readonly #remotes: (SessionProxy | undefined)[] = [];
-  #sending: CommandBatchOptions = { kind: "commands", mapVersion: -1, context: -1 };
+  #sending: ForwardedBatchOptions = { kind: "commands", mapVersion: -1, context: -1 };
   #count = 0;
   #bytes = 0;
   /** The shard of all in-flight commands, or undefined if they went to several shards. */
   #onlyShard: number | undefined;
   /** The latest sequence of consecutive commands that were forwarded to one shard. */
-  #run: Run | undefined;
+  #run: ForwardedCommandSequence | undefined;
   #idle: { readonly promise: Promise<void>; readonly resolve: () => void } | undefined;
-  readonly #order = new CommandOrder();
+  readonly #order = new CommandCompletionQueue();
   #chunkAnswered: Promise<void> | undefined;
   /** Whether the connection was closed because the outcome of a write is unknown. */
   #hasLostWrite = false;
 
-  constructor(client: RespClient, host: ShardForwarderHost) {
+  constructor(client: RespClient, host: ShardForwarderDependencies) {
     this.#client = client;
     this.#host = host;
     this.coordinator = host.shards.coordinate(client.session);
@@ -131,11 +131,11 @@ export class ShardForwarder {
   /**
    * Sends a command whose reply goes straight to the connection, which must support placeholders.
    */
-  forward(shard: number, command: SentCommand, isWrite: boolean): void {
-    const guest = this.sessionOn(shard);
-    const last = this.#run?.guest === guest ? this.#run : undefined;
+  forward(shard: number, command: ParsedCommand, isWrite: boolean): void {
+    const sessionProxy = this.sessionOn(shard);
+    const last = this.#run?.guest === sessionProxy ? this.#run : undefined;
     const expected = this.#client.connection.expect?.(last?.expected) as ReplyPlaceholder;
-    const run = expected === last?.expected ? last : this.#newRun(guest, expected);
+    const run = expected === last?.expected ? last : this.#newRun(sessionProxy, expected);
     run.left++;
     // Writes in an open transaction are rolled back if the shard is lost, so their outcome is
     // known.
@@ -143,23 +143,27 @@ export class ShardForwarder {
     this.#onlyShard = this.#count === 0 || this.#onlyShard === shard ? shard : undefined;
     this.#count++;
     for (const arg of command.args) this.#bytes += arg.length;
-    guest.send(command, this.#batchOptions("commands"));
+    sessionProxy.send(command, this.#batchOptions("commands"));
   }
 
   /** Sends a command and resolves with its reply. Rejects if the reply is lost. */
-  ask(shard: number, command: Omit<SentCommand, "spec">, kind: BatchKind): Promise<Buffer> {
+  ask(
+    shard: number,
+    command: Omit<ParsedCommand, "spec">,
+    kind: ForwardedBatchKind,
+  ): Promise<Buffer> {
     this.#run = undefined;
     return this.sessionOn(shard).ask(command, this.#batchOptions(kind));
   }
 
   /** Like ask(), for one of the commands of an EXEC over several shards. */
-  askInExec(shard: number, command: SentCommand): Promise<Buffer> {
+  askInExec(shard: number, command: ParsedCommand): Promise<Buffer> {
     this.#run = undefined;
     return this.sessionOn(shard).ask(command, this.#batchOptions("commands", true));
   }
 
   /** Queues a command on a shard for the following EXEC. */
-  queue(shard: number, command: Omit<SentCommand, "spec">): void {
+  queue(shard: number, command: Omit<ParsedCommand, "spec">): void {
     this.sessionOn(shard).send(command, this.#batchOptions("queued"));
   }
 
@@ -178,7 +182,7 @@ export class ShardForwarder {
     else void idle.then(close);
   }
 
-  #batchOptions(kind: BatchKind, isInExec = false): CommandBatchOptions {
+  #batchOptions(kind: ForwardedBatchKind, isInExec = false): ForwardedBatchOptions {
     const { version: mapVersion } = this.coordinator.map;
     const { context } = this;
     const transaction = this.coordinator.transactionId;
@@ -188,16 +192,16 @@ export class ShardForwarder {
     return (this.#sending = { kind, mapVersion, context, transaction, isInExec });
   }
 
-  #newRun(guest: SessionProxy, expected: ReplyPlaceholder): Run {
+  #newRun(sessionProxy: SessionProxy, expected: ReplyPlaceholder): ForwardedCommandSequence {
     const { routes } = this.#host.shards;
-    const run = new Run(guest, expected, this.#answered);
+    const run = new ForwardedCommandSequence(sessionProxy, expected, this.#answered);
     routes.enter();
-    guest.expect(run);
+    sessionProxy.expect(run);
     this.#order.add(run);
     return (this.#run = run);
   }
 
-  readonly #answered = (run: Run, count: number, isLost: boolean): void => {
+  readonly #answered = (run: ForwardedCommandSequence, count: number, isLost: boolean): void => {
     // No error reply can express an unknown outcome, so disconnect, as a crashed server would.
     if (isLost && run.mayHaveRun) {
       this.#hasLostWrite = true;
@@ -218,19 +222,19 @@ export class ShardForwarder {
 }
 
 /** A sequence of consecutive commands that were forwarded to the same shard. */
-class Run implements ReplyWaiter {
+class ForwardedCommandSequence implements ReplyWaiter {
   left = 0;
   mayHaveRun = false;
   readonly guest: SessionProxy;
   readonly expected: ReplyPlaceholder;
-  readonly #onReplies: (run: Run, count: number, isLost: boolean) => void;
+  readonly #onReplies: (run: ForwardedCommandSequence, count: number, isLost: boolean) => void;
 
   constructor(
-    guest: SessionProxy,
+    sessionProxy: SessionProxy,
     expected: ReplyPlaceholder,
-    callback: (run: Run, count: number, isLost: boolean) => void,
+    callback: (run: ForwardedCommandSequence, count: number, isLost: boolean) => void,
   ) {
-    this.guest = guest;
+    this.guest = sessionProxy;
     this.expected = expected;
     this.#onReplies = callback;
   }
@@ -255,5 +259,5 @@ class Run implements ReplyWaiter {
 /**
  * The error for a command that was lost with its shard's process, and certainly changed nothing.
  */
-export const processEndedMessage = `TRYAGAIN Nothing was done, send it again: ${reasonProcessDown}`;
-const lostReply = Buffer.from(`-${processEndedMessage}\r\n`);
+export const shardProcessDownMessage = `TRYAGAIN Nothing was done, send it again: ${reasonProcessDown}`;
+const lostReply = Buffer.from(`-${shardProcessDownMessage}\r\n`);

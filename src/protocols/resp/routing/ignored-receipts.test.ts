@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { ignoresPublishReplies } from "./ignored-receipts.ts";
+import { scriptIgnoresPublishReplies } from "./ignored-receipts.ts";
 
-test("ignoresPublishReplies() accepts only publishes that are statements", () => {
+test("scriptIgnoresPublishReplies() accepts only publishes that are statements", () => {
   const ignores = (text: string): boolean => {
-    return ignoresPublishReplies({
+    return scriptIgnoresPublishReplies({
       source: text.replaceAll("@", "redis.call('event.publish', 't')"),
     });
   };

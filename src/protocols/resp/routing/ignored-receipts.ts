@@ -11,10 +11,10 @@ const beforeValue = /(?:[^\w)\]}'"]|\b(?:return|and|or|not|in|if|elseif|while|un
 /** The maximum length of the line before a call that is still analysed. */
 const LINE_LENGTH_MAX = 1_000;
 
-const known = new WeakMap<object, boolean>();
+const resultCache = new WeakMap<object, boolean>();
 
-export function ignoresPublishReplies(script: { readonly source: string }): boolean {
-  return getOrCreate(known, script, () => {
+export function scriptIgnoresPublishReplies(script: { readonly source: string }): boolean {
+  return getOrCreate(resultCache, script, () => {
     const { source } = script;
     if (otherCall.test(source.replaceAll(namedCall, " ")) || source.includes("--[")) return false;
     const calls = [...source.matchAll(namedCall)];

@@ -1,5 +1,5 @@
 /** Merges the INFO output of all processes by adding up their counters. */
-import { humanBytes } from "../commands/info.ts";
+import { formatHumanReadableBytes } from "../commands/info.ts";
 
 const added = new RegExp(
   "^(?:\\w+_clients|used_memory(?:_rss)?|total_\\w+|instantaneous_\\w+|rejected_connections|" +
@@ -14,7 +14,7 @@ type Section = Map<string, string>;
 /**
  * Merges INFO texts. A field that is not a counter keeps its first value, except that "err" wins.
  */
-export function mergeInfo(texts: readonly string[]): string {
+export function mergeInfoReplies(texts: readonly string[]): string {
   const sections = new Map<string, Section>();
   for (const text of texts) {
     let section: Section = new Map();
@@ -26,7 +26,7 @@ export function mergeInfo(texts: readonly string[]): string {
   const shown = [...sections].map(([title, section]) => {
     const lines = [...section].map(([name, value]) => {
       const bytes = name.endsWith("_human") ? section.get(name.replace("_human", "")) : undefined;
-      return `${name}:${bytes === undefined ? value : humanBytes(Number(bytes))}\r\n`;
+      return `${name}:${bytes === undefined ? value : formatHumanReadableBytes(Number(bytes))}\r\n`;
     });
     return `${title}\r\n${lines.join("")}`;
   });

@@ -3,7 +3,7 @@
  * 0.1.0 stops replying to the client after such a command.
  */
 import type { ShardLinkManager } from "../../../cluster/links.ts";
-import type { SentCommand } from "../command.ts";
+import type { ParsedCommand } from "../command.ts";
 
 const newGroups = new Set(["list", "set", "sorted-set", "stream", "hyperloglog", "scripting"]);
 const newNames = new Set(
@@ -11,7 +11,10 @@ const newNames = new Set(
 );
 
 /** Throws during a rolling upgrade if an older node may not know the command. */
-export function checkAllNodesSupport(links: ShardLinkManager, { spec, name }: SentCommand): void {
+export function checkAllNodesSupportCommand(
+  links: ShardLinkManager,
+  { spec, name }: ParsedCommand,
+): void {
   const isNew = newGroups.has(spec.group) || newNames.has(spec.name);
   if ((!isNew && spec.alias === undefined) || links.olderNode === undefined) return;
   const sent = String(name).toUpperCase();

@@ -7,12 +7,12 @@
 import { readExpectedNamespace } from "../../../engine/keys/expected-namespace.ts";
 import type { ExpectedNamespaceResolution } from "../../../engine/keys/expected-namespace.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
-import { accessDenial } from "../access.ts";
-import type { RespClient, SentCommand } from "../command.ts";
+import { findClientCommandDenial } from "../access.ts";
+import type { RespClient, ParsedCommand } from "../command.ts";
 import type { RoutingContext } from "./routing-context.ts";
 import { fullCommandName, routeOfCommand } from "./command-routes.ts";
 import { captureReply } from "./run-locally.ts";
-import { changesEvents } from "./topic-routes.ts";
+import { isEventMutationCommand } from "./topic-routes.ts";
 
 /**
  * The predicted state, after a command, of the current namespace and of any requested namespace.
@@ -22,29 +22,31 @@ export type PredictedNamespaces = readonly [
   ...asked: ExpectedNamespaceResolution[],
 ];
 
-export function changesNamespaceTree(command: SentCommand): boolean {
+export function changesNamespaceTree(command: ParsedCommand): boolean {
   return /^namespace\|(?:create|move|remove)$/.test(fullCommandName(command));
 }
 
-export function switchesNamespace(command: SentCommand): boolean {
+export function switchesNamespace(command: ParsedCommand): boolean {
   return fullCommandName(command) === "namespace|use" || command.spec.name === "select";
 }
 
 /**
  * Predicts the namespaces after each tree change and each later namespace switch, by queue index.
  */
-export function predictNamespaces(
+export function predictNamespacesInMulti(
   { client, coordinator }: RoutingContext,
-  commands: readonly SentCommand[],
+  commands: readonly ParsedCommand[],
 ): ReadonlyMap<number, PredictedNamespaces> {
-  const foreseen = new Map<number, PredictedNamespaces>();
+  const predicted = new Map<number, PredictedNamespaces>();
   const first = commands.findIndex(changesNamespaceTree);
-  const isAffected = (each: SentCommand) => {
+  const isAffected = (each: ParsedCommand) => {
     return (
-      switchesNamespace(each) || changesEvents(each) || /^(?:key|map)/.test(routeOfCommand(each))
+      switchesNamespace(each) ||
+      isEventMutationCommand(each) ||
+      /^(?:key|map)/.test(routeOfCommand(each))
     );
   };
-  if (first < 0 || !commands.slice(first).some(isAffected)) return foreseen;
+  if (first < 0 || !commands.slice(first).some(isAffected)) return predicted;
   const { session } = client;
   const { namespaceName } = session;
   coordinator.dryRun((tx) => {
@@ -52,15 +54,18 @@ export function predictNamespaces(
       if (!switchesNamespace(command) && !changesNamespaceTree(command)) continue;
       session.within(tx, () => tryCommand(client, command));
       if (at >= first)
-        foreseen.set(at, [readExpectedNamespace(tx, session.namespaceName), ...asked(tx, command)]);
+        predicted.set(at, [
+          readExpectedNamespace(tx, session.namespaceName),
+          ...requestedNamespaces(tx, command),
+        ]);
     }
   });
   session.enterNamespace(namespaceName);
-  return foreseen;
+  return predicted;
 }
 
-function tryCommand(client: RespClient, { spec, args }: SentCommand): void {
-  if (accessDenial(client, spec, args) !== undefined) return;
+function tryCommand(client: RespClient, { spec, args }: ParsedCommand): void {
+  if (findClientCommandDenial(client, spec, args) !== undefined) return;
   try {
     void captureReply(client, (reply) => spec.handler(client, args, reply));
   } catch {
@@ -69,7 +74,10 @@ function tryCommand(client: RespClient, { spec, args }: SentCommand): void {
   }
 }
 
-function asked(tx: Transaction, command: SentCommand): ExpectedNamespaceResolution[] {
+function requestedNamespaces(
+  tx: Transaction,
+  command: ParsedCommand,
+): ExpectedNamespaceResolution[] {
   try {
     return fullCommandName(command) === "namespace|use"
       ? [readExpectedNamespace(tx, String(command.args[1]))]

@@ -13,7 +13,7 @@ import type { TransactionBranch } from "../../../sharding/transactions/branch.ts
 import type { SlotRoutes } from "../../../sharding/placement/routes.ts";
 import type { UnblockReason } from "../../clients.ts";
 import { ConnectedClient } from "../client.ts";
-import { needsWriteCapacity } from "../command-writes.ts";
+import { isSubjectToWriteBackpressure } from "../command-writes.ts";
 import type {
   ClientConnection,
   CommandRouter,
@@ -24,33 +24,33 @@ import type {
   RespClient,
   SingleShardScript,
 } from "../command.ts";
-import { dispatch } from "../dispatch.ts";
-import { transactionRole } from "../in-transaction.ts";
+import { dispatchRespCommand } from "../dispatch.ts";
+import { commandBehaviorInTransaction } from "../in-transaction.ts";
 import { MultiQueue } from "../multi-queue.ts";
-import { RequestParser, requestLimits } from "../parser.ts";
-import { errorText } from "../reply-error.ts";
+import { RequestParser, defaultRequestLimits } from "../parser.ts";
+import { errorReplyText } from "../reply-error.ts";
 import { ReplyWriter } from "../reply-writer.ts";
-import type { ReplySlab } from "../reply-writer.ts";
-import type { ListeningServer } from "../resp-server.ts";
-import { recordCommandDuration, TIMING_SAMPLE_INTERVAL } from "../run-command.ts";
+import type { SharedReplyBuffer } from "../reply-writer.ts";
+import type { RespServerState } from "../resp-server.ts";
+import { recordCommandDuration, COMMANDS_PER_TIMING_SAMPLE } from "../run-command.ts";
 import { resolveSubcommand } from "../subcommands.ts";
 import { abortOnFatalError } from "../transaction-failure.ts";
-import { runWithDelayedReply } from "./delay-blocking-replies.ts";
+import { runDelayingBlockingReply } from "./delay-blocking-replies.ts";
 import {
-  runWhenAdmitted,
+  runWhenKeysUnlocked,
   connectionClosedError,
-  clientContextOf,
-  applyClientContext,
-  errorReply,
-  canSkipAdmission,
+  captureForwardedClientState,
+  applyForwardedClientState,
+  encodeErrorReply,
+  canSkipKeyLockWait,
   waitForDurableLocalWrites,
-  runAtCommit,
+  deferCommandToCommit,
 } from "./run-locally.ts";
-import type { ClientContext, LocalShardSession } from "./run-locally.ts";
+import type { ForwardedClientState, LocalShardSession } from "./run-locally.ts";
 import { moveTopicsToMetaShard } from "./topic-routes.ts";
 
 const WINDOW_BYTES = 2 * 1024 * 1024;
-const batchLimits = { ...requestLimits, queryBytes: Number.POSITIVE_INFINITY };
+const batchLimits = { ...defaultRequestLimits, queryBytes: Number.POSITIVE_INFINITY };
 
 /**
  * How the commands of a batch are run:
@@ -60,7 +60,7 @@ const batchLimits = { ...requestLimits, queryBytes: Number.POSITIVE_INFINITY };
  *   queued     as MULTI and its commands, without replies, for a following EXEC
  *   commit     when the transaction commits on this shard; the replies only confirm receipt
  */
-export type BatchKind = "commands" | "parts" | "queued" | "commit";
+export type ForwardedBatchKind = "commands" | "parts" | "queued" | "commit";
 
 export interface ProxiedClientIdentity {
   readonly id: number;
@@ -73,11 +73,13 @@ export interface ProxiedClientIdentity {
 /**
  * A batch of forwarded commands. `context` is present only if it changed since the previous batch.
  */
-export type CommandBatch = readonly [
-  kind: BatchKind,
+export type ForwardedCommandBatch = readonly [
+  kind: ForwardedBatchKind,
   mapVersion: number,
   commands: Buffer,
-  context?: (ClientContext & ProxiedClientIdentity & { readonly isTracking: boolean }) | undefined,
+  context?:
+    | (ForwardedClientState & ProxiedClientIdentity & { readonly isTracking: boolean })
+    | undefined,
   transaction?: string | undefined,
   isInExec?: boolean,
 ];
@@ -94,10 +96,10 @@ export interface ProxiedSessionOutput {
 }
 
 export interface ProxiedSessionDependencies {
-  readonly server: ListeningServer;
+  readonly server: RespServerState;
   readonly routes: SlotRoutes;
   readonly branch: TransactionBranch;
-  readonly slab: ReplySlab;
+  readonly slab: SharedReplyBuffer;
   readonly output: ProxiedSessionOutput;
   readonly waits: CommandRouter["waits"];
   readonly shards: NonNullable<CommandRouter["shards"]>;
@@ -108,12 +110,12 @@ export class ProxiedSession implements ClientConnection, LocalShardSession {
   readonly client: ConnectedClient;
   readonly branch: TransactionBranch;
   version = 0;
-  readonly #parts: ProxiedSessionDependencies;
+  readonly #dependencies: ProxiedSessionDependencies;
   readonly #relaysMessages: boolean;
-  readonly #batches = new Fifo<CommandBatch>();
+  readonly #batches = new Fifo<ForwardedCommandBatch>();
   readonly #parser = new RequestParser(batchLimits);
   readonly #reply: ReplyWriter;
-  #kind: BatchKind = "commands";
+  #kind: ForwardedBatchKind = "commands";
   /** The id of the transaction that the commands of the current batch belong to. */
   #transaction: string | undefined;
   #knownName: Buffer | undefined;
@@ -139,12 +141,12 @@ export class ProxiedSession implements ClientConnection, LocalShardSession {
   #isWaiting = false;
   #isClosed = false;
 
-  constructor(parts: ProxiedSessionDependencies, identity: ProxiedClientIdentity) {
-    const { server, branch, output } = parts;
-    this.#parts = parts;
+  constructor(dependencies: ProxiedSessionDependencies, identity: ProxiedClientIdentity) {
+    const { server, branch, output } = dependencies;
+    this.#dependencies = dependencies;
     this.#relaysMessages = identity.relaysMessages === true;
     this.branch = branch;
-    this.#reply = new ReplyWriter(parts.slab);
+    this.#reply = new ReplyWriter(dependencies.slab);
     this.#reply.onError = server.clients.stats.error;
     this.client = new ConnectedClient(server, {
       ...identity,
@@ -152,16 +154,16 @@ export class ProxiedSession implements ClientConnection, LocalShardSession {
       connection: this,
       connectedAt: server.clock.now(),
       encoder: server.encoder,
-      consumes: new ObservedSet((all) => output.consumes(all)),
+      consumes: new ObservableTopicSet((all) => output.consumes(all)),
     });
     this.client.router = {
-      waits: parts.waits,
-      shards: parts.shards,
+      waits: dependencies.waits,
+      shards: dependencies.shards,
       runCrossShardScript: (call, whole) => this.#runCrossShardScript(call, whole),
       run: (command, reply) => {
         if (this.#isClosed) return undefined;
-        if (canSkipAdmission(this, command)) return this.#run(command, reply);
-        return runWhenAdmitted(this, command, () => this.#run(command, reply));
+        if (canSkipKeyLockWait(this, command)) return this.#run(command, reply);
+        return runWhenKeysUnlocked(this, command, () => this.#run(command, reply));
       },
     };
   }
@@ -169,15 +171,16 @@ export class ProxiedSession implements ClientConnection, LocalShardSession {
   #run(command: CommandWithStats, reply: ReplyWriter): void | Promise<void> {
     if (this.#isClosed) return undefined;
     this.#checkTransaction(command);
-    return runWithDelayedReply(this.client, command, reply);
+    return runDelayingBlockingReply(this.client, command, reply);
   }
 
   #checkTransaction({ spec }: CommandWithStats): void {
-    if (this.#transaction === undefined || transactionRole(spec.name) !== "part") return;
+    if (this.#transaction === undefined || commandBehaviorInTransaction(spec.name) !== "part")
+      return;
     this.branch.checkTransaction(this.#transaction);
   }
 
-  take(batch: CommandBatch): void {
+  take(batch: ForwardedCommandBatch): void {
     this.#batches.push(batch);
     this.#work();
   }
@@ -192,7 +195,7 @@ export class ProxiedSession implements ClientConnection, LocalShardSession {
     if (this.client.cancelWait !== undefined) this.client.cancelWait(why);
     // Cancel in the next tick, because a command that has just arrived may not have started to
     // block yet.
-    else this.#parts.server.clock.soon(() => this.client.cancelWait?.(why));
+    else this.#dependencies.server.clock.soon(() => this.client.cancelWait?.(why));
   }
 
   destroy(): void {
@@ -200,7 +203,7 @@ export class ProxiedSession implements ClientConnection, LocalShardSession {
     this.client.reset();
     this.client.session.close();
     this.#scriptClient?.reset();
-    this.#parts.output.abort();
+    this.#dependencies.output.abort();
     for (const callback of this.#sentCallbacks.splice(0)) callback(false);
   }
 
@@ -221,7 +224,7 @@ export class ProxiedSession implements ClientConnection, LocalShardSession {
 
   relayMessage(message: OutgoingPubSubMessage): boolean {
     if (!this.#relaysMessages || this.#isClosed) return false;
-    this.#parts.output.publish(message);
+    this.#dependencies.output.publish(message);
     return true;
   }
 
@@ -240,7 +243,7 @@ export class ProxiedSession implements ClientConnection, LocalShardSession {
   ): Promise<Buffer> {
     await waitForDurableLocalWrites(this.client);
     if (this.#isClosed) throw connectionClosedError();
-    const { server, routerFor } = this.#parts;
+    const { server, routerFor } = this.#dependencies;
     const { id, remoteAddress, localAddress, connectedAt } = this.client;
     const about = { id, remoteAddress, localAddress, connectedAt, encoder: server.encoder };
     const deputy = (this.#scriptClient ??= new ConnectedClient(server, {
@@ -248,7 +251,7 @@ export class ProxiedSession implements ClientConnection, LocalShardSession {
       session: server.engine.openSession(),
       connection: this,
     }));
-    applyClientContext(deputy, clientContextOf(this.client));
+    applyForwardedClientState(deputy, captureForwardedClientState(this.client));
     return (deputy.router ??= routerFor(deputy)).runCrossShardScript(call, whole);
   }
 
@@ -274,13 +277,13 @@ export class ProxiedSession implements ClientConnection, LocalShardSession {
     this.version = version;
     this.#parser.push(commands);
     if (context !== undefined) {
-      applyClientContext(this.client, context);
+      applyForwardedClientState(this.client, context);
       this.#reply.version = context.version;
       // Make in-flight writes visible to a tracking client. They cause no invalidation, so it must
       // not cache the values from before them.
       if (context.isTracking) this.client.session.seeNewest();
     }
-    const reached = this.#parts.routes.whenVersion(version);
+    const reached = this.#dependencies.routes.whenVersion(version);
     if (reached !== undefined) this.#wait(reached);
     return true;
   }
@@ -288,15 +291,15 @@ export class ProxiedSession implements ClientConnection, LocalShardSession {
   #runNext(): void {
     const { name, args } = this.#parser;
     const { client } = this;
-    const { table, clients } = this.#parts.server;
+    const { table, clients } = this.#dependencies.server;
     if (name !== this.#knownName) {
       this.#known = table.find(name);
       this.#knownName = name;
     }
     const spec = must(this.#known);
-    const isWrite = needsWriteCapacity({ spec, args });
-    const room = isWrite && this.#kind !== "queued" ? client.session.room() : undefined;
-    if (this.#kind === "commands" && room === undefined) {
+    const isWrite = isSubjectToWriteBackpressure({ spec, args });
+    const backpressure = isWrite && this.#kind !== "queued" ? client.session.room() : undefined;
+    if (this.#kind === "commands" && backpressure === undefined) {
       return this.#answer(this.#dispatch({ name, spec, args, counts: client.counts }));
     }
     const command = {
@@ -311,18 +314,20 @@ export class ProxiedSession implements ClientConnection, LocalShardSession {
       return undefined;
     }
     const run =
-      this.#kind === "commands" ? () => this.#dispatch(command) : () => this.#part(command);
-    return this.#answer(room === undefined ? run() : room.then(run));
+      this.#kind === "commands"
+        ? () => this.#dispatch(command)
+        : () => this.#runShardPortion(command);
+    return this.#answer(backpressure === undefined ? run() : backpressure.then(run));
   }
 
   #dispatch(command: CommandWithStats): void | Promise<void> {
     const { client } = this;
-    const { clock, clients } = this.#parts.server;
+    const { clock, clients } = this.#dependencies.server;
     const { flags } = command.spec;
-    const isSampled = this.#untimed++ % TIMING_SAMPLE_INTERVAL === 0 || clients.timesAll;
+    const isSampled = this.#untimed++ % COMMANDS_PER_TIMING_SAMPLE === 0 || clients.timesAll;
     const isTimed = isSampled || !flags.includes("fast");
     const since = isTimed && !flags.includes("blocking") ? clock.monotonic() : undefined;
-    const done = dispatch(client, command, this.#reply);
+    const done = dispatchRespCommand(client, command, this.#reply);
     if (command.spec.name === "exec") return this.#endQueue(done);
     if (since === undefined) return done;
     const note = (): void => recordCommandDuration(client, command, clock.monotonic() - since);
@@ -336,26 +341,26 @@ export class ProxiedSession implements ClientConnection, LocalShardSession {
     return this.client.session.unwatch();
   }
 
-  #part(command: CommandWithStats): void | Promise<void> {
+  #runShardPortion(command: CommandWithStats): void | Promise<void> {
     const reply = this.#reply;
     let before = reply.length;
     const { transaction } = this.client.session;
     const fail = (error: unknown): void => {
       abortOnFatalError(transaction, error);
       reply.rewind(before);
-      reply.error(errorText(error));
+      reply.error(errorReplyText(error));
     };
     try {
       if (this.#kind === "commit") {
         this.branch.checkTransaction(this.#transaction);
-        runAtCommit(this, command);
+        deferCommandToCommit(this, command);
         return moveTopicsToMetaShard(this.client, [command])?.then(() => reply.ok()) ?? reply.ok();
       }
       const run = (): void | Promise<void> => {
         this.#checkTransaction(command);
         return command.spec.handler(this.client, command.args, reply);
       };
-      const done = runWhenAdmitted(this, command, run);
+      const done = runWhenKeysUnlocked(this, command, run);
       // An asynchronous error reply starts at offset 0, because earlier replies have been flushed
       // by then.
       before = 0;
@@ -388,7 +393,7 @@ export class ProxiedSession implements ClientConnection, LocalShardSession {
     const ends = this.#ends;
     const dependent = this.#dependent;
     if (ends.length > 0) {
-      const { output } = this.#parts;
+      const { output } = this.#dependencies;
       const bytes = this.#reply.take() ?? Buffer.alloc(0);
       this.#ends = [];
       this.#dependent = -1;
@@ -397,7 +402,7 @@ export class ProxiedSession implements ClientConnection, LocalShardSession {
       this.#send(settled, (failure) => {
         if (failure === undefined) return output.replies(bytes, ends);
         const kept = ends[dependent - 1] ?? 0;
-        const error = errorReply(failure.error);
+        const error = encodeErrorReply(failure.error);
         const errors = ends.slice(dependent).map(() => error);
         const others = errors.map((_, at) => kept + (at + 1) * error.length);
         const changed = Buffer.concat([bytes.subarray(0, kept), ...errors]);
@@ -411,7 +416,7 @@ export class ProxiedSession implements ClientConnection, LocalShardSession {
   #sendPushes(): void {
     for (const push of this.#pushes.splice(0)) {
       this.#unreadBytes += push.length;
-      this.#send(undefined, () => this.#parts.output.push(push));
+      this.#send(undefined, () => this.#dependencies.output.push(push));
     }
   }
 
@@ -436,7 +441,7 @@ export class ProxiedSession implements ClientConnection, LocalShardSession {
  * A set of consumed topics that reports every change to the client's process. That process lists
  * the topics, and disconnects the client if its user loses permission.
  */
-class ObservedSet extends Set<NamespacedConsumedTopic> {
+class ObservableTopicSet extends Set<NamespacedConsumedTopic> {
   readonly #onChange: (all: readonly NamespacedConsumedTopic[]) => void;
 
   constructor(callback: (all: readonly NamespacedConsumedTopic[]) => void) {

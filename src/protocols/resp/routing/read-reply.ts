@@ -6,26 +6,26 @@ const ERROR = 0x2d;
 const sized = new Set("$=");
 const counted: Readonly<Record<string, number>> = { "*": 1, "~": 1, "%": 2 };
 
-export function firstError(replies: readonly Buffer[]): Buffer | undefined {
+export function findFirstErrorReply(replies: readonly Buffer[]): Buffer | undefined {
   return replies.find((reply) => reply[0] === ERROR);
 }
 
 /**
  * Parses the number in a reply's header: an integer, a length or a count. It is negative for null.
  */
-export function replyNumber(reply: Buffer, at = 0): number {
+export function parseReplyHeaderNumber(reply: Buffer, at = 0): number {
   const text = reply.toString("latin1", at + 1, reply.indexOf("\r", at));
   return text === "" ? -1 : Number(text);
 }
 
 /** Returns the content of a bulk or verbatim string. */
-export function replyBytes(reply: Buffer): Buffer {
+export function bulkReplyPayload(reply: Buffer): Buffer {
   const start = reply.indexOf("\n") + 1;
   return reply.subarray(reply[0] === 0x3d ? start + "txt:".length : start, -2);
 }
 
 /** Splits an array or map reply into its encoded elements. */
-export function replyElements(reply: Buffer): Buffer[] {
+export function splitReplyElements(reply: Buffer): Buffer[] {
   const items: Buffer[] = [];
   for (let at = reply.indexOf("\n") + 1; at < reply.length;) {
     const end = endOf(reply, at);
@@ -39,10 +39,13 @@ function endOf(reply: Buffer, start: number): number {
   const type = String.fromCharCode(reply[start] as number);
   const next = reply.indexOf("\n", start) + 1;
   if (sized.has(type))
-    return replyNumber(reply, start) < 0 ? next : next + replyNumber(reply, start) + 2;
+    return parseReplyHeaderNumber(reply, start) < 0
+      ? next
+      : next + parseReplyHeaderNumber(reply, start) + 2;
   const factor = counted[type];
   let at = next;
   if (factor === undefined) return at;
-  for (let left = factor * replyNumber(reply, start); left > 0; left--) at = endOf(reply, at);
+  for (let left = factor * parseReplyHeaderNumber(reply, start); left > 0; left--)
+    at = endOf(reply, at);
   return at;
 }

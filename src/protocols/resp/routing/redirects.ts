@@ -1,7 +1,7 @@
 /** Produces Redis Cluster's redirects for clients that connect to the port of a single shard. */
 import { hashSlotOfKey } from "../../../base/crc16.ts";
 import type { SlotMap } from "../../../cluster/slot-map.ts";
-import type { RespClient, SentCommand } from "../command.ts";
+import type { RespClient, ParsedCommand } from "../command.ts";
 import { localEndpoint } from "../known-nodes.ts";
 import { ReplyError } from "../reply-error.ts";
 import { keyArguments, routeOfCommand } from "./command-routes.ts";
@@ -12,7 +12,10 @@ export function usesClientSideRouting({ server, attributes }: RespClient): boole
 }
 
 /** Throws CROSSSLOT, MOVED or ASK unless all keys of the commands are in one slot of this shard. */
-export function checkSlots(client: RespClient, commands: readonly SentCommand[]): void {
+export function checkHashSlotOrRedirect(
+  client: RespClient,
+  commands: readonly ParsedCommand[],
+): void {
   const { routing } = client.server;
   let slot = -1;
   for (const command of commands) {
@@ -28,11 +31,13 @@ export function checkSlots(client: RespClient, commands: readonly SentCommand[])
   if (slot < 0 || routing === undefined) return;
   const { routes, links } = routing.shards;
   const owner = routes.map.ownerOf(slot);
-  const place = routing.portOf(owner);
+  const ownerAddress = routing.portOf(owner);
   // If the owner has no known port, the command is forwarded instead of redirected.
-  if (owner === links.own || place === undefined) return;
+  if (owner === links.own || ownerAddress === undefined) return;
   const word = isMigratingAway(routes.map, slot, links.own) ? "ASK" : "MOVED";
-  throw new ReplyError(`${word} ${slot} ${place.host ?? localEndpoint(client).host}:${place.port}`);
+  throw new ReplyError(
+    `${word} ${slot} ${ownerAddress.host ?? localEndpoint(client).host}:${ownerAddress.port}`,
+  );
 }
 
 /**

@@ -10,19 +10,19 @@ import type { CommandWithStats } from "../command.ts";
 import type { MultiQueue } from "../multi-queue.ts";
 import { ReplyError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
-import { withFinally } from "./command-executor.ts";
+import { runWithCleanup } from "./command-executor.ts";
 import type { CommandExecutor, CrossShardHandler } from "./command-executor.ts";
-import { processEndedMessage } from "./forwarder.ts";
-import { checkSlots, usesClientSideRouting } from "./redirects.ts";
+import { shardProcessDownMessage } from "./forwarder.ts";
+import { checkHashSlotOrRedirect, usesClientSideRouting } from "./redirects.ts";
 import { connectionClosedError } from "./run-locally.ts";
-import { OtherShardError, otherShardMessage } from "./script-locality.ts";
-import { CrossShardExec } from "./cross-shard-exec.ts";
+import { ScriptNeedsOtherShardError, needsOtherShardMessage } from "./script-locality.ts";
+import { CrossShardMultiExecutor } from "./cross-shard-exec.ts";
 
 type Done = void | Promise<void>;
 
 interface ExecAttempt {
   /** The plan for the first attempt, if the caller has already made it. */
-  readonly first: CrossShardExec | undefined;
+  readonly first: CrossShardMultiExecutor | undefined;
   readonly commands: readonly CommandWithStats[];
 }
 
@@ -30,17 +30,17 @@ interface ExecAttempt {
 const EXEC_TRIES_MAX = 100;
 const multi = { name: Buffer.from("multi"), args: [] };
 const exec = { name: Buffer.from("exec"), args: [] };
-const otherShardReply = Buffer.from(`-${otherShardMessage}\r\n`);
+const otherShardReply = Buffer.from(`-${needsOtherShardMessage}\r\n`);
 
 /** Runs the EXEC `command` for a valid queue, and then clears the queue and the watches. */
-export function routeExec(
+export function routeExecCommand(
   executor: CommandExecutor,
   { command, queue }: { readonly command: CommandWithStats; readonly queue: MultiQueue },
   reply: ReplyWriter,
 ): Done {
   const { parts, watches } = executor.state;
   const { client } = parts;
-  const attempt = new CrossShardExec(parts, queue.commands);
+  const attempt = new CrossShardMultiExecutor(parts, queue.commands);
   watches.addTo(attempt.plan);
   const [shard = parts.links.own, other] = attempt.plan.shards;
   // With watched keys, skip the single-shard attempt if it may turn out to need other shards:
@@ -59,10 +59,10 @@ export function routeExec(
     if (watches.areLost) return reply.nullArray();
     return executor.withStableMap(() => executor.runCrossShard(command, reply, run));
   };
-  const inSteps = (first?: CrossShardExec) =>
+  const inSteps = (first?: CrossShardMultiExecutor) =>
     execInSteps(executor, { first, commands: queue.commands }, reply);
-  return withFinally(end, () => {
-    if (usesClientSideRouting(client)) checkSlots(client, queue.commands);
+  return runWithCleanup(end, () => {
+    if (usesClientSideRouting(client)) checkHashSlotOrRedirect(client, queue.commands);
     if (isSingleShard && shard === parts.links.own && !attempt.needsSteps) {
       return withCrossShardFallback(
         () => executor.runLocally(command, reply),
@@ -91,7 +91,7 @@ async function execInSteps(
   const { parts, watches } = before;
   const found = new DiscoveredLocks();
   const ownsTransaction = !parts.coordinator.isOpen;
-  for (let attempt = first ?? new CrossShardExec(parts, commands), tries = 1; ; tries++) {
+  for (let attempt = first ?? new CrossShardMultiExecutor(parts, commands), tries = 1; ; tries++) {
     try {
       parts.found = found;
       return await attempt.run(reply, watches);
@@ -105,7 +105,7 @@ async function execInSteps(
       parts.found = undefined;
     }
     if (watches.areLost) return reply.nullArray();
-    attempt = new CrossShardExec(parts, commands);
+    attempt = new CrossShardMultiExecutor(parts, commands);
     watches.addTo(found.addTo(attempt.plan));
     parts.client.tracking?.willRun(commands, attempt.namespaceIds)();
   }
@@ -122,7 +122,7 @@ async function execOn(
     watches,
   } = executor.state;
   await links.whenUp(shard);
-  if (watches.areLost) throw new ReplyError(processEndedMessage);
+  if (watches.areLost) throw new ReplyError(shardProcessDownMessage);
   for (const each of [multi, ...commands]) forwarder.queue(shard, each);
   return forwarder.ask(shard, exec, "commands");
 }
@@ -130,7 +130,7 @@ async function execOn(
 /** Calls `instead` if `run` was undone because it needs other shards. */
 function withCrossShardFallback(run: () => Done, instead: () => Done): Done {
   const recover = (error: unknown): Done => {
-    if (error instanceof OtherShardError) return instead();
+    if (error instanceof ScriptNeedsOtherShardError) return instead();
     throw error;
   };
   try {

@@ -17,35 +17,40 @@ import type {
   CommandRouter,
   CommandWithStats,
   RespClient,
-  SentCommand,
+  ParsedCommand,
   SingleShardScript,
 } from "../command.ts";
-import { transactionRole } from "../in-transaction.ts";
+import { commandBehaviorInTransaction } from "../in-transaction.ts";
 import { MultiQueue } from "../multi-queue.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
 import { runCommand } from "../run-command.ts";
 import { BucketRouter, initCursorHomeShard } from "./bucket-router.ts";
-import { CommandExecutor, withFinally } from "./command-executor.ts";
+import { CommandExecutor, runWithCleanup } from "./command-executor.ts";
 import type { CrossShardHandler } from "./command-executor.ts";
 import { mayUseUndeclaredKeys } from "./confined-scripts.ts";
 import { DeferredEventCommand } from "./deferred-command.ts";
 import { runInAllProcesses, runOnAllShards } from "./fan-out.ts";
-import { delayNotificationsIfOvertaking } from "./delay-notifications.ts";
-import { checkAllNodesSupport } from "./new-commands.ts";
-import { MULTIPLE_SHARDS } from "./routing-context.ts";
-import type { RoutingHost } from "./routing-context.ts";
-import { isPublish, isWrite, fullCommandName, routeOfCommand } from "./command-routes.ts";
+import { delayKeyNotificationsForOrdering } from "./delay-notifications.ts";
+import { checkAllNodesSupportCommand } from "./new-commands.ts";
+import { MULTIPLE_SHARDS_SENTINEL } from "./routing-context.ts";
+import type { RoutingDependencies } from "./routing-context.ts";
+import {
+  isPublishCommand,
+  isWriteCommand,
+  fullCommandName,
+  routeOfCommand,
+} from "./command-routes.ts";
 import type { CommandRoute } from "./command-routes.ts";
-import { checkSlots, usesClientSideRouting } from "./redirects.ts";
-import { routeExec } from "./route-exec.ts";
+import { checkHashSlotOrRedirect, usesClientSideRouting } from "./redirects.ts";
+import { routeExecCommand } from "./route-exec.ts";
 import { waitForDurableLocalWrites } from "./run-locally.ts";
 import { runCrossShardCommand } from "./split-commands.ts";
-import { runCrossShardBlocking } from "./cross-shard-blocking.ts";
-import { sendScript, runCrossShardScript } from "./cross-shard-script.ts";
+import { runCrossShardBlockingCommand } from "./cross-shard-blocking.ts";
+import { forwardScriptToShard, runCrossShardScript } from "./cross-shard-script.ts";
 import { isLocalConsumerCommand, isDeferredToCommit, shardOfTopic } from "./topic-routes.ts";
 import { parseHashSlotArgument } from "../commands/cluster.ts";
 
-export type ShardCommandRouterHost = RoutingHost;
+export type ShardCommandRouterDependencies = RoutingDependencies;
 
 type DataRoute = CommandRoute | "topic" | "bucket" | "cursor";
 type Done = void | Promise<void>;
@@ -58,7 +63,7 @@ const neverRefused: ReadonlySet<string> = new Set(["multi", "discard", "ROLLBACK
 
 export class ShardCommandRouter implements CommandRouter {
   readonly #client: RespClient;
-  readonly #host: ShardCommandRouterHost;
+  readonly #dependencies: ShardCommandRouterDependencies;
   readonly #executor: CommandExecutor;
   #lastRoute: DataRoute = "keys";
   #buckets: BucketRouter | undefined;
@@ -67,9 +72,9 @@ export class ShardCommandRouter implements CommandRouter {
   /** Whether an in-flight script may use undeclared keys. */
   #awaitsScript = false;
 
-  constructor(client: RespClient, host: ShardCommandRouterHost) {
+  constructor(client: RespClient, host: ShardCommandRouterDependencies) {
     this.#client = client;
-    this.#host = host;
+    this.#dependencies = host;
     this.#executor = new CommandExecutor(client, host);
   }
 
@@ -77,17 +82,17 @@ export class ShardCommandRouter implements CommandRouter {
     return this.#executor.state.parts.coordinator;
   }
 
-  get shards(): ShardCommandRouterHost["shards"] {
-    return this.#host.shards;
+  get shards(): ShardCommandRouterDependencies["shards"] {
+    return this.#dependencies.shards;
   }
 
   get waits(): CrossShardWaits {
-    return this.#host.shards.waits;
+    return this.#dependencies.shards.waits;
   }
 
   async runCrossShardScript(call: ScriptCallRequest, whole?: SingleShardScript): Promise<Buffer> {
     const { parts } = this.#executor.state;
-    const { routes } = this.#host.shards;
+    const { routes } = this.#dependencies.shards;
     // Enter without waiting for a pending slot map change, which may itself be waiting for this
     // script.
     routes.enter();
@@ -95,7 +100,9 @@ export class ShardCommandRouter implements CommandRouter {
       await this.#executor.waitUnlessReset(
         Promise.all([parts.forwarder.idle(), waitForDurableLocalWrites(this.#client)]),
       );
-      const done = whole ? sendScript(parts, call, whole) : runCrossShardScript(parts, call);
+      const done = whole
+        ? forwardScriptToShard(parts, call, whole)
+        : runCrossShardScript(parts, call);
       return await this.#executor.closeIfOutcomeUnknown(done, !call.isReadOnly);
     } finally {
       routes.leave();
@@ -103,28 +110,31 @@ export class ShardCommandRouter implements CommandRouter {
   }
 
   /** Checks a command as MULTI queues it, so that redirects are sent immediately, as in Redis. */
-  checkQueued(command: SentCommand): void {
-    checkAllNodesSupport(this.#host.shards.links, command);
-    if (usesClientSideRouting(this.#client)) checkSlots(this.#client, [command]);
+  checkQueued(command: ParsedCommand): void {
+    checkAllNodesSupportCommand(this.#dependencies.shards.links, command);
+    if (usesClientSideRouting(this.#client)) checkHashSlotOrRedirect(this.#client, [command]);
   }
 
   run(command: CommandWithStats, reply: ReplyWriter): Done {
-    const { outdatedError: behind, routes, links } = this.#host.shards;
+    const { outdatedError: behind, routes, links } = this.#dependencies.shards;
     if (behind !== undefined && !neverRefused.has(command.spec.name)) throw behind;
-    checkAllNodesSupport(links, command);
+    checkAllNodesSupportCommand(links, command);
     if (command.spec.group === "event") return this.#onEvents(command, reply);
     if (command.spec.group === "document") return this.#onDocuments(command, reply);
-    if (isPublish(command.spec) && this.#executor.existingState?.parts.forwarder.isFull !== true) {
+    if (
+      isPublishCommand(command.spec) &&
+      this.#executor.existingState?.parts.forwarder.isFull !== true
+    ) {
       return runCommand(this.#client, command, reply);
     }
     const route = routeOfCommand(command);
-    const isOfData = route === "keys" || route === "map" || route === "meta";
+    const isDataRoute = route === "keys" || route === "map" || route === "meta";
     const ready =
       this.#waitForRoute(route) ??
       (this.#leavesLocalShard(route, command)
         ? waitForDurableLocalWrites(this.#client)
         : undefined) ??
-      (isOfData ? routes.held : undefined);
+      (isDataRoute ? routes.held : undefined);
     if (ready !== undefined) return this.#retryAfter(ready, command, reply);
     if (route === "keys") return this.#onKeys(command, reply);
     if (route === "map")
@@ -170,10 +180,10 @@ export class ShardCommandRouter implements CommandRouter {
    * Whether the command may use another shard while local writes are in flight. BEGIN and ordered
    * map commands can do so without a change of route.
    */
-  #leavesLocalShard(route: CommandRoute, { spec }: SentCommand): boolean {
+  #leavesLocalShard(route: CommandRoute, { spec }: ParsedCommand): boolean {
     if (!this.#client.session.pending) return false;
     if (route !== "map") return spec.name === "BEGIN";
-    return this.#executor.state.parts.ownerOfMap !== this.#host.shards.links.own;
+    return this.#executor.state.parts.ownerOfMap !== this.#dependencies.shards.links.own;
   }
 
   /** Routes a command again after `wait`, because its route may change meanwhile. */
@@ -187,7 +197,7 @@ export class ShardCommandRouter implements CommandRouter {
 
   #onEvents(command: CommandWithStats, reply: ReplyWriter): Done {
     const { parts } = this.#executor.state;
-    const { routes, topics } = this.#host.shards;
+    const { routes, topics } = this.#dependencies.shards;
     const owner = shardOfTopic(parts, command);
     const isHere = isLocalConsumerCommand(parts, command);
     // If a topic has moved, wait for the forwarded commands, so that this command cannot overtake
@@ -211,11 +221,11 @@ export class ShardCommandRouter implements CommandRouter {
     const route = buckets.routeOf(parts, command);
     const { shard, isNarrow } = route;
     const isList = command.spec.name === "BUCKET.CURSORS" && buckets.usesSeveralShards;
-    const isOfMeta = shard === META_SHARD && (!isNarrow || this.#lastRoute !== "bucket");
+    const runsOnMetaShard = shard === META_SHARD && (!isNarrow || this.#lastRoute !== "bucket");
     const ready =
       (isList || buckets.hasChanged(route) ? this.#waitForRoute("all") : undefined) ??
-      this.#waitForRoute(isOfMeta ? "meta" : isNarrow ? "bucket" : "cursor") ??
-      this.#host.shards.routes.held;
+      this.#waitForRoute(runsOnMetaShard ? "meta" : isNarrow ? "bucket" : "cursor") ??
+      this.#dependencies.shards.routes.held;
     if (ready !== undefined) return this.#retryAfter(ready, command, reply);
     if (isList) return this.#executor.runCrossShard(command, reply, buckets.listCursors);
     buckets.sent(route);
@@ -226,18 +236,19 @@ export class ShardCommandRouter implements CommandRouter {
   #onKeys(command: CommandWithStats, reply: ReplyWriter): Done {
     const client = this.#client;
     const { parts } = this.#executor.state;
-    if (client.server.redirects && usesClientSideRouting(client)) checkSlots(client, [command]);
+    if (client.server.redirects && usesClientSideRouting(client))
+      checkHashSlotOrRedirect(client, [command]);
     if (command.spec.group === "scripting") client.cursorHome ??= META_SHARD;
     const shard = parts.ownerOf(command);
     const idle = this.#inOrder(shard, command);
     if (idle !== undefined) return this.#retryAfter(idle, command, reply);
     const mayWait = command.spec.flags.includes("blocking") && !parts.coordinator.isOpen;
     if (mayWait) return this.#blocking(shard, command, reply);
-    if (shard === MULTIPLE_SHARDS)
+    if (shard === MULTIPLE_SHARDS_SENTINEL)
       return this.#executor.withStableMap(() =>
         this.#executor.runCrossShard(command, reply, runCrossShardCommand),
       );
-    delayNotificationsIfOvertaking(parts, shard, command);
+    delayKeyNotificationsForOrdering(parts, shard, command);
     return this.#onShard(shard, command, reply);
   }
 
@@ -247,7 +258,7 @@ export class ShardCommandRouter implements CommandRouter {
    */
   #inOrder(shard: number, command: CommandWithStats): Promise<void> | undefined {
     const { forwarder } = this.#executor.state.parts;
-    if (shard === MULTIPLE_SHARDS) return forwarder.idle();
+    if (shard === MULTIPLE_SHARDS_SENTINEL) return forwarder.idle();
     this.#awaitsScript &&= !forwarder.isIdle;
     const usesOtherKeys = mayUseUndeclaredKeys(this.#client, command);
     this.#awaitsScript ||= usesOtherKeys;
@@ -266,9 +277,9 @@ export class ShardCommandRouter implements CommandRouter {
    * again.
    */
   #blocking(shard: number, command: CommandWithStats, reply: ReplyWriter): Done {
-    if (shard === MULTIPLE_SHARDS)
-      return this.#executor.runCrossShard(command, reply, runCrossShardBlocking);
-    const { routes } = this.#host.shards;
+    if (shard === MULTIPLE_SHARDS_SENTINEL)
+      return this.#executor.runCrossShard(command, reply, runCrossShardBlockingCommand);
+    const { routes } = this.#dependencies.shards;
     const before = this.#executor.existingState;
     const { version } = routes.map;
     return this.#onShard(shard, command, reply)?.catch(async (error: unknown) => {
@@ -285,7 +296,8 @@ export class ShardCommandRouter implements CommandRouter {
     const { coordinator, links, forwarder } = parts;
     const { spec, args } = command;
     if (coordinator.isOpen) {
-      if (transactionRole(spec.name) === "part") coordinator.use(shard, isWrite(command));
+      if (commandBehaviorInTransaction(spec.name) === "part")
+        coordinator.use(shard, isWriteCommand(command));
     } else {
       const starting = links.whenUp(shard);
       if (starting) return this.#retryAfter(starting, command, reply);
@@ -303,18 +315,18 @@ export class ShardCommandRouter implements CommandRouter {
   }
 
   #onKeyspace(command: CommandWithStats, reply: ReplyWriter): Done {
-    const { shards } = this.#host;
+    const { shards } = this.#dependencies;
     if (!usesClientSideRouting(this.#client)) {
       return this.#executor.withStableMap(() =>
         this.#executor.runCrossShard(command, reply, runOnAllShards),
       );
     }
     const invalidateAll = (): void => {
-      if (!isWrite(command)) return;
+      if (!isWriteCommand(command)) return;
       const settled = Promise.resolve(this.#client.session.settled());
       settled.then(() => shards.changes.allChanged()).catch(() => {});
     };
-    return withFinally(invalidateAll, () => this.#onShard(shards.links.own, command, reply));
+    return runWithCleanup(invalidateAll, () => this.#onShard(shards.links.own, command, reply));
   }
 
   #onConnection(command: CommandWithStats, reply: ReplyWriter): Done {
@@ -322,7 +334,7 @@ export class ShardCommandRouter implements CommandRouter {
     const name = fullCommandName(command);
     if (name === "exec") return this.#exec(command, reply);
     if (name === "watch" && client.queue === undefined) {
-      if (usesClientSideRouting(client)) checkSlots(client, [command]);
+      if (usesClientSideRouting(client)) checkHashSlotOrRedirect(client, [command]);
       const { watches } = this.#executor.state;
       const watch: CrossShardHandler = async () => reply.raw(await watches.add(command));
       return this.#executor.withStableMap(() =>
@@ -330,9 +342,10 @@ export class ShardCommandRouter implements CommandRouter {
       );
     }
     if (name === "unwatch" || (name === "discard" && client.queue !== undefined)) this.unwatch();
-    const isOfSlot = name.endsWith("keysinslot") && !usesClientSideRouting(client);
-    const slot = isOfSlot ? parseHashSlotArgument(command.args) : -1;
-    if (slot >= 0) return this.#onShard(this.#host.shards.routes.map.ownerOf(slot), command, reply);
+    const isHashSlotQuery = name.endsWith("keysinslot") && !usesClientSideRouting(client);
+    const slot = isHashSlotQuery ? parseHashSlotArgument(command.args) : -1;
+    if (slot >= 0)
+      return this.#onShard(this.#dependencies.shards.routes.map.ownerOf(slot), command, reply);
     const done = runCommand(client, command, reply);
     return name === "commit" && done !== undefined
       ? this.#executor.closeIfOutcomeUnknown(done, true)
@@ -350,7 +363,9 @@ export class ShardCommandRouter implements CommandRouter {
     try {
       await runCommand(client, command, reply);
     } finally {
-      void this.#host.shards.links.awaitDelivery().then(() => before?.fill(Buffer.alloc(0), 1));
+      void this.#dependencies.shards.links
+        .awaitDelivery()
+        .then(() => before?.fill(Buffer.alloc(0), 1));
     }
   }
 
@@ -358,7 +373,7 @@ export class ShardCommandRouter implements CommandRouter {
     const client = this.#client;
     const { watches } = this.#executor.state;
     const { queue } = client;
-    const { routes } = this.#host.shards;
+    const { routes } = this.#dependencies.shards;
     if (routes.held !== undefined) {
       return this.#executor.waitUnlessReset(routes.held).then(() => this.#exec(command, reply));
     }
@@ -370,6 +385,6 @@ export class ShardCommandRouter implements CommandRouter {
     // Treat EXEC as a command on keys, so that a following event or document command waits for its
     // writes.
     this.#lastRoute = "keys";
-    return routeExec(this.#executor, { command, queue }, reply);
+    return routeExecCommand(this.#executor, { command, queue }, reply);
   }
 }

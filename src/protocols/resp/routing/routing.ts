@@ -13,17 +13,17 @@ import type {
   OutgoingPubSubMessage,
   NamespacedConsumedTopic,
   RespClient,
-  RespRouting,
-  ShardPort,
+  RespRoutingServices,
+  ShardClientAddress,
 } from "../command.ts";
-import { ReplySlab } from "../reply-writer.ts";
-import { ListeningServer } from "../resp-server.ts";
+import { SharedReplyBuffer } from "../reply-writer.ts";
+import { RespServerState } from "../resp-server.ts";
 import type { RespServerOptions } from "../resp-server.ts";
 import { ProxiedSession } from "./proxied-session.ts";
-import type { CommandBatch } from "./proxied-session.ts";
+import type { ForwardedCommandBatch } from "./proxied-session.ts";
 import { SessionProxy } from "./session-proxy.ts";
 import { ShardCommandRouter } from "./router.ts";
-import type { ShardCommandRouterHost } from "./router.ts";
+import type { ShardCommandRouterDependencies } from "./router.ts";
 import { CrossProcessRespState } from "./cross-process-state.ts";
 import { createPerShardArray } from "../../../cluster/links.ts";
 import { deliverToSubscribers } from "../messages.ts";
@@ -31,7 +31,7 @@ import { toSerializableError } from "../transaction-failure.ts";
 
 /** The calls between processes. `client` is the number of the client's transaction coordinator. */
 interface Calls {
-  take(client: number, batch: CommandBatch): void;
+  take(client: number, batch: ForwardedCommandBatch): void;
   read(client: number, bytes: number): void;
   cancel(client: number, why: UnblockReason): void;
   sent(client: number): void;
@@ -42,29 +42,31 @@ interface Calls {
   consumes(client: number, all: readonly NamespacedConsumedTopic[]): void;
 }
 
-export class RespShardRouting implements RespRouting, ShardCommandRouterHost {
+export class RespShardRoutingService
+  implements RespRoutingServices, ShardCommandRouterDependencies
+{
   readonly shards: Shards;
   readonly shared: CrossProcessRespState;
   /**
    * The server for proxied sessions. It has no limits, because the client's process enforces them.
    */
-  readonly #server: ListeningServer;
+  readonly #server: RespServerState;
   readonly #service: ShardRpcClient<Calls>;
   /** The proxied sessions on this shard, indexed by the client's process and number. */
   readonly #sessions: Map<number, ProxiedSession>[];
   readonly #proxies: Map<number, SessionProxy>[];
   /** One slab per shard, because a client may be building batches for several shards at once. */
-  readonly #slabs: ReplySlab[];
+  readonly #slabs: SharedReplyBuffer[];
 
   /** Must be called before the shards are started. */
   constructor(shards: Shards, options: RespServerOptions) {
     const { links } = shards;
     this.shards = shards;
-    this.#server = new ListeningServer({ ...options, limits: undefined, routing: undefined });
+    this.#server = new RespServerState({ ...options, limits: undefined, routing: undefined });
     this.shared = new CrossProcessRespState(links, this.#server);
     this.#sessions = createPerShardArray(() => new Map());
     this.#proxies = createPerShardArray(() => new Map());
-    this.#slabs = createPerShardArray(() => new ReplySlab());
+    this.#slabs = createPerShardArray(() => new SharedReplyBuffer());
     this.#service = links.offer<Calls>("resp", {
       take: (from, client, batch) => this.#sessionFor(from, client, batch).take(batch),
       read: (from, client, bytes) => this.#sessions[from]?.get(client)?.read(bytes),
@@ -94,7 +96,7 @@ export class RespShardRouting implements RespRouting, ShardCommandRouterHost {
     return new ShardCommandRouter(client, this);
   }
 
-  portOf(shard: number): ShardPort | undefined {
+  portOf(shard: number): ShardClientAddress | undefined {
     return this.shared.ports[shard];
   }
 
@@ -130,15 +132,19 @@ export class RespShardRouting implements RespRouting, ShardCommandRouterHost {
     for (const remotes of this.#proxies) remotes.delete(number);
   }
 
-  #sessionFor(from: number, client: number, [, , , identity]: CommandBatch): ProxiedSession {
-    const guests = must(this.#sessions[from]);
-    const known = guests.get(client);
+  #sessionFor(
+    from: number,
+    client: number,
+    [, , , identity]: ForwardedCommandBatch,
+  ): ProxiedSession {
+    const proxiedSessions = must(this.#sessions[from]);
+    const known = proxiedSessions.get(client);
     if (known !== undefined) return known;
     const { branches, routes, links, waits } = this.shards;
     const service = this.#service;
     const branch = branches.of(from, client);
     // A restarted process reuses client numbers, so a closed session must not send anything.
-    const isThere = (): boolean => guests.get(client) === guest;
+    const isThere = (): boolean => proxiedSessions.get(client) === proxiedSession;
     const output = {
       replies: (bytes: Buffer, ends: readonly number[]): void => {
         if (isThere()) service.notify(from, "replies", client, bytes, ends);
@@ -152,19 +158,24 @@ export class RespShardRouting implements RespRouting, ShardCommandRouterHost {
         if (isThere()) service.notify(from, "consumes", client, all);
       },
     };
-    const parts = { server: this.#server, routes, branch, slab: must(this.#slabs[links.own]) };
+    const dependencies = {
+      server: this.#server,
+      routes,
+      branch,
+      slab: must(this.#slabs[links.own]),
+    };
     const routerFor = (deputy: RespClient) => this.routerFor(deputy);
     const { shards } = this;
-    const guest: ProxiedSession = new ProxiedSession(
-      { ...parts, output, waits, shards, routerFor },
+    const proxiedSession: ProxiedSession = new ProxiedSession(
+      { ...dependencies, output, waits, shards, routerFor },
       must(identity),
     );
-    guests.set(client, guest);
+    proxiedSessions.set(client, proxiedSession);
     branch.onClose = () => {
-      guests.delete(client);
-      guest.destroy();
+      proxiedSessions.delete(client);
+      proxiedSession.destroy();
     };
-    return guest;
+    return proxiedSession;
   }
 
   /**

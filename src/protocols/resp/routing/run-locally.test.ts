@@ -31,7 +31,7 @@ for (const shard of [0, 1]) {
   });
 }
 
-test("runWhenAdmitted() keeps the errors in a removed namespace while keys are locked", async (t) => {
+test("runWhenKeysUnlocked() keeps the errors in a removed namespace while keys are locked", async (t) => {
   const all = await SimulatedShards.start(t, { count: 2 });
   const client = all.connect(0);
   const other = all.connect(0);

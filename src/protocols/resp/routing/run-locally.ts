@@ -5,22 +5,31 @@ import { META_SHARD } from "../../../cluster/slot-map.ts";
 import type { ExpectedNamespaceResolution } from "../../../engine/keys/expected-namespace.ts";
 import type { TransactionBranch } from "../../../sharding/transactions/branch.ts";
 import type { KeyAccess } from "../../../sharding/transactions/command-admission.ts";
-import type { CommandWithStats, RespClient, SentCommand } from "../command.ts";
-import { otherDatabases } from "../database-arguments.ts";
-import { runQueued } from "../multi-queue.ts";
-import { errorText, ReplyError } from "../reply-error.ts";
-import { ReplySlab, ReplyWriter } from "../reply-writer.ts";
+import type { CommandWithStats, RespClient, ParsedCommand } from "../command.ts";
+import { extraDatabasesUsedByCommand } from "../database-arguments.ts";
+import { runQueuedCommand } from "../multi-queue.ts";
+import { errorReplyText, ReplyError } from "../reply-error.ts";
+import { SharedReplyBuffer, ReplyWriter } from "../reply-writer.ts";
 import type { RespVersion } from "../reply-writer.ts";
 import type { SessionAttributes } from "../session-attributes.ts";
-import { mapEntriesOf, isWrite, keyNames, routeOfCommand } from "./command-routes.ts";
-import { OtherShardError } from "./script-locality.ts";
-import { canChangeEventsLocally, changesEvents, moveTopicsToMetaShard } from "./topic-routes.ts";
+import {
+  orderedMapKeysOfCommand,
+  isWriteCommand,
+  commandKeyNames,
+  routeOfCommand,
+} from "./command-routes.ts";
+import { ScriptNeedsOtherShardError } from "./script-locality.ts";
+import {
+  canMutateEventsLocally,
+  isEventMutationCommand,
+  moveTopicsToMetaShard,
+} from "./topic-routes.ts";
 
-const slab = new ReplySlab();
+const slab = new SharedReplyBuffer();
 const noReply = Buffer.alloc(0);
 
 /** The client state that affects how a command runs, which is sent along to other shards. */
-export interface ClientContext {
+export interface ForwardedClientState {
   readonly user: string;
   readonly name: string;
   readonly namespace: string;
@@ -30,14 +39,14 @@ export interface ClientContext {
   readonly cursorHome?: number | undefined;
 }
 
-export function clientContextOf(client: RespClient): ClientContext {
+export function captureForwardedClientState(client: RespClient): ForwardedClientState {
   const { account, name, session, version, cursorHome } = client;
   const attributes = { ...client.attributes };
   const { namespaceName: namespace, assumed } = session;
   return { user: account.name, name, namespace, assumed, version, attributes, cursorHome };
 }
 
-export function applyClientContext(client: RespClient, context: ClientContext): void {
+export function applyForwardedClientState(client: RespClient, context: ForwardedClientState): void {
   const account = client.server.engine.users.find(context.user);
   // A deleted user may run no commands.
   client.authenticated = account !== undefined;
@@ -58,10 +67,10 @@ export interface LocalShardSession {
   readonly version: number;
 }
 
-/** Whether a command can skip runWhenAdmitted(), because no lock or slot move can affect it. */
-export function canSkipAdmission(
+/** Whether a command can skip runWhenKeysUnlocked(), because no lock or slot move can affect it. */
+export function canSkipKeyLockWait(
   { branch, version }: LocalShardSession,
-  { spec }: SentCommand,
+  { spec }: ParsedCommand,
 ): boolean {
   if (spec.group === "document") return false;
   return branch.admission.canSkipAdmit(version) && spec.group !== "event" && spec.name !== "exec";
@@ -71,14 +80,14 @@ export function canSkipAdmission(
  * Whether the client's namespace exists. If not, a command on keys or the ordered map needs no
  * locks, because its handler will fail on the same lookup or on an invalid argument.
  */
-export function hasNamespace({ session }: RespClient): boolean {
+export function clientNamespaceExists({ session }: RespClient): boolean {
   return tryOrUndefined(() => session.namespace) !== undefined;
 }
 
 /** Runs a command once its keys are unlocked. See CommandAdmission.admit(). */
-export function runWhenAdmitted(
+export function runWhenKeysUnlocked(
   { client, branch, version }: LocalShardSession,
-  command: SentCommand,
+  command: ParsedCommand,
   run: () => void | Promise<void>,
 ): void | Promise<void> {
   const isExec = command.spec.name === "exec";
@@ -89,10 +98,10 @@ export function runWhenAdmitted(
   };
   const admit = (): void | Promise<void> => {
     if (branch.admission.canSkipAdmit(version)) return checked();
-    const need = needOf(commands, version);
-    const isOfOtherData = need.keys?.length === 0 && need.entries === undefined;
-    const willFail = need.keys !== undefined && !hasNamespace(client);
-    return isOfOtherData || willFail ? checked() : branch.admission.admit(need, checked);
+    const need = keyAccessOfCommands(commands, version);
+    const usesNonKeyData = need.keys?.length === 0 && need.entries === undefined;
+    const willFail = need.keys !== undefined && !clientNamespaceExists(client);
+    return usesNonKeyData || willFail ? checked() : branch.admission.admit(need, checked);
   };
   const { documents } = client.server.engine;
   const defined = command.spec.group === "document" ? documents.whenDefined() : undefined;
@@ -101,29 +110,37 @@ export function runWhenAdmitted(
   return coming === undefined ? admit() : coming.then(admit);
 }
 
-/** Throws OtherShardError unless the EXEC can change its events as one operation. */
-function checkTopics(client: RespClient, commands: readonly SentCommand[]): void {
-  if (commands.every((each) => !changesEvents(each) || canChangeEventsLocally(client, each)))
+/** Throws ScriptNeedsOtherShardError unless the EXEC can change its events as one operation. */
+function checkTopics(client: RespClient, commands: readonly ParsedCommand[]): void {
+  if (
+    commands.every((each) => !isEventMutationCommand(each) || canMutateEventsLocally(client, each))
+  )
     return;
   // On the meta shard, do not throw if the client's process runs the previous software version,
-  // which would pass OtherShardError on to the client.
+  // which would pass ScriptNeedsOtherShardError on to the client.
   const { topics, branches, links } = must(client.router?.shards);
   const [process = META_SHARD] = branches.clientOf(client.session.keysContext) ?? [];
   if (links.own !== META_SHARD || !topics.places.runsEarlierRelease(process))
-    throw new OtherShardError();
+    throw new ScriptNeedsOtherShardError();
 }
 
-function needOf(commands: readonly SentCommand[], version: number): KeyAccess {
+function keyAccessOfCommands(commands: readonly ParsedCommand[], version: number): KeyAccess {
   const onKeys = commands.filter(
     (each) => routeOfCommand(each) === "keys" || each.spec.name === "watch",
   );
   const onAll = commands.filter((each) => routeOfCommand(each) === "keyspace");
-  const keys = onAll.length > 0 ? undefined : onKeys.flatMap(keyNames);
+  const keys = onAll.length > 0 ? undefined : onKeys.flatMap(commandKeyNames);
   const onMap = commands.filter((each) => each.spec.group === "zmap");
-  const used = onMap.map(mapEntriesOf);
+  const used = onMap.map(orderedMapKeysOfCommand);
   const entries = used.includes("all") ? "all" : used.length > 0 ? used.flat() : undefined;
-  const writes = [...onKeys, ...onAll, ...onMap].some(isWrite);
-  return { keys, databases: onKeys.flatMap(otherDatabases), entries, isWrite: writes, version };
+  const writes = [...onKeys, ...onAll, ...onMap].some(isWriteCommand);
+  return {
+    keys,
+    databases: onKeys.flatMap(extraDatabasesUsedByCommand),
+    entries,
+    isWrite: writes,
+    version,
+  };
 }
 
 /**
@@ -158,28 +175,28 @@ export function replyWriterFor({ version, server }: Recipient): ReplyWriter {
   return reply;
 }
 
-export function errorReply(error: unknown): Buffer {
-  return Buffer.from(`-${errorText(error).replaceAll(/[\r\n]+/g, " ")}\r\n`);
+export function encodeErrorReply(error: unknown): Buffer {
+  return Buffer.from(`-${errorReplyText(error).replaceAll(/[\r\n]+/g, " ")}\r\n`);
 }
 
 /**
  * Schedules a queued command to run in the operation that commits this shard's part (`branch`) of a
  * cross-shard transaction. Its reply is appended to the branch's results.
  */
-export function runAtCommit(
+export function deferCommandToCommit(
   { client, branch }: LocalShardSession,
   command: CommandWithStats,
 ): void {
   const { session } = client;
-  const context = clientContextOf(client);
+  const context = captureForwardedClientState(client);
   must(session.transaction).atCommit((tx) => {
-    const last = clientContextOf(client);
-    applyClientContext(client, context);
+    const last = captureForwardedClientState(client);
+    applyForwardedClientState(client, context);
     try {
-      const run = (reply: ReplyWriter): void => runQueued(client, command, reply);
+      const run = (reply: ReplyWriter): void => runQueuedCommand(client, command, reply);
       branch.results.push(session.within(tx, () => captureReply(client, run) as Buffer));
     } finally {
-      applyClientContext(client, last);
+      applyForwardedClientState(client, last);
     }
   });
 }

@@ -13,72 +13,84 @@ import { META_SHARD } from "../../../cluster/slot-map.ts";
 import { RowsLockedError } from "../../../shard/cross-shard-hooks.ts";
 import { reasonLocksNeeded } from "../../../sharding/links/local-shard.ts";
 import { branchOf } from "../../../sharding/transactions/branch.ts";
-import type { RespClient, SentCommand } from "../command.ts";
-import { otherDatabases } from "../database-arguments.ts";
+import type { RespClient, ParsedCommand } from "../command.ts";
+import { extraDatabasesUsedByCommand } from "../database-arguments.ts";
 import { TransactionAbortError } from "../reply-error.ts";
-import { mapEntriesOf, isWrite, keyArguments, routeOfCommand } from "./command-routes.ts";
-import { canChangeEventsLocally, changesEvents, shardOfEventChange } from "./topic-routes.ts";
+import {
+  orderedMapKeysOfCommand,
+  isWriteCommand,
+  keyArguments,
+  routeOfCommand,
+} from "./command-routes.ts";
+import {
+  canMutateEventsLocally,
+  isEventMutationCommand,
+  shardOfEventMutation,
+} from "./topic-routes.ts";
 
 /** The internal reply to a forwarded EXEC that needs another shard. Clients never see it. */
-export const otherShardMessage = "CROSSSLOT Script needs data of another shard";
+export const needsOtherShardMessage = "CROSSSLOT Script needs data of another shard";
 
 /** The keys that a script declared, and for which it has already waited for locks. */
-export interface DeclaredKeys {
+export interface ScriptDeclaredKeys {
   readonly keys: readonly Key[];
   readonly namespace: string;
 }
 
 /** Thrown when a script needs another shard. It undoes the script and any enclosing MULTI. */
-export class OtherShardError extends TransactionAbortError {
+export class ScriptNeedsOtherShardError extends TransactionAbortError {
   /** A shard that may have all the data that the script needs. */
   readonly shard: number | undefined;
 
   constructor(shard?: number) {
-    super(otherShardMessage);
+    super(needsOtherShardMessage);
     this.shard = shard;
   }
 }
 
 /** Whether a script failed only because of sharding, and should be rerun. */
-export function needsOtherShards(error: unknown): boolean {
-  if (error instanceof OtherShardError || error instanceof RowsLockedError) return true;
+export function isCrossShardRetryError(error: unknown): boolean {
+  if (error instanceof ScriptNeedsOtherShardError || error instanceof RowsLockedError) return true;
   if (!isCronosError(error)) return false;
   return error.details["isMoving"] === true || error.details["why"] === reasonLocksNeeded;
 }
 
 /**
- * Throws OtherShardError if a script's command needs another shard, or RowsLockedError if its keys
- * are locked.
+ * Throws ScriptNeedsOtherShardError if a script's command needs another shard, or RowsLockedError
+ * if its keys are locked.
  */
-export function checkIsLocal(
+export function checkScriptCommandIsLocal(
   client: RespClient,
-  command: SentCommand,
-  declared: DeclaredKeys,
+  command: ParsedCommand,
+  declared: ScriptDeclaredKeys,
 ): void {
   const { session, server } = client;
   if (server.engine.shards === undefined) return;
   const branch = branchOf(session);
   const { map, own } = branch.admission.routing;
-  const place = routeOfCommand(command);
-  const need = { isWrite: isWrite(command), version: map.version };
-  if (place === "keys") {
-    if (command.spec.readsOtherKeys?.(command.args) === true) throw new OtherShardError();
+  const route = routeOfCommand(command);
+  const need = { isWrite: isWriteCommand(command), version: map.version };
+  if (route === "keys") {
+    if (command.spec.readsOtherKeys?.(command.args) === true)
+      throw new ScriptNeedsOtherShardError();
     const all = keyArguments(command);
-    if (all.some((key) => map.ownerOf(hashSlotOfKey(key)) !== own)) throw new OtherShardError();
+    if (all.some((key) => map.ownerOf(hashSlotOfKey(key)) !== own))
+      throw new ScriptNeedsOtherShardError();
     if (branch.admission.canSkipAdmit(map.version)) return;
     const admitted = session.namespaceName === declared.namespace ? declared.keys : [];
-    const databases = otherDatabases(command);
+    const databases = extraDatabasesUsedByCommand(command);
     branch.admission.require({ ...need, keys: all.map(keyFromBytes), databases }, admitted);
-  } else if (place === "map") {
-    if (map.isMoving || map.ownerOfMap(session.namespace.id) !== own) throw new OtherShardError();
-    branch.admission.require({ ...need, keys: [], entries: mapEntriesOf(command) }, []);
-  } else if (place === "keyspace") {
-    if (map.shards.some((shard) => shard !== own)) throw new OtherShardError();
+  } else if (route === "map") {
+    if (map.isMoving || map.ownerOfMap(session.namespace.id) !== own)
+      throw new ScriptNeedsOtherShardError();
+    branch.admission.require({ ...need, keys: [], entries: orderedMapKeysOfCommand(command) }, []);
+  } else if (route === "keyspace") {
+    if (map.shards.some((shard) => shard !== own)) throw new ScriptNeedsOtherShardError();
     branch.admission.require({ ...need, keys: undefined }, []);
-  } else if (changesEvents(command)) {
+  } else if (isEventMutationCommand(command)) {
     checkTopic(client, command, declared);
-  } else if (place === "meta" && own !== META_SHARD) {
-    throw new OtherShardError();
+  } else if (route === "meta" && own !== META_SHARD) {
+    throw new ScriptNeedsOtherShardError();
   }
 }
 
@@ -86,17 +98,23 @@ export function checkIsLocal(
  * Throws unless the script can change the topic here. A script without keys starts on the meta
  * shard, and is then redirected to its topic's shard.
  */
-function checkTopic(client: RespClient, command: SentCommand, { keys }: DeclaredKeys): void {
+function checkTopic(
+  client: RespClient,
+  command: ParsedCommand,
+  { keys }: ScriptDeclaredKeys,
+): void {
   const { topics, links } = must(client.router?.shards);
   const isMeta = links.own === META_SHARD;
   const hasKeys = keys.length > 0;
   // A script with keys outside the meta shard always changes events in a cross-shard transaction,
   // so that its reply (QUEUED) does not depend on where the topic is.
-  if ((isMeta || !hasKeys) && canChangeEventsLocally(client, command)) return;
-  const shard = shardOfEventChange(
+  if ((isMeta || !hasKeys) && canMutateEventsLocally(client, command)) return;
+  const shard = shardOfEventMutation(
     topics,
     command,
     tryOrUndefined(() => client.session.namespace.id),
   );
-  throw new OtherShardError(isMeta && !hasKeys && shard !== META_SHARD ? shard : undefined);
+  throw new ScriptNeedsOtherShardError(
+    isMeta && !hasKeys && shard !== META_SHARD ? shard : undefined,
+  );
 }

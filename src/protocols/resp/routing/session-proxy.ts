@@ -9,13 +9,17 @@ import type {
   OutgoingPubSubMessage,
   NamespacedConsumedTopic,
   RespClient,
-  SentCommand,
+  ParsedCommand,
 } from "../command.ts";
-import { sendMessage } from "../messages.ts";
+import { sendPubSubMessageNow } from "../messages.ts";
 import { ReplyWriter } from "../reply-writer.ts";
-import type { ReplySlab } from "../reply-writer.ts";
-import type { CommandBatch, BatchKind, ProxiedSessionOutput } from "./proxied-session.ts";
-import { clientContextOf } from "./run-locally.ts";
+import type { SharedReplyBuffer } from "../reply-writer.ts";
+import type {
+  ForwardedCommandBatch,
+  ForwardedBatchKind,
+  ProxiedSessionOutput,
+} from "./proxied-session.ts";
+import { captureForwardedClientState } from "./run-locally.ts";
 
 /** Replies are acknowledged to the shard in portions of at least this size. */
 const READ_BYTES_MIN = 128 * 1024;
@@ -36,14 +40,14 @@ export interface ReplyWaiter {
 
 /** The messages that the client's process sends to a proxied session. */
 export interface ProxiedSessionInput {
-  take(batch: CommandBatch): void;
+  take(batch: ForwardedCommandBatch): void;
   read(bytes: number): void;
   cancel(why: UnblockReason): void;
   sent(): void;
 }
 
-export interface CommandBatchOptions {
-  readonly kind: BatchKind;
+export interface ForwardedBatchOptions {
+  readonly kind: ForwardedBatchKind;
   readonly mapVersion: number;
   /** A version number that changes whenever the client's context may have changed. */
   readonly context: number;
@@ -63,20 +67,22 @@ export class SessionProxy implements ProxiedSessionOutput {
   readonly #commands: ReplyWriter;
   readonly #waiters = new Fifo<ReplyWaiter>();
   /** The metadata of the batch that is being collected. */
-  #batch: { readonly sending: CommandBatchOptions; readonly context: CommandBatch[3] } | undefined;
+  #batch:
+    | { readonly sending: ForwardedBatchOptions; readonly context: ForwardedCommandBatch[3] }
+    | undefined;
   #context = -1;
   #lastServed: ReplyWaiter | undefined;
   #unreadBytes = 0;
   #isPolling = false;
 
-  constructor(client: RespClient, input: ProxiedSessionInput, slab: ReplySlab) {
+  constructor(client: RespClient, input: ProxiedSessionInput, slab: SharedReplyBuffer) {
     this.#client = client;
     this.#input = input;
     this.#commands = new ReplyWriter(slab);
   }
 
   /** Adds a command to the batch. Its reply goes to the most recently added waiter. */
-  send({ name, args }: Omit<SentCommand, "spec">, sending: CommandBatchOptions): void {
+  send({ name, args }: Omit<ParsedCommand, "spec">, sending: ForwardedBatchOptions): void {
     const batch = this.#batch;
     if (batch?.sending !== sending) {
       this.#flush();
@@ -96,7 +102,7 @@ export class SessionProxy implements ProxiedSessionOutput {
   }
 
   /** Sends a command and resolves with its reply. Rejects if the reply is lost. */
-  ask(command: Omit<SentCommand, "spec">, sending: CommandBatchOptions): Promise<Buffer> {
+  ask(command: Omit<ParsedCommand, "spec">, sending: ForwardedBatchOptions): Promise<Buffer> {
     this.send(command, sending);
     return new Promise((take, reject) => {
       this.expect({ left: 1, isHeld: false, take, lost: () => reject(lostResponseError()) });
@@ -135,7 +141,7 @@ export class SessionProxy implements ProxiedSessionOutput {
   }
 
   publish(message: OutgoingPubSubMessage): void {
-    sendMessage(this.#client, message);
+    sendPubSubMessageNow(this.#client, message);
   }
 
   consumes(all: readonly NamespacedConsumedTopic[]): void {
@@ -170,11 +176,11 @@ export class SessionProxy implements ProxiedSessionOutput {
     this.#input.take([kind, mapVersion, commands, batch.context, transaction, isInExec]);
   };
 
-  #describe(): CommandBatch[3] {
+  #describe(): ForwardedCommandBatch[3] {
     const { id, remoteAddress, localAddress, tracking } = this.#client;
     const isTracking = tracking !== undefined;
     const identity = { id, remoteAddress, localAddress, relaysMessages: true };
-    return { ...clientContextOf(this.#client), ...identity, isTracking };
+    return { ...captureForwardedClientState(this.#client), ...identity, isTracking };
   }
 
   #arrived(bytes: number): void {

@@ -9,19 +9,22 @@ import { keyFromBytes } from "../../../base/key.ts";
 import type { Key } from "../../../base/key.ts";
 import { runPerShard, countAcrossShards, LockPlan } from "../../../sharding/keys/several-keys.ts";
 import { runAcrossShards } from "../../../sharding/keys/cross-shard-key-runner.ts";
-import type { SentCommand } from "../command.ts";
-import { otherDatabases } from "../database-arguments.ts";
+import type { ParsedCommand } from "../command.ts";
+import { extraDatabasesUsedByCommand } from "../database-arguments.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
-import { scriptCallOf } from "../scripts/evaluation.ts";
+import { parseScriptCall } from "../scripts/evaluation.ts";
 import type { RoutingContext } from "./routing-context.ts";
-import { isWrite, keyNames } from "./command-routes.ts";
-import { hasNamespace, captureReply } from "./run-locally.ts";
+import { isWriteCommand, commandKeyNames } from "./command-routes.ts";
+import { clientNamespaceExists, captureReply } from "./run-locally.ts";
 import { runCrossShardScript } from "./cross-shard-script.ts";
 
 /** A function that writes the reply after the transaction has ended. */
-type Ending = (reply: ReplyWriter) => void;
+type DeferredReplyWriter = (reply: ReplyWriter) => void;
 
-type Split = (parts: RoutingContext, command: SentCommand) => Promise<Ending>;
+type Split = (
+  routingContext: RoutingContext,
+  command: ParsedCommand,
+) => Promise<DeferredReplyWriter>;
 
 const splits: Readonly<Record<string, Split>> = {
   mget,
@@ -33,39 +36,50 @@ const splits: Readonly<Record<string, Split>> = {
 };
 
 export async function runCrossShardCommand(
-  parts: RoutingContext,
-  command: SentCommand,
+  routingContext: RoutingContext,
+  command: ParsedCommand,
   reply: ReplyWriter,
 ): Promise<void> {
-  const { coordinator, client, found } = parts;
+  const { coordinator, client, found } = routingContext;
   const { spec, args } = command;
   if (spec.group === "scripting") {
-    return reply.raw(await runCrossShardScript(parts, scriptCallOf(client, spec.name, args)));
+    return reply.raw(
+      await runCrossShardScript(routingContext, parseScriptCall(client, spec.name, args)),
+    );
   }
   const handle = (writer: ReplyWriter) => spec.handler(client, args, writer);
-  const willFail = !hasNamespace(client) || (spec.name === "mset" && args.length % 2 !== 0);
+  const willFail =
+    !clientNamespaceExists(client) || (spec.name === "mset" && args.length % 2 !== 0);
   if (willFail) return handle(reply);
   const split = splits[spec.name];
-  const plan = () => keyPlanOf(parts, command);
-  if (split !== undefined) return (await plan().atomically(() => split(parts, command)))(reply);
+  const plan = () => lockPlanOfCommand(routingContext, command);
+  if (split !== undefined)
+    return (await plan().atomically(() => split(routingContext, command)))(reply);
   const bytes = await runAcrossShards(coordinator, { plan, found }, (work) => {
-    return work.complete(keyNames(command), () => captureReply(client, handle) as Buffer);
+    return work.complete(commandKeyNames(command), () => captureReply(client, handle) as Buffer);
   });
   return reply.raw(bytes);
 }
 
-export function keyPlanOf({ coordinator, client }: RoutingContext, command: SentCommand): LockPlan {
+export function lockPlanOfCommand(
+  { coordinator, client }: RoutingContext,
+  command: ParsedCommand,
+): LockPlan {
   const plan = new LockPlan(coordinator);
-  plan.isWrite = isWrite(command);
-  return plan.addKeys(client.session.namespace.id, keyNames(command), otherDatabases(command));
+  plan.isWrite = isWriteCommand(command);
+  return plan.addKeys(
+    client.session.namespace.id,
+    commandKeyNames(command),
+    extraDatabasesUsedByCommand(command),
+  );
 }
 
 async function mget(
   { coordinator, client }: RoutingContext,
-  command: SentCommand,
-): Promise<Ending> {
+  command: ParsedCommand,
+): Promise<DeferredReplyWriter> {
   const namespace = client.session.namespaceName;
-  const items = [...keyNames(command).entries()];
+  const items = [...commandKeyNames(command).entries()];
   const keyOf = ([, key]: readonly [number, Key]): Key => key;
   const found = await runPerShard(coordinator, { items, keyOf, isWrite: false }, (shard, own) => {
     const keys = own.map(keyOf);
@@ -83,8 +97,8 @@ async function mget(
 
 async function mset(
   { coordinator, client }: RoutingContext,
-  { args }: SentCommand,
-): Promise<Ending> {
+  { args }: ParsedCommand,
+): Promise<DeferredReplyWriter> {
   const namespace = client.session.namespaceName;
   const items = Array.from({ length: args.length / 2 }, (_, at) => {
     return [keyFromBytes(args[2 * at] as Buffer), args[2 * at + 1] as Buffer] as const;
@@ -99,7 +113,7 @@ async function mset(
 
 function counting(name: "delete" | "count"): Split {
   return async ({ coordinator, client }, command) => {
-    const keys = { namespace: client.session.namespaceName, keys: keyNames(command) };
+    const keys = { namespace: client.session.namespaceName, keys: commandKeyNames(command) };
     const count = await countAcrossShards(coordinator, name, keys);
     return (reply) => reply.integer(count);
   };

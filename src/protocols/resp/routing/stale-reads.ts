@@ -11,20 +11,25 @@ import { ConnectedClient } from "../client.ts";
 import type {
   ClientConnection,
   CommandWithStats,
-  RespStaleReads,
+  StaleReadHandler,
   RespClient,
-  SentCommand,
+  ParsedCommand,
 } from "../command.ts";
 import { replicaCannotAnswerError } from "../relay.ts";
 import { ReplyError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
-import { ListeningServer } from "../resp-server.ts";
+import { RespServerState } from "../resp-server.ts";
 import type { RespServerOptions } from "../resp-server.ts";
 import { runCommand } from "../run-command.ts";
-import { isWrite, keyArguments, routeOfCommand } from "./command-routes.ts";
-import { firstError } from "./read-reply.ts";
-import { clientContextOf, applyClientContext, errorReply, captureReply } from "./run-locally.ts";
-import type { ClientContext } from "./run-locally.ts";
+import { isWriteCommand, keyArguments, routeOfCommand } from "./command-routes.ts";
+import { findFirstErrorReply } from "./read-reply.ts";
+import {
+  captureForwardedClientState,
+  applyForwardedClientState,
+  encodeErrorReply,
+  captureReply,
+} from "./run-locally.ts";
+import type { ForwardedClientState } from "./run-locally.ts";
 
 /** A stub connection. The read commands that run on a replica never use it. */
 const noConnection: ClientConnection = {
@@ -37,11 +42,16 @@ const noConnection: ClientConnection = {
 };
 
 interface Calls {
-  read(version: number, context: ClientContext, name: Buffer, args: readonly Buffer[]): Buffer;
+  read(
+    version: number,
+    context: ForwardedClientState,
+    name: Buffer,
+    args: readonly Buffer[],
+  ): Buffer;
 }
 
-export class RespReplicaReads implements RespStaleReads {
-  readonly #copies: NodeReplicas;
+export class ReplicaReadHandler implements StaleReadHandler {
+  readonly #replicas: NodeReplicas;
   readonly #refresh: () => void;
   readonly #service: ShardRpcClient<Calls>;
 
@@ -50,9 +60,9 @@ export class RespReplicaReads implements RespStaleReads {
    */
   constructor(copies: NodeReplicas, options: RespServerOptions, refresh: () => void) {
     const { engine, table, clock } = options;
-    this.#copies = copies;
+    this.#replicas = copies;
     this.#refresh = refresh;
-    const server = new ListeningServer({ ...options, limits: undefined, routing: undefined });
+    const server = new RespServerState({ ...options, limits: undefined, routing: undefined });
     const about = { id: 0, remoteAddress: "", localAddress: "", connectedAt: clock.now() };
     const parts = {
       session: engine.openSession(),
@@ -65,53 +75,55 @@ export class RespReplicaReads implements RespStaleReads {
         const { handler } = must(table.find(name));
         return captureReply(reader, (reply) => handler(reader, args, reply)) as Buffer;
       } catch (error) {
-        return errorReply(error);
+        return encodeErrorReply(error);
       }
     };
     this.#service = copies.links.offer<Calls>("copied commands", {
       read: (...[, version, context, name, args]) => {
         refresh();
-        applyClientContext(reader, context);
+        applyForwardedClientState(reader, context);
         return copies.keys.readLocal(reader.session, version, () => answer(name, args));
       },
     });
   }
 
-  accepts(client: RespClient, command: Omit<SentCommand, "name">): boolean {
+  accepts(client: RespClient, command: Omit<ParsedCommand, "name">): boolean {
     const { spec, args } = command;
     if (spec.group !== "document") return this.#shardOf(client, command) !== undefined;
     if (spec.keys === undefined) return true;
     this.#refresh();
     const bucket = spec.name === "BUCKET.AGGREGATE" ? undefined : String(args[0]);
-    return this.#copies.documents.has(client.session.context, bucket);
+    return this.#replicas.documents.has(client.session.context, bucket);
   }
 
   run(client: RespClient, command: CommandWithStats, reply: ReplyWriter): void | Promise<void> {
     const { router, session } = client;
     // A write ends stale reads, just as it moves a follower's connection to the leader.
-    if (isWrite(command) || client.queue?.mayWrite === true) client.readsOld = false;
+    if (isWriteCommand(command) || client.queue?.mayWrite === true) client.readsOld = false;
     const shard = this.#shardOf(client, command);
     const isBusy = session.transaction !== undefined || (router?.watchedCount ?? 0) > 0;
     if (shard === undefined || isBusy || client.tracking !== undefined) {
       return router === undefined ? runCommand(client, command, reply) : router.run(command, reply);
     }
-    const { version } = this.#copies.keys.map;
+    const { version } = this.#replicas.keys.map;
     const { name, args } = command;
-    return this.#service.call(shard, "read", version, clientContextOf(client), name, args).then(
-      (bytes) => runCommand(client, { ...command, run: () => passOn(bytes, reply) }, reply),
-      () =>
-        router === undefined
-          ? Promise.reject(replicaCannotAnswerError)
-          : router.run(command, reply),
-    );
+    return this.#service
+      .call(shard, "read", version, captureForwardedClientState(client), name, args)
+      .then(
+        (bytes) => runCommand(client, { ...command, run: () => forwardReply(bytes, reply) }, reply),
+        () =>
+          router === undefined
+            ? Promise.reject(replicaCannotAnswerError)
+            : router.run(command, reply),
+      );
   }
 
   /**
    * Returns the shard whose replica can answer the command, or undefined if no single replica can.
    */
-  #shardOf({ session }: RespClient, command: Omit<SentCommand, "name">): number | undefined {
+  #shardOf({ session }: RespClient, command: Omit<ParsedCommand, "name">): number | undefined {
     const { flags, group } = command.spec;
-    const { keys, links } = this.#copies;
+    const { keys, links } = this.#replicas;
     const isRead = flags.includes("readonly") && !flags.includes("blocking");
     // No single replica can answer scripts or SORT_RO with its patterns, because they may use any
     // key.
@@ -120,16 +132,16 @@ export class RespReplicaReads implements RespStaleReads {
     this.#refresh();
     const { map } = keys;
     if (map.isMoving || map.shards.length === 1) return undefined;
-    const ofKeys = () => keyArguments(command).map((key) => map.ownerOf(hashSlotOfKey(key)));
+    const keyOwners = () => keyArguments(command).map((key) => map.ownerOf(hashSlotOfKey(key)));
     const [shard, other] = new Set(
-      group === "zmap" ? this.#ownerOfMap(session.namespaceName) : ofKeys(),
+      group === "zmap" ? this.#ownerOfMap(session.namespaceName) : keyOwners(),
     );
     return shard !== undefined && other === undefined && links.linkToken(shard) ? shard : undefined;
   }
 
   #ownerOfMap(namespace: string): number[] {
     try {
-      return [this.#copies.keys.ownerOfMap(namespace)];
+      return [this.#replicas.keys.ownerOfMap(namespace)];
     } catch {
       // Let the leaders report the error for the missing namespace.
       return [];
@@ -137,7 +149,7 @@ export class RespReplicaReads implements RespStaleReads {
   }
 }
 
-function passOn(bytes: Buffer, reply: ReplyWriter): void {
-  if (firstError([bytes]) === undefined) reply.raw(bytes);
+function forwardReply(bytes: Buffer, reply: ReplyWriter): void {
+  if (findFirstErrorReply([bytes]) === undefined) reply.raw(bytes);
   else throw new ReplyError(bytes.toString("utf8", 1, bytes.length - 2));
 }

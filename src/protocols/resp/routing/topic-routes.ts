@@ -7,7 +7,7 @@ import { topicRef } from "../../../models/events/messages/topic-ref.ts";
 import type { Shards } from "../../../sharding/shards.ts";
 import { isRemoteTopic } from "../../../sharding/topics/topic-locations.ts";
 import type { Coordinator } from "../../../sharding/transactions/coordinator.ts";
-import type { RespClient, SentCommand } from "../command.ts";
+import type { RespClient, ParsedCommand } from "../command.ts";
 import { isKeyword } from "../commands/arguments.ts";
 
 /** The fields of the routing context (routing-context.ts) that this file uses. */
@@ -25,12 +25,12 @@ const deliveryCommands = new Set(["EVENT.ACK", "EVENT.NACK", "EVENT.POSTPONE"]);
  * Returns the shard of the command's topic, or undefined if the meta shard must route the command.
  */
 export function shardOfTopic(
-  parts: TopicRoutingContext,
-  { spec, args }: SentCommand,
+  routingContext: TopicRoutingContext,
+  { spec, args }: ParsedCommand,
 ): number | undefined {
-  const { shards, coordinator, client } = parts;
+  const { shards, coordinator, client } = routingContext;
   if (coordinator.isOpen) return undefined;
-  const ofTopic = (): number => {
+  const topicShard = (): number => {
     const namespaceId = coordinator.namespaceIdOf(client.session.namespaceName);
     return namespaceId === undefined
       ? META_SHARD
@@ -40,7 +40,7 @@ export function shardOfTopic(
     case "EVENT.PUBLISH":
     case "EVENT.CANCEL":
     case "EVENT.RESCHEDULE":
-      return mayBeAudited({ spec, args }) ? undefined : ofTopic();
+      return mayBeAudited({ spec, args }) ? undefined : topicShard();
     case "EVENT.ACK":
     case "EVENT.NACK":
     case "EVENT.POSTPONE":
@@ -57,26 +57,26 @@ export function shardOfTopic(
  */
 export function isLocalConsumerCommand(
   { shards }: TopicRoutingContext,
-  { spec: { name } }: SentCommand,
+  { spec: { name } }: ParsedCommand,
 ): boolean {
   if (name === "EVENT.TAKE") return !shards.topics.places.runsEarlierRelease(META_SHARD);
   return name === "EVENT.SUBSCRIBE" || name === "EVENT.UNSUBSCRIBE";
 }
 
 /** Whether the command may change several events, which the meta shard records in the audit log. */
-function mayBeAudited({ spec: { name }, args }: Omit<SentCommand, "name">): boolean {
+function mayBeAudited({ spec: { name }, args }: Omit<ParsedCommand, "name">): boolean {
   return args.length > (name === "EVENT.CANCEL" ? 2 : name === "EVENT.RESCHEDULE" ? 4 : Infinity);
 }
 
 /** Whether the command changes events and can be part of a transaction. */
-export function changesEvents({ spec: { name } }: SentCommand): boolean {
+export function isEventMutationCommand({ spec: { name } }: ParsedCommand): boolean {
   return topicCommands.has(name) || deliveryCommands.has(name);
 }
 
 /** Returns the shard on which an event change could run as part of a single operation. */
-export function shardOfEventChange(
+export function shardOfEventMutation(
   topics: Shards["topics"],
-  { spec, args }: SentCommand,
+  { spec, args }: ParsedCommand,
   namespaceId: number | undefined,
 ): number {
   if (topics.places.isUpgrading) return META_SHARD;
@@ -85,9 +85,9 @@ export function shardOfEventChange(
 }
 
 /** Whether an event change can run in a single operation on this shard now. */
-export function canChangeEventsLocally(
+export function canMutateEventsLocally(
   { router, session }: RespClient,
-  command: SentCommand,
+  command: ParsedCommand,
 ): boolean {
   const { spec, args } = command;
   const { topics, links } = must(router?.shards);
@@ -102,14 +102,18 @@ export function canChangeEventsLocally(
 }
 
 /** Whether a command of the open transaction runs as a DeferredEventCommand. */
-export function isDeferredToCommit(parts: TopicRoutingContext, command: SentCommand): boolean {
+export function isDeferredToCommit(
+  routingContext: TopicRoutingContext,
+  command: ParsedCommand,
+): boolean {
   const {
     shards: { topics },
     coordinator,
     client,
-  } = parts;
-  if (!changesEvents(command) || topics.places.runsEarlierRelease(META_SHARD)) return false;
-  if (!parts.changesTree) return true;
+  } = routingContext;
+  if (!isEventMutationCommand(command) || topics.places.runsEarlierRelease(META_SHARD))
+    return false;
+  if (!routingContext.changesTree) return true;
   // If the EXEC changes namespaces, do not defer changes to topics on the meta shard: they must
   // stay in order with the namespace changes.
   const id = coordinator.namespaceIdOf(client.session.namespaceName);
@@ -125,20 +129,23 @@ export function isDeferredToCommit(parts: TopicRoutingContext, command: SentComm
  */
 export function moveTopicsToMetaShard(
   { router, session }: RespClient,
-  commands: readonly SentCommand[],
+  commands: readonly ParsedCommand[],
 ): Promise<unknown> | undefined {
-  if (!commands.some(changesEvents)) return undefined;
+  if (!commands.some(isEventMutationCommand)) return undefined;
   const { places, placer } = must(router?.shards).topics;
   if (placer === undefined || !places.isUpgrading) return undefined;
   const id = tryOrUndefined(() => session.namespace.id);
-  const topics = commands.filter(changesEvents).flatMap(({ spec, args }) => {
+  const topics = commands.filter(isEventMutationCommand).flatMap(({ spec, args }) => {
     if (topicCommands.has(spec.name))
       return id === undefined ? [] : places.find(id, String(args[0]));
     return args.map((each) =>
       places.byId(decodeUnverifiedTopicPartition(String(each))?.topicId ?? 0),
     );
   });
-  const away = topics.flatMap((topic) => (topic && isRemoteTopic(topic) ? topic : []));
+  const remoteTopics = topics.flatMap((topic) => (topic && isRemoteTopic(topic) ? topic : []));
   // If a topic cannot be moved, the whole transaction fails later.
-  return away[0] && Promise.allSettled(away.flatMap((topic) => placer.gather(topic) ?? []));
+  return (
+    remoteTopics[0] &&
+    Promise.allSettled(remoteTopics.flatMap((topic) => placer.gather(topic) ?? []))
+  );
 }

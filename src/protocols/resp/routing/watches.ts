@@ -6,21 +6,21 @@ import { keyFromBytes } from "../../../base/key.ts";
 import type { Key } from "../../../base/key.ts";
 import { runPerShard } from "../../../sharding/keys/several-keys.ts";
 import type { LockPlan } from "../../../sharding/keys/several-keys.ts";
-import type { SentCommand } from "../command.ts";
+import type { ParsedCommand } from "../command.ts";
 import type { RoutingContext } from "./routing-context.ts";
-import { firstError } from "./read-reply.ts";
+import { findFirstErrorReply } from "./read-reply.ts";
 import type { SessionProxy } from "./session-proxy.ts";
 
 const unwatch = { name: Buffer.from("unwatch"), args: [] };
 
-export class WatchedKeys {
-  readonly #parts: RoutingContext;
+export class CrossShardWatchTracker {
+  readonly #routingContext: RoutingContext;
   readonly #sessions = new Map<number, SessionProxy>();
   #keys: (readonly [namespaceId: number, keys: readonly Key[]])[] = [];
   #mapVersion = 0;
 
-  constructor(parts: RoutingContext) {
-    this.#parts = parts;
+  constructor(routingContext: RoutingContext) {
+    this.#routingContext = routingContext;
   }
 
   get size(): number {
@@ -32,14 +32,14 @@ export class WatchedKeys {
    */
   get areLost(): boolean {
     if (this.#keys.length === 0) return false;
-    const hasMoved = this.#mapVersion !== this.#parts.coordinator.map.version;
+    const hasMoved = this.#mapVersion !== this.#routingContext.coordinator.map.version;
     return hasMoved || [...this.#sessions.values()].some(({ isLost }) => isLost);
   }
 
   /** Runs WATCH on the shards of its keys, and resolves with the reply. */
-  async add(command: SentCommand): Promise<Buffer> {
-    const parts = this.#parts;
-    const { coordinator, client } = parts;
+  async add(command: ParsedCommand): Promise<Buffer> {
+    const routingContext = this.#routingContext;
+    const { coordinator, client } = routingContext;
     if (this.#keys.length === 0) this.#mapVersion = coordinator.map.version;
     this.#keys.push([client.session.namespace.id, command.args.map(keyFromBytes)]);
     const items = {
@@ -48,14 +48,14 @@ export class WatchedKeys {
       isWrite: false,
     };
     const replies = await runPerShard(coordinator, items, async (shard, args) => {
-      await parts.links.whenUp(shard);
-      if (shard !== parts.links.own && !this.#sessions.has(shard)) {
-        this.#sessions.set(shard, parts.forwarder.sessionOn(shard));
+      await routingContext.links.whenUp(shard);
+      if (shard !== routingContext.links.own && !this.#sessions.has(shard)) {
+        this.#sessions.set(shard, routingContext.forwarder.sessionOn(shard));
       }
-      return parts.runOnShard(shard, { ...command, args });
+      return routingContext.runOnShard(shard, { ...command, args });
     });
     const all = replies.map(({ result }) => result);
-    return firstError(all) ?? (all[0] as Buffer);
+    return findFirstErrorReply(all) ?? (all[0] as Buffer);
   }
 
   addTo(plan: LockPlan): void {
@@ -66,10 +66,10 @@ export class WatchedKeys {
   clear(but?: number): void {
     for (const [shard, guest] of this.#sessions) {
       if (shard === but || guest.isLost) continue;
-      this.#parts.forwarder.ask(shard, unwatch, "parts").catch(() => {});
+      this.#routingContext.forwarder.ask(shard, unwatch, "parts").catch(() => {});
     }
     this.#sessions.clear();
     this.#keys = [];
-    this.#parts.client.session.unwatch();
+    this.#routingContext.client.session.unwatch();
   }
 }

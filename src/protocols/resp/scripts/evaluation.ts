@@ -4,13 +4,13 @@ import type { ScriptCallRequest } from "../../../engine/scripts/scripts.ts";
 import { Table } from "../../../lua/runtime/values.ts";
 import type { Value } from "../../../lua/runtime/values.ts";
 import type { RespClient } from "../command.ts";
-import { keysFrom } from "../commands/arguments.ts";
+import { keyArgumentsFrom } from "../commands/arguments.ts";
 import { ReplyError } from "../reply-error.ts";
 import type { ReplyWriter, RespVersion } from "../reply-writer.ts";
 import { findScript } from "./find-script.ts";
 import { luaToReply } from "./lua-to-reply.ts";
 
-export function scriptCallOf(
+export function parseScriptCall(
   client: RespClient,
   name: string,
   args: readonly Buffer[],
@@ -32,7 +32,7 @@ export function scriptCallOf(
   if (isReadOnlyForm && !isReadOnly) {
     throw new ReplyError("ERR Can not execute a script with write flag using *_ro command.");
   }
-  const keys = keysFrom(args, 2);
+  const keys = keyArgumentsFrom(args, 2);
   return { name, script, keys, args: keys.splice(count), isReadOnly };
 }
 

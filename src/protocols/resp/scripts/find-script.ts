@@ -2,7 +2,7 @@
 import { tryOrUndefined } from "../../../base/or-undefined.ts";
 import type { CompiledLuaScript } from "../../../engine/scripts/script.ts";
 import type { RespClient } from "../command.ts";
-import { integerAt, keyAt } from "../commands/arguments.ts";
+import { parseIntegerAt, keyArgumentAt } from "../commands/arguments.ts";
 import { ReplyError } from "../reply-error.ts";
 
 /** Returns the script and its number of keys. Errors are detected in the same order as in Redis. */
@@ -17,16 +17,16 @@ export function findScript(
   args: readonly Buffer[],
 ): { readonly script: CompiledLuaScript; readonly count: number } {
   if (command.startsWith("fcall")) {
-    const script = scripts.functions.find(session, keyAt(args, 0));
+    const script = scripts.functions.find(session, keyArgumentAt(args, 0));
     if (script === undefined) throw new ReplyError("ERR Function not found");
-    const count = tryOrUndefined(() => integerAt(args, 1));
+    const count = tryOrUndefined(() => parseIntegerAt(args, 1));
     if (count === undefined) throw new ReplyError("ERR Bad number of keys provided");
     return { script, count: checkedCount(count, args) };
   }
-  const count = checkedCount(integerAt(args, 1), args);
+  const count = checkedCount(parseIntegerAt(args, 1), args);
   const script = command.startsWith("evalsha")
-    ? scripts.find(session, keyAt(args, 0).toLowerCase())
-    : scripts.compile(session, keyAt(args, 0));
+    ? scripts.find(session, keyArgumentAt(args, 0).toLowerCase())
+    : scripts.compile(session, keyArgumentAt(args, 0));
   if (script === undefined) throw new ReplyError("NOSCRIPT No matching script. Please use EVAL.");
   return { script, count };
 }

@@ -7,18 +7,18 @@ import { bufferView } from "../../../base/buffer-view.ts";
 import { findTooManyItemsError } from "../../../engine/operations/item-limit.ts";
 import type { ScriptCommandExecutor } from "../../../engine/scripts/redis-library.ts";
 import type { Value } from "../../../lua/runtime/values.ts";
-import { accessDenial, denyAccess } from "../access.ts";
-import { admitInScript } from "../admit-command.ts";
-import { countItems } from "../command-keys.ts";
-import { mayWrite } from "../command-writes.ts";
+import { findClientCommandDenial, denyAccess } from "../access.ts";
+import { enforceScriptCommandLimits } from "../admit-command.ts";
+import { countRepeatedArguments } from "../command-keys.ts";
+import { mayWriteOrPublish } from "../command-writes.ts";
 import type { CommandSpec, CommandWithStats, RespClient } from "../command.ts";
-import { findReadOption } from "../commands/streams/reads.ts";
-import { transactionRole } from "../in-transaction.ts";
-import { errorText, ReplyError, TransactionAbortError } from "../reply-error.ts";
+import { indexOfXreadOption } from "../commands/streams/reads.ts";
+import { commandBehaviorInTransaction } from "../in-transaction.ts";
+import { errorReplyText, ReplyError, TransactionAbortError } from "../reply-error.ts";
 import { ReplyWriter } from "../reply-writer.ts";
 import type { RespVersion } from "../reply-writer.ts";
-import { checkIsLocal } from "../routing/script-locality.ts";
-import type { DeclaredKeys } from "../routing/script-locality.ts";
+import { checkScriptCommandIsLocal } from "../routing/script-locality.ts";
+import type { ScriptDeclaredKeys } from "../routing/script-locality.ts";
 import { runCommand } from "../run-command.ts";
 import { resolveSubcommand } from "../subcommands.ts";
 import { isFatalToTransaction } from "../transaction-failure.ts";
@@ -47,7 +47,7 @@ const names = new Map<string, Buffer>();
 
 export class ScriptCommandRunner implements ScriptCommandExecutor {
   readonly #client: RespClient;
-  readonly #declared: DeclaredKeys;
+  readonly #declared: ScriptDeclaredKeys;
   readonly #isReadOnly: boolean;
 
   constructor(client: RespClient, keys: readonly string[], isReadOnly: boolean) {
@@ -64,7 +64,7 @@ export class ScriptCommandRunner implements ScriptCommandExecutor {
     } catch (error) {
       writer.rewind(0);
       if (isFatalToTransaction(error)) throw error;
-      writer.error(errorText(error));
+      writer.error(errorReplyText(error));
     }
     return replyToLua(must(writer.take()));
   }
@@ -72,7 +72,7 @@ export class ScriptCommandRunner implements ScriptCommandExecutor {
   mayCall(words: readonly string[]): boolean | undefined {
     const command = this.#parse(words);
     if (command === undefined || !hasArity(command.spec, words.length)) return undefined;
-    return accessDenial(this.#client, command.spec, command.args) === undefined;
+    return findClientCommandDenial(this.#client, command.spec, command.args) === undefined;
   }
 
   /** Returns the parsed command if it may run, without counting or logging anything. */
@@ -82,11 +82,11 @@ export class ScriptCommandRunner implements ScriptCommandExecutor {
     const { spec, args } = command;
     const named = resolveSubcommand(spec, args);
     if (!hasArity(named, words.length) || !isAllowedInScripts(named)) return undefined;
-    return accessDenial(this.#client, spec, args) === undefined ? command : undefined;
+    return findClientCommandDenial(this.#client, spec, args) === undefined ? command : undefined;
   }
 
   #execute(command: CommandWithStats, reply: ReplyWriter): void {
-    checkIsLocal(this.#client, command, this.#declared);
+    checkScriptCommandIsLocal(this.#client, command, this.#declared);
     const done = runCommand(this.#client, command, reply);
     if (done === undefined) return;
     // The command is asynchronous, which scripts do not support. Replace the shared writer, so that
@@ -136,20 +136,21 @@ export class ScriptCommandRunner implements ScriptCommandExecutor {
     if (!isAllowedInScripts(named)) {
       throw new ReplyError("ERR This Redis command is not allowed from script");
     }
-    const denial = accessDenial(client, spec, args);
+    const denial = findClientCommandDenial(client, spec, args);
     if (denial !== undefined) denyAccess(client, denial, "lua");
-    if (this.#isReadOnly && mayWrite(command)) {
+    if (this.#isReadOnly && mayWriteOrPublish(command)) {
       throw new ReplyError("ERR Write commands are not allowed from read-only scripts.");
     }
-    if (spec.name.startsWith("xread") && findReadOption(args, "BLOCK") !== undefined) {
+    if (spec.name.startsWith("xread") && indexOfXreadOption(args, "BLOCK") !== undefined) {
       const name = String(command.name);
       throw new ReplyError(`ERR ${name} command is not allowed with BLOCK option from scripts`);
     }
     const { commandItemsMax: max = 0 } = client.server.engine;
     const excess =
-      args.length > max && findTooManyItemsError(spec.name, countItems(spec, args.length), max);
+      args.length > max &&
+      findTooManyItemsError(spec.name, countRepeatedArguments(spec, args.length), max);
     if (excess) throw excess;
-    admitInScript(client, command, this);
+    enforceScriptCommandLimits(client, command, this);
   }
 }
 
@@ -162,8 +163,9 @@ export function isAllowedInScripts({ name, flags }: CommandSpec): boolean {
   let isAllowed = allowedByName.get(name);
   if (isAllowed === undefined) {
     const [command = "", word] = name.split("|");
-    const isOfData = !flags.includes("noscript") && transactionRole(command, word) === "part";
-    allowedByName.set(name, (isAllowed = isOfData || harmless.has(name)));
+    const isDataCommand =
+      !flags.includes("noscript") && commandBehaviorInTransaction(command, word) === "part";
+    allowedByName.set(name, (isAllowed = isDataCommand || harmless.has(name)));
   }
   return isAllowed;
 }

@@ -12,7 +12,7 @@ import {
   WIRE_TYPE_FIXED64,
   WIRE_TYPE_VARINT,
 } from "../../../../base/protobuf.ts";
-import { jsonItems, jsonMembers, parseJsonPart } from "../json-parts.ts";
+import { splitJsonArray, splitJsonObject, parseRawJsonFragment } from "../json-parts.ts";
 
 /** The maximum size of a message that is decoded in one step. */
 const DECODED_BYTES_MAX = 128 * 1024;
@@ -136,7 +136,7 @@ const longNumbers = /"[^"\\]*(?:\\.[^"\\]*)*"|(?<=[:,[\s])-?\d{16,}(?=\s*[,}\]])
 export const jsonEncoding: OtlpEncoding = {
   *partsOf({ name: what, type: message, bytes }) {
     const fields = Object.values(messages[message] ?? {});
-    for (const member of jsonMembers(bytes, what)) {
+    for (const member of splitJsonObject(bytes, what)) {
       yield;
       if (member === undefined) continue;
       const name = camelCase(member[0]);
@@ -144,13 +144,13 @@ export const jsonEncoding: OtlpEncoding = {
       const [, type, isList] = fields.find(([known]) => known === name) ?? [];
       if (type === undefined || value.toString("latin1", 0, 5) === "null") continue;
       if (isList !== true) yield { name, type, bytes: value };
-      else for (const item of jsonItems(value, name)) yield item && { name, type, ...item };
+      else for (const item of splitJsonArray(value, name)) yield item && { name, type, ...item };
     }
   },
   decode(part) {
     checkSize(part);
     if (!isUtf8(part.bytes)) throw invalidOtlpError(`${part.name} must be UTF-8`);
-    return parseJsonPart({ bytes: part.bytes, weight: 0 }, part.name, (text) => {
+    return parseRawJsonFragment({ bytes: part.bytes, weight: 0 }, part.name, (text) => {
       if (!/[^\d"]\d{16}/.test(text)) return text;
       return text.replaceAll(longNumbers, (found) => (found[0] === '"' ? found : `"${found}"`));
     });

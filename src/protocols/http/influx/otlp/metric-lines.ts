@@ -10,7 +10,7 @@ import type { DroppedSampleCounter } from "../dropped-samples.ts";
 import { invalidOtlpError } from "./messages.ts";
 import type { OtlpEncoding, EncodedField } from "./messages.ts";
 import { fieldsOfPoint } from "./point-fields.ts";
-import { attributesIn, asInteger, repeatedField, asMessage, asString } from "./values.ts";
+import { readOtlpAttributes, asInteger, readRepeatedField, asMessage, asString } from "./values.ts";
 
 /**
  * A request with more invalid data points than this is rejected, because an invalid point costs as
@@ -86,7 +86,7 @@ export class OtlpLineConverter {
       const names = (header.name === "scope" ? ["name", "version"] : []).map((name) => {
         return [`otel.scope.${name}`, asString(message.get(name), name)] as const;
       });
-      return withTags(outer, [...names, ...attributesIn(message)]);
+      return withTags(outer, [...names, ...readOtlpAttributes(message)]);
     } catch (error) {
       if (!isCronosError(error, "INVALID_ARGUMENT")) throw error;
       return { ...outer, fault: `${header.name}: ${error.message}` };
@@ -113,9 +113,11 @@ export class OtlpLineConverter {
     const point = asMessage(this.#encoding.decode(part), "a data point");
     const time = asInteger(point.get("timeUnixNano"), "timeUnixNano", "unsigned");
     if (time === 0n) throw invalidOtlpError("a data point has no timeUnixNano");
-    const key = formatSeriesKey(context.metric, [...withTags(context, attributesIn(point)).tags]);
+    const key = formatSeriesKey(context.metric, [
+      ...withTags(context, readOtlpAttributes(point)).tags,
+    ]);
     const all = fieldsOfPoint(point, part.type);
-    const { length: exemplars } = repeatedField(point, "exemplars");
+    const { length: exemplars } = readRepeatedField(point, "exemplars");
     this.#drops.add("exemplar", `exemplars of ${name} are not stored`, exemplars);
     const fields = all.flatMap(([field, value]) => {
       if (typeof value === "string" || Number.isFinite(value)) return `${field}=${value}`;

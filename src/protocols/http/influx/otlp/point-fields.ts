@@ -2,7 +2,7 @@
  * Maps each kind of OTLP data point to line protocol fields. docs/guides/metrics.md has the table.
  */
 import { invalidOtlpError } from "./messages.ts";
-import { asDouble, asInteger, repeatedField, asMessage } from "./values.ts";
+import { asDouble, asInteger, readRepeatedField, asMessage } from "./values.ts";
 import type { OtlpMessage } from "./values.ts";
 
 /** The flag of a data point that marks the end of its series. */
@@ -44,7 +44,7 @@ function countOf(value: unknown, name: string): bigint {
 }
 
 function quantilesOf(point: OtlpMessage): LineFields {
-  return repeatedField(point, "quantileValues").map((each) => {
+  return readRepeatedField(point, "quantileValues").map((each) => {
     const pair = asMessage(each, "quantileValues");
     const quantile = asDouble(pair.get("quantile"), "quantile");
     const isValid = quantile >= 0 && quantile <= 1;
@@ -55,8 +55,8 @@ function quantilesOf(point: OtlpMessage): LineFields {
 
 /** Returns a field for each histogram bucket. The counts are cumulative, as in Prometheus. */
 function bucketsOf(point: OtlpMessage): LineFields {
-  const counts = repeatedField(point, "bucketCounts");
-  const bounds = repeatedField(point, "explicitBounds").map((each) =>
+  const counts = readRepeatedField(point, "bucketCounts");
+  const bounds = readRepeatedField(point, "explicitBounds").map((each) =>
     asDouble(each, "explicitBounds"),
   );
   if (counts.length !== bounds.length + 1 && counts.length + bounds.length > 0) {
@@ -86,7 +86,7 @@ function exponentialOf(point: OtlpMessage): LineFields {
   ];
   for (const side of ["positive", "negative"]) {
     const buckets = asMessage(point.get(side), side);
-    const counts = repeatedField(buckets, "bucketCounts").map((each) =>
+    const counts = readRepeatedField(buckets, "bucketCounts").map((each) =>
       countOf(each, "bucketCounts"),
     );
     fields.push(

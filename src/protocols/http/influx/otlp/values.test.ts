@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { attributesIn, asMessage } from "./values.ts";
+import { readOtlpAttributes, asMessage } from "./values.ts";
 
-test("attributesIn() returns every kind of value as text", () => {
+test("readOtlpAttributes() returns every kind of value as text", () => {
   const cases = [
     [{ string_value: 'a"' }, 'a"'],
     [{ intValue: "-9223372036854775808" }, "-9223372036854775808"],
@@ -13,6 +13,6 @@ test("attributesIn() returns every kind of value as text", () => {
   ] as const;
   for (const [value, text] of cases) {
     const message = asMessage({ attributes: [{ key: "a", value }] }, "point");
-    assert.deepEqual(attributesIn(message), [["a", text]]);
+    assert.deepEqual(readOtlpAttributes(message), [["a", text]]);
   }
 });

@@ -22,7 +22,7 @@ export function asMessage(value: unknown, name: string): OtlpMessage {
   return fields;
 }
 
-export function repeatedField(message: OtlpMessage, name: string): readonly unknown[] {
+export function readRepeatedField(message: OtlpMessage, name: string): readonly unknown[] {
   const value = message.get(name) ?? [];
   if (!Array.isArray(value)) throw unexpected(name, value, "an array");
   return value;
@@ -54,8 +54,8 @@ export function asInteger(value: unknown, name: string, sign: "signed" | "unsign
 }
 
 /** Returns a message's attributes as pairs of strings. Arrays and maps are encoded as JSON. */
-export function attributesIn(message: OtlpMessage): (readonly [string, string])[] {
-  return pairsOf(repeatedField(message, "attributes"), 0).map(([key, value]) => {
+export function readOtlpAttributes(message: OtlpMessage): (readonly [string, string])[] {
+  return pairsOf(readRepeatedField(message, "attributes"), 0).map(([key, value]) => {
     if (key === "") throw invalidOtlpError("an attribute has no key");
     return [key, value.text ?? value.json];
   });
@@ -78,7 +78,7 @@ function anyValueOf(given: unknown, level: number): AnyValue {
   if (level > NESTING_DEPTH_MAX)
     throw invalidOtlpError(`an attribute has more than ${NESTING_DEPTH_MAX} levels`);
   for (const [kind, value] of asMessage(given, "value")) {
-    const items = (): readonly unknown[] => repeatedField(asMessage(value, kind), "values");
+    const items = (): readonly unknown[] => readRepeatedField(asMessage(value, kind), "values");
     switch (kind) {
       case "stringValue":
       case "bytesValue":

@@ -5,10 +5,10 @@
 
 const timeTag = "__time__";
 
-export function tagOfLabel(name: string): string {
+export function labelNameToTagKey(name: string): string {
   return name === "time" ? timeTag : name;
 }
 
-export function labelOfTag(key: string): string {
+export function tagKeyToLabelName(key: string): string {
   return key === timeTag ? "time" : key;
 }

@@ -6,7 +6,7 @@
 import protobuf from "protobufjs/light.js";
 import { isError } from "../../../../base/any-realm.ts";
 import { CronosError } from "../../../../base/errors.ts";
-import { messageCodec } from "../../../message-codec.ts";
+import { createMessageCodec } from "../../../message-codec.ts";
 
 export interface Label {
   readonly name: string;
@@ -76,7 +76,7 @@ interface Codec<T> {
 }
 
 function codecOf<T extends object>(name: keyof typeof fieldsOfMessages): Codec<T> {
-  const codec = messageCodec(() => typeOf(name));
+  const codec = createMessageCodec(() => typeOf(name));
   return {
     encode: codec.serialize,
     decode(bytes) {

@@ -2,14 +2,14 @@
 import { CronosError } from "../../../../base/errors.ts";
 import { parseQuery } from "../../../../influxql/parse.ts";
 import type { InfluxResponse, InfluxBackend, InfluxRequest, InfluxRoute } from "../influx-route.ts";
-import { influxError } from "../influx-route.ts";
+import { influxErrorResponse } from "../influx-route.ts";
 import { collectLines, forEachTimeSliced } from "../convert-lines.ts";
 import { DroppedSampleCounter } from "../dropped-samples.ts";
 import { storeLines } from "../store-lines.ts";
 import { responseForWriteError } from "../write-routes.ts";
 import { encodeReadResponse, translateReadRequest } from "./remote-read.ts";
 import type { TranslatedQuery } from "./remote-read.ts";
-import { samplesToLineProtocol, detectVersion2 } from "./remote-write.ts";
+import { samplesToLineProtocol, detectRemoteWriteV2 } from "./remote-write.ts";
 import { encodeSnappy, decompressSnappy } from "../../../../base/snappy.ts";
 
 const PIECE_ROWS = 1000;
@@ -52,19 +52,20 @@ async function writeSamples(
 ): Promise<InfluxResponse> {
   const { query, headers, body, signal } = request;
   const database = query.get("db") ?? "";
-  if (database === "") return influxError(400, "database is required");
+  if (database === "") return influxErrorResponse(400, "database is required");
   const encoding = String(headers["content-encoding"] ?? "snappy");
   if (encoding !== "snappy") {
-    return influxError(415, `Content-Encoding must be snappy: got ${encoding}`);
+    return influxErrorResponse(415, `Content-Encoding must be snappy: got ${encoding}`);
   }
   const version = versionOf(String(headers["content-type"] ?? ""));
-  if (version === undefined) return influxError(415, unknownMessage);
+  if (version === undefined) return influxErrorResponse(415, unknownMessage);
   const message = decompress(body, WRITE_REQUEST_BYTES_MAX);
   // Reject a version 2 body that is declared as version 1. It would look empty, so its samples
   // would be acknowledged and lost.
   const marks: true[] = [];
-  if (version === 1) await forEachTimeSliced(detectVersion2(message), (mark) => marks.push(mark));
-  if (marks.length > 0) return influxError(415, unnamedVersion2);
+  if (version === 1)
+    await forEachTimeSliced(detectRemoteWriteV2(message), (mark) => marks.push(mark));
+  if (marks.length > 0) return influxErrorResponse(415, unnamedVersion2);
   const lines = await collectLines(samplesToLineProtocol(message, version, drops), signal);
   const target = { database, policy: query.get("rp") ?? "", precision: "ms", lines };
   const outcome = await storeLines({ ...target, isUnordered: true }, request, backend);
@@ -73,7 +74,7 @@ async function writeSamples(
   const dropped = drops.countOf(refusals);
   if (dropped === 0) return { status: 204, ...written };
   const error = `partial write: ${drops.examplesOf(refusals)} dropped=${dropped}`;
-  return { ...influxError(400, error), ...written };
+  return { ...influxErrorResponse(400, error), ...written };
 }
 
 const unknownMessage =
@@ -109,13 +110,14 @@ const read: InfluxRoute = {
   reads: true,
   counts: "queries",
   async handle(request, backend) {
-    if ((request.query.get("db") ?? "") === "") return influxError(400, "database is required");
+    if ((request.query.get("db") ?? "") === "")
+      return influxErrorResponse(400, "database is required");
     const [select, ...others] = translateReadRequest(
       decompress(request.body, READ_REQUEST_BYTES_MAX),
     );
     if (select === undefined || others.length > 0) {
       const limit = "currently only supports one query at a time";
-      return influxError(400, `Prometheus read endpoint ${limit}`);
+      return influxErrorResponse(400, `Prometheus read endpoint ${limit}`);
     }
     const body = encodeSnappy(await runSelect(select, request, backend));
     const headers = { "content-type": "application/x-protobuf", "content-encoding": "snappy" };
@@ -142,7 +144,7 @@ function runSelect(
   const statements = parseQuery(text, parameters);
   access.authorizeQuery(caller, statements, { database, client });
   const policy = query.get("rp") ?? "";
-  const asked = { database, policy, isReadOnly: true, chunkRows: PIECE_ROWS, signal };
-  const asker = access.queryCallerOf(caller, client);
-  return encodeReadResponse(queries.run({ ...asked, statements, text, asker }));
+  const queryOptions = { database, policy, isReadOnly: true, chunkRows: PIECE_ROWS, signal };
+  const queryCaller = access.queryCallerOf(caller, client);
+  return encodeReadResponse(queries.run({ ...queryOptions, statements, text, asker: queryCaller }));
 }

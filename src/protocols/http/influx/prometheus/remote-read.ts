@@ -10,7 +10,7 @@ import { MILLISECOND_NS } from "../../../../models/series/catalog/series-time.ts
 import type { Label, LabelMatcher, RemoteReadQuery, Sample } from "./messages.ts";
 import { readRequestCodec, timeSeriesCodec } from "./messages.ts";
 import { encodeStaleMarker } from "./stale-marker.ts";
-import { labelOfTag, tagOfLabel } from "./label-tags.ts";
+import { tagKeyToLabelName, labelNameToTagKey } from "./label-tags.ts";
 import { compareNamesByUtf8 } from "../../../../engine/series/state/statement-context.ts";
 
 /** The maximum size of a response before compression. */
@@ -74,7 +74,7 @@ function conditionOn({ type, name, value }: LabelMatcher, literal: Literal): str
   }
   const isExpression = operator.includes("~");
   const operand = isExpression ? literal("regex", `^(?s:${value})$`) : literal("string", value);
-  return `${literal("identifier", tagOfLabel(name))}::tag ${operator} ${operand}`;
+  return `${literal("identifier", labelNameToTagKey(name))}::tag ${operator} ${operand}`;
 }
 
 /**
@@ -111,7 +111,7 @@ export async function encodeReadResponse(events: AsyncIterable<QueryResultItem>)
 
 function labelsOf({ tags }: ResultSeries): Label[] {
   return tags
-    .flatMap(([key, value]) => (value === "" ? [] : [{ name: labelOfTag(key), value }]))
+    .flatMap(([key, value]) => (value === "" ? [] : [{ name: tagKeyToLabelName(key), value }]))
     .toSorted((a, b) => compareNamesByUtf8(a.name, b.name));
 }
 

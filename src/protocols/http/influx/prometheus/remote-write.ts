@@ -20,7 +20,7 @@ import { formatSeriesKey } from "../../../../models/series/lines/series-key.ts";
 import type { LineGenerator } from "../convert-lines.ts";
 import type { DroppedSampleCounter } from "../dropped-samples.ts";
 import { isStaleMarker } from "./stale-marker.ts";
-import { tagOfLabel } from "./label-tags.ts";
+import { labelNameToTagKey } from "./label-tags.ts";
 
 /** The maximum size of the symbol table in a version 2 request. */
 const SYMBOLS_MAX = 1_000_000;
@@ -74,7 +74,7 @@ export function* samplesToLineProtocol(
  * Yields true if the request contains a version 2 series. The two versions share no top-level field
  * number.
  */
-export function* detectVersion2(request: Buffer): Generator<true | undefined> {
+export function* detectRemoteWriteV2(request: Buffer): Generator<true | undefined> {
   for (const bytes of fieldsOf(request, tagsOf[2].series)) {
     yield bytes && true;
     if (bytes !== undefined) return;
@@ -181,13 +181,13 @@ class Labels {
     }
   }
 
-  refer(place: number): void {
+  refer(symbolIndex: number): void {
     const { symbols } = this.#reading;
-    if (place < 0 || place >= symbols.length) {
-      this.fault ??= `has labels_refs ${place}: expected a number below ${symbols.length}`;
+    if (symbolIndex < 0 || symbolIndex >= symbols.length) {
+      this.fault ??= `has labels_refs ${symbolIndex}: expected a number below ${symbols.length}`;
     }
-    if (this.#open !== undefined) this.#add(symbols[this.#open], symbols[place]);
-    this.#open = this.#open === undefined ? place : undefined;
+    if (this.#open !== undefined) this.#add(symbols[this.#open], symbols[symbolIndex]);
+    this.#open = this.#open === undefined ? symbolIndex : undefined;
   }
 
   /** Returns the series key that starts each line, or undefined if `fault` is set. */
@@ -197,7 +197,7 @@ class Labels {
   }
 
   #add(label: string | undefined, value: string | undefined): void {
-    const name = label && tagOfLabel(label);
+    const name = label && labelNameToTagKey(label);
     if (this.fault !== undefined) return;
     if (name === undefined || value === undefined) this.fault = "has a label that is not UTF-8";
     else if (name === "") this.fault = "has a label without a name";

@@ -13,23 +13,33 @@ import type {
 import { parseScore } from "../../../../models/keys/sorted/scores.ts";
 import { storeSortedSet } from "../../../../models/keys/sorted/sorted-sets.ts";
 import type { ReadView } from "../../../../store/base-tree.ts";
-import { numKeysSpec } from "../../command-keys.ts";
+import { keySpecForNumKeysArgument } from "../../command-keys.ts";
 import type { CommandHandler, RespClient } from "../../command.ts";
 import { ReplyError, syntaxError } from "../../reply-error.ts";
 import type { ReplyWriter } from "../../reply-writer.ts";
-import { defineCommands, firstKeyPositions, integerAt, isKeyword, keyAt } from "../arguments.ts";
+import {
+  defineCommands,
+  firstKeyPositions,
+  parseIntegerAt,
+  isKeyword,
+  keyArgumentAt,
+} from "../arguments.ts";
 import { parseCardinalityLimit, countUpTo } from "../member-arguments.ts";
 import { writeScoredMembers } from "./replies.ts";
 
-const reads = { arity: -3, flags: ["readonly", "movablekeys"], ...numKeysSpec(1) } as const;
+const reads = {
+  arity: -3,
+  flags: ["readonly", "movablekeys"],
+  ...keySpecForNumKeysArgument(1),
+} as const;
 const stores = {
   arity: -4,
   flags: ["write", "denyoom", "movablekeys"],
   keys: firstKeyPositions,
-  ...numKeysSpec(2, [0]),
+  ...keySpecForNumKeysArgument(2, [0]),
 } as const;
 
-export const sortedCombineCommands = defineCommands(
+export const sortedSetCombineCommands = defineCommands(
   { group: "sorted-set" },
   {
     zunion: {
@@ -93,7 +103,7 @@ function storing(operation: SetOperation): CommandHandler {
     const size = session.write((tx) => {
       const sources = sourcesOf(tx, keys, { name, args });
       const entries = combineSortedSets(withOptions({ operation, sources }, args, false));
-      return storeSortedSet(tx, keys, { key: keyAt(all, 0), entries, event: name });
+      return storeSortedSet(tx, keys, { key: keyArgumentAt(all, 0), entries, event: name });
     });
     reply.integer(size);
   };
@@ -111,10 +121,12 @@ function sourcesOf(
   keys: KeyOperationContext,
   { name, args }: { readonly name: string; readonly args: readonly Buffer[] },
 ): SortedSetOperand[] {
-  const length = integerAt(args, 0);
+  const length = parseIntegerAt(args, 0);
   if (length < 1) throw new ReplyError(`ERR at least 1 input key is needed for '${name}' command`);
   if (length >= args.length) throw syntaxError();
-  return Array.from({ length }, (_, at) => readSortedSetOperand(view, keys, keyAt(args, 1 + at)));
+  return Array.from({ length }, (_, at) =>
+    readSortedSetOperand(view, keys, keyArgumentAt(args, 1 + at)),
+  );
 }
 
 function withOptions(
@@ -129,10 +141,10 @@ function withOptions(
     if (allowsScores && isKeyword(args[at], "WITHSCORES")) withScores = true;
     else if (operation === "diff") throw syntaxError();
     else if (at + sources.length < args.length && isKeyword(args[at], "WEIGHTS")) {
-      weights = sources.map(() => parseScore(keyAt(args, ++at)));
+      weights = sources.map(() => parseScore(keyArgumentAt(args, ++at)));
       if (weights.some(Number.isNaN)) throw new ReplyError("ERR weight value is not a float");
     } else if (at + 1 < args.length && isKeyword(args[at], "AGGREGATE")) {
-      const word = keyAt(args, ++at).toLowerCase();
+      const word = keyArgumentAt(args, ++at).toLowerCase();
       if (word !== "sum" && word !== "min" && word !== "max") throw syntaxError();
       aggregate = word;
     } else throw syntaxError();

@@ -11,18 +11,22 @@ import {
   defineCommands,
   firstKeyPositions,
   isKeyword,
-  keyAt,
-  keysFrom,
+  keyArgumentAt,
+  keyArgumentsFrom,
   fastReadFlags,
   slowReadFlags,
   fastRemoveFlags,
   fastWriteFlags,
 } from "../arguments.ts";
-import { validateSampleCount, parseSampleCount } from "../member-arguments.ts";
-import { collectIfAllShort, scanElements, SINGLE_PAGE_ELEMENTS_MAX } from "../scan.ts";
+import { validateRandomMemberCount, parseRandomMemberCount } from "../member-arguments.ts";
+import {
+  collectElementsIfAllSmall,
+  scanKeyElementsPage,
+  UNPAGED_SCAN_ELEMENTS_MAX,
+} from "../scan.ts";
 import { readSortedSetArgument, writeScoredMembers, writeScore } from "./replies.ts";
 
-export const sortedMemberCommands = defineCommands(
+export const sortedSetMemberCommands = defineCommands(
   { group: "sorted-set", keys: firstKeyPositions },
   {
     zadd: {
@@ -138,12 +142,12 @@ function addRequest(
   }
   const entries: ScoredMember[] = [];
   for (let at = from; at < args.length; at += 2) {
-    const score = parseScore(keyAt(args, at));
+    const score = parseScore(keyArgumentAt(args, at));
     if (Number.isNaN(score)) throw new ReplyError(notFloatMessage);
-    entries.push({ member: keyAt(args, at + 1), score });
+    entries.push({ member: keyArgumentAt(args, at + 1), score });
   }
   return {
-    key: keyAt(args, 0),
+    key: keyArgumentAt(args, 0),
     entries,
     only: has("NX") ? "absent" : has("XX") ? "present" : undefined,
     onlyIf: has("GT") ? "greater" : has("LT") ? "less" : undefined,
@@ -153,18 +157,18 @@ function addRequest(
 
 function zrem({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
   const keys = session.keys();
-  const request = { key: keyAt(args, 0), members: keysFrom(args, 1) };
+  const request = { key: keyArgumentAt(args, 0), members: keyArgumentsFrom(args, 1) };
   reply.integer(session.write((tx) => removeFromSortedSet(tx, keys, request)));
 }
 
 function zscore(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
-  writeScore(reply, readSortedSetArgument(client, args)?.scoreOf(keyAt(args, 1)));
+  writeScore(reply, readSortedSetArgument(client, args)?.scoreOf(keyArgumentAt(args, 1)));
 }
 
 function zmscore(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
   const set = readSortedSetArgument(client, args);
   reply.array(args.length - 1);
-  for (const member of keysFrom(args, 1)) writeScore(reply, set?.scoreOf(member));
+  for (const member of keyArgumentsFrom(args, 1)) writeScore(reply, set?.scoreOf(member));
 }
 
 /** Returns the handler of ZRANK or ZREVRANK, which supports the WITHSCORE option of Redis 7.2. */
@@ -172,7 +176,7 @@ function ranking(name: "zrank" | "zrevrank"): CommandHandler {
   return (client, args, reply) => {
     const withScore = isKeyword(args[2], "WITHSCORE");
     if (args.length > (withScore ? 3 : 2)) throw arityError(name);
-    const member = keyAt(args, 1);
+    const member = keyArgumentAt(args, 1);
     const set = readSortedSetArgument(client, args);
     const score = set?.scoreOf(member);
     if (!set || score === undefined) return withScore ? reply.nullArray() : reply.null();
@@ -184,24 +188,24 @@ function ranking(name: "zrank" | "zrevrank"): CommandHandler {
 }
 
 function zrandmember(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
-  const count = args.length > 1 ? parseSampleCount(args, "WITHSCORES") : 1;
+  const count = args.length > 1 ? parseRandomMemberCount(args, "WITHSCORES") : 1;
   const { random } = client.session;
   const entries =
-    readSortedSetArgument(client, args)?.sample(validateSampleCount(count), random) ?? [];
+    readSortedSetArgument(client, args)?.sample(validateRandomMemberCount(count), random) ?? [];
   if (args.length > 1) writeScoredMembers(reply, entries, args.length === 3);
   else if (entries[0] === undefined) reply.null();
   else reply.binary(entries[0].member);
 }
 
 function zscan(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
-  const { cursor, items } = scanElements<ScoredMember>(client, args, () => {
+  const { cursor, items } = scanKeyElementsPage<ScoredMember>(client, args, () => {
     const set = readSortedSetArgument(client, args);
     return (
       set && {
         nameOf: ({ member }) => member,
         page: (from, limit) => {
-          if (set.size > SINGLE_PAGE_ELEMENTS_MAX || from !== "") return set.page(from, limit);
-          const all = collectIfAllShort(set.all(), ({ member }) => member.length);
+          if (set.size > UNPAGED_SCAN_ELEMENTS_MAX || from !== "") return set.page(from, limit);
+          const all = collectElementsIfAllSmall(set.all(), ({ member }) => member.length);
           return all ? { items: all, next: undefined } : set.page(from, limit);
         },
       }

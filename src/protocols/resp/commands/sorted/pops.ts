@@ -4,7 +4,7 @@ import { keyTypeCodes } from "../../../../models/keys/header.ts";
 import type { ScoredMember } from "../../../../models/keys/sorted/sorted-set.ts";
 import { popFromSortedSet } from "../../../../models/keys/sorted/sorted-sets.ts";
 import type { SortedSetPopRequest } from "../../../../models/keys/sorted/sorted-sets.ts";
-import { numKeysSpec } from "../../command-keys.ts";
+import { keySpecForNumKeysArgument } from "../../command-keys.ts";
 import type { CommandHandler, RespClient } from "../../command.ts";
 import { syntaxError } from "../../reply-error.ts";
 import type { ReplyWriter } from "../../reply-writer.ts";
@@ -12,11 +12,11 @@ import {
   defineCommands,
   firstKeyPositions,
   isKeyword,
-  keyAt,
-  keysFrom,
+  keyArgumentAt,
+  keyArgumentsFrom,
   fastRemoveFlags,
 } from "../arguments.ts";
-import { firstResult, replyOrBlock, timeoutAt } from "../blocking.ts";
+import { tryKeysUntilResult, replyOrBlock, parseBlockTimeoutAt } from "../blocking.ts";
 import { parseMultiPopArguments, parsePopCount } from "../member-arguments.ts";
 import { writeScoredMembers, writeScoredMember } from "./replies.ts";
 
@@ -29,7 +29,7 @@ const blocking = {
   since: "5.0.0",
 } as const;
 
-export const sortedPopCommands = defineCommands(
+export const sortedSetPopCommands = defineCommands(
   { group: "sorted-set" },
   {
     zpopmin: { ...plain, summary: "Removes and returns the lowest members", run: pop("min") },
@@ -39,23 +39,27 @@ export const sortedPopCommands = defineCommands(
     zmpop: {
       arity: -4,
       flags: ["write", "movablekeys"],
-      ...numKeysSpec(1),
+      ...keySpecForNumKeysArgument(1),
       since: "7.0.0",
       summary: "Removes and returns members of the first sorted set that has some",
       run: (client, args, reply) => {
         const { keys, attempt, answer } = multiPop(client, args, reply);
-        answer(firstResult(keys, attempt));
+        answer(tryKeysUntilResult(keys, attempt));
       },
     },
     bzmpop: {
       arity: -5,
       flags: ["write", "blocking", "movablekeys"],
-      ...numKeysSpec(2),
+      ...keySpecForNumKeysArgument(2),
       since: "7.0.0",
       summary: "ZMPOP that waits for one of the keys",
       run: (client, args, reply) => {
         const command = multiPop(client, args.slice(1), reply);
-        return replyOrBlock(client, args, { ...command, type, timeoutMs: timeoutAt(args, 0) });
+        return replyOrBlock(client, args, {
+          ...command,
+          type,
+          timeoutMs: parseBlockTimeoutAt(args, 0),
+        });
       },
     },
   },
@@ -75,7 +79,7 @@ function popFrom({ session }: RespClient, request: SortedSetPopRequest): Popped 
 function pop(end: SortedSetPopRequest["end"]): CommandHandler {
   return (client, args, reply) => {
     if (args.length > 2) throw syntaxError();
-    const request = { key: keyAt(args, 0), end, count: parsePopCount(args) };
+    const request = { key: keyArgumentAt(args, 0), end, count: parsePopCount(args) };
     const entries = popFrom(client, request)?.entries ?? [];
     if (args.length === 2) return writeScoredMembers(reply, entries, true);
     reply.array(2 * entries.length);
@@ -86,9 +90,9 @@ function pop(end: SortedSetPopRequest["end"]): CommandHandler {
 function bpop(end: SortedSetPopRequest["end"]): CommandHandler {
   return (client, args, reply) => {
     return replyOrBlock(client, args, {
-      keys: keysFrom(args.slice(0, -1), 0),
+      keys: keyArgumentsFrom(args.slice(0, -1), 0),
       type,
-      timeoutMs: timeoutAt(args, args.length - 1),
+      timeoutMs: parseBlockTimeoutAt(args, args.length - 1),
       attempt: (key) => popFrom(client, { key, end, count: 1 }),
       answer: (popped) => {
         if (popped === undefined) return reply.nullArray();

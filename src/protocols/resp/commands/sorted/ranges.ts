@@ -21,9 +21,9 @@ import {
   defineCommands,
   firstKeyPositions,
   firstTwoKeyPositions,
-  integerAt,
+  parseIntegerAt,
   isKeyword,
-  keyAt,
+  keyArgumentAt,
   fastReadFlags,
   slowReadFlags,
   slowRemoveFlags,
@@ -31,7 +31,7 @@ import {
 } from "../arguments.ts";
 import { readSortedSetArgument, writeScoredMembers } from "./replies.ts";
 
-export const sortedRangeCommands = defineCommands(
+export const sortedSetRangeCommands = defineCommands(
   { group: "sorted-set", keys: firstKeyPositions },
   {
     zrange: {
@@ -144,8 +144,8 @@ function zrangestore({ session }: RespClient, args: readonly Buffer[], reply: Re
   const query = queryOf(args.slice(1), { stores: true });
   const keys = session.keys();
   const size = session.write((tx) => {
-    const entries = readSortedSetRange(readSortedSet(tx, keys, keyAt(args, 1)), query);
-    return storeSortedSet(tx, keys, { key: keyAt(args, 0), entries, event: "zrangestore" });
+    const entries = readSortedSetRange(readSortedSet(tx, keys, keyArgumentAt(args, 1)), query);
+    return storeSortedSet(tx, keys, { key: keyArgumentAt(args, 0), entries, event: "zrangestore" });
   });
   reply.integer(size);
 }
@@ -160,7 +160,7 @@ function counting(by: ScoreOrLexRange["by"]): CommandHandler {
 
 function removing(by: SortedSetRange["by"]): CommandHandler {
   return ({ session }, args, reply) => {
-    const request = { key: keyAt(args, 0), range: rangeOf(args, by, false) };
+    const request = { key: keyArgumentAt(args, 0), range: rangeOf(args, by, false) };
     const keys = session.keys();
     reply.integer(session.write((tx) => removeSortedRange(tx, keys, request)));
   };
@@ -180,8 +180,8 @@ function queryOf(
     else if (by === undefined && isKeyword(args[at], "BYSCORE")) by = "score";
     else if (by === undefined && isKeyword(args[at], "BYLEX")) by = "lex";
     else if (at + 2 < args.length && isKeyword(args[at], "LIMIT")) {
-      offset = integerAt(args, ++at);
-      count = integerAt(args, ++at);
+      offset = parseIntegerAt(args, ++at);
+      count = parseIntegerAt(args, ++at);
     } else throw syntaxError();
   }
   by ??= "rank";
@@ -202,7 +202,7 @@ function rangeOf(
   reverse: boolean,
 ): SortedSetRange {
   if (by !== "rank") return valueRangeOf(args, by, reverse);
-  return { by, min: integerAt(args, 1), max: integerAt(args, 2) };
+  return { by, min: parseIntegerAt(args, 1), max: parseIntegerAt(args, 2) };
 }
 
 /** Parses a score range or lexicographic range. A reversed range gives the upper bound first. */
@@ -211,8 +211,8 @@ function valueRangeOf(
   by: ScoreOrLexRange["by"],
   reverse: boolean,
 ): ScoreOrLexRange {
-  const min = keyAt(args, reverse ? 2 : 1);
-  const max = keyAt(args, reverse ? 1 : 2);
+  const min = keyArgumentAt(args, reverse ? 2 : 1);
+  const max = keyArgumentAt(args, reverse ? 1 : 2);
   if (by === "score") return { by, min: scoreBound(min), max: scoreBound(max) };
   return { by, min: memberBound(min), max: memberBound(max) };
 }

@@ -4,14 +4,14 @@ import type { ScoredMember, SortedSet } from "../../../../models/keys/sorted/sor
 import { readSortedSet } from "../../../../models/keys/sorted/sorted-sets.ts";
 import type { RespClient } from "../../command.ts";
 import type { ReplyWriter } from "../../reply-writer.ts";
-import { keyAt } from "../arguments.ts";
+import { keyArgumentAt } from "../arguments.ts";
 
 /** Returns the sorted set whose key is the first argument. */
 export function readSortedSetArgument(
   { session }: RespClient,
   args: readonly Buffer[],
 ): SortedSet | undefined {
-  return readSortedSet(session.view(), session.keys(), keyAt(args, 0));
+  return readSortedSet(session.view(), session.keys(), keyArgumentAt(args, 0));
 }
 
 export function writeScore(reply: ReplyWriter, score: number | undefined): void {

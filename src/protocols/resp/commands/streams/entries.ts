@@ -23,9 +23,9 @@ import type { ReplyWriter } from "../../reply-writer.ts";
 import {
   defineCommands,
   firstKeyPositions,
-  integerAt,
+  parseIntegerAt,
   isKeyword,
-  keyAt,
+  keyArgumentAt,
   fastReadFlags,
   slowReadFlags,
   fastRemoveFlags,
@@ -33,11 +33,11 @@ import {
   fastWriteFlags,
 } from "../arguments.ts";
 import {
-  rangeBoundAt,
-  changeStream,
-  cappedIntegerAt,
-  streamIdAt,
-  streamIdsFrom,
+  parseStreamRangeBoundAt,
+  mutateStream,
+  parseClampedIntegerAt,
+  parseStreamIdAt,
+  parseStreamIdsFrom,
   throwInvalidStreamId,
   readStream,
   writeStreamEntries,
@@ -60,7 +60,8 @@ export const streamEntryCommands = defineCommands(
       arity: 2,
       flags: fastReadFlags,
       summary: "Returns the number of entries",
-      run: (client, args, reply) => reply.integer(readStream(client, keyAt(args, 0))?.length ?? 0),
+      run: (client, args, reply) =>
+        reply.integer(readStream(client, keyArgumentAt(args, 0))?.length ?? 0),
     },
     xrange: {
       arity: -4,
@@ -93,7 +94,7 @@ function xadd(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): 
   const trim = trimOf(options, blockEntries);
   const fields = args.slice(next + 1);
   if (fields.length === 0 || fields.length % 2 === 1) throw arityError("xadd");
-  const entry = { key: keyAt(args, 0), id, fields, onlyIfExists, trim, blockEntries };
+  const entry = { key: keyArgumentAt(args, 0), id, fields, onlyIfExists, trim, blockEntries };
   const at = client.session.keys();
   const added = client.session.write((tx) => addEntry(tx, at, entry));
   if (added === undefined) reply.null();
@@ -101,11 +102,11 @@ function xadd(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): 
 }
 
 function newIdAt(args: readonly Buffer[], at: number): Key | undefined {
-  const text = keyAt(args, at);
+  const text = keyArgumentAt(args, at);
   if (text === "*") return undefined;
   return text.endsWith("-*")
     ? (parseStreamIdHalf(text.slice(0, -2)) ?? throwInvalidStreamId())
-    : streamIdAt(args, at);
+    : parseStreamIdAt(args, at);
 }
 
 function xtrim(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
@@ -113,7 +114,7 @@ function xtrim(client: RespClient, args: readonly Buffer[], reply: ReplyWriter):
   if (options.next < args.length || options.onlyIfExists) throw syntaxError();
   const trim = trimOf(options, blockEntriesOf(client));
   if (trim === undefined) throw syntaxError();
-  const removed = changeStream(client, keyAt(args, 0), (tx, stream) => {
+  const removed = mutateStream(client, keyArgumentAt(args, 0), (tx, stream) => {
     return stream === undefined ? 0 : trimStream(tx, stream, trim);
   });
   reply.integer(removed);
@@ -140,7 +141,11 @@ function parseOptions(args: readonly Buffer[]): Options {
       const isApproximate = isKeyword(sign, "~");
       at += isApproximate || isKeyword(sign, "=") ? 2 : 1;
       const maxLength = isLength ? amountAt(args, at, "MAXLEN") : Number.POSITIVE_INFINITY;
-      rule = { maxLength, minId: isLength ? lowestStreamId : streamIdAt(args, at), isApproximate };
+      rule = {
+        maxLength,
+        minId: isLength ? lowestStreamId : parseStreamIdAt(args, at),
+        isApproximate,
+      };
     } else if (isKeyword(word, "LIMIT")) limit = amountAt(args, ++at, "LIMIT");
     else if (isKeyword(args[at], "NOMKSTREAM")) onlyIfExists = true;
     else return { rule, limit, onlyIfExists, next: at };
@@ -164,7 +169,7 @@ function blockEntriesOf({ server }: RespClient): number {
 }
 
 function amountAt(args: readonly Buffer[], at: number, name: string): number {
-  const value = integerAt(args, at);
+  const value = parseIntegerAt(args, at);
   if (value < 0) throw new ReplyError(`ERR The ${name} argument must be >= 0.`);
   return value;
 }
@@ -175,38 +180,38 @@ function misuse(text: string): ReplyError {
 
 function listing({ reverse }: { readonly reverse: boolean }): CommandHandler {
   return (client, args, reply) => {
-    const start = rangeBoundAt(args, reverse ? 2 : 1, "start");
-    const end = rangeBoundAt(args, reverse ? 1 : 2, "end");
+    const start = parseStreamRangeBoundAt(args, reverse ? 2 : 1, "start");
+    const end = parseStreamRangeBoundAt(args, reverse ? 1 : 2, "end");
     let count = Number.POSITIVE_INFINITY;
     for (let at = 3; at < args.length; at += 2) {
       if (!isKeyword(args[at], "COUNT") || at + 1 === args.length) throw syntaxError();
-      count = integerAt(args, at + 1);
+      count = parseIntegerAt(args, at + 1);
     }
-    const stream = readStream(client, keyAt(args, 0));
+    const stream = readStream(client, keyArgumentAt(args, 0));
     if (stream !== undefined && count <= 0) reply.nullArray();
     else writeStreamEntries(reply, stream?.range({ start, end, count, reverse }) ?? []);
   };
 }
 
 function xdel(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
-  const deleted = changeStream(client, keyAt(args, 0), (tx, stream) => {
-    return stream === undefined ? 0 : deleteEntries(tx, stream, streamIdsFrom(args, 1));
+  const deleted = mutateStream(client, keyArgumentAt(args, 0), (tx, stream) => {
+    return stream === undefined ? 0 : deleteEntries(tx, stream, parseStreamIdsFrom(args, 1));
   });
   reply.integer(deleted);
 }
 
 function xsetid({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
-  const key = keyAt(args, 0);
-  const id = streamIdAt(args, 1);
+  const key = keyArgumentAt(args, 0);
+  const id = parseStreamIdAt(args, 1);
   let entriesAdded: number | undefined;
   let maxDeletedId = lowestStreamId;
   for (let at = 2; at < args.length; at += 2) {
     const word = at + 1 < args.length ? args[at] : undefined;
     if (isKeyword(word, "ENTRIESADDED")) {
-      entriesAdded = cappedIntegerAt(args, at + 1);
+      entriesAdded = parseClampedIntegerAt(args, at + 1);
       if (entriesAdded < 0) throw new ReplyError("ERR entries_added must be positive");
     } else if (isKeyword(word, "MAXDELETEDID")) {
-      maxDeletedId = streamIdAt(args, at + 1);
+      maxDeletedId = parseStreamIdAt(args, at + 1);
       if (id < maxDeletedId) throw xsetidTooSmallError("ID", "the provided max_deleted_entry_id");
     } else throw syntaxError();
   }

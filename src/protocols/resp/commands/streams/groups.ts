@@ -6,20 +6,26 @@ import type { Transaction } from "../../../../shard/transaction.ts";
 import type { CommandHandler, RespClient } from "../../command.ts";
 import { ReplyError } from "../../reply-error.ts";
 import type { ReplyWriter } from "../../reply-writer.ts";
-import { tooManyArgumentsError, withSubcommands } from "../../subcommands.ts";
-import type { Subcommands } from "../../subcommands.ts";
-import { defineCommands, isKeyword, keyAt, slowRemoveFlags, slowWriteFlags } from "../arguments.ts";
+import { tooManyArgumentsError, defineSubcommands } from "../../subcommands.ts";
+import type { SubcommandDefinitions } from "../../subcommands.ts";
 import {
-  changeStream,
-  cappedIntegerAt,
+  defineCommands,
+  isKeyword,
+  keyArgumentAt,
+  slowRemoveFlags,
+  slowWriteFlags,
+} from "../arguments.ts";
+import {
+  mutateStream,
+  parseClampedIntegerAt,
   requireGroup,
-  streamIdAt,
-  parseIdOrExtreme,
+  parseStreamIdAt,
+  parseStreamIdOrMinMax,
 } from "./stream-arguments.ts";
 
 const keys = { first: 2, last: 2, step: 1 };
 
-const subcommands: Subcommands = {
+const subcommands: SubcommandDefinitions = {
   create: { arity: -5, flags: slowWriteFlags, keys, summary: "Creates a group", run: create },
   setid: {
     arity: -5,
@@ -34,7 +40,7 @@ const subcommands: Subcommands = {
     keys,
     summary: "Removes a group",
     run: counting((tx, stream, args) => {
-      const group = ConsumerGroup.find(stream, keyAt(args, 1));
+      const group = ConsumerGroup.find(stream, keyArgumentAt(args, 1));
       group?.destroy(tx);
       return group === undefined ? 0 : 1;
     }),
@@ -46,7 +52,7 @@ const subcommands: Subcommands = {
     summary: "Creates a consumer",
     run: counting((tx, stream, args) => {
       const group = requireGroup(stream, args);
-      const name = keyAt(args, 2);
+      const name = keyArgumentAt(args, 2);
       if (group.consumer(name) !== undefined) return 0;
       group.touchConsumer(tx, name);
       return 1;
@@ -58,7 +64,7 @@ const subcommands: Subcommands = {
     keys,
     summary: "Removes a consumer and its pending entries",
     run: counting((tx, stream, args) =>
-      requireGroup(stream, args).deleteConsumer(tx, keyAt(args, 2)),
+      requireGroup(stream, args).deleteConsumer(tx, keyArgumentAt(args, 2)),
     ),
   },
 };
@@ -67,7 +73,7 @@ export const streamGroupCommands = defineCommands(
   { group: "stream", since: "5.0.0" },
   {
     xgroup: {
-      ...withSubcommands("xgroup", subcommands),
+      ...defineSubcommands("xgroup", subcommands),
       flags: [],
       keys,
       writes: (args) => !isKeyword(args[0], "HELP"),
@@ -80,19 +86,19 @@ function counting(
   change: (tx: Transaction, stream: Stream, args: readonly Buffer[]) => number,
 ): CommandHandler {
   return (client, args, reply) => {
-    const key = keyAt(args, 0);
-    reply.integer(changeStream(client, key, (tx, stream) => change(tx, stream ?? noKey(), args)));
+    const key = keyArgumentAt(args, 0);
+    reply.integer(mutateStream(client, key, (tx, stream) => change(tx, stream ?? noKey(), args)));
   };
 }
 
 function create({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
   const { makesStream, entriesRead } = parseOptions(args, "create");
   const at = session.keys();
-  const key = keyAt(args, 0);
-  const name = keyAt(args, 1);
+  const key = keyArgumentAt(args, 0);
+  const name = keyArgumentAt(args, 1);
   session.write((tx) => {
     const stream = makesStream ? Stream.open(tx, at, key) : (Stream.find(tx, at, key) ?? noKey());
-    const lastId = isKeyword(args[2], "$") ? stream.state.lastId : streamIdAt(args, 2);
+    const lastId = isKeyword(args[2], "$") ? stream.state.lastId : parseStreamIdAt(args, 2);
     if (ConsumerGroup.find(stream, name) !== undefined) {
       throw new ReplyError("BUSYGROUP Consumer Group name already exists");
     }
@@ -103,11 +109,11 @@ function create({ session }: RespClient, args: readonly Buffer[], reply: ReplyWr
 
 function setId(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
   const { entriesRead } = parseOptions(args, "setid");
-  changeStream(client, keyAt(args, 0), (tx, stream = noKey()) => {
+  mutateStream(client, keyArgumentAt(args, 0), (tx, stream = noKey()) => {
     const group = requireGroup(stream, args);
     group.state.lastId = isKeyword(args[2], "$")
       ? stream.state.lastId
-      : parseIdOrExtreme(keyAt(args, 2));
+      : parseStreamIdOrMinMax(keyArgumentAt(args, 2));
     group.state.entriesRead = entriesRead;
     group.save(tx, "xgroup-setid");
   });
@@ -118,7 +124,7 @@ function parseOptions(args: readonly Buffer[], name: "create" | "setid") {
   const options = { makesStream: false, entriesRead: ENTRIES_READ_UNKNOWN };
   for (let at = 3; at < args.length; at++) {
     if (isKeyword(args[at], "ENTRIESREAD") && at + 1 < args.length) {
-      options.entriesRead = cappedIntegerAt(args, ++at);
+      options.entriesRead = parseClampedIntegerAt(args, ++at);
       if (options.entriesRead < ENTRIES_READ_UNKNOWN) {
         throw new ReplyError("ERR value for ENTRIESREAD must be positive or -1");
       }

@@ -14,8 +14,14 @@ import type { Stream } from "../../../../models/keys/streams/stream.ts";
 import type { CommandHandler } from "../../command.ts";
 import { ReplyError } from "../../reply-error.ts";
 import type { ReplyFields, ReplyValue } from "../../reply-writer.ts";
-import { tooManyArgumentsError, withSubcommands } from "../../subcommands.ts";
-import { defineCommands, integerAt, isKeyword, keyAt, slowReadFlags } from "../arguments.ts";
+import { tooManyArgumentsError, defineSubcommands } from "../../subcommands.ts";
+import {
+  defineCommands,
+  parseIntegerAt,
+  isKeyword,
+  keyArgumentAt,
+  slowReadFlags,
+} from "../arguments.ts";
 import { streamEntryReply, requireGroup, readStream } from "./stream-arguments.ts";
 
 /** The default COUNT of XINFO STREAM FULL. */
@@ -26,7 +32,7 @@ export const streamInfoCommands = defineCommands(
   { group: "stream", since: "5.0.0" },
   {
     xinfo: {
-      ...withSubcommands("xinfo", {
+      ...defineSubcommands("xinfo", {
         stream: { arity: -3, summary: "Describes a stream", ...describing(streamInfo) },
         groups: { arity: 3, summary: "Lists the groups of a stream", ...describing(groupsInfo) },
         consumers: { arity: 4, summary: "Lists a group's consumers", ...describing(consumersInfo) },
@@ -40,7 +46,7 @@ export const streamInfoCommands = defineCommands(
 
 function describing(describe: (stream: Stream, args: readonly Buffer[]) => ReplyValue) {
   const run: CommandHandler = (client, args, reply) => {
-    const stream = readStream(client, keyAt(args, 0));
+    const stream = readStream(client, keyArgumentAt(args, 0));
     if (stream === undefined) throw new ReplyError(noSuchKeyMessage);
     reply.value(describe(stream, args));
   };
@@ -76,7 +82,7 @@ function fullCount(args: readonly Buffer[]): number {
   const hasCount = args.length === 4 && isKeyword(args[2], "COUNT");
   const isValid = isKeyword(args[1], "FULL") && (hasCount || args.length === 2);
   if (!isValid) throw tooManyArgumentsError("xinfo", "stream");
-  const count = hasCount ? integerAt(args, 3) : FULL_COUNT;
+  const count = hasCount ? parseIntegerAt(args, 3) : FULL_COUNT;
   return count < 0 ? FULL_COUNT : count || Number.POSITIVE_INFINITY;
 }
 

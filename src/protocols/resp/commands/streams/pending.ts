@@ -23,22 +23,22 @@ import type { ReplyWriter } from "../../reply-writer.ts";
 import {
   defineCommands,
   firstKeyPositions,
-  integerAt,
-  integerAtLeast,
+  parseIntegerAt,
+  parseIntegerWithMinimum,
   isKeyword,
-  keyAt,
+  keyArgumentAt,
   slowReadFlags,
   fastRemoveFlags,
-  keywordAt,
+  upperCaseArgumentAt,
 } from "../arguments.ts";
 import {
-  rangeBoundAt,
-  changeStream,
-  cappedIntegerAt,
+  parseStreamRangeBoundAt,
+  mutateStream,
+  parseClampedIntegerAt,
   streamEntryReply,
   requireStreamAndGroup,
-  streamIdAt,
-  streamIdsFrom,
+  parseStreamIdAt,
+  parseStreamIdsFrom,
   readStream,
 } from "./stream-arguments.ts";
 
@@ -73,16 +73,16 @@ export const streamPendingCommands = defineCommands(
 );
 
 function xack(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
-  const count = changeStream(client, keyAt(args, 0), (tx, stream) => {
-    const group = stream && ConsumerGroup.find(stream, keyAt(args, 1));
-    return group === undefined ? 0 : acknowledgeEntries(tx, group, streamIdsFrom(args, 2));
+  const count = mutateStream(client, keyArgumentAt(args, 0), (tx, stream) => {
+    const group = stream && ConsumerGroup.find(stream, keyArgumentAt(args, 1));
+    return group === undefined ? 0 : acknowledgeEntries(tx, group, parseStreamIdsFrom(args, 2));
   });
   reply.integer(count);
 }
 
 function xpending(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
   const range = args.length === 2 ? undefined : pendingRange(args);
-  const group = requireStreamAndGroup(readStream(client, keyAt(args, 0)), args);
+  const group = requireStreamAndGroup(readStream(client, keyArgumentAt(args, 0)), args);
   if (range === undefined) return writeSummary(reply, group);
   const entries = listPendingEntries(group, range);
   reply.array(entries.length);
@@ -101,15 +101,15 @@ function xpending(client: RespClient, args: readonly Buffer[], reply: ReplyWrite
 function pendingRange(args: readonly Buffer[]): PendingEntriesQuery {
   if (args.length < 5 || args.length > 8) throw syntaxError();
   const hasIdle = isKeyword(args[2], "IDLE");
-  const minIdleMs = hasIdle ? integerAt(args, 3) : 0;
+  const minIdleMs = hasIdle ? parseIntegerAt(args, 3) : 0;
   const at = hasIdle ? 4 : 2;
   if (args.length < at + 3) throw syntaxError();
   return {
     minIdleMs,
-    count: integerAt(args, at + 2),
-    start: rangeBoundAt(args, at, "start"),
-    end: rangeBoundAt(args, at + 1, "end"),
-    consumer: at + 3 < args.length ? keyAt(args, at + 3) : undefined,
+    count: parseIntegerAt(args, at + 2),
+    start: parseStreamRangeBoundAt(args, at, "start"),
+    end: parseStreamRangeBoundAt(args, at + 1, "end"),
+    consumer: at + 3 < args.length ? keyArgumentAt(args, at + 3) : undefined,
   };
 }
 
@@ -126,7 +126,7 @@ function writeSummary(reply: ReplyWriter, group: ConsumerGroup): void {
 }
 
 function xclaim(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
-  const claimed = changeStream(client, keyAt(args, 0), (tx, stream) => {
+  const claimed = mutateStream(client, keyArgumentAt(args, 0), (tx, stream) => {
     const group = requireStreamAndGroup(stream, args);
     const claim = parseClaim(args, group.stream.now);
     return claimedValue(group, claimEntries(tx, group, claim), claim);
@@ -140,19 +140,19 @@ function parseClaim(args: readonly Buffer[], now: number) {
   let lastId = lowestStreamId;
   let at = 4;
   for (; at < args.length; at++) {
-    const id = parseStreamId(keyAt(args, at));
+    const id = parseStreamId(keyArgumentAt(args, at));
     if (id === undefined) break;
     ids.push(id);
   }
   for (; at < args.length; at++) {
-    const word = at + 1 < args.length ? keywordAt(args, at) : "";
+    const word = at + 1 < args.length ? upperCaseArgumentAt(args, at) : "";
     const error = `ERR Invalid ${word} option argument for XCLAIM`;
     if (isKeyword(args[at], "FORCE")) claim.force = true;
     else if (isKeyword(args[at], "JUSTID")) claim.justIds = true;
-    else if (word === "IDLE") claim.deliveredAt = now - cappedIntegerAt(args, ++at, error);
-    else if (word === "TIME") claim.deliveredAt = cappedIntegerAt(args, ++at, error);
-    else if (word === "RETRYCOUNT") claim.deliveries = cappedIntegerAt(args, ++at, error);
-    else if (word === "LASTID") lastId = streamIdAt(args, ++at);
+    else if (word === "IDLE") claim.deliveredAt = now - parseClampedIntegerAt(args, ++at, error);
+    else if (word === "TIME") claim.deliveredAt = parseClampedIntegerAt(args, ++at, error);
+    else if (word === "RETRYCOUNT") claim.deliveries = parseClampedIntegerAt(args, ++at, error);
+    else if (word === "LASTID") lastId = parseStreamIdAt(args, ++at);
     else throw new ReplyError(`ERR Unrecognized XCLAIM option '${String(args[at])}'`);
   }
   return { ...claim, ids, lastId };
@@ -160,16 +160,16 @@ function parseClaim(args: readonly Buffer[], now: number) {
 
 function xautoclaim(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
   const who = claimer(args, "XAUTOCLAIM");
-  const claim = { ...who, start: rangeBoundAt(args, 4, "start"), count: CLAIM_COUNT };
+  const claim = { ...who, start: parseStreamRangeBoundAt(args, 4, "start"), count: CLAIM_COUNT };
   const error = "ERR COUNT must be > 0";
   for (let at = 5; at < args.length; at++) {
     if (isKeyword(args[at], "COUNT") && at + 1 < args.length) {
-      claim.count = integerAtLeast(args, ++at, { lowest: 1, error });
+      claim.count = parseIntegerWithMinimum(args, ++at, { lowest: 1, error });
       if (claim.count >= CLAIM_COUNT_MAX) throw new ReplyError(error);
     } else if (isKeyword(args[at], "JUSTID")) claim.justIds = true;
     else throw syntaxError();
   }
-  const result = changeStream(client, keyAt(args, 0), (tx, stream) => {
+  const result = mutateStream(client, keyArgumentAt(args, 0), (tx, stream) => {
     const group = requireStreamAndGroup(stream, args);
     const { next, claimed, deleted } = claimIdleEntries(tx, group, claim);
     return [formatStreamId(next), claimedValue(group, claimed, claim), deleted.map(formatStreamId)];
@@ -178,8 +178,12 @@ function xautoclaim(client: RespClient, args: readonly Buffer[], reply: ReplyWri
 }
 
 function claimer(args: readonly Buffer[], command: string) {
-  const minIdleMs = cappedIntegerAt(args, 3, `ERR Invalid min-idle-time argument for ${command}`);
-  return { consumer: keyAt(args, 2), minIdleMs, justIds: false };
+  const minIdleMs = parseClampedIntegerAt(
+    args,
+    3,
+    `ERR Invalid min-idle-time argument for ${command}`,
+  );
+  return { consumer: keyArgumentAt(args, 2), minIdleMs, justIds: false };
 }
 
 function claimedValue(

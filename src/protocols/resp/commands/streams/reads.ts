@@ -15,17 +15,17 @@ import type { ReplyWriter } from "../../reply-writer.ts";
 import {
   argumentAt,
   defineCommands,
-  integerAt,
+  parseIntegerAt,
   isKeyword,
-  keyAt,
-  keywordAt,
+  keyArgumentAt,
+  upperCaseArgumentAt,
 } from "../arguments.ts";
-import { validateBlockTimeout, waitForKeys } from "../blocking.ts";
+import { validateBlockTimeout, blockUntilKeysHaveData } from "../blocking.ts";
 import {
-  changeStream,
-  cappedIntegerAt,
+  mutateStream,
+  parseClampedIntegerAt,
   requireStreamAndGroup,
-  streamIdAt,
+  parseStreamIdAt,
   readStream,
   writeStreamEntries,
 } from "./stream-arguments.ts";
@@ -84,16 +84,16 @@ function afterStreams(startfrom: number) {
  * Returns the index of an option. It steps over the values of other options, because a group or
  * consumer may be named STREAMS.
  */
-export function findReadOption(args: readonly Buffer[], word: "STREAMS" | "BLOCK") {
+export function indexOfXreadOption(args: readonly Buffer[], word: "STREAMS" | "BLOCK") {
   for (let at = 0; at < args.length;) {
     if (isKeyword(args[at], word)) return at;
-    at += 1 + (optionArguments.get(keywordAt(args, at)) ?? args.length);
+    at += 1 + (optionArguments.get(upperCaseArgumentAt(args, at)) ?? args.length);
   }
   return undefined;
 }
 
 function findKeys(args: readonly Buffer[]): readonly number[] {
-  const at = findReadOption(args, "STREAMS");
+  const at = indexOfXreadOption(args, "STREAMS");
   if (at === undefined) return [];
   const length = (args.length - at - 1) / 2;
   return Number.isInteger(length) ? Array.from({ length }, (_, n) => at + 1 + n) : [];
@@ -118,19 +118,19 @@ function parseOptions(args: readonly Buffer[], { hasGroup }: { hasGroup: boolean
       if (options.keyIndexes.length === 0) throw new ReplyError(errors.unbalanced);
       return options;
     }
-    const word = keywordAt(args, at);
+    const word = upperCaseArgumentAt(args, at);
     at += optionArguments.get(word) ?? args.length;
     if (at >= args.length) break;
     if (word === "BLOCK")
-      options.timeoutMs = validateBlockTimeout(cappedIntegerAt(args, at, errors.timeout));
-    else if (word === "COUNT") options.count = Math.max(0, integerAt(args, at));
+      options.timeoutMs = validateBlockTimeout(parseClampedIntegerAt(args, at, errors.timeout));
+    else if (word === "COUNT") options.count = Math.max(0, parseIntegerAt(args, at));
     else if (!hasGroup) {
       const text = `The ${word} option is only supported by XREADGROUP. You called XREAD instead.`;
       throw new ReplyError(`ERR ${text}`);
     } else if (word === "NOACK") options.noAck = true;
     else {
       options.group = argumentAt(args, at - 1);
-      options.consumer = keyAt(args, at);
+      options.consumer = keyArgumentAt(args, at);
     }
   }
   throw syntaxError();
@@ -145,18 +145,18 @@ function xread(client: RespClient, args: readonly Buffer[], reply: ReplyWriter) 
   if (timeoutMs !== undefined) client.session.seeNewest();
   const limit = new ResultSizeLimiter();
   const reads = keyIndexes.map((keyIndex) => {
-    const key = keyAt(args, keyIndex);
+    const key = keyArgumentAt(args, keyIndex);
     const at = keyIndex + keyIndexes.length;
     const stream = readStream(client, key);
     if (isKeyword(args[at], ">")) throw new ReplyError(errors.newWithoutGroup);
     const after = isKeyword(args[at], "$")
       ? (stream?.state.lastId ?? lowestStreamId)
-      : streamIdAt(args, at);
+      : parseStreamIdAt(args, at);
     return { key, after, entries: stream?.after(after, count || Infinity, limit) ?? [] };
   });
   const found = reads.filter(({ entries }) => entries.length > 0);
   if (found.length > 0 || timeoutMs === undefined) return writeFound(reply, found);
-  return waitForKeys<Found>(client, args, {
+  return blockUntilKeysHaveData<Found>(client, args, {
     keys: reads.map(({ key }) => key),
     type,
     timeoutMs,
@@ -182,7 +182,7 @@ function xreadgroup(client: RespClient, args: readonly Buffer[], reply: ReplyWri
   const keys = client.session.keys();
   const found = client.session.write((tx) => {
     return keyIndexes.flatMap((keyIndex) => {
-      const key = keyAt(args, keyIndex);
+      const key = keyArgumentAt(args, keyIndex);
       const at = keyIndex + keyIndexes.length;
       const names = [argumentAt(args, keyIndex), name];
       const group = requireStreamAndGroup(
@@ -191,7 +191,7 @@ function xreadgroup(client: RespClient, args: readonly Buffer[], reply: ReplyWri
         " in XREADGROUP with GROUP option",
       );
       if (isKeyword(args[at], "$")) throw new ReplyError(errors.lastInGroup);
-      const after = isKeyword(args[at], ">") ? highestStreamId : streamIdAt(args, at);
+      const after = isKeyword(args[at], ">") ? highestStreamId : parseStreamIdAt(args, at);
       if (after !== highestStreamId)
         return { key, entries: redeliverPending(tx, group, { ...read, after }) };
       const entries = deliverNewEntries(tx, group, read);
@@ -199,15 +199,15 @@ function xreadgroup(client: RespClient, args: readonly Buffer[], reply: ReplyWri
     });
   });
   if (found.length > 0 || timeoutMs === undefined) return writeFound(reply, found);
-  return waitForKeys<Found>(client, args, {
-    keys: keyIndexes.map((keyIndex) => keyAt(args, keyIndex)),
+  return blockUntilKeysHaveData<Found>(client, args, {
+    keys: keyIndexes.map((keyIndex) => keyArgumentAt(args, keyIndex)),
     type,
     timeoutMs,
     noticesRemoval: true,
     group: keyFromBytes(name),
     attempt: (key) => {
       requireStream(client, key);
-      const entries = changeStream(client, key, (tx, stream) => {
+      const entries = mutateStream(client, key, (tx, stream) => {
         const group = stream && ConsumerGroup.find(stream, keyFromBytes(name));
         if (group === undefined) throw new ReplyError(errors.groupRemoved);
         return deliverNewEntries(tx, group, { ...read, count: options.count || WAITED_COUNT });

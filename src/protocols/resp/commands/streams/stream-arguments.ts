@@ -18,31 +18,35 @@ import type { Transaction } from "../../../../shard/transaction.ts";
 import type { RespClient } from "../../command.ts";
 import { ReplyError } from "../../reply-error.ts";
 import type { ReplyValue, ReplyWriter } from "../../reply-writer.ts";
-import { argumentAt, keyAt } from "../arguments.ts";
+import { argumentAt, keyArgumentAt } from "../arguments.ts";
 
 export function throwInvalidStreamId(): never {
   throw new ReplyError("ERR Invalid stream ID specified as stream command argument");
 }
 
-export function streamIdAt(args: readonly Buffer[], at: number): StreamId {
-  return parseStreamId(keyAt(args, at)) ?? throwInvalidStreamId();
+export function parseStreamIdAt(args: readonly Buffer[], at: number): StreamId {
+  return parseStreamId(keyArgumentAt(args, at)) ?? throwInvalidStreamId();
 }
 
-export function streamIdsFrom(args: readonly Buffer[], from: number): StreamId[] {
-  return args.slice(from).map((_, at) => streamIdAt(args, from + at));
+export function parseStreamIdsFrom(args: readonly Buffer[], from: number): StreamId[] {
+  return args.slice(from).map((_, at) => parseStreamIdAt(args, from + at));
 }
 
 /** Parses a stream id, "-" for the lowest id, or "+" for the highest id. */
-export function parseIdOrExtreme(text: string, sequence = lowestStreamIdHalf): StreamId {
+export function parseStreamIdOrMinMax(text: string, sequence = lowestStreamIdHalf): StreamId {
   if (text === "-") return lowestStreamId;
   return text === "+" ? highestStreamId : (parseStreamId(text, sequence) ?? throwInvalidStreamId());
 }
 
 /** Parses a range bound into an inclusive id. A leading "(" makes the given id exclusive. */
-export function rangeBoundAt(args: readonly Buffer[], at: number, side: "start" | "end"): StreamId {
-  const text = keyAt(args, at);
+export function parseStreamRangeBoundAt(
+  args: readonly Buffer[],
+  at: number,
+  side: "start" | "end",
+): StreamId {
+  const text = keyArgumentAt(args, at);
   const sequence = side === "start" ? lowestStreamIdHalf : highestStreamIdHalf;
-  if (!text.startsWith("(")) return parseIdOrExtreme(text, sequence);
+  if (!text.startsWith("(")) return parseStreamIdOrMinMax(text, sequence);
   const id = adjacentStreamId(
     parseStreamId(text.slice(1), sequence) ?? throwInvalidStreamId(),
     side === "start" ? 1 : -1,
@@ -52,7 +56,7 @@ export function rangeBoundAt(args: readonly Buffer[], at: number, side: "start" 
 }
 
 /** Parses an integer, and caps it at Number.MAX_SAFE_INTEGER so that it can be stored exactly. */
-export function cappedIntegerAt(args: readonly Buffer[], at: number, error?: string): number {
+export function parseClampedIntegerAt(args: readonly Buffer[], at: number, error?: string): number {
   return Math.min(Number(parseInt64(argumentAt(args, at), error)), Number.MAX_SAFE_INTEGER);
 }
 
@@ -60,7 +64,7 @@ export function readStream({ session }: RespClient, key: Key): Stream | undefine
   return Stream.read(session.view(), session.keys(), key);
 }
 
-export function changeStream<T>(
+export function mutateStream<T>(
   { session }: RespClient,
   key: Key,
   change: (tx: Transaction, stream: Stream | undefined) => T,
@@ -75,7 +79,7 @@ export function requireStreamAndGroup(
   args: readonly Buffer[],
   where = "",
 ) {
-  const group = stream && ConsumerGroup.find(stream, keyAt(args, 1));
+  const group = stream && ConsumerGroup.find(stream, keyArgumentAt(args, 1));
   if (group !== undefined) return group;
   const [key, name] = args.slice(0, 2).map(String);
   throw new ReplyError(`NOGROUP No such key '${key}' or consumer group '${name}'${where}`);
@@ -85,7 +89,7 @@ export function requireStreamAndGroup(
  * Returns a consumer group of an existing stream, or throws the NOGROUP error of XGROUP and XINFO.
  */
 export function requireGroup(stream: Stream, args: readonly Buffer[]): ConsumerGroup {
-  const group = ConsumerGroup.find(stream, keyAt(args, 1));
+  const group = ConsumerGroup.find(stream, keyArgumentAt(args, 1));
   if (group !== undefined) return group;
   const [key, name] = args.slice(0, 2).map(String);
   throw new ReplyError(`NOGROUP No such consumer group '${name}' for key name '${key}'`);
