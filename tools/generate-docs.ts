@@ -17,7 +17,7 @@ import {
   environmentVariableName,
   settingNames,
 } from "../src/server/config/declaration.ts";
-import type { Setting } from "../src/server/config/setting.ts";
+import type { SettingDeclaration } from "../src/server/config/setting.ts";
 import { standaloneClusterView } from "../src/protocols/http/route.ts";
 import { ServerMetrics } from "../src/server/metrics/server-metrics.ts";
 import { isMainModule, projectRoot } from "./source-tree.ts";
@@ -53,7 +53,7 @@ const tablePattern = /(<!-- table (\w+) -->)\n[^]*?<!-- end -->/g;
 
 function settingsTable(): string {
   const rows = settingNames.map((name) => {
-    const { form, default: initial, help, reload }: Setting = settingDeclarations[name];
+    const { form, default: initial, help, reload }: SettingDeclaration = settingDeclarations[name];
     const flag = form === "" ? `--${name}` : `--${name} ${form}`;
     const quoted = [flag, environmentVariableName(name), initial].map((text) => `\`${text}\``);
     return `| ${[...quoted, reload ?? "", help].join(" | ")} |`;

@@ -1,7 +1,7 @@
 /** A cluster of three nodes that lead a shard each. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { requestShardAction, fetchShardsStatus } from "../../src/cli/cluster/remote-shards.ts";
-import type { ShardsStatus } from "../../src/sharding/shard-control.ts";
+import type { ShardingStatus } from "../../src/sharding/shard-control.ts";
 import { longLeaseFlags } from "../../test/support/cluster-deadlines.ts";
 import { NatsCluster } from "../../test/support/nats-cluster.ts";
 import type { NodeProcess } from "../../test/support/node-process.ts";
@@ -51,7 +51,7 @@ export async function measureLeadershipTransfer(node: NodeProcess): Promise<Meas
   return { requests: times.length, failed: state.failed, p99Ms };
 }
 
-async function settled(node: NodeProcess): Promise<ShardsStatus> {
+async function settled(node: NodeProcess): Promise<ShardingStatus> {
   for (const until = performance.now() + 120_000; performance.now() < until; await sleep(200)) {
     const status = await fetchShardsStatus(node.url("")).catch(() => undefined);
     const ready = status?.shards.filter(({ isUp, followers }) => isUp && followers.length === 2);

@@ -2,10 +2,10 @@
 import { Option } from "commander";
 import { settingDeclarations, environmentVariableName } from "../server/config/declaration.ts";
 import type { SettingName } from "../server/config/declaration.ts";
-import type { Setting } from "../server/config/setting.ts";
+import type { SettingDeclaration } from "../server/config/setting.ts";
 
 export function createSettingFlag(name: SettingName): Option {
-  const { form, help, default: initial, unnamed }: Setting = settingDeclarations[name];
+  const { form, help, default: initial, unnamed }: SettingDeclaration = settingDeclarations[name];
   const isSwitch = form === "";
   const value = unnamed === undefined ? `<${form}>` : `[${form}]`;
   const flag = isSwitch ? `--${name} [boolean]` : `--${name} ${value}`;

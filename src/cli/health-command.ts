@@ -2,7 +2,7 @@
 import { Command } from "commander";
 import { toCronosError } from "../base/errors.ts";
 import { readSettings } from "../server/config/read-settings.ts";
-import { readHttpAddress } from "../server/config/ready-file.ts";
+import { readReadyFileHttpAddress } from "../server/config/ready-file.ts";
 import { exitCodes } from "../server/exit-codes.ts";
 import { addSettingFlags } from "./setting-flags.ts";
 
@@ -27,7 +27,8 @@ export function healthCommand(): Command {
     try {
       const { values } = readSettings(sourcesOf(flags));
       const file = flags["httpAddr"] === undefined ? values["ready-file"] : "off";
-      const address = (file === "off" ? undefined : readHttpAddress(file)) ?? values["http-addr"];
+      const address =
+        (file === "off" ? undefined : readReadyFileHttpAddress(file)) ?? values["http-addr"];
       const { checkReadiness } = await import("./check-readiness.ts");
       await checkReadiness(address, { cert: clientCert, key: clientKey });
       process.stdout.write("ready\n");

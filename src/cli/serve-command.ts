@@ -6,7 +6,7 @@ import { plainTextWarnings } from "../server/config/plain-text-warnings.ts";
 import { readSettings, rereadSettings } from "../server/config/read-settings.ts";
 import type { SettingSources } from "../server/config/read-settings.ts";
 import { runServer, reportStartError } from "../server/run-server.ts";
-import type { ReadyLine } from "../server/server.ts";
+import type { ServerReadyAnnouncement } from "../server/server.ts";
 import type { LaunchOptions } from "./launch.ts";
 import { addSettingFlags } from "./setting-flags.ts";
 import { printWelcome } from "./welcome.ts";
@@ -32,12 +32,12 @@ async function serve(sources: SettingSources, launch: LaunchOptions | undefined)
       return { ...serverParts(), consoleFolder, leaseProgram };
     };
     if (process.env[shardEnvironmentVariable] !== undefined) {
-      const { runShard } = await import("../server/processes/run-shard.ts");
+      const { runShardProcess: runShard } = await import("../server/processes/run-shard.ts");
       return await runShard({ read, parts: await loadParts(), onStarted });
     }
     const { values, warnings: unused } = readSettings(sources);
     const warnings = [...unused, ...plainTextWarnings(values)];
-    const onReady = (ready: ReadyLine, consoleUrl: string | undefined): void => {
+    const onReady = (ready: ServerReadyAnnouncement, consoleUrl: string | undefined): void => {
       printWelcome(ready, { dataDir: values["data-dir"], consoleUrl });
       onStarted();
     };

@@ -3,7 +3,7 @@
  * ready.
  */
 import { resolve } from "node:path";
-import type { ReadyLine } from "../server/server.ts";
+import type { ServerReadyAnnouncement } from "../server/server.ts";
 
 const ports = [
   ["http", "HTTP and InfluxDB"],
@@ -22,7 +22,7 @@ export interface WelcomeOptions {
 }
 
 export function welcomeText(
-  ready: ReadyLine,
+  ready: ServerReadyAnnouncement,
   { dataDir, consoleUrl, program }: WelcomeOptions,
 ): string {
   const url = `http://${ready.http?.replace(/^(?:0\.0\.0\.0|\[::\]):/, "127.0.0.1:")}`;
@@ -43,7 +43,10 @@ export function welcomeText(
 }
 
 /** Prints the welcome message if the program was started without arguments. */
-export function printWelcome(ready: ReadyLine, start: Omit<WelcomeOptions, "program">): void {
+export function printWelcome(
+  ready: ServerReadyAnnouncement,
+  start: Omit<WelcomeOptions, "program">,
+): void {
   if (process.argv.length > 2) return;
   const program = process.env["npm_command"] === "exec" ? "npx cronosdb" : "cronosdb";
   process.stderr.write(welcomeText(ready, { ...start, program }));

@@ -7,7 +7,7 @@ import { FakeEncodedEvents } from "../../test/support/fake-encoded-events.ts";
 import { untilEqual } from "../../test/support/until.ts";
 import { RealClock } from "../ports/real-clock.ts";
 import { listenGrpc } from "../protocols/grpc/listen.ts";
-import type { ListenerTls } from "../protocols/tls-port.ts";
+import type { ListenerTlsSettings } from "../protocols/tls-port.ts";
 import { connect } from "./connect.ts";
 import type { ConnectOptions } from "./connect.ts";
 
@@ -27,7 +27,7 @@ interface Served {
 async function serve(t: TestContext, served: Served | undefined): Promise<string> {
   const events = new FakeEncodedEvents();
   const parts = Object.entries(served ?? {}).map(([name, text]) => [name, Buffer.from(text)]);
-  const content = Object.fromEntries(parts) as ListenerTls["content"];
+  const content = Object.fromEntries(parts) as ListenerTlsSettings["content"];
   const listener = await listenGrpc({
     engine: { events, encoded: events },
     address: "127.0.0.1:0",

@@ -6,7 +6,7 @@ import { logIndex } from "../base/ids.ts";
 import { SeededRandom } from "../ports/seeded-random.ts";
 import { SimulatedClock } from "../ports/simulated-clock.ts";
 import { SimulatedDisk } from "../ports/simulated-disk.ts";
-import { Follower } from "../shard/follower.ts";
+import { FollowerLogApplier } from "../shard/follower.ts";
 import { openReplica } from "../shard/replica.ts";
 import { MemoryTreeStorage, openMemoryTree } from "../store/memory/memory-tree.ts";
 import { createRowCopyProgressFile } from "./copy-progress-file.ts";
@@ -53,7 +53,7 @@ test("copyRows() produces the current rows from pages read at different times", 
   for (; place === undefined; failures++) place = await copyRows(options).catch(() => undefined);
   assert.ok(failures > 0 && failures < 5, `goes on after each of ${failures} failures`);
 
-  const follower = new Follower({ replica: openReplica(copy, 300_000), clock });
+  const follower = new FollowerLogApplier({ replica: openReplica(copy, 300_000), clock });
   for await (const record of log.read(logIndex(follower.index + 1))) {
     await follower.backpressure();
     follower.apply(record);

@@ -18,7 +18,7 @@ import type { Clock } from "../ports/clock.ts";
 import { sleep } from "../ports/sleep.ts";
 import type { BaseTree } from "../store/base-tree.ts";
 import { Memtable } from "../store/memtable.ts";
-import { imageMutations } from "../store/memtable/image-mutations.ts";
+import { iterateSnapshotMutations } from "../store/memtable/image-mutations.ts";
 import { encodePageRequest, applyRowPage } from "./row-pages.ts";
 import type { StateFile } from "./state-file.ts";
 
@@ -68,7 +68,7 @@ export async function copyRows(options: RowCopyOptions): Promise<RowCopyProgress
     const { appliedIndex } = base;
     const { next, from } = await fetchPages(options, { start: copyProgress.next, rows });
     assert(base.appliedIndex === appliedIndex, "Nothing else may write rows during a copy");
-    await base.write(imageMutations(rows.image()), appliedIndex);
+    await base.write(iterateSnapshotMutations(rows.image()), appliedIndex);
     copyProgress = {
       next,
       from: Math.min(copyProgress.from ?? from, from),

@@ -2,7 +2,7 @@
  * Tracks whether a node's disk is full. Such a node should not be the leader, because it would
  * reject writes that other nodes could accept.
  */
-import type { DiskSpace } from "../shard/disk-reserve.ts";
+import type { DiskSpaceProbe } from "../shard/disk-reserve.ts";
 import type { BaseTree } from "../store/base-tree.ts";
 
 /** The largest fraction of the disk that is reserved. It matches shard/disk-reserve.ts. */
@@ -10,10 +10,10 @@ const RESERVE_FRACTION = 1 / 8;
 
 export class DiskFullMonitor {
   isFull = false;
-  readonly #disk: DiskSpace | undefined;
+  readonly #disk: DiskSpaceProbe | undefined;
   readonly #base: BaseTree;
 
-  constructor(disk: DiskSpace | undefined, base: BaseTree) {
+  constructor(disk: DiskSpaceProbe | undefined, base: BaseTree) {
     this.#disk = disk;
     this.#base = base;
   }

@@ -7,7 +7,7 @@ import { isCronosError } from "../base/errors.ts";
 import type { CronosError } from "../base/errors.ts";
 import { logIndex } from "../base/ids.ts";
 import { StreamFollower } from "../log/jetstream/stream-follower.ts";
-import { Follower } from "../shard/follower.ts";
+import { FollowerLogApplier } from "../shard/follower.ts";
 import type { FollowerApplyPauser } from "./follower-pauser.ts";
 import type { FollowerServerLifecycle } from "./follower-servers.ts";
 import type { ClusterNodeOptions } from "./node-options.ts";
@@ -24,7 +24,7 @@ export interface FollowerLoopDependencies {
 
 export class FollowerLoop {
   /** The follower that applies the records. It is set only while run() is running. */
-  follower: Follower | undefined;
+  follower: FollowerLogApplier | undefined;
   readonly #options: ClusterNodeOptions;
   readonly #parts: FollowerLoopDependencies;
   #source: StreamFollower | undefined;
@@ -43,7 +43,7 @@ export class FollowerLoop {
     assert(!rows.mustCopy, "Records must not be applied to discarded rows");
     const { replica, history } = rows;
     const onFlushError = (error: CronosError): void => this.#flushFailed(error);
-    const follower = new Follower({ ...this.#options, replica, history, onFlushError });
+    const follower = new FollowerLogApplier({ ...this.#options, replica, history, onFlushError });
     let stopServing: (() => void) | undefined;
     const serve = (): void => {
       if (rows.isChecked && rows.isWhole) stopServing ??= servers.serve(follower);

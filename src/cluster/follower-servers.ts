@@ -5,7 +5,7 @@
 import type { CronosError } from "../base/errors.ts";
 import { toCronosError } from "../base/errors.ts";
 import { logIndex } from "../base/ids.ts";
-import type { FollowerRows } from "../shard/follower-shard.ts";
+import type { FollowerSnapshotSource } from "../shard/follower-shard.ts";
 
 /** A running server. */
 interface Serving {
@@ -13,19 +13,19 @@ interface Serving {
 }
 
 /** The empty placeholder that a node serves while it has no usable rows. */
-export const emptyFollowerRows: FollowerRows = {
+export const emptyFollowerRows: FollowerSnapshotSource = {
   index: logIndex(0),
   isEmpty: true,
   snapshot: () => ({ get: () => undefined, range: () => [], release: () => {} }),
 };
 
 export class FollowerServerLifecycle {
-  readonly #follow: ((rows: FollowerRows) => Promise<Serving>) | undefined;
+  readonly #follow: ((rows: FollowerSnapshotSource) => Promise<Serving>) | undefined;
   readonly #onError: ((error: CronosError) => void) | undefined;
   readonly #running = new Set<Promise<void>>();
 
   constructor(options: {
-    readonly follow?: (rows: FollowerRows) => Promise<Serving>;
+    readonly follow?: (rows: FollowerSnapshotSource) => Promise<Serving>;
     readonly onError?: (error: CronosError) => void;
   }) {
     this.#follow = options.follow;
@@ -33,7 +33,7 @@ export class FollowerServerLifecycle {
   }
 
   /** Starts a server that reads this follower's data, and returns a function that stops it. */
-  serve(rows: FollowerRows): () => void {
+  serve(rows: FollowerSnapshotSource): () => void {
     const follow = this.#follow;
     if (follow === undefined) return () => {};
     let end = (): void => {};

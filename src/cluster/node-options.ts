@@ -5,8 +5,8 @@ import type { ShardStream } from "../log/jetstream/shard-stream.ts";
 import type { Log } from "../log/log.ts";
 import type { Clock } from "../ports/clock.ts";
 import type { Random } from "../ports/random.ts";
-import type { DiskSpace } from "../shard/disk-reserve.ts";
-import type { FollowerRows } from "../shard/follower-shard.ts";
+import type { DiskSpaceProbe } from "../shard/disk-reserve.ts";
+import type { FollowerSnapshotSource } from "../shard/follower-shard.ts";
 import type { Replica } from "../shard/replica.ts";
 import type { LeaderShardOptions } from "../shard/shard-options.ts";
 import type { BaseTree, ReadView } from "../store/base-tree.ts";
@@ -55,12 +55,12 @@ export interface ClusterNodeOptions {
   /** Saves a copy of the base tree before it is replaced, and resolves with the copy's location. */
   readonly setAside: () => Promise<string>;
   readonly memtableBytesMax: number;
-  readonly disk?: DiskSpace | undefined;
+  readonly disk?: DiskSpaceProbe | undefined;
   /** Where clients reach this node. */
   readonly addresses?: ClientAddresses;
   readonly lead: (log: Log, parts: LeaderShardOptions) => Promise<LeaderServices>;
   /** Starts a server on the follower's rows. Closing that server does not delay a takeover. */
-  readonly follow?: (rows: FollowerRows) => Promise<LeaderServices>;
+  readonly follow?: (rows: FollowerSnapshotSource) => Promise<LeaderServices>;
   /** Receives the replica at a clean shutdown, so that it can be saved for the next start. */
   readonly onRowsLeft?: (replica: Replica, history: LocalRecordHistory) => Promise<void>;
   readonly onRole?: (role: NodeRole) => void;

@@ -8,7 +8,7 @@
  *   diverged ── set aside ─────┘ <──────────────────────┘ the stream has lost records
  */
 import { assert } from "../base/assert.ts";
-import { Follower } from "../shard/follower.ts";
+import { FollowerLogApplier } from "../shard/follower.ts";
 import { openReplica } from "../shard/replica.ts";
 import type { Replica } from "../shard/replica.ts";
 import { copyVerifiedRows } from "./checked-copy.ts";
@@ -97,7 +97,7 @@ export class ReplicaDataManager {
   /** Writes all rows to disk. No follower or leader may be using them. */
   async flush(): Promise<void> {
     const { replica, history } = this;
-    const follower = new Follower({ replica, history, clock: this.#options.clock });
+    const follower = new FollowerLogApplier({ replica, history, clock: this.#options.clock });
     await follower.flush().finally(() => follower.close());
   }
 

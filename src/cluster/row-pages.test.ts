@@ -5,7 +5,7 @@ import { logIndex } from "../base/ids.ts";
 import type { Key } from "../base/key.ts";
 import type { Mutation } from "../store/base-tree.ts";
 import { Memtable } from "../store/memtable.ts";
-import { imageMutations } from "../store/memtable/image-mutations.ts";
+import { iterateSnapshotMutations } from "../store/memtable/image-mutations.ts";
 import { MemoryTreeStorage, openMemoryTree } from "../store/memory/memory-tree.ts";
 import { encodeRowPage, encodePageRequest, applyRowPage } from "./row-pages.ts";
 
@@ -24,7 +24,7 @@ test("pages hold every row once, and a row that is larger than a page", async ()
     next = page.next;
   }
   assert.equal(pages, 5);
-  const [cleared, ...puts] = imageMutations(copied.image());
+  const [cleared, ...puts] = iterateSnapshotMutations(copied.image());
   assert.deepEqual(cleared, { kind: "deleteRange", start: "", end: undefined });
   assert.deepEqual(puts, rows);
 });

@@ -6,8 +6,8 @@ import type { Socket } from "node:net";
 import type { Clock } from "../ports/clock.ts";
 import { openPort } from "./open-port.ts";
 import type { ClientSocket, PortOpener, PortAddress } from "./open-port.ts";
-import { TlsPort } from "./tls-port.ts";
-import type { ListenerTls } from "./tls-port.ts";
+import { TlsDetectingPort } from "./tls-port.ts";
+import type { ListenerTlsSettings } from "./tls-port.ts";
 
 /** How long a client may take to read its last replies while the listener closes. */
 const CLOSE_TIMEOUT_MS = 5_000;
@@ -18,7 +18,7 @@ const KEEPALIVE_MS = 15_000;
 
 export interface AcceptOptions extends PortAddress {
   /** If set, clients must use TLS. */
-  readonly tls?: Pick<ListenerTls, "content" | "refused"> | undefined;
+  readonly tls?: Pick<ListenerTlsSettings, "content" | "refused"> | undefined;
   /** Supplies the connections. By default, the listener opens its own TCP port. */
   readonly openPort?: PortOpener | undefined;
 }
@@ -45,7 +45,8 @@ export async function acceptConnections<
   const { server, refusePlain: plain } = protocol;
   const { clock } = server;
   const connections = new Set<Connection>();
-  const gate = options.tls && new TlsPort({ tls: options.tls, clock, secure: accept, plain });
+  const gate =
+    options.tls && new TlsDetectingPort({ tls: options.tls, clock, secure: accept, plain });
   const opened = await (options.openPort ?? openPort)(options, {
     accept: (socket) => (gate === undefined ? accept(socket) : gate.take(socket)),
     acceptRelayed: accept,

@@ -8,7 +8,7 @@ import { connect as connectTls } from "node:tls";
 import { CertificateAuthority } from "../../test/support/certificates.ts";
 import { until } from "../../test/support/until.ts";
 import { SimulatedClock } from "../ports/simulated-clock.ts";
-import { TlsPort } from "./tls-port.ts";
+import { TlsDetectingPort } from "./tls-port.ts";
 import type { TlsCredentials } from "./tls-port.ts";
 
 const authority = new CertificateAuthority();
@@ -28,7 +28,7 @@ async function listen(t: TestContext) {
       socket.write(`${how} `);
       socket.pipe(socket);
     };
-  const gate = new TlsPort({ tls, clock, secure: say("secure"), plain: say("plain") });
+  const gate = new TlsDetectingPort({ tls, clock, secure: say("secure"), plain: say("plain") });
   const accepted: Socket[] = [];
   const listener = createServer((socket) => {
     accepted.push(socket);
@@ -54,7 +54,7 @@ async function expect(client: Socket, expected: string): Promise<void> {
   assert.equal(received, expected);
 }
 
-test("TlsPort tells TLS from plain text, and loses nothing that was sent", async (t) => {
+test("TlsDetectingPort tells TLS from plain text, and loses nothing that was sent", async (t) => {
   const { open, port } = await listen(t);
   const plain = await open();
   plain.write("GET /");
@@ -66,7 +66,7 @@ test("TlsPort tells TLS from plain text, and loses nothing that was sent", async
   secure.destroy();
 });
 
-test("TlsPort treats a silent client as plain text, and closes an unfinished handshake", async (t) => {
+test("TlsDetectingPort treats a silent client as plain text, and closes an unfinished handshake", async (t) => {
   const { open, clock, accepted } = await listen(t);
   const silent = await open();
   const slow = await open();
@@ -83,7 +83,7 @@ test("TlsPort treats a silent client as plain text, and closes an unfinished han
   await closed;
 });
 
-test("TlsPort.close() closes only the pending connections", async (t) => {
+test("TlsDetectingPort.close() closes only the pending connections", async (t) => {
   const { open, gate } = await listen(t);
   const silent = await open();
   const plain = await open();
@@ -95,7 +95,7 @@ test("TlsPort.close() closes only the pending connections", async (t) => {
   await expect(plain, "b");
 });
 
-test("TlsPort takes a new certificate for new connections", async (t) => {
+test("TlsDetectingPort takes a new certificate for new connections", async (t) => {
   const { tls, port } = await listen(t);
   const seen = async (): Promise<Buffer> => {
     const client = connectTls({ port, host: "localhost", ca: authority.cert });

@@ -31,7 +31,7 @@ export interface TlsCredentials {
 }
 
 /** The TLS settings of the listeners of a server. */
-export interface ListenerTls {
+export interface ListenerTlsSettings {
   /** The current certificate. A renewal replaces the object, and affects only new connections. */
   readonly content: TlsCredentials;
   /** Whether plain text is rejected on HTTP and gRPC, too. */
@@ -41,7 +41,7 @@ export interface ListenerTls {
 }
 
 export interface TlsPortOptions {
-  readonly tls: Pick<ListenerTls, "content" | "refused">;
+  readonly tls: Pick<ListenerTlsSettings, "content" | "refused">;
   readonly clock: Clock;
   /** The application protocols to offer in ALPN. */
   readonly protocols?: readonly string[];
@@ -57,19 +57,19 @@ interface PendingConnection {
   readonly timeout: Timer;
 }
 
-export class TlsPort {
+export class TlsDetectingPort {
   readonly #options: TlsPortOptions;
   readonly #server: Server;
   /**
    * The pending connections, keyed by the addresses that a TLS socket shares with its TCP socket.
    */
   readonly #waiting = new Map<string, PendingConnection>();
-  #content: TlsCredentials;
+  #credentials: TlsCredentials;
 
   constructor(options: TlsPortOptions) {
     const { tls, protocols } = options;
     this.#options = options;
-    this.#content = tls.content;
+    this.#credentials = tls.content;
     const checksClients = tls.content.ca !== undefined;
     this.#server = createServer({
       ...contextOptions(tls.content),
@@ -78,7 +78,7 @@ export class TlsPort {
       rejectUnauthorized: checksClients,
     });
     this.#server.on("secureConnection", (socket) => {
-      this.#forget(endsOf(socket));
+      this.#forget(endpointsOf(socket));
       options.secure(socket);
     });
     // Some handshake errors leave the socket open, so close it explicitly.
@@ -96,9 +96,9 @@ export class TlsPort {
       return;
     }
     const { clock } = this.#options;
-    const ends = endsOf(socket);
+    const ends = endpointsOf(socket);
     const ignore = (): void => {};
-    const gone = (): void => {
+    const onClosed = (): void => {
       if (this.#waiting.get(ends)?.socket === socket) this.#forget(ends);
     };
     let isSorted = false;
@@ -114,14 +114,14 @@ export class TlsPort {
         this.#waiting.set(ends, { socket, timeout });
         this.#shakeHands(socket);
       } else {
-        socket.off("close", gone).off("error", ignore);
+        socket.off("close", onClosed).off("error", ignore);
         this.#options.plain(socket);
       }
     };
     // Wait one more tick, so that bytes that arrived while the process was busy are read first.
     const silence = clock.after(SILENCE_MS, () => clock.soon(handOn));
     this.#waiting.set(ends, { socket, timeout: silence });
-    socket.on("readable", handOn).on("error", ignore).on("close", gone);
+    socket.on("readable", handOn).on("error", ignore).on("close", onClosed);
   }
 
   /** Closes the connections that have not been passed to a protocol yet. */
@@ -136,9 +136,9 @@ export class TlsPort {
 
   #shakeHands(socket: Socket): void {
     const { content } = this.#options.tls;
-    if (content !== this.#content) {
+    if (content !== this.#credentials) {
       this.#server.setSecureContext(contextOptions(content));
-      this.#content = content;
+      this.#credentials = content;
     }
     this.#server.emit("connection", socket);
   }
@@ -167,7 +167,7 @@ function addressOf(socket: TLSSocket & { readonly _parent?: Socket | null }): st
   return `${known.remoteAddress}:${known.remotePort}`;
 }
 
-function endsOf(socket: Socket): string {
+function endpointsOf(socket: Socket): string {
   const { remoteAddress, remotePort, localAddress } = socket;
   return `${remoteAddress} ${remotePort} ${localAddress}`;
 }

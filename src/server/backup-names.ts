@@ -16,7 +16,7 @@ export interface BackupFile {
 
 const pattern = /^cronosdb-(\d{4}-\d\d-\d\dT\d\d)-(\d\d)-(\d\d)Z(?:-(\w+))?\.backup(\.part)?$/;
 
-export function backupName(time: number, databaseId: string): string {
+export function formatBackupFileName(time: number, databaseId: string): string {
   const shown = new Date(time).toISOString().slice(0, 19).replaceAll(":", "-");
   return `cronosdb-${shown}Z-${databaseId}.backup`;
 }

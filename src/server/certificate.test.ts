@@ -7,7 +7,7 @@ import type { TestContext } from "node:test";
 import { CertificateAuthority, writePemFiles } from "../../test/support/certificates.ts";
 import type { IssuedCertificate } from "../../test/support/certificates.ts";
 import { SimulatedClock } from "../ports/simulated-clock.ts";
-import { Certificate } from "./certificate.ts";
+import { CertificateReloader } from "./certificate.ts";
 
 const start = Date.UTC(2030, 0, 1);
 const minute = 60_000;
@@ -25,7 +25,7 @@ function serve(t: TestContext, issued: IssuedCertificate) {
   const log = (_details: object, text: string): void => void logged.push(text);
   const files = writePemFiles(t, issued);
   const parts = { clock, log: { info: log, warn: log, error: log } };
-  const certificate = new Certificate({ ...files, isOnly: false }, parts);
+  const certificate = new CertificateReloader({ ...files, isOnly: false }, parts);
   t.after(() => certificate.close());
   return {
     clock,
@@ -38,7 +38,7 @@ function serve(t: TestContext, issued: IssuedCertificate) {
   };
 }
 
-test("Certificate notices new files, and keeps the old ones while one is missing", async (t) => {
+test("CertificateReloader notices new files, and keeps the old ones while one is missing", async (t) => {
   const { clock, certificate, replace, told } = serve(t, issue(90));
   const before = certificate.content;
   await clock.advance(10_000);
@@ -57,7 +57,7 @@ test("Certificate notices new files, and keeps the old ones while one is missing
   assert.deepEqual(told(), ["The certificate was reloaded: new connections use it"]);
 });
 
-test("Certificate reads a pipe once", async (t) => {
+test("CertificateReloader reads a pipe once", async (t) => {
   const files = writePemFiles(t, issue(90));
   const logged: string[] = [];
   const log = (_details: object, text: string): void => void logged.push(text);
@@ -66,14 +66,14 @@ test("Certificate reads a pipe once", async (t) => {
   execFileSync("mkfifo", [key]);
   spawn("sh", ["-c", 'cat "$0" > "$1"', files.key, key], { stdio: "ignore" });
   const parts = { clock, log: { info: log, warn: log, error: log } };
-  const certificate = new Certificate({ ...files, key, isOnly: false }, parts);
+  const certificate = new CertificateReloader({ ...files, key, isOnly: false }, parts);
   await clock.advance(60_000);
   certificate.reload();
   assert.deepEqual(logged, ["The certificate is not in files: it is read only at startup"]);
   certificate.close();
 });
 
-test("Certificate.reload() always reports its outcome", (t) => {
+test("CertificateReloader.reload() always reports its outcome", (t) => {
   const { certificate, replace, told } = serve(t, issue(90));
   certificate.reload();
   assert.deepEqual(told(), ["The certificate was reloaded: new connections use it"]);
@@ -83,7 +83,7 @@ test("Certificate.reload() always reports its outcome", (t) => {
   }
 });
 
-test("Certificate.reload() switches to other files, unless they are invalid", (t) => {
+test("CertificateReloader.reload() switches to other files, unless they are invalid", (t) => {
   const { certificate } = serve(t, issue(90));
   const before = certificate.validTo;
   const files = writePemFiles(t, issue(200));
@@ -101,7 +101,7 @@ const lives = [
   { days: 4, warnedAt: 3 },
 ] as const;
 for (const { days, warnedAt } of lives) {
-  test(`Certificate warns once shortly before a validity of ${days} days ends`, async (t) => {
+  test(`CertificateReloader warns once shortly before a validity of ${days} days ends`, async (t) => {
     const from = start - warnedAt * day + minute;
     const { clock, told } = serve(t, authority.issue({ from, to: from + days * day }));
     await clock.advance(minute);
@@ -112,14 +112,14 @@ for (const { days, warnedAt } of lives) {
   });
 }
 
-test("Certificate reports its expiry", async (t) => {
+test("CertificateReloader reports its expiry", async (t) => {
   const { clock, told } = serve(t, authority.issue({ from: start - day, to: start + minute }));
   assert.match(told().join(), /^tls-cert FILE expires at 2030-01-01T00:01/);
   await clock.advance(2 * minute);
   assert.match(told().join(), /^tls-cert FILE has expired at [^,]*: clients reject it$/);
 });
 
-test("Certificate warns at startup if it has expired or is not valid yet", (t) => {
+test("CertificateReloader warns at startup if it has expired or is not valid yet", (t) => {
   const over = authority.issue({ from: start - 2 * day, to: start - day });
   const early = authority.issue({ from: start + day, to: start + 9 * day });
   assert.match(serve(t, over).told().join(), /^tls-cert FILE has expired at 2029-12-31T/);

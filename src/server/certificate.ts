@@ -8,8 +8,8 @@
 import { CronosError, toCronosError } from "../base/errors.ts";
 import { WarningThrottle } from "../engine/common/throttled-warnings.ts";
 import type { Clock, Timer } from "../ports/clock.ts";
-import type { ListenerTls, TlsCredentials } from "../protocols/tls-port.ts";
-import { readTls, tlsFilesSnapshot } from "./config/read-tls.ts";
+import type { ListenerTlsSettings, TlsCredentials } from "../protocols/tls-port.ts";
+import { readTlsCredentials, tlsFilesSnapshot } from "./config/read-tls.ts";
 import type { ValidatedTlsCredentials } from "./config/read-tls.ts";
 import type { TlsFiles, TlsSettings } from "./config/server-config.ts";
 import type { ServerLog } from "./server.ts";
@@ -19,17 +19,17 @@ const pollMs = 10_000;
 /** How long before the expiry warnings start; at most a quarter of the certificate's lifetime. */
 const warnMsMax = 14 * 86_400_000;
 
-export interface CertificateDependencies {
+export interface CertificateReloaderDependencies {
   readonly clock: Clock;
   readonly log: ServerLog;
   /** The certificate as another process has read it, which is used until the files change. */
   readonly checked?: ValidatedTlsCredentials | undefined;
 }
 
-export class Certificate implements ListenerTls {
+export class CertificateReloader implements ListenerTlsSettings {
   readonly isOnly: boolean;
   #files: TlsFiles;
-  readonly #parts: CertificateDependencies;
+  readonly #parts: CertificateReloaderDependencies;
   readonly #refusals: WarningThrottle;
   #current: ValidatedTlsCredentials;
   /** The content of the files when they were last read, used to detect changes. */
@@ -39,14 +39,14 @@ export class Certificate implements ListenerTls {
   #timer: Timer | undefined;
 
   /** Loads the certificate. Throws INVALID_ARGUMENT, naming the setting and the file. */
-  constructor(files: TlsSettings, parts: CertificateDependencies) {
+  constructor(files: TlsSettings, parts: CertificateReloaderDependencies) {
     this.#files = files;
     this.#parts = parts;
     const { clock, log } = parts;
     this.#refusals = new WarningThrottle({ clock, warn: (message) => log.warn({}, message) });
     this.isOnly = files.isOnly;
     this.#seen = tlsFilesSnapshot(files);
-    this.#current = parts.checked ?? readTls(files);
+    this.#current = parts.checked ?? readTlsCredentials(files);
     this.#warn();
     this.#schedulePoll();
   }
@@ -107,7 +107,7 @@ export class Certificate implements ListenerTls {
   }
 
   #use(files: TlsFiles, seen: string): void {
-    this.#current = readTls(files);
+    this.#current = readTlsCredentials(files);
     this.#files = files;
     this.#seen = seen;
     const details = { tlsCert: files.cert, validTo: isoTime(this.validTo) };

@@ -7,7 +7,7 @@ import type { NodeConnectionOptions } from "../cluster/connect-node.ts";
 import { natsHostAndPort } from "../log/jetstream/nats-address.ts";
 import { defaultLogBytesMax } from "./config/nats-settings.ts";
 import { createCredentialsReader } from "./config/read-credentials.ts";
-import { checkClientTls } from "./config/read-tls.ts";
+import { checkClientTlsFiles } from "./config/read-tls.ts";
 import type { ClusterConfig, ServerConfig } from "./config/server-config.ts";
 
 /**
@@ -25,7 +25,7 @@ export function clusterJoinOptions(
     tls,
     deadlines: { timeoutMs },
   } = cluster;
-  if (tls !== undefined) checkClientTls(tls);
+  if (tls !== undefined) checkClientTlsFiles(tls);
   const credentials = cluster.credentials && createCredentialsReader(cluster.credentials);
   const access = { servers, clusterName, monitors, tls, credentials, timeoutMs };
   const { logBytesMax = defaultLogBytesMax } = cluster;

@@ -13,19 +13,24 @@ import type { Engine } from "../engine/engine.ts";
 import { openNode } from "../engine/open/open-node.ts";
 import type { RunningClusterNode, OpenNodeOptions } from "../engine/open/open-node.ts";
 import { sleep, awaitWithTimeout } from "../ports/sleep.ts";
-import { processesNeeded } from "../sharding/placement/plan.ts";
+import { requiredShardProcessCount } from "../sharding/placement/plan.ts";
 import { clusterJoinOptions } from "./cluster-join-options.ts";
 import type { LeaderConnector } from "../protocols/leader-route.ts";
 import { standaloneClusterView } from "../protocols/http/route.ts";
 import type { ClusterConfig, ServerConfig } from "./config/server-config.ts";
-import { LeaderRoutes } from "./leader-routes.ts";
-import { NodePorts } from "./node-ports.ts";
-import type { ServeReplica, ServedReplica } from "./processes/served-replica.ts";
+import { LeaderConnectionProxy } from "./leader-routes.ts";
+import { ClusterNodePorts } from "./node-ports.ts";
+import type { StaleReadServerFactory, StaleReadServer } from "./processes/served-replica.ts";
 import { reachableAddress } from "./reachable-address.ts";
 import { sendPoints } from "./send-points.ts";
-import { ServerBackups } from "./server-backups.ts";
+import { ServerBackupService } from "./server-backups.ts";
 import { Server } from "./server.ts";
-import type { MultiShardServices, ListenContext, ReadyLine, ServerDependencies } from "./server.ts";
+import type {
+  MultiShardServices,
+  ListenerDependencies,
+  ServerReadyAnnouncement,
+  ServerDependencies,
+} from "./server.ts";
 
 type Follow = NonNullable<OpenNodeOptions["follow"]>;
 
@@ -41,7 +46,7 @@ export interface ClusterServerOptions {
   /** The timeout for reaching the NATS servers at startup. */
   readonly patienceMs?: number;
   /** Called once, when the node starts to serve clients. */
-  readonly onReady: (line: ReadyLine) => void;
+  readonly onReady: (line: ServerReadyAnnouncement) => void;
   /**
    * The sharding hooks. They are set in the meta shard's process if the node has a process per
    * shard.
@@ -54,20 +59,20 @@ export interface NodeShardHooks {
   /** Connects the engine to the other shards when this node becomes the leader. */
   join(
     engine: Engine,
-    context: ListenContext,
+    context: ListenerDependencies,
     node: RunningClusterNode,
   ): Promise<MultiShardServices>;
   /** Called when this node becomes a follower. Returns a function that stops following. */
   follow(engine: Engine, announced: () => ReplicaAssignment | undefined): () => void;
-  readonly serveCopy: ServeReplica;
+  readonly serveCopy: StaleReadServerFactory;
 }
 
 export class ClusterServer {
   readonly #options: ClusterServerOptions;
-  readonly #ports: NodePorts;
-  readonly #routes: LeaderRoutes;
+  readonly #ports: ClusterNodePorts;
+  readonly #routes: LeaderConnectionProxy;
   readonly #node: Promise<RunningClusterNode>;
-  readonly #backups: ServerBackups;
+  readonly #backups: ServerBackupService;
   #opened: RunningClusterNode | undefined;
   /** The engine that was opened most recently. */
   #engine: Engine | undefined;
@@ -79,7 +84,7 @@ export class ClusterServer {
   #hasFollowedAll = false;
   #onFollowing: () => void = () => {};
 
-  private constructor(options: ClusterServerOptions, ports: NodePorts) {
+  private constructor(options: ClusterServerOptions, ports: ClusterNodePorts) {
     this.#options = options;
     this.#ports = ports;
     this.#node = this.#open();
@@ -94,8 +99,8 @@ export class ClusterServer {
       return { holdLog, holdLogOf, countShards: () => this.#countShards() };
     });
     toBackUp.catch(() => undefined);
-    this.#backups = new ServerBackups(options.config.dataDir, options.parts, toBackUp);
-    this.#routes = new LeaderRoutes({
+    this.#backups = new ServerBackupService(options.config.dataDir, options.parts, toBackUp);
+    this.#routes = new LeaderConnectionProxy({
       clock: options.parts.clock,
       node: this.#node,
       cluster: this.#cluster,
@@ -107,7 +112,7 @@ export class ClusterServer {
   /** Opens the ports and joins the cluster as a follower. Rejects with a CronosError. */
   static async start(options: ClusterServerOptions): Promise<ClusterServer> {
     const { config, parts, shards } = options;
-    const ports = await NodePorts.open(config, parts.clock, (name) => {
+    const ports = await ClusterNodePorts.open(config, parts.clock, (name) => {
       return shards?.sharedPort(name) ?? (name === "http" ? parts.probes?.openPort : undefined);
     });
     const server = new ClusterServer(options, ports);
@@ -242,7 +247,7 @@ export class ClusterServer {
   async #follow(...[open, { isEmpty = false }]: Parameters<Follow>) {
     const { config, parts, shards } = this.#options;
     let engine: Engine | undefined;
-    let copy: ServedReplica | undefined;
+    let copy: StaleReadServer | undefined;
     const refresh: LeaderConnector["refresh"] = (what) => must(engine).refresh(what);
     const isPartial = (): boolean => {
       refresh("keys");
@@ -318,7 +323,9 @@ export class ClusterServer {
   }
 
   get #shardCount(): number {
-    return this.#engine === undefined ? 1 : processesNeeded(this.#engine.shardParts.shard.tip);
+    return this.#engine === undefined
+      ? 1
+      : requiredShardProcessCount(this.#engine.shardParts.shard.tip);
   }
 
   /**

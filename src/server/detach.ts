@@ -5,8 +5,8 @@
 import { connectNode } from "../cluster/connect-node.ts";
 import { detachNode } from "../engine/open/leave-cluster.ts";
 import { openOnDiskBaseTree } from "../engine/open/open-file-tree.ts";
-import { alignShards } from "../sharding/offline/align-shards.ts";
-import { detachShards } from "../sharding/offline/detach-shards.ts";
+import { alignShardsToConsistentCut } from "../sharding/offline/align-shards.ts";
+import { detachShardsFromCluster } from "../sharding/offline/detach-shards.ts";
 import { listNonMetaShards } from "../engine/layout/directories.ts";
 import { withStoppedShards } from "../sharding/offline/stopped-shards.ts";
 import { RealDisk } from "../ports/real-disk.ts";
@@ -22,7 +22,7 @@ export async function detachFromCluster(config: ServerConfig, parts: Dependencie
   const { connect, ...options } = optionsOf(config, parts);
   const { dataDir } = config;
   if ((await listNonMetaShards(options.disk, dataDir)).length > 0) {
-    return detachShards(dataDir, { ...options, connect });
+    return detachShardsFromCluster(dataDir, { ...options, connect });
   }
   return detachNode(dataDir, { ...options, connect: connect && (() => connect(0)) });
 }
@@ -38,7 +38,11 @@ export async function alignShardsAtShutdown(
   await withStoppedShards(config.dataDir, options, async (shards) => {
     // Do nothing if a shard still has a local log, as it was stopped before it joined the cluster.
     if (connect === undefined || shards.some(({ isAlone }) => isAlone)) return;
-    await alignShards(shards, { ...options, connect, patienceMs: config.cluster?.alignMs });
+    await alignShardsToConsistentCut(shards, {
+      ...options,
+      connect,
+      patienceMs: config.cluster?.alignMs,
+    });
   });
 }
 

@@ -14,8 +14,8 @@ export function createDroppedSamplesReporter(parts: {
   return (dropped) => {
     const { protocol, database, reason, count, example } = dropped;
     parts.count(dropped);
-    const place = `${senders[protocol]} to database ${JSON.stringify(database.slice(0, 100))}`;
+    const route = `${senders[protocol]} to database ${JSON.stringify(database.slice(0, 100))}`;
     const what = reason === "request" ? "request refused" : `${count} dropped (${reason})`;
-    warnings.warn(`${protocol} ${reason}`, `${place}: ${what}: ${example}`);
+    warnings.warn(`${protocol} ${reason}`, `${route}: ${what}: ${example}`);
   };
 }

@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SimulatedClock } from "../ports/simulated-clock.ts";
-import { EventLoopDelay } from "./event-loop-delay.ts";
+import { EventLoopDelayMonitor } from "./event-loop-delay.ts";
 
-test("EventLoopDelay remembers a stall for a minute", async (t) => {
+test("EventLoopDelayMonitor remembers a stall for a minute", async (t) => {
   const clock = new SimulatedClock(0);
-  const delay = new EventLoopDelay(clock);
+  const delay = new EventLoopDelayMonitor(clock);
   await clock.advance(900);
   assert.deepEqual(delay.recent, { meanMs: 0, maxMs: 0 });
   const monotonic = clock.monotonic.bind(clock);

@@ -6,7 +6,7 @@ const INTERVAL_MS = 100;
 /** The number of samples to keep, which covers one minute. */
 const SAMPLES_MAX = 600;
 
-export class EventLoopDelay {
+export class EventLoopDelayMonitor {
   readonly #clock: Clock;
   readonly #samples: number[] = [];
   #count = 0;

@@ -15,7 +15,7 @@ export const exitCodes = {
 } as const;
 
 /** Returns the exit status for an error that prevented the server from starting. */
-export function startExitCode(error: unknown): number {
+export function exitCodeForStartupError(error: unknown): number {
   if (isCronosError(error, "INVALID_ARGUMENT")) return exitCodes.settings;
   if (isCronosError(error, "LOCKED") || isCronosError(error, "UNAVAILABLE")) return exitCodes.inUse;
   return exitCodes.fault;

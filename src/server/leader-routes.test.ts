@@ -4,9 +4,9 @@ import { leaderWaitTimeoutMs } from "../cluster/deadlines.ts";
 import type { RunningClusterNode } from "../engine/open/open-node.ts";
 import { SimulatedClock } from "../ports/simulated-clock.ts";
 import { standaloneClusterView } from "../protocols/http/route.ts";
-import { LeaderRoutes } from "./leader-routes.ts";
+import { LeaderConnectionProxy } from "./leader-routes.ts";
 
-test("LeaderRoutes waits for a leader, but not for ever", async () => {
+test("LeaderConnectionProxy waits for a leader, but not for ever", async () => {
   const clock = new SimulatedClock();
   const streams = {
     open: (to: string) => ({ to, isAccepted: true }),
@@ -15,7 +15,7 @@ test("LeaderRoutes waits for a leader, but not for ever", async () => {
   };
   const node = { leader: undefined as string | undefined, streams };
   const own = { refusal: undefined as string | undefined };
-  const routes = new LeaderRoutes({
+  const routes = new LeaderConnectionProxy({
     clock,
     node: Promise.resolve(node as unknown as RunningClusterNode),
     cluster: () => standaloneClusterView,

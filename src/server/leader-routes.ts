@@ -15,7 +15,7 @@ import type { ListenerName } from "./config/listen-address.ts";
 
 const POLL_MS = 50;
 
-export interface LeaderRoutesOptions {
+export interface LeaderConnectionProxyOptions {
   readonly clock: Clock;
   readonly node: Promise<RunningClusterNode>;
   readonly cluster: () => ClusterView;
@@ -25,7 +25,7 @@ export interface LeaderRoutesOptions {
   readonly refusal: () => string | undefined;
 }
 
-export class LeaderRoutes {
+export class LeaderConnectionProxy {
   readonly #clock: Clock;
   readonly #node: Promise<RunningClusterNode>;
   readonly #cluster: () => ClusterView;
@@ -33,7 +33,7 @@ export class LeaderRoutes {
   readonly #refusal: () => string | undefined;
   #isWatching = false;
 
-  constructor({ clock, node, cluster, waitMs, refusal }: LeaderRoutesOptions) {
+  constructor({ clock, node, cluster, waitMs, refusal }: LeaderConnectionProxyOptions) {
     this.#clock = clock;
     this.#node = node;
     this.#cluster = cluster;

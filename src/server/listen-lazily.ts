@@ -4,15 +4,15 @@
  */
 import type { ConnectionAcceptor, ClientSocket, PortOpener } from "../protocols/open-port.ts";
 import type { ListenAddress } from "./config/listen-address.ts";
-import type { Listener } from "./server.ts";
+import type { RunningListener } from "./server.ts";
 
 export async function listenLazily(
   address: ListenAddress,
   openPort: PortOpener,
-  start: (openPort: PortOpener) => Promise<Listener>,
-): Promise<Listener> {
+  start: (openPort: PortOpener) => Promise<RunningListener>,
+): Promise<RunningListener> {
   let starting: Promise<unknown> | undefined;
-  let listener: Listener | undefined;
+  let listener: RunningListener | undefined;
   let acceptor: ConnectionAcceptor | undefined;
   const attach: PortOpener = async (_, given) => {
     acceptor = given;

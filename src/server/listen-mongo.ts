@@ -1,9 +1,12 @@
 /** Starts the MongoDB listener with the server's settings, in any of the server's processes. */
 import type { MongoListener, MongoListenOptions } from "../protocols/mongo/listen.ts";
 import type { ListenAddress } from "./config/listen-address.ts";
-import type { ListenContext } from "./server.ts";
+import type { ListenerDependencies } from "./server.ts";
 
-type Context = Pick<ListenContext, "engine" | "clock" | "log" | "config" | "clients" | "tls"> &
+type Context = Pick<
+  ListenerDependencies,
+  "engine" | "clock" | "log" | "config" | "clients" | "tls"
+> &
   Pick<MongoListenOptions, "openPort" | "leader" | "cluster" | "relayLink" | "onAnswered">;
 
 export async function listenForMongo(

@@ -10,13 +10,13 @@ import { formatListenAddress, parseListenAddress } from "./config/listen-address
 import type { ListenAddress, ListenerName } from "./config/listen-address.ts";
 import { listenLazily } from "./listen-lazily.ts";
 import { listenForMongo } from "./listen-mongo.ts";
-import type { ListenContext, Listener, StartListener } from "./server.ts";
+import type { ListenerDependencies, RunningListener, ListenerStarter } from "./server.ts";
 import type { ConnectionlessCommandRunner } from "../protocols/resp/connectionless-commands.ts";
 import type { RespServerOptions } from "../protocols/resp/resp-server.ts";
-import { webSettings } from "./web-settings.ts";
+import { createWebSettings } from "./web-settings.ts";
 import { createDroppedSamplesReporter } from "./dropped-samples.ts";
 
-export const listenerStarters: Readonly<Record<ListenerName, StartListener>> = {
+export const listenerStarters: Readonly<Record<ListenerName, ListenerStarter>> = {
   grpc: startGrpc,
   http: startHttpOfRole,
   resp: startResp,
@@ -28,8 +28,8 @@ export const listenerStarters: Readonly<Record<ListenerName, StartListener>> = {
 /** Statuses that are not the caller's fault. */
 const grpcFaults: ReadonlySet<string> = new Set(["INTERNAL", "DATA_LOSS", "UNKNOWN"]);
 
-export function grpcCallObserver(
-  log: ListenContext["log"],
+export function createGrpcCallObserver(
+  log: ListenerDependencies["log"],
   count: (call: FinishedCallMetrics) => void,
 ) {
   return (call: FinishedCallMetrics): void => {
@@ -40,8 +40,8 @@ export function grpcCallObserver(
 
 async function startGrpc(
   address: ListenAddress,
-  { engine, clock, metrics, log, clients, tls, openPort, leader }: ListenContext,
-): Promise<Listener> {
+  { engine, clock, metrics, log, clients, tls, openPort, leader }: ListenerDependencies,
+): Promise<RunningListener> {
   const { listenGrpc } = await import("../protocols/grpc/listen.ts");
   const listener = await listenGrpc({
     engine,
@@ -51,7 +51,7 @@ async function startGrpc(
     openPort,
     leader,
     address: formatListenAddress(address),
-    onCall: grpcCallObserver(log, (call) => metrics.grpcCall(call)),
+    onCall: createGrpcCallObserver(log, (call) => metrics.grpcCall(call)),
   });
   const bound = parseListenAddress(listener.address);
   return {
@@ -64,13 +64,19 @@ async function startGrpc(
   };
 }
 
-function startHttpOfRole(address: ListenAddress, context: ListenContext): Promise<Listener> {
+function startHttpOfRole(
+  address: ListenAddress,
+  context: ListenerDependencies,
+): Promise<RunningListener> {
   const { openPort: port, isRoleChange = false } = context;
   if (port === undefined || !isRoleChange) return startHttp(address, context);
   return listenLazily(address, port, (openPort) => startHttp(address, { ...context, openPort }));
 }
 
-async function startHttp(address: ListenAddress, context: ListenContext): Promise<Listener> {
+async function startHttp(
+  address: ListenAddress,
+  context: ListenerDependencies,
+): Promise<RunningListener> {
   const [{ routes }, { influxWriteRoutes }, { influxQueryRoutes }] = await Promise.all([
     import("../protocols/http/routes.ts"),
     import("../protocols/http/influx/write-routes.ts"),
@@ -95,7 +101,10 @@ async function startHttp(address: ListenAddress, context: ListenContext): Promis
   return listen({ routes, influx }, address, context);
 }
 
-async function startResp(address: ListenAddress, context: ListenContext): Promise<Listener> {
+async function startResp(
+  address: ListenAddress,
+  context: ListenerDependencies,
+): Promise<RunningListener> {
   const { commandTable } = await import("../protocols/resp/commands.ts");
   const listener = await listenCommands(address, context, { table: commandTable });
   const { clients } = context;
@@ -104,20 +113,28 @@ async function startResp(address: ListenAddress, context: ListenContext): Promis
 }
 
 /** Starts the admin listener, which serves only the administrative RESP commands. */
-async function startAdmin(address: ListenAddress, context: ListenContext): Promise<Listener> {
+async function startAdmin(
+  address: ListenAddress,
+  context: ListenerDependencies,
+): Promise<RunningListener> {
   const { adminCommandTable, commandTable } = await import("../protocols/resp/commands.ts");
   // Limits do not apply here, so that operators can connect even if the limits are misconfigured.
   const commands = { table: adminCommandTable, allCommands: commandTable, limits: undefined };
   return started(await listenCommands(address, context, commands));
 }
 
-function started({ host, port, close, connections }: Omit<RespListener, "server">): Listener {
+function started({
+  host,
+  port,
+  close,
+  connections,
+}: Omit<RespListener, "server">): RunningListener {
   return { address: { host, port }, close, connections };
 }
 
 async function listenCommands(
   address: ListenAddress,
-  context: ListenContext,
+  context: ListenerDependencies,
   commands: Pick<RespServerOptions, "table" | "allCommands" | "limits">,
 ): Promise<RespListener> {
   const { tls, openPort, leader, oldReads } = context;
@@ -126,9 +143,9 @@ async function listenCommands(
   return listenResp({ ...port, ...respServerOptions(context), ...commands });
 }
 
-type CommandContext = Pick<ListenContext, "engine" | "clock" | "log" | "clients"> &
-  Pick<ListenContext, "config" | "configNow" | "cluster" | "routing"> &
-  Partial<Pick<ListenContext, "metrics">>;
+type CommandContext = Pick<ListenerDependencies, "engine" | "clock" | "log" | "clients"> &
+  Pick<ListenerDependencies, "config" | "configNow" | "cluster" | "routing"> &
+  Partial<Pick<ListenerDependencies, "metrics">>;
 
 export function respServerOptions(context: CommandContext): Omit<RespServerOptions, "table"> {
   const { engine, clock, log, config, clients, metrics, cluster, routing } = context;
@@ -148,7 +165,7 @@ export function respServerOptions(context: CommandContext): Omit<RespServerOptio
   };
 }
 
-async function loadCommands(context: ListenContext): Promise<ConnectionlessCommandRunner> {
+async function loadCommands(context: ListenerDependencies): Promise<ConnectionlessCommandRunner> {
   const [lone, { commandTable: table }] = await Promise.all([
     import("../protocols/resp/connectionless-commands.ts"),
     import("../protocols/resp/commands.ts"),
@@ -156,7 +173,10 @@ async function loadCommands(context: ListenContext): Promise<ConnectionlessComma
   return new lone.ConnectionlessCommandRunner({ ...respServerOptions(context), table });
 }
 
-async function startMongo(address: ListenAddress, context: ListenContext): Promise<Listener> {
+async function startMongo(
+  address: ListenAddress,
+  context: ListenerDependencies,
+): Promise<RunningListener> {
   const { metrics, clients } = context;
   metrics.observeMongo(() => clients.countOf("mongo"));
   const onAnswered = (durationMs: number): void => metrics.recordMongoLatency(durationMs);
@@ -165,8 +185,8 @@ async function startMongo(address: ListenAddress, context: ListenContext): Promi
 
 async function startUdp(
   { host, port }: ListenAddress,
-  { engine, clock, log, metrics, configNow }: ListenContext,
-): Promise<Listener> {
+  { engine, clock, log, metrics, configNow }: ListenerDependencies,
+): Promise<RunningListener> {
   const { UdpListener } = await import("../protocols/udp/listen.ts");
   const writes = must(engine.seriesWrites);
   const onDropped = (reason: string): void => log.warn({ reason }, "Points over UDP were dropped");
@@ -191,8 +211,8 @@ async function startUdp(
 async function listen(
   served: Pick<HttpOptions, "routes" | "influx">,
   address: ListenAddress,
-  context: ListenContext,
-): Promise<Listener> {
+  context: ListenerDependencies,
+): Promise<RunningListener> {
   const [
     { listenHttp },
     { HttpDocumentService: HttpDocuments },
@@ -213,7 +233,7 @@ async function listen(
     openPort: context.openPort,
     leader: context.leader,
     clients: context.clients,
-    web: webSettings(context.configNow, context.consoleFolder),
+    web: createWebSettings(context.configNow, context.consoleFolder),
     corsOrigins: () => context.configNow().httpCorsOrigins,
     onFault: (fault, request) => context.log.error({ err: fault, ...request }, "A request failed"),
     onResponse: (observation) => context.metrics.httpRequest(observation),
@@ -221,7 +241,7 @@ async function listen(
   return started(listener);
 }
 
-function backend(context: ListenContext): HttpBackend {
+function backend(context: ListenerDependencies): HttpBackend {
   const { engine, metrics, clock, notReady, cluster, transfer, brokers } = context;
   let commands: Promise<ConnectionlessCommandRunner> | undefined;
   return {

@@ -9,7 +9,7 @@ import { SimulatedClock } from "../ports/simulated-clock.ts";
 import type { ConnectionAcceptor, RelayedConnection } from "../protocols/open-port.ts";
 import { readSettings } from "./config/read-settings.ts";
 import { buildServerConfig } from "./config/server-config.ts";
-import { NodePorts } from "./node-ports.ts";
+import { ClusterNodePorts } from "./node-ports.ts";
 
 const flags = { "grpc-addr": "off", "http-addr": "127.0.0.1:0", "resp-addr": "off" };
 const config = buildServerConfig(readSettings({ flags, environment: {} }).values);
@@ -24,7 +24,7 @@ test("client connections wait for any server, and relayed connections wait for a
   const clock = new SimulatedClock();
   // Each connection that waits has a timer.
   const timers = t.mock.method(clock, "after").mock;
-  const ports = await NodePorts.open(config, clock);
+  const ports = await ClusterNodePorts.open(config, clock);
   const { port = 0 } = ports.address("http") ?? {};
   const taken: string[] = [];
   const acceptor = (name: string): ConnectionAcceptor => ({
@@ -55,7 +55,7 @@ test("client connections wait for any server, and relayed connections wait for a
 });
 
 test("connections do not wait at a node that is cut off", async () => {
-  const ports = await NodePorts.open(config, new SimulatedClock());
+  const ports = await ClusterNodePorts.open(config, new SimulatedClock());
   const before = relayed();
   const during = relayed();
   const after = relayed();
@@ -71,7 +71,7 @@ test("connections do not wait at a node that is cut off", async () => {
 test("a connection that no server accepts is closed after a timeout", async (t) => {
   const clock = new SimulatedClock();
   const timers = t.mock.method(clock, "after").mock;
-  const ports = await NodePorts.open(config, clock);
+  const ports = await ClusterNodePorts.open(config, clock);
   const client = connect(ports.address("http")?.port ?? 0, "127.0.0.1");
   await once(client, "connect");
   await until(() => timers.callCount() === 1);
@@ -85,6 +85,6 @@ test("a connection that no server accepts is closed after a timeout", async (t) 
       environment: {},
     }).values,
   );
-  await assert.rejects(NodePorts.open(taken, clock), /--http-addr .* another process/);
+  await assert.rejects(ClusterNodePorts.open(taken, clock), /--http-addr .* another process/);
   await ports.close();
 });

@@ -43,14 +43,14 @@ interface WaitingConnection {
   refuse(): void;
 }
 
-export class NodePorts {
-  readonly #ports: ReadonlyMap<string, NodePort>;
+export class ClusterNodePorts {
+  readonly #ports: ReadonlyMap<string, ClusterNodePort>;
   /**
    * Returns whether a leader handover is in progress, and whether this node keeps running after it.
    */
   handover = () => ({ isOn: false, isStaying: false });
 
-  private constructor(ports: ReadonlyMap<string, NodePort>) {
+  private constructor(ports: ReadonlyMap<string, ClusterNodePort>) {
     this.#ports = ports;
   }
 
@@ -62,21 +62,21 @@ export class NodePorts {
     config: ServerConfig,
     clock: Clock,
     shared?: (name: ListenerName) => PortOpener | undefined,
-  ): Promise<NodePorts> {
-    const ports = new Map<string, NodePort>();
+  ): Promise<ClusterNodePorts> {
+    const ports = new Map<string, ClusterNodePort>();
     for (const name of portNames) {
       const address = config[name];
       if (address === undefined) continue;
-      const port = new NodePort(clock, leaderWaitTimeoutMs(config.cluster?.deadlines));
+      const port = new ClusterNodePort(clock, leaderWaitTimeoutMs(config.cluster?.deadlines));
       try {
         await port.open(address, shared?.(name) ?? openPort);
       } catch (error) {
-        await new NodePorts(ports).close();
+        await new ClusterNodePorts(ports).close();
         throw listenError(name, address, error);
       }
       ports.set(name, port);
     }
-    return new NodePorts(ports);
+    return new ClusterNodePorts(ports);
   }
 
   /** Returns a port's bound address, or undefined if the listener is disabled. */
@@ -88,7 +88,7 @@ export class NodePorts {
   opener(name: ListenerName, leads: boolean): PortOpener | undefined {
     const port = this.#ports.get(name);
     if (port === undefined) return undefined;
-    const keeper: SuspendedConnectionStore = {
+    const connectionHandover: SuspendedConnectionStore = {
       keeps: (socket) => {
         const { isOn, isStaying } = this.handover();
         return isOn && (socket instanceof InterNodeStream ? socket.isReturnable : isStaying);
@@ -97,7 +97,7 @@ export class NodePorts {
         each instanceof InterNodeStream ? each.returnClient() : port.take(each),
     };
     const open: PortOpener = async (_address, acceptor) => port.serve(acceptor, leads);
-    return Object.assign(open, { keeper });
+    return Object.assign(open, { keeper: connectionHandover });
   }
 
   /** Accepts a connection that another node has proxied. Returns false if the port is disabled. */
@@ -123,7 +123,7 @@ export class NodePorts {
   }
 }
 
-class NodePort {
+class ClusterNodePort {
   readonly #clock: Clock;
   readonly #waitMs: number;
   #opened: ListeningPort | undefined;

@@ -4,7 +4,7 @@
  * Sends the notification by running systemd-notify, because Node has no Unix datagram sockets.
  * Resolves with a warning if that fails.
  */
-export async function notifyReady(env: NodeJS.ProcessEnv): Promise<string | undefined> {
+export async function notifySystemdReady(env: NodeJS.ProcessEnv): Promise<string | undefined> {
   if (!env["NOTIFY_SOCKET"]) return undefined;
   const { execFile } = await import("node:child_process");
   return new Promise((resolve) => {

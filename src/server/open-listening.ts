@@ -19,7 +19,7 @@ import { isLoopback } from "./config/listen-address.ts";
 import {
   embeddedListenerNames,
   configFromListenOptions,
-  translateSettingNames,
+  replaceFlagsWithOptionNames,
 } from "./config/listen-config.ts";
 import type { ServerConfig } from "./config/server-config.ts";
 import { consoleFolder } from "./console-folder.ts";
@@ -96,7 +96,7 @@ function warnOfLimitations(config: ServerConfig, warn: (message: string) => void
 function logTo(warn: (message: string) => void): ServerLog {
   const report = (details: object, text: string): void => {
     const suffix = Object.keys(details).length === 0 ? "" : `: ${inspect(details)}`;
-    warn(translateSettingNames(text) + suffix);
+    warn(replaceFlagsWithOptionNames(text) + suffix);
   };
   return { info: () => {}, warn: report, error: report };
 }
@@ -116,7 +116,7 @@ function both(first: EngineMetrics, second: EngineMetrics): EngineMetrics {
 
 function libraryError(error: unknown): unknown {
   if (!isCronosError(error)) return error;
-  const message = translateSettingNames(error.message);
+  const message = replaceFlagsWithOptionNames(error.message);
   if (message === error.message) return error;
   const name = embeddedListenerNames.find((each) => error.details?.["field"] === `${each}-addr`);
   const details = { ...error.details, ...(name && { field: `open() options.listen.${name}` }) };

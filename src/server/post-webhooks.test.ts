@@ -7,7 +7,7 @@ import type { AddressInfo } from "node:net";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { SimulatedClock } from "../ports/simulated-clock.ts";
-import { parseHosts } from "./config/allowed-hosts.ts";
+import { parseAllowedHosts } from "./config/allowed-hosts.ts";
 import { isPublicAddress, createWebhookSender } from "./post-webhooks.ts";
 
 /** Resolves every host name to the test's receiver. */
@@ -21,7 +21,7 @@ async function setUp(t: TestContext, hosts: string, listener: RequestListener) {
   t.after(() => server.close().closeAllConnections());
   const { port } = server.address() as AddressInfo;
   const clock = new SimulatedClock(0);
-  const outbound = createWebhookSender(parseHosts(hosts) ?? [], clock, toLoopback);
+  const outbound = createWebhookSender(parseAllowedHosts(hosts) ?? [], clock, toLoopback);
   const post = (host = "127.0.0.1") => {
     const url = new URL(`http://${host}:${port}/x`);
     const { signal } = new AbortController();

@@ -7,12 +7,12 @@ import { until } from "../../test/support/until.ts";
 import { must } from "../base/assert.ts";
 import { SimulatedClock } from "../ports/simulated-clock.ts";
 import type { ConnectionAcceptor } from "../protocols/open-port.ts";
-import { ProbePort, PROBE_RESPONDER_DELAY_MS } from "./probe-port.ts";
+import { HealthProbePort, PROBE_RESPONDER_DELAY_MS } from "./probe-port.ts";
 
 async function setUp(phase: "starting" | "stopping") {
   const address = { host: "127.0.0.1", port: await freePort() };
   const clock = new SimulatedClock(0);
-  const probes = new ProbePort(address, { phase, prefix: "/db", tls: undefined, clock });
+  const probes = new HealthProbePort(address, { phase, prefix: "/db", tls: undefined, clock });
   const get = async (path: string): Promise<string> => {
     const response = await fetch(`http://127.0.0.1:${address.port}${path}`);
     return `${response.status} ${await response.text()}`;
@@ -25,7 +25,7 @@ async function setUp(phase: "starting" | "stopping") {
   return { address, clock, probes, get, acceptor };
 }
 
-test("ProbePort answers during a slow start, and hands its port to the listener", async (t) => {
+test("HealthProbePort answers during a slow start, and hands its port to the listener", async (t) => {
   const { address, clock, probes, get, acceptor } = await setUp("starting");
   await assert.rejects(get("/health"));
   await clock.advance(PROBE_RESPONDER_DELAY_MS);
@@ -39,7 +39,7 @@ test("ProbePort answers during a slow start, and hands its port to the listener"
   assert.equal(await get("/health"), "200 served");
 });
 
-test("ProbePort keeps the clients of a quick start waiting for the listener", async (t) => {
+test("HealthProbePort keeps the clients of a quick start waiting for the listener", async (t) => {
   const { address, probes, get, acceptor } = await setUp("starting");
   assert.equal(await probes.handOver(), undefined);
   const admit = t.mock.method(probes, "admit");
@@ -51,7 +51,7 @@ test("ProbePort keeps the clients of a quick start waiting for the listener", as
   assert.equal(await response, "200 served");
 });
 
-test("ProbePort answers during a slow stop as soon as the port is free", async () => {
+test("HealthProbePort answers during a slow stop as soon as the port is free", async () => {
   const { address, clock, probes, get } = await setUp("stopping");
   const listener = createServer().listen(address);
   await once(listener, "listening");

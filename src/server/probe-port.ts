@@ -24,7 +24,7 @@ import type { ProbeResponder, ProbeResponderOptions } from "./probe-responder.ts
 export const PROBE_RESPONDER_DELAY_MS = 1_000;
 const WAITING_MAX = 511;
 
-export class ProbePort {
+export class HealthProbePort {
   readonly #options: ProbeResponderOptions;
   readonly #waiting = new Map<Socket, () => void>();
   #state: "quick" | "slow" | "ready" = "quick";
@@ -43,7 +43,7 @@ export class ProbePort {
     // Do not bind port 0 early, because no probe can know the chosen port before the server is
     // ready.
     this.#address = address?.port === 0 ? undefined : address;
-    this.#timer = options.clock.after(PROBE_RESPONDER_DELAY_MS, () => this.#becomeSlow());
+    this.#timer = options.clock.after(PROBE_RESPONDER_DELAY_MS, () => this.#startAnswering());
   }
 
   /**
@@ -96,7 +96,7 @@ export class ProbePort {
     return this.#opened;
   }
 
-  #becomeSlow(): void {
+  #startAnswering(): void {
     this.#state = "slow";
     for (const socket of this.#waiting.keys()) if (!socket.destroyed) this.#answer(socket);
     this.#waiting.clear();
@@ -105,7 +105,7 @@ export class ProbePort {
     // errors.
     this.#opened = this.#listen(this.#address).catch(() => {
       this.#timer = this.#options.clock.after(PROBE_RESPONDER_DELAY_MS, () => {
-        if (this.#state === "slow") this.#becomeSlow();
+        if (this.#state === "slow") this.#startAnswering();
       });
       return undefined;
     });

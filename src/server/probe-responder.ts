@@ -7,7 +7,7 @@ import type { Socket } from "node:net";
 import type { Clock } from "../ports/clock.ts";
 import { stripUrlPrefix } from "../protocols/http/console/web-settings.ts";
 import { TlsConnectionAcceptor } from "../protocols/http/tls-connections.ts";
-import type { ListenerTls } from "../protocols/tls-port.ts";
+import type { ListenerTlsSettings } from "../protocols/tls-port.ts";
 
 /** Each connection has one request, and is closed after this time at the latest. */
 const CONNECTION_MS_MAX = 10_000;
@@ -16,7 +16,7 @@ const CONNECTIONS_MAX = 511;
 export interface ProbeResponderOptions {
   readonly phase: "starting" | "stopping";
   readonly prefix: string;
-  readonly tls: ListenerTls | undefined;
+  readonly tls: ListenerTlsSettings | undefined;
   readonly clock: Clock;
 }
 

@@ -11,24 +11,24 @@
 import { pino } from "pino";
 import type { Logger } from "pino";
 import { CronosError, isCronosError, toCronosError } from "../base/errors.ts";
-import { Certificate } from "./certificate.ts";
+import { CertificateReloader } from "./certificate.ts";
 import type { SettingValues } from "./config/declaration.ts";
 import { listenerNames, parseListenAddress } from "./config/listen-address.ts";
 import { writeReadyFile } from "./config/ready-file.ts";
 import { settingsAfterDetach, buildServerConfig } from "./config/server-config.ts";
 import type { ServerConfig, TlsFiles } from "./config/server-config.ts";
-import { exitCodes, startExitCode } from "./exit-codes.ts";
+import { exitCodes, exitCodeForStartupError } from "./exit-codes.ts";
 import { waitForShutdownSignal } from "./shutdown-signal.ts";
 import type { ShutdownSignal } from "./shutdown-signal.ts";
-import { notifyReady } from "./notify-ready.ts";
-import { ProbePort } from "./probe-port.ts";
-import { RunningSettings } from "./running-settings.ts";
+import { notifySystemdReady } from "./notify-ready.ts";
+import { HealthProbePort } from "./probe-port.ts";
+import { ReloadableSettings } from "./running-settings.ts";
 import { Server } from "./server.ts";
-import type { ReadyLine, ServerDependencies } from "./server.ts";
+import type { ServerReadyAnnouncement, ServerDependencies } from "./server.ts";
 import { redirectConsoleToLog, redirectWarningsToLog } from "./redirect-console.ts";
 import { formatLogForTerminal } from "./terminal-log.ts";
 import { startTracing } from "./tracing/start-tracing.ts";
-import { consoleAddress } from "./web-settings.ts";
+import { webConsoleUrl } from "./web-settings.ts";
 import { listNonMetaShards, isShardedNode } from "../engine/layout/directories.ts";
 import { currentPlatform } from "../ports/platform.ts";
 import { RealDisk } from "../ports/real-disk.ts";
@@ -44,7 +44,7 @@ export interface RunServerOptions {
   readonly warnings: readonly string[];
   readonly parts: Omit<ServerDependencies, "log">;
   /** Called after the ready line has been printed. */
-  readonly onReady?: (line: ReadyLine, consoleUrl: string | undefined) => void;
+  readonly onReady?: (line: ServerReadyAnnouncement, consoleUrl: string | undefined) => void;
 }
 
 /**
@@ -63,9 +63,9 @@ export async function runServer(options: RunServerOptions): Promise<number> {
   redirectConsoleToLog(log);
   redirectWarningsToLog(log);
   for (const warning of warnings) log.warn(warning);
-  let tls: Certificate | undefined;
+  let tls: CertificateReloader | undefined;
   const reloadTls = (files: TlsFiles): void => tls?.reload(files);
-  const settings = new RunningSettings(values, { read, reloadTls, log });
+  const settings = new ReloadableSettings(values, { read, reloadTls, log });
   settings.onChange(({ logLevel }) => void (log.level = logLevel));
   let server: RunningServer | ShutdownSignal | undefined;
   const signalled = endSignal(() => {
@@ -75,14 +75,14 @@ export async function runServer(options: RunServerOptions): Promise<number> {
   const tracing = await startTracing(config.engine.nodeId, { clock: parts.clock, log });
   const responder = { prefix: config.httpPrefix, clock: parts.clock };
   let http: string | null = null;
-  const onReady = (line: ReadyLine): void => {
+  const onReady = (line: ServerReadyAnnouncement): void => {
     http = line.http;
     announceReady(log, values, line);
-    options.onReady?.(line, consoleAddress(config, line.http));
+    options.onReady?.(line, webConsoleUrl(config, line.http));
   };
   try {
-    tls = config.tls && new Certificate(config.tls, { clock: parts.clock, log });
-    const probes = new ProbePort(config.http, { ...responder, tls, phase: "starting" });
+    tls = config.tls && new CertificateReloader(config.tls, { clock: parts.clock, log });
+    const probes = new HealthProbePort(config.http, { ...responder, tls, phase: "starting" });
     const starting = start(values, { ...parts, log, tls, settings, probes }, (line) => {
       probes.ready();
       onReady(line);
@@ -100,7 +100,7 @@ export async function runServer(options: RunServerOptions): Promise<number> {
   log.info({ signal }, "Stopping");
   const address = parseListenAddress(http ?? "off");
   const probed = typeof address === "object" ? address : undefined;
-  const probes = new ProbePort(probed, { ...responder, tls, phase: "stopping" });
+  const probes = new HealthProbePort(probed, { ...responder, tls, phase: "stopping" });
   await server.stop();
   await probes.release();
   await tracing?.stop();
@@ -119,8 +119,11 @@ interface RunningServer {
 
 async function start(
   values: SettingValues,
-  parts: ServerDependencies & { readonly tls: Certificate | undefined; readonly probes: ProbePort },
-  onReady: (line: ReadyLine) => void,
+  parts: ServerDependencies & {
+    readonly tls: CertificateReloader | undefined;
+    readonly probes: HealthProbePort;
+  },
+  onReady: (line: ServerReadyAnnouncement) => void,
 ): Promise<RunningServer> {
   const config = buildServerConfig(values);
   const { cluster, isDetached, processes, dataDir } = config;
@@ -149,17 +152,17 @@ async function start(
   return server;
 }
 
-function announceReady(log: Logger, values: SettingValues, line: ReadyLine): void {
+function announceReady(log: Logger, values: SettingValues, line: ServerReadyAnnouncement): void {
   const config = buildServerConfig(values);
   const { dataDir } = config;
-  const address = consoleAddress(config, line.http);
+  const address = webConsoleUrl(config, line.http);
   if (address !== undefined) log.info({}, `The console is at ${address}`);
   const text = `${JSON.stringify(line)}\n`;
   const file = values["ready-file"];
   const warning = file === "off" ? undefined : writeReadyFile(file, text);
   if (warning !== undefined) log.warn(warning);
   process.stdout.write(text);
-  void notifyReady(process.env).then((problem) => problem && log.warn(problem));
+  void notifySystemdReady(process.env).then((problem) => problem && log.warn(problem));
   // A terminal already shows the ready line, so it is not logged again there.
   if (!(process.stdout.isTTY && process.stderr.isTTY)) log.info({ dataDir, ...line }, "Ready");
 }
@@ -168,7 +171,7 @@ function announceReady(log: Logger, values: SettingValues, line: ReadyLine): voi
 export function reportStartError(error: unknown): number {
   const { message } = toCronosError(error);
   process.stderr.write(`cronosdb: ${message.replaceAll(/\s*\n\s*/g, " ")}\n`);
-  return startExitCode(error);
+  return exitCodeForStartupError(error);
 }
 
 export function createLogger(level: ServerConfig["logLevel"]): Logger {
@@ -179,7 +182,7 @@ export function createLogger(level: ServerConfig["logLevel"]): Logger {
   return pino({ level }, { write: (line) => destination.write(formatLogForTerminal(line)) });
 }
 
-export function reloadOnSignal(settings: RunningSettings): void {
+export function reloadOnSignal(settings: ReloadableSettings): void {
   try {
     settings.reload();
   } catch (error) {

@@ -4,8 +4,8 @@ import { CronosError } from "../base/errors.ts";
 import { settingDeclarations, settingNames } from "./config/declaration.ts";
 import { readSettings } from "./config/read-settings.ts";
 import type { ServerConfig } from "./config/server-config.ts";
-import { settingText } from "./config/setting-text.ts";
-import { RunningSettings } from "./running-settings.ts";
+import { formatSettingValue } from "./config/setting-text.ts";
+import { ReloadableSettings } from "./running-settings.ts";
 
 type Flags = Readonly<Record<string, string>>;
 
@@ -17,7 +17,11 @@ function running(first: Flags) {
   const reloadTls = ({ cert }: { readonly cert: string }): void => {
     if (cert === "bad") throw new CronosError("INVALID_ARGUMENT", "Invalid tls-cert bad");
   };
-  const settings = new RunningSettings(read(), { read, reloadTls, log: { info: log, warn: log } });
+  const settings = new ReloadableSettings(read(), {
+    read,
+    reloadTls,
+    log: { info: log, warn: log },
+  });
   const told: ServerConfig[] = [];
   settings.onChange((config) => told.push(config));
   const reload = (next: Flags) => {
@@ -79,7 +83,7 @@ test("reload() changes the password and the TLS files, but switches neither on o
   }
 });
 
-test("RunningSettings shows no password", () => {
+test("ReloadableSettings shows no password", () => {
   const first = { "node-id": "n1", cluster: "ann:secret@a:4222,tls://bob:secret@b:4222" };
   const { settings, reload, logged } = running({ ...first, requirepass: "secret" });
   const answer = reload({ ...first, requirepass: "secret too" });
@@ -88,13 +92,13 @@ test("RunningSettings shows no password", () => {
   assert.doesNotMatch(JSON.stringify([answer, settings.nonDefault, logged]), /secret/);
 });
 
-test("the output of settingText() parses to the same value", () => {
+test("the output of formatSettingValue() parses to the same value", () => {
   const flags = { "http-addr": "[::1]:80", "http-cors-origin": "https://a.example,*" };
   for (const given of [{}, flags]) {
     const { values } = readSettings({ flags: given, environment: {} });
     for (const name of settingNames) {
       assert.deepEqual(
-        settingDeclarations[name].check.parse(settingText(name, values)),
+        settingDeclarations[name].check.parse(formatSettingValue(name, values)),
         values[name],
       );
     }

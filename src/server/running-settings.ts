@@ -10,13 +10,13 @@ import type { ReloadResult } from "../protocols/http/server-control.ts";
 import { checkBackupDirectory } from "./config/backup-directory.ts";
 import { settingDeclarations, settingNames } from "./config/declaration.ts";
 import type { SettingName, SettingValues } from "./config/declaration.ts";
-import type { Setting } from "./config/setting.ts";
+import type { SettingDeclaration } from "./config/setting.ts";
 import { readSettings } from "./config/read-settings.ts";
 import { buildServerConfig } from "./config/server-config.ts";
 import type { ServerConfig, TlsFiles } from "./config/server-config.ts";
-import { settingText, redactedSettingText } from "./config/setting-text.ts";
+import { formatSettingValue, formatRedactedSettingValue } from "./config/setting-text.ts";
 
-export interface RunningSettingsDependencies {
+export interface ReloadableSettingsDependencies {
   /** Reads all sources again. Throws INVALID_ARGUMENT. */
   read(): SettingValues;
   /** Switches to these TLS files, or throws and keeps the old files. */
@@ -32,15 +32,15 @@ export interface RunningSettingsDependencies {
 /** The TLS settings, which a reload changes together, because a certificate must match its key. */
 const tlsNames: readonly SettingName[] = ["tls-cert", "tls-key", "tls-ca"];
 
-export class RunningSettings {
-  readonly #parts: RunningSettingsDependencies;
+export class ReloadableSettings {
+  readonly #parts: ReloadableSettingsDependencies;
   readonly #defaults = readSettings({ flags: {}, environment: {} }).values;
   readonly #listeners = new Set<(config: ServerConfig) => void>();
   #values: SettingValues;
   #config: ServerConfig;
 
   /** Throws INVALID_ARGUMENT for conflicting settings. */
-  constructor(values: SettingValues, parts: RunningSettingsDependencies) {
+  constructor(values: SettingValues, parts: ReloadableSettingsDependencies) {
     this.#parts = parts;
     this.#values = values;
     this.#config = buildServerConfig(values);
@@ -53,7 +53,9 @@ export class RunningSettings {
   /** The settings that differ from their defaults, with secrets redacted. */
   get nonDefault(): Readonly<Record<string, string>> {
     const names = differing(this.#defaults, this.#values);
-    return Object.fromEntries(names.map((name) => [name, redactedSettingText(name, this.#values)]));
+    return Object.fromEntries(
+      names.map((name) => [name, formatRedactedSettingValue(name, this.#values)]),
+    );
   }
 
   /**
@@ -73,8 +75,8 @@ export class RunningSettings {
     const before = this.#values;
     const needRestart = this.#applyNewValues();
     const changed = differing(before, this.#values).map((setting) => {
-      const from = redactedSettingText(setting, before);
-      const to = redactedSettingText(setting, this.#values);
+      const from = formatRedactedSettingValue(setting, before);
+      const to = formatRedactedSettingValue(setting, this.#values);
       return { setting, from, to };
     });
     // Log before notifying the listeners, which may raise the log level.
@@ -113,7 +115,7 @@ export class RunningSettings {
   }
 
   #mayChange(name: SettingName, wanted: SettingValues): boolean {
-    const { reload }: Setting = settingDeclarations[name];
+    const { reload }: SettingDeclaration = settingDeclarations[name];
     if (reload !== "if on") return reload === "yes";
     return (tlsNames.includes(name) ? tlsNames : [name]).every((each) => {
       const off = this.#defaults[each];
@@ -123,5 +125,5 @@ export class RunningSettings {
 }
 
 function differing(a: SettingValues, b: SettingValues): SettingName[] {
-  return settingNames.filter((name) => settingText(name, a) !== settingText(name, b));
+  return settingNames.filter((name) => formatSettingValue(name, a) !== formatSettingValue(name, b));
 }

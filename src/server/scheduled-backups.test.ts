@@ -6,7 +6,7 @@ import { positionOfNewLog } from "../log/segments/open-segments.ts";
 import { SeededRandom } from "../ports/seeded-random.ts";
 import { SimulatedClock } from "../ports/simulated-clock.ts";
 import { SimulatedDisk } from "../ports/simulated-disk.ts";
-import { ScheduledBackups } from "./scheduled-backups.ts";
+import { BackupScheduler } from "./scheduled-backups.ts";
 
 const hour = 3_600_000;
 const database = { databaseId: () => "a1", readAllRows: async () => true };
@@ -19,7 +19,7 @@ async function* backup(): AsyncGenerator<Uint8Array, void> {
   yield* encoder.encode({ kind: "end", last: positionOfNewLog, time: 0 });
 }
 
-test("ScheduledBackups makes a backup each interval, keeps the newest, and reports failures", async () => {
+test("BackupScheduler makes a backup each interval, keeps the newest, and reports failures", async () => {
   const disk = new SimulatedDisk(new SeededRandom(1));
   const clock = new SimulatedClock(Date.UTC(2026, 0, 1));
   const errors: string[] = [];
@@ -30,8 +30,8 @@ test("ScheduledBackups makes a backup each interval, keeps the newest, and repor
     return backup();
   };
   const schedule = { directory: "backups", intervalMs: hour, keep: 2 };
-  const start = (): ScheduledBackups => {
-    const backups = new ScheduledBackups(schedule, { disk, clock, log, create, ...database });
+  const start = (): BackupScheduler => {
+    const backups = new BackupScheduler(schedule, { disk, clock, log, create, ...database });
     backups.start();
     return backups;
   };
@@ -70,7 +70,7 @@ test("ScheduledBackups makes a backup each interval, keeps the newest, and repor
   assert.equal((await disk.list("backups")).length, 2);
 });
 
-test("ScheduledBackups.change() switches or disables the schedule", async () => {
+test("BackupScheduler.change() switches or disables the schedule", async () => {
   const disk = new SimulatedDisk(new SeededRandom(1));
   const clock = new SimulatedClock(Date.UTC(2026, 0, 1));
   const log = { ...quiet, error: (_: object, text: string) => assert.fail(text) };
@@ -83,7 +83,7 @@ test("ScheduledBackups.change() switches or disables the schedule", async () => 
   const counts = async () => [(await disk.list("a")).length, (await disk.list("b")).length];
   const schedule = { directory: "a", intervalMs: hour, keep: 9 };
   const create = async () => backup();
-  const backups = new ScheduledBackups(schedule, { disk, clock, log, create, ...database });
+  const backups = new BackupScheduler(schedule, { disk, clock, log, create, ...database });
   backups.start();
   await pass(1);
   backups.change({ ...schedule, directory: "never" });
@@ -100,7 +100,7 @@ test("ScheduledBackups.change() switches or disables the schedule", async () => 
   await backups.stop();
 });
 
-test("ScheduledBackups counts and removes only its database's backups that are dated in the past", async () => {
+test("BackupScheduler counts and removes only its database's backups that are dated in the past", async () => {
   const disk = new SimulatedDisk(new SeededRandom(1));
   const clock = new SimulatedClock(Date.UTC(2026, 0, 1));
   const lines: string[] = [];
@@ -123,7 +123,7 @@ test("ScheduledBackups counts and removes only its database's backups that are d
   const log = { info: tell, warn: tell, error: tell };
   const own = { ...database, databaseId: () => ids.shift() };
   const parts = { disk, clock, log, create: async () => backup(), ...own };
-  const backups = new ScheduledBackups({ directory: "b", intervalMs: hour, keep: 1 }, parts);
+  const backups = new BackupScheduler({ directory: "b", intervalMs: hour, keep: 1 }, parts);
   backups.start();
   for (const ms of [1000, 1]) {
     await clock.advance(ms);
@@ -139,7 +139,7 @@ test("ScheduledBackups counts and removes only its database's backups that are d
   ]);
 });
 
-test("ScheduledBackups keeps all older backups while rows are damaged, and reports that", async () => {
+test("BackupScheduler keeps all older backups while rows are damaged, and reports that", async () => {
   const disk = new SimulatedDisk(new SeededRandom(1));
   const clock = new SimulatedClock(Date.UTC(2026, 0, 1));
   const state = { isDamaged: false };
@@ -149,7 +149,7 @@ test("ScheduledBackups keeps all older backups while rows are damaged, and repor
   };
   const parts = { disk, clock, log: { ...quiet, error: () => {} }, create: async () => backup() };
   const schedule = { directory: "backups", intervalMs: hour, keep: 1 };
-  const backups = new ScheduledBackups(schedule, { ...parts, ...database, readAllRows });
+  const backups = new BackupScheduler(schedule, { ...parts, ...database, readAllRows });
   const filesAfter = async (ms: number): Promise<number> => {
     await clock.advance(ms);
     for (let turns = 0; turns < 100; turns++) await new Promise((done) => setImmediate(done));

@@ -15,7 +15,7 @@ import { saveBackup } from "../engine/backup/save-backup.ts";
 import { explainDirectoryErrors } from "../engine/common/data-directory.ts";
 import type { Clock, Timer } from "../ports/clock.ts";
 import type { Disk } from "../ports/disk.ts";
-import { parseBackupFileNames, backupName } from "./backup-names.ts";
+import { parseBackupFileNames, formatBackupFileName } from "./backup-names.ts";
 import type { BackupFile } from "./backup-names.ts";
 
 export interface BackupSchedule {
@@ -25,7 +25,7 @@ export interface BackupSchedule {
   readonly keep: number;
 }
 
-export interface ScheduledBackupDependencies {
+export interface BackupSchedulerDependencies {
   readonly disk: Disk;
   readonly clock: Clock;
   readonly log: {
@@ -60,15 +60,15 @@ const RETRY_MS = 5 * 60_000;
 /** How often to poll for the database's id while it is unknown. */
 const ID_WAIT_MS = 1000;
 
-export class ScheduledBackups {
+export class BackupScheduler {
   #schedule: BackupSchedule;
-  readonly #parts: ScheduledBackupDependencies;
+  readonly #parts: BackupSchedulerDependencies;
   #counts: BackupStatistics = { lastSuccess: undefined, lastBytes: 0, errors: 0 };
   #timer: Timer | undefined;
   #running: Promise<void> | undefined;
   #isStopped = false;
 
-  constructor(schedule: BackupSchedule, parts: ScheduledBackupDependencies) {
+  constructor(schedule: BackupSchedule, parts: BackupSchedulerDependencies) {
     this.#schedule = schedule;
     this.#parts = parts;
   }
@@ -138,14 +138,14 @@ export class ScheduledBackups {
     const { directory, intervalMs, keep } = this.#schedule;
     const { disk, clock, log, create } = this.#parts;
     const time = clock.now();
-    const name = backupName(time, id);
+    const name = formatBackupFileName(time, id);
     try {
       // Remove partial files that a killed server left behind.
       const parts = (await this.#files()).filter((file) => file.isPart && file.databaseId === id);
       await this.#remove(parts, "Unfinished backup removed");
       const chunks = this.#untilStopped(await create());
-      const place = { directory, name, partName: `${name}.part` };
-      const { bytes } = await saveBackup(chunks, place, disk);
+      const destination = { directory, name, partName: `${name}.part` };
+      const { bytes } = await saveBackup(chunks, destination, disk);
       this.#counts = { ...this.#counts, lastSuccess: time, lastBytes: bytes, failure: undefined };
       log.info({ file: `${directory}/${name}`, bytes }, "Backup made");
       const own = ownFiles(await this.#files(), id, time);

@@ -6,9 +6,9 @@ import { test } from "node:test";
 import { readBackup } from "../engine/backup/read-backup.ts";
 import { open } from "../engine/open/open.ts";
 import { RealClock } from "../ports/real-clock.ts";
-import { ServerBackups } from "./server-backups.ts";
+import { ServerBackupService } from "./server-backups.ts";
 
-test("ServerBackups makes backups on request and on schedule, and then verifies all rows", async (t) => {
+test("ServerBackupService makes backups on request and on schedule, and then verifies all rows", async (t) => {
   const parent = await mkdtemp(join(tmpdir(), "cronosdb-backups-"));
   t.after(() => rm(parent, { recursive: true }));
   const dataDir = join(parent, "data");
@@ -16,7 +16,7 @@ test("ServerBackups makes backups on request and on schedule, and then verifies 
   const db = await open(dataDir);
   await db.keys.set("k", "v");
   const log = { info() {}, warn() {}, error: (_: object, text: string) => assert.fail(text) };
-  const backups = new ServerBackups(dataDir, { clock: new RealClock(), log });
+  const backups = new ServerBackupService(dataDir, { clock: new RealClock(), log });
   assert.ok((await readBackup({ name: "it", chunks: await backups.create() })).last.index > 0);
   await new Promise<void>((onRead) => {
     const readAllRows = async (): Promise<boolean> => {

@@ -7,14 +7,14 @@ import { throttleChunks } from "../engine/backup/throttle.ts";
 import type { RunningClusterNode } from "../engine/open/open-node.ts";
 import { RealDisk } from "../ports/real-disk.ts";
 import { isInsideDirectory } from "./config/backup-directory.ts";
-import { ScheduledBackups } from "./scheduled-backups.ts";
+import { BackupScheduler } from "./scheduled-backups.ts";
 import type {
   BackupStatistics,
   BackupSchedule,
-  ScheduledBackupDependencies,
+  BackupSchedulerDependencies,
 } from "./scheduled-backups.ts";
 
-type Dependencies = Pick<ScheduledBackupDependencies, "clock" | "log">;
+type Dependencies = Pick<BackupSchedulerDependencies, "clock" | "log">;
 type Node = Promise<
   Pick<RunningClusterNode, "holdLog" | "holdLogOf"> & {
     /**
@@ -23,14 +23,14 @@ type Node = Promise<
     countShards(): Promise<number>;
   }
 >;
-type Database = Pick<ScheduledBackupDependencies, "databaseId" | "readAllRows">;
+type Database = Pick<BackupSchedulerDependencies, "databaseId" | "readAllRows">;
 
-export class ServerBackups {
+export class ServerBackupService {
   readonly #dataDir: string;
-  readonly #parts: Omit<ScheduledBackupDependencies, "create" | keyof Database>;
+  readonly #parts: Omit<BackupSchedulerDependencies, "create" | keyof Database>;
   readonly #node: Node | undefined;
   #schedule: BackupSchedule | undefined;
-  #scheduled: ScheduledBackups | undefined;
+  #scheduled: BackupScheduler | undefined;
   #database: Database = { databaseId: () => undefined, readAllRows: async () => false };
   #isStopped = false;
 
@@ -79,11 +79,11 @@ export class ServerBackups {
     }
     if (this.#scheduled !== undefined) return this.#scheduled.change(schedule);
     if (schedule === undefined) return;
-    this.#scheduled = new ScheduledBackups(schedule, {
+    this.#scheduled = new BackupScheduler(schedule, {
       ...this.#parts,
       create: this.create,
       databaseId: () => this.#database.databaseId(),
-      readAllRows: (goesOn) => this.#database.readAllRows(goesOn),
+      readAllRows: (shouldContinue) => this.#database.readAllRows(shouldContinue),
     });
     this.#scheduled.start();
   }

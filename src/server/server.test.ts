@@ -17,7 +17,7 @@ import { buildServerConfig } from "./config/server-config.ts";
 import type { ServerConfig } from "./config/server-config.ts";
 import { listenerStarters } from "./listeners.ts";
 import { Server } from "./server.ts";
-import type { Listener, ServerEngine, ServerDependencies } from "./server.ts";
+import type { RunningListener, ServerEngine, ServerDependencies } from "./server.ts";
 
 const { shard } = await openTestShard();
 
@@ -106,7 +106,7 @@ function fixture(changes: Partial<ServerDependencies> = {}) {
 }
 
 function fakeListener(done: string[], close: () => Promise<void> = async () => {}) {
-  return async (address: Listener["address"]): Promise<Listener> => ({
+  return async (address: RunningListener["address"]): Promise<RunningListener> => ({
     address: { ...address, port: 7 },
     close: async () => {
       await close();

@@ -30,26 +30,26 @@ import type { ServerControl } from "../protocols/http/server-control.ts";
 import type { LeaderConnector } from "../protocols/leader-route.ts";
 import type { CommandRelayChannel } from "../protocols/mongo/relay-link.ts";
 import type { PortOpener } from "../protocols/open-port.ts";
-import type { ListenerTls } from "../protocols/tls-port.ts";
+import type { ListenerTlsSettings } from "../protocols/tls-port.ts";
 import { formatListenAddress, listenerNames } from "./config/listen-address.ts";
 import type { ListenAddress, ListenerName } from "./config/listen-address.ts";
 import type { ServerConfig } from "./config/server-config.ts";
-import { EventLoopDelay } from "./event-loop-delay.ts";
+import { EventLoopDelayMonitor } from "./event-loop-delay.ts";
 import { listenError } from "./listen-error.ts";
-import { RecentDurations } from "./metrics/recent-durations.ts";
+import { RecentDurationHistogram } from "./metrics/recent-durations.ts";
 import { ServerMetrics } from "./metrics/server-metrics.ts";
-import type { ProbePort } from "./probe-port.ts";
+import type { HealthProbePort } from "./probe-port.ts";
 import { applyPasswordSettings, applyFollowerPasswordSettings } from "./protection.ts";
 import type { PasswordProtection } from "./protection.ts";
 import { reportRefusedLogins } from "./refused-logins.ts";
-import type { RunningSettings } from "./running-settings.ts";
-import { ServerBackups } from "./server-backups.ts";
+import type { ReloadableSettings } from "./running-settings.ts";
+import { ServerBackupService } from "./server-backups.ts";
 import { buildServerStatus } from "./server-status.ts";
 import type { MonitorService } from "../engine/monitor/monitors.ts";
 import type { WebhookManager } from "../engine/webhooks/webhooks.ts";
 import { createWebhookSender } from "./post-webhooks.ts";
 import type { AdminService } from "../engine/admin/admin-service.ts";
-import type { ShardControl } from "../sharding/shard-control.ts";
+import type { ShardAdminService } from "../sharding/shard-control.ts";
 import { ClientRequestCounter } from "../protocols/http/influx/request-tracker.ts";
 import type {
   StaleReadHandler,
@@ -94,7 +94,7 @@ export interface ServerLog {
 }
 
 /** A running listener. */
-export interface Listener {
+export interface RunningListener {
   readonly address: ListenAddress;
   /** Returns the number of open connections. A connectionless protocol omits it. */
   connections?(): number;
@@ -106,7 +106,7 @@ export interface Listener {
 }
 
 /** The dependencies that a listener is started with. */
-export interface ListenContext {
+export interface ListenerDependencies {
   readonly config: ServerConfig;
   /** Returns the current configuration, which unlike `config` reflects reloads. */
   readonly configNow: () => ServerConfig;
@@ -120,7 +120,7 @@ export interface ListenContext {
   readonly clients: ClientRegistry;
   readonly requests: ClientRequestCounter;
   /** The TLS settings. If omitted, TLS is disabled. */
-  readonly tls?: ListenerTls | undefined;
+  readonly tls?: ListenerTlsSettings | undefined;
   /** Opens the listener's port. If omitted, the listener binds the port itself. */
   readonly openPort?: PortOpener | undefined;
   /** The route to the leader. It is set only on a follower. */
@@ -135,13 +135,16 @@ export interface ListenContext {
   readonly routing?: RespRoutingServices | undefined;
   readonly oldReads?: StaleReadHandler | undefined;
   readonly relayLink?: CommandRelayChannel | undefined;
-  readonly shards?: ShardControl | undefined;
+  readonly shards?: ShardAdminService | undefined;
   readonly others?: MultiShardServices["others"] | undefined;
-  readonly backup: ServerBackups["create"];
+  readonly backup: ServerBackupService["create"];
   notReady(): string | undefined;
 }
 
-export type StartListener = (address: ListenAddress, context: ListenContext) => Promise<Listener>;
+export type ListenerStarter = (
+  address: ListenAddress,
+  context: ListenerDependencies,
+) => Promise<RunningListener>;
 
 /** The destinations of the engine's metrics and log messages. */
 export interface EngineReporters {
@@ -156,9 +159,9 @@ export interface EngineReporters {
 export interface ServerDependencies {
   readonly clock: Clock;
   readonly log: ServerLog;
-  readonly listeners: Readonly<Record<ListenerName, StartListener>>;
+  readonly listeners: Readonly<Record<ListenerName, ListenerStarter>>;
   /** The listeners' TLS settings, and the expiry of the certificate (Unix ms). */
-  readonly tls?: (ListenerTls & { readonly validTo: number }) | undefined;
+  readonly tls?: (ListenerTlsSettings & { readonly validTo: number }) | undefined;
   openEngine(config: ServerConfig, reports: EngineReporters): Promise<ServerEngine>;
   /** The directory of the built web console. If omitted, the console is not served. */
   readonly consoleFolder?: string | undefined;
@@ -166,20 +169,20 @@ export interface ServerDependencies {
   /** Whether the server runs inside an application's process. */
   readonly isEmbedded?: boolean;
   /** The reloadable settings. If omitted, reloading is not supported. */
-  readonly settings?: RunningSettings | undefined;
+  readonly settings?: ReloadableSettings | undefined;
   /** Answers health probes until the server is ready. */
-  readonly probes?: ProbePort | undefined;
+  readonly probes?: HealthProbePort | undefined;
   /** The cluster node that this Server serves until its next role change (see node-ports.ts). */
   readonly node?: ClusterNodeServices | undefined;
   /** Connects the database, as the meta shard, to the other shards before the listeners start. */
-  readonly join?: ((context: ListenContext) => Promise<MultiShardServices>) | undefined;
+  readonly join?: ((context: ListenerDependencies) => Promise<MultiShardServices>) | undefined;
 }
 
 export interface MultiShardServices {
   readonly routing: RespRoutingServices;
   readonly oldReads?: StaleReadHandler | undefined;
   readonly relayLink: CommandRelayChannel;
-  readonly control: ShardControl;
+  readonly control: ShardAdminService;
   /**
    * Returns the function that opens a port that all processes share, or undefined for any other
    * port.
@@ -192,7 +195,7 @@ export interface MultiShardServices {
    * Runs AdminService.readAllRows() on the other shards. Omitted in a cluster, where they may be
    * remote.
    */
-  readonly readOtherRows?: ((goesOn: () => boolean) => Promise<boolean>) | undefined;
+  readonly readOtherRows?: ((shouldContinue: () => boolean) => Promise<boolean>) | undefined;
   /** Resolves when the listeners have closed, and no other process needs this shard any more. */
   drain(listeners: Promise<void>): Promise<void>;
 }
@@ -214,14 +217,14 @@ export interface ClusterNodeServices {
   verify?(after?: string): Promise<ReplicaVerification>;
   brokers?(): Promise<BrokerReport>;
   /** The node's backups, which continue across role changes. */
-  readonly backups?: ServerBackups;
+  readonly backups?: ServerBackupService;
 }
 
 /**
  * The JSON line printed when the server is ready. An address is null if its listener is not
  * running.
  */
-export interface ReadyLine extends Readonly<Record<ListenerName, string | null>> {
+export interface ServerReadyAnnouncement extends Readonly<Record<ListenerName, string | null>> {
   readonly ready: true;
 }
 
@@ -235,13 +238,13 @@ export class Server {
   readonly #parts: ServerDependencies;
   readonly #engine: ServerEngine;
   readonly #metrics: ServerMetrics;
-  readonly #listeners = new Map<ListenerName, Listener>();
+  readonly #listeners = new Map<ListenerName, RunningListener>();
   #state: "starting" | "ready" | "stopping" = "starting";
   #stopped: Promise<void> | undefined;
-  readonly #backups: ServerBackups;
+  readonly #backups: ServerBackupService;
   readonly #protection: PasswordProtection;
-  readonly #delay: EventLoopDelay;
-  readonly #logSyncs: RecentDurations;
+  readonly #delay: EventLoopDelayMonitor;
+  readonly #logSyncs: RecentDurationHistogram;
   #config: ServerConfig;
   #shards: MultiShardServices | undefined;
   #ignoreReloads: (() => void) | undefined;
@@ -252,10 +255,10 @@ export class Server {
     this.#engine = opened.engine;
     this.#metrics = opened.metrics;
     this.#protection = opened.protection;
-    this.#delay = new EventLoopDelay(parts.clock);
-    this.#logSyncs = new RecentDurations(parts.clock);
+    this.#delay = new EventLoopDelayMonitor(parts.clock);
+    this.#logSyncs = new RecentDurationHistogram(parts.clock);
     this.#metrics.onLogSync((durationMs) => this.#logSyncs.add(durationMs));
-    this.#backups = parts.node?.backups ?? new ServerBackups(config.dataDir, parts);
+    this.#backups = parts.node?.backups ?? new ServerBackupService(config.dataDir, parts);
     this.#metrics.observeBackups(() => this.#backups.counts);
   }
 
@@ -296,7 +299,7 @@ export class Server {
     return server;
   }
 
-  get readyLine(): ReadyLine {
+  get readyLine(): ServerReadyAnnouncement {
     const address = (name: ListenerName): string | null => {
       const listener = this.#listeners.get(name);
       return listener === undefined ? null : formatListenAddress(listener.address);
@@ -323,7 +326,7 @@ export class Server {
     const cluster = this.#parts.node?.cluster;
     if (cluster !== undefined) this.#metrics.observeCluster(cluster);
     if (tls !== undefined) this.#metrics.observeCertificate(() => tls.validTo);
-    const context: ListenContext = {
+    const context: ListenerDependencies = {
       config,
       configNow: () => this.#config,
       consoleFolder: this.#parts.consoleFolder,
@@ -433,9 +436,9 @@ export class Server {
     this.#backups.setDatabase({
       databaseId: () => (isReady() ? admin?.databaseId() : undefined),
       readAllRows: async (isWanted) => {
-        const goesOn = (): boolean => isReady() && isWanted();
-        if ((await admin?.readAllRows(goesOn)) !== true) return false;
-        return this.#shards?.readOtherRows?.(goesOn) ?? true;
+        const shouldContinue = (): boolean => isReady() && isWanted();
+        if ((await admin?.readAllRows(shouldContinue)) !== true) return false;
+        return this.#shards?.readOtherRows?.(shouldContinue) ?? true;
       },
     });
     this.#backups.setSchedule(this.#config.backups);

@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { readSettings } from "./config/read-settings.ts";
 import { buildServerConfig } from "./config/server-config.ts";
-import { settingText } from "./config/setting-text.ts";
-import { consoleAddress, webSettings } from "./web-settings.ts";
+import { formatSettingValue } from "./config/setting-text.ts";
+import { webConsoleUrl, createWebSettings } from "./web-settings.ts";
 
 const valuesOf = (flags: Record<string, string>) => readSettings({ flags, environment: {} }).values;
 const configOf = (flags: Record<string, string>) => buildServerConfig(valuesOf(flags));
@@ -11,7 +11,7 @@ const configOf = (flags: Record<string, string>) => buildServerConfig(valuesOf(f
 test("a public server accepts any host name, unless --http-hosts is set", () => {
   const open = { "http-addr": "10.0.0.7:80", insecure: "true" };
   const namesOf = (flags: Record<string, string>): readonly string[] => {
-    const { isOwnHost } = webSettings(() => configOf(flags));
+    const { isOwnHost } = createWebSettings(() => configOf(flags));
     return ["10.0.0.7", "a.lan", "b.lan"].filter((name) => isOwnHost(new URL(`http://${name}`)));
   };
   assert.deepEqual(namesOf({ insecure: "true" }), []);
@@ -21,14 +21,14 @@ test("a public server accepts any host name, unless --http-hosts is set", () => 
 
 test("hosts are shown as they are written, so that a reload sees their change", () => {
   const hosts = "a.lan,*.b.lan:81";
-  assert.equal(settingText("http-hosts", valuesOf({ "http-hosts": hosts })), hosts);
+  assert.equal(formatSettingValue("http-hosts", valuesOf({ "http-hosts": hosts })), hosts);
 });
 
 test("the console is at an address that a browser can open", () => {
   const config = configOf({ "http-prefix": "/ops/db/" });
-  assert.equal(consoleAddress(config, "0.0.0.0:81"), "http://localhost:81/ops/db/console/");
-  assert.equal(consoleAddress(config, null), undefined);
-  assert.equal(consoleAddress(configOf({ console: "off" }), "127.0.0.1:81"), undefined);
+  assert.equal(webConsoleUrl(config, "0.0.0.0:81"), "http://localhost:81/ops/db/console/");
+  assert.equal(webConsoleUrl(config, null), undefined);
+  assert.equal(webConsoleUrl(configOf({ console: "off" }), "127.0.0.1:81"), undefined);
 });
 
 test("a prefix must be a plain path that does not start with a built-in path", () => {

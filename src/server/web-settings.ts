@@ -7,7 +7,7 @@ import { findAllowedHost } from "./config/allowed-hosts.ts";
 import { formatListenAddress, isLoopback, parseListenAddress } from "./config/listen-address.ts";
 import type { ServerConfig } from "./config/server-config.ts";
 
-export function webSettings(configNow: () => ServerConfig, folder?: string): WebSettings {
+export function createWebSettings(configNow: () => ServerConfig, folder?: string): WebSettings {
   return {
     prefix: configNow().httpPrefix,
     folder,
@@ -27,7 +27,7 @@ function isOwnHost(url: URL, { http, httpHosts }: ServerConfig): boolean {
 /**
  * Returns the console's URL for a browser on this machine, or undefined if the console is disabled.
  */
-export function consoleAddress(config: ServerConfig, listening: string | null): string | undefined {
+export function webConsoleUrl(config: ServerConfig, listening: string | null): string | undefined {
   const address = parseListenAddress(listening ?? "off");
   if (config.console === "off" || typeof address !== "object") return undefined;
   const host = address.host === "0.0.0.0" || address.host === "::" ? "localhost" : address.host;

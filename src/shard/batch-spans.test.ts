@@ -5,7 +5,7 @@ import { spanErrorType, RecordedSpans } from "../../test/support/recorded-spans.
 import { bytes, openTestShard } from "../../test/support/test-shard.ts";
 import { CronosError } from "../base/errors.ts";
 import { activeRecordingSpan } from "../ports/tracing.ts";
-import { APPEND_SPANS_MAX } from "./batch-spans.ts";
+import { APPEND_SPANS_PER_PARENT_MAX } from "./batch-spans.ts";
 import type { Shard } from "./shard.ts";
 
 function write(shard: Shard): Promise<void> {
@@ -50,9 +50,9 @@ test("a span gets one child span per record, up to a limit", async (t) => {
   const twice = await spans.around("a", () => Promise.all([write(shard), write(shard)]));
   assert.equal(spans.children(twice).length, 1);
   const stream = await spans.around("b", async () => {
-    for (let n = 0; n <= APPEND_SPANS_MAX; n++) await write(shard);
+    for (let n = 0; n <= APPEND_SPANS_PER_PARENT_MAX; n++) await write(shard);
   });
-  assert.equal(spans.children(stream).length, APPEND_SPANS_MAX);
+  assert.equal(spans.children(stream).length, APPEND_SPANS_PER_PARENT_MAX);
 });
 
 test("work that follows a commit is not traced as part of the request that wrote it", async (t) => {

@@ -13,26 +13,26 @@ import { endSpan, spanTimestampNow, startSpan } from "../ports/tracing.ts";
 /**
  * The maximum number of append spans under one parent span. A streaming request may write for days.
  */
-export const APPEND_SPANS_MAX = 100;
+export const APPEND_SPANS_PER_PARENT_MAX = 100;
 
 /**
  * The part of an OpenTelemetry span that is used here. It is declared locally because the package's
  * type declarations include this file, and users may not have OpenTelemetry's types installed.
  */
-export interface WaitingTraceSpan {
+export interface RequestTraceSpan {
   spanContext(): { readonly traceId: string; readonly spanId: string; readonly traceFlags: number };
 }
 
-const appendsShown = new WeakMap<WaitingTraceSpan, number>();
+const appendsShown = new WeakMap<RequestTraceSpan, number>();
 
 export class BatchTraceSpans {
   /** The time at which each request's trace span started waiting for the log record. */
-  readonly #waiting = new Map<WaitingTraceSpan, number>();
+  readonly #waiting = new Map<RequestTraceSpan, number>();
   #sync: { readonly start: number; readonly end: number } | undefined;
 
-  add(span: WaitingTraceSpan): void {
+  add(span: RequestTraceSpan): void {
     const shown = appendsShown.get(span) ?? 0;
-    if (shown >= APPEND_SPANS_MAX || this.#waiting.has(span)) return;
+    if (shown >= APPEND_SPANS_PER_PARENT_MAX || this.#waiting.has(span)) return;
     appendsShown.set(span, shown + 1);
     this.#waiting.set(span, spanTimestampNow());
   }
@@ -62,6 +62,6 @@ export class BatchTraceSpans {
   }
 }
 
-function childContextOf(parent: WaitingTraceSpan) {
+function childContextOf(parent: RequestTraceSpan) {
   return contextWithParentSpan(parent.spanContext());
 }

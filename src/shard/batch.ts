@@ -31,7 +31,7 @@ export interface PendingWrites {
   addHooks(hooks: readonly (() => void)[]): void;
 }
 
-export class Batch implements PendingWrites {
+export class GroupCommitBatch implements PendingWrites {
   state: PendingWrites["state"] = "pending";
   readonly arena: MutationArena;
   /** Settles when the batch is durable or lost. */

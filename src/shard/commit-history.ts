@@ -41,7 +41,7 @@ export interface ReadSet {
  * A key that was written after it was read, or "too-old" if the history no longer goes back far
  * enough.
  */
-export type Conflict = { readonly key: Key } | "too-old";
+export type ReadConflict = { readonly key: Key } | "too-old";
 
 /** Decides whether a write to `key` is a conflict. A range deletion is always a conflict. */
 export type ConflictFilter = (key: Key) => boolean;
@@ -49,9 +49,9 @@ export type ConflictFilter = (key: Key) => boolean;
 const always: ConflictFilter = () => true;
 
 /** A transaction's handle on the history. It must be closed exactly once. */
-export interface HistoryReader {
+export interface CommitHistoryReader {
   /** Returns a conflict if anything in the read set was written since the reader's snapshot. */
-  conflict(reads: ReadSet, isConflict?: ConflictFilter): Conflict | undefined;
+  conflict(reads: ReadSet, isConflict?: ConflictFilter): ReadConflict | undefined;
   close(): void;
 }
 
@@ -76,7 +76,7 @@ export class CommitHistory implements WriteSink {
   /**
    * Opens a reader that has seen every operation up to `seen`, which must be the latest version.
    */
-  open(seen: number): HistoryReader {
+  open(seen: number): CommitHistoryReader {
     this.#readers++;
     let closed = false;
     return {
@@ -120,7 +120,7 @@ export class CommitHistory implements WriteSink {
     this.#floor = 0;
   }
 
-  #conflict(reads: ReadSet, seen: number, isConflict: ConflictFilter): Conflict | undefined {
+  #conflict(reads: ReadSet, seen: number, isConflict: ConflictFilter): ReadConflict | undefined {
     if (seen < this.#floor) return "too-old";
     const ranges = mergeRanges(reads.ranges);
     for (const generation of [this.#older, this.#newer]) {

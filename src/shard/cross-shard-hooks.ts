@@ -3,7 +3,7 @@
  * sharding/.
  */
 import { CronosError } from "../base/errors.ts";
-import type { Operation } from "./operation.ts";
+import type { OperationTransaction } from "./operation.ts";
 import type { Transaction } from "./transaction.ts";
 
 /**
@@ -14,7 +14,7 @@ export type PreparedCommitHandlers = Record<string, (tx: Transaction, argument: 
 
 export interface CrossShardHooks {
   /** Checks each operation before its writes are applied. Throws RowsLockedError to undo it. */
-  check(operation: Operation): void;
+  check(operation: OperationTransaction): void;
   /**
    * Throws RowsLockedError while any documents are locked. Call it before work that is expensive to
    * undo.
@@ -25,7 +25,7 @@ export interface CrossShardHooks {
    * writes. The function runs once the record is in the log, and replies wait until it has
    * resolved.
    */
-  copying(operation: Operation): (() => Promise<void>) | undefined;
+  copying(operation: OperationTransaction): (() => Promise<void>) | undefined;
 }
 
 /** Thrown when an operation writes rows that a cross-shard transaction has locked. */

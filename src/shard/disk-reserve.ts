@@ -26,7 +26,7 @@ import type { BaseTree } from "../store/base-tree.ts";
 import type { SnapshotTracker } from "./snapshot-tracker.ts";
 
 /** The reserve and the free space of the disk that holds the log and the base tree. */
-export interface DiskSpace {
+export interface DiskSpaceProbe {
   /**
    * The number of bytes reserved for operations that free space. At most RESERVE_FRACTION of the
    * disk is reserved.
@@ -36,7 +36,7 @@ export interface DiskSpace {
 }
 
 export interface DiskReserveOptions {
-  readonly disk: DiskSpace;
+  readonly disk: DiskSpaceProbe;
   readonly base: BaseTree;
   readonly clock: Clock;
   readonly snapshots: SnapshotTracker;
@@ -73,7 +73,7 @@ const PINNED_BYTES_REPORTED_MIN = 1024 * 1024;
 const almostFull = ", which is almost full";
 
 interface SpaceDependencies {
-  readonly disk?: DiskSpace | undefined;
+  readonly disk?: DiskSpaceProbe | undefined;
   readonly base: BaseTree;
 }
 
@@ -81,7 +81,7 @@ interface SpaceDependencies {
  * Returns whether the base tree has space for `rowBytes` of rows. A flush that cannot succeed would
  * use up the remaining space, and LMDB does not survive repeated failed flushes.
  */
-export async function hasSpaceForRows(
+export async function hasDiskSpaceForRows(
   parts: SpaceDependencies,
   rowBytes: number,
 ): Promise<boolean> {
@@ -168,7 +168,7 @@ export class DiskReserve {
     this.#scheduleCheck();
   }
 
-  /** Works like hasSpaceForRows(), but first aborts snapshots if that frees enough space. */
+  /** Works like hasDiskSpaceForRows(), but first aborts snapshots if that frees enough space. */
   async hasSpace(rowBytes: number): Promise<boolean> {
     for (;;) {
       const missing = await missingForRows(this.#options, rowBytes);
@@ -179,15 +179,15 @@ export class DiskReserve {
 
   /** Aborts snapshots that make the base tree grow into the reserve. Call this during a flush. */
   keepReserve(): void {
-    const room = this.#measurement;
-    if (room === undefined) return;
+    const space = this.#measurement;
+    if (space === undefined) return;
     const { base } = this.#options;
-    const free = room.freeBytes - this.#loggedBytes + room.baseBytes;
+    const free = space.freeBytes - this.#loggedBytes + space.baseBytes;
     let missing: number;
     do {
       const { bytesOnDisk, bytesReusable } = base.stats();
-      missing = room.reserveBytes + bytesOnDisk - free - bytesReusable;
-    } while (missing > 0 && this.#abortLargestSnapshot(Math.max(missing, usefulBytesMin(room))));
+      missing = space.reserveBytes + bytesOnDisk - free - bytesReusable;
+    } while (missing > 0 && this.#abortLargestSnapshot(Math.max(missing, usefulBytesMin(space))));
   }
 
   /**
@@ -212,24 +212,24 @@ export class DiskReserve {
     const { clock, flush, memoryBytes, moveOn } = this.#options;
     this.#checkedAt = clock.monotonic();
     try {
-      let room = await this.#measure();
-      const isLittle = room.rowBytes <= 0 || room.freeBytes < room.reserveBytes / 2;
-      this.#logHeldBytesMax = isLittle ? room.reserveBytes / 2 : undefined;
+      let space = await this.#measure();
+      const isLittle = space.rowBytes <= 0 || space.freeBytes < space.reserveBytes / 2;
+      this.#logHeldBytesMax = isLittle ? space.reserveBytes / 2 : undefined;
       const isWanted = this.#hasWritten && (isLittle || this.#cause !== undefined);
       if (isWanted) await moveOn();
       if (isWanted && (await this.hasSpace(memoryBytes())) && !this.#closed) {
         this.#hasWritten = false;
         // Ignore a failure, because the flusher reports it and retries by itself.
         await flush().catch(() => {});
-        room = await this.#measure();
+        space = await this.#measure();
       }
       while (
-        this.#isShort(room) &&
-        this.#abortLargestSnapshot(usefulBytesMin(room) - Math.min(0, room.rowBytes))
+        this.#isShort(space) &&
+        this.#abortLargestSnapshot(usefulBytesMin(space) - Math.min(0, space.rowBytes))
       ) {
-        room = await this.#measure();
+        space = await this.#measure();
       }
-      this.#applyMeasurement(room);
+      this.#applyMeasurement(space);
     } catch (error) {
       // If the disk cannot be measured, writes continue until one fails.
       this.#budgetBytes = Number.POSITIVE_INFINITY;
@@ -249,9 +249,9 @@ export class DiskReserve {
     return this.#measurement;
   }
 
-  #isShort(room: SpaceMeasurement): boolean {
+  #isShort(space: SpaceMeasurement): boolean {
     // Writes resume only when some extra space is free, or they would stop again at once.
-    return room.rowBytes <= (this.#cause === undefined ? 0 : usefulBytesMin(room));
+    return space.rowBytes <= (this.#cause === undefined ? 0 : usefulBytesMin(space));
   }
 
   /**
@@ -262,25 +262,25 @@ export class DiskReserve {
     return snapshots.stats.pinnedBytes >= missingBytes && snapshots.abortLargest(almostFull);
   }
 
-  #applyMeasurement(room: SpaceMeasurement): void {
-    const { freeBytes, rowBytes } = room;
-    const least = usefulBytesMin(room);
-    const isFull = this.#isShort(room) || freeBytes < least;
+  #applyMeasurement(space: SpaceMeasurement): void {
+    const { freeBytes, rowBytes } = space;
+    const least = usefulBytesMin(space);
+    const isFull = this.#isShort(space) || freeBytes < least;
     // Allow only a quarter of the space to be written before the next measurement. A record takes
     // its size in the log, and later up to BASE_FACTOR times that in the base tree.
     this.#budgetBytes = (isFull ? least : Math.min(rowBytes, freeBytes)) / 4;
-    this.#setCause(isFull ? this.#causeOf(room) : undefined);
+    this.#setCause(isFull ? this.#causeOf(space) : undefined);
   }
 
-  #causeOf(room: SpaceMeasurement): CronosError {
-    const { freeBytes, rowBytes } = room;
+  #causeOf(space: SpaceMeasurement): CronosError {
+    const { freeBytes, rowBytes } = space;
     const left = `Disk is full: the remaining ${Math.floor(freeBytes / 1024)} KB are`;
-    if (freeBytes >= usefulBytesMin(room)) {
+    if (freeBytes >= usefulBytesMin(space)) {
       return this.#fullError(`${left} reserved for writes that free space`, "delete data");
     }
     // Advise freeing space outside the database: the reserve is used up, and deleting rows only
     // frees pages inside the base tree's file.
-    const missingBytes = usefulBytesMin(room) - Math.min(freeBytes, rowBytes);
+    const missingBytes = usefulBytesMin(space) - Math.min(freeBytes, rowBytes);
     const remedy = `free about ${Math.ceil(missingBytes / 2 ** 20)} MB outside the database`;
     return this.#fullError(`${left} not enough, and deleting data may not help`, remedy);
   }

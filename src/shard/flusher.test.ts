@@ -19,7 +19,7 @@ function fail(code: "DISK_FULL" | "IO"): () => void {
   };
 }
 
-test("Flusher moves full memtables to the base tree and trims the log", async () => {
+test("MemtableFlusher moves full memtables to the base tree and trims the log", async () => {
   let flushes = 0;
   const parts = await openTestShard({ memtableBytesMax: 64 * KiB, onFlush: () => flushes++ });
   const { shard, log, storage } = parts;
@@ -32,7 +32,7 @@ test("Flusher moves full memtables to the base tree and trims the log", async ()
   assert.equal([...shard.durable.range("", undefined)].length, 200);
 });
 
-test("Flusher also runs when a few rows have produced a long log", async () => {
+test("MemtableFlusher also runs when a few rows have produced a long log", async () => {
   const parts = await openTestShard({ memtableBytesMax: 64 * KiB });
   for (let k = 0; k < 1000; k++) await put(parts, "same", KiB);
   await nextTick();
@@ -71,7 +71,7 @@ test("Shard.holdLog() retains the log for a later reader", async () => {
   assert.equal(log.first, 5);
 });
 
-test("Flusher retains the configured amount of log, and no more", async () => {
+test("MemtableFlusher retains the configured amount of log, and no more", async () => {
   const parts = await openTestShard({ logKeptBytes: 64 * KiB });
   const { shard, log } = parts;
   for (let key = 0; key < 8; key++) await put(parts, `k${key}`, 4 * KiB);

@@ -31,7 +31,7 @@ const PROGRESS_ROWS = 1000;
  */
 export const LOG_RETAINED_BYTES_MAX = 1024 * 1024 * 1024;
 
-export interface FlusherOptions {
+export interface MemtableFlusherOptions {
   readonly store: Store;
   readonly log: Pick<Log, "sync" | "trim" | "stats">;
   readonly clock: Clock;
@@ -53,8 +53,8 @@ export interface FlusherOptions {
   readonly onCause?: () => void;
 }
 
-export class Flusher {
-  readonly #options: FlusherOptions;
+export class MemtableFlusher {
+  readonly #options: MemtableFlusherOptions;
   /** The running flush. It resolves with the error if it fails. */
   #running: Promise<CronosError | undefined> | undefined;
   #flushingLayer: Promise<boolean> | undefined;
@@ -65,7 +65,7 @@ export class Flusher {
   #failingSince: number | undefined;
   #cause: CronosError | undefined;
 
-  constructor(options: FlusherOptions) {
+  constructor(options: MemtableFlusherOptions) {
     this.#options = options;
   }
 

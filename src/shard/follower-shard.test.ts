@@ -4,8 +4,8 @@ import { bytes, hasCode, openTestShard, formatRows, text } from "../../test/supp
 import { logIndex } from "../base/ids.ts";
 import { SimulatedClock } from "../ports/simulated-clock.ts";
 import { MemoryTreeStorage, openMemoryTree } from "../store/memory/memory-tree.ts";
-import { FollowerLog, FollowerShard } from "./follower-shard.ts";
-import { Follower } from "./follower.ts";
+import { FollowerPlaceholderLog, FollowerShard } from "./follower-shard.ts";
+import { FollowerLogApplier } from "./follower.ts";
 import { openReplica } from "./replica.ts";
 import type { Transaction } from "./transaction.ts";
 
@@ -13,7 +13,7 @@ test("FollowerShard serves the same state until it is refreshed, even across flu
   const clock = new SimulatedClock();
   const { shard, log } = await openTestShard({}, { clock });
   const replica = openReplica(openMemoryTree(new MemoryTreeStorage()), 2_000);
-  const follower = new Follower({ replica, clock });
+  const follower = new FollowerLogApplier({ replica, clock });
   const write = async (value: string): Promise<void> => {
     await shard.execute((tx) => {
       for (let row = 0; row < 50; row++) tx.put(`k${row}`, bytes(value));
@@ -46,7 +46,7 @@ test("FollowerShard serves the same state until it is refreshed, even across flu
   await clock.advance(100);
   following.refresh();
   assert.equal(text(tip.get("k1")), "6");
-  assert.equal((await new FollowerLog(follower).stats()).headIndex, shard.durableIndex);
+  assert.equal((await new FollowerPlaceholderLog(follower).stats()).headIndex, shard.durableIndex);
 
   assert.equal(
     following.run((tx) => text(tx.get("k1"))),

@@ -13,9 +13,9 @@ import { MutationArena } from "../log/mutation-arena.ts";
 import { MemoryLog } from "../log/memory/memory-log.ts";
 import type { LogStats } from "../log/log.ts";
 import type { Clock } from "../ports/clock.ts";
-import type { RangeOptions, ReadView, Row, Snapshot } from "../store/base-tree.ts";
+import type { RangeScanOptions, ReadView, Row, Snapshot } from "../store/base-tree.ts";
 import { MemoryTreeStorage, openMemoryTree } from "../store/memory/memory-tree.ts";
-import { Operation } from "./operation.ts";
+import { OperationTransaction } from "./operation.ts";
 import { openReplica } from "./replica.ts";
 import type { DerivedState } from "./shard-options.ts";
 import { Shard } from "./shard.ts";
@@ -31,7 +31,7 @@ const REFRESH_COST_FACTOR = 20;
 const OPERATION_BYTES_MAX = 32 * 1024 * 1024;
 
 /** The rows that a follower has replicated. */
-export interface FollowerRows {
+export interface FollowerSnapshotSource {
   /** The index of the newest record that the rows include. */
   readonly index: LogIndex;
   /** True if the node has no readable rows yet. */
@@ -41,7 +41,7 @@ export interface FollowerRows {
 }
 
 export class FollowerShard extends Shard {
-  readonly #rows: FollowerRows;
+  readonly #rows: FollowerSnapshotSource;
   readonly #time: Clock;
   readonly #models: DerivedState[] = [];
   /** A stable object that always reads from the current snapshot. */
@@ -49,13 +49,13 @@ export class FollowerShard extends Shard {
     get: (key) => this.#state.get(key),
     range: (start, end, options) => this.#state.range(start, end, options),
   };
-  readonly #reading = new Operation(this.#view, OPERATION_BYTES_MAX, neverStamped);
+  readonly #reading = new OperationTransaction(this.#view, OPERATION_BYTES_MAX, neverStamped);
   readonly #arena = new MutationArena();
   #state: SharedSnapshot;
   #index: LogIndex;
   #refreshNotBefore = 0;
 
-  private constructor(rows: FollowerRows, clock: Clock) {
+  private constructor(rows: FollowerSnapshotSource, clock: Clock) {
     const base = openMemoryTree(new MemoryTreeStorage());
     const log = new MemoryLog();
     // The base class gets an empty store and log, which are never used.
@@ -67,7 +67,7 @@ export class FollowerShard extends Shard {
     this.#state = new SharedSnapshot(rows.snapshot());
   }
 
-  static follow(rows: FollowerRows, clock: Clock): FollowerShard {
+  static follow(rows: FollowerSnapshotSource, clock: Clock): FollowerShard {
     return new FollowerShard(rows, clock);
   }
 
@@ -160,10 +160,10 @@ export class FollowerShard extends Shard {
 }
 
 /** An empty placeholder log whose statistics report the follower's newest record. */
-export class FollowerLog extends MemoryLog {
-  readonly #rows: Pick<FollowerRows, "index">;
+export class FollowerPlaceholderLog extends MemoryLog {
+  readonly #rows: Pick<FollowerSnapshotSource, "index">;
 
-  constructor(rows: Pick<FollowerRows, "index">) {
+  constructor(rows: Pick<FollowerSnapshotSource, "index">) {
     super();
     this.#rows = rows;
   }
@@ -186,7 +186,7 @@ class SharedSnapshot implements ReadView {
     return this.#snapshot.get(key);
   }
 
-  range(start: Key, end: Key | undefined, options?: RangeOptions): Iterable<Row> {
+  range(start: Key, end: Key | undefined, options?: RangeScanOptions): Iterable<Row> {
     return this.#snapshot.range(start, end, options);
   }
 

@@ -6,14 +6,14 @@ import { logIndex } from "../base/ids.ts";
 import type { MemoryLog } from "../log/memory/memory-log.ts";
 import { SimulatedClock } from "../ports/simulated-clock.ts";
 import { MemoryTreeStorage, openMemoryTree } from "../store/memory/memory-tree.ts";
-import { Follower } from "./follower.ts";
+import { FollowerLogApplier } from "./follower.ts";
 import { openReplica } from "./replica.ts";
 import type { Replica } from "./replica.ts";
 
 const clock = new SimulatedClock();
 const memtableBytesMax = 2_000;
 
-async function catchUp(follower: Follower, log: MemoryLog): Promise<void> {
+async function catchUp(follower: FollowerLogApplier, log: MemoryLog): Promise<void> {
   for await (const record of log.read(logIndex(follower.index + 1))) {
     await follower.backpressure();
     follower.apply(record);
@@ -24,11 +24,11 @@ function newReplica(storage = new MemoryTreeStorage()): Replica {
   return openReplica(openMemoryTree(storage), memtableBytesMax);
 }
 
-test("Follower has the leader's rows, in memory and in the base tree", async () => {
+test("FollowerLogApplier has the leader's rows, in memory and in the base tree", async () => {
   const { shard, log } = await openTestShard({}, { clock });
   const storage = new MemoryTreeStorage();
   const replica = newReplica(storage);
-  const follower = new Follower({ replica, clock });
+  const follower = new FollowerLogApplier({ replica, clock });
   for (let round = 0; round < 40; round++) {
     await shard.execute((tx) => {
       tx.put(`k${round % 7}`, bytes(String(round)));
@@ -55,7 +55,7 @@ test("a replica goes from a follower to a shard and back, and stays open", async
   const first = await openTestShard({}, { clock });
   await first.shard.execute((tx) => tx.put("a", bytes("1")));
   const replica = newReplica();
-  let follower = new Follower({ replica, clock });
+  let follower = new FollowerLogApplier({ replica, clock });
   await catchUp(follower, first.log);
   await first.shard.execute((tx) => tx.put("b", bytes("2")));
   await first.shard.close();
@@ -73,7 +73,7 @@ test("a replica goes from a follower to a shard and back, and stays open", async
   await shard.close();
   assert.equal(replica.index, 3);
 
-  follower = new Follower({ replica, clock });
+  follower = new FollowerLogApplier({ replica, clock });
   assert.equal(formatRows(follower.view), "a=1 b=2 c=3");
   await follower.close();
 });

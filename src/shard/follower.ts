@@ -11,9 +11,9 @@ import type { LogRecord } from "../log/log.ts";
 import { decodeMutations } from "../log/mutation-codec.ts";
 import type { Clock } from "../ports/clock.ts";
 import type { ReadView, Snapshot } from "../store/base-tree.ts";
-import { hasSpaceForRows } from "./disk-reserve.ts";
-import type { DiskSpace } from "./disk-reserve.ts";
-import { Flusher } from "./flusher.ts";
+import { hasDiskSpaceForRows } from "./disk-reserve.ts";
+import type { DiskSpaceProbe } from "./disk-reserve.ts";
+import { MemtableFlusher } from "./flusher.ts";
 import type { Replica } from "./replica.ts";
 
 /** Records are not applied while this many frozen memtables are waiting to be flushed. */
@@ -21,30 +21,30 @@ const FROZEN_MAX = 2;
 /** The polling interval while memory is full and flushes are failing. */
 const CAPACITY_POLL_MS = 250;
 
-export interface FollowerOptions {
+export interface FollowerLogApplierOptions {
   readonly replica: Replica;
   readonly clock: Clock;
-  readonly disk?: DiskSpace | undefined;
+  readonly disk?: DiskSpaceProbe | undefined;
   /** The node's position and checksum in the log, which are saved before each flush. */
   readonly history?: { save(): Promise<void> } | undefined;
   readonly onFlushError?: ((cause: CronosError) => void) | undefined;
 }
 
-export class Follower {
-  readonly #options: FollowerOptions;
-  readonly #flusher: Flusher;
+export class FollowerLogApplier {
+  readonly #options: FollowerLogApplierOptions;
+  readonly #flusher: MemtableFlusher;
   #time = 0;
   #isClosed = false;
 
-  constructor(options: FollowerOptions) {
+  constructor(options: FollowerLogApplierOptions) {
     this.#options = options;
     const { replica, history } = options;
-    this.#flusher = new Flusher({
+    this.#flusher = new MemtableFlusher({
       ...options,
       store: replica.store,
       log: { sync: async () => history?.save(), trim: async () => {}, stats: throwNoLog },
       durableIndex: () => replica.index,
-      hasRoom: (rowBytes) => hasSpaceForRows({ ...options, base: replica.base }, rowBytes),
+      hasRoom: (rowBytes) => hasDiskSpaceForRows({ ...options, base: replica.base }, rowBytes),
       heldBytesMax: () => undefined,
     });
   }

@@ -4,7 +4,7 @@ import { bytes } from "../../test/support/test-shard.ts";
 import { LayeredView } from "../store/layered-view.ts";
 import { Memtable } from "../store/memtable.ts";
 import { openMemoryTree } from "../store/memory/memory-tree.ts";
-import { freesSpace } from "./frees-space.ts";
+import { isSpaceFreedByWrites } from "./frees-space.ts";
 import type { WriteSink } from "./write-overlay.ts";
 
 const rows = new Memtable();
@@ -53,14 +53,14 @@ const cases: readonly [what: string, writes: (sink: WriteSink) => void, expected
   ],
 ];
 
-test("freesSpace() compares removed bytes with added bytes", () => {
+test("isSpaceFreedByWrites() compares removed bytes with added bytes", () => {
   for (const [what, writes, expected] of cases) {
-    assert.equal(freesSpace(writes, before, 0), expected, what);
+    assert.equal(isSpaceFreedByWrites(writes, before, 0), expected, what);
   }
 });
 
-test("freesSpace() does not count the allowed bytes", () => {
+test("isSpaceFreedByWrites() does not count the allowed bytes", () => {
   const writes = (sink: WriteSink): void => sink.put("d", bytes("0123456789"));
-  assert.equal(freesSpace(writes, before, 10), false);
-  assert.equal(freesSpace(writes, before, 11), true);
+  assert.equal(isSpaceFreedByWrites(writes, before, 10), false);
+  assert.equal(isSpaceFreedByWrites(writes, before, 11), true);
 });

@@ -12,7 +12,7 @@ import type { WriteSink } from "./write-overlay.ts";
  * `before` is the state before the operation. The first `allowed` added bytes are not counted (see
  * Transaction.useReserve()).
  */
-export function freesSpace(
+export function isSpaceFreedByWrites(
   writes: (sink: WriteSink) => void,
   before: ReadView,
   allowed: number,

@@ -22,8 +22,8 @@ import { MutationArena } from "../log/mutation-arena.ts";
 import type { Clock } from "../ports/clock.ts";
 import { detachFromTrace } from "../ports/tracing.ts";
 import { BatchTraceSpans } from "./batch-spans.ts";
-import type { WaitingTraceSpan } from "./batch-spans.ts";
-import { Batch } from "./batch.ts";
+import type { RequestTraceSpan } from "./batch-spans.ts";
+import { GroupCommitBatch } from "./batch.ts";
 import type { SealedBatchPosition } from "./batch.ts";
 
 /** A batch of this size is worth its own write, so it is sealed even while others are in flight. */
@@ -38,7 +38,7 @@ export interface BatchEvents {
    * Called when a batch is sealed. Marks the store's newest state as the state after record
    * `index`.
    */
-  seal(index: LogIndex, batch: Batch): SealedBatchPosition;
+  seal(index: LogIndex, batch: GroupCommitBatch): SealedBatchPosition;
   /** Called when the record is durable, before its hooks run and its callers resume. */
   durable(seal: SealedBatchPosition): void;
   /**
@@ -66,9 +66,9 @@ export class GroupCommit {
   readonly #options: GroupCommitOptions;
   readonly #log: Log;
   readonly #events: BatchEvents;
-  #open = new Batch(new MutationArena());
+  #open = new GroupCommitBatch(new MutationArena());
   /** The sealed batches, oldest first. The first `#inFlight` of them are in flight. */
-  readonly #sealed: Batch[] = [];
+  readonly #sealed: GroupCommitBatch[] = [];
   #inFlight = 0;
   #tipIndex: LogIndex;
   #sealScheduled = false;
@@ -86,7 +86,7 @@ export class GroupCommit {
   }
 
   /** The batch that operations write to. */
-  get open(): Batch {
+  get open(): GroupCommitBatch {
     return this.#open;
   }
 
@@ -116,7 +116,7 @@ export class GroupCommit {
   }
 
   /** The newest pending batch. Once it is durable, all operations so far are durable. */
-  get newest(): Batch | undefined {
+  get newest(): GroupCommitBatch | undefined {
     return this.#open.empty ? this.#sealed.at(-1) : this.#open;
   }
 
@@ -152,7 +152,7 @@ export class GroupCommit {
   }
 
   /** Adds the wait for the newest pending batch to the trace of `span`. */
-  traceWait(span: WaitingTraceSpan): void {
+  traceWait(span: RequestTraceSpan): void {
     const { newest } = this;
     if (newest !== undefined) (newest.spans ??= new BatchTraceSpans()).add(span);
   }
@@ -161,7 +161,7 @@ export class GroupCommit {
   seal(): void {
     const batch = this.#open;
     if (batch.empty) return;
-    this.#open = new Batch(batch.arena.next());
+    this.#open = new GroupCommitBatch(batch.arena.next());
     this.#tipIndex = logIndex(this.#tipIndex + 1);
     batch.seal = this.#events.seal(this.#tipIndex, batch);
     this.#sealed.push(batch);
@@ -197,12 +197,12 @@ export class GroupCommit {
 
   #appendWaiting(): void {
     while (this.#inFlight < this.#sealed.length && this.#inFlight < this.#log.inFlightMax) {
-      const batch = this.#sealed[this.#inFlight++] as Batch;
+      const batch = this.#sealed[this.#inFlight++] as GroupCommitBatch;
       detachFromTrace(() => this.#append(batch))();
     }
   }
 
-  #append(batch: Batch): void {
+  #append(batch: GroupCommitBatch): void {
     const { clock, epoch, onCommit } = this.#options;
     const { index, time } = sealOf(batch);
     const start = clock.monotonic();
@@ -250,15 +250,15 @@ export class GroupCommit {
 
   #lose(cause: CronosError): void {
     const lost = [...this.#sealed.splice(0), this.#open];
-    this.#open = new Batch(new MutationArena());
+    this.#open = new GroupCommitBatch(new MutationArena());
     this.#inFlight = 0;
-    this.#tipIndex = logIndex(sealOf(lost[0] as Batch).index - 1);
+    this.#tipIndex = logIndex(sealOf(lost[0] as GroupCommitBatch).index - 1);
     for (const batch of lost) batch.becomeLost(cause);
     this.#events.lost(cause);
   }
 }
 
-function sealOf(batch: Batch): SealedBatchPosition {
+function sealOf(batch: GroupCommitBatch): SealedBatchPosition {
   assert(batch.seal !== undefined, "A batch on its way to the log must be sealed");
   return batch.seal;
 }

@@ -1,8 +1,8 @@
 /** The options of an interactive transaction, and the interface through which it uses its shard. */
 import type { LogIndex, ShardTimeMs } from "../base/ids.ts";
-import type { TransactionReadsHost } from "./transaction-reads.ts";
+import type { ReadTrackerDependencies } from "./transaction-reads.ts";
 import type { Transaction } from "./transaction.ts";
-import type { RetryPriority, RetryPriorities } from "./retry-priorities.ts";
+import type { RetryPriority, RetryPriorityRegistry } from "./retry-priorities.ts";
 
 export interface InteractiveTransactionOptions {
   readonly bytesMax?: number;
@@ -28,8 +28,8 @@ export interface CommitPosition {
 export type CommitRunner = <T>(operation: (tx: Transaction) => T) => Promise<T>;
 
 /** The services that a shard provides to an interactive transaction. */
-export interface InteractiveTransactionHost extends TransactionReadsHost {
-  readonly turns: RetryPriorities;
+export interface InteractiveTransactionServices extends ReadTrackerDependencies {
+  readonly turns: RetryPriorityRegistry;
   /** The shard time at which the transaction began. */
   readonly now: ShardTimeMs;
   /** The maximum number of bytes that one operation, such as a commit, may write. */

@@ -13,7 +13,7 @@ import { openTestShard, text, nextTick } from "../../test/support/test-shard.ts"
 import type { TestShard } from "../../test/support/test-shard.ts";
 import { CronosError, isCronosError } from "../base/errors.ts";
 import type { Key } from "../base/key.ts";
-import type { RangeOptions, ReadView, Row } from "../store/base-tree.ts";
+import type { RangeScanOptions, ReadView, Row } from "../store/base-tree.ts";
 import type { InteractiveTransaction } from "./interactive.ts";
 import type { Transaction } from "./transaction.ts";
 
@@ -25,7 +25,7 @@ type Step =
       readonly kind: "range";
       readonly start: Key;
       readonly end: Key | undefined;
-      readonly options: RangeOptions;
+      readonly options: RangeScanOptions;
       /** The scan stops after this many rows. */
       readonly leave: number;
     }

@@ -13,14 +13,14 @@ import { AssertionError } from "../base/assert.ts";
 import { CronosError, isCronosError } from "../base/errors.ts";
 import type { Key } from "../base/key.ts";
 import { MemoryLog } from "../log/memory/memory-log.ts";
-import type { RangeOptions, TreeSnapshot } from "../store/base-tree.ts";
+import type { RangeScanOptions, TreeSnapshot } from "../store/base-tree.ts";
 import { openMemoryTree } from "../store/memory/memory-tree.ts";
 import type { InteractiveTransaction } from "./interactive.ts";
-import type { MergeFunction, Transaction } from "./transaction.ts";
+import type { RowMergeFunction, Transaction } from "./transaction.ts";
 
 type Writer = Pick<Transaction, "put" | "delete" | "deleteRange">;
 
-function scan(start: Key, end: Key | undefined, options?: RangeOptions) {
+function scan(start: Key, end: Key | undefined, options?: RangeScanOptions) {
   return (tx: InteractiveTransaction) => void [...tx.range(start, end, options)];
 }
 
@@ -457,7 +457,7 @@ test("InteractiveTransaction refuses the write that would make it too large", as
   };
   assert.throws(write, /TOO_LARGE|must write at most 4000 bytes/);
   assert.equal(count, 3);
-  const append: MergeFunction = (old) => Buffer.concat([old ?? value, value]);
+  const append: RowMergeFunction = (old) => Buffer.concat([old ?? value, value]);
   assert.throws(() => transaction.modify("k0", append), hasCode("TOO_LARGE"));
   const later = (): void => transaction.atCommit((tx) => tx.put("later", value), 1000);
   assert.throws(later, hasCode("TOO_LARGE"));

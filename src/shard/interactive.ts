@@ -22,25 +22,30 @@ import { isCronosError, toCronosError } from "../base/errors.ts";
 import type { CronosError } from "../base/errors.ts";
 import type { LogIndex, ShardTimeMs } from "../base/ids.ts";
 import type { Key } from "../base/key.ts";
-import type { RangeOptions, ReadView, Row } from "../store/base-tree.ts";
+import type { RangeScanOptions, ReadView, Row } from "../store/base-tree.ts";
 import type { PendingWrites } from "./batch.ts";
 import { IdleTimer } from "./idle-timer.ts";
 import { transactionEndedErrors, idleTimeoutError } from "./interactive-errors.ts";
 import type {
   CommitPosition,
   CommitRunner,
-  InteractiveTransactionHost,
+  InteractiveTransactionServices,
   InteractiveTransactionOptions,
 } from "./interactive-host.ts";
 import { isInternalError } from "./operation.ts";
 import { TransactionHooks } from "./transaction-hooks.ts";
 import type { TransactionHook } from "./transaction-hooks.ts";
-import { lostReadsError, TransactionReads } from "./transaction-reads.ts";
-import { TransactionRows } from "./transaction-rows.ts";
-import { TransactionSize, WRITE_OVERHEAD_BYTES } from "./transaction-size.ts";
-import type { RowPrecondition, MergeFunction, TrackedQuery, Transaction } from "./transaction.ts";
-import { KeyRangeSet, PRIORITIES_AWAITED_MAX } from "./retry-priorities.ts";
-import type { TransactionFootprint, RetryPriority } from "./retry-priorities.ts";
+import { readOfLostWritesError, TransactionReadTracker } from "./transaction-reads.ts";
+import { TransactionRowView } from "./transaction-rows.ts";
+import { TransactionSizeTracker, WRITE_OVERHEAD_BYTES } from "./transaction-size.ts";
+import type {
+  RowPrecondition,
+  RowMergeFunction,
+  TrackedQuery,
+  Transaction,
+} from "./transaction.ts";
+import { KeyRangeSet, RETRY_PRIORITY_WAITS_MAX } from "./retry-priorities.ts";
+import type { ReadWriteSet, RetryPriority } from "./retry-priorities.ts";
 import type { WriteSink } from "./write-overlay.ts";
 
 /** The default memory limit for the buffered writes and the read set together, in bytes. */
@@ -69,30 +74,30 @@ export class InteractiveTransaction implements Transaction {
   earlyStamp: (() => Uint8Array) | undefined;
   /** Whether the commit failed because of a row that the transaction read but did not write. */
   hasReadConflict = false;
-  readonly #host: InteractiveTransactionHost;
-  readonly #reads: TransactionReads;
-  readonly #size: TransactionSize;
+  readonly #host: InteractiveTransactionServices;
+  readonly #reads: TransactionReadTracker;
+  readonly #size: TransactionSizeTracker;
   readonly #priority: RetryPriority | undefined;
-  readonly #rows: TransactionRows;
+  readonly #rows: TransactionRowView;
   readonly #hooks = new TransactionHooks();
   readonly #begunAt: number;
   readonly #idle: IdleTimer;
   #ended: CronosError | undefined;
-  #failed: TransactionFootprint | undefined;
+  #failed: ReadWriteSet | undefined;
 
-  constructor(host: InteractiveTransactionHost, options: InteractiveTransactionOptions = {}) {
+  constructor(host: InteractiveTransactionServices, options: InteractiveTransactionOptions = {}) {
     this.#host = host;
     this.now = host.now;
-    this.#reads = new TransactionReads(host, {
+    this.#reads = new TransactionReadTracker(host, {
       onEnd: (why) => this.end(why),
       stepRows: options.stepRows,
     });
-    this.#size = new TransactionSize({
+    this.#size = new TransactionSizeTracker({
       bytesMax: options.bytesMax ?? TRANSACTION_BYTES_MAX,
       writtenBytesMax: host.writtenBytesMax,
       onTooLarge: (error) => this.end(error),
     });
-    this.#rows = new TransactionRows({
+    this.#rows = new TransactionRowView({
       reads: this.#reads,
       size: this.#size,
       settings: this,
@@ -143,7 +148,7 @@ export class InteractiveTransaction implements Transaction {
     return this.#reads.snapshot.pending;
   }
 
-  get snapshot(): Pick<TransactionReads, "renew" | "extend" | "pin"> {
+  get snapshot(): Pick<TransactionReadTracker, "renew" | "extend" | "pin"> {
     return this.#reads;
   }
 
@@ -156,7 +161,7 @@ export class InteractiveTransaction implements Transaction {
    * The keys that the transaction read and wrote, if it had a conflict. Its retry gets priority on
    * them.
    */
-  get failed(): TransactionFootprint | undefined {
+  get failed(): ReadWriteSet | undefined {
     return this.#failed;
   }
 
@@ -223,7 +228,7 @@ export class InteractiveTransaction implements Transaction {
    * Returns the rows of the range as they are when the iteration starts. If a limit or the caller
    * stops the scan early, only the part up to the last returned row counts as read.
    */
-  range(start: Key, end: Key | undefined, options: RangeOptions = {}): Iterable<Row> {
+  range(start: Key, end: Key | undefined, options: RangeScanOptions = {}): Iterable<Row> {
     return this.#rows.range({ start, end }, options);
   }
 
@@ -244,7 +249,7 @@ export class InteractiveTransaction implements Transaction {
     this.#rows.deleteRange(start, end);
   }
 
-  modify(key: Key, merge: MergeFunction, heldBytes = 0): void {
+  modify(key: Key, merge: RowMergeFunction, heldBytes = 0): void {
     this.#rows.modify(key, merge, heldBytes);
   }
 
@@ -365,10 +370,10 @@ export class InteractiveTransaction implements Transaction {
     let isApplied = false;
     try {
       if (this.#reads.isTooOld) await this.#reads.catchUp();
-      for (let left = through === undefined ? PRIORITIES_AWAITED_MAX : 0; left > 0; left--) {
-        const turn = this.blockingRetry;
-        if (turn === undefined) break;
-        await turn.ended;
+      for (let left = through === undefined ? RETRY_PRIORITY_WAITS_MAX : 0; left > 0; left--) {
+        const blockingRetry = this.blockingRetry;
+        if (blockingRetry === undefined) break;
+        await blockingRetry.ended;
       }
       return await (through ?? this.#host.execute)((tx) => {
         tx.onApplied(() => {
@@ -420,7 +425,7 @@ export class InteractiveTransaction implements Transaction {
       await pending.settled;
     } catch (cause) {
       this.#hooks.runUndone();
-      throw lostReadsError(cause);
+      throw readOfLostWritesError(cause);
     }
   }
 

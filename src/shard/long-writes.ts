@@ -10,7 +10,7 @@ import type { Clock } from "../ports/clock.ts";
  * The grace period at shutdown. Together with sending the last replies, it must be shorter than the
  * time that process supervisors wait for an exit.
  */
-export const CLOSE_GRACE_MS = 3_000;
+export const LONG_WRITE_SHUTDOWN_GRACE_MS = 3_000;
 
 export class LongWriteTracker {
   readonly #clock: Pick<Clock, "monotonic">;
@@ -25,7 +25,7 @@ export class LongWriteTracker {
   /** Throws CLOSED if the database is closing and the grace period is over. */
   checkTime(): void {
     if (this.#closedAt === undefined) return;
-    if (this.#clock.monotonic() < this.#closedAt + CLOSE_GRACE_MS) return;
+    if (this.#clock.monotonic() < this.#closedAt + LONG_WRITE_SHUTDOWN_GRACE_MS) return;
     throw new CronosError("CLOSED", "Database was closed before the operation finished");
   }
 

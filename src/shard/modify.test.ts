@@ -2,14 +2,14 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { bytes, hasCode, openTestShard, formatRows, text } from "../../test/support/test-shard.ts";
 import { isCronosError } from "../base/errors.ts";
-import type { MergeFunction, Transaction } from "./transaction.ts";
+import type { RowMergeFunction, Transaction } from "./transaction.ts";
 
 const appended =
-  (tail: string): MergeFunction =>
+  (tail: string): RowMergeFunction =>
   (before) =>
     bytes((before === undefined ? "" : text(before)) + tail);
-const removed: MergeFunction = () => undefined;
-const stamped: MergeFunction = (_, stamp) => stamp();
+const removed: RowMergeFunction = () => undefined;
+const stamped: RowMergeFunction = (_, stamp) => stamp();
 
 test("modify() in an operation is visible at once, and can remove the row", async () => {
   const { shard } = await openTestShard();

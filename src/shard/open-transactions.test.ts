@@ -79,7 +79,7 @@ function scanOf(transaction: InteractiveTransaction) {
 }
 
 for (const { name, use, written = [], ageMs = 2000, sees } of cases) {
-  test(`OpenTransactions.advanceSnapshots(): a transaction that ${name} sees the ${sees} value`, async () => {
+  test(`TransactionRegistry.advanceSnapshots(): a transaction that ${name} sees the ${sees} value`, async () => {
     const parts = await open();
     const transaction = parts.shard.begin();
     use(transaction);
@@ -105,7 +105,7 @@ async function inTheMiddle(parts: TestShard): Promise<InteractiveTransaction> {
   return transaction;
 }
 
-test("OpenTransactions.advanceSnapshots(): reads made during the comparison are compared too", async () => {
+test("TransactionRegistry.advanceSnapshots(): reads made during the comparison are compared too", async () => {
   for (const [key, sees] of [
     ["d", "new"],
     ["b", "old"],
@@ -120,7 +120,7 @@ test("OpenTransactions.advanceSnapshots(): reads made during the comparison are 
   }
 });
 
-test("OpenTransactions.advanceSnapshots(): the transaction may end meanwhile", async () => {
+test("TransactionRegistry.advanceSnapshots(): the transaction may end meanwhile", async () => {
   const ends: readonly ((tx: InteractiveTransaction) => unknown)[] = [
     (tx) => tx.rollback(),
     (tx) => tx.commit(),
@@ -137,7 +137,7 @@ test("OpenTransactions.advanceSnapshots(): the transaction may end meanwhile", a
   }
 });
 
-test("OpenTransactions.advanceSnapshots(): deferred merges are recomputed", async () => {
+test("TransactionRegistry.advanceSnapshots(): deferred merges are recomputed", async () => {
   const parts = await open();
   const transaction = parts.shard.begin();
   const seen: string[] = [];
@@ -155,7 +155,7 @@ test("OpenTransactions.advanceSnapshots(): deferred merges are recomputed", asyn
   assert.equal(text(parts.shard.durable.get("b")), "new++");
 });
 
-test("OpenTransactions: a transaction that cannot advance is aborted when it pins too much", async () => {
+test("TransactionRegistry: a transaction that cannot advance is aborted when it pins too much", async () => {
   const ended: CronosError[] = [];
   const onSnapshotEnded = (why: CronosError) => ended.push(why);
   const parts = await open({ pinnedBytesMax: 2 ** 20, onSnapshotEnded });

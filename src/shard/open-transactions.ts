@@ -12,23 +12,23 @@ import type { GroupCommit } from "./group-commit.ts";
 import type { SnapshotTracker } from "./snapshot-tracker.ts";
 import { InteractiveTransaction } from "./interactive.ts";
 import type { InteractiveTransactionOptions } from "./interactive-host.ts";
-import { lostReadsError } from "./transaction-reads.ts";
+import { readOfLostWritesError } from "./transaction-reads.ts";
 import type { TransactionSnapshot } from "./transaction-reads.ts";
 import type { Transaction } from "./transaction.ts";
-import type { RetryPriority, RetryPriorities } from "./retry-priorities.ts";
+import type { RetryPriority, RetryPriorityRegistry } from "./retry-priorities.ts";
 
 /** The maximum number of interactive transactions that are open at once. */
 const OPEN_MAX = 1024;
 /** Snapshots younger than this are not replaced, because most transactions finish sooner. */
 const ADVANCE_AFTER_MS = 2000;
 
-export interface OpenTransactionsHost {
+export interface TransactionRegistryDependencies {
   readonly store: Store;
   readonly commits: GroupCommit;
   readonly stamp: () => Uint8Array;
   readonly snapshots: SnapshotTracker;
   readonly clock: Clock;
-  readonly turns: RetryPriorities;
+  readonly turns: RetryPriorityRegistry;
   readonly now: () => ShardTimeMs;
   /** Throws CLOSED if the shard is closing, after which snapshots cannot be read. */
   readonly checkOpen: () => void;
@@ -39,15 +39,15 @@ export interface OpenTransactionsHost {
   ) => Promise<T>;
 }
 
-export class OpenTransactions {
+export class TransactionRegistry {
   /** The keys that are written while any transaction is open. */
   readonly history = new CommitHistory();
-  readonly #host: OpenTransactionsHost;
+  readonly #host: TransactionRegistryDependencies;
   /** The open transactions, oldest first. */
   readonly #open = new Set<InteractiveTransaction>();
   #moving: Promise<void> | undefined;
 
-  constructor(host: OpenTransactionsHost) {
+  constructor(host: TransactionRegistryDependencies) {
     this.#host = host;
   }
 
@@ -96,7 +96,7 @@ export class OpenTransactions {
   /** Rolls back the transactions whose snapshots include writes that a failed append has lost. */
   lost(cause: CronosError): void {
     for (const transaction of this.#open) {
-      if (transaction.pending?.state === "lost") transaction.end(lostReadsError(cause));
+      if (transaction.pending?.state === "lost") transaction.end(readOfLostWritesError(cause));
     }
   }
 

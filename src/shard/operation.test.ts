@@ -22,7 +22,7 @@ async function bodies(log: Log): Promise<string[]> {
   return texts;
 }
 
-test("Operation reads its own writes over the tip", async () => {
+test("OperationTransaction reads its own writes over the tip", async () => {
   const { shard } = await openTestShard();
   shard.run((tx) => {
     for (const key of ["a", "b", "c", "d"]) tx.put(key, bytes("1"));
@@ -43,7 +43,7 @@ test("Operation reads its own writes over the tip", async () => {
   assert.equal(formatRows(shard.tip), "d=1 e=22");
 });
 
-test("Operation copies what put() is given", async () => {
+test("OperationTransaction copies what put() is given", async () => {
   const { shard } = await openTestShard();
   const value = bytes("1");
   shard.run((tx) => tx.put("a", value));
@@ -51,7 +51,7 @@ test("Operation copies what put() is given", async () => {
   assert.equal(formatRows(shard.tip), "a=1");
 });
 
-test("Operation that throws leaves no trace, and undoes hooks newest first", async () => {
+test("OperationTransaction that throws leaves no trace, and undoes hooks newest first", async () => {
   const { shard, log } = await openTestShard();
   const calls: string[] = [];
   shard.run((tx) => tx.put("a", bytes("1")));
@@ -73,7 +73,7 @@ test("Operation that throws leaves no trace, and undoes hooks newest first", asy
   assert.deepEqual(await bodies(log), ["\x01\x01a\x011\x01\x01b\x013"]);
 });
 
-test("Operation hooks: applied at once, durable with the record, in order", async () => {
+test("OperationTransaction hooks: applied at once, durable with the record, in order", async () => {
   const { shard, log } = await openTestShard();
   const calls: string[] = [];
   const operation = (name: string) => (tx: Transaction) => {
@@ -99,7 +99,7 @@ test("Operation hooks: applied at once, durable with the record, in order", asyn
   assert.deepEqual(calls, inOrder);
 });
 
-test("Operation's onApplied hook may run another operation", async () => {
+test("OperationTransaction's onApplied hook may run another operation", async () => {
   const { shard } = await openTestShard();
   shard.run((tx) => {
     tx.put("a", bytes("1"));
@@ -109,7 +109,7 @@ test("Operation's onApplied hook may run another operation", async () => {
   assert.equal(formatRows(shard.durable), "a=1 b=1");
 });
 
-test("Operation must not start inside another one, nor be used after its end", async () => {
+test("OperationTransaction must not start inside another one, nor be used after its end", async () => {
   const { shard } = await openTestShard();
   const nested = [() => shard.run(() => {}), () => shard.begin()];
   let stale: Transaction | undefined;
@@ -128,7 +128,7 @@ test("Operation must not start inside another one, nor be used after its end", a
   assert.equal(formatRows(shard.durable), "c=1");
 });
 
-test("Operation with a key that is too long is undone, and the shard keeps working", async () => {
+test("OperationTransaction with a key that is too long is undone, and the shard keeps working", async () => {
   const { shard } = await openTestShard();
   const long = "k".repeat(keyBytesMax + 1);
   for (const write of [
@@ -146,7 +146,7 @@ test("Operation with a key that is too long is undone, and the shard keeps worki
   assert.equal(formatRows(shard.durable), "b=1");
 });
 
-test("Operation over half a record is TOO_LARGE, before it allocates the memory", async () => {
+test("OperationTransaction over half a record is TOO_LARGE, before it allocates the memory", async () => {
   const { shard, log } = await openTestShard();
   const bytesMax = log.bodyBytesMax / 2;
   const isTooLarge = hasCode("TOO_LARGE");
@@ -163,7 +163,7 @@ test("Operation over half a record is TOO_LARGE, before it allocates the memory"
   assert.equal(formatRows(shard.durable), "a=1");
 });
 
-test("Operation.savepoint() undoes the part that threw and its hooks, and nothing else", async () => {
+test("OperationTransaction.savepoint() undoes the part that threw and its hooks, and nothing else", async () => {
   const { shard, log } = await openTestShard();
   const calls: string[] = [];
   const hooks = (tx: Transaction, name: string): void => {
@@ -201,7 +201,7 @@ test("Operation.savepoint() undoes the part that threw and its hooks, and nothin
   assert.ok(!(await bodies(log)).join().includes("gone"), "The record has nothing of it either");
 });
 
-test("Operation.savepoint(): parts that fail late in a long operation stay cheap", async () => {
+test("OperationTransaction.savepoint(): parts that fail late in a long operation stay cheap", async () => {
   const { shard } = await openTestShard();
   const count = 20_000;
   shard.run((tx) => {
@@ -219,7 +219,7 @@ test("Operation.savepoint(): parts that fail late in a long operation stay cheap
   });
 });
 
-test("Operation.savepoint(): a failed assertion fails the operation, caught or not", async () => {
+test("OperationTransaction.savepoint(): a failed assertion fails the operation, caught or not", async () => {
   const { shard } = await openTestShard();
   const part = (): void => {
     throw new AssertionError("Rows must be there");
@@ -233,7 +233,7 @@ test("Operation.savepoint(): a failed assertion fails the operation, caught or n
   assert.equal(formatRows(shard.tip), "b=1");
 });
 
-test("Operation rejects a value without a length, and leaves the batch unchanged", async () => {
+test("OperationTransaction rejects a value without a length, and leaves the batch unchanged", async () => {
   const { shard } = await openTestShard();
   const noBytes = 42 as unknown as Uint8Array;
   shard.run((tx) => {

@@ -12,17 +12,17 @@ import type { ShardTimeMs } from "../base/ids.ts";
 import type { Key } from "../base/key.ts";
 import { MUTATION_OVERHEAD_BYTES_MAX } from "../log/mutation-arena.ts";
 import type { ArenaSavepoint, MutationArena } from "../log/mutation-arena.ts";
-import type { RangeOptions, ReadView, Row } from "../store/base-tree.ts";
+import type { RangeScanOptions, ReadView, Row } from "../store/base-tree.ts";
 import { checkRowKey } from "../store/store.ts";
-import { freesSpace } from "./frees-space.ts";
-import type { MergeFunction, Transaction } from "./transaction.ts";
+import { isSpaceFreedByWrites } from "./frees-space.ts";
+import type { RowMergeFunction, Transaction } from "./transaction.ts";
 import type { WriteSink } from "./write-overlay.ts";
 import { WriteOverlay } from "./write-overlay.ts";
 
 type Hooks = readonly (() => void)[];
 const noHooks: Hooks = [];
 
-export class Operation implements Transaction {
+export class OperationTransaction implements Transaction {
   readonly #overlay = new WriteOverlay({ isBelowFixed: true });
   readonly #tip: ReadView;
   readonly #bytesMax: number;
@@ -74,7 +74,7 @@ export class Operation implements Transaction {
 
   /** Whether the running operation frees space, and is therefore allowed on a full disk. */
   get freesSpace(): boolean {
-    return freesSpace((sink) => this.peek(sink), this.#tip, this.#reserveBytes);
+    return isSpaceFreedByWrites((sink) => this.peek(sink), this.#tip, this.#reserveBytes);
   }
 
   get hasWrites(): boolean {
@@ -155,7 +155,7 @@ export class Operation implements Transaction {
     return own === undefined ? this.#tip.get(key) : (own ?? undefined);
   }
 
-  range(start: Key, end: Key | undefined, options?: RangeOptions): Iterable<Row> {
+  range(start: Key, end: Key | undefined, options?: RangeScanOptions): Iterable<Row> {
     this.#running();
     return this.#overlay.overRange(this.#tip, start, end).range(start, end, options);
   }
@@ -186,7 +186,7 @@ export class Operation implements Transaction {
     run(this);
   }
 
-  modify(key: Key, merge: MergeFunction): void {
+  modify(key: Key, merge: RowMergeFunction): void {
     const before = this.get(key);
     const after = merge(before, this.#stamp);
     if (after === before) return;
@@ -226,7 +226,7 @@ export class Operation implements Transaction {
     const arena = this.#running();
     const after = arena.byteLength - this.#startBytes + bytes + MUTATION_OVERHEAD_BYTES_MAX;
     // The negation also rejects NaN, from a value without a length, which would corrupt the batch.
-    if (!(after <= this.#bytesMax)) throw invalidWriteError(after, this.#bytesMax);
+    if (!(after <= this.#bytesMax)) throw invalidWriteSizeError(after, this.#bytesMax);
     return arena;
   }
 }
@@ -234,7 +234,7 @@ export class Operation implements Transaction {
 /**
  * Returns the error for a write that brings a transaction to `bytes`, which is too large or NaN.
  */
-export function invalidWriteError(bytes: number, bytesMax: number): CronosError {
+export function invalidWriteSizeError(bytes: number, bytesMax: number): CronosError {
   if (Number.isNaN(bytes)) {
     return new CronosError("INVALID_ARGUMENT", "Value must be bytes: it has no length");
   }

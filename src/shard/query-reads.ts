@@ -5,7 +5,7 @@
  */
 import type { Key } from "../base/key.ts";
 import { getOrCreate } from "../base/maps.ts";
-import type { Conflict, KeyRange, ReadSet, ConflictFilter } from "./commit-history.ts";
+import type { ReadConflict, KeyRange, ReadSet, ConflictFilter } from "./commit-history.ts";
 import type { TrackedQuery, ReadAndCommitViews } from "./transaction.ts";
 
 /**
@@ -19,9 +19,9 @@ export interface QueryReadSet extends ReadSet {
   readonly ranges: KeyRange[];
 }
 
-type FindConflict = (reads: ReadSet, isConflict: ConflictFilter) => Conflict | undefined;
+type FindConflict = (reads: ReadSet, isConflict: ConflictFilter) => ReadConflict | undefined;
 
-export class QueryReads {
+export class QueryReadTracker {
   readonly #byQuery = new Map<TrackedQuery, QueryReadSet>();
 
   has(query: TrackedQuery): boolean {
@@ -36,10 +36,10 @@ export class QueryReads {
     for (const { keys } of this.#byQuery.values()) yield* keys;
   }
 
-  conflict(find: FindConflict, states: ReadAndCommitViews): Conflict | undefined {
+  conflict(find: FindConflict, states: ReadAndCommitViews): ReadConflict | undefined {
     let testsLeft = TESTS_MAX;
     let arePlansOutdated = false;
-    const conflictIn = (query: TrackedQuery, rows: ReadSet): Conflict | undefined => {
+    const conflictIn = (query: TrackedQuery, rows: ReadSet): ReadConflict | undefined => {
       return find(rows, (key) => {
         arePlansOutdated ||= query.guidesPlans === true;
         return --testsLeft < 0 || query.affects(key, states);

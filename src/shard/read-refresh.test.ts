@@ -6,7 +6,7 @@ import { Memtable } from "../store/memtable.ts";
 import { LayeredView } from "../store/layered-view.ts";
 import type { ReadView } from "../store/base-tree.ts";
 import type { KeyRange, ReadSet } from "./commit-history.ts";
-import { ReadComparison } from "./read-refresh.ts";
+import { ReadSetComparison } from "./read-refresh.ts";
 
 const empty: ReadView = { get: () => undefined, range: () => [] };
 
@@ -36,7 +36,10 @@ const cases: readonly {
 const none: ReadSet = { keys: [], ranges: [] };
 
 /** Returns the first key that has changed, and the number of steps that the comparison took. */
-function compare(comparison: ReadComparison): { readonly changed: Key | undefined; steps: number } {
+function compare(comparison: ReadSetComparison): {
+  readonly changed: Key | undefined;
+  steps: number;
+} {
   for (let steps = 0; ; steps++) {
     if (comparison.isDone) return { changed: undefined, steps };
     const changed = comparison.step();
@@ -45,28 +48,28 @@ function compare(comparison: ReadComparison): { readonly changed: Key | undefine
 }
 
 for (const { reads, after, changed } of cases) {
-  test(`ReadComparison of ${JSON.stringify(reads)} in ${JSON.stringify(after)}`, () => {
+  test(`ReadSetComparison of ${JSON.stringify(reads)} in ${JSON.stringify(after)}`, () => {
     const states = { before: state(before), after: state(after) };
-    assert.equal(compare(new ReadComparison({ ...none, ...reads, ...states })).changed, changed);
+    assert.equal(compare(new ReadSetComparison({ ...none, ...reads, ...states })).changed, changed);
   });
 }
 
-test("ReadComparison takes steps in proportion to the rows, and resumes where it stopped", () => {
+test("ReadSetComparison takes steps in proportion to the rows, and resumes where it stopped", () => {
   const rows: Record<Key, string> = {};
   for (let n = 1000; n < 3500; n++) rows[`k${n}`] = "1";
   const ranges = [{ start: "", end: undefined }];
   const same = { before: state(rows), after: state(rows) };
-  const all = new ReadComparison({ keys: Object.keys(rows), ranges, ...same });
+  const all = new ReadSetComparison({ keys: Object.keys(rows), ranges, ...same });
   assert.deepEqual(compare(all), { changed: undefined, steps: 6 });
   const after = state({ ...rows, k3499: "2" });
-  const last = new ReadComparison({ ...none, ranges, before: same.before, after });
+  const last = new ReadSetComparison({ ...none, ranges, before: same.before, after });
   assert.deepEqual(compare(last), { changed: "k3499", steps: 3 });
 });
 
-test("ReadComparison also compares reads that are made between its steps", () => {
+test("ReadSetComparison also compares reads that are made between its steps", () => {
   const ranges: KeyRange[] = [];
   const states = { before: state(before), after: state({ ...before, b: "2" }) };
-  const comparison = new ReadComparison({ keys: ["a"], ranges, ...states });
+  const comparison = new ReadSetComparison({ keys: ["a"], ranges, ...states });
   assert.equal(comparison.step(), undefined);
   assert.equal(comparison.isDone, true);
   comparison.add("d");
@@ -77,7 +80,7 @@ test("ReadComparison also compares reads that are made between its steps", () =>
   assert.deepEqual([comparison.isDone, comparison.step()], [false, "b"]);
 });
 
-test("ReadComparison reads only rows that may have been written", () => {
+test("ReadSetComparison reads only rows that may have been written", () => {
   const read: Key[] = [];
   const noting = (view: ReadView): ReadView => ({
     get: (key) => {
@@ -87,7 +90,7 @@ test("ReadComparison reads only rows that may have been written", () => {
     range: () => assert.fail("a range was read"),
   });
   const asked: ReadSet[] = [];
-  const comparison = new ReadComparison({
+  const comparison = new ReadSetComparison({
     keys: ["a", "b"],
     ranges: [{ start: "a", end: "b" }, toLast],
     before: noting(state(before)),

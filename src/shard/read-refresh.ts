@@ -6,25 +6,25 @@
  */
 import type { Key } from "../base/key.ts";
 import type { ReadView, Row } from "../store/base-tree.ts";
-import type { Conflict, KeyRange, ReadSet } from "./commit-history.ts";
+import type { ReadConflict, KeyRange, ReadSet } from "./commit-history.ts";
 
 /** The default number of rows per step, which takes 1 to 2 ms. */
 const STEP_ROWS = 1_000;
 
-export interface ComparedReads {
+export interface ReadSetComparisonInput {
   readonly keys: Iterable<Key>;
   /** The ranges that were read. More may be appended during the comparison. */
   readonly ranges: readonly KeyRange[];
   readonly before: ReadView;
   readonly after: ReadView;
   /** Finds writes since `before`. If it is given, keys and ranges without writes are skipped. */
-  readonly conflict?: (reads: ReadSet) => Conflict | undefined;
+  readonly conflict?: (reads: ReadSet) => ReadConflict | undefined;
   /** The number of rows to compare in one step. */
   readonly stepRows?: number | undefined;
 }
 
-export class ReadComparison {
-  readonly #reads: ComparedReads;
+export class ReadSetComparison {
+  readonly #reads: ReadSetComparisonInput;
   readonly #keys: Iterator<Key>;
   #nextKey: IteratorResult<Key, unknown>;
   /** The keys that were read after the comparison started. */
@@ -35,7 +35,7 @@ export class ReadComparison {
   readonly #stepRows: number;
   #rowsLeft = 0;
 
-  constructor(reads: ComparedReads) {
+  constructor(reads: ReadSetComparisonInput) {
     this.#reads = reads;
     this.#stepRows = reads.stepRows ?? STEP_ROWS;
     this.#keys = reads.keys[Symbol.iterator]();
@@ -107,7 +107,7 @@ export class ReadComparison {
     return firstDifference(was, is);
   }
 
-  #conflict(reads: ReadSet): Conflict | undefined {
+  #conflict(reads: ReadSet): ReadConflict | undefined {
     const { conflict } = this.#reads;
     return conflict === undefined ? "too-old" : conflict(reads);
   }

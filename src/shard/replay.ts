@@ -10,11 +10,11 @@ import { decodeMutations } from "../log/mutation-codec.ts";
 import type { Replica } from "./replica.ts";
 
 /** Throws CORRUPTION if the log and the base tree do not match, or if a record is damaged. */
-export async function replay(
+export async function replayLogIntoReplica(
   log: Log,
   replica: Replica,
   /** Returns whether the base tree has space for this many bytes of rows. */
-  hasRoom: (rowBytes: number) => Promise<boolean>,
+  hasDiskSpace: (rowBytes: number) => Promise<boolean>,
 ): Promise<void> {
   const { store, freezeRule } = replica;
   const from = logIndex(replica.index + 1);
@@ -33,7 +33,7 @@ export async function replay(
     decodeMutations(Buffer.from(record.body), store);
     replica.index = record.index;
     if (!freezeRule.isDue(store, record.body.length)) continue;
-    if (!(await hasRoom(store.activeRowBytes))) continue;
+    if (!(await hasDiskSpace(store.activeRowBytes))) continue;
     store.freeze(record.index);
     await store.flush(record.index);
   }

@@ -10,8 +10,8 @@ import {
 } from "../../test/support/test-shard.ts";
 import { SimulatedClock } from "../ports/simulated-clock.ts";
 import type { Shard } from "./shard.ts";
-import { KeyRangeSet, exclusiveFootprint, RetryPriorities } from "./retry-priorities.ts";
-import type { TransactionFootprint } from "./retry-priorities.ts";
+import { KeyRangeSet, allKeysReadWriteSet, RetryPriorityRegistry } from "./retry-priorities.ts";
+import type { ReadWriteSet } from "./retry-priorities.ts";
 
 function area(...keys: string[]): KeyRangeSet {
   const result = new KeyRangeSet();
@@ -25,7 +25,7 @@ function range(start: string, end?: string): KeyRangeSet {
   return result;
 }
 
-const change = (...keys: string[]): TransactionFootprint => ({
+const change = (...keys: string[]): ReadWriteSet => ({
   reads: area(...keys),
   writes: area(...keys),
 });
@@ -50,7 +50,7 @@ test("KeyRangeSet.overlaps() compares keys and ranges", () => {
 });
 
 test("retries on the same rows begin one after another", async () => {
-  const turns = new RetryPriorities(new SimulatedClock());
+  const turns = new RetryPriorityRegistry(new SimulatedClock());
   const taken = [change("a", "b"), change("c"), change("b", "c")].map((each) => turns.take(each));
   const begun = () => taken.map((each) => each?.hasBegun);
   await nextTick();
@@ -77,7 +77,7 @@ test("retries on the same rows begin one after another", async () => {
 
 test("a retry priority expires after one idle second, or after ten seconds in total", async () => {
   const clock = new SimulatedClock();
-  const turns = new RetryPriorities(clock);
+  const turns = new RetryPriorityRegistry(clock);
   const idle = turns.take(change("a"));
   const busy = turns.take(change("b"));
   await nextTick();
@@ -98,8 +98,8 @@ test("a retry priority expires after one idle second, or after ten seconds in to
 async function sum(
   shard: Shard,
   beside: () => void,
-  footprint?: TransactionFootprint,
-): Promise<TransactionFootprint> {
+  footprint?: ReadWriteSet,
+): Promise<ReadWriteSet> {
   const taken = footprint === undefined ? undefined : shard.retryPriorities.take(footprint);
   await taken?.begun;
   const transaction = shard.begin({ turn: taken });
@@ -145,7 +145,7 @@ test("a commit that waits for a retry fails if the retry changes what it read", 
 
 test("an exclusive priority blocks all other writes", async () => {
   const { shard } = await openTestShard();
-  const taken = shard.retryPriorities.take(exclusiveFootprint);
+  const taken = shard.retryPriorities.take(allKeysReadWriteSet);
   await taken?.begun;
   const transaction = shard.begin({ turn: taken });
   assert.equal(transaction.get("a"), undefined);

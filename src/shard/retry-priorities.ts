@@ -22,7 +22,7 @@ import type { WriteSink } from "./write-overlay.ts";
 /** The maximum number of retry priorities at a time. Further retries run without priority. */
 const PRIORITIES_MAX = 256;
 /** The maximum number of other transactions' priorities that one commit waits for. */
-export const PRIORITIES_AWAITED_MAX = 3;
+export const RETRY_PRIORITY_WAITS_MAX = 3;
 /**
  * A retry priority expires when its transaction is idle for IDLE_MS_MAX, and at the latest after
  * PRIORITY_MS_MAX.
@@ -100,7 +100,7 @@ export class KeyRangeSet implements WriteSink {
 }
 
 /** The keys that a transaction has read and written. */
-export interface TransactionFootprint {
+export interface ReadWriteSet {
   readonly reads: KeyRangeSet;
   readonly writes: KeyRangeSet;
 }
@@ -109,7 +109,7 @@ export interface TransactionFootprint {
  * A read and write set that covers all keys. A retry priority on it is exclusive, which blocks all
  * other writes.
  */
-export const exclusiveFootprint: TransactionFootprint = (() => {
+export const allKeysReadWriteSet: ReadWriteSet = (() => {
   const area = new KeyRangeSet();
   area.deleteRange("", undefined);
   return { reads: area, writes: area };
@@ -120,24 +120,24 @@ export class RetryPriority {
   readonly begun: Promise<void>;
   /** Resolves when other transactions no longer have to wait for this priority. */
   readonly ended: Promise<void>;
-  readonly footprint: TransactionFootprint;
+  readonly footprint: ReadWriteSet;
   hasBegun = false;
   /** Called when the priority expires, with the time for which it was held. */
   onOverdue: ((heldMs: number) => void) | undefined;
-  readonly #priorities: RetryPriorities;
+  readonly #priorities: RetryPriorityRegistry;
   #resolve!: () => void;
 
   constructor(
-    turns: RetryPriorities,
-    footprint: TransactionFootprint,
+    priorities: RetryPriorityRegistry,
+    footprint: ReadWriteSet,
     earlier: readonly RetryPriority[],
   ) {
-    this.#priorities = turns;
+    this.#priorities = priorities;
     this.footprint = footprint;
     this.ended = new Promise((resolve) => {
       this.#resolve = resolve;
     });
-    this.begun = Promise.all(earlier.map(({ ended }) => ended)).then(() => turns.begin(this));
+    this.begun = Promise.all(earlier.map(({ ended }) => ended)).then(() => priorities.begin(this));
   }
 
   /** Releases the priority. It is safe to call more than once. */
@@ -153,7 +153,7 @@ interface PriorityState {
   timer: Timer | undefined;
 }
 
-export class RetryPriorities {
+export class RetryPriorityRegistry {
   readonly #clock: Clock;
   /**
    * The exclusive priority that has begun, if any. No other priority is active at the same time.
@@ -169,15 +169,15 @@ export class RetryPriorities {
   /**
    * Returns a priority for a retry with the given footprint, or undefined if there are too many.
    */
-  take(footprint: TransactionFootprint, idleMsMax = IDLE_MS_MAX): RetryPriority | undefined {
+  take(footprint: ReadWriteSet, idleMsMax = IDLE_MS_MAX): RetryPriority | undefined {
     if (this.#priorities.size >= PRIORITIES_MAX) return undefined;
-    const earlier = [...this.#priorities.keys()].filter((turn) => {
-      const { reads, writes } = turn.footprint;
+    const earlier = [...this.#priorities.keys()].filter((priority) => {
+      const { reads, writes } = priority.footprint;
       return writes.overlaps(footprint.reads) || footprint.writes.overlaps(reads);
     });
-    const turn = new RetryPriority(this, footprint, earlier);
-    this.#priorities.set(turn, { idleMsMax, usedAt: 0, timer: undefined });
-    return turn;
+    const priority = new RetryPriority(this, footprint, earlier);
+    this.#priorities.set(priority, { idleMsMax, usedAt: 0, timer: undefined });
+    return priority;
   }
 
   /**
@@ -190,43 +190,43 @@ export class RetryPriorities {
   ): RetryPriority | undefined {
     if (this.#priorities.size === 0) return undefined;
     const area = writes();
-    for (const turn of this.#priorities.keys()) {
-      if (turn === own) return undefined;
-      if (turn.hasBegun && turn.footprint.reads.overlaps(area)) return turn;
+    for (const priority of this.#priorities.keys()) {
+      if (priority === own) return undefined;
+      if (priority.hasBegun && priority.footprint.reads.overlaps(area)) return priority;
     }
     return undefined;
   }
 
   /** Resets the idle time of a priority because its transaction has made a call. */
-  markUsed(turn: RetryPriority): void {
-    const state = this.#priorities.get(turn);
+  markUsed(priority: RetryPriority): void {
+    const state = this.#priorities.get(priority);
     if (state !== undefined) state.usedAt = this.#clock.monotonic();
   }
 
   /** Activates a priority and starts its timer. Only `RetryPriority` may call this. */
-  begin(turn: RetryPriority): void {
-    turn.hasBegun = true;
-    if (turn.footprint === exclusiveFootprint) this.exclusive = turn;
-    this.markUsed(turn);
-    this.#watch(turn, this.#clock.monotonic());
+  begin(priority: RetryPriority): void {
+    priority.hasBegun = true;
+    if (priority.footprint === allKeysReadWriteSet) this.exclusive = priority;
+    this.markUsed(priority);
+    this.#watch(priority, this.#clock.monotonic());
   }
 
   /** Removes a priority that has ended. Only `RetryPriority` may call this. */
-  remove(turn: RetryPriority): void {
-    this.#priorities.get(turn)?.timer?.cancel();
-    this.#priorities.delete(turn);
-    if (this.exclusive === turn) this.exclusive = undefined;
+  remove(priority: RetryPriority): void {
+    this.#priorities.get(priority)?.timer?.cancel();
+    this.#priorities.delete(priority);
+    if (this.exclusive === priority) this.exclusive = undefined;
   }
 
-  #watch(turn: RetryPriority, begunAt: number): void {
-    const state = this.#priorities.get(turn);
+  #watch(priority: RetryPriority, begunAt: number): void {
+    const state = this.#priorities.get(priority);
     if (state === undefined) return;
     const now = this.#clock.monotonic();
     const left = Math.min(state.usedAt + state.idleMsMax, begunAt + PRIORITY_MS_MAX) - now;
     if (left <= 0) {
-      turn.end();
-      turn.onOverdue?.(now - begunAt);
-    } else state.timer = this.#clock.after(left, () => this.#watch(turn, begunAt));
+      priority.end();
+      priority.onOverdue?.(now - begunAt);
+    } else state.timer = this.#clock.after(left, () => this.#watch(priority, begunAt));
   }
 }
 

@@ -4,7 +4,7 @@ import type { Epoch, LogIndex } from "../base/ids.ts";
 import type { Log } from "../log/log.ts";
 import type { Clock } from "../ports/clock.ts";
 import type { BaseTree, ReadView } from "../store/base-tree.ts";
-import type { DiskSpace } from "./disk-reserve.ts";
+import type { DiskSpaceProbe } from "./disk-reserve.ts";
 import type { Replica } from "./replica.ts";
 
 /**
@@ -38,7 +38,7 @@ export interface ShardOptions {
   /** The amount of already flushed log that is retained for backups. The default is 0. */
   readonly logKeptBytes?: number;
   /** The disk that holds the log and the base tree. If omitted, space is treated as unlimited. */
-  readonly disk?: DiskSpace | undefined;
+  readonly disk?: DiskSpaceProbe | undefined;
   /** Called after each group commit with the time that its record took to become durable. */
   readonly onCommit?: (durationMs: number, operations: number) => void;
   /**

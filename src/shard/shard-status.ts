@@ -22,7 +22,7 @@ const RECOVERY_INTERVAL_MS = 250;
 
 type State = "open" | "read-only" | "closing" | "closed";
 
-export class ShardStatus {
+export class ShardStateMachine {
   readonly #options: ShardOptions;
   readonly #storage: ShardStorage;
   readonly #derived: DerivedState[] = [];

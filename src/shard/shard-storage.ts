@@ -11,7 +11,7 @@ import type { LogIndex } from "../base/ids.ts";
 import type { ReadView, Snapshot } from "../store/base-tree.ts";
 import type { Store, StoreSavepoint } from "../store/store.ts";
 import { DiskReserve } from "./disk-reserve.ts";
-import { Flusher } from "./flusher.ts";
+import { MemtableFlusher } from "./flusher.ts";
 import { SnapshotTracker } from "./snapshot-tracker.ts";
 import type { Replica } from "./replica.ts";
 import { memoryFullError } from "./shard-errors.ts";
@@ -20,7 +20,7 @@ import type { ShardOptions } from "./shard-options.ts";
 /** Memory for rows, as a multiple of memtableBytesMax, above which writes are refused. */
 const MEMORY_FACTOR_MAX = 8;
 
-export interface ShardStorageHost {
+export interface ShardStorageCallbacks {
   /** Seals the open batch and flushes all memtables. */
   readonly flush: () => Promise<void>;
   /** Moves open transactions to newer snapshots where possible. */
@@ -31,7 +31,7 @@ export interface ShardStorageHost {
 
 export class ShardStorage {
   readonly snapshots: SnapshotTracker;
-  readonly flusher: Flusher;
+  readonly flusher: MemtableFlusher;
   readonly disk: DiskReserve | undefined;
   readonly #replica: Replica;
   readonly #store: Store;
@@ -40,7 +40,7 @@ export class ShardStorage {
   #durableMark: StoreSavepoint;
   #durableView: ReadView;
 
-  constructor(options: ShardOptions, replica: Replica, host: ShardStorageHost) {
+  constructor(options: ShardOptions, replica: Replica, host: ShardStorageCallbacks) {
     const { store } = replica;
     this.#replica = replica;
     this.#store = store;
@@ -63,7 +63,7 @@ export class ShardStorage {
         moveOn: () => host.advanceSnapshots(0),
         onChange: host.onCauseChange,
       });
-    this.flusher = new Flusher({
+    this.flusher = new MemtableFlusher({
       ...options,
       store,
       durableIndex: () => this.#durableIndex,

@@ -23,29 +23,29 @@ import type { Clock } from "../ports/clock.ts";
 import { activeRecordingSpan } from "../ports/tracing.ts";
 import type { ReadView, Snapshot } from "../store/base-tree.ts";
 import type { Store } from "../store/store.ts";
-import type { WaitingTraceSpan } from "./batch-spans.ts";
+import type { RequestTraceSpan } from "./batch-spans.ts";
 import type { PendingWrites, SealedBatchPosition } from "./batch.ts";
-import { hasSpaceForRows } from "./disk-reserve.ts";
+import { hasDiskSpaceForRows } from "./disk-reserve.ts";
 import { GroupCommit } from "./group-commit.ts";
 import type { InteractiveTransactionOptions } from "./interactive-host.ts";
 import type { InteractiveTransaction } from "./interactive.ts";
 import { LongWriteTracker } from "./long-writes.ts";
 import { DurableRecordFeed } from "./durable-record-feed.ts";
-import { OpenTransactions } from "./open-transactions.ts";
-import { Operation } from "./operation.ts";
-import { replay } from "./replay.ts";
+import { TransactionRegistry } from "./open-transactions.ts";
+import { OperationTransaction } from "./operation.ts";
+import { replayLogIntoReplica } from "./replay.ts";
 import { openReplica } from "./replica.ts";
 import type { Replica } from "./replica.ts";
 import { nestedCallError, closedError, notLeaderError } from "./shard-errors.ts";
 import type { DerivedState, Leadership, ShardOptions, ShardStats } from "./shard-options.ts";
-import { ShardStatus } from "./shard-status.ts";
+import { ShardStateMachine } from "./shard-status.ts";
 import { ShardStorage } from "./shard-storage.ts";
 import { RowsLockedError } from "./cross-shard-hooks.ts";
 import type { CrossShardHooks } from "./cross-shard-hooks.ts";
-import { CommitStamps } from "./stamps.ts";
+import { CommitStampGenerator } from "./stamps.ts";
 import type { Transaction } from "./transaction.ts";
-import { RetryPriorities } from "./retry-priorities.ts";
-import { WatchedRows } from "./watched-rows.ts";
+import { RetryPriorityRegistry } from "./retry-priorities.ts";
+import { RowWatchRegistry } from "./watched-rows.ts";
 
 /** Callers of execute() must wait while this many frozen memtables are waiting to be flushed. */
 const FROZEN_MAX = 2;
@@ -56,25 +56,25 @@ const mustWrite = { mayRead: false };
 
 export class Shard {
   /** Decides which of several conflicting transactions goes first. */
-  readonly retryPriorities: RetryPriorities;
+  readonly retryPriorities: RetryPriorityRegistry;
   readonly longWrites: LongWriteTracker;
-  readonly stamps: CommitStamps;
-  readonly watched = new WatchedRows();
+  readonly stamps: CommitStampGenerator;
+  readonly watched = new RowWatchRegistry();
   /**
    * A final check of each operation before its writes are applied. It may throw to undo the
    * operation.
    */
-  guard: ((operation: Operation) => void) | undefined;
+  guard: ((operation: OperationTransaction) => void) | undefined;
   crossShard: CrossShardHooks | undefined;
   readonly #leadership: Leadership | undefined;
   readonly #clock: Clock;
   readonly #store: Store;
   readonly #commits: GroupCommit;
-  readonly #operation: Operation;
-  readonly #transactions: OpenTransactions;
+  readonly #operation: OperationTransaction;
+  readonly #transactions: TransactionRegistry;
   readonly #feed: DurableRecordFeed;
   readonly #storage: ShardStorage;
-  readonly #status: ShardStatus;
+  readonly #status: ShardStateMachine;
   #lastTime: number;
   #closing: Promise<void> | undefined;
 
@@ -83,7 +83,7 @@ export class Shard {
     const { store } = replica;
     this.#leadership = options.leadership;
     this.#clock = clock;
-    this.retryPriorities = new RetryPriorities(clock);
+    this.retryPriorities = new RetryPriorityRegistry(clock);
     this.longWrites = new LongWriteTracker(clock);
     this.#store = store;
     this.#lastTime = log.headTime;
@@ -92,7 +92,7 @@ export class Shard {
       advanceSnapshots: (leastAgeMs) => this.#transactions.advanceSnapshots(leastAgeMs),
       onCauseChange: () => this.#status.report(),
     });
-    this.#status = new ShardStatus(options, this.#storage);
+    this.#status = new ShardStateMachine(options, this.#storage);
     this.#commits = new GroupCommit(options, {
       seal: (index, batch) => {
         const mark = this.#storage.endRecord(index, batch.arena.byteLength);
@@ -101,14 +101,18 @@ export class Shard {
       durable: (seal) => this.#becameDurable(seal),
       lost: (cause) => this.#lost(cause),
     });
-    this.stamps = new CommitStamps(this, this.#commits);
-    this.#operation = new Operation(store.tip, this.#commits.operationBytesMax, this.stamps.next);
+    this.stamps = new CommitStampGenerator(this, this.#commits);
+    this.#operation = new OperationTransaction(
+      store.tip,
+      this.#commits.operationBytesMax,
+      this.stamps.next,
+    );
     this.#feed = new DurableRecordFeed(log, () => this.#storage.durableIndex);
     this.#transactions = this.#openTransactions();
   }
 
-  #openTransactions(): OpenTransactions {
-    return new OpenTransactions({
+  #openTransactions(): TransactionRegistry {
+    return new TransactionRegistry({
       store: this.#store,
       commits: this.#commits,
       stamp: this.stamps.next,
@@ -117,8 +121,8 @@ export class Shard {
       turns: this.retryPriorities,
       now: () => this.now,
       checkOpen: () => this.#status.checkOpen(),
-      execute: (operation, turn) => {
-        const isExclusive = turn !== undefined && turn === this.retryPriorities.exclusive;
+      execute: (operation, priority) => {
+        const isExclusive = priority !== undefined && priority === this.retryPriorities.exclusive;
         return this.#executeAfter(
           isExclusive ? this.#storageBackpressure() : this.backpressure(),
           operation,
@@ -133,7 +137,9 @@ export class Shard {
    */
   static async open(options: ShardOptions): Promise<Shard> {
     const replica = options.replica ?? openReplica(options.base, options.memtableBytesMax);
-    await replay(options.log, replica, (rowBytes) => hasSpaceForRows(options, rowBytes));
+    await replayLogIntoReplica(options.log, replica, (rowBytes) =>
+      hasDiskSpaceForRows(options, rowBytes),
+    );
     const shard = new Shard(options, replica);
     await shard.#storage.disk?.check();
     return shard;
@@ -330,7 +336,7 @@ export class Shard {
   }
 
   /** Traces the wait for tipDurable() as a child of `span`. run() does this for the active span. */
-  traceWait(span: WaitingTraceSpan | undefined): void {
+  traceWait(span: RequestTraceSpan | undefined): void {
     if (span !== undefined) this.#commits.traceWait(span);
   }
 

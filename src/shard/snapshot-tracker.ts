@@ -1,8 +1,8 @@
 /**
  * Tracks open snapshots and the disk space that they pin. While a snapshot is open, the base tree
  * cannot reuse the pages that it replaces. Its files then grow by about the amount that is written,
- * and never shrink. So a snapshot is aborted if it pins more than PINNED_BYTES_MAX, or if it pins
- * the most when the disk is almost full (disk-reserve.ts).
+ * and never shrink. So a snapshot is aborted if it pins more than SNAPSHOT_PINNED_BYTES_MAX, or if
+ * it pins the most when the disk is almost full (disk-reserve.ts).
  *
  *   held ──┬── release() ──> released
  *          └── end() ──> aborted: the owner is notified, reads throw ── release() ──> released
@@ -13,13 +13,19 @@ import { assert } from "../base/assert.ts";
 import { CronosError } from "../base/errors.ts";
 import type { Key } from "../base/key.ts";
 import type { Clock } from "../ports/clock.ts";
-import type { RangeOptions, ReadView, Row, Snapshot, TreeSnapshot } from "../store/base-tree.ts";
+import type {
+  RangeScanOptions,
+  ReadView,
+  Row,
+  Snapshot,
+  TreeSnapshot,
+} from "../store/base-tree.ts";
 
 /**
  * The most disk space that one snapshot may keep from being reused. Small writes at full speed need
  * at least 30 s to reach it.
  */
-export const PINNED_BYTES_MAX = 1024 * 1024 * 1024;
+export const SNAPSHOT_PINNED_BYTES_MAX = 1024 * 1024 * 1024;
 
 export interface OpenSnapshotStats {
   /** The age of the oldest snapshot. */
@@ -72,7 +78,7 @@ export class SnapshotTracker {
 
   /** Aborts the snapshots that pin more than the limit. Call this during a flush. */
   abortTooLarge(): void {
-    const { pinnedBytesMax = PINNED_BYTES_MAX } = this.#options;
+    const { pinnedBytesMax = SNAPSHOT_PINNED_BYTES_MAX } = this.#options;
     while (this.stats.pinnedBytes > pinnedBytesMax) this.abortLargest("");
   }
 
@@ -154,7 +160,7 @@ class HeldSnapshot implements Snapshot {
     return this.held().get(key);
   }
 
-  range(start: Key, end: Key | undefined, options?: RangeOptions): Iterable<Row> {
+  range(start: Key, end: Key | undefined, options?: RangeScanOptions): Iterable<Row> {
     return new HeldRows(this, this.#scans, this.held().range(start, end, options));
   }
 

@@ -2,9 +2,9 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { memoryEngine } from "../../test/support/memory-engine.ts";
 import { SimulatedClock } from "../ports/simulated-clock.ts";
-import { versionOfStamp } from "./stamps.ts";
+import { versionOfCommitStamp } from "./stamps.ts";
 
-test("CommitStamps advance past a stamp of another shard, unless that operation is undone", async (t) => {
+test("CommitStampGenerator advance past a stamp of another shard, unless that operation is undone", async (t) => {
   const { engine } = await memoryEngine(new SimulatedClock());
   t.after(() => engine.close());
   const { shard } = engine.shardParts;
@@ -15,9 +15,9 @@ test("CommitStamps advance past a stamp of another shard, unless that operation 
     throw new Error("Undone");
   });
   await assert.rejects(undone, /Undone/);
-  assert.equal(versionOfStamp(stamps.next()), shard.nextIndex);
+  assert.equal(versionOfCommitStamp(stamps.next()), shard.nextIndex);
   shard.run((tx) => stamps.advancePast(tx, far));
-  assert.equal(versionOfStamp(stamps.next()), 0x10001);
+  assert.equal(versionOfCommitStamp(stamps.next()), 0x10001);
   shard.run((tx) => stamps.advancePast(tx, Buffer.alloc(10)));
-  assert.equal(versionOfStamp(stamps.next()), 0x10001);
+  assert.equal(versionOfCommitStamp(stamps.next()), 0x10001);
 });

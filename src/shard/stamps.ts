@@ -17,11 +17,11 @@ import type { Transaction } from "./transaction.ts";
 const versionOffsetKey: Key = `X${encodeKeyU8(11)}`;
 const VERSION_BYTES = 6;
 
-export function versionOfStamp(stamp: Uint8Array): number {
+export function versionOfCommitStamp(stamp: Uint8Array): number {
   return Buffer.from(stamp.buffer, stamp.byteOffset, VERSION_BYTES).readUIntBE(0, VERSION_BYTES);
 }
 
-export class CommitStamps {
+export class CommitStampGenerator {
   readonly #shard: { readonly tip: ReadView };
   readonly #commits: Pick<GroupCommit, "nextIndex" | "open">;
   /**
@@ -46,7 +46,7 @@ export class CommitStamps {
 
   versionOf(index: number): number {
     const row = this.#mayHaveOffset ? this.#shard.tip.get(versionOffsetKey) : undefined;
-    if (row !== undefined) return index + versionOfStamp(row);
+    if (row !== undefined) return index + versionOfCommitStamp(row);
     this.#mayHaveOffset = false;
     return index;
   }
@@ -63,7 +63,7 @@ export class CommitStamps {
 
   /** Ensures that all operations after `tx` get stamps greater than `stamp`. */
   advancePast(tx: Transaction, stamp: Uint8Array): void {
-    const version = versionOfStamp(stamp);
+    const version = versionOfCommitStamp(stamp);
     const { nextIndex } = this.#commits;
     if (this.versionOf(nextIndex) > version) return;
     tx.reserve(versionOffsetKey, VERSION_BYTES).writeUIntBE(

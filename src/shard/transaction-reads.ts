@@ -15,10 +15,10 @@ import type { Key } from "../base/key.ts";
 import type { Clock } from "../ports/clock.ts";
 import type { ReadView } from "../store/base-tree.ts";
 import type { PendingWrites } from "./batch.ts";
-import type { Conflict, ReadSet, ConflictFilter } from "./commit-history.ts";
-import { QueryReads } from "./query-reads.ts";
+import type { ReadConflict, ReadSet, ConflictFilter } from "./commit-history.ts";
+import { QueryReadTracker } from "./query-reads.ts";
 import type { QueryReadSet } from "./query-reads.ts";
-import { ReadComparison } from "./read-refresh.ts";
+import { ReadSetComparison } from "./read-refresh.ts";
 import type { RowPrecondition, Transaction } from "./transaction.ts";
 import { KeyRangeSet } from "./retry-priorities.ts";
 import type { WriteOverlay, WriteSink } from "./write-overlay.ts";
@@ -40,12 +40,12 @@ export interface TransactionSnapshot {
   /** Whether a flush has happened since, so that the snapshot pins disk space and memory. */
   readonly isBehind: boolean;
   /** Returns a conflict if anything in the read set was written since the snapshot. */
-  conflict(reads: ReadSet, isConflict?: ConflictFilter): Conflict | undefined;
+  conflict(reads: ReadSet, isConflict?: ConflictFilter): ReadConflict | undefined;
   /** Releases the snapshot. It must be called exactly once. */
   release(): void;
 }
 
-export interface TransactionReadsHost {
+export interface ReadTrackerDependencies {
   readonly clock: Clock;
   /** The newest state. */
   readonly tip: ReadView;
@@ -58,7 +58,7 @@ export interface TransactionReadsHost {
   checkOpen(): void;
 }
 
-export interface TransactionReadsOptions {
+export interface ReadTrackerOptions {
   /** Called when the transaction's snapshot is aborted. */
   readonly onEnd: (why: CronosError) => void;
   /** The number of rows that advanceSnapshot() compares in one step. */
@@ -66,23 +66,23 @@ export interface TransactionReadsOptions {
 }
 
 /** The part of a range that a scan has returned so far. It grows as the scan continues. */
-export interface ReadRange {
+export interface ScannedKeyRange {
   start: Key;
   end: Key | undefined;
 }
 
-export class TransactionReads implements ReadSet {
+export class TransactionReadTracker implements ReadSet {
   readonly keys = new Set<Key>();
-  readonly ranges: ReadRange[] = [];
+  readonly ranges: ScannedKeyRange[] = [];
   /** The rows read by queries. A write to such a row conflicts only if it affects the query. */
-  readonly queries = new QueryReads();
+  readonly queries = new QueryReadTracker();
   /** The number of unfinished scans, whose read ranges can still grow. */
   scans = 0;
-  readonly #host: TransactionReadsHost;
-  readonly #options: TransactionReadsOptions;
+  readonly #host: ReadTrackerDependencies;
+  readonly #options: ReadTrackerOptions;
   #snapshot: TransactionSnapshot;
   /** All read ranges: the entries of `ranges` and the ranges that queries have read. */
-  readonly #allRanges: ReadRange[] = [];
+  readonly #allRanges: ScannedKeyRange[] = [];
   /**
    * The conditions that are checked at commit for rows on which the transaction depends only in
    * part.
@@ -92,9 +92,9 @@ export class TransactionReads implements ReadSet {
   #isPinned = false;
   #isReleased = false;
   /** The comparison that advanceSnapshot() is running, if any. */
-  #comparison: ReadComparison | undefined;
+  #comparison: ReadSetComparison | undefined;
 
-  constructor(host: TransactionReadsHost, options: TransactionReadsOptions) {
+  constructor(host: ReadTrackerDependencies, options: ReadTrackerOptions) {
     this.#host = host;
     this.#options = options;
     this.#snapshot = this.#takeSnapshot();
@@ -110,7 +110,7 @@ export class TransactionReads implements ReadSet {
     this.#comparison?.add(key);
   }
 
-  addRange(range: ReadRange, rows: QueryReadSet = this): void {
+  addRange(range: ScannedKeyRange, rows: QueryReadSet = this): void {
     rows.ranges.push(range);
     this.#allRanges.push(range);
   }
@@ -172,7 +172,7 @@ export class TransactionReads implements ReadSet {
 
   /** Throws CONFLICT when something that was read has been written since, or was lost. */
   check(): void {
-    if (this.#snapshot.pending?.state === "lost") throw lostReadsError();
+    if (this.#snapshot.pending?.state === "lost") throw readOfLostWritesError();
     const conflict = this.#conflict();
     if (conflict === "too-old") {
       const state = "too much was written since it began";
@@ -194,7 +194,7 @@ export class TransactionReads implements ReadSet {
     return this.#conflict() !== undefined;
   }
 
-  #conflict(): Conflict | undefined {
+  #conflict(): ReadConflict | undefined {
     const seen = this.#snapshot;
     const states = { before: seen.view, after: this.#host.tip };
     return seen.conflict(this) ?? this.queries.conflict(seen.conflict, states);
@@ -250,7 +250,7 @@ export class TransactionReads implements ReadSet {
     if (this.#isPinned || this.scans > 0 || this.#comparison !== undefined) return;
     if (!before.isBehind || ageMs < leastAgeMs) return;
     const after = this.#takeSnapshot();
-    const comparison = new ReadComparison({
+    const comparison = new ReadSetComparison({
       keys: this.#allKeys(),
       ranges: this.#allRanges,
       before: before.view,
@@ -260,15 +260,15 @@ export class TransactionReads implements ReadSet {
     });
     this.#comparison = comparison;
     // Give up if the transaction ends, pins its snapshot or starts a scan in the meantime.
-    const goesOn = () => this.#comparison === comparison && this.scans === 0;
+    const shouldContinue = () => this.#comparison === comparison && this.scans === 0;
     try {
       // Switch only to durable data, so that a failed append cannot abort an unrelated transaction.
       await after.pending?.settled;
-      while (goesOn() && !comparison.isDone) {
+      while (shouldContinue() && !comparison.isDone) {
         if (comparison.step() !== undefined) this.pin();
         else if (!comparison.isDone) await this.#pause();
       }
-      if (!goesOn()) return;
+      if (!shouldContinue()) return;
       this.#snapshot = after;
     } finally {
       if (this.#comparison === comparison) this.#comparison = undefined;
@@ -304,7 +304,7 @@ export class TransactionReads implements ReadSet {
     try {
       const reads = { keys: this.#readKeys(), ranges: this.#allRanges };
       const states = { before: before.view, after: after.view };
-      const comparison = new ReadComparison({ ...reads, ...states });
+      const comparison = new ReadSetComparison({ ...reads, ...states });
       while (!comparison.isDone) {
         const key = comparison.step();
         if (key !== undefined) throw conflictAt(key);
@@ -322,7 +322,7 @@ export class TransactionReads implements ReadSet {
 }
 
 /** Returns the error for a transaction that has read writes which a failed append then lost. */
-export function lostReadsError(cause?: unknown): CronosError {
+export function readOfLostWritesError(cause?: unknown): CronosError {
   const why = cause === undefined ? "" : `: ${toCronosError(cause).message}`;
   return new CronosError("CONFLICT", `Transaction read data that was lost${why}`, {
     cause,

@@ -8,29 +8,34 @@
  * their key is read first, which turns them into ordinary writes.
  */
 import type { Key } from "../base/key.ts";
-import type { RangeOptions, ReadView, Row } from "../store/base-tree.ts";
+import type { RangeScanOptions, ReadView, Row } from "../store/base-tree.ts";
 import { checkRowKey } from "../store/store.ts";
 import { placeholderCommitStamp, throwCommitStampUnknown } from "./interactive-errors.ts";
 import type { QueryReadSet } from "./query-reads.ts";
 import type { TransactionHook } from "./transaction-hooks.ts";
-import type { TransactionReads, ReadRange } from "./transaction-reads.ts";
+import type { TransactionReadTracker, ScannedKeyRange } from "./transaction-reads.ts";
 import { QUERY_OVERHEAD_BYTES, READ_OVERHEAD_BYTES } from "./transaction-size.ts";
-import type { TransactionSize } from "./transaction-size.ts";
-import type { RowPrecondition, MergeFunction, TrackedQuery, Transaction } from "./transaction.ts";
+import type { TransactionSizeTracker } from "./transaction-size.ts";
+import type {
+  RowPrecondition,
+  RowMergeFunction,
+  TrackedQuery,
+  Transaction,
+} from "./transaction.ts";
 import { WriteOverlay } from "./write-overlay.ts";
 import type { WriteSink } from "./write-overlay.ts";
 
 /** The modify() functions that are applied to one row at commit. */
 interface DeferredMerges {
-  readonly merges: MergeFunction[];
+  readonly merges: RowMergeFunction[];
   /** The result of applying the merges to the row as it is in the snapshot `seenIn`. */
   value: Uint8Array | undefined;
   seenIn: ReadView;
 }
 
-export interface TransactionRowsDependencies {
-  readonly reads: TransactionReads;
-  readonly size: TransactionSize;
+export interface TransactionRowViewDependencies {
+  readonly reads: TransactionReadTracker;
+  readonly size: TransactionSizeTracker;
   /** The transaction's settings, which may change between calls. See InteractiveTransaction. */
   readonly settings: {
     readonly snapshotReads: boolean;
@@ -40,7 +45,7 @@ export interface TransactionRowsDependencies {
   readonly use: () => void;
 }
 
-export class TransactionRows {
+export class TransactionRowView {
   /** The keys whose modify() functions use the commit stamp. */
   stampedRows: Set<Key> | undefined;
   /**
@@ -52,12 +57,12 @@ export class TransactionRows {
   readonly #changes = new Map<Key, DeferredMerges>();
   /** The key that the last get() added to the read set. */
   #keyAdded: Key | undefined;
-  readonly #reads: TransactionReads;
-  readonly #size: TransactionSize;
-  readonly #settings: TransactionRowsDependencies["settings"];
+  readonly #reads: TransactionReadTracker;
+  readonly #size: TransactionSizeTracker;
+  readonly #settings: TransactionRowViewDependencies["settings"];
   readonly #use: () => void;
 
-  constructor({ reads, size, settings, use }: TransactionRowsDependencies) {
+  constructor({ reads, size, settings, use }: TransactionRowViewDependencies) {
     this.#reads = reads;
     this.#size = size;
     this.#settings = settings;
@@ -133,12 +138,16 @@ export class TransactionRows {
     return this.#reads.snapshot.view.get(key);
   }
 
-  *range({ start, end }: ReadRange, options: RangeOptions, rows?: QueryReadSet): Iterable<Row> {
+  *range(
+    { start, end }: ScannedKeyRange,
+    options: RangeScanOptions,
+    rows?: QueryReadSet,
+  ): Iterable<Row> {
     this.#use();
     const { reverse = false, limit = Number.POSITIVE_INFINITY } = options;
     if (limit <= 0) return;
     for (const key of this.#changedIn(start, end)) this.#materialize(key);
-    let read: ReadRange | undefined;
+    let read: ScannedKeyRange | undefined;
     let left = limit;
     const view = this.#overlay.over(this.#reads.snapshot.view);
     this.#reads.scans++;
@@ -185,7 +194,7 @@ export class TransactionRows {
     this.#overlay.deleteRange(start, end);
   }
 
-  modify(key: Key, merge: MergeFunction, heldBytes: number): void {
+  modify(key: Key, merge: RowMergeFunction, heldBytes: number): void {
     this.#use();
     checkRowKey(key);
     const known = this.#changes.get(key);
@@ -281,7 +290,11 @@ export class TransactionRows {
   }
 
   /** Runs a merge provisionally, so that its errors are thrown now rather than at commit. */
-  #preview(key: Key, merge: MergeFunction, value: Uint8Array | undefined): Uint8Array | undefined {
+  #preview(
+    key: Key,
+    merge: RowMergeFunction,
+    value: Uint8Array | undefined,
+  ): Uint8Array | undefined {
     try {
       return merge(value, () => {
         (this.stampedRows ??= new Set()).add(key);
@@ -301,7 +314,7 @@ export class TransactionRows {
     this.#changes.delete(key);
   }
 
-  #recordRange(range: ReadRange, rows: QueryReadSet | undefined): ReadRange {
+  #recordRange(range: ScannedKeyRange, rows: QueryReadSet | undefined): ScannedKeyRange {
     if (this.#settings.snapshotReads) {
       this.#reads.pin();
       return range;

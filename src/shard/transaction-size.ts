@@ -1,7 +1,7 @@
 /** Tracks and limits the memory of an interactive transaction and the size of its commit. */
 import { CronosError } from "../base/errors.ts";
 import { MUTATION_OVERHEAD_BYTES_MAX } from "../log/mutation-arena.ts";
-import { invalidWriteError } from "./operation.ts";
+import { invalidWriteSizeError } from "./operation.ts";
 
 /** The memory overhead that is counted for each write, in addition to its key and value. */
 export const WRITE_OVERHEAD_BYTES = 160;
@@ -18,7 +18,7 @@ export interface TransactionSizeLimits {
   readonly onTooLarge: (error: CronosError) => void;
 }
 
-export class TransactionSize {
+export class TransactionSizeTracker {
   readonly #limits: TransactionSizeLimits;
   #bytes = 0;
   /** The part of `#bytes` that is used by writes. */
@@ -44,7 +44,8 @@ export class TransactionSize {
   addWrite(bytes: number, heldBytes = 0): void {
     const writtenBytes = this.#writtenBytes + bytes + MUTATION_OVERHEAD_BYTES_MAX;
     const { writtenBytesMax } = this.#limits;
-    if (!(writtenBytes <= writtenBytesMax)) throw invalidWriteError(writtenBytes, writtenBytesMax);
+    if (!(writtenBytes <= writtenBytesMax))
+      throw invalidWriteSizeError(writtenBytes, writtenBytesMax);
     this.#writtenBytes = writtenBytes;
     const memory = bytes + heldBytes + WRITE_OVERHEAD_BYTES;
     this.#writeBytes += memory;

@@ -16,7 +16,7 @@ import type { KeyRange } from "./commit-history.ts";
  * than the stamps of all earlier commits. The stamp is unknown before the commit, so reading a
  * stamped value earlier throws INVALID_ARGUMENT.
  */
-export type MergeFunction = (
+export type RowMergeFunction = (
   before: Uint8Array | undefined,
   stamp: () => Uint8Array,
 ) => Uint8Array | undefined;
@@ -117,7 +117,7 @@ export interface Transaction extends ConflictCheckedView {
    * and counts as an ordinary read. `heldBytes` is the memory that the function retains until the
    * commit.
    */
-  modify(key: Key, merge: MergeFunction, heldBytes?: number): void;
+  modify(key: Key, merge: RowMergeFunction, heldBytes?: number): void;
   /**
    * Allows the operation's writes, or `bytes` of them, on a full disk. Use it for writes that lead
    * to space being freed, such as the acknowledgement of an event.

@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import { WatchedRows } from "./watched-rows.ts";
+import { RowWatchRegistry } from "./watched-rows.ts";
 
 const row = (key: string) => ({ start: key, end: `${key}\0` });
 
-test("WatchedRows reports for each watch whether something in its ranges was written", () => {
-  const rows = new WatchedRows();
+test("RowWatchRegistry reports for each watch whether something in its ranges was written", () => {
+  const rows = new RowWatchRegistry();
   assert.equal(rows.active, false);
   const one = rows.watch([row("b")]);
   const both = rows.watch([row("b"), row("d")]);
@@ -28,20 +28,20 @@ test("WatchedRows reports for each watch whether something in its ranges was wri
   assert.equal(rows.active, false);
 });
 
-test("WatchedRows.watch() refuses ranges that overlap", () => {
-  const rows = new WatchedRows();
+test("RowWatchRegistry.watch() refuses ranges that overlap", () => {
+  const rows = new RowWatchRegistry();
   rows.watch([{ start: "b", end: "d" }]);
   assert.throws(() => rows.watch([{ start: "c", end: "e" }]), /must not overlap/);
   assert.throws(() => rows.watch([{ start: "b", end: "e" }]), /must end alike/);
 });
 
-test("WatchedRows: a write touches exactly the watches of its rows", () => {
+test("RowWatchRegistry: a write touches exactly the watches of its rows", () => {
   const aKey = fc.integer({ min: 0, max: 99 }).map((n) => String(n).padStart(2, "0"));
   const property = fc.property(
     fc.array(aKey, { maxLength: 60 }),
     fc.array(fc.tuple(aKey, aKey), { maxLength: 5 }),
     (watched, written) => {
-      const rows = new WatchedRows();
+      const rows = new RowWatchRegistry();
       const watches = watched.map((key) => ({ key, watch: rows.watch([row(key)]) }));
       const closed = watches.splice(0, watches.length >> 1);
       for (const { watch } of closed) watch.close();

@@ -19,7 +19,7 @@ export interface WatchedRange {
   readonly isEmpty?: boolean;
 }
 
-export interface RowsWatch {
+export interface RowWatchHandle {
   /**
    * Whether any watched range was written since the watch began, even if that write was later lost.
    */
@@ -38,7 +38,7 @@ interface Entry {
   readonly watches: Map<Watch, boolean>;
 }
 
-export class WatchedRows implements WriteSink {
+export class RowWatchRegistry implements WriteSink {
   /**
    * Receives every write before it is applied. A rollback is reported as a deletion of all rows.
    */
@@ -50,7 +50,7 @@ export class WatchedRows implements WriteSink {
     return this.#entries.size > 0 || this.listener !== undefined;
   }
 
-  watch(ranges: readonly WatchedRange[]): RowsWatch {
+  watch(ranges: readonly WatchedRange[]): RowWatchHandle {
     const watch: Watch = { isTouched: false };
     for (const range of ranges) this.#entryOf(range).watches.set(watch, range.isEmpty === true);
     return {

@@ -5,9 +5,9 @@
  */
 import type { Key } from "../base/key.ts";
 import type { ValueOrTombstone } from "../store/base-tree.ts";
-import { TombstoneGaps } from "../store/tombstone-gaps.ts";
-import type { LayerImage } from "../store/layer-image.ts";
-import type { EntrySource } from "../store/merged-rows.ts";
+import { TombstoneSkipRanges } from "../store/tombstone-gaps.ts";
+import type { LayerSnapshot } from "../store/layer-image.ts";
+import type { LayerEntryCursor } from "../store/merged-rows.ts";
 import { OrderedTree, TreeCursor, treeFloor, treeGet } from "../store/ordered-tree.ts";
 import type { TreeNode } from "../store/ordered-tree.ts";
 import { addDeletedRange, isKeyInDeletedRange } from "../store/range-tombstones.ts";
@@ -15,11 +15,11 @@ import type { RowKeyRange } from "../store/range-tombstones.ts";
 
 const ignore = (): void => {};
 
-export class WriteIndex {
+export class BufferedWriteIndex {
   readonly #entries = new OrderedTree<ValueOrTombstone>();
   readonly #hidden = new OrderedTree<Key | null>();
   readonly #keepsGaps: boolean;
-  #gaps: TombstoneGaps | undefined;
+  #gaps: TombstoneSkipRanges | undefined;
   #writes = 0;
 
   /**
@@ -60,7 +60,7 @@ export class WriteIndex {
   }
 
   /** Returns an immutable image of the writes so far. */
-  image(): LayerImage {
+  image(): LayerSnapshot {
     const entries = this.#entries.capture();
     const hidden = this.#hidden.size === 0 ? undefined : this.#hidden.capture();
     const writes = this.#writes;
@@ -76,13 +76,13 @@ export class WriteIndex {
       openCursor: (reverse) => new TreeSource(entries, reverse),
       addGap: (gap) => {
         if (this.#keepsGaps && writes === this.#writes)
-          (this.#gaps ??= new TombstoneGaps()).add(gap);
+          (this.#gaps ??= new TombstoneSkipRanges()).add(gap);
       },
     };
   }
 }
 
-class TreeSource implements EntrySource {
+class TreeSource implements LayerEntryCursor {
   key: Key | undefined = undefined;
   value: ValueOrTombstone | undefined = undefined;
   readonly #cursor: TreeCursor<ValueOrTombstone>;

@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
 import type { Key } from "../base/key.ts";
-import type { RangeOptions, ReadView, Row } from "../store/base-tree.ts";
-import { WriteIndex } from "./write-index.ts";
+import type { RangeScanOptions, ReadView, Row } from "../store/base-tree.ts";
+import { BufferedWriteIndex } from "./write-index.ts";
 import { WriteOverlay } from "./write-overlay.ts";
 
 type Rows = ReadonlyMap<Key, string>;
@@ -20,7 +20,7 @@ class MapView implements ReadView {
     return value === undefined ? undefined : Buffer.from(value);
   }
 
-  range(start: Key, end: Key | undefined, options: RangeOptions = {}): Row[] {
+  range(start: Key, end: Key | undefined, options: RangeScanOptions = {}): Row[] {
     const rows = [...this.rows]
       .filter(([key]) => key >= start && (end === undefined || key < end))
       .sort(([a], [b]) => (a < b ? -1 : 1))
@@ -129,7 +129,7 @@ test("WriteOverlay.over() stays as it was when more is written", () => {
 });
 
 test("WriteOverlay does not index many writes for a few reads of other keys", (t) => {
-  const indexed = t.mock.method(WriteIndex.prototype, "set");
+  const indexed = t.mock.method(BufferedWriteIndex.prototype, "set");
   const overlay = new WriteOverlay();
   const below = new MapView(new Map());
   for (let at = 0; at < 100; at++) overlay.put(`a${at}`, Buffer.from("1"));

@@ -10,7 +10,7 @@ import type { Key } from "../base/key.ts";
 import type { ValueOrTombstone, ReadView } from "../store/base-tree.ts";
 import { LayeredView } from "../store/layered-view.ts";
 import type { MemtableLayer } from "../store/layered-view.ts";
-import { WriteIndex } from "./write-index.ts";
+import { BufferedWriteIndex } from "./write-index.ts";
 
 /** Marks an entry of `ends` that is not a deleteRange. */
 const single = Symbol("single key");
@@ -43,7 +43,7 @@ export class WriteOverlay {
   #values: (Uint8Array | undefined)[] = [];
   #ends: End[] = [];
   /** The index of the first `#indexedCount` writes. */
-  #index: WriteIndex | undefined;
+  #index: BufferedWriteIndex | undefined;
   #indexedCount = 0;
   #longScans = 0;
   /** Whether a savepoint is set, so that writes may have to be undone individually. */
@@ -123,7 +123,7 @@ export class WriteOverlay {
   /** Returns the written value, null if the key was deleted, or undefined if it was not written. */
   lookup(key: Key): ValueOrTombstone | undefined {
     const count = this.#keys.length;
-    if (!this.#takesScan()) return this.#indexed().lookup(key);
+    if (!this.#shouldScan()) return this.#indexed().lookup(key);
     for (let at = count - 1; at >= 0; at--) {
       const written = this.#keys[at] as Key;
       const end = this.#ends[at] as End;
@@ -152,11 +152,11 @@ export class WriteOverlay {
       const reachesStart = to === single ? key >= start : to === undefined || to > start;
       return reachesStart && (end === undefined || key < end);
     };
-    return this.#takesScan() && !this.#keys.some(isAffected) ? below : this.over(below);
+    return this.#shouldScan() && !this.#keys.some(isAffected) ? below : this.over(below);
   }
 
   /** Returns whether the next read should scan the writes instead of using the index. */
-  #takesScan(): boolean {
+  #shouldScan(): boolean {
     if (this.#indexedCount > 0) return false;
     return this.#keys.length <= scannedWritesMax || ++this.#longScans <= longScansMax;
   }
@@ -167,8 +167,8 @@ export class WriteOverlay {
     this.#ends.push(end);
   }
 
-  #indexed(): WriteIndex {
-    const index = (this.#index ??= new WriteIndex(this.#isBelowFixed));
+  #indexed(): BufferedWriteIndex {
+    const index = (this.#index ??= new BufferedWriteIndex(this.#isBelowFixed));
     for (; this.#indexedCount < this.#keys.length; this.#indexedCount++) {
       const key = this.#keys[this.#indexedCount] as Key;
       const end = this.#ends[this.#indexedCount] as End;

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { SimulatedShards } from "../../test/support/simulated-shards.ts";
 import { withShardCount } from "./placement/plan.ts";
 
-test("Balancer distributes existing keys, and resumes the move after a restart", async (t) => {
+test("ShardPlanExecutor distributes existing keys, and resumes the move after a restart", async (t) => {
   const all = await SimulatedShards.start(t, { count: 3, spread: 1, delayMsMax: 1 });
   const keys = Array.from({ length: 900 }, (_, n) => `key:${n}`);
   await all.until(all.connect(0).pipeline(...keys.map((key) => `SET ${key} ${key}`)));

@@ -11,12 +11,12 @@ import type { SlotMap } from "../cluster/slot-map.ts";
 import { allSettledOrThrow } from "../engine/common/all-settled-or-throw.ts";
 import { encodeJsonRowValue } from "../models/events/topics/rows.ts";
 import type { BucketPlacer } from "./documents/bucket-placer.ts";
-import { runMove } from "./moves/run-move.ts";
+import { runDataMove } from "./moves/run-move.ts";
 import type { TopicPlacer } from "./topics/topic-placer.ts";
 import type { PointMover } from "./points/point-mover.ts";
 import type { OrderedMapMover } from "./moves/map-mover.ts";
 import type { KeyMover } from "./moves/key-mover.ts";
-import type { LocalShard } from "./links/local-shard.ts";
+import type { LocalShardServices } from "./links/local-shard.ts";
 import { readShardPlan } from "./placement/plan.ts";
 import type { ShardPlan } from "./placement/plan.ts";
 import {
@@ -42,14 +42,14 @@ interface Movers {
   readonly buckets: BucketPlacer | undefined;
 }
 
-export class Balancer {
+export class ShardPlanExecutor {
   /** Called when the plan has changed, and when it is reached. */
   onChange: () => void = () => {};
   /** The error message of the last failed attempt, while hash slots cannot move. */
   problem: string | undefined;
   /** The number of failed attempts since the plan was last reached. */
   failures = 0;
-  readonly #own: LocalShard;
+  readonly #own: LocalShardServices;
   readonly #keys: KeyMover;
   readonly #maps: OrderedMapMover;
   readonly #points: PointMover;
@@ -58,7 +58,7 @@ export class Balancer {
   readonly #service: ShardRpcClient<Calls>;
   #working: Promise<void> | undefined;
 
-  constructor(own: LocalShard, { keys, maps, points, topics, buckets }: Movers) {
+  constructor(own: LocalShardServices, { keys, maps, points, topics, buckets }: Movers) {
     this.#own = own;
     this.#keys = keys;
     this.#maps = maps;
@@ -133,8 +133,8 @@ export class Balancer {
     await this.#own.tasks.retryUntilDone("Moving slots", () => {
       return this.#move(this.plan.map).catch((error: unknown) => {
         this.problem = toCronosError(error).message;
-        const isTold = ++this.failures % FAILURES_PER_WARNING === 0;
-        if (isTold) this.#own.warn(`Slots cannot move now: ${this.problem}`);
+        const shouldWarn = ++this.failures % FAILURES_PER_WARNING === 0;
+        if (shouldWarn) this.#own.warn(`Slots cannot move now: ${this.problem}`);
         throw error;
       });
     });
@@ -145,7 +145,7 @@ export class Balancer {
 
   async #move(wanted: SlotMap): Promise<void> {
     const { routes, links } = this.#own;
-    await this.#settle();
+    await this.#finishSlotMoves();
     // Topics and buckets move first, so that they are never on a shard that is missing from the
     // stored slot map.
     await this.#topics?.evacuateTo(this.owners);
@@ -154,7 +154,7 @@ export class Balancer {
     if (next !== routes.map) {
       await Promise.all(next.shards.map((shard) => this.#service.call(shard, "ready")));
       this.problem = undefined;
-      await runMove(this.#own, {
+      await runDataMove(this.#own, {
         begin: () => this.#maps.begin(next),
         copy: (round) => this.#maps.copyAhead(next, round),
         hold: async () => {
@@ -165,13 +165,13 @@ export class Balancer {
         switchTo: async (map) => {
           if (routes.map.version < map.version) await this.#store(map);
         },
-        settle: () => this.#settle(),
+        settle: () => this.#finishSlotMoves(),
       });
     }
     await this.#points.moveTo(wanted);
   }
 
-  async #settle(): Promise<void> {
+  async #finishSlotMoves(): Promise<void> {
     const { map } = this.#own.routes;
     if (!map.isMoving) return this.#maps.finish();
     const drains = [this.#maps.finish(), ...map.sources.map((source) => this.#keys.drain(source))];

@@ -26,14 +26,14 @@ import {
 } from "../engine/open/shard-directories.ts";
 import { awaitWithTimeout } from "../ports/sleep.ts";
 import { duplicateIdsError, findConfirmedDuplicateIds } from "./documents/confirmed-duplicates.ts";
-import { withShardCount, withoutCluster } from "./placement/plan.ts";
+import { withShardCount, withoutClusterSettings } from "./placement/plan.ts";
 import {
   checkUnsharded,
   preparedTransactionPrefix,
   rowsWithPrefix,
   storedShardCount,
 } from "../engine/layout/rows.ts";
-import { Shards } from "./shards.ts";
+import { ShardingRuntime } from "./shards.ts";
 
 /**
  * The polling interval. Timeouts count polls instead of elapsed time, so that suspending the
@@ -74,8 +74,8 @@ export async function consolidateShards(
   // rest.
   const { warn } = resolveMetricsAndWarn(options);
   const quiet = { info: () => {}, warn: () => {} };
-  const ofShard = { settings, clock: "real", isShard: true, ignoresQuotas: true } as const;
-  const own = { ...options, ...quiet, ...ofShard };
+  const shardOptions = { settings, clock: "real", isShard: true, ignoresQuotas: true } as const;
+  const own = { ...options, ...quiet, ...shardOptions };
   const engines = new Map<number, Engine>();
   const alive = new RealClock().keepAlive();
   try {
@@ -107,7 +107,7 @@ class Consolidation {
   readonly #dataDir: string;
   readonly #engines: ReadonlyMap<number, Engine>;
   readonly #meta: Engine;
-  readonly #all: readonly Shards[];
+  readonly #all: readonly ShardingRuntime[];
   #fault: CronosError | undefined;
   #records = 0;
   #idlePolls = 0;
@@ -120,7 +120,7 @@ class Consolidation {
     const network = new InProcessNetwork(this.#meta.shardParts.clock);
     const onFault = (error: unknown): void => void (this.#fault ??= toCronosError(error));
     this.#all = Array.from(engines, ([own, engine]) => {
-      return new Shards(engine, { own, network, addressOf: String, onFault });
+      return new ShardingRuntime(engine, { own, network, addressOf: String, onFault });
     });
   }
 
@@ -138,7 +138,7 @@ class Consolidation {
         `to shard 0 now. \`cronosdb serve --processes ${length}\` spreads it again`,
     );
     const { balancer } = must(this.#all[META_SHARD]);
-    await this.#watch(balancer.change((plan) => withShardCount(withoutCluster(plan), 1)));
+    await this.#watch(balancer.change((plan) => withShardCount(withoutClusterSettings(plan), 1)));
     await this.#watch(balancer.whenReached());
   }
 

@@ -11,7 +11,7 @@ import type { ShardReplica } from "../cluster/roster.ts";
 import { META_SHARD } from "../cluster/slot-map.ts";
 import type { Clock } from "../ports/clock.ts";
 import { sleep } from "../ports/sleep.ts";
-import type { Shards } from "./shards.ts";
+import type { ShardingRuntime } from "./shards.ts";
 
 const POLL_MS = 250;
 /**
@@ -24,7 +24,7 @@ const RETRY_DELAY_MS = 10_000;
 export class LeaderReconciler {
   /** The reason why the last handover failed, if it did. */
   problem: string | undefined;
-  readonly #shards: Shards;
+  readonly #shards: ShardingRuntime;
   readonly #process: ReplicaPeerEndpoint;
   readonly #clock: Clock;
   /**
@@ -35,7 +35,7 @@ export class LeaderReconciler {
   #isHandingOver = false;
 
   /** Starts a background loop that runs until `shards` is closed. */
-  constructor(shards: Shards, process: ReplicaPeerEndpoint, clock: Clock) {
+  constructor(shards: ShardingRuntime, process: ReplicaPeerEndpoint, clock: Clock) {
     this.#shards = shards;
     this.#process = process;
     this.#clock = clock;

@@ -13,7 +13,7 @@ import type { Clock } from "../ports/clock.ts";
 import { sleep } from "../ports/sleep.ts";
 import type { LeaderReconciler } from "./leader-reconciler.ts";
 import type { ShardPlan } from "./placement/plan.ts";
-import type { Shards } from "./shards.ts";
+import type { ShardingRuntime } from "./shards.ts";
 
 const POLL_MS = 250;
 /**
@@ -22,7 +22,7 @@ const POLL_MS = 250;
 const REPORT_AFTER_MS = 30_000;
 
 export interface ReplicaReconcilerDependencies {
-  readonly shards: Shards;
+  readonly shards: ShardingRuntime;
   readonly process: ReplicaPeerEndpoint;
   readonly leaders: Pick<LeaderReconciler, "isMoving" | "problem">;
   readonly clock: Clock;
@@ -75,7 +75,7 @@ export class ReplicaReconciler {
     for (; !shards.links.isClosed; await sleep(clock, POLL_MS)) {
       const { plan } = shards.balancer;
       this.#parts.process.announce(plan);
-      this.#noteDown(plan);
+      this.#recordDownReplicas(plan);
       this.#reportDown(plan);
       try {
         await this.#step(plan);
@@ -86,7 +86,7 @@ export class ReplicaReconciler {
     }
   }
 
-  #noteDown(plan: ShardPlan): void {
+  #recordDownReplicas(plan: ShardPlan): void {
     const { clock } = this.#parts;
     const running = new Set(this.#parts.process.roster.replicas.map(replicaPeerName));
     const down = replicasIn(plan)

@@ -2,14 +2,14 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { ShardedCluster } from "../../test/support/sharded-cluster.ts";
 import { SimulatedShards } from "../../test/support/simulated-shards.ts";
-import { ShardControl } from "./shard-control.ts";
+import { ShardAdminService } from "./shard-control.ts";
 import type { ShardPlanChange } from "./shard-control.ts";
 
-test("ShardControl adds, splits, drains and evens out shards, and keys follow", async (t) => {
+test("ShardAdminService adds, splits, drains and evens out shards, and keys follow", async (t) => {
   const all = await SimulatedShards.start(t, { count: 3, spread: 1 });
   const keys = Array.from({ length: 200 }, (_, n) => `k${n}`);
   await all.until(all.connect(0).call(["MSET", ...keys.flatMap((key) => [key, key])]));
-  const control = new ShardControl({ shards: all.shards(0) });
+  const control = new ShardAdminService({ shards: all.shards(0) });
   const steps: readonly (readonly [ShardPlanChange, number[]])[] = [
     [{ kind: "add shards", count: 1 }, [8192, 8192]],
     [{ kind: "move slots", shard: 2, slots: [0, 999] }, [7192, 8192, 1000]],
@@ -31,7 +31,7 @@ test("ShardControl adds, splits, drains and evens out shards, and keys follow", 
   await assert.rejects(control.change({ kind: "drain node", node: "n1" }), /not part of a cluster/);
 });
 
-test("ShardControl keeps a drained node without shards until it is added again", async (t) => {
+test("ShardAdminService keeps a drained node without shards until it is added again", async (t) => {
   const all = await ShardedCluster.start(t);
   const [first = ""] = all.leaders;
   await all.change({ kind: "move shard", shard: 1, node: first });

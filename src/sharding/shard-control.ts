@@ -6,10 +6,16 @@ import { findShardLeader } from "../cluster/roster.ts";
 import { META_SHARD } from "../cluster/slot-map.ts";
 import type { BucketMoveRequest } from "./documents/sharded-documents.ts";
 import type { LeaderReconciler } from "./leader-reconciler.ts";
-import { addShards, drainShard, moveSlots, rebalance, withReplicas } from "./placement/plan.ts";
+import {
+  withAddedShards,
+  withDrainedShard,
+  withMovedSlots,
+  withRebalancedSlots,
+  withReplicaCount,
+} from "./placement/plan.ts";
 import type { ShardPlan } from "./placement/plan.ts";
 import type { ReplicaReconciler } from "./replica-reconciler.ts";
-import type { Shards, TopicMove } from "./shards.ts";
+import type { ShardingRuntime, TopicMove } from "./shards.ts";
 
 export type ShardPlanChange =
   | { readonly kind: "add shards"; readonly count: number }
@@ -46,7 +52,7 @@ export interface ShardStatus {
   readonly behind?: readonly string[] | undefined;
 }
 
-export interface ShardsStatus {
+export interface ShardingStatus {
   /** Whether hash slots, topics, buckets, replicas or leaders still have to move. */
   readonly isMoving: boolean;
   /**
@@ -62,8 +68,8 @@ export interface ShardsStatus {
   readonly shards: readonly ShardStatus[];
 }
 
-export interface ShardControlDependencies {
-  readonly shards: Shards;
+export interface ShardAdminDependencies {
+  readonly shards: ShardingRuntime;
   /** `leaders` and `replicas` exist only in a cluster. */
   readonly leaders?: LeaderReconciler | undefined;
   readonly replicas?: ReplicaReconciler | undefined;
@@ -71,19 +77,19 @@ export interface ShardControlDependencies {
   readonly change?: (change: (plan: ShardPlan) => ShardPlan) => Promise<void>;
 }
 
-export class ShardControl {
-  readonly #parts: ShardControlDependencies;
+export class ShardAdminService {
+  readonly #parts: ShardAdminDependencies;
   /**
    * Whether the last change was a bucket move. This selects the problem that status() reports,
    * which the caller reads as the result of that change.
    */
-  #wasOfBucket = false;
+  #wasBucketMove = false;
 
-  constructor(parts: ShardControlDependencies) {
+  constructor(parts: ShardAdminDependencies) {
     this.#parts = parts;
   }
 
-  async status(): Promise<ShardsStatus> {
+  async status(): Promise<ShardingStatus> {
     const { shards: all, leaders, replicas: keeper } = this.#parts;
     const {
       balancer,
@@ -122,7 +128,7 @@ export class ShardControl {
       .flatMap(({ shard, node, zone }) => (shard === META_SHARD && zone ? [{ node, zone }] : []))
       .sort((a, b) => (a.node < b.node ? -1 : 1));
     const obstacle = balancer.problem ?? leaders?.problem ?? keeper?.problem;
-    const problem = isMoving ? obstacle : (this.#wasOfBucket ? buckets : placer)?.problem;
+    const problem = isMoving ? obstacle : (this.#wasBucketMove ? buckets : placer)?.problem;
     return { isMoving, problem, drainedNodes: drained, replicas: plan.replicas, zones, shards };
   }
 
@@ -132,7 +138,7 @@ export class ShardControl {
    */
   async change(wanted: ShardPlanChange | TopicMoveRequest | BucketMoveRequest): Promise<void> {
     const { shards, leaders, change = (each) => shards.balancer.change(each) } = this.#parts;
-    this.#wasOfBucket = wanted.kind === "move bucket";
+    this.#wasBucketMove = wanted.kind === "move bucket";
     if (wanted.kind === "move bucket") return shards.documents.move(wanted);
     if (wanted.kind === "move topic") return shards.moveTopic(wanted);
     return change((plan) => {
@@ -144,13 +150,13 @@ export class ShardControl {
   #changed(plan: ShardPlan, change: ShardPlanChange): ShardPlan {
     switch (change.kind) {
       case "add shards":
-        return addShards(plan, change.count);
+        return withAddedShards(plan, change.count);
       case "drain shard":
-        return drainShard(plan, change.shard);
+        return withDrainedShard(plan, change.shard);
       case "move slots":
-        return moveSlots(plan, change.slots, change.shard);
+        return withMovedSlots(plan, change.slots, change.shard);
       case "rebalance":
-        return rebalance(plan);
+        return withRebalancedSlots(plan);
       case "set replicas":
         return this.#setReplicas(plan, change.count);
       case "add node":
@@ -167,7 +173,7 @@ export class ShardControl {
     const { leaders, shards } = this.#parts;
     if (leaders === undefined) throw refused("The server is not part of a cluster");
     if (count !== "all") shards.links.requireUpgraded(`set ${count} replicas`);
-    return withReplicas(plan, count);
+    return withReplicaCount(plan, count);
   }
 
   #drainNode(plan: ShardPlan, node: string): ShardPlan {

@@ -11,9 +11,9 @@ import { topicRef } from "../models/events/messages/topic-ref.ts";
 import { countAllKeys } from "../models/keys/keys.ts";
 import type { Random } from "../ports/random.ts";
 import { awaitWithTimeout } from "../ports/sleep.ts";
-import { exclusiveFootprint } from "../shard/retry-priorities.ts";
-import { ShardedDocuments } from "./documents/sharded-documents.ts";
-import { ShardedTopics } from "./topics/sharded-topics.ts";
+import { allKeysReadWriteSet } from "../shard/retry-priorities.ts";
+import { ShardedDocumentService } from "./documents/sharded-documents.ts";
+import { ShardedTopicService } from "./topics/sharded-topics.ts";
 import type { LocalEventDependencies } from "./topics/topic-dependencies.ts";
 import type { DocumentService } from "../engine/documents/documents.ts";
 import { abortableWait } from "../engine/keys/key-waits.ts";
@@ -25,51 +25,51 @@ import type { ZMapApi } from "../engine/keys/zmap-api.ts";
 import type { StatsSource } from "../engine/common/metrics.ts";
 import type { CrossShardServices } from "../engine/parts/other-shards.ts";
 import type { ShardLocator } from "../engine/parts/shard-locations.ts";
-import type { ForwardedWrites } from "./points/forwarded-writes.ts";
+import type { PointWriteForwarder } from "./points/forwarded-writes.ts";
 import { PointMover } from "./points/point-mover.ts";
 import { connectSeriesServices } from "./points/connect-series.ts";
 import type { SeriesLinkDependencies } from "./points/connect-series.ts";
 import type { CrossShardSession } from "../engine/library/library-session.ts";
 import type { Session } from "../engine/sessions/session.ts";
 import { CrossShardKeyAdmin } from "./keys/cross-shard-key-admin.ts";
-import { IncomingElements } from "./moves/incoming-elements.ts";
-import { Balancer } from "./balancer.ts";
-import type { TransactionBranches } from "./transactions/branches.ts";
-import { Coordinator } from "./transactions/coordinator.ts";
-import type { CoordinatorHost } from "./transactions/coordinator.ts";
-import { RowLocks } from "./transactions/row-locks.ts";
-import { KeyLocks } from "./transactions/key-locks.ts";
-import { LogEndGuard } from "./links/log-ends.ts";
+import { MovingKeyElementStager } from "./moves/incoming-elements.ts";
+import { ShardPlanExecutor } from "./balancer.ts";
+import type { TransactionBranchServer } from "./transactions/branches.ts";
+import { CrossShardCoordinator } from "./transactions/coordinator.ts";
+import type { CoordinatorDependencies } from "./transactions/coordinator.ts";
+import { RowLockTable } from "./transactions/row-locks.ts";
+import { KeyLockTable } from "./transactions/key-locks.ts";
+import { ShardRollbackDetector } from "./links/log-ends.ts";
 import { OrderedMapMover } from "./moves/map-mover.ts";
 import { MetaRowReplicator } from "./links/meta-row-replicator.ts";
 import type { MetaRowReplicatorDependencies } from "./links/meta-row-replicator.ts";
 import { KeyMover } from "./moves/key-mover.ts";
-import type { LocalShard, LocalShardDependencies } from "./links/local-shard.ts";
-import { processesNeeded, withShardCount } from "./placement/plan.ts";
+import type { LocalShardServices, LocalShardDependencies } from "./links/local-shard.ts";
+import { requiredShardProcessCount, withShardCount } from "./placement/plan.ts";
 import { createTransactionsHost } from "./transactions/transactions-host.ts";
 import { ShardVerifier } from "./links/shard-verifier.ts";
-import { createRoutedKeys } from "./keys/routed-keys.ts";
-import type { WithCoordinator } from "./keys/routed-keys.ts";
+import { createRoutedKeysApi } from "./keys/routed-keys.ts";
+import type { CoordinatorRunner } from "./keys/routed-keys.ts";
 import { createRoutedZMap } from "./keys/routed-zmap.ts";
-import { CrossShardWaits } from "./keys/cross-shard-waits.ts";
+import { CrossShardBlockingCommands } from "./keys/cross-shard-waits.ts";
 import { LoadBalancer } from "./placement/load-balancer.ts";
 import { createShardLocator } from "./placement/locator.ts";
-import { SlotRoutes } from "./placement/routes.ts";
+import { SlotRoutingTable } from "./placement/routes.ts";
 import { slotMapKey, decodePlacement } from "../engine/layout/rows.ts";
-import { ShardHealth } from "./links/shard-health.ts";
-import { KeyNotificationDelays } from "./links/notification-delays.ts";
-import { BackgroundTasks } from "./links/background-tasks.ts";
-import { SharedKeyTracking } from "./links/shared-key-tracking.ts";
-import { SharedChannels } from "./links/shared-channels.ts";
-import { SharedLimits } from "./links/shared-limits.ts";
-import { shareScripts } from "./links/shared-scripts.ts";
+import { ShardHealthMonitor } from "./links/shard-health.ts";
+import { KeyNotificationDelayer } from "./links/notification-delays.ts";
+import { RetryingTaskRunner } from "./links/background-tasks.ts";
+import { CrossProcessKeyTracking } from "./links/shared-key-tracking.ts";
+import { CrossProcessPubSub } from "./links/shared-channels.ts";
+import { CrossProcessLimitSync } from "./links/shared-limits.ts";
+import { shareScriptsAcrossProcesses } from "./links/shared-scripts.ts";
 import type { LuaScriptService } from "../engine/scripts/scripts.ts";
 
 /** How long report() waits for another process's statistics. */
 const REPORT_MS_MAX = 2_000;
 const LEAVE_MS_MAX = 2_000;
 
-/** The parts of the engine that `Shards` depends on. */
+/** The parts of the engine that `ShardingRuntime` depends on. */
 export interface ShardEngine extends MetaRowReplicatorDependencies, StatsSource {
   readonly shardParts: LocalShardDependencies & {
     readonly random: Random;
@@ -83,7 +83,10 @@ export interface ShardEngine extends MetaRowReplicatorDependencies, StatsSource 
   shards: CrossShardServices | undefined;
 }
 
-export interface ShardsOptions extends Omit<ShardLinkManagerDependencies, "clock" | "time"> {
+export interface ShardingRuntimeOptions extends Omit<
+  ShardLinkManagerDependencies,
+  "clock" | "time"
+> {
   /**
    * Whether the process belongs to a cluster node, whose logs are not in the shards' directories.
    */
@@ -124,21 +127,21 @@ interface Calls {
   leaving(): void;
 }
 
-export class Shards implements CrossShardServices {
+export class ShardingRuntime implements CrossShardServices {
   readonly links: ShardLinkManager;
-  readonly routes: SlotRoutes;
-  readonly branches: TransactionBranches;
-  readonly changes: SharedKeyTracking;
-  readonly holds: KeyNotificationDelays;
+  readonly routes: SlotRoutingTable;
+  readonly branches: TransactionBranchServer;
+  readonly changes: CrossProcessKeyTracking;
+  readonly holds: KeyNotificationDelayer;
   readonly allKeys: CrossShardKeyAdmin;
-  readonly waits: CrossShardWaits;
-  readonly topics: ShardedTopics;
-  readonly documents: ShardedDocuments;
+  readonly waits: CrossShardBlockingCommands;
+  readonly topics: ShardedTopicService;
+  readonly documents: ShardedDocumentService;
   /** Forwards the line protocol writes of this process's clients to the meta shard. */
-  readonly writes: ForwardedWrites;
-  readonly health: ShardHealth;
+  readonly writes: PointWriteForwarder;
+  readonly health: ShardHealthMonitor;
   /** The balancer is active only on the meta shard. */
-  readonly balancer: Balancer;
+  readonly balancer: ShardPlanExecutor;
   readonly loadBalancer: LoadBalancer;
   readonly locator: ShardLocator;
   readonly verifier: ShardVerifier;
@@ -147,21 +150,21 @@ export class Shards implements CrossShardServices {
    * sent to that shard.
    */
   onLeaving = async (_shard: number): Promise<void> => {};
-  readonly #own: LocalShard;
-  readonly #host: CoordinatorHost;
+  readonly #own: LocalShardServices;
+  readonly #host: CoordinatorDependencies;
   readonly #meta: MetaRowReplicator;
-  readonly #ends: LogEndGuard | undefined;
+  readonly #ends: ShardRollbackDetector | undefined;
   readonly #service: ShardRpcClient<Calls>;
 
   /** The links are not opened until start(), so callers can still register services on them. */
-  constructor(engine: ShardEngine, options: ShardsOptions) {
+  constructor(engine: ShardEngine, options: ShardingRuntimeOptions) {
     const { shard, clock, random, series } = engine.shardParts;
     const links = new ShardLinkManager({ ...options, clock, time: shard });
-    const routes = new SlotRoutes(decodePlacement(shard.tip.get(slotMapKey)), clock);
-    const locks = new KeyLocks();
-    const held = new RowLocks(clock);
-    const tasks = new BackgroundTasks({ ...engine.shardParts, links, onFault: options.onFault });
-    const own: LocalShard = { ...engine.shardParts, links, routes, locks, held, tasks };
+    const routes = new SlotRoutingTable(decodePlacement(shard.tip.get(slotMapKey)), clock);
+    const locks = new KeyLockTable();
+    const held = new RowLockTable(clock);
+    const tasks = new RetryingTaskRunner({ ...engine.shardParts, links, onFault: options.onFault });
+    const own: LocalShardServices = { ...engine.shardParts, links, routes, locks, held, tasks };
     const { documents } = engine;
     const maps = new OrderedMapMover(own);
     const run = Buffer.from(random.bytes(9)).toString("base64");
@@ -173,7 +176,7 @@ export class Shards implements CrossShardServices {
       onRecovered: () => documents.rowsChanged(),
       hasSpreadDocuments: () => this.documents.hasRemoteBuckets,
     }));
-    const mover: KeyMover = new KeyMover(this.#host, new IncomingElements(own));
+    const mover: KeyMover = new KeyMover(this.#host, new MovingKeyElementStager(own));
     this.#own = own;
     this.links = links;
     this.routes = routes;
@@ -184,24 +187,24 @@ export class Shards implements CrossShardServices {
       if (this.outdatedError !== undefined) throw this.outdatedError;
     };
     const loadBalancer = (this.loadBalancer = new LoadBalancer({ clock, links, owners }));
-    const ofTopics = { ...engine.shardParts.topics, random, owners, checkCurrent, loadBalancer };
-    const ofChanges = { host: this.#host, prepared, audit: engine.users.changes };
-    const topics = (this.topics = new ShardedTopics({ ...own, ...ofTopics, ...ofChanges }));
+    const topicDeps = { ...engine.shardParts.topics, random, owners, checkCurrent, loadBalancer };
+    const changeDeps = { host: this.#host, prepared, audit: engine.users.changes };
+    const topics = (this.topics = new ShardedTopicService({ ...own, ...topicDeps, ...changeDeps }));
     const points = new PointMover(shard, series.models);
-    this.documents = new ShardedDocuments({ ...this.#host, documents, owners, loadBalancer });
+    this.documents = new ShardedDocumentService({ ...this.#host, documents, owners, loadBalancer });
     const placers = { topics: topics.placer, buckets: this.documents.placer };
-    this.balancer = new Balancer(own, { keys: mover, maps, points, ...placers });
+    this.balancer = new ShardPlanExecutor(own, { keys: mover, maps, points, ...placers });
     const self = { token: run, address: options.grpcAddress };
     this.locator = createShardLocator({ ...own, self, topics, documents, checkCurrent });
     const meta = (this.#meta = new MetaRowReplicator(own, engine));
-    this.#ends = options.isNode === true ? undefined : new LogEndGuard(own);
-    this.changes = new SharedKeyTracking(links, engine.keyspaceEvents.tracking, branches);
-    this.holds = new KeyNotificationDelays(own);
+    this.#ends = options.isNode === true ? undefined : new ShardRollbackDetector(own);
+    this.changes = new CrossProcessKeyTracking(links, engine.keyspaceEvents.tracking, branches);
+    this.holds = new KeyNotificationDelayer(own);
     shareServices(own, engine);
-    this.health = new ShardHealth(own);
+    this.health = new ShardHealthMonitor(own);
     this.verifier = new ShardVerifier(own);
     this.allKeys = new CrossShardKeyAdmin(this.#withCoordinator);
-    this.waits = new CrossShardWaits(this.#host);
+    this.waits = new CrossShardBlockingCommands(this.#host);
     this.#service = links.offer<Calls>("report", {
       leaving: async (from) => {
         await routes.whileDrained(() => links.awaitNext(from));
@@ -221,7 +224,7 @@ export class Shards implements CrossShardServices {
         locks.check(operation);
         held.check(operation);
       },
-      requireDocuments: () => held.require(exclusiveFootprint),
+      requireDocuments: () => held.require(allKeysReadWriteSet),
       copying: (operation) => {
         const copies = both(meta.copying(operation), this.documents.copying(operation));
         return both(copies, snapshots.delay);
@@ -266,19 +269,19 @@ export class Shards implements CrossShardServices {
   }
 
   /** Creates a transaction coordinator for the session. The caller must close it. */
-  coordinate(session: Session): Coordinator {
-    return new Coordinator(this.#host, session);
+  coordinate(session: Session): CrossShardCoordinator {
+    return new CrossShardCoordinator(this.#host, session);
   }
 
   /** Returns the library's key API for use outside of transactions. */
   keysOf(namespace: string): KeysApi {
-    return createRoutedKeys(this.#withCoordinator, namespace, {
+    return createRoutedKeysApi(this.#withCoordinator, namespace, {
       clock: this.#own.clock,
-      until: this.#untilKey,
+      until: this.#waitForKey,
     });
   }
 
-  readonly #untilKey: KeyWaitProvider["until"] = async ({
+  readonly #waitForKey: KeyWaitProvider["until"] = async ({
     namespace,
     key,
     type,
@@ -304,7 +307,7 @@ export class Shards implements CrossShardServices {
     const coordinator = this.coordinate(session);
     return {
       transactions: coordinator,
-      keysOf: (namespace) => createRoutedKeys((work) => work(coordinator), namespace),
+      keysOf: (namespace) => createRoutedKeysApi((work) => work(coordinator), namespace),
       zmapOf: (namespace) => this.zmapOf(namespace, (work) => work(coordinator)),
       useOwn: () => coordinator.use(META_SHARD, false),
       changeEvents: (namespaceId, change) => {
@@ -320,11 +323,11 @@ export class Shards implements CrossShardServices {
   report(): Promise<ShardReport[]> {
     const { map } = this.routes;
     return Promise.all(
-      shardNumbers(processesNeeded(this.#own.shard.tip)).map(async (shard) => {
-        const asked = this.#service.call(shard, "figures").catch(() => undefined);
-        const figures = await awaitWithTimeout(this.#own.clock, REPORT_MS_MAX, asked);
+      shardNumbers(requiredShardProcessCount(this.#own.shard.tip)).map(async (shard) => {
+        const request = this.#service.call(shard, "figures").catch(() => undefined);
+        const statistics = await awaitWithTimeout(this.#own.clock, REPORT_MS_MAX, request);
         const topics = this.topics.countOn(shard);
-        return { shard, slots: map.slotCountOf(shard), topics, figures };
+        return { shard, slots: map.slotCountOf(shard), topics, figures: statistics };
       }),
     );
   }
@@ -355,7 +358,7 @@ export class Shards implements CrossShardServices {
     this.#own.tasks.resume();
   }
 
-  readonly #withCoordinator: WithCoordinator = (work) => {
+  readonly #withCoordinator: CoordinatorRunner = (work) => {
     return this.routes.runRouted(async () => {
       const coordinator = this.coordinate(this.#own.openSession());
       try {
@@ -379,8 +382,8 @@ function both(first: Copying, second: Copying): Copying {
 }
 
 /** Makes channels, limits and scripts common to all processes. */
-function shareServices(own: LocalShard, engine: ShardEngine): void {
-  void new SharedChannels(own.links, engine.pubsub);
-  void new SharedLimits(own, engine.limits);
-  shareScripts(own.links, engine.scripts);
+function shareServices(own: LocalShardServices, engine: ShardEngine): void {
+  void new CrossProcessPubSub(own.links, engine.pubsub);
+  void new CrossProcessLimitSync(own, engine.limits);
+  shareScriptsAcrossProcesses(own.links, engine.scripts);
 }

@@ -21,7 +21,7 @@ export type Row = readonly [key: Key, value: Uint8Array];
 /** A value, or null where the key is deleted. */
 export type ValueOrTombstone = Uint8Array | null;
 
-export interface RangeOptions {
+export interface RangeScanOptions {
   /** Whether to scan from the end of the range to its start. */
   readonly reverse?: boolean;
   /** The maximum number of rows to return. */
@@ -42,7 +42,7 @@ export interface ReadView {
    * Returns the rows with start <= key < end, without an upper bound if `end` is undefined. Leaving
    * the loop frees the cursor.
    */
-  range(start: Key, end: Key | undefined, options?: RangeOptions): Iterable<Row>;
+  range(start: Key, end: Key | undefined, options?: RangeScanOptions): Iterable<Row>;
 }
 
 /** A view that does not change. Reading it after release() fails an assertion. */

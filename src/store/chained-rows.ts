@@ -1,5 +1,5 @@
 /** Concatenates several scans. Each scan is opened only when the previous one is exhausted. */
-import type { RangeOptions, Row } from "./base-tree.ts";
+import type { RangeScanOptions, Row } from "./base-tree.ts";
 
 /** Opens one part of a chained scan, which returns at most `limit` rows. */
 export type ScanOpener = (limit: number) => Iterable<Row>;
@@ -7,13 +7,13 @@ export type ScanOpener = (limit: number) => Iterable<Row>;
 const finished: IteratorResult<Row, undefined> = { done: true, value: undefined };
 
 /** The rows of a chained scan. They can be iterated only once. */
-export class ChainedRows implements IterableIterator<Row> {
+export class ChainedRowIterator implements IterableIterator<Row> {
   readonly #parts: Iterator<ScanOpener>;
   #rows: Iterator<Row> | undefined = undefined;
   #left: number;
 
   /** `parts` come in the direction of the scan, and are closed when it ends. */
-  constructor(parts: Iterator<ScanOpener>, { limit }: RangeOptions) {
+  constructor(parts: Iterator<ScanOpener>, { limit }: RangeScanOptions) {
     this.#parts = parts;
     this.#left = limit ?? Number.POSITIVE_INFINITY;
   }

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Key } from "../base/key.ts";
-import type { RangeOptions, ReadView, Row } from "./base-tree.ts";
+import type { RangeScanOptions, ReadView, Row } from "./base-tree.ts";
 import { MemtableLayer, LayeredView } from "./layered-view.ts";
 import { Memtable } from "./memtable.ts";
 
@@ -17,7 +17,7 @@ class CountingBase implements ReadView {
     return /^\d{3}$/.test(key) ? bytes("base") : undefined;
   }
 
-  *range(start: Key, end: Key | undefined, options: RangeOptions = {}): IterableIterator<Row> {
+  *range(start: Key, end: Key | undefined, options: RangeScanOptions = {}): IterableIterator<Row> {
     this.rangesOpened++;
     const keys = Array.from({ length: 1000 }, (_, n) => String(n).padStart(3, "0"));
     if (options.reverse === true) keys.reverse();

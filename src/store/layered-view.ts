@@ -10,33 +10,33 @@
  * of tombstones after the first scan over it (tombstone-gaps.ts).
  */
 import type { Key } from "../base/key.ts";
-import type { ValueOrTombstone, RangeOptions, ReadView, Row } from "./base-tree.ts";
+import type { ValueOrTombstone, RangeScanOptions, ReadView, Row } from "./base-tree.ts";
 import { copyRowIfBorrowed } from "./borrowed-row.ts";
-import { GAP_TOMBSTONES_MIN } from "./tombstone-gaps.ts";
-import type { LayerImage } from "./layer-image.ts";
-import { keyRangeContains, MergedRows, RangeDeletionFilter } from "./merged-rows.ts";
-import type { EntrySource, TombstoneObserver } from "./merged-rows.ts";
-import { emptyMemtableImage } from "./memtable.ts";
-import type { MemtableImage } from "./memtable.ts";
+import { SKIP_RANGE_TOMBSTONES_MIN } from "./tombstone-gaps.ts";
+import type { LayerSnapshot } from "./layer-image.ts";
+import { keyRangeContains, MergedRowIterator, RangeDeletionFilter } from "./merged-rows.ts";
+import type { LayerEntryCursor, TombstoneObserver } from "./merged-rows.ts";
+import { emptyMemtableSnapshot } from "./memtable.ts";
+import type { MemtableSnapshot } from "./memtable.ts";
 import type { DeletedRanges, RowKeyRange } from "./range-tombstones.ts";
 
 /**
  * Holds a frozen memtable in the stack of layers. It becomes empty once the memtable is flushed.
  */
 export class MemtableLayer {
-  #image: MemtableImage;
+  #snapshot: MemtableSnapshot;
 
-  constructor(image: MemtableImage) {
-    this.#image = image;
+  constructor(image: MemtableSnapshot) {
+    this.#snapshot = image;
   }
 
-  get image(): MemtableImage {
-    return this.#image;
+  get image(): MemtableSnapshot {
+    return this.#snapshot;
   }
 
   /** Frees the memtable after its flush. Reads then fall through to the base tree. */
   drop(): void {
-    this.#image = emptyMemtableImage;
+    this.#snapshot = emptyMemtableSnapshot;
   }
 }
 
@@ -56,7 +56,7 @@ export function getFromLowerLayers(
 /**
  * A stable view of a stack of layers. The layers may change only in ways that do not affect reads.
  */
-export class LayeredView<Top extends LayerImage = LayerImage> implements ReadView {
+export class LayeredView<Top extends LayerSnapshot = LayerSnapshot> implements ReadView {
   readonly top: Top;
   readonly layers: readonly MemtableLayer[];
   readonly base: ReadView;
@@ -73,20 +73,20 @@ export class LayeredView<Top extends LayerImage = LayerImage> implements ReadVie
     return getFromLowerLayers(this.layers, this.base, key);
   }
 
-  range(start: Key, end: Key | undefined, options: RangeOptions = {}): Iterable<Row> {
+  range(start: Key, end: Key | undefined, options: RangeScanOptions = {}): Iterable<Row> {
     const scan = new LayeredScan(this, { start, end }, options);
-    return new MergedRows(() => scan.open(), options, scan);
+    return new MergedRowIterator(() => scan.open(), options, scan);
   }
 }
 
-class BaseSource implements EntrySource {
+class BaseSource implements LayerEntryCursor {
   key: Key | undefined = undefined;
   #row: Row | undefined = undefined;
   readonly #base: ReadView;
-  readonly #options: RangeOptions;
+  readonly #options: RangeScanOptions;
   #rows: Iterator<Row> | undefined = undefined;
 
-  constructor(base: ReadView, { reverse = false, where }: RangeOptions) {
+  constructor(base: ReadView, { reverse = false, where }: RangeScanOptions) {
     this.#base = base;
     this.#options = { reverse, borrows: where !== undefined };
   }
@@ -131,26 +131,26 @@ class BaseSource implements EntrySource {
 class LayeredScan implements TombstoneObserver {
   readonly #view: LayeredView;
   readonly #span: RowKeyRange;
-  readonly #options: RangeOptions;
+  readonly #options: RangeScanOptions;
   readonly #reverse: boolean;
   /**
    * The cursors, newest layer first. The last one reads the base tree and has no entry in
-   * `#images`.
+   * `#snapshots`.
    */
-  readonly #sources: EntrySource[] = [];
-  readonly #images: LayerImage[] = [];
+  readonly #sources: LayerEntryCursor[] = [];
+  readonly #snapshots: LayerSnapshot[] = [];
   #lastRow: Key | undefined = undefined;
   #lastTombstone: Key = "";
   #tombstones = 0;
 
-  constructor(view: LayeredView, span: RowKeyRange, options: RangeOptions) {
+  constructor(view: LayeredView, span: RowKeyRange, options: RangeScanOptions) {
     this.#view = view;
     this.#span = span;
     this.#options = options;
     this.#reverse = options.reverse ?? false;
   }
 
-  open(): EntrySource[] {
+  open(): LayerEntryCursor[] {
     const { top, layers, base } = this.#view;
     let span: RowKeyRange | undefined = this.#span;
     let hidden: DeletedRanges[] = [];
@@ -159,7 +159,7 @@ class LayeredScan implements TombstoneObserver {
       if (image.gaps !== undefined) span = image.gaps.skip(span, this.#reverse);
       if (span === undefined) return this.#sources;
       if (image.entryCount > 0 || image.gaps !== undefined) {
-        this.#images.push(image);
+        this.#snapshots.push(image);
         this.#add(image.openCursor(this.#reverse), hidden, span);
       }
       if (image.hidden !== undefined) hidden = [...hidden, image.hidden];
@@ -168,24 +168,24 @@ class LayeredScan implements TombstoneObserver {
     return this.#sources;
   }
 
-  pass(key: Key, source: EntrySource): void {
+  pass(key: Key, source: LayerEntryCursor): void {
     this.#lastTombstone = key;
     this.#tombstones++;
     const layer = this.#sources.indexOf(source);
     for (let upper = 0; upper <= layer; upper++) {
-      const { gaps } = this.#images[upper] as LayerImage;
+      const { gaps } = this.#snapshots[upper] as LayerSnapshot;
       if (gaps?.has(key) !== true) continue;
       const { start, end } = this.#span;
       const rest = this.#reverse ? { start, end: `${key}\0` } : { start: key, end };
-      // Count a skipped gap (a known run of tombstones) as half of GAP_TOMBSTONES_MIN, so that two
-      // consecutive gaps are recorded as one.
-      this.#tombstones += GAP_TOMBSTONES_MIN / 2;
+      // Count a skipped gap (a known run of tombstones) as half of SKIP_RANGE_TOMBSTONES_MIN, so
+      // that two consecutive gaps are recorded as one.
+      this.#tombstones += SKIP_RANGE_TOMBSTONES_MIN / 2;
       return this.#jump(this.#sources.slice(upper), gaps.skip(rest, this.#reverse));
     }
   }
 
   endAt(row: Key | undefined): void {
-    if (this.#tombstones >= GAP_TOMBSTONES_MIN) {
+    if (this.#tombstones >= SKIP_RANGE_TOMBSTONES_MIN) {
       const before = this.#lastRow;
       const last = this.#lastTombstone;
       const gap = this.#reverse
@@ -197,14 +197,14 @@ class LayeredScan implements TombstoneObserver {
     this.#lastRow = row;
   }
 
-  #add(source: EntrySource, hidden: readonly DeletedRanges[], span: RowKeyRange): void {
+  #add(source: LayerEntryCursor, hidden: readonly DeletedRanges[], span: RowKeyRange): void {
     const visible =
       hidden.length === 0 ? source : new RangeDeletionFilter(source, hidden, this.#reverse);
     visible.seek(span);
     this.#sources.push(visible);
   }
 
-  #jump(sources: readonly EntrySource[], rest: RowKeyRange | undefined): void {
+  #jump(sources: readonly LayerEntryCursor[], rest: RowKeyRange | undefined): void {
     for (const source of sources) {
       if (rest === undefined) source.close();
       else if (source.key !== undefined && !keyRangeContains(rest, source.key)) source.seek(rest);

@@ -7,7 +7,7 @@ import { SeededRandom } from "../ports/seeded-random.ts";
 import type { Row } from "./base-tree.ts";
 import { LayeredView } from "./layered-view.ts";
 import { Memtable } from "./memtable.ts";
-import type { MemtableImage } from "./memtable.ts";
+import type { MemtableSnapshot } from "./memtable.ts";
 import { packKey } from "./packed-key.ts";
 
 const nothing = { get: () => undefined, range: () => [] };
@@ -26,7 +26,7 @@ test("Memtable: images and open scans agree with a map while writes continue", (
       };
       let memtable = new Memtable();
       let model = new Map<Key, string>();
-      const states: { image: MemtableImage; rows: Map<Key, string> }[] = [];
+      const states: { image: MemtableSnapshot; rows: Map<Key, string> }[] = [];
       const write = (): void => {
         const key = anyKey();
         const choice = random.below(200);

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Memtable } from "./memtable.ts";
-import { imageMutations } from "./memtable/image-mutations.ts";
+import { iterateSnapshotMutations } from "./memtable/image-mutations.ts";
 import { rowOverheadBytes } from "./memtable/versioned-rows.ts";
 
 const bytes = (text: string): Uint8Array => Buffer.from(text);
@@ -62,13 +62,13 @@ test("Memtable: rowBytes follow puts, overwrites, deletions and deleted ranges",
   assert.equal(new Memtable(memtable.image()).rowBytes, rangeBytes);
 });
 
-test("imageMutations() gives deleted ranges first, then entries by key", () => {
+test("iterateSnapshotMutations() gives deleted ranges first, then entries by key", () => {
   const memtable = new Memtable();
   memtable.set("b", bytes("2"));
   memtable.deleteRange("c", "d");
   memtable.set("a", null);
   assert.deepEqual(
-    [...imageMutations(memtable.image())],
+    [...iterateSnapshotMutations(memtable.image())],
     [
       { kind: "deleteRange", start: "c", end: "d" },
       { kind: "delete", key: "a" },
@@ -77,7 +77,7 @@ test("imageMutations() gives deleted ranges first, then entries by key", () => {
   );
 });
 
-test("ImageMutations.within() cuts ranges to the spans and leaves out what is between", () => {
+test("SnapshotMutationIterator.within() cuts ranges to the spans and leaves out what is between", () => {
   const memtable = new Memtable();
   memtable.deleteRange("b", "f");
   for (const key of ["a", "b", "c", "d", "e", "g"]) memtable.set(key, Buffer.of(1));
@@ -85,7 +85,7 @@ test("ImageMutations.within() cuts ranges to the spans and leaves out what is be
     { start: "b", end: "c" },
     { start: "e", end: undefined },
   ];
-  const mutations = [...imageMutations(memtable.image()).within(spans)];
+  const mutations = [...iterateSnapshotMutations(memtable.image()).within(spans)];
   assert.deepEqual(
     mutations.map((each) => (each.kind === "deleteRange" ? [each.start, each.end] : each.key)),
     [["b", "c"], ["e", "f"], "b", "e", "g"],

@@ -11,18 +11,18 @@
  */
 import type { Key } from "../base/key.ts";
 import type { ValueOrTombstone } from "./base-tree.ts";
-import { GAP_TOMBSTONES_MIN, TombstoneGaps } from "./tombstone-gaps.ts";
-import type { LayerImage } from "./layer-image.ts";
-import { RowsCursor, KeyIdRangeCursor } from "./memtable/rows-cursor.ts";
+import { SKIP_RANGE_TOMBSTONES_MIN, TombstoneSkipRanges } from "./tombstone-gaps.ts";
+import type { LayerSnapshot } from "./layer-image.ts";
+import { MemtableEntryCursor, KeyIdRangeCursor } from "./memtable/rows-cursor.ts";
 import {
-  DELETED,
+  DELETED_ROW_MARKER,
   rowOverheadBytes,
-  RANGE_DELETED,
-  UNWRITTEN,
+  RANGE_DELETED_ROW_MARKER,
+  UNWRITTEN_ROW_MARKER,
   VersionedRows,
 } from "./memtable/versioned-rows.ts";
-import type { RowsReader } from "./memtable/versioned-rows.ts";
-import type { EntrySource } from "./merged-rows.ts";
+import type { VersionedReadState } from "./memtable/versioned-rows.ts";
+import type { LayerEntryCursor } from "./merged-rows.ts";
 import { OrderedTree, treeFloor } from "./ordered-tree.ts";
 import { packKey, PackedKey } from "./packed-key.ts";
 import { firstUndeletedRange, addDeletedRange, isKeyInDeletedRange } from "./range-tombstones.ts";
@@ -47,7 +47,7 @@ const gapStart = new PackedKey();
 const gapEnd = new PackedKey();
 
 /** A memtable as it was at some moment. Its rows never change. */
-export class MemtableImage implements LayerImage, RowsReader {
+export class MemtableSnapshot implements LayerSnapshot, VersionedReadState {
   readonly rows: VersionedRows;
   readonly version: number;
   readonly entryCount: number;
@@ -55,14 +55,14 @@ export class MemtableImage implements LayerImage, RowsReader {
   readonly hiddenCount: number;
   readonly bytes: number;
   readonly rowBytes: number;
-  gaps: TombstoneGaps | undefined;
-  shortcuts: RowsReader["shortcuts"];
+  gaps: TombstoneSkipRanges | undefined;
+  shortcuts: VersionedReadState["shortcuts"];
   readonly #memtable: Memtable;
 
   constructor(
     memtable: Memtable,
     hidden: OrderedTree<Key | null>,
-    gaps: TombstoneGaps | undefined,
+    gaps: TombstoneSkipRanges | undefined,
   ) {
     this.#memtable = memtable;
     this.rows = memtable.rows;
@@ -81,32 +81,36 @@ export class MemtableImage implements LayerImage, RowsReader {
     return isKeyInDeletedRange(treeFloor(this.hidden, key), key) ? null : undefined;
   }
 
-  openCursor(reverse: boolean): EntrySource {
-    return new RowsCursor(this.rows, this, reverse);
+  openCursor(reverse: boolean): LayerEntryCursor {
+    return new MemtableEntryCursor(this.rows, this, reverse);
   }
 
   addGap(gap: RowKeyRange, tombstones: number): void {
-    (this.gaps ??= new TombstoneGaps()).add(gap);
+    (this.gaps ??= new TombstoneSkipRanges()).add(gap);
     const isWorthIt = this.rows.writesSince(this.version) <= tombstones * WRITES_PER_TOMBSTONE;
     if (isWorthIt) this.#memtable.addGap(gap, this.version);
   }
 }
 
-function entryOf(rows: VersionedRows, key: Key, reader?: RowsReader): ValueOrTombstone | undefined {
+function entryOf(
+  rows: VersionedRows,
+  key: Key,
+  reader?: VersionedReadState,
+): ValueOrTombstone | undefined {
   const id = rows.keys.find(packKey(key));
-  const length = id === 0 ? UNWRITTEN : rows.lengthOf(id, reader);
+  const length = id === 0 ? UNWRITTEN_ROW_MARKER : rows.lengthOf(id, reader);
   if (length >= 0) return rows.valueFound(length);
-  return length === UNWRITTEN ? undefined : null;
+  return length === UNWRITTEN_ROW_MARKER ? undefined : null;
 }
 
 export class Memtable {
   readonly rows: VersionedRows;
   readonly #hidden: OrderedTree<Key | null>;
-  #gaps: TombstoneGaps | undefined;
-  #image: MemtableImage | undefined;
+  #gaps: TombstoneSkipRanges | undefined;
+  #snapshot: MemtableSnapshot | undefined;
 
   /** Creates an empty memtable, or a copy of the state in `image`. */
-  constructor(image?: MemtableImage) {
+  constructor(image?: MemtableSnapshot) {
     this.rows = image?.rows.copyFor(image) ?? new VersionedRows();
     this.#hidden = new OrderedTree(image?.hidden, image?.hiddenCount);
     this.#gaps = image?.gaps?.copy();
@@ -134,9 +138,9 @@ export class Memtable {
 
   /** Sets the entry of a key. The value may be kept, so it must not change any more. */
   set(key: Key, entry: ValueOrTombstone): void {
-    this.#image = undefined;
+    this.#snapshot = undefined;
     const id = this.rows.idFor(packKey(key));
-    if (entry === null) return this.rows.mark(id, DELETED);
+    if (entry === null) return this.rows.mark(id, DELETED_ROW_MARKER);
     this.rows.put(id, entry);
     this.#gaps?.exclude(key);
   }
@@ -144,7 +148,7 @@ export class Memtable {
   /** Deletes the entries with start <= key < end and hides such rows of lower layers. */
   deleteRange(start: Key, end: Key | undefined): void {
     if (end !== undefined && end <= start) return;
-    this.#image = undefined;
+    this.#snapshot = undefined;
     this.#sweep({ start, end });
     addDeletedRange(this.#hidden, start, end);
   }
@@ -155,7 +159,7 @@ export class Memtable {
    */
   addGap(gap: RowKeyRange, version: number): void {
     const { rows } = this;
-    const gaps = (this.#gaps ??= new TombstoneGaps());
+    const gaps = (this.#gaps ??= new TombstoneSkipRanges());
     gaps.add(gap);
     if (version === rows.version) return;
     gapStart.pack(gap.start);
@@ -168,8 +172,8 @@ export class Memtable {
   }
 
   /** Returns an immutable image of the current state. */
-  image(): MemtableImage {
-    return (this.#image ??= new MemtableImage(this, this.#hidden, this.#gaps));
+  image(): MemtableSnapshot {
+    return (this.#snapshot ??= new MemtableSnapshot(this, this.#hidden, this.#gaps));
   }
 
   /**
@@ -188,16 +192,16 @@ export class Memtable {
       for (cursor.seek(part); cursor.id !== 0; cursor.advance()) {
         last = cursor.id;
         count++;
-        if (rows.lengthOf(last) >= DELETED) rows.mark(last, RANGE_DELETED);
+        if (rows.lengthOf(last) >= DELETED_ROW_MARKER) rows.mark(last, RANGE_DELETED_ROW_MARKER);
         else again++;
       }
       part =
         part.end === end ? undefined : firstUndeletedRange(gaps, { start: part.end as Key, end });
     }
-    if (count < (again > 0 ? GAP_TOMBSTONES_MIN : SWEPT_ROWS_MIN)) return;
+    if (count < (again > 0 ? SKIP_RANGE_TOMBSTONES_MIN : SWEPT_ROWS_MIN)) return;
     this.addGap({ start, end: `${rows.keys.keyOf(last)}\0` }, rows.version);
   }
 }
 
 /** The image of a memtable that nothing was written to. */
-export const emptyMemtableImage = new Memtable().image();
+export const emptyMemtableSnapshot = new Memtable().image();

@@ -3,13 +3,13 @@
  * tombstone hides the older entries. Ranges that newer sources have deleted are skipped.
  */
 import type { Key } from "../base/key.ts";
-import type { RangeOptions, Row } from "./base-tree.ts";
+import type { RangeScanOptions, Row } from "./base-tree.ts";
 import { firstUndeletedRange, lastUndeletedRange } from "./range-tombstones.ts";
 import type { DeletedRanges, RowKeyRange } from "./range-tombstones.ts";
-import { unreadableRow } from "./unreadable-row.ts";
+import { createUnreadableRow } from "./unreadable-row.ts";
 
 /** A cursor over the entries of one layer. `key` is undefined at the end. */
-export interface EntrySource {
+export interface LayerEntryCursor {
   readonly key: Key | undefined;
   readonly value: Uint8Array | null | undefined;
   /**
@@ -32,21 +32,21 @@ export interface TombstoneObserver {
    * Called when the scan reaches a tombstone in `source`. It may move sources past further deleted
    * rows.
    */
-  pass(key: Key, source: EntrySource): void;
+  pass(key: Key, source: LayerEntryCursor): void;
   /** Called when the scan reaches a live row, and with undefined at the end of the scan. */
   endAt(row: Key | undefined): void;
 }
 
 /** A source without the entries that deleted ranges of newer layers hide. */
-export class RangeDeletionFilter implements EntrySource {
-  readonly #source: EntrySource;
+export class RangeDeletionFilter implements LayerEntryCursor {
+  readonly #source: LayerEntryCursor;
   readonly #hidden: readonly DeletedRanges[];
   readonly #reverse: boolean;
   #span: RowKeyRange = { start: "", end: "" };
   /** The key range around the current key that no newer layer has deleted. */
   #gap: RowKeyRange = this.#span;
 
-  constructor(source: EntrySource, hidden: readonly DeletedRanges[], reverse: boolean) {
+  constructor(source: LayerEntryCursor, hidden: readonly DeletedRanges[], reverse: boolean) {
     this.#source = source;
     this.#hidden = hidden;
     this.#reverse = reverse;
@@ -105,16 +105,20 @@ export function keyRangeContains(span: RowKeyRange, key: Key): boolean {
 }
 
 /** The rows of a merged scan. They can be iterated only once. */
-export class MergedRows implements IterableIterator<Row> {
-  readonly #open: () => EntrySource[];
+export class MergedRowIterator implements IterableIterator<Row> {
+  readonly #open: () => LayerEntryCursor[];
   readonly #reverse: boolean;
-  readonly #where: RangeOptions["where"];
+  readonly #where: RangeScanOptions["where"];
   readonly #tombstones: TombstoneObserver | undefined;
   #left: number;
-  #sources: EntrySource[] | undefined = undefined;
+  #sources: LayerEntryCursor[] | undefined = undefined;
 
   /** `open` gives the sources, newest first, each at its first entry in the scan's direction. */
-  constructor(open: () => EntrySource[], options: RangeOptions, tombstones?: TombstoneObserver) {
+  constructor(
+    open: () => LayerEntryCursor[],
+    options: RangeScanOptions,
+    tombstones?: TombstoneObserver,
+  ) {
     this.#open = open;
     this.#tombstones = tombstones;
     this.#reverse = options.reverse ?? false;
@@ -154,12 +158,13 @@ export class MergedRows implements IterableIterator<Row> {
       // before the next call.
       if (this.#where !== undefined) for (const each of this.#sources) each.keep?.();
       if (value) return { done: false, value: [key, value] };
-      if (damage !== undefined) return { done: false, value: unreadableRow(key, () => damage) };
+      if (damage !== undefined)
+        return { done: false, value: createUnreadableRow(key, () => damage) };
     }
   }
 
   /** Returns a value that the caller may keep, or null if `where` rejects the row. */
-  #ifWanted(source: EntrySource, value: Uint8Array): Uint8Array | null | undefined {
+  #ifWanted(source: LayerEntryCursor, value: Uint8Array): Uint8Array | null | undefined {
     try {
       if (this.#where?.(value) === false) return null;
     } catch (error) {
@@ -180,8 +185,8 @@ export class MergedRows implements IterableIterator<Row> {
   }
 
   /** Returns the source whose key comes next in the scan. The newest source wins a tie. */
-  #nearest(sources: readonly EntrySource[]): EntrySource | undefined {
-    let nearest: EntrySource | undefined;
+  #nearest(sources: readonly LayerEntryCursor[]): LayerEntryCursor | undefined {
+    let nearest: LayerEntryCursor | undefined;
     for (const source of sources) {
       const { key } = source;
       if (key === undefined) continue;
@@ -191,7 +196,7 @@ export class MergedRows implements IterableIterator<Row> {
     return nearest;
   }
 
-  #advancePast(sources: readonly EntrySource[], key: Key): void {
+  #advancePast(sources: readonly LayerEntryCursor[], key: Key): void {
     for (const source of sources) if (source.key === key) source.advance();
   }
 }

@@ -199,9 +199,9 @@ export class OrderedTree<V> {
     const sibling = node.keys.length < nodeKeysMax ? undefined : this.#split(node, at);
     const inLeft = sibling === undefined || at < node.keys.length;
     const target = inLeft ? node : sibling;
-    const place = inLeft ? at : at - node.keys.length;
-    insertAt(target.keys, place, right.keys[0] as Key);
-    insertAt(must(target.children), place, right);
+    const insertIndex = inLeft ? at : at - node.keys.length;
+    insertAt(target.keys, insertIndex, right.keys[0] as Key);
+    insertAt(must(target.children), insertIndex, right);
     return sibling;
   }
 
@@ -216,9 +216,9 @@ export class OrderedTree<V> {
     const sibling = leaf.keys.length < nodeKeysMax ? undefined : this.#split(leaf, at);
     const inLeft = sibling === undefined || at < leaf.keys.length;
     const target = inLeft ? leaf : sibling;
-    const place = inLeft ? at : at - leaf.keys.length;
-    insertAt(target.keys, place, key);
-    insertAt(target.values, place, value);
+    const insertIndex = inLeft ? at : at - leaf.keys.length;
+    insertAt(target.keys, insertIndex, key);
+    insertAt(target.values, insertIndex, value);
     return sibling;
   }
 
@@ -379,10 +379,10 @@ export class TreeCursor<V> {
   /**
    * Descends from `child`, which is at depth `level`, to its first leaf in the direction of `step`.
    */
-  #enter(child: TreeNode<V>, way: { readonly level: number; readonly step: 1 | -1 }): void {
+  #enter(child: TreeNode<V>, traversal: { readonly level: number; readonly step: 1 | -1 }): void {
     let node = child;
-    for (let level = way.level; node.children !== undefined; level++) {
-      const position = way.step > 0 ? 0 : node.keys.length - 1;
+    for (let level = traversal.level; node.children !== undefined; level++) {
+      const position = traversal.step > 0 ? 0 : node.keys.length - 1;
       this.#branches[level] = node;
       this.#positions[level] = position;
       node = node.children[position] as TreeNode<V>;

@@ -11,7 +11,7 @@ import { SeededRandom } from "../ports/seeded-random.ts";
 import { SimulatedDisk } from "../ports/simulated-disk.ts";
 import type { Mutation, ReadView } from "./base-tree.ts";
 import { MemoryTreeStorage, openMemoryTree } from "./memory/memory-tree.ts";
-import { RoutedTree } from "./routed-tree.ts";
+import { PrefixRoutedTree } from "./routed-tree.ts";
 import { openRunTree } from "./runs/run-tree.ts";
 import { Store } from "./store.ts";
 
@@ -73,7 +73,7 @@ function check(view: ReadView, model: Model): void {
   for (const [key, length] of expected) assert.equal(view.get(key)?.length, length);
 }
 
-test("Store over a RoutedTree recovers from a power loss during a flush", async () => {
+test("Store over a PrefixRoutedTree recovers from a power loss during a flush", async () => {
   const steps = fc.array(aStep, { maxLength: 15, size: "max" });
   await fc.assert(
     fc.asyncProperty(fc.nat(), steps, async (seed, all) => {
@@ -84,7 +84,7 @@ test("Store over a RoutedTree recovers from a power loss during a flush", async 
         const rules = [{ prefix: "S", bytes: 3 }];
         const routed = await openRunTree(disk, "runs", { rules });
         const prefixes = ["Sb", "Si"];
-        return new Store(new RoutedTree({ main: openMemoryTree(storage), routed, prefixes }));
+        return new Store(new PrefixRoutedTree({ main: openMemoryTree(storage), routed, prefixes }));
       };
       let store = await open();
       const model: Model = new Map();

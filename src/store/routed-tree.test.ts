@@ -4,7 +4,7 @@ import { logIndex } from "../base/ids.ts";
 import type { Key } from "../base/key.ts";
 import type { Mutation } from "./base-tree.ts";
 import { MemoryTreeStorage, openMemoryTree } from "./memory/memory-tree.ts";
-import { RoutedTree } from "./routed-tree.ts";
+import { PrefixRoutedTree } from "./routed-tree.ts";
 import { Store } from "./store.ts";
 
 function put(key: Key): Mutation {
@@ -14,9 +14,13 @@ function put(key: Key): Mutation {
 function parts() {
   const main = new MemoryTreeStorage();
   const routed = new MemoryTreeStorage();
-  const open = (): RoutedTree => {
+  const open = (): PrefixRoutedTree => {
     const prefixes = ["Si", "Sb"];
-    return new RoutedTree({ main: openMemoryTree(main), routed: openMemoryTree(routed), prefixes });
+    return new PrefixRoutedTree({
+      main: openMemoryTree(main),
+      routed: openMemoryTree(routed),
+      prefixes,
+    });
   };
   return { main, routed, open };
 }
@@ -27,7 +31,7 @@ function keys(rows: Iterable<readonly [Key, Uint8Array]>): string {
 
 const all = ["E1", "Sa9", "Sb1", "Sb2", "Sc1", "Si1", "Sj1", "Z"];
 
-test("RoutedTree routes each row by its prefix, and scans across both trees", async () => {
+test("PrefixRoutedTree routes each row by its prefix, and scans across both trees", async () => {
   const { main, routed, open } = parts();
   const tree = open();
   await tree.write(all.map(put), logIndex(5));
@@ -40,7 +44,7 @@ test("RoutedTree routes each row by its prefix, and scans across both trees", as
   assert.equal(tree.stats().rows, all.length);
 });
 
-test("RoutedTree.write() without routed rows leaves the routed tree alone", async () => {
+test("PrefixRoutedTree.write() without routed rows leaves the routed tree alone", async () => {
   const { routed, open } = parts();
   const tree = open();
   await tree.write([put("E1")], logIndex(1));
@@ -48,7 +52,7 @@ test("RoutedTree.write() without routed rows leaves the routed tree alone", asyn
   assert.equal(tree.appliedIndex, 1);
 });
 
-test("RoutedTree.write() that fails in main is not applied, and can be repeated", async () => {
+test("PrefixRoutedTree.write() that fails in main is not applied, and can be repeated", async () => {
   const { main, open } = parts();
   const tree = open();
   main.faults = {
@@ -64,7 +68,7 @@ test("RoutedTree.write() that fails in main is not applied, and can be repeated"
   assert.equal(tree.appliedIndex, 3);
 });
 
-test("RoutedTree under a store: flushed range deletions are clipped to each tree", async () => {
+test("PrefixRoutedTree under a store: flushed range deletions are clipped to each tree", async () => {
   const { open } = parts();
   const tree = open();
   await tree.write(all.map(put), logIndex(1));

@@ -18,17 +18,17 @@ import type {
   BaseTreeStats,
   Mutation,
   FlushBatchSizer,
-  RangeOptions,
+  RangeScanOptions,
   ReadView,
   Row,
   TreeSnapshot,
 } from "./base-tree.ts";
-import { ImageMutations } from "./memtable/image-mutations.ts";
-import { ChainedRows } from "./chained-rows.ts";
+import { SnapshotMutationIterator } from "./memtable/image-mutations.ts";
+import { ChainedRowIterator } from "./chained-rows.ts";
 import type { ScanOpener } from "./chained-rows.ts";
 import type { RowKeyRange } from "./range-tombstones.ts";
 
-export interface RoutedTreeDependencies {
+export interface PrefixRoutedTreeDependencies {
   readonly main: BaseTree;
   readonly routed: BaseTree;
   /** The prefixes of the keys in `routed`. No prefix may start with another one. */
@@ -56,7 +56,7 @@ class RoutedView implements ReadView {
     return (isRouted(this.#routes, key) ? this.#routed : this.#main).get(key);
   }
 
-  range(start: Key, end: Key | undefined, options: RangeOptions = {}): Iterable<Row> {
+  range(start: Key, end: Key | undefined, options: RangeScanOptions = {}): Iterable<Row> {
     const parts = partsWithin(this.#routes, { start, end });
     const [only] = parts;
     if (parts.length === 1 && only !== undefined) {
@@ -67,7 +67,7 @@ class RoutedView implements ReadView {
     const rows = ordered.map((part): ScanOpener => {
       return (limit) => this.#view(part).range(part.start, part.end, { reverse, limit });
     });
-    return new ChainedRows(rows.values(), options);
+    return new ChainedRowIterator(rows.values(), options);
   }
 
   #view(route: Route): ReadView {
@@ -95,14 +95,14 @@ class RoutedSnapshot extends RoutedView implements TreeSnapshot {
   }
 }
 
-export class RoutedTree implements BaseTree {
+export class PrefixRoutedTree implements BaseTree {
   readonly #main: BaseTree;
   readonly #routed: BaseTree;
   readonly #routes: readonly Route[];
   readonly #view: ReadView;
 
   /** Takes ownership of both trees, so close() closes them. */
-  constructor({ main, routed, prefixes }: RoutedTreeDependencies) {
+  constructor({ main, routed, prefixes }: PrefixRoutedTreeDependencies) {
     this.#main = main;
     this.#routed = routed;
     this.#routes = routesOf(prefixes);
@@ -117,7 +117,7 @@ export class RoutedTree implements BaseTree {
     return this.#view.get(key);
   }
 
-  range(start: Key, end: Key | undefined, options?: RangeOptions): Iterable<Row> {
+  range(start: Key, end: Key | undefined, options?: RangeScanOptions): Iterable<Row> {
     return this.#view.range(start, end, options);
   }
 
@@ -194,7 +194,7 @@ function mutationsOf(
   const own = routes.filter((route) => route.isRouted === forRouted);
   // Let a memtable seek to this tree's key ranges, because filtering all its entries would block
   // the event loop.
-  if (mutations instanceof ImageMutations) return mutations.within(own);
+  if (mutations instanceof SnapshotMutationIterator) return mutations.within(own);
   return { [Symbol.iterator]: () => filtered(mutations, own) };
 }
 

@@ -11,7 +11,7 @@ import { until } from "../../test/support/until.ts";
 import { CronosError } from "../base/errors.ts";
 import { logIndex } from "../base/ids.ts";
 import type { Key } from "../base/key.ts";
-import type { Mutation, RangeOptions, ReadView, Row, Snapshot } from "./base-tree.ts";
+import type { Mutation, RangeScanOptions, ReadView, Row, Snapshot } from "./base-tree.ts";
 import { MemoryTreeStorage, openMemoryTree } from "./memory/memory-tree.ts";
 import { Store } from "./store.ts";
 import type { StoreSavepoint } from "./store.ts";
@@ -21,7 +21,7 @@ type Model = ReadonlyMap<Key, string>;
 interface Query {
   readonly start: Key;
   readonly end: Key | undefined;
-  readonly options: RangeOptions;
+  readonly options: RangeScanOptions;
 }
 
 interface Sealed {

@@ -5,7 +5,7 @@ import { logIndex } from "../base/ids.ts";
 import { keyBytesMax } from "./base-tree.ts";
 import type { ReadView } from "./base-tree.ts";
 import { MemoryTreeStorage, openMemoryTree } from "./memory/memory-tree.ts";
-import { RoutedTree } from "./routed-tree.ts";
+import { PrefixRoutedTree } from "./routed-tree.ts";
 import { Store } from "./store.ts";
 
 const bytes = (text: string): Uint8Array => Buffer.from(text);
@@ -130,7 +130,7 @@ test("Store: a key over keyBytesMax is TOO_LARGE to write and absent to everythi
 test("Store: a flush sends every row to a routed tree, and updates the row cache", async () => {
   const main = openMemoryTree();
   const routed = openMemoryTree();
-  const store = new Store(new RoutedTree({ main, routed, prefixes: ["r"] }));
+  const store = new Store(new PrefixRoutedTree({ main, routed, prefixes: ["r"] }));
   const missing = ["a", "r1", "z"].map((key) => store.view(store.mark()).get(key));
   assert.deepEqual(missing, [undefined, undefined, undefined]);
   for (const key of ["a", "r1", "z"]) store.put(key, bytes(key));

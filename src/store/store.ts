@@ -40,15 +40,15 @@ import { keyBytesMax } from "./base-tree.ts";
 import type {
   BaseTree,
   FlushBatchSizer,
-  RangeOptions,
+  RangeScanOptions,
   ReadView,
   Row,
   TreeSnapshot,
 } from "./base-tree.ts";
 import { getFromLowerLayers, MemtableLayer, LayeredView } from "./layered-view.ts";
 import { Memtable } from "./memtable.ts";
-import type { MemtableImage } from "./memtable.ts";
-import { imageMutations } from "./memtable/image-mutations.ts";
+import type { MemtableSnapshot } from "./memtable.ts";
+import { iterateSnapshotMutations } from "./memtable/image-mutations.ts";
 
 /** An opaque handle on the store's state at one moment. Read it through view() or snapshot(). */
 export interface StoreSavepoint {
@@ -64,10 +64,10 @@ export interface StoreStats {
   readonly appliedIndex: LogIndex;
 }
 
-class Mark extends LayeredView<MemtableImage> implements StoreSavepoint {
+class Mark extends LayeredView<MemtableSnapshot> implements StoreSavepoint {
   readonly version: number;
 
-  constructor(version: number, layers: LayeredView<MemtableImage>) {
+  constructor(version: number, layers: LayeredView<MemtableSnapshot>) {
     super(layers.top, layers.layers, layers.base);
     this.version = version;
   }
@@ -77,7 +77,7 @@ class FrozenLayer extends MemtableLayer {
   readonly index: LogIndex;
   readonly version: number;
 
-  constructor(image: MemtableImage, boundary: { index: LogIndex; version: number }) {
+  constructor(image: MemtableSnapshot, boundary: { index: LogIndex; version: number }) {
     super(image);
     this.index = boundary.index;
     this.version = boundary.version;
@@ -103,7 +103,7 @@ class StoreSnapshot implements TreeSnapshot {
     return this.#held().get(key);
   }
 
-  range(start: Key, end: Key | undefined, options?: RangeOptions): Iterable<Row> {
+  range(start: Key, end: Key | undefined, options?: RangeScanOptions): Iterable<Row> {
     return this.#held().range(start, end, options);
   }
 
@@ -288,7 +288,7 @@ export class Store {
     const layer = this.#frozen.at(-1);
     if (layer === undefined || layer.index > durable) return this.#base.appliedIndex;
     this.#flushedVersion = layer.version;
-    const mutations = imageMutations(layer.image, onRow);
+    const mutations = iterateSnapshotMutations(layer.image, onRow);
     this.#flushing = this.#base.write(mutations, layer.index, this.#pace(isUrgent));
     try {
       await this.#flushing;
@@ -325,7 +325,7 @@ export class Store {
     return getFromLowerLayers(this.#frozen, this.#base, key);
   }
 
-  #tipLayers(): LayeredView<MemtableImage> {
+  #tipLayers(): LayeredView<MemtableSnapshot> {
     return new LayeredView(this.#active.image(), this.#frozen, this.#base);
   }
 

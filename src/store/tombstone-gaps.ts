@@ -19,14 +19,14 @@ import {
 import type { DeletedRanges, RowKeyRange } from "./range-tombstones.ts";
 
 /** The minimum number of tombstones in a gap. Stepping over fewer is cheaper than a seek. */
-export const GAP_TOMBSTONES_MIN = 8;
+export const SKIP_RANGE_TOMBSTONES_MIN = 8;
 /**
  * The maximum number of gaps. Beyond it all are discarded, since most are then fragments left by
  * puts.
  */
 const GAPS_MAX = 16_384;
 
-export class TombstoneGaps {
+export class TombstoneSkipRanges {
   #ranges: OrderedTree<Key | null>;
 
   constructor(ranges = new OrderedTree<Key | null>()) {
@@ -40,8 +40,8 @@ export class TombstoneGaps {
     return this.#ranges.current;
   }
 
-  copy(): TombstoneGaps {
-    return new TombstoneGaps(new OrderedTree(this.#ranges.capture(), this.#ranges.size));
+  copy(): TombstoneSkipRanges {
+    return new TombstoneSkipRanges(new OrderedTree(this.#ranges.capture(), this.#ranges.size));
   }
 
   add({ start, end }: RowKeyRange): void {

@@ -8,7 +8,7 @@ import type { Row } from "./base-tree.ts";
 const noBytes = new Uint8Array(0);
 
 /** Returns a row whose value throws the result of `error()` when it is accessed. */
-export function unreadableRow(key: Key, error: () => unknown): Row {
+export function createUnreadableRow(key: Key, error: () => unknown): Row {
   const row: [Key, Uint8Array] = [key, noBytes];
   return Object.defineProperty(row, 1, {
     get: () => {

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { after, before, describe, test } from "node:test";
 import type { Browser } from "playwright-core";
-import type { ShardsStatus } from "../../src/sharding/shard-control.ts";
+import type { ShardingStatus } from "../../src/sharding/shard-control.ts";
 import { untilEqual } from "../support/until.ts";
 import { consoleServer } from "./console-server.ts";
 import type { ConsoleServer } from "./console-server.ts";
@@ -245,7 +245,7 @@ describe("console actions on data", { skip: skipWithoutBrowser }, () => {
     const shard = { shard: 0, isUp: true, slots: 1, plannedSlots: 1, topics: 0, followers: [] };
     const shards = [shard, { ...shard, shard: 1, holders: ["n1", "n3"], behind: ["n3"] }];
     const placed = { replicas: 2, zones: [{ node: "n3", zone: "rack3" }], shards };
-    const status: ShardsStatus = { ...placed, isMoving: false, drainedNodes: [] };
+    const status: ShardingStatus = { ...placed, isMoving: false, drainedNodes: [] };
     const view = { node: "n1", leader: "n1", epoch: 1, leaseAgeMs: 0, nodes };
     await page.route(/\/api\/v1\/cluster$/, (route) => route.fulfill({ json: view }));
     await page.route(/\/api\/v1\/shards$/, (route) => route.fulfill({ json: status }));

@@ -6,7 +6,7 @@ import fc from "fast-check";
 import { logIndex } from "../../src/base/ids.ts";
 import type { Key } from "../../src/base/key.ts";
 import { keyBytesMax } from "../../src/store/base-tree.ts";
-import type { BaseTree, Mutation, RangeOptions, ReadView } from "../../src/store/base-tree.ts";
+import type { BaseTree, Mutation, RangeScanOptions, ReadView } from "../../src/store/base-tree.ts";
 
 /** Opens the tree in one storage location, which starts empty. Close it before reopening. */
 export type OpenTree = () => Promise<BaseTree>;
@@ -16,7 +16,7 @@ const put = (key: Key, value: string): Mutation => ({ kind: "put", key, value: b
 const remove = (key: Key): Mutation => ({ kind: "delete", key });
 const removeRange = (start: Key, end?: Key): Mutation => ({ kind: "deleteRange", start, end });
 
-interface Query extends RangeOptions {
+interface Query extends RangeScanOptions {
   readonly start?: Key;
   readonly end?: Key;
 }

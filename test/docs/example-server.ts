@@ -4,7 +4,7 @@
  */
 import { join } from "node:path";
 import { readSettings } from "../../src/server/config/read-settings.ts";
-import { RunningSettings } from "../../src/server/running-settings.ts";
+import { ReloadableSettings } from "../../src/server/running-settings.ts";
 import { createServerDependencies } from "../../src/server/server-dependencies.ts";
 import { Server } from "../../src/server/server.ts";
 import type { RunnableBlock } from "./runnable-blocks.ts";
@@ -23,7 +23,7 @@ export function startExampleServer(folder: string, block: RunnableBlock): Promis
   const read = () => readSettings({ flags, environment }).values;
   const print = (details: object, text: string): void => console.error(text, details);
   const log = { info: () => {}, warn: print, error: print };
-  const settings = new RunningSettings(read(), { read, log });
+  const settings = new ReloadableSettings(read(), { read, log });
   return Server.start(settings.config, { ...createServerDependencies(), log, settings });
 }
 

@@ -4,7 +4,7 @@ import { hashSlotOfKey } from "../../src/base/crc16.ts";
 import { isCronosError } from "../../src/base/errors.ts";
 import type { Database } from "../../src/engine/library/database-api.ts";
 import type { EventDelivery } from "../../src/engine/events/events-api.ts";
-import { ShardControl } from "../../src/sharding/shard-control.ts";
+import { ShardAdminService } from "../../src/sharding/shard-control.ts";
 import type { Dataset, Layout } from "./case.ts";
 import { connectResp } from "./clients/resp.ts";
 import { START_TIME } from "./world/process-clock.ts";
@@ -25,8 +25,11 @@ export function numbers(count: number, from = 0): number[] {
 }
 
 /** Makes an operator's change, and waits until nothing moves any more. */
-async function change(world: World, wanted: Parameters<ShardControl["change"]>[0]): Promise<void> {
-  const control = new ShardControl({ shards: world.meta.shards });
+async function change(
+  world: World,
+  wanted: Parameters<ShardAdminService["change"]>[0],
+): Promise<void> {
+  const control = new ShardAdminService({ shards: world.meta.shards });
   await control.change(wanted);
   await world.stepper.sleep(100);
   while ((await control.status()).isMoving) await world.stepper.sleep(100);

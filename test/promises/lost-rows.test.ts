@@ -16,7 +16,7 @@ import { describeRowInView } from "../../src/engine/open/row-names.ts";
 import { RealClock } from "../../src/ports/real-clock.ts";
 import { RealDisk } from "../../src/ports/real-disk.ts";
 import { RealRandom } from "../../src/ports/real-random.ts";
-import { openEnvironment } from "../../src/store/lmdb/lmdb-environment.ts";
+import { openLmdbEnvironment } from "../../src/store/lmdb/lmdb-environment.ts";
 import { openLmdbTree } from "../../src/store/lmdb/lmdb-tree.ts";
 import { rebuildLmdbTree } from "../../src/store/lmdb/rebuild-lmdb-tree.ts";
 import { verifyLmdbTree } from "../../src/store/lmdb/verify-lmdb-tree.ts";
@@ -76,7 +76,7 @@ for (const { row, name } of rows.values()) {
   test(`a database keeps working without ${name} (${kind})`, async () => {
     const directory = join(folder, kind);
     await cp(original, directory, { recursive: true });
-    const environment = openEnvironment(`${directory}/store`);
+    const environment = openLmdbEnvironment(`${directory}/store`);
     await environment.rows.batch(() => {
       void environment.rows.put(row, Buffer.from("nothing of what was there"));
     });

@@ -5,7 +5,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
-import type { ReadyLine } from "../../src/server/server.ts";
+import type { ServerReadyAnnouncement } from "../../src/server/server.ts";
 import { waitForExit, startCommand } from "../support/server-process.ts";
 
 test("cronosdb without arguments starts a server and reports it", async (t) => {
@@ -27,7 +27,7 @@ test("cronosdb without arguments starts a server and reports it", async (t) => {
     once(server.stdout, "data"),
     end.then(({ stderr }) => assert.fail(stderr)),
   ]);
-  const { http, resp } = JSON.parse(String(line)) as ReadyLine;
+  const { http, resp } = JSON.parse(String(line)) as ServerReadyAnnouncement;
 
   server.kill("SIGTERM");
   const { code, stdout, stderr } = await end;

@@ -7,7 +7,7 @@ import { noMetrics } from "../../src/engine/common/metrics.ts";
 import { resolveEngineSettings } from "../../src/engine/common/settings.ts";
 import { RealClock } from "../../src/ports/real-clock.ts";
 import { SeededRandom } from "../../src/ports/seeded-random.ts";
-import { Follower } from "../../src/shard/follower.ts";
+import { FollowerLogApplier } from "../../src/shard/follower.ts";
 import { openReplica } from "../../src/shard/replica.ts";
 import { openMemoryTree } from "../../src/store/memory/memory-tree.ts";
 import { memoryEngine } from "../support/memory-engine.ts";
@@ -19,7 +19,7 @@ test("a follower's database serves reads and rejects writes", async () => {
   const clock = new RealClock();
   const { engine: leader, log } = await memoryEngine(clock);
   const base = openMemoryTree();
-  const follower = new Follower({ replica: openReplica(base, 10_000), clock });
+  const follower = new FollowerLogApplier({ replica: openReplica(base, 10_000), clock });
   const catchUp = async (): Promise<void> => {
     for await (const record of log.read(logIndex(follower.index + 1))) {
       await follower.backpressure();

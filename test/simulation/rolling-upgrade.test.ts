@@ -4,14 +4,15 @@ import { test } from "node:test";
 import { must } from "../../src/base/assert.ts";
 import { encodeHeartbeat } from "../../src/cluster/members.ts";
 import { META_SHARD } from "../../src/cluster/slot-map.ts";
-import type { Shards } from "../../src/sharding/shards.ts";
+import type { ShardingRuntime } from "../../src/sharding/shards.ts";
 import { ShardedCluster } from "../support/sharded-cluster.ts";
 
 test("buckets and topics stay on shard 0 until the last node is upgraded", async (t) => {
   const all = await ShardedCluster.start(t, { nodes: 2, shards: 2 });
   const control = await all.control();
   const client = all.connect(META_SHARD);
-  const { documents, topics } = must(all.leaderOf(META_SHARD)?.serving).engine.shards as Shards;
+  const { documents, topics } = must(all.leaderOf(META_SHARD)?.serving).engine
+    .shards as ShardingRuntime;
   const create = async (name: string): Promise<void> => {
     await all.until(client.call(`BUCKET.INSERT ${name} DOCS {}`));
     await all.until(client.call(`EVENT.PUBLISH ${name} e1 IN 0 x`));

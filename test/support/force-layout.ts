@@ -6,7 +6,7 @@ import { bucketsInPipeline } from "../../src/engine/operations/pipeline-resource
 import type { SessionCallContext } from "../../src/engine/sessions/call-context.ts";
 import { BucketCatalog } from "../../src/models/documents/catalog.ts";
 import { hashedKeyPattern } from "../../src/models/documents/placement.ts";
-import { ShardedDocuments } from "../../src/sharding/documents/sharded-documents.ts";
+import { ShardedDocumentService } from "../../src/sharding/documents/sharded-documents.ts";
 import { LAYOUT_SHARDS, testLayout } from "./test-layout.ts";
 
 const divided = { shards: [...Array(LAYOUT_SHARDS).keys()], key: hashedKeyPattern(["_id"]) };
@@ -15,7 +15,7 @@ const { save } = BucketCatalog.prototype;
 let created = 0;
 
 export function forceLayout(): void {
-  ShardedDocuments.prototype.newLayout = () => {
+  ShardedDocumentService.prototype.newLayout = () => {
     return testLayout === "divided" ? divided : { shards: [1 + (created++ % 2)] };
   };
   if (testLayout === "divided") keepUniqueWhole();
@@ -56,6 +56,6 @@ function gather(
   name: string,
 ): Promise<void> | undefined {
   if (name === "" || !documents.findBucket(context, name)?.layout.key) return undefined;
-  const { placer } = must(documents.shardParts.parts.buckets.router) as ShardedDocuments;
+  const { placer } = must(documents.shardParts.parts.buckets.router) as ShardedDocumentService;
   return placer?.place({ namespaceId: context.namespace.id, name }, 1);
 }

@@ -5,7 +5,7 @@ import { RealClock } from "../../src/ports/real-clock.ts";
 import { SimulatedClock } from "../../src/ports/simulated-clock.ts";
 import { readSettings } from "../../src/server/config/read-settings.ts";
 import { listenerStarters } from "../../src/server/listeners.ts";
-import { RunningSettings } from "../../src/server/running-settings.ts";
+import { ReloadableSettings } from "../../src/server/running-settings.ts";
 import { Server } from "../../src/server/server.ts";
 import { memoryEngine } from "./memory-engine.ts";
 import { RespConnection } from "./resp-connection.ts";
@@ -22,7 +22,7 @@ export async function startInProcessServer(
   const names = ["grpc-addr", "http-addr", "resp-addr", "admin-addr"];
   const ports = Object.fromEntries(names.map((name) => [name, "127.0.0.1:0"]));
   const read = () => readSettings({ flags: { ...ports, ...flags }, environment: {} }).values;
-  const settings = new RunningSettings(read(), { read, log: { info: log, warn: log } });
+  const settings = new ReloadableSettings(read(), { read, log: { info: log, warn: log } });
   const opened = await memoryEngine(clock, (message) => log({}, message));
   const server = await Server.start(settings.config, {
     clock,

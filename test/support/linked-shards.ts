@@ -6,22 +6,24 @@ import { shardDirectory } from "../../src/engine/layout/directories.ts";
 import { open as openEngine } from "../../src/engine/open/open.ts";
 import { InProcessNetwork } from "../../src/ports/local-network.ts";
 import { RealClock } from "../../src/ports/real-clock.ts";
-import { Shards } from "../../src/sharding/shards.ts";
+import { ShardingRuntime } from "../../src/sharding/shards.ts";
 
 /** Starts three shards as a server does, calls `work`, and shuts the shards down cleanly. */
 export async function runShards(
   path: string,
-  work: (meta: Engine, shards: Shards, engines: readonly Engine[]) => Promise<void>,
+  work: (meta: Engine, shards: ShardingRuntime, engines: readonly Engine[]) => Promise<void>,
 ): Promise<void> {
   const clock = new RealClock();
   const network = new InProcessNetwork(clock);
   const alive = clock.keepAlive();
   const engines: Engine[] = [];
-  const all: Shards[] = [];
+  const all: ShardingRuntime[] = [];
   for (const own of [0, 1, 2]) {
     const engine = await openEngine(shardDirectory(path, own), { isShard: true });
     engines.push(engine);
-    all.push(new Shards(engine, { own, network, addressOf: String, onFault: assert.ifError }));
+    all.push(
+      new ShardingRuntime(engine, { own, network, addressOf: String, onFault: assert.ifError }),
+    );
     await all[own]?.start();
   }
   try {

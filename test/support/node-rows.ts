@@ -10,7 +10,7 @@ import { StreamFollower } from "../../src/log/jetstream/stream-follower.ts";
 import { readStreamTail } from "../../src/log/jetstream/stream-tail.ts";
 import { RealClock } from "../../src/ports/real-clock.ts";
 import { RealDisk } from "../../src/ports/real-disk.ts";
-import { Follower } from "../../src/shard/follower.ts";
+import { FollowerLogApplier } from "../../src/shard/follower.ts";
 import { openReplica } from "../../src/shard/replica.ts";
 import { longTimeoutOptions } from "./cluster-deadlines.ts";
 
@@ -44,7 +44,7 @@ async function rowsAt(head: number, directory: string, stream: ShardStream): Pro
   });
   const replica = openReplica(base, 16 * 1024 * 1024);
   const source = new StreamFollower({ stream, clock, from: logIndex(replica.index + 1) });
-  const follower = new Follower({ replica, clock });
+  const follower = new FollowerLogApplier({ replica, clock });
   while (follower.index < head) {
     for (const record of await source.next()) {
       await follower.backpressure();

@@ -7,7 +7,7 @@ import { must } from "../../src/base/assert.ts";
 import { Engine } from "../../src/engine/engine.ts";
 import { noMetrics } from "../../src/engine/common/metrics.ts";
 import { resolveEngineSettings } from "../../src/engine/common/settings.ts";
-import { NodeReplicas } from "../../src/sharding/copies/node-replicas.ts";
+import { NodeStaleReadRouter } from "../../src/sharding/copies/node-replicas.ts";
 import { SimulatedNetwork } from "../../src/ports/simulated-network.ts";
 import { ClientRegistry } from "../../src/protocols/clients.ts";
 import type { PortOpener } from "../../src/protocols/open-port.ts";
@@ -21,7 +21,7 @@ import type { SimulatedShards } from "./simulated-shards.ts";
 
 interface Copy {
   readonly engine: Engine;
-  readonly copies: NodeReplicas;
+  readonly copies: NodeStaleReadRouter;
   readonly resp: RespServerOptions;
   catchUp(): void;
 }
@@ -42,7 +42,7 @@ export class ReplicaNode {
     const onFault = (fault: unknown): void => void all.faults.push(fault);
     for (const own of all.storages.keys()) {
       const { engine, catchUp } = own === led ? leader(all, own) : follower(all, own);
-      const copies = new NodeReplicas(engine, {
+      const copies = new NodeStaleReadRouter(engine, {
         own,
         network: network.host(),
         addressOf: String,

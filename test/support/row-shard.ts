@@ -7,8 +7,8 @@ import { CronosError } from "../../src/base/errors.ts";
 import { shardTimeMs } from "../../src/base/ids.ts";
 import type { ShardTimeMs } from "../../src/base/ids.ts";
 import type { Key } from "../../src/base/key.ts";
-import type { MergeFunction, Transaction } from "../../src/shard/transaction.ts";
-import type { RangeOptions, ReadView, Row } from "../../src/store/base-tree.ts";
+import type { RowMergeFunction, Transaction } from "../../src/shard/transaction.ts";
+import type { RangeScanOptions, ReadView, Row } from "../../src/store/base-tree.ts";
 
 type Rows = ReadonlyMap<Key, Buffer>;
 
@@ -23,7 +23,7 @@ class RowView implements ReadView {
     return this.rows.get(key);
   }
 
-  range(start: Key, end: Key | undefined, options: RangeOptions = {}): readonly Row[] {
+  range(start: Key, end: Key | undefined, options: RangeScanOptions = {}): readonly Row[] {
     const rows: Row[] = [...this.rows].filter(([key]) => {
       return key >= start && (end === undefined || key < end);
     });
@@ -70,7 +70,7 @@ class RowTransaction extends RowView implements Transaction {
     run(this);
   }
 
-  modify(key: Key, merge: MergeFunction): void {
+  modify(key: Key, merge: RowMergeFunction): void {
     const value = merge(this.get(key), () => new Uint8Array(10));
     if (value === undefined) this.delete(key);
     else this.put(key, value);

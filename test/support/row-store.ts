@@ -5,7 +5,7 @@
 import { shardTimeMs } from "../../src/base/ids.ts";
 import type { Key } from "../../src/base/key.ts";
 import type { Transaction } from "../../src/shard/transaction.ts";
-import type { RangeOptions, ReadView, Row } from "../../src/store/base-tree.ts";
+import type { RangeScanOptions, ReadView, Row } from "../../src/store/base-tree.ts";
 
 export class RowStore implements ReadView {
   now = shardTimeMs(1);
@@ -22,7 +22,7 @@ export class RowStore implements ReadView {
     return this.#tip.get(key);
   }
 
-  range(start: Key, end: Key | undefined, options: RangeOptions = {}): Row[] {
+  range(start: Key, end: Key | undefined, options: RangeScanOptions = {}): Row[] {
     const isInside = ([key]: Row) => key >= start && (end === undefined || key < end);
     const rows = [...this.#tip].filter(isInside).sort(([a], [b]) => (a < b ? -1 : 1));
     if (options.reverse) rows.reverse();

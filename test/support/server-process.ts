@@ -8,7 +8,7 @@ import { once } from "node:events";
 import { createInterface } from "node:readline";
 import type { Readable } from "node:stream";
 import { fileURLToPath } from "node:url";
-import type { ReadyLine } from "../../src/server/server.ts";
+import type { ServerReadyAnnouncement } from "../../src/server/server.ts";
 
 const ownProgram = fileURLToPath(new URL("../../src/cli/main.js", import.meta.url));
 
@@ -31,14 +31,14 @@ export interface ProgramOptions {
 }
 
 export class ServerProcess {
-  readonly ready: ReadyLine;
+  readonly ready: ServerReadyAnnouncement;
   readonly #child: ChildProcessByStdio<null, Readable, Readable>;
   readonly #end: Promise<ProcessExit>;
   readonly #log: () => string;
 
   private constructor(
     child: ChildProcessByStdio<null, Readable, Readable>,
-    ready: ReadyLine,
+    ready: ServerReadyAnnouncement,
     { end, log }: { readonly end: Promise<ProcessExit>; readonly log: () => string },
   ) {
     this.#log = log;
@@ -61,7 +61,10 @@ export class ServerProcess {
     const line = once(createInterface(child.stdout), "line").then(([text]) => String(text));
     const first = await Promise.race([line, end]);
     if (typeof first !== "string") throw new Error(`Server did not start: ${first.stderr}`);
-    return new ServerProcess(child, JSON.parse(first) as ReadyLine, { end, log: () => log });
+    return new ServerProcess(child, JSON.parse(first) as ServerReadyAnnouncement, {
+      end,
+      log: () => log,
+    });
   }
 
   get pid(): number {

@@ -1,7 +1,7 @@
 /** Helpers that wait for a real sharded cluster to reach a steady state. */
 import { isCronosError } from "../../src/base/errors.ts";
 import { fetchShardsStatus } from "../../src/cli/cluster/remote-shards.ts";
-import type { ShardsStatus } from "../../src/sharding/shard-control.ts";
+import type { ShardingStatus } from "../../src/sharding/shard-control.ts";
 import type { NodeProcess } from "./node-process.ts";
 import { scenarioPause } from "./scenario-pause.ts";
 import { until } from "./until.ts";
@@ -15,9 +15,9 @@ export const twoShardFlags: readonly string[] = ["--processes", "2", "--shard-po
 export function waitForStableShards(
   node: Pick<NodeProcess, "url"> & { readonly log?: string },
   followers: number,
-): Promise<ShardsStatus> {
+): Promise<ShardingStatus> {
   let last: unknown;
-  const probe = async (): Promise<ShardsStatus | false> => {
+  const probe = async (): Promise<ShardingStatus | false> => {
     const status = await fetchShardsStatus(node.url("")).catch((error: unknown) => {
       // The status is unavailable while the meta shard has no leader.
       if (!isCronosError(error, "UNAVAILABLE")) throw error;
@@ -34,10 +34,10 @@ export function waitForStableShards(
 }
 
 /** Waits until no move is running and all shards are fully replicated on exactly these nodes. */
-export function waitForStableReplicas(nodes: readonly NodeProcess[]): Promise<ShardsStatus> {
+export function waitForStableReplicas(nodes: readonly NodeProcess[]): Promise<ShardingStatus> {
   const names = nodes.map(({ name }) => name).sort();
-  let last: ShardsStatus | undefined;
-  const probe = async (): Promise<ShardsStatus | false> => {
+  let last: ShardingStatus | undefined;
+  const probe = async (): Promise<ShardingStatus | false> => {
     await scenarioPause(STATUS_PAUSE_MS);
     last = await fetchShardsStatus(nodes[0]?.url("") ?? "").catch(() => undefined);
     if (last === undefined || last.isMoving || last.shards.some(({ isUp }) => !isUp)) return false;

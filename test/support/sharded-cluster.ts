@@ -17,7 +17,7 @@ import { noMetrics } from "../../src/engine/common/metrics.ts";
 import { resolveEngineSettings } from "../../src/engine/common/settings.ts";
 import { LeaderReconciler } from "../../src/sharding/leader-reconciler.ts";
 import { ReplicaReconciler } from "../../src/sharding/replica-reconciler.ts";
-import { ShardControl } from "../../src/sharding/shard-control.ts";
+import { ShardAdminService } from "../../src/sharding/shard-control.ts";
 import type { RecordIdentity } from "../../src/log/jetstream/local-history.ts";
 import { SeededRandom } from "../../src/ports/seeded-random.ts";
 import { SimulatedClock } from "../../src/ports/simulated-clock.ts";
@@ -26,7 +26,7 @@ import type { ConnectionAcceptor, PortOpener } from "../../src/protocols/open-po
 import { commandTable } from "../../src/protocols/resp/commands.ts";
 import { listenResp } from "../../src/protocols/resp/listen.ts";
 import { serveShard } from "../../src/server/processes/serve-shard.ts";
-import { leadShard } from "../../src/server/processes/shard-node.ts";
+import { createShardLeaderHandle } from "../../src/server/processes/shard-node.ts";
 import { MemoryTreeStorage, openMemoryTree } from "../../src/store/memory/memory-tree.ts";
 import { memoryStateFile } from "./memory-state-file.ts";
 import { NodeClock } from "./node-clock.ts";
@@ -51,7 +51,7 @@ interface ShardParts {
 interface Serving {
   readonly engine: Engine;
   readonly acceptor: ConnectionAcceptor;
-  readonly control: ShardControl | undefined;
+  readonly control: ShardAdminService | undefined;
 }
 
 export interface ClusterShape {
@@ -190,7 +190,7 @@ export class Replica {
       freeBytes: async () => 0,
     });
     const onFault = (fault: unknown): void => void (this.clock === clock && faults.push(fault));
-    return leadShard(engine, this.#serve(engine, clock, onFault), onFault);
+    return createShardLeaderHandle(engine, this.#serve(engine, clock, onFault), onFault);
   }
 
   async #serve(engine: Engine, clock: NodeClock, onFault: (fault: unknown) => void) {
@@ -218,7 +218,7 @@ export class Replica {
     const warn = (message: string): void => void this.#world.replicaWarnings.push(message);
     const replicas = leaders && new ReplicaReconciler({ ...keeping, leaders, warn });
     const openPort: PortOpener = async (address, acceptor) => {
-      const control = leaders && new ShardControl({ shards, leaders, replicas });
+      const control = leaders && new ShardAdminService({ shards, leaders, replicas });
       if (this.clock === clock) this.serving = { engine, acceptor, control };
       return { ...address, close: async () => void (this.serving = undefined) };
     };
@@ -330,13 +330,13 @@ export class ShardedCluster {
     return (own[this.random.below(own.length || 1)] ?? must(this.replicas[shard])).connect();
   }
 
-  async control(): Promise<ShardControl> {
+  async control(): Promise<ShardAdminService> {
     await this.when(() => this.leaderOf(META_SHARD) !== undefined);
     return must(this.leaderOf(META_SHARD)?.serving?.control);
   }
 
   /** Applies a change to the cluster and waits until it is complete. */
-  async change(change: Parameters<ShardControl["change"]>[0]): Promise<void> {
+  async change(change: Parameters<ShardAdminService["change"]>[0]): Promise<void> {
     await this.until((await this.control()).change(change));
     await this.settled();
   }

@@ -10,7 +10,10 @@ import type {
 import type { NamespaceEventsApi } from "../../src/engine/events/events-service.ts";
 import type { RemoteTransactionEvents } from "../../src/engine/library/async-transaction-api.ts";
 import { sleep } from "../../src/ports/sleep.ts";
-import { partitionShardsOf, partitionsOn } from "../../src/sharding/topics/topic-location.ts";
+import {
+  shardOfEachPartition,
+  partitionsOnShard,
+} from "../../src/sharding/topics/topic-location.ts";
 import { decodeEvent } from "../../src/models/events/messages/stored-event.ts";
 import { SimulatedShards } from "./simulated-shards.ts";
 import type { SimulatedShardsOptions } from "./simulated-shards.ts";
@@ -97,14 +100,14 @@ export class TopicShards {
   async divide(topic: string, homes: readonly number[]): Promise<void> {
     await this.done(this.events.configureTopic(topic, { partitions: homes.length }));
     for (const shard of new Set(homes)) {
-      const partitions = partitionsOn(homes, shard);
+      const partitions = partitionsOnShard(homes, shard);
       this.all.shards(0).moveTopic({ namespace: "global", topic, shard, partitions });
       assert.equal(await this.waitForMove(), undefined);
     }
   }
 
   homesOf(topic: string): readonly number[] {
-    return partitionShardsOf(this.model(0).catalog.get(topic));
+    return shardOfEachPartition(this.model(0).catalog.get(topic));
   }
 
   /** Returns the events API that clients of the shard's process use. */

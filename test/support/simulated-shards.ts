@@ -12,7 +12,7 @@ import type { PointSender } from "../../src/engine/series/standing/subscription-
 import type { EngineSettings } from "../../src/engine/common/settings.ts";
 import type { CommandRelayChannel } from "../../src/protocols/mongo/relay-link.ts";
 import type { BalancerMode } from "../../src/sharding/placement/load-balancer.ts";
-import type { Shards } from "../../src/sharding/shards.ts";
+import type { ShardingRuntime } from "../../src/sharding/shards.ts";
 import { countAllKeys } from "../../src/models/keys/keys.ts";
 import { SeededRandom } from "../../src/ports/seeded-random.ts";
 import { SimulatedClock } from "../../src/ports/simulated-clock.ts";
@@ -61,7 +61,7 @@ export interface SimulatedShardProcess {
   readonly ports: Map<number, ConnectionAcceptor>;
   readonly clients: PipeClient[];
   engine?: Engine;
-  shards?: Shards;
+  shards?: ShardingRuntime;
   routing?: RespShardRoutingService;
   relayLink?: CommandRelayChannel;
 }
@@ -148,7 +148,7 @@ export class SimulatedShards {
     return must(this.processes[shard]?.engine);
   }
 
-  shards(shard: number): Shards {
+  shards(shard: number): ShardingRuntime {
     return must(this.processes[shard]?.shards);
   }
 

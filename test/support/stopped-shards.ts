@@ -3,7 +3,7 @@ import { must } from "../../src/base/assert.ts";
 import { epoch, logIndex } from "../../src/base/ids.ts";
 import { nodeStateFile } from "../../src/cluster/node-file.ts";
 import type { DetachConnection } from "../../src/engine/open/leave-cluster.ts";
-import { alignShards } from "../../src/sharding/offline/align-shards.ts";
+import { alignShardsToConsistentCut } from "../../src/sharding/offline/align-shards.ts";
 import type { AlignShardsDependencies } from "../../src/sharding/offline/align-shards.ts";
 import { shardDirectory } from "../../src/engine/layout/directories.ts";
 import { withStoppedShards } from "../../src/sharding/offline/stopped-shards.ts";
@@ -79,7 +79,7 @@ export class StoppedNode {
   align(given: Partial<AlignShardsDependencies> = {}): Promise<void> {
     const parts = { ...this.parts, connect: this.connect, ...given };
     const aligned = withStoppedShards("data", parts, async (shards) => {
-      await alignShards(shards, parts);
+      await alignShardsToConsistentCut(shards, parts);
     });
     return this.until(aligned);
   }

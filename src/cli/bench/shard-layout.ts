@@ -6,7 +6,7 @@ import { performance } from "node:perf_hooks";
 import { setTimeout as sleep } from "node:timers/promises";
 import { hashSlotOfKey } from "../../base/crc16.ts";
 import { CronosError } from "../../base/errors.ts";
-import type { ShardsStatus } from "../../sharding/shard-control.ts";
+import type { ShardingStatus } from "../../sharding/shard-control.ts";
 import { fetchShardsStatus } from "../cluster/remote-shards.ts";
 import { PipelinedRespClient } from "../transfer/pipelined-resp-client.ts";
 import { parseRespAddress } from "./closed-loops.ts";
@@ -29,7 +29,7 @@ type SlotsRow = readonly [first: number, last: number, owner: readonly [Buffer, 
 export async function waitForStableShards(
   server: BenchServerAddresses,
   msMax = SETTLE_TIMEOUT_MS,
-): Promise<ShardsStatus> {
+): Promise<ShardingStatus> {
   for (const until = performance.now() + msMax; ; await sleep(POLL_MS)) {
     const status = await fetchShardsStatus(`http://${server.http}`);
     if (!status.isMoving && status.shards.every(({ isUp }) => isUp)) return status;

@@ -1,13 +1,13 @@
 /** Fetches and formats the status of nodes and shards for `cronosdb cluster status`. */
 import { isCronosError } from "../../base/errors.ts";
-import type { ShardsStatus } from "../../sharding/shard-control.ts";
+import type { ShardingStatus } from "../../sharding/shard-control.ts";
 import { fetchClusterStatus, formatClusterStatus } from "./remote-cluster.ts";
 import type { ClusterStatus } from "./remote-cluster.ts";
 import { fetchShardsStatus, formatShardsStatus } from "./remote-shards.ts";
 
 export interface ClusterAndShardStatus {
   readonly cluster: ClusterStatus | undefined;
-  readonly shards: ShardsStatus | undefined;
+  readonly shards: ShardingStatus | undefined;
 }
 
 /** Throws INVALID_ARGUMENT if the server is neither sharded nor part of a cluster. */
@@ -28,7 +28,7 @@ export async function fetchClusterAndShardStatus(url: string): Promise<ClusterAn
  * Returns undefined if the shard status is unavailable, because the user lacks permission or the
  * server runs an older version. The nodes can still be shown.
  */
-async function shardsAt(url: string): Promise<ShardsStatus | undefined> {
+async function shardsAt(url: string): Promise<ShardingStatus | undefined> {
   const status = await fetchShardsStatus(url).catch(() => undefined);
   return status?.shards.length === 0 ? undefined : status;
 }

@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { ShardsStatus } from "../../sharding/shard-control.ts";
+import type { ShardingStatus } from "../../sharding/shard-control.ts";
 import { SimulatedClock } from "../../ports/simulated-clock.ts";
 import { formatShardsStatus, waitForShardMoves, waitForTopicMove } from "./remote-shards.ts";
 
 const shard = { shard: 0, isUp: true, slots: 8192, plannedSlots: 8192, topics: 0, followers: [] };
-const done: ShardsStatus = { isMoving: false, drainedNodes: [], shards: [shard] };
+const done: ShardingStatus = { isMoving: false, drainedNodes: [], shards: [shard] };
 
 test("formatShardsStatus() has a line for each shard, with nodes if there are any", () => {
   assert.equal(
@@ -33,7 +33,7 @@ test("formatShardsStatus() has a line for each shard, with nodes if there are an
 test("waitForShardMoves() tolerates an unreachable server for a while, and reports a persistent problem once", async () => {
   const clock = new SimulatedClock();
   const told: string[] = [];
-  const read = async (): Promise<ShardsStatus> => {
+  const read = async (): Promise<ShardingStatus> => {
     const seconds = clock.monotonic() / 1000;
     if (seconds < 20 || seconds > 60) throw new Error("No answer");
     return seconds < 50 ? { ...done, isMoving: true, problem: "Disk full" } : done;

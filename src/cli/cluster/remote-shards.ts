@@ -1,7 +1,7 @@
 /** Inspects and changes the shards of a running database through its HTTP interface. */
 import { CronosError, toCronosError } from "../../base/errors.ts";
 import { sleep } from "../../ports/sleep.ts";
-import type { ShardsStatus, ShardStatus } from "../../sharding/shard-control.ts";
+import type { ShardingStatus, ShardStatus } from "../../sharding/shard-control.ts";
 import type { Clock } from "../../ports/clock.ts";
 import { formatSize } from "../../server/config/units.ts";
 import { requestJson, formatTable } from "./remote-cluster.ts";
@@ -19,17 +19,17 @@ const PROBLEM_MS = 10_000;
 
 export type ShardAction = "add" | "drain" | "move" | "divide" | "rebalance" | "replicas";
 
-export async function fetchShardsStatus(url: string): Promise<ShardsStatus> {
-  return (await requestJson(url, "/api/v1/shards")) as ShardsStatus;
+export async function fetchShardsStatus(url: string): Promise<ShardingStatus> {
+  return (await requestJson(url, "/api/v1/shards")) as ShardingStatus;
 }
 
 export async function requestShardAction(url: string, action: ShardAction, wanted: object) {
   const request = { method: "POST", body: action === "rebalance" ? undefined : wanted } as const;
-  return (await requestJson(url, `/api/v1/shards/${action}`, request)) as ShardsStatus;
+  return (await requestJson(url, `/api/v1/shards/${action}`, request)) as ShardingStatus;
 }
 
 export interface MoveWaitOptions {
-  readonly read: () => Promise<ShardsStatus>;
+  readonly read: () => Promise<ShardingStatus>;
   readonly clock: Clock;
   /** Called with a description of any problem that blocks the movement of data between shards. */
   readonly tell: (problem: string) => void;
@@ -40,7 +40,7 @@ export async function waitForShardMoves({
   read,
   clock,
   tell,
-}: MoveWaitOptions): Promise<ShardsStatus> {
+}: MoveWaitOptions): Promise<ShardingStatus> {
   const alive = clock.keepAlive();
   let lastResponseAt = clock.monotonic();
   let fineAt = clock.monotonic();
@@ -71,8 +71,8 @@ export async function waitForShardMoves({
  * in case the server has restarted.
  */
 export async function waitForTopicMove(
-  waiting: MoveWaitOptions & { readonly again: () => Promise<ShardsStatus> },
-): Promise<ShardsStatus> {
+  waiting: MoveWaitOptions & { readonly again: () => Promise<ShardingStatus> },
+): Promise<ShardingStatus> {
   for (;;) {
     const status = await waitForShardMoves(waiting);
     if (status.problem !== undefined) return status;
@@ -82,7 +82,7 @@ export async function waitForTopicMove(
 }
 
 /** Formats the status as a table with one line per shard. */
-export function formatShardsStatus(status: ShardsStatus): string {
+export function formatShardsStatus(status: ShardingStatus): string {
   const { shards, isMoving, problem, drainedNodes, replicas, zones = [] } = status;
   const hasNodes = shards.some(({ leader }) => leader !== undefined);
   const titles = ["SHARD", "STATE", "SLOTS", "KEYS", "TOPICS", "DISK", "LEADER", "FOLLOWERS"];

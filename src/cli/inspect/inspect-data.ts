@@ -9,10 +9,10 @@ import { refuseUnfinishedCopy } from "../../engine/backup/unfinished-copy.ts";
 import { findLogDirectory } from "../../log/segments/log-directory.ts";
 import type { Disk } from "../../ports/disk.ts";
 import type { BaseTree } from "../../store/base-tree.ts";
-import type { LmdbTreeReport } from "../../store/lmdb/verify-lmdb-tree.ts";
+import type { LmdbVerificationReport } from "../../store/lmdb/verify-lmdb-tree.ts";
 import { openMemoryTree } from "../../store/memory/memory-tree.ts";
 import { verifyRunTree } from "../../store/runs/verify-run-tree.ts";
-import type { RunTreeReport } from "../../store/runs/verify-run-tree.ts";
+import type { RunTreeVerificationReport } from "../../store/runs/verify-run-tree.ts";
 import { findKeyspaceFaults } from "./inspect-keys.ts";
 import { inspectLog } from "./inspect-log.ts";
 import type { LogReport } from "./inspect-log.ts";
@@ -23,7 +23,7 @@ export interface InspectionReport {
   /** True if the directory belongs to a cluster node, whose log is stored in NATS. */
   readonly isNode: boolean;
   /** The report on the store. It is absent if nothing was ever flushed. */
-  readonly store?: LmdbTreeReport;
+  readonly store?: LmdbVerificationReport;
   /** Faults in the log, in the store and between them; empty if there is no damage. */
   readonly faults: readonly string[];
   /** How many of the faults `cronosdb repair` can repair. */
@@ -33,7 +33,7 @@ export interface InspectionReport {
 /** The storage dependencies, which tests replace. */
 export interface InspectDependencies {
   readonly disk: Disk;
-  readonly verifyStore: (directory: string) => Promise<LmdbTreeReport>;
+  readonly verifyStore: (directory: string) => Promise<LmdbVerificationReport>;
   /** Opens the store's rows for reading only. */
   readonly openRows: (directory: string) => BaseTree;
 }
@@ -97,7 +97,7 @@ async function lockIfWritable(disk: Disk, dataDir: string): Promise<() => Promis
 async function inspectStore(
   directory: string,
   { disk, verifyStore }: InspectDependencies,
-): Promise<LmdbTreeReport | undefined> {
+): Promise<LmdbVerificationReport | undefined> {
   if (!(await disk.exists(directory))) return undefined;
   try {
     const rows = await verifyStore(directory);
@@ -111,7 +111,7 @@ async function inspectStore(
 }
 
 async function inspectRows(
-  target: { dataDir: string; directory: string; store: LmdbTreeReport | undefined },
+  target: { dataDir: string; directory: string; store: LmdbVerificationReport | undefined },
   { disk, openRows }: InspectDependencies,
 ): Promise<string[]> {
   const { dataDir, directory, store } = target;
@@ -124,7 +124,10 @@ async function inspectRows(
 }
 
 /** Merges the reports on LMDB and on the run files, which together form the store. */
-function withRuns(main: LmdbTreeReport, runs: RunTreeReport): LmdbTreeReport {
+function withRuns(
+  main: LmdbVerificationReport,
+  runs: RunTreeVerificationReport,
+): LmdbVerificationReport {
   const byFirstByte = new Map(main.byFirstByte);
   for (const [first, { rows, bytes }] of runs.byFirstByte) {
     const own = byFirstByte.get(first) ?? { rows: 0, bytes: 0 };
@@ -140,13 +143,13 @@ function withRuns(main: LmdbTreeReport, runs: RunTreeReport): LmdbTreeReport {
   };
 }
 
-function unreportedFaults(store: LmdbTreeReport | undefined): string[] {
+function unreportedFaults(store: LmdbVerificationReport | undefined): string[] {
   const more = store === undefined ? 0 : store.faultCount - store.faults.length;
   return more === 0 ? [] : [`${more} more faults in ${store?.file ?? "the store"}`];
 }
 
 /** Returns a fault if the store and the log together do not cover every record. */
-function gapFaults(log: LogReport, store: LmdbTreeReport | undefined): string[] {
+function gapFaults(log: LogReport, store: LmdbVerificationReport | undefined): string[] {
   const first = log.segments[0]?.firstIndex;
   const applied = store?.appliedIndex ?? 0;
   if (first === undefined) return [`The log is missing: the store has records up to ${applied}`];

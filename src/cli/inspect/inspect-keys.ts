@@ -9,7 +9,7 @@ import { verifySegments } from "../../log/segments/verify-segments.ts";
 import { findKeyIntegrityFaults } from "../../models/keys/check-keys.ts";
 import { keysModelPrefix } from "../../models/keys/rows.ts";
 import type { Disk } from "../../ports/disk.ts";
-import { incomingElementPrefixes } from "../../sharding/moves/incoming-elements.ts";
+import { stagedElementPrefixes } from "../../sharding/moves/incoming-elements.ts";
 import type { BaseTree } from "../../store/base-tree.ts";
 import { Store } from "../../store/store.ts";
 
@@ -37,7 +37,7 @@ export async function findKeyspaceFaults(
   };
   for await (const _ of verifySegments(disk, directory, { onRecord }));
   const faults: string[] = [];
-  for (const { problem } of findKeyIntegrityFaults(store.tip, incomingElementPrefixes(store.tip))) {
+  for (const { problem } of findKeyIntegrityFaults(store.tip, stagedElementPrefixes(store.tip))) {
     if (faults.push(problem) >= FAULTS_MAX) break;
   }
   return faults;

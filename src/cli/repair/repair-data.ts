@@ -16,7 +16,7 @@ import { CronosError, isCronosError } from "../../base/errors.ts";
 import { truncateLog, planLogTruncation } from "../../log/segments/truncate-log.ts";
 import type { LogTruncationPlan } from "../../log/segments/truncate-log.ts";
 import { refuseUnfinishedCopy } from "../../engine/backup/unfinished-copy.ts";
-import { acceptLogEnd, readLocalLogState } from "../../sharding/links/log-ends.ts";
+import { acceptRolledBackLog, readRollbackDetectionState } from "../../sharding/links/log-ends.ts";
 import { readShardIdentity, storedShardCount } from "../../engine/layout/rows.ts";
 import { findLogDirectory, openLogDirectory } from "../../log/segments/log-directory.ts";
 import { findKeyIntegrityFaults } from "../../models/keys/check-keys.ts";
@@ -26,9 +26,9 @@ import type { Disk } from "../../ports/disk.ts";
 import type { Random } from "../../ports/random.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { Transaction } from "../../shard/transaction.ts";
-import { incomingElementPrefixes } from "../../sharding/moves/incoming-elements.ts";
+import { stagedElementPrefixes } from "../../sharding/moves/incoming-elements.ts";
 import type { BaseTree } from "../../store/base-tree.ts";
-import type { LmdbTreeReport } from "../../store/lmdb/verify-lmdb-tree.ts";
+import type { LmdbVerificationReport } from "../../store/lmdb/verify-lmdb-tree.ts";
 import { repairRuns } from "../../store/runs/repair-runs.ts";
 import { recoverRowValues, repairRows } from "./repair-rows.ts";
 import { withOfflineShard } from "./stopped-shard.ts";
@@ -37,7 +37,7 @@ export interface RepairDependencies {
   readonly disk: Disk;
   readonly clock: Clock;
   readonly random: Random;
-  readonly verifyStore: (directory: string) => Promise<LmdbTreeReport>;
+  readonly verifyStore: (directory: string) => Promise<LmdbVerificationReport>;
   readonly rebuildStore: (directory: string) => Promise<void>;
   readonly openStore: (directory: string) => Promise<BaseTree>;
 }
@@ -126,7 +126,7 @@ class DataRepair implements RepairReport {
     return this;
   }
 
-  async #verifyStore(): Promise<LmdbTreeReport | undefined> {
+  async #verifyStore(): Promise<LmdbVerificationReport | undefined> {
     try {
       return await this.#parts.verifyStore(`${this.#dataDir}/store`);
     } catch (error) {
@@ -136,7 +136,7 @@ class DataRepair implements RepairReport {
   }
 
   /** Rebuilds the store if rows are out of order. Returns true if it did. */
-  async #rebuildStore(store: LmdbTreeReport | undefined): Promise<boolean> {
+  async #rebuildStore(store: LmdbVerificationReport | undefined): Promise<boolean> {
     if (store?.misplaced === undefined) return false;
     await this.#parts.rebuildStore(`${this.#dataDir}/store`);
     this.repaired.push(`Rows of the store: ${store.misplaced} were out of order`);
@@ -188,7 +188,7 @@ class DataRepair implements RepairReport {
   }
 
   async #acceptLogEnd(shard: Shard): Promise<void> {
-    const { refused } = readLocalLogState(shard.tip);
+    const { refused } = readRollbackDetectionState(shard.tip);
     if (refused !== undefined) {
       const [by, index] = refused;
       this.lost.push(`Records after ${index}: this is an older copy than shard ${by} last saw`);
@@ -196,12 +196,12 @@ class DataRepair implements RepairReport {
     const isOneOfSeveral =
       readShardIdentity(shard.tip) !== undefined || storedShardCount(shard.tip) > 1;
     if (this.#acceptLoss && (isOneOfSeveral || refused !== undefined)) {
-      await shard.execute(acceptLogEnd);
+      await shard.execute(acceptRolledBackLog);
     }
   }
 
   async #repairKeys(shard: Shard): Promise<void> {
-    const faults = [...findKeyIntegrityFaults(shard.tip, incomingElementPrefixes(shard.tip))];
+    const faults = [...findKeyIntegrityFaults(shard.tip, stagedElementPrefixes(shard.tip))];
     const losses = faults.filter(({ isLoss }) => isLoss === true);
     for (const { problem } of losses) this.lost.push(problem);
     if (losses.length > 0 && !this.#acceptLoss) return;

@@ -10,7 +10,7 @@ import type {
   BaseTree,
   BaseTreeStats,
   Mutation,
-  RangeOptions,
+  RangeScanOptions,
   Row,
   TreeSnapshot,
 } from "../../store/base-tree.ts";
@@ -29,7 +29,7 @@ export class TreeRewoundToLogStart implements BaseTree {
     return this.#tree.get(key);
   }
 
-  range(start: Key, end: Key | undefined, options?: RangeOptions): Iterable<Row> {
+  range(start: Key, end: Key | undefined, options?: RangeScanOptions): Iterable<Row> {
     return this.#tree.range(start, end, options);
   }
 

@@ -16,7 +16,7 @@ import { verifySegments } from "../../log/segments/verify-segments.ts";
 import type { Disk } from "../../ports/disk.ts";
 import type { Random } from "../../ports/random.ts";
 import type { DecodedRecord } from "../../log/record.ts";
-import { readRunList } from "../../store/runs/run-tree.ts";
+import { readRunManifestListing } from "../../store/runs/run-tree.ts";
 import { SequentialFileWriter } from "./sequential-file-writer.ts";
 import { readBackups } from "./read-backup.ts";
 import type { BackupReceiver, BackupSummary, NamedBackup } from "./read-backup.ts";
@@ -185,7 +185,7 @@ class RestoreDirectoryWriter implements BackupReceiver {
   async #removeOldRuns(): Promise<void> {
     const { disk } = this.#parts;
     const directory = `${this.#to}/store/runs`;
-    const list = await readRunList(disk, directory);
+    const list = await readRunManifestListing(disk, directory);
     for (const name of await disk.list(directory)) {
       if (name === "manifest" || list?.names.has(name) === true) continue;
       await disk.remove(`${directory}/${name}`);

@@ -8,7 +8,7 @@ import { systemErrorCode } from "../../base/any-realm.ts";
 import { missingFileError } from "../../base/missing-file-error.ts";
 import type { StoreFileChunk, StoreFileChunks } from "../../cluster/log-retention.ts";
 import type { Disk } from "../../ports/disk.ts";
-import { readRunList } from "../../store/runs/run-tree.ts";
+import { readRunManifestListing } from "../../store/runs/run-tree.ts";
 import { backupBlockBytes } from "./backup-blocks.ts";
 
 /** The maximum number of times the manifest is reread because a merge replaced a run. */
@@ -40,7 +40,7 @@ async function* treeBlocks(directory: string, disk: Disk): StoreFileChunks {
 async function* runBlocks(directory: string, disk: Disk): AsyncGenerator<StoreFileChunk, number> {
   const copied = new Set<string>();
   for (let time = 0; time < MANIFESTS_MAX; time++) {
-    const list = await readRunList(disk, directory);
+    const list = await readRunManifestListing(disk, directory);
     if (list === undefined) return 0;
     let isWhole = true;
     for (const name of list.names) {

@@ -2,7 +2,7 @@
 import { systemErrorCode } from "../../base/any-realm.ts";
 import { CronosError } from "../../base/errors.ts";
 import type { Disk } from "../../ports/disk.ts";
-import type { DiskSpace } from "../../shard/disk-reserve.ts";
+import type { DiskSpaceProbe } from "../../shard/disk-reserve.ts";
 import type { EngineSettings } from "./settings.ts";
 
 const reasons: Readonly<Record<string, string>> = {
@@ -34,7 +34,7 @@ export function createDiskSpaceMeter(
   disk: Disk,
   path: string,
   settings: EngineSettings,
-): DiskSpace {
+): DiskSpaceProbe {
   return {
     reserveBytes: settings.diskReserveBytes,
     measure: async () => ({

@@ -6,7 +6,7 @@ import { logIndex } from "../../base/ids.ts";
 import { indexEntryPrefix, rowRangeOfPrefix } from "../../models/documents/rows.ts";
 import { SeededRandom } from "../../ports/seeded-random.ts";
 import { SimulatedClock } from "../../ports/simulated-clock.ts";
-import { Follower } from "../../shard/follower.ts";
+import { FollowerLogApplier } from "../../shard/follower.ts";
 import { openReplica } from "../../shard/replica.ts";
 import { openMemoryTree } from "../../store/memory/memory-tree.ts";
 import { checkDocumentRows } from "../../../test/support/document-rows.ts";
@@ -214,7 +214,7 @@ test("a follower neither uses nor rebuilds a stale index: its leader does", asyn
   const { fixture, rebuilt } = await staleDatabase(t, { count: 100, indexes: [byName] });
   const clock = new SimulatedClock();
   const base = openMemoryTree();
-  const rows = new Follower({ replica: openReplica(base, 10_000), clock });
+  const rows = new FollowerLogApplier({ replica: openReplica(base, 10_000), clock });
   const catchUp = async (each: () => Promise<void>): Promise<void> => {
     for await (const record of fixture.log.read(logIndex(rows.index + 1))) {
       await rows.backpressure();

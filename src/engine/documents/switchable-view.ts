@@ -7,7 +7,7 @@
 import { isCronosError } from "../../base/errors.ts";
 import type { Key } from "../../base/key.ts";
 import type { ConflictCheckedView, TrackedQuery } from "../../shard/transaction.ts";
-import type { RangeOptions, ReadView, Row } from "../../store/base-tree.ts";
+import type { RangeScanOptions, ReadView, Row } from "../../store/base-tree.ts";
 
 export class SwitchableView implements ConflictCheckedView {
   #target: ConflictCheckedView;
@@ -44,7 +44,7 @@ export class SwitchableView implements ConflictCheckedView {
     this.moveTo(newer);
   };
 
-  range(start: Key, end: Key | undefined, options: RangeOptions = {}): Iterable<Row> {
+  range(start: Key, end: Key | undefined, options: RangeScanOptions = {}): Iterable<Row> {
     const parts = { target: this.#target, open: this.#open, goOn: this.#renewOrThrow };
     return new SwitchableRange({ ...parts, start, end, options });
   }
@@ -77,7 +77,7 @@ interface RangeDependencies {
   readonly goOn: (error: unknown) => void;
   readonly start: Key;
   readonly end: Key | undefined;
-  readonly options: RangeOptions;
+  readonly options: RangeScanOptions;
   /** Returns the view to read after a move. By default the new target is read. */
   readonly viewAfterMove?: () => ReadView;
 }
@@ -85,7 +85,7 @@ interface RangeDependencies {
 class SwitchableRange implements IterableIterator<Row> {
   readonly #open: Set<SwitchableRange>;
   readonly #renewOrThrow: RangeDependencies["goOn"];
-  readonly #options: RangeOptions;
+  readonly #options: RangeScanOptions;
   readonly #viewAfterMove: RangeDependencies["viewAfterMove"];
   #rows: Iterator<Row>;
   #start: Key;

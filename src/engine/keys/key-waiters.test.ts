@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { keysFixture } from "../../../test/support/keys-fixture.ts";
 import { keyTypeCodes } from "../../models/keys/header.ts";
 import { popElements, pushElements } from "../../models/keys/lists/lists.ts";
-import { exclusiveFootprint } from "../../shard/retry-priorities.ts";
+import { allKeysReadWriteSet } from "../../shard/retry-priorities.ts";
 import { KeyWaiterRegistry } from "./key-waiters.ts";
 
 async function start() {
@@ -24,7 +24,7 @@ test("one element costs one attempt, after an exclusive transaction has ended", 
     return db.run((tx, at) => popElements(tx, at, { key, end: "left", count: 1 }))?.length;
   };
   const results = Array.from({ length: 3 }, () => waiters.wait({ ...awaited, attempt }).result);
-  const turn = db.shard.retryPriorities.take(exclusiveFootprint);
+  const turn = db.shard.retryPriorities.take(allKeysReadWriteSet);
   await turn?.begun;
   push();
   await db.pass(1);

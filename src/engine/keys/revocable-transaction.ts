@@ -6,8 +6,8 @@
 import { CronosError } from "../../base/errors.ts";
 import type { ShardTimeMs } from "../../base/ids.ts";
 import type { Key } from "../../base/key.ts";
-import type { MergeFunction, Transaction } from "../../shard/transaction.ts";
-import type { RangeOptions, Row } from "../../store/base-tree.ts";
+import type { RowMergeFunction, Transaction } from "../../shard/transaction.ts";
+import type { RangeScanOptions, Row } from "../../store/base-tree.ts";
 
 export class RevocableTransaction implements Transaction {
   readonly now: ShardTimeMs;
@@ -35,7 +35,7 @@ export class RevocableTransaction implements Transaction {
     return this.#tx.get(key);
   }
 
-  range(start: Key, end: Key | undefined, options?: RangeOptions): Iterable<Row> {
+  range(start: Key, end: Key | undefined, options?: RangeScanOptions): Iterable<Row> {
     return this.#tx.range(start, end, options);
   }
 
@@ -63,7 +63,7 @@ export class RevocableTransaction implements Transaction {
     this.#tx.atCommit(run, heldBytes);
   }
 
-  modify(key: Key, merge: MergeFunction, heldBytes?: number): void {
+  modify(key: Key, merge: RowMergeFunction, heldBytes?: number): void {
     this.#tx.modify(key, merge, heldBytes);
   }
 

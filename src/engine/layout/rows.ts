@@ -5,7 +5,7 @@
  *   kind         row key after "X" + kind   value
  *   0  identity  nothing                    JSON of ShardIdentity; not on the meta shard
  *   1  map       nothing                    JSON of StoredPlacement
- *   2  prepared  id of a transaction        u32 n, n bytes JSON of PreparedHeader, mutations
+ *   2  prepared  id of a transaction        u32 n, n bytes JSON of PreparedTransactionHeader, mutations
  *   3  decision  id of a transaction        empty: the transaction is committed
  *   4  arriving  row key of a header        empty: the key has fields here, but no header yet
  *   5  plan      nothing                    JSON of StoredPlan (plan.ts)
@@ -16,7 +16,7 @@
  *   10 arrived   number of a source, u8     JSON: last version for which its maps were received
  *   11 lead      nothing                    see shard/stamps.ts
  *   12 log end   number of a shard, u8      JSON of LogEnd (log-ends.ts): that shard's log end
- *                nothing                    JSON of LocalLogState
+ *                nothing                    JSON of RollbackDetectionState
  *   13 reached   nothing                    JSON: the last map version whose moves are complete
  */
 import { CronosError } from "../../base/errors.ts";

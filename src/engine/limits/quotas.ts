@@ -15,7 +15,7 @@ import type { EventsModel, PublishQuotaUsage } from "../../models/events/events-
 import { namespacePathFromId } from "../../models/namespaces/databases.ts";
 import { namespacePathsById } from "../../models/namespaces/namespaces.ts";
 import type { Clock, Timer } from "../../ports/clock.ts";
-import type { Operation } from "../../shard/operation.ts";
+import type { OperationTransaction } from "../../shard/operation.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { NamespacesService } from "../keys/namespaces-service.ts";
@@ -197,7 +197,7 @@ export class QuotaEnforcer {
     if (this.#owners !== undefined) this.#owners = this.#newOwners();
   }
 
-  #checkRows(operation: Operation): void {
+  #checkRows(operation: OperationTransaction): void {
     this.#followNamespaces();
     if (this.#owners === undefined) return;
     const changes = computeStorageUsageDeltas(operation, this.#parts.shard.tip, this.#owners);

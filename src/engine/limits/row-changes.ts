@@ -5,7 +5,7 @@
  */
 import { isCronosError } from "../../base/errors.ts";
 import type { Key } from "../../base/key.ts";
-import type { Operation } from "../../shard/operation.ts";
+import type { OperationTransaction } from "../../shard/operation.ts";
 import type { WriteSink } from "../../shard/write-overlay.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import { bucketAndIndexIds, kindOfRow } from "./row-owners.ts";
@@ -44,7 +44,7 @@ export function bytesOfRow(key: Key, value: Uint8Array, kind: QuotaRowKind): num
 
 /** Returns the operation's size changes per owner. `before` is the state before the operation. */
 export function computeStorageUsageDeltas<Owner>(
-  operation: Pick<Operation, "peek" | "get">,
+  operation: Pick<OperationTransaction, "peek" | "get">,
   before: ReadView,
   owners: QuotaOwnerCache<Owner>,
 ): ReadonlyMap<Owner, StorageUsageDelta> {

@@ -5,13 +5,13 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { toCronosError } from "../../base/errors.ts";
 import type { Key } from "../../base/key.ts";
-import { openEnvironment } from "../../store/lmdb/lmdb-environment.ts";
+import { openLmdbEnvironment } from "../../store/lmdb/lmdb-environment.ts";
 import { openLmdbTree } from "../../store/lmdb/lmdb-tree.ts";
 import { open } from "./open.ts";
 
 /** Writes unreadable data into a row. */
 async function damageRow(directory: string, row: Key): Promise<void> {
-  const environment = openEnvironment(`${directory}/store`);
+  const environment = openLmdbEnvironment(`${directory}/store`);
   await environment.rows.batch(() => {
     void environment.rows.put(row, Buffer.from("nothing of what was there"));
   });

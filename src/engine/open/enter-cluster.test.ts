@@ -9,7 +9,7 @@ import { openJetstreamLog } from "../../log/jetstream/jetstream-log.ts";
 import type { ShardStream } from "../../log/jetstream/shard-stream.ts";
 import { findLogDirectory } from "../../log/segments/log-directory.ts";
 import { openReplica } from "../../shard/replica.ts";
-import { replay } from "../../shard/replay.ts";
+import { replayLogIntoReplica } from "../../shard/replay.ts";
 import { openMemoryTree } from "../../store/memory/memory-tree.ts";
 import { prepareDirectoryForCluster } from "./enter-cluster.ts";
 import { detachNode, recordCleanShutdown } from "./leave-cluster.ts";
@@ -52,7 +52,7 @@ class Cluster {
     const replica = openReplica(openMemoryTree(node.storage), memtableBytesMax);
     await untilSettled(
       clock,
-      replay(log, replica, async () => true),
+      replayLogIntoReplica(log, replica, async () => true),
     );
     const connection = { log: stream, logMadeAt: "today" };
     await untilSettled(

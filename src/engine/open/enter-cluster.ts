@@ -27,7 +27,7 @@ import { openSegmentLog } from "../../log/segments/segment-log.ts";
 import { retry } from "../../ports/backoff.ts";
 import type { Disk } from "../../ports/disk.ts";
 import { openReplica } from "../../shard/replica.ts";
-import { replay } from "../../shard/replay.ts";
+import { replayLogIntoReplica } from "../../shard/replay.ts";
 import type { BaseTree, ReadView } from "../../store/base-tree.ts";
 import { databaseId } from "../common/database-id.ts";
 import { readShardIdentity } from "../layout/rows.ts";
@@ -140,7 +140,7 @@ async function moveOwnLog(path: string, options: PrepareForClusterOptions): Prom
   const own = await openSegmentLog(directory, options);
   try {
     const replica = openReplica(base, memtableBytesMax);
-    await replay(own, replica, async () => true);
+    await replayLogIntoReplica(own, replica, async () => true);
     replica.store.freeze(replica.index);
     await replica.store.flush(replica.index);
     info(`Moving the log of ${path} to stream ${stream.name} of the cluster`);

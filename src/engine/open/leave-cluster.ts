@@ -25,7 +25,7 @@ import type { Clock } from "../../ports/clock.ts";
 import type { Disk } from "../../ports/disk.ts";
 import type { Random } from "../../ports/random.ts";
 import { awaitWithTimeout } from "../../ports/sleep.ts";
-import { Follower } from "../../shard/follower.ts";
+import { FollowerLogApplier } from "../../shard/follower.ts";
 import { openReplica } from "../../shard/replica.ts";
 import type { Replica } from "../../shard/replica.ts";
 import type { BaseTree } from "../../store/base-tree.ts";
@@ -57,7 +57,7 @@ export async function recordCleanShutdown(
 }
 
 async function flush(clock: Clock, replica: Replica): Promise<void> {
-  const follower = new Follower({ replica, clock });
+  const follower = new FollowerLogApplier({ replica, clock });
   try {
     await follower.flush();
   } finally {
@@ -186,7 +186,7 @@ export async function applyClusterLogUpTo(
   const { base, stream, clock, memtableBytesMax, inTime = (answer) => answer } = parts;
   const replica = openReplica(base, memtableBytesMax);
   const history = await NewestRecordTracker.open(newestRecordFile(parts.disk, path), stream.name);
-  const follower = new Follower({ replica, clock, history });
+  const follower = new FollowerLogApplier({ replica, clock, history });
   const source = new StreamFollower({ stream, clock, history, from: logIndex(replica.index + 1) });
   try {
     while (replica.index < to) {

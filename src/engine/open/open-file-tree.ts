@@ -10,7 +10,7 @@ import { toCronosError } from "../../base/errors.ts";
 import type { Disk } from "../../ports/disk.ts";
 import type { BaseTree } from "../../store/base-tree.ts";
 import type { DamagedRowDescriber } from "../../store/storage-damage.ts";
-import { RoutedTree } from "../../store/routed-tree.ts";
+import { PrefixRoutedTree } from "../../store/routed-tree.ts";
 import { requireManifest } from "../../store/runs/missing-files.ts";
 import { openRunTree } from "../../store/runs/run-tree.ts";
 
@@ -64,5 +64,5 @@ export async function withSeriesRowsInRunFiles(
   };
   await requireManifest(disk, `${directory}/runs`, main.appliedIndex);
   const routed = await openRunTree(disk, `${directory}/runs`, { rules, onMergeError, nameDamage });
-  return new RoutedTree({ main, routed, prefixes: rules.map(({ prefix }) => prefix) });
+  return new PrefixRoutedTree({ main, routed, prefixes: rules.map(({ prefix }) => prefix) });
 }

@@ -36,8 +36,8 @@ import type { StreamAdmin } from "../../cluster/stream-reconciler.ts";
 import type { Clock } from "../../ports/clock.ts";
 import { RealDisk } from "../../ports/real-disk.ts";
 import { RealRandom } from "../../ports/real-random.ts";
-import type { FollowerRows } from "../../shard/follower-shard.ts";
-import type { DiskSpace } from "../../shard/disk-reserve.ts";
+import type { FollowerSnapshotSource } from "../../shard/follower-shard.ts";
+import type { DiskSpaceProbe } from "../../shard/disk-reserve.ts";
 import { explainDirectoryErrors, createDiskSpaceMeter } from "../common/data-directory.ts";
 import { SpillFileManager } from "../common/spill-files.ts";
 import { Engine } from "../engine.ts";
@@ -70,7 +70,7 @@ export interface OpenNodeOptions extends Pick<
   /** Called when the node becomes a follower. The database is read-only and may be stale. */
   readonly follow?: (
     open: (reports: EngineCallbacks) => Engine,
-    rows: Pick<FollowerRows, "isEmpty">,
+    rows: Pick<FollowerSnapshotSource, "isEmpty">,
   ) => Promise<LeaderServices>;
   /** True if this process runs one of a node's several shards. */
   readonly isShard?: boolean;
@@ -320,7 +320,9 @@ function processOf(
 /** Returns the callbacks that open the engine as a leader and as a follower. */
 function databases(
   { clock, settings, lead, follow }: OpenNodeOptions,
-  parts: Pick<EngineDependencies, "base" | "random" | "spillFiles"> & { readonly disk: DiskSpace },
+  parts: Pick<EngineDependencies, "base" | "random" | "spillFiles"> & {
+    readonly disk: DiskSpaceProbe;
+  },
 ): Pick<ClusterNodeOptions, "lead" | "follow"> {
   // Retain at least one memtable's worth of log. Otherwise it would be trimmed at each flush, every
   // few seconds, and a briefly disconnected node or client would miss records.
@@ -335,7 +337,7 @@ function databases(
         return Engine.start({ ...given, release, freeBytes });
       }),
     ...(follow && {
-      follow: (rows: FollowerRows) =>
+      follow: (rows: FollowerSnapshotSource) =>
         follow((reports) => {
           return Engine.follow({ ...reports, ...parts, rows, clock, settings });
         }, rows),

@@ -3,8 +3,8 @@ import type { Log } from "../../log/log.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { FileWriter } from "../../ports/disk.ts";
 import type { Random } from "../../ports/random.ts";
-import type { DiskSpace } from "../../shard/disk-reserve.ts";
-import type { FollowerRows } from "../../shard/follower-shard.ts";
+import type { DiskSpaceProbe } from "../../shard/disk-reserve.ts";
+import type { FollowerSnapshotSource } from "../../shard/follower-shard.ts";
 import type { LeaderShardOptions } from "../../shard/shard-options.ts";
 import type { BaseTree } from "../../store/base-tree.ts";
 import type { EngineMetrics } from "../common/metrics.ts";
@@ -28,7 +28,7 @@ export interface EngineDependencies {
   /** Returns the free space on the database's file system, or 0 for an in-memory database. */
   readonly freeBytes: () => Promise<number>;
   /** The disk that holds the log and the base tree. It is absent for an in-memory database. */
-  readonly disk?: DiskSpace | undefined;
+  readonly disk?: DiskSpaceProbe | undefined;
   /** Temporary files for sorts and groups that exceed memory. Without them, such queries fail. */
   readonly spillFiles?: SpillFileManager | undefined;
   /** Sends the points of time-series subscriptions. Without it, subscriptions send nothing. */
@@ -55,6 +55,6 @@ export interface FollowerEngineDependencies extends Pick<
   EngineDependencies,
   "base" | "clock" | "random" | "settings" | "metrics" | "warn"
 > {
-  readonly rows: FollowerRows;
+  readonly rows: FollowerSnapshotSource;
   readonly spillFiles?: SpillFileManager | undefined;
 }

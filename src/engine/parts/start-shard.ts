@@ -1,7 +1,7 @@
 /** Starts the shard and the events model on which an engine runs, as a writer or as a follower. */
 import type { EventsModel } from "../../models/events/events-model.ts";
 import { TimerlessClock } from "../../ports/timerless-clock.ts";
-import { FollowerLog, FollowerShard } from "../../shard/follower-shard.ts";
+import { FollowerPlaceholderLog, FollowerShard } from "../../shard/follower-shard.ts";
 import { Shard } from "../../shard/shard.ts";
 import type { EngineDependencies, FollowerEngineDependencies } from "./engine-dependencies.ts";
 import { DeliveryLagStats } from "../events/delivery-lag-stats.ts";
@@ -70,7 +70,7 @@ export function openFollowerShard({
   running: StartedShard;
 } {
   const clock = new TimerlessClock(queryClock);
-  const log = new FollowerLog(rows);
+  const log = new FollowerPlaceholderLog(rows);
   const release = async (): Promise<void> => {};
   const none = { release, freeBytes: async () => 0 };
   const parts = { ...given, ...none, clock, queryClock, log, isBaseLent: true };

@@ -15,8 +15,8 @@ import type { Clock } from "../../ports/clock.ts";
 import type { CommitPosition, CommitRunner } from "../../shard/interactive-host.ts";
 import type { InteractiveTransaction } from "../../shard/interactive.ts";
 import type { Shard } from "../../shard/shard.ts";
-import { exclusiveFootprint } from "../../shard/retry-priorities.ts";
-import type { TransactionFootprint, RetryPriority } from "../../shard/retry-priorities.ts";
+import { allKeysReadWriteSet } from "../../shard/retry-priorities.ts";
+import type { ReadWriteSet, RetryPriority } from "../../shard/retry-priorities.ts";
 import type { EngineMetrics } from "../common/metrics.ts";
 import type { NamespacesService } from "../keys/namespaces-service.ts";
 import type { WarningThrottle } from "../common/throttled-warnings.ts";
@@ -44,7 +44,7 @@ export class SessionTransactionManager {
   readonly #session: OwningSession;
   readonly #state: SessionState;
   /** The read and write sets of the last transaction, if it failed with a conflict. */
-  #conflictedReadWriteSet: TransactionFootprint | undefined;
+  #conflictedReadWriteSet: ReadWriteSet | undefined;
 
   constructor(parts: SessionTransactionsDependencies, session: OwningSession, state: SessionState) {
     this.#parts = parts;
@@ -59,7 +59,7 @@ export class SessionTransactionManager {
    */
   begin(isExclusive: boolean): Promise<void> | undefined {
     this.#state.namespaceNames.clear();
-    const failed = isExclusive ? exclusiveFootprint : this.#conflictedReadWriteSet;
+    const failed = isExclusive ? allKeysReadWriteSet : this.#conflictedReadWriteSet;
     this.#conflictedReadWriteSet = undefined;
     const priority =
       failed === undefined ? undefined : this.#parts.shard.retryPriorities.take(failed);

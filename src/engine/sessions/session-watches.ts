@@ -12,8 +12,8 @@ import { findLiveKeyHeader } from "../../models/keys/keys.ts";
 import type { KeyOperationContext } from "../../models/keys/keys.ts";
 import type { Shard } from "../../shard/shard.ts";
 import { KeyRangeSet } from "../../shard/retry-priorities.ts";
-import type { TransactionFootprint, RetryPriority } from "../../shard/retry-priorities.ts";
-import type { RowsWatch, WatchedRange } from "../../shard/watched-rows.ts";
+import type { ReadWriteSet, RetryPriority } from "../../shard/retry-priorities.ts";
+import type { RowWatchHandle, WatchedRange } from "../../shard/watched-rows.ts";
 
 /** The maximum number of keys that a session can watch at a time. */
 const KEYS_MAX = 100_000;
@@ -38,7 +38,7 @@ interface WatchedKey {
 
 export class SessionWatchedKeys {
   readonly #shard: Shard;
-  readonly #rows: RowsWatch[] = [];
+  readonly #rows: RowWatchHandle[] = [];
   #keys: WatchedKey[] = [];
   /** True if the last EXEC was aborted because a watched key had changed. */
   #hadConflict = false;
@@ -100,7 +100,7 @@ export class SessionWatchedKeys {
   }
 
   /** Returns the rows that a transaction watching these keys is assumed to read and write. */
-  #readWriteSet(keys: KeyOperationContext, names: readonly Key[]): TransactionFootprint {
+  #readWriteSet(keys: KeyOperationContext, names: readonly Key[]): ReadWriteSet {
     const area = new KeyRangeSet();
     for (const key of names) {
       for (const { start, end } of rowsOf(keys, key)) area.deleteRange(start, end);

@@ -7,7 +7,7 @@
  */
 import { CronosError } from "../../base/errors.ts";
 import { unreachable } from "../../base/assert.ts";
-import type { MergeFunction } from "../../shard/transaction.ts";
+import type { RowMergeFunction } from "../../shard/transaction.ts";
 import { VALUE_BYTES_MAX } from "./zmap.ts";
 
 export const mutationKinds = [
@@ -40,7 +40,7 @@ const POSITION_BYTES = 4;
  * Returns a function that computes the new value from the old. Throws INVALID_ARGUMENT for a bad
  * parameter.
  */
-export function createAtomicMutation(kind: MutationKind, param: Uint8Array): MergeFunction {
+export function createAtomicMutation(kind: MutationKind, param: Uint8Array): RowMergeFunction {
   switch (kind) {
     case "ADD":
       return (old) => addIntegers(old, param);
@@ -120,7 +120,7 @@ function append(old: Value, param: Uint8Array): Uint8Array {
  * Implements SET_VERSIONSTAMPED_VALUE. The parameter is the value followed by the stamp's offset in
  * it.
  */
-function stampedValue(param: Uint8Array): MergeFunction {
+function stampedValue(param: Uint8Array): RowMergeFunction {
   const length = param.length - POSITION_BYTES;
   const bytes = Buffer.from(param.buffer, param.byteOffset, param.length);
   const position = length < 0 ? 0 : bytes.readUInt32LE(length);

@@ -5,7 +5,7 @@
 import { CronosError } from "../../base/errors.ts";
 import type { Key } from "../../base/key.ts";
 import { keyAfterPrefix } from "../../base/key.ts";
-import type { MergeFunction, Transaction } from "../../shard/transaction.ts";
+import type { RowMergeFunction, Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import { needsKeyHashing, decodeZMapEntry, encodeRowValue, decodeRowValue } from "./rows.ts";
 import type { DecodedZMapEntry, ZMapKeyspace } from "./rows.ts";
@@ -63,7 +63,7 @@ export function deleteZMapRange(
 
 export interface ZMapModification {
   readonly key: Key;
-  readonly change: MergeFunction;
+  readonly change: RowMergeFunction;
   /** Bytes that `change` keeps in memory. */
   readonly heldBytes?: number;
 }
@@ -78,7 +78,7 @@ export function modifyZMapValueWithoutRead(
   { key, change, heldBytes = 0 }: ZMapModification,
 ): void {
   checkKey(key);
-  const merge: MergeFunction = (bytes, stamp) => {
+  const merge: RowMergeFunction = (bytes, stamp) => {
     const before = bytes === undefined ? undefined : decodeRowValue(key, bytes);
     const after = change(before, stamp);
     if (after === undefined) return undefined;

@@ -12,8 +12,8 @@ import type { Clock } from "../../ports/clock.ts";
 import type { LeaderConnector } from "../leader-route.ts";
 import { openPort } from "../open-port.ts";
 import type { ClientSocket, ListeningPort, PortOpener } from "../open-port.ts";
-import { TlsPort } from "../tls-port.ts";
-import type { ListenerTls } from "../tls-port.ts";
+import { TlsDetectingPort } from "../tls-port.ts";
+import type { ListenerTlsSettings } from "../tls-port.ts";
 import { LeaderCallForwarder } from "./forward-calls.ts";
 import { createPlaintextRejecter } from "./refuse-plain.ts";
 
@@ -63,7 +63,7 @@ export class GrpcConnectionAcceptor {
 export interface GrpcAcceptOptions {
   /** The address to bind. ":port" binds all interfaces. */
   readonly address: string;
-  readonly tls?: ListenerTls | undefined;
+  readonly tls?: ListenerTlsSettings | undefined;
   readonly clock: Clock;
   /** Opens the port. By default, this process binds it. */
   readonly openPort?: PortOpener | undefined;
@@ -114,7 +114,7 @@ async function listenAt(
     else forwarded.take(socket);
   };
   const plain = tls?.isOnly === true ? createPlaintextRejecter() : serve;
-  const gate = tls && new TlsPort({ tls, clock, protocols: ["h2"], secure: serve, plain });
+  const gate = tls && new TlsDetectingPort({ tls, clock, protocols: ["h2"], secure: serve, plain });
   const accept = (socket: Socket): void => {
     add(socket);
     if (gate === undefined) serve(socket);

@@ -27,7 +27,7 @@ import { EnvelopeServer } from "./envelopes/envelope-server.ts";
 import { ClientRegistry } from "../clients.ts";
 import type { LeaderConnector, MetaShardConnector } from "../leader-route.ts";
 import type { ClientSocket, PortOpener } from "../open-port.ts";
-import type { ListenerTls } from "../tls-port.ts";
+import type { ListenerTlsSettings } from "../tls-port.ts";
 import { withRequestSizeTracking } from "./services/call-limits.ts";
 import { consumerGroupServiceHandlers } from "./services/consumer-group-service.ts";
 import { directShardCallPath } from "./messages/direct-calls.ts";
@@ -75,7 +75,7 @@ export interface GrpcListenOptions {
   readonly address: string;
   readonly clock: Clock;
   /** If set, clients that start with a TLS handshake use TLS. */
-  readonly tls?: ListenerTls | undefined;
+  readonly tls?: ListenerTlsSettings | undefined;
   readonly keepalive?: { readonly everyMs: number; readonly timeoutMs: number };
   /**
    * The client registry that the server's listeners share. If omitted, the listener creates its

@@ -13,7 +13,7 @@ import { parseSeriesCredentials } from "../../engine/series/access/series-creden
 import { ClientRegistry } from "../clients.ts";
 import type { LeaderConnector } from "../leader-route.ts";
 import type { ClientSocket, PortOpener } from "../open-port.ts";
-import type { ListenerTls } from "../tls-port.ts";
+import type { ListenerTlsSettings } from "../tls-port.ts";
 import { admitRequest, chargeBodyBytes } from "./admit-request.ts";
 import { limitTotalBodyBytes } from "./body-budget.ts";
 import { validateRequest } from "./check-request.ts";
@@ -112,7 +112,7 @@ export interface HttpOptions {
   /** The InfluxDB-compatible routes and their backend. */
   readonly influx?: Pick<InfluxOptions, "routes" | "backend">;
   /** If set, clients that start with a TLS handshake use TLS. */
-  readonly tls?: ListenerTls | undefined;
+  readonly tls?: ListenerTlsSettings | undefined;
   /**
    * Opens a shared port that hands its connections to this server. By default the server listens by
    * itself.

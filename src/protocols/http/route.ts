@@ -33,7 +33,7 @@ import type { ServerControl } from "./server-control.ts";
 import type { MonitorService } from "../../engine/monitor/monitors.ts";
 import type { ConnectionlessCommandRunner } from "../resp/connectionless-commands.ts";
 import type { WebhookManager } from "../../engine/webhooks/webhooks.ts";
-import type { ShardControl } from "../../sharding/shard-control.ts";
+import type { ShardAdminService } from "../../sharding/shard-control.ts";
 
 /** The operations that the subscribe and acknowledge routes use. */
 export type ConsumersApi = Pick<
@@ -109,7 +109,7 @@ export interface HttpBackend {
   /** Compares the data of the cluster's nodes. Omitted on a standalone server. */
   readonly verify?: ((after?: string) => Promise<ReplicaVerification>) | undefined;
   /** Reports and changes the shard layout. Set only if there are several shards. */
-  readonly shards?: Pick<ShardControl, "status" | "change"> | undefined;
+  readonly shards?: Pick<ShardAdminService, "status" | "change"> | undefined;
   /** Reports on the NATS servers that store the log. Omitted if the log is not in NATS. */
   brokers?(): Promise<BrokerReport>;
   /**

@@ -1,6 +1,6 @@
 /**
- * Serves HTTPS and HTTP on one port, by passing each connection through a TlsPort before the HTTP
- * server sees it.
+ * Serves HTTPS and HTTP on one port, by passing each connection through a TlsDetectingPort before
+ * the HTTP server sees it.
  */
 import { lookup } from "node:dns/promises";
 import type { Server } from "node:http";
@@ -8,17 +8,17 @@ import { createServer } from "node:net";
 import type { Server as TcpServer, Socket } from "node:net";
 import type { Clock } from "../../ports/clock.ts";
 import type { ClientSocket } from "../open-port.ts";
-import { TlsPort } from "../tls-port.ts";
-import type { ListenerTls } from "../tls-port.ts";
+import { TlsDetectingPort } from "../tls-port.ts";
+import type { ListenerTlsSettings } from "../tls-port.ts";
 import { rejectPlainHttp } from "./refused-requests.ts";
 
 export interface TlsConnectionAcceptorOptions {
-  readonly tls: ListenerTls;
+  readonly tls: ListenerTlsSettings;
   readonly clock: Clock;
 }
 
 export class TlsConnectionAcceptor {
-  readonly #gate: TlsPort;
+  readonly #gate: TlsDetectingPort;
   readonly #listeners: TcpServer[] = [];
   /** Rejected plain-text connections that are not closed yet. */
   readonly #refused = new Set<Socket>();
@@ -32,7 +32,13 @@ export class TlsConnectionAcceptor {
       rejectPlainHttp(socket);
     };
     const plain = tls.isOnly ? refuse : serve;
-    this.#gate = new TlsPort({ tls, clock, protocols: ["http/1.1"], secure: serve, plain });
+    this.#gate = new TlsDetectingPort({
+      tls,
+      clock,
+      protocols: ["http/1.1"],
+      secure: serve,
+      plain,
+    });
     server.removeAllListeners("connection");
     server.on("connection", (socket: Socket) => this.#gate.take(socket));
   }

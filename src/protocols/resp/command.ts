@@ -21,7 +21,7 @@ import type { ConnectionLimitSlot } from "../../engine/limits/counted-connection
 import type { QueryStreamManager } from "../../engine/series/standing/series-streams.ts";
 import type { ScriptCallRequest, LuaScriptService } from "../../engine/scripts/scripts.ts";
 import type { Session, TransactionControl } from "../../engine/sessions/session.ts";
-import type { Shards } from "../../sharding/shards.ts";
+import type { ShardingRuntime } from "../../sharding/shards.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { LeaderConnector } from "../leader-route.ts";
@@ -170,9 +170,9 @@ export interface CommandRouter {
   run(command: CommandWithStats, reply: ReplyWriter): void | Promise<void>;
   /** Runs a script that turned out to need other shards. Resolves with its reply. */
   runCrossShardScript(call: ScriptCallRequest, whole?: SingleShardScript): Promise<Buffer>;
-  readonly waits: Shards["waits"];
+  readonly waits: ShardingRuntime["waits"];
   /** The shards of the database. A router that only serves stale reads omits this. */
-  readonly shards?: Shards;
+  readonly shards?: ShardingRuntime;
   /**
    * Defers a pub/sub message until the client's commands on other shards have completed. Returns
    * false if no such command is in flight.
@@ -194,7 +194,7 @@ export interface ShardClientAddress {
 
 /** The routing services that a listener needs in a sharded database. */
 export interface RespRoutingServices {
-  readonly shards: Pick<Shards, "links" | "routes">;
+  readonly shards: Pick<ShardingRuntime, "links" | "routes">;
   routerFor(client: RespClient): CommandRouter;
   /** Returns the address of a shard for Redis Cluster clients. */
   portOf(shard: number): ShardClientAddress | undefined;

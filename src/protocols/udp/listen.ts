@@ -29,7 +29,7 @@ const WAITING_BYTES_MAX = 16 * 1024 * 1024;
 /** The size of the operating system's receive buffer. */
 const RECEIVE_BUFFER_BYTES = 4 * 1024 * 1024;
 
-export interface UdpOptions {
+export interface UdpListenerOptions {
   readonly host: string;
   /** The port to bind. 0 selects a free port. */
   readonly port: number;
@@ -46,7 +46,7 @@ export interface UdpOptions {
 }
 
 /** Counts of received datagrams and points. */
-export interface UdpCounts {
+export interface UdpListenerStatistics {
   readonly datagrams: number;
   readonly points: number;
   /** The number of datagrams dropped because of a full buffer, a limit or an error. */
@@ -56,7 +56,7 @@ export interface UdpCounts {
 }
 
 export class UdpListener {
-  readonly #options: UdpOptions;
+  readonly #options: UdpListenerOptions;
   readonly #socket: Socket;
   #batch: Buffer[] = [];
   #batchBytes = 0;
@@ -66,14 +66,14 @@ export class UdpListener {
   #writing: Promise<void> | undefined;
   #counts = { datagrams: 0, points: 0, datagramsDropped: 0, pointsDropped: 0 };
 
-  private constructor(options: UdpOptions, socket: Socket) {
+  private constructor(options: UdpListenerOptions, socket: Socket) {
     this.#options = options;
     this.#socket = socket;
-    socket.on("message", (datagram) => this.#take(datagram));
+    socket.on("message", (datagram) => this.#receive(datagram));
   }
 
   /** Starts listening. Rejects with the system's error, such as EADDRINUSE. */
-  static async listen(options: UdpOptions): Promise<UdpListener> {
+  static async listen(options: UdpListenerOptions): Promise<UdpListener> {
     const type = isIPv6(options.host) ? "udp6" : "udp4";
     const socket = createSocket({ type, recvBufferSize: RECEIVE_BUFFER_BYTES });
     const listener = new UdpListener(options, socket);
@@ -92,7 +92,7 @@ export class UdpListener {
     return this.#socket.address().port;
   }
 
-  get counts(): UdpCounts {
+  get counts(): UdpListenerStatistics {
     return this.#counts;
   }
 
@@ -108,9 +108,9 @@ export class UdpListener {
     }
   }
 
-  #take(received: Buffer): void {
+  #receive(received: Buffer): void {
     this.#counts.datagrams++;
-    const datagram = this.#plain(received);
+    const datagram = this.#normalize(received);
     if (datagram === undefined) return;
     if (this.#batchBytes + datagram.length > WAITING_BYTES_MAX) {
       this.#counts.datagramsDropped++;
@@ -143,7 +143,7 @@ export class UdpListener {
    * Normalizes the text encoding of a datagram, which must happen before datagrams are
    * concatenated.
    */
-  #plain(datagram: Buffer): Buffer | undefined {
+  #normalize(datagram: Buffer): Buffer | undefined {
     try {
       return normalizeEncodingAndNewlines(datagram);
     } catch (error) {

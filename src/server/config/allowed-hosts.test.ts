@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { seeds } from "../../../test/support/torture.ts";
 import { SeededRandom } from "../../ports/seeded-random.ts";
-import { findAllowedHost, parseHosts } from "./allowed-hosts.ts";
+import { findAllowedHost, parseAllowedHosts } from "./allowed-hosts.ts";
 
 test("a host is allowed by its name, a wildcard and its port", () => {
   const cases = [
@@ -21,14 +21,14 @@ test("a host is allowed by its name, a wildcard and its port", () => {
     ["*:443", "https://a.example:1", false],
   ] as const;
   for (const [text, url, isAllowed] of cases) {
-    const hosts = parseHosts(text) ?? assert.fail(text);
+    const hosts = parseAllowedHosts(text) ?? assert.fail(text);
     assert.equal(findAllowedHost(hosts, new URL(url)) !== undefined, isAllowed, `${text} ${url}`);
   }
 });
 
 test("an invalid host list is rejected", () => {
   const texts = ["", "a,", "https://a.example", "a.example/x", "a:0", "a:70000", "*a", "a.*", "*."];
-  for (const text of texts) assert.equal(parseHosts(text), undefined, text);
+  for (const text of texts) assert.equal(parseAllowedHosts(text), undefined, text);
 });
 
 test("only a literal * allows every host", () => {
@@ -36,7 +36,7 @@ test("only a literal * allows every host", () => {
   for (const seed of seeds(5000)) {
     const random = new SeededRandom(seed);
     const picked = Array.from({ length: random.below(7) }, () => parts[random.below(parts.length)]);
-    const hosts = parseHosts(picked.join("")) ?? [];
+    const hosts = parseAllowedHosts(picked.join("")) ?? [];
     assert.equal(
       findAllowedHost(hosts, new URL("https://other.example")),
       undefined,

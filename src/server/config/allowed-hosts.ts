@@ -13,13 +13,13 @@ export interface AllowedHost {
 }
 
 /** Parses a host list. Returns undefined if any entry is invalid. */
-export function parseHosts(text: string): readonly AllowedHost[] | undefined {
+export function parseAllowedHosts(text: string): readonly AllowedHost[] | undefined {
   if (text.trim() === "off") return [];
   const hosts = text.split(",").map((each) => parseHost(each.trim()));
   return hosts.every((host) => host !== undefined) ? hosts : undefined;
 }
 
-export function formatHost({ name, port }: AllowedHost): string {
+export function formatAllowedHost({ name, port }: AllowedHost): string {
   return port === undefined ? name : `${name}:${port}`;
 }
 

@@ -4,7 +4,7 @@ import { replicaSettings } from "./replica-settings.ts";
 import { durationValidator, booleanValidator, pathValidator } from "./setting-checks.ts";
 import { formatDuration } from "./units.ts";
 import { defaultClusterTimeouts } from "../../cluster/deadlines.ts";
-import type { Setting } from "./setting.ts";
+import type { SettingDeclaration } from "./setting.ts";
 
 export const clusterSettings = {
   cluster: {
@@ -65,4 +65,4 @@ export const clusterSettings = {
     help: "Run a cluster node's directory standalone; with cluster, first catch up from the log",
     check: booleanValidator,
   },
-} as const satisfies Record<string, Setting>;
+} as const satisfies Record<string, SettingDeclaration>;

@@ -7,7 +7,7 @@ import {
   sizeValidator,
 } from "./setting-checks.ts";
 import { formatDuration, formatSize } from "./units.ts";
-import type { Setting } from "./setting.ts";
+import type { SettingDeclaration } from "./setting.ts";
 
 const day = 86_400_000;
 const year = 366 * day;
@@ -234,4 +234,4 @@ export const databaseSettings = {
     plausibleMin: 100,
     reload: "yes",
   },
-} as const satisfies Record<string, Setting>;
+} as const satisfies Record<string, SettingDeclaration>;

@@ -8,7 +8,7 @@
  */
 import * as z from "zod";
 import { defaultEngineSettings } from "../../engine/common/settings.ts";
-import { parseHosts } from "./allowed-hosts.ts";
+import { parseAllowedHosts } from "./allowed-hosts.ts";
 import {
   durationValidator,
   booleanValidator,
@@ -21,7 +21,7 @@ import { shardSettings } from "./shard-settings.ts";
 import { listenerSettings } from "./listener-settings.ts";
 import { clusterSettings } from "./cluster-settings.ts";
 import { databaseSettings } from "./database-settings.ts";
-import type { Setting } from "./setting.ts";
+import type { SettingDeclaration } from "./setting.ts";
 
 export const logLevels = ["trace", "debug", "info", "warn", "error", "silent"] as const;
 
@@ -68,7 +68,7 @@ export const settingDeclarations = {
     default: "off",
     help: "Hosts to which groups may post their events: a.example, *.b.example, 10.0.0.7:8080, *",
     check: validatorFromParser(
-      parseHosts,
+      parseAllowedHosts,
       "hosts such as a.example or *.b.example:443, with commas, * or off",
     ),
     reload: "yes",
@@ -107,7 +107,7 @@ export const settingDeclarations = {
     check: enumValidator(logLevels),
     reload: "yes",
   },
-} as const satisfies Record<string, Setting>;
+} as const satisfies Record<string, SettingDeclaration>;
 
 export type SettingName = keyof typeof settingDeclarations;
 

@@ -45,7 +45,7 @@ function checkAddress(field: string, text: string, { password, insecure }: Liste
 }
 
 /** Replaces the server's setting names in a message with the option names of open(). */
-export function translateSettingNames(message: string): string {
+export function replaceFlagsWithOptionNames(message: string): string {
   return message
     .replaceAll(/--(\w+)-addr\b/g, "listen.$1")
     .replaceAll("--insecure", "listen.insecure")

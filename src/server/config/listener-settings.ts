@@ -1,7 +1,7 @@
 /** Declares the listeners' addresses, options, passwords and TLS. declaration.ts includes them. */
 import * as z from "zod";
 import { consoleModes } from "../../protocols/http/console/web-settings.ts";
-import { parseHosts } from "./allowed-hosts.ts";
+import { parseAllowedHosts } from "./allowed-hosts.ts";
 import { parseListenAddress } from "./listen-address.ts";
 import { parseOrigins } from "./origins.ts";
 import { parsePathPrefix } from "./path-prefix.ts";
@@ -12,7 +12,7 @@ import {
   pathValidator,
 } from "./setting-checks.ts";
 import { mongoIsolationLevels } from "../../protocols/mongo/sessions/isolation.ts";
-import type { Setting } from "./setting.ts";
+import type { SettingDeclaration } from "./setting.ts";
 
 const address = validatorFromParser(parseListenAddress, "host:port, :port (loopback) or off");
 /** The default address of MongoDB's clients. */
@@ -48,7 +48,10 @@ export const listenerSettings = {
     form: "hosts",
     default: "off",
     help: "Host names besides localhost that HTTP accepts without a password: a.lan, *.b.lan",
-    check: validatorFromParser(parseHosts, "hosts such as a.lan or *.b.lan, with commas, * or off"),
+    check: validatorFromParser(
+      parseAllowedHosts,
+      "hosts such as a.lan or *.b.lan, with commas, * or off",
+    ),
     reload: "yes",
   },
   "http-prefix": {
@@ -186,4 +189,4 @@ export const listenerSettings = {
     help: "Address of RESP for operators: KR.ADMIN, INFO, CONFIG, ACL and others, no data",
     check: address,
   },
-} as const satisfies Record<string, Setting>;
+} as const satisfies Record<string, SettingDeclaration>;

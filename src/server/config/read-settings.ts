@@ -12,7 +12,7 @@ import { CronosError } from "../../base/errors.ts";
 import { editDistance, nearestName } from "../../base/nearest-name.ts";
 import { parseJsonBytes } from "../../base/plain-json.ts";
 import type { SettingName, SettingValues } from "./declaration.ts";
-import type { Setting } from "./setting.ts";
+import type { SettingDeclaration } from "./setting.ts";
 import { settingDeclarations, environmentVariableName, settingNames } from "./declaration.ts";
 
 export interface SettingSources {
@@ -84,8 +84,8 @@ function readFlags(flags: Readonly<Record<string, unknown>>): Layer {
 
 function readEnvironment(environment: Readonly<Record<string, string | undefined>>): Layer {
   return layer(settingNames, (name) => {
-    const place = environmentVariableName(name);
-    return { value: environment[place], place };
+    const origin = environmentVariableName(name);
+    return { value: environment[origin], place: origin };
   });
 }
 
@@ -174,7 +174,8 @@ function layer(
     const result = settingDeclarations[name].check.safeParse(value);
     if (!result.success) {
       const expected = result.error.issues[0]?.message ?? "";
-      const { isSecret = false, mayHaveSecret = isSecret }: Setting = settingDeclarations[name];
+      const { isSecret = false, mayHaveSecret = isSecret }: SettingDeclaration =
+        settingDeclarations[name];
       throw mayHaveSecret ? invalidSecret(place, expected) : invalid(place, value, expected);
     }
     values[name] = {
@@ -189,7 +190,11 @@ function layer(
  * Returns a warning for an implausibly small number without a unit, except 0. This is not an error,
  * because earlier versions accepted such values.
  */
-function missingUnit(setting: Setting, place: string, value: unknown): string | undefined {
+function missingUnit(
+  setting: SettingDeclaration,
+  origin: string,
+  value: unknown,
+): string | undefined {
   const text = String(value).trim();
   if (!/^0*[1-9]\d*$/.test(text) || Number(text) >= (setting.plausibleMin ?? 0)) return undefined;
   const isDuration = setting.form === "duration";
@@ -198,19 +203,21 @@ function missingUnit(setting: Setting, place: string, value: unknown): string | 
     ? `${text}ms, ${text}s or ${text}h`
     : `${text}B, ${text}MB or ${text}GB`;
   return (
-    `${place} is ${text} without a unit, which means ${unit}; the default is ` +
+    `${origin} is ${text} without a unit, which means ${unit}; the default is ` +
     `${setting.default}. Add the unit that you mean, such as ${examples}`
   );
 }
 
-function invalid(place: string, value: unknown, expected: string): CronosError {
-  const text = `Invalid ${place} ${JSON.stringify(value)}: expected ${expected}`;
-  return new CronosError("INVALID_ARGUMENT", text, { details: { field: place, value, expected } });
+function invalid(origin: string, value: unknown, expected: string): CronosError {
+  const text = `Invalid ${origin} ${JSON.stringify(value)}: expected ${expected}`;
+  return new CronosError("INVALID_ARGUMENT", text, { details: { field: origin, value, expected } });
 }
 
-function invalidSecret(place: string, expected: string): CronosError {
-  const details = { field: place, expected };
-  return new CronosError("INVALID_ARGUMENT", `Invalid ${place}: expected ${expected}`, { details });
+function invalidSecret(origin: string, expected: string): CronosError {
+  const details = { field: origin, expected };
+  return new CronosError("INVALID_ARGUMENT", `Invalid ${origin}: expected ${expected}`, {
+    details,
+  });
 }
 
 interface KnownNames {

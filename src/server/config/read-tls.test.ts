@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { createPrivateKey, X509Certificate } from "node:crypto";
 import { test } from "node:test";
 import { CertificateAuthority, writePemFiles } from "../../../test/support/certificates.ts";
-import { readTls } from "./read-tls.ts";
+import { readTlsCredentials } from "./read-tls.ts";
 
 const authority = new CertificateAuthority();
 const own = authority.issue();
@@ -31,8 +31,8 @@ const taken: readonly (readonly [string, Files])[] = [
   ["authorities after a text", { ca: `Ours\n${authority.cert}` }],
 ];
 for (const [name, files] of taken) {
-  test(`readTls() accepts ${name}`, (t) => {
-    const { content, validTo } = readTls(writePemFiles(t, { ...own, ...files }));
+  test(`readTlsCredentials() accepts ${name}`, (t) => {
+    const { content, validTo } = readTlsCredentials(writePemFiles(t, { ...own, ...files }));
     assert.ok(new X509Certificate(content.cert).checkPrivateKey(createPrivateKey(content.key)));
     assert.equal(content.ca === undefined, files.ca === undefined);
     assert.equal(validTo, Date.parse(new X509Certificate(own.cert).validTo));
@@ -55,16 +55,16 @@ const refused: readonly (readonly [string, Files, RegExp])[] = [
   ["authorities that are none", { ca: own.key }, /^Invalid tls-ca .*BEGIN CERTIFICATE-----$/],
 ];
 for (const [name, files, message] of refused) {
-  test(`readTls() refuses ${name}`, (t) => {
+  test(`readTlsCredentials() refuses ${name}`, (t) => {
     const paths = writePemFiles(t, { ...own, ...files });
-    assert.throws(() => readTls(paths), { code: "INVALID_ARGUMENT", message });
+    assert.throws(() => readTlsCredentials(paths), { code: "INVALID_ARGUMENT", message });
   });
 }
 
-test("readTls() reports a missing file and a directory", (t) => {
+test("readTlsCredentials() reports a missing file and a directory", (t) => {
   const paths = writePemFiles(t, own);
   const isMissing = { message: 'Invalid tls-key "/nowhere/key.pem": there is no such file' };
-  assert.throws(() => readTls({ ...paths, key: "/nowhere/key.pem" }), isMissing);
+  assert.throws(() => readTlsCredentials({ ...paths, key: "/nowhere/key.pem" }), isMissing);
   const isFolder = { message: 'Invalid tls-ca "/": it is a directory' };
-  assert.throws(() => readTls({ ...paths, ca: "/" }), isFolder);
+  assert.throws(() => readTlsCredentials({ ...paths, ca: "/" }), isFolder);
 });

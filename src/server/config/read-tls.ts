@@ -35,7 +35,7 @@ interface PemFile {
 }
 
 /** Reads and checks the files; a key that does not match the certificate is an error, too. */
-export function readTls({ cert, key, ca }: TlsFiles): ValidatedTlsCredentials {
+export function readTlsCredentials({ cert, key, ca }: TlsFiles): ValidatedTlsCredentials {
   const own = read("tls-cert", cert);
   const chain = certificatesIn(own);
   const keyFile = read("tls-key", key);
@@ -51,7 +51,7 @@ export function readTls({ cert, key, ca }: TlsFiles): ValidatedTlsCredentials {
 }
 
 /** Throws INVALID_ARGUMENT unless connections to the cluster can use the files. */
-export function checkClientTls({ ca, cert, key }: ClientTlsFiles): void {
+export function checkClientTlsFiles({ ca, cert, key }: ClientTlsFiles): void {
   if (ca !== undefined) certificatesIn(read("cluster-tls-ca", ca));
   if (cert === undefined || key === undefined) return;
   const own = read("cluster-tls-cert", cert);
@@ -135,9 +135,9 @@ function checkPair(
   key: KeyObject,
   { own, keyFile }: { readonly own: PemFile; readonly keyFile: PemFile },
 ): void {
-  const place = chain.findIndex((each) => each.checkPrivateKey(key));
-  if (place === 0) return;
-  if (place > 0) throw invalid(own, "the certificate of the key must be the first in it");
+  const matchIndex = chain.findIndex((each) => each.checkPrivateKey(key));
+  if (matchIndex === 0) return;
+  if (matchIndex > 0) throw invalid(own, "the certificate of the key must be the first in it");
   throw invalid(keyFile, `it is not the key of the certificate in ${own.setting} ${own.path}`);
 }
 

@@ -3,11 +3,11 @@ import { writeFileSync } from "node:fs";
 import { test } from "node:test";
 import fc from "fast-check";
 import { writePemFiles } from "../../../test/support/certificates.ts";
-import { readHttpAddress } from "./ready-file.ts";
+import { readReadyFileHttpAddress } from "./ready-file.ts";
 
-test("readHttpAddress() reads a whole ready line, and ignores other content", (t) => {
+test("readReadyFileHttpAddress() reads a whole ready line, and ignores other content", (t) => {
   const { file } = writePemFiles(t, { file: "" });
-  const read = (text: string) => (writeFileSync(file, text), readHttpAddress(file));
+  const read = (text: string) => (writeFileSync(file, text), readReadyFileHttpAddress(file));
   const property = fc.property(fc.nat(65_535), fc.nat(), fc.json(), (port, cut, other) => {
     const line = JSON.stringify({ ready: true, http: `[::]:${port}` });
     assert.deepEqual(read(line), { host: "::", port });

@@ -32,7 +32,7 @@ export function writeReadyFile(path: string, line: string): string | undefined {
 /**
  * Returns the HTTP address in the file, or undefined if the file is missing or has no ready line.
  */
-export function readHttpAddress(path: string): ListenAddress | "off" | undefined {
+export function readReadyFileHttpAddress(path: string): ListenAddress | "off" | undefined {
   try {
     const stats = statSync(path);
     if (!stats.isFile() || stats.size > BYTES_MAX) return undefined;

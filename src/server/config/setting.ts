@@ -1,7 +1,7 @@
 /** Describes one setting of `cronosdb serve`. declaration.ts lists all settings. */
 import type * as z from "zod";
 
-export interface Setting {
+export interface SettingDeclaration {
   /** The placeholder for the value in help texts, such as "path" or "duration". */
   readonly form: string;
   readonly default: string;

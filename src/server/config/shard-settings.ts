@@ -13,7 +13,7 @@ export const shardSettings = {
     form: "count",
     default: "last",
     help: "Number of shards, one process each; auto: one per core; last: unchanged, at first 1",
-    check: validatorFromParser(parseProcesses, `a number from 1 to ${SHARDS_MAX}, auto or last`),
+    check: validatorFromParser(parseProcessCount, `a number from 1 to ${SHARDS_MAX}, auto or last`),
   },
   "shard-ports": {
     form: "port",
@@ -30,7 +30,7 @@ export const shardSettings = {
   },
 } as const;
 
-export function parseProcesses(text: string): ProcessCountSetting | undefined {
+export function parseProcessCount(text: string): ProcessCountSetting | undefined {
   const word = text.trim().toLowerCase();
   if (word === "auto" || word === "last") return word;
   return /^[1-9]\d?$/.test(word) && Number(word) <= SHARDS_MAX ? Number(word) : undefined;

@@ -31,9 +31,9 @@ export class LimitMetrics {
     });
   }
 
-  set(figures: readonly LimitStatistics[]): void {
+  set(statistics: readonly LimitStatistics[]): void {
     this.#refused.reset();
-    for (const { kind, limit, subjects, usedRatioMax, refused } of figures) {
+    for (const { kind, limit, subjects, usedRatioMax, refused } of statistics) {
       this.#subjects.set({ kind, limit }, subjects);
       this.#usedRatio.set({ kind, limit }, usedRatioMax);
       this.#refused.inc({ kind, limit }, refused);

@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { RecentDurations } from "./recent-durations.ts";
+import { RecentDurationHistogram } from "./recent-durations.ts";
 
 test("percentiles cover the last minute, and are accurate to 5 %", () => {
   let now = 0;
-  const recent = new RecentDurations({ monotonic: () => now });
+  const recent = new RecentDurationHistogram({ monotonic: () => now });
   recent.add(5000);
   now = 70_000;
   assert.deepEqual(recent.percentiles, { p50Ms: 0, p99Ms: 0 });

@@ -10,7 +10,7 @@ const SHORTEST_MS = 0.001;
 const GROWTH = 1.05;
 const BINS = 400;
 
-export class RecentDurations {
+export class RecentDurationHistogram {
   readonly #clock: Pick<Clock, "monotonic">;
   /** One histogram per interval of SLOT_MS, keyed by the interval's number. */
   readonly #slots = new Map<number, Uint32Array>();

@@ -16,7 +16,7 @@ import type {
   EngineTiming,
   StatsSource,
 } from "../../engine/common/metrics.ts";
-import type { UdpCounts } from "../../protocols/udp/listen.ts";
+import type { UdpListenerStatistics } from "../../protocols/udp/listen.ts";
 import type { FinishedCallMetrics } from "../../protocols/grpc/services/call-tracking.ts";
 import type { FinishedRequestMetrics } from "../../protocols/http/http-server.ts";
 import type { BackupStatistics } from "../scheduled-backups.ts";
@@ -76,8 +76,13 @@ export interface RespStatistics {
 }
 
 const noBackups: BackupStatistics = { lastSuccess: undefined, lastBytes: 0, errors: 0 };
-const noDatagrams: UdpCounts = { datagrams: 0, points: 0, datagramsDropped: 0, pointsDropped: 0 };
-const udpTotals: Readonly<Record<keyof UdpCounts, string>> = {
+const noDatagrams: UdpListenerStatistics = {
+  datagrams: 0,
+  points: 0,
+  datagramsDropped: 0,
+  pointsDropped: 0,
+};
+const udpTotals: Readonly<Record<keyof UdpListenerStatistics, string>> = {
   datagrams: "UDP datagrams received",
   points: "Points over UDP that were stored",
   datagramsDropped:
@@ -129,7 +134,7 @@ export class ServerMetrics implements EngineMetrics {
   readonly #droppedSamples: Counter<"protocol" | "reason">;
   readonly #refusedSampleRequests: Counter<"protocol">;
   readonly #httpDurations: Histogram<"path">;
-  #udp: () => UdpCounts = () => noDatagrams;
+  #udp: () => UdpListenerStatistics = () => noDatagrams;
   #resp: () => RespStatistics = () => ({ clients: 0, connections: 0, commands: 0 });
   #validTo: () => number = () => Number.NaN;
   #backups: () => BackupStatistics = () => noBackups;
@@ -287,7 +292,7 @@ export class ServerMetrics implements EngineMetrics {
   }
 
   /** Sets the source of the UDP metrics. */
-  observeUdp(observe: () => UdpCounts): void {
+  observeUdp(observe: () => UdpListenerStatistics): void {
     this.#udp = observe;
   }
 

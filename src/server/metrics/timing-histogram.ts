@@ -8,18 +8,18 @@ import { assert } from "../../base/assert.ts";
 import { lowerBound } from "../../models/series/points/bounds.ts";
 
 /** Upper bounds in ms: from the resolution of a timer to the length of an outage. */
-export const timingBoundsMs = [
+export const timingHistogramBoundsMs = [
   0.1, 0.25, 0.5, 1, 2, 3, 5, 7.5, 10, 15, 20, 30, 50, 75, 100, 200, 500, 1_000, 2_000, 5_000,
   10_000, 30_000, 60_000, 600_000, 3_600_000,
 ] as const;
 
-const bounds = Float64Array.from(timingBoundsMs);
+const bounds = Float64Array.from(timingHistogramBoundsMs);
 
 export class TimingHistogram {
   readonly #name: string;
   readonly #help: string;
   /** The count of each bucket. The extra last bucket counts values above the highest bound. */
-  readonly #counts = new Float64Array(timingBoundsMs.length + 1);
+  readonly #counts = new Float64Array(timingHistogramBoundsMs.length + 1);
   #sumMs = 0;
 
   constructor(name: string, help: string) {
@@ -42,7 +42,7 @@ export class TimingHistogram {
     let cumulative = 0;
     for (const [bucket, count] of this.#counts.entries()) {
       cumulative += count;
-      const bound = timingBoundsMs[bucket];
+      const bound = timingHistogramBoundsMs[bucket];
       const le = bound === undefined ? "+Inf" : String(bound / 1_000);
       lines.push(`${this.#name}_bucket{le="${le}"} ${cumulative}`);
     }

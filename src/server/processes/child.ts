@@ -5,10 +5,10 @@ import type { Socket } from "node:net";
 import { CronosError } from "../../base/errors.ts";
 import type { ErrorCode } from "../../base/errors.ts";
 import { shardEnvironmentVariable } from "./messages.ts";
-import type { SupervisorCommand, ShardMessage, StartMessage } from "./messages.ts";
+import type { SupervisorCommand, ShardToSupervisorMessage, ShardStartMessage } from "./messages.ts";
 
-type Kind = ShardMessage["kind"];
-type MessageOf<Wanted extends Kind> = Extract<ShardMessage, { readonly kind: Wanted }>;
+type Kind = ShardToSupervisorMessage["kind"];
+type MessageOf<Wanted extends Kind> = Extract<ShardToSupervisorMessage, { readonly kind: Wanted }>;
 
 export class ShardChildProcess {
   /** Resolves with the reason when the process has exited. */
@@ -17,11 +17,14 @@ export class ShardChildProcess {
   unanswered = 0;
   readonly #process: ChildProcess;
   /** The latest received message of each kind. */
-  readonly #lastMessages = new Map<Kind, ShardMessage>();
+  readonly #lastMessages = new Map<Kind, ShardToSupervisorMessage>();
   #hasEnded = false;
 
   /** Forks this program with the same arguments, as the process of a shard. */
-  constructor(start: StartMessage, onMessage: (message: ShardMessage, socket?: Socket) => void) {
+  constructor(
+    start: ShardStartMessage,
+    onMessage: (message: ShardToSupervisorMessage, socket?: Socket) => void,
+  ) {
     const [, program = "", ...args] = process.argv;
     const env = { ...process.env, [shardEnvironmentVariable]: String(start.place.shard) };
     const stdio: StdioOptions = ["ignore", "ignore", "inherit", "ipc"];
@@ -32,7 +35,7 @@ export class ShardChildProcess {
     child.channel?.ref();
     child.send(start, () => {});
     this.#process = child;
-    child.on("message", (message: ShardMessage, socket?: Socket) => {
+    child.on("message", (message: ShardToSupervisorMessage, socket?: Socket) => {
       this.#lastMessages.set(message.kind, message);
       this.unanswered = 0;
       onMessage(message, socket);
@@ -83,7 +86,8 @@ export class ShardChildProcess {
   }
 
   /**
-   * Sends a command to the process. A socket that is passed also stays open here (see ClientPorts).
+   * Sends a command to the process. A socket that is passed also stays open here (see
+   * ClientConnectionDistributor).
    */
   order(order: SupervisorCommand, socket?: Socket): void {
     this.#process.send(order, socket, { keepOpen: true }, () => {});

@@ -4,7 +4,7 @@ import { connect } from "node:net";
 import type { Socket } from "node:net";
 import { test } from "node:test";
 import { until } from "../../../test/support/until.ts";
-import { ClientPorts } from "./client-ports.ts";
+import { ClientConnectionDistributor } from "./client-ports.ts";
 
 function taker() {
   const sockets: Socket[] = [];
@@ -16,7 +16,7 @@ test("a connection goes to another process if the first refuses it, ignores it o
   const awake = taker();
   let takers = [frozen, awake];
   let asked = 0;
-  const ports = new ClientPorts(() => (asked++, takers));
+  const ports = new ClientConnectionDistributor(() => (asked++, takers));
   await ports.listen({ http: { host: "127.0.0.1", port: 0 } });
   t.after(() => ports.close());
   const clients = [0, 1, 2, 3].map(() => connect(ports.addresses.http?.port ?? 0, "127.0.0.1"));

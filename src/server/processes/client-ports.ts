@@ -11,11 +11,11 @@ import type { AddressInfo, Server, Socket } from "node:net";
 import { getOrCreate } from "../../base/maps.ts";
 import type { ServerConfig } from "../config/server-config.ts";
 import { listenError } from "../listen-error.ts";
-import type { ProbePort } from "../probe-port.ts";
+import type { HealthProbePort } from "../probe-port.ts";
 import type { ShardChildProcess } from "./child.ts";
 import { sharedPortNames } from "./messages.ts";
 import type { ShardProcessInfo, SharedPortName, SuspendedClientMessage } from "./messages.ts";
-import { stopReading } from "./stop-reading.ts";
+import { pauseSocketForHandover } from "./stop-reading.ts";
 
 /** The maximum number of connections that wait while no process is ready. */
 const WAITING_MAX = 511;
@@ -23,7 +23,7 @@ const WAITING_MAX = 511;
 type AcceptingProcess = Pick<ShardChildProcess, "order">;
 type Client = readonly [order: SharedPortName | SuspendedClientMessage, socket: Socket];
 
-export class ClientPorts {
+export class ClientConnectionDistributor {
   readonly addresses: ShardProcessInfo["ports"] = {};
   readonly #acceptingProcesses: (port: SharedPortName) => readonly AcceptingProcess[];
   readonly #listeners: Server[] = [];
@@ -42,12 +42,15 @@ export class ClientPorts {
     this.#acceptingProcesses = takers;
   }
 
-  async listen(config: Pick<ServerConfig, SharedPortName>, probes?: ProbePort): Promise<void> {
+  async listen(
+    config: Pick<ServerConfig, SharedPortName>,
+    probes?: HealthProbePort,
+  ): Promise<void> {
     for (const name of sharedPortNames) {
       const address = config[name];
       if (address === undefined) continue;
       const listener = createServer({ pauseOnConnect: true }, (socket) => {
-        const take = (): void => this.#take([name, socket.on("error", () => {})]);
+        const take = (): void => this.#enqueue([name, socket.on("error", () => {})]);
         if (name === "http" && probes !== undefined) probes.admit(socket, take);
         else take();
       });
@@ -90,20 +93,20 @@ export class ClientPorts {
     const client = clients.shift();
     if (clients[0] !== undefined) taker.order(...clients[0]);
     if (isTaken) client?.[1].destroy();
-    else if (client !== undefined) this.#take(client);
+    else if (client !== undefined) this.#enqueue(client);
   }
 
   /** Reassigns a client that a process has suspended while it hands over its shard. */
   takeBack(client: SuspendedClientMessage, socket: Socket | undefined): void {
     if (socket === undefined) return;
-    stopReading(socket.on("error", () => {}));
-    this.#take([client, socket]);
+    pauseSocketForHandover(socket.on("error", () => {}));
+    this.#enqueue([client, socket]);
   }
 
   ended(taker: AcceptingProcess): void {
     const clients = this.#assigned.get(taker) ?? [];
     this.#assigned.delete(taker);
-    for (const client of clients) this.#take(client);
+    for (const client of clients) this.#enqueue(client);
   }
 
   close(): void {
@@ -113,7 +116,7 @@ export class ClientPorts {
     for (const [, socket] of [...this.#waiting.splice(0), ...unoffered]) socket.destroy();
   }
 
-  #take(client: Client): void {
+  #enqueue(client: Client): void {
     if (this.#isClosed) return void client[1].destroy();
     this.#waiting.push(client);
     return this.assignWaiting();

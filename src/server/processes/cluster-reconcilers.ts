@@ -7,15 +7,15 @@ import { reconcileStreams } from "../../cluster/stream-reconciler.ts";
 import type { RunningClusterNode } from "../../engine/open/open-node.ts";
 import { LeaderReconciler } from "../../sharding/leader-reconciler.ts";
 import { ReplicaReconciler } from "../../sharding/replica-reconciler.ts";
-import type { ShardControlDependencies } from "../../sharding/shard-control.ts";
-import type { Shards } from "../../sharding/shards.ts";
-import type { ListenContext } from "../server.ts";
+import type { ShardAdminDependencies } from "../../sharding/shard-control.ts";
+import type { ShardingRuntime } from "../../sharding/shards.ts";
+import type { ListenerDependencies } from "../server.ts";
 
 export function startClusterReconcilers(
-  shards: Shards,
+  shards: ShardingRuntime,
   node: RunningClusterNode,
-  { clock, log, config }: Pick<ListenContext, "clock" | "log" | "config">,
-): Pick<ShardControlDependencies, "leaders" | "replicas"> {
+  { clock, log, config }: Pick<ListenerDependencies, "clock" | "log" | "config">,
+): Pick<ShardAdminDependencies, "leaders" | "replicas"> {
   const process = must(node.process);
   const { replaceAfterMs } = must(config.cluster);
   void reconcileStreams({

@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SimulatedShards } from "../../../test/support/simulated-shards.ts";
-import { GatewayReports } from "./gateway-reports.ts";
+import { GatewayMetricsReporter } from "./gateway-reports.ts";
 
 test("the meta shard counts the requests of other processes, periodically and on demand", async (t) => {
   const all = await SimulatedShards.start(t, { count: 2 });
-  const meta = new GatewayReports(all.shards(0).links, all.time);
-  const other = new GatewayReports(all.shards(1).links, all.time);
+  const meta = new GatewayMetricsReporter(all.shards(0).links, all.time);
+  const other = new GatewayMetricsReporter(all.shards(1).links, all.time);
   const seen: unknown[] = [];
   const note = (...what: unknown[]): void => void seen.push(what.at(-1));
   meta.sendTo({ metrics: { grpcCall: note, httpRequest: note }, requests: { count: note } });

@@ -14,7 +14,7 @@ const REPORT_MS = 100;
 const REPLY_TIMEOUT_MS = 1_000;
 
 /** The number of connections per listener, excluding connections proxied to the meta shard. */
-export type ConnectionCounts = Readonly<Record<string, number>>;
+export type ConnectionCountsByListener = Readonly<Record<string, number>>;
 
 /** Request durations, grouped by the requests' other attributes. */
 type Durations<Seen> = Map<string, { readonly seen: Seen; readonly durationsMs: number[] }>;
@@ -29,7 +29,7 @@ interface Report {
 interface Calls {
   served(report: Report): void;
   /** Sends the pending report, and then returns the connection counts. */
-  connections(): ConnectionCounts;
+  connections(): ConnectionCountsByListener;
 }
 
 interface Receivers {
@@ -37,8 +37,8 @@ interface Receivers {
   readonly requests: Pick<ClientRequestCounter, "count">;
 }
 
-export class GatewayReports {
-  connections: () => ConnectionCounts = () => ({});
+export class GatewayMetricsReporter {
+  connections: () => ConnectionCountsByListener = () => ({});
   readonly #links: ShardLinkManager;
   readonly #clock: Clock;
   readonly #service: ShardRpcClient<Calls>;
@@ -67,12 +67,12 @@ export class GatewayReports {
    * Makes all other processes send their reports to the meta shard, and returns their connection
    * counts.
    */
-  async collect(): Promise<ConnectionCounts[]> {
-    const asked = this.#links.others.map((other) => {
+  async collect(): Promise<ConnectionCountsByListener[]> {
+    const replies = this.#links.others.map((other) => {
       const counts = this.#service.call(other, "connections").catch(() => undefined);
       return awaitWithTimeout(this.#clock, REPLY_TIMEOUT_MS, counts);
     });
-    return (await Promise.all(asked)).filter((counts) => counts !== undefined);
+    return (await Promise.all(replies)).filter((counts) => counts !== undefined);
   }
 
   grpcCall(seen: FinishedCallMetrics): void {

@@ -9,18 +9,21 @@ import type { Engine } from "../../engine/engine.ts";
 import { formatListenAddress } from "../config/listen-address.ts";
 import type { ListenAddress } from "../config/listen-address.ts";
 import { listenForMongo } from "../listen-mongo.ts";
-import { grpcCallObserver } from "../listeners.ts";
-import type { ListenContext } from "../server.ts";
-import { webSettings } from "../web-settings.ts";
-import type { ServedShard } from "./serve-shard.ts";
-import type { SharedPorts } from "./shared-ports.ts";
+import { createGrpcCallObserver } from "../listeners.ts";
+import type { ListenerDependencies } from "../server.ts";
+import { createWebSettings } from "../web-settings.ts";
+import type { RunningShardServices } from "./serve-shard.ts";
+import type { SharedPortAcceptor } from "./shared-ports.ts";
 
 export interface GatewayDependencies
   extends
-    Pick<ListenContext, "clock" | "log" | "clients" | "config" | "configNow" | "tls" | "cluster">,
-    Pick<ServedShard, "shards" | "reports" | "relayLink"> {
+    Pick<
+      ListenerDependencies,
+      "clock" | "log" | "clients" | "config" | "configNow" | "tls" | "cluster"
+    >,
+    Pick<RunningShardServices, "shards" | "reports" | "relayLink"> {
   readonly engine: Engine;
-  readonly ports: SharedPorts;
+  readonly ports: SharedPortAcceptor;
 }
 
 interface GatewayListener {
@@ -57,7 +60,7 @@ async function startGrpc(
     address: formatListenAddress(address),
     openPort: ports.opener("grpc"),
     front: ports.routeToMeta("grpc"),
-    onCall: grpcCallObserver(log, (call) => reports.grpcCall(call)),
+    onCall: createGrpcCallObserver(log, (call) => reports.grpcCall(call)),
   });
   return { connections: listener.connections, close: () => listener.drain().then(listener.close) };
 }
@@ -109,7 +112,7 @@ async function startHttp(
     clients,
     openPort: ports.opener("http"),
     front: { ...ports.routeToMeta("http"), takesPoints, isAwake: () => ports.isMetaAwake() },
-    web: webSettings(configNow),
+    web: createWebSettings(configNow),
     corsOrigins: () => configNow().httpCorsOrigins,
     onFault: (fault, request) => log.error({ err: fault, ...request }, "A request failed"),
     onResponse: (observation) => reports.httpRequest(observation),

@@ -4,7 +4,7 @@
  */
 import type { ServerConfig } from "../config/server-config.ts";
 
-export async function loadProtocols({ grpc, http, mongo }: ServerConfig): Promise<void> {
+export async function preloadProtocolModules({ grpc, http, mongo }: ServerConfig): Promise<void> {
   await Promise.all([
     grpc && import("../../protocols/grpc/listen.ts"),
     http && import("../../protocols/http/http-server.ts"),

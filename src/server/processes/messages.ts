@@ -3,7 +3,7 @@ import type { Socket } from "node:net";
 import type { SuspendedClient } from "../../cluster/node-stream.ts";
 import type { ListenAddress } from "../config/listen-address.ts";
 import type { ServerConfig } from "../config/server-config.ts";
-import type { ReadyLine } from "../server.ts";
+import type { ServerReadyAnnouncement } from "../server.ts";
 import type { SettingValues } from "../config/declaration.ts";
 import type { ValidatedTlsCredentials } from "../config/read-tls.ts";
 
@@ -33,27 +33,27 @@ export interface ShardProcessInfo {
    * The addresses of the shard's previous process, so that a restart keeps automatically chosen
    * ports.
    */
-  readonly before?: ReadyMessage | undefined;
+  readonly before?: ShardReadyMessage | undefined;
 }
 
 /**
  * The first message to a shard process. It carries the settings and the certificate, because
  * changes to their files must take effect only on a reload.
  */
-export interface StartMessage {
+export interface ShardStartMessage {
   readonly place: ShardProcessInfo;
   readonly values: SettingValues;
   readonly tls: ValidatedTlsCredentials | undefined;
 }
 
-export interface ReadyMessage {
+export interface ShardReadyMessage {
   readonly kind: "ready";
-  readonly line?: ReadyLine | undefined;
+  readonly line?: ServerReadyAnnouncement | undefined;
   readonly shardPort?: number | undefined;
 }
 
 /** The shard processes that are needed. The meta shard sends this at startup and on each change. */
-export interface PlanMessage {
+export interface ProcessPlanMessage {
   readonly kind: "planned";
   /** The number of shards. `held` lists the shards that must run on this machine. */
   readonly count: number;
@@ -75,10 +75,10 @@ export interface SuspendedClientMessage extends SuspendedClient {
   readonly port: SharedPortName;
 }
 
-export type ShardMessage =
+export type ShardToSupervisorMessage =
   | SuspendedClientMessage
-  | PlanMessage
-  | ReadyMessage
+  | ProcessPlanMessage
+  | ShardReadyMessage
   | { readonly kind: "failed"; readonly code: string; readonly message: string }
   /** Reports whether the shard accepts clients. In a cluster, only its leader does. */
   | { readonly kind: "serving"; readonly isOn: boolean }
@@ -118,7 +118,10 @@ export type SupervisorCommand =
   | SettingValues;
 
 /** Sends a message to the supervisor. Resolves once it is sent, or if the supervisor has exited. */
-export function sendToSupervisor(message: ShardMessage, socket?: Socket): Promise<void> {
+export function sendToSupervisor(
+  message: ShardToSupervisorMessage,
+  socket?: Socket,
+): Promise<void> {
   return new Promise((resolve) => {
     process.send?.(message, socket, { keepOpen: true }, () => resolve());
   });

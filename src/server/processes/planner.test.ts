@@ -2,14 +2,14 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { SimulatedShards } from "../../../test/support/simulated-shards.ts";
-import { addShards } from "../../sharding/placement/plan.ts";
-import type { PlanMessage } from "./messages.ts";
+import { withAddedShards } from "../../sharding/placement/plan.ts";
+import type { ProcessPlanMessage } from "./messages.ts";
 import { ProcessPlanner } from "./planner.ts";
 import type { ProcessPlannerDependencies } from "./planner.ts";
 
 async function planned(t: TestContext) {
   const all = await SimulatedShards.start(t, { count: 3, spread: 1 });
-  const told: PlanMessage[] = [];
+  const told: ProcessPlanMessage[] = [];
   const lead = async (
     given: Pick<ProcessPlannerDependencies, "processes" | "isNode">,
   ): Promise<ProcessPlanner> => {
@@ -42,7 +42,7 @@ test("ProcessPlanner gives a drained shard no slots before the supervisor has re
     [3, false],
     [2, true],
   ]);
-  const adding = planner.change(all.shards(0), (plan) => addShards(plan, 1));
+  const adding = planner.change(all.shards(0), (plan) => withAddedShards(plan, 1));
   planner.acknowledged();
   assert.equal(await all.isPending(adding), true);
   planner.acknowledged();

@@ -8,23 +8,23 @@ import { shardsStoredBy } from "../../cluster/assignment.ts";
 import type { ReplicaAssignment, ReplicaCount } from "../../cluster/assignment.ts";
 import { SHARDS_MAX } from "../../cluster/slot-map.ts";
 import type { Engine } from "../../engine/engine.ts";
-import { firstNamespaceWithMap } from "../../sharding/moves/drop-maps.ts";
+import { firstNamespaceWithOrderedMap } from "../../sharding/moves/drop-maps.ts";
 import {
   readShardPlan,
-  processesNeeded,
+  requiredShardProcessCount,
   withShardCount,
-  withoutCluster,
-  withReplicas,
+  withoutClusterSettings,
+  withReplicaCount,
 } from "../../sharding/placement/plan.ts";
 import type { ShardPlan } from "../../sharding/placement/plan.ts";
 import { shardPlanKey, storedShardCount } from "../../engine/layout/rows.ts";
 import { withPeakShardCount } from "../../sharding/shard-control.ts";
-import type { Shards } from "../../sharding/shards.ts";
+import type { ShardingRuntime } from "../../sharding/shards.ts";
 import { countAllKeys } from "../../models/keys/keys.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { ProcessCountSetting } from "../config/shard-settings.ts";
 import type { ServerLog } from "../server.ts";
-import type { PlanMessage } from "./messages.ts";
+import type { ProcessPlanMessage } from "./messages.ts";
 
 /** How often a follower polls the sharding plan. */
 const POLL_MS = 250;
@@ -39,7 +39,7 @@ export interface ProcessPlannerDependencies {
   readonly isNode: boolean;
   readonly nodeId: string;
   readonly replicas?: ReplicaCount | undefined;
-  readonly tell: (planned: PlanMessage) => void;
+  readonly tell: (planned: ProcessPlanMessage) => void;
 }
 
 export class ProcessPlanner {
@@ -59,7 +59,7 @@ export class ProcessPlanner {
    * Applies the settings and starts reporting the plan, when this process becomes the meta shard's
    * leader.
    */
-  async lead(engine: Engine, { balancer }: Shards): Promise<void> {
+  async lead(engine: Engine, { balancer }: ShardingRuntime): Promise<void> {
     const { log } = this.#parts;
     const changes = [this.#wanted(engine), this.#wantedReplicas(engine)];
     this.isJoiningCluster = false;
@@ -106,7 +106,10 @@ export class ProcessPlanner {
    * Changes the sharding plan once the supervisor has caught up, so that a shard being removed gets
    * no hash slots.
    */
-  async change({ balancer }: Shards, change: (plan: ShardPlan) => ShardPlan): Promise<void> {
+  async change(
+    { balancer }: ShardingRuntime,
+    change: (plan: ShardPlan) => ShardPlan,
+  ): Promise<void> {
     if (this.#unacknowledged > 0) await new Promise<void>((resolve) => this.#waiting.push(resolve));
     return balancer.change((plan) => {
       if (this.#unacknowledged === 0) return change(plan);
@@ -122,9 +125,9 @@ export class ProcessPlanner {
     const { processes, isNode, log } = this.#parts;
     const count = processes === "auto" ? Math.min(availableParallelism(), SHARDS_MAX) : processes;
     const stored = readShardPlan(shard.tip);
-    const hasLeft = !isNode && withoutCluster(stored) !== stored;
-    if (count === "last") return hasLeft ? withoutCluster : undefined;
-    if (!isNode) return (plan) => withShardCount(withoutCluster(plan), count);
+    const hasLeft = !isNode && withoutClusterSettings(stored) !== stored;
+    if (count === "last") return hasLeft ? withoutClusterSettings : undefined;
+    if (!isNode) return (plan) => withShardCount(withoutClusterSettings(plan), count);
     const { length } = stored.map.owners;
     if (length === 1 && shard.tip.get(shardPlanKey) === undefined) {
       return (plan) => withPeakShardCount(withShardCount(plan, count), plan);
@@ -142,7 +145,8 @@ export class ProcessPlanner {
     if (this.isJoiningCluster || shard.tip.get(shardPlanKey) === undefined) {
       // Clear the node assignments, because a plan restored from a backup names another cluster's
       // nodes.
-      return (plan) => withReplicas({ ...plan, holders: [], drained: [], pinned: [] }, replicas);
+      return (plan) =>
+        withReplicaCount({ ...plan, holders: [], drained: [], pinned: [] }, replicas);
     }
     const text = `The cluster keeps each shard on ${stored} nodes: use cronosdb cluster replicas`;
     if (replicas !== stored) log.warn({ replicas }, text);
@@ -163,14 +167,14 @@ export class ProcessPlanner {
     const assignment = this.#parts.isNode ? (announced ?? readShardPlan(tip)) : {};
     const stored = storedShardCount(tip);
     const count = countAllKeys(tip) + seriesModels.catalog.databases.length;
-    const planned: PlanMessage = {
+    const planned: ProcessPlanMessage = {
       kind: "planned",
-      count: processesNeeded(tip),
-      held: shardsStoredBy(assignment, this.#parts.nodeId, processesNeeded(tip)),
+      count: requiredShardProcessCount(tip),
+      held: shardsStoredBy(assignment, this.#parts.nodeId, requiredShardProcessCount(tip)),
       stored,
       wanted: readShardPlan(tip).map.shards.length,
       isReached,
-      isEmpty: stored === 1 && count === 0 && firstNamespaceWithMap(tip) === undefined,
+      isEmpty: stored === 1 && count === 0 && firstNamespaceWithOrderedMap(tip) === undefined,
     };
     if (JSON.stringify(planned) === this.#lastReported) return;
     this.#lastReported = JSON.stringify(planned);

@@ -6,15 +6,15 @@
 import { once } from "node:events";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import { setLockOwnerPid } from "../../ports/lock-holder.ts";
-import { Certificate } from "../certificate.ts";
+import { CertificateReloader } from "../certificate.ts";
 import type { SettingValues } from "../config/declaration.ts";
 import { settingsAfterDetach, buildServerConfig } from "../config/server-config.ts";
 import { exitOnUncaught, createLogger, reloadOnSignal } from "../run-server.ts";
 import type { RunServerOptions } from "../run-server.ts";
-import { RunningSettings } from "../running-settings.ts";
+import { ReloadableSettings } from "../running-settings.ts";
 import { redirectConsoleToLog, redirectWarningsToLog } from "../redirect-console.ts";
 import { startTracing } from "../tracing/start-tracing.ts";
-import type { StartMessage } from "./messages.ts";
+import type { ShardStartMessage } from "./messages.ts";
 import { sendToSupervisor } from "./messages.ts";
 import { withPreviousAddresses, ShardProcess } from "./shard-process.ts";
 
@@ -23,10 +23,10 @@ interface ShardOptions extends Pick<RunServerOptions, "parts" | "read"> {
 }
 
 /** Runs the shard until the supervisor stops it, and resolves with the exit status. */
-export async function runShard({ parts, read, onStarted }: ShardOptions): Promise<number> {
+export async function runShardProcess({ parts, read, onStarted }: ShardOptions): Promise<number> {
   for (const signal of ["SIGTERM", "SIGINT", "SIGHUP"]) process.on(signal, () => {});
   setLockOwnerPid(process.ppid);
-  const [{ place, values, tls: checked }] = (await once(process, "message")) as [StartMessage];
+  const [{ place, values, tls: checked }] = (await once(process, "message")) as [ShardStartMessage];
   const config = buildServerConfig(withPreviousAddresses(values, place));
   const log = createLogger(config.logLevel).child({ shard: place.shard });
   exitOnUncaught(log);
@@ -35,9 +35,9 @@ export async function runShard({ parts, read, onStarted }: ShardOptions): Promis
   const { clock } = parts;
   // Only the meta shard logs reloads and certificate warnings, which other shards would duplicate.
   const quiet = place.shard === META_SHARD ? log : log.child({}, { level: "silent" });
-  const tls = config.tls && new Certificate(config.tls, { clock, log: quiet, checked });
+  const tls = config.tls && new CertificateReloader(config.tls, { clock, log: quiet, checked });
   let given: SettingValues | undefined;
-  const settings = new RunningSettings(withPreviousAddresses(values, place), {
+  const settings = new ReloadableSettings(withPreviousAddresses(values, place), {
     read: () => withPreviousAddresses(given ?? settingsAfterDetach(read()), place),
     reloadTls: (files) => tls?.reload(files),
     onReloaded: (inForce) => void sendToSupervisor({ kind: "reloaded", values: inForce }),

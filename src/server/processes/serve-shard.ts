@@ -1,7 +1,7 @@
 /** Links an open database to the other shards, and opens its port for Redis Cluster clients. */
 import { CommandRelayChannel } from "../../protocols/mongo/relay-link.ts";
-import { Shards } from "../../sharding/shards.ts";
-import type { ShardEngine, ShardsOptions } from "../../sharding/shards.ts";
+import { ShardingRuntime } from "../../sharding/shards.ts";
+import type { ShardEngine, ShardingRuntimeOptions } from "../../sharding/shards.ts";
 import type { StaleReadHandler } from "../../protocols/resp/command.ts";
 import { commandTable } from "../../protocols/resp/commands.ts";
 import { listenResp } from "../../protocols/resp/listen.ts";
@@ -9,10 +9,10 @@ import type { RespListenOptions } from "../../protocols/resp/listen.ts";
 import { RespShardRoutingService } from "../../protocols/resp/routing/routing.ts";
 import type { ListenAddress } from "../config/listen-address.ts";
 import { listenError } from "../listen-error.ts";
-import { GatewayReports } from "./gateway-reports.ts";
+import { GatewayMetricsReporter } from "./gateway-reports.ts";
 
 export interface ServeShardOptions {
-  readonly links: ShardsOptions;
+  readonly links: ShardingRuntimeOptions;
   /** The options that all RESP listeners of this shard share. */
   readonly resp: Omit<RespListenOptions, "table" | "host" | "port">;
   /** The address of the shard's Redis Cluster port, or undefined if it has none. */
@@ -21,12 +21,12 @@ export interface ServeShardOptions {
   readonly host?: string | undefined;
 }
 
-export interface ServedShard {
-  readonly shards: Shards;
+export interface RunningShardServices {
+  readonly shards: ShardingRuntime;
   readonly routing: RespShardRoutingService;
   /** The service for stale reads. It is set only on a cluster node. */
   readonly oldReads?: StaleReadHandler | undefined;
-  readonly reports: GatewayReports;
+  readonly reports: GatewayMetricsReporter;
   readonly relayLink: CommandRelayChannel;
   readonly port: number | undefined;
   /** Returns the reason if any shard cannot accept writes. */
@@ -38,12 +38,12 @@ export interface ServedShard {
 export async function serveShard(
   engine: ShardEngine,
   serving: ServeShardOptions,
-): Promise<ServedShard> {
+): Promise<RunningShardServices> {
   const { address, host } = serving;
-  const shards = new Shards(engine, serving.links);
+  const shards = new ShardingRuntime(engine, serving.links);
   const resp = { ...serving.resp, table: commandTable };
   const routing = new RespShardRoutingService(shards, resp);
-  const reports = new GatewayReports(shards.links, resp.clock);
+  const reports = new GatewayMetricsReporter(shards.links, resp.clock);
   const relayLink = new CommandRelayChannel(shards.links);
   shards.onLeaving = (shard) => relayLink.finish(shard);
   await shards.start();

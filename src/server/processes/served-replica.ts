@@ -1,7 +1,7 @@
 /**
  * Lets the other processes of a cluster node read this process's replica, as leader or follower.
  */
-import { NodeReplicas } from "../../sharding/copies/node-replicas.ts";
+import { NodeStaleReadRouter } from "../../sharding/copies/node-replicas.ts";
 import type { Engine } from "../../engine/engine.ts";
 import { RealNetwork } from "../../ports/real-network.ts";
 import { ClientRegistry } from "../../protocols/clients.ts";
@@ -13,27 +13,27 @@ import { respServerOptions } from "../listeners.ts";
 import type { ServerDependencies } from "../server.ts";
 import type { ShardProcessInfo } from "./messages.ts";
 
-export interface ServedReplica {
+export interface StaleReadServer {
   readonly oldReads: StaleReadHandler;
-  /** Prepares the node's replicas for a stale read. See NodeReplicas.refreshAll(). */
+  /** Prepares the node's replicas for a stale read. See NodeStaleReadRouter.refreshAll(). */
   show(): Promise<boolean>;
   /** Stops serving the replica. Call this before closing its database. */
   close(): void;
 }
 
-export type ServeReplica = (engine: Engine, clients?: ClientRegistry) => ServedReplica;
+export type StaleReadServerFactory = (engine: Engine, clients?: ClientRegistry) => StaleReadServer;
 
-export function createReplicaServer(
+export function createStaleReadServerFactory(
   { shard: own, linksDir }: ShardProcessInfo,
   config: ServerConfig,
   { clock, log }: ServerDependencies,
-): ServeReplica {
+): StaleReadServerFactory {
   const onFault = (err: unknown): void => log.error({ err }, "A link failed");
   const addressOf = (shard: number): string => `${linksDir}/copy-${shard}`;
-  let last: NodeReplicas | undefined;
+  let last: NodeStaleReadRouter | undefined;
   let started = Promise.resolve();
   return (engine, clients = new ClientRegistry(clock, engine.users)) => {
-    const copies = new NodeReplicas(engine, {
+    const copies = new NodeStaleReadRouter(engine, {
       own,
       network: new RealNetwork(),
       addressOf,
@@ -48,13 +48,13 @@ export function createReplicaServer(
       configNow: () => config,
     });
     const refresh = (): void => engine.refresh("keys");
-    const oldReads = new ReplicaReadHandler(copies, { ...resp, table: commandTable }, refresh);
+    const staleReads = new ReplicaReadHandler(copies, { ...resp, table: commandTable }, refresh);
     // Close the previous listener before starting the next, because closing removes the socket
     // file.
     last?.close();
     last = copies;
     started = started.then(() => copies.start()).catch(onFault);
     const show = () => copies.refreshAll(config.cluster?.deadlines.timeoutMs);
-    return { oldReads, show, close: () => copies.close() };
+    return { oldReads: staleReads, show, close: () => copies.close() };
   };
 }

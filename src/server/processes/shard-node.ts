@@ -13,7 +13,7 @@ import { clusterJoinOptions } from "../cluster-join-options.ts";
 import type { ClusterConfig, ServerConfig } from "../config/server-config.ts";
 import type { ServerDependencies } from "../server.ts";
 import { sendToSupervisor } from "./messages.ts";
-import type { ServeReplica } from "./served-replica.ts";
+import type { StaleReadServerFactory } from "./served-replica.ts";
 
 export interface ShardNodeOptions extends Pick<
   ServerDependencies,
@@ -27,7 +27,7 @@ export interface ShardNodeOptions extends Pick<
    * it.
    */
   readonly serve: (engine: Engine, node: RunningClusterNode) => Promise<() => Promise<void>>;
-  readonly serveCopy: ServeReplica;
+  readonly serveCopy: StaleReadServerFactory;
 }
 
 export async function openShardNode(options: ShardNodeOptions): Promise<RunningClusterNode> {
@@ -53,7 +53,7 @@ export async function openShardNode(options: ShardNodeOptions): Promise<RunningC
     lead: async (open) => {
       const engine = await open({ metrics: new BufferedMetrics(), warn });
       const failed = (error: unknown): void => fail(toCronosError(error).message, options);
-      return leadShard(engine, options.serve(engine, await node), failed);
+      return createShardLeaderHandle(engine, options.serve(engine, await node), failed);
     },
     follow: async (open, { isEmpty }) => {
       if (isEmpty === true) return { close: async () => {} };
@@ -80,7 +80,7 @@ export async function openShardNode(options: ShardNodeOptions): Promise<RunningC
  * Returns a LeaderServices handle without awaiting `serving`, so that leadership can be given up
  * while the shard still waits for the meta shard.
  */
-export function leadShard(
+export function createShardLeaderHandle(
   engine: Pick<Engine, "close">,
   serving: Promise<() => Promise<void>>,
   onFailure: (error: unknown) => void,

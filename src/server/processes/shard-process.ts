@@ -15,7 +15,7 @@ import { open } from "../../engine/open/open.ts";
 import type { ShardOpenOptions } from "../../engine/open/open.ts";
 import { shardDirectory } from "../../engine/layout/directories.ts";
 import { findLogDirectory } from "../../log/segments/log-directory.ts";
-import { ShardControl } from "../../sharding/shard-control.ts";
+import { ShardAdminService } from "../../sharding/shard-control.ts";
 import { removeDirectory } from "../../ports/real-directories.ts";
 import { RealDisk } from "../../ports/real-disk.ts";
 import { RealNetwork } from "../../ports/real-network.ts";
@@ -34,21 +34,21 @@ import { sendPoints } from "../send-points.ts";
 import { Server } from "../server.ts";
 import type {
   MultiShardServices,
-  ListenContext,
-  ReadyLine,
+  ListenerDependencies,
+  ServerReadyAnnouncement,
   ServerDependencies,
 } from "../server.ts";
 import { startClusterReconcilers } from "./cluster-reconcilers.ts";
 import { startGateway } from "./gateway.ts";
-import { loadProtocols } from "./load-protocols.ts";
+import { preloadProtocolModules } from "./load-protocols.ts";
 import { isSharedPort, sendToSupervisor } from "./messages.ts";
 import type { SupervisorCommand, ShardProcessInfo } from "./messages.ts";
 import { ProcessPlanner } from "./planner.ts";
 import { serveShard } from "./serve-shard.ts";
-import type { ServedShard, ServeShardOptions } from "./serve-shard.ts";
-import { createReplicaServer } from "./served-replica.ts";
-import type { ServeReplica } from "./served-replica.ts";
-import { SharedPorts } from "./shared-ports.ts";
+import type { RunningShardServices, ServeShardOptions } from "./serve-shard.ts";
+import { createStaleReadServerFactory } from "./served-replica.ts";
+import type { StaleReadServerFactory } from "./served-replica.ts";
+import { SharedPortAcceptor } from "./shared-ports.ts";
 
 const UPGRADE_POLL_MS = 200;
 
@@ -73,13 +73,13 @@ export function withPreviousAddresses(
 }
 
 export class ShardProcess {
-  readonly #place: ShardProcessInfo;
+  readonly #processInfo: ShardProcessInfo;
   readonly #config: ServerConfig;
   readonly #parts: ShardProcessDependencies;
   readonly #planner: ProcessPlanner;
   readonly #commands = new Map<SupervisorCommand, Deferred>();
-  readonly #ports: SharedPorts;
-  readonly #serveCopy: ServeReplica;
+  readonly #ports: SharedPortAcceptor;
+  readonly #serveReplica: StaleReadServerFactory;
   /** The bound Redis Cluster port, kept so that an automatically chosen port does not change. */
   #shardPort: number | undefined;
   /**
@@ -87,20 +87,28 @@ export class ShardProcess {
    */
   #retire: (() => Promise<boolean>) | undefined;
 
-  constructor(place: ShardProcessInfo, config: ServerConfig, parts: ShardProcessDependencies) {
-    this.#place = place;
+  constructor(
+    processInfo: ShardProcessInfo,
+    config: ServerConfig,
+    parts: ShardProcessDependencies,
+  ) {
+    this.#processInfo = processInfo;
     this.#config = config;
     this.#parts = parts;
-    this.#ports = new SharedPorts(place, parts.clock);
-    this.#serveCopy = createReplicaServer(place, config, parts);
-    this.#shardPort = place.before?.shardPort;
+    this.#ports = new SharedPortAcceptor(processInfo, parts.clock);
+    this.#serveReplica = createStaleReadServerFactory(processInfo, config, parts);
+    this.#shardPort = processInfo.before?.shardPort;
     const isNode = config.cluster !== undefined;
     // A restarted process must not reapply --processes, because the plan may have changed since.
-    const processes = place.before === undefined || isNode ? config.processes : "last";
-    const ofNode = { isNode, nodeId: config.engine.nodeId, replicas: config.cluster?.replicas };
+    const processes = processInfo.before === undefined || isNode ? config.processes : "last";
+    const nodeOptions = {
+      isNode,
+      nodeId: config.engine.nodeId,
+      replicas: config.cluster?.replicas,
+    };
     this.#planner = new ProcessPlanner({
       ...parts,
-      ...ofNode,
+      ...nodeOptions,
       processes,
       tell: (it) => void sendToSupervisor(it),
     });
@@ -109,7 +117,7 @@ export class ShardProcess {
   /** Starts the shard, executes the supervisor's commands, and resolves with the exit status. */
   async run(reload: (values?: SettingValues) => void): Promise<number> {
     process.on("disconnect", () => {
-      removeDirectory(this.#place.linksDir);
+      removeDirectory(this.#processInfo.linksDir);
       process.exit(exitCodes.fault);
     });
     process.on("message", (order: SupervisorCommand, socket?: Socket) => {
@@ -142,7 +150,7 @@ export class ShardProcess {
 
   async #start(): Promise<Stop> {
     const { cluster } = this.#config;
-    const isMeta = this.#place.shard === META_SHARD;
+    const isMeta = this.#processInfo.shard === META_SHARD;
     if (isMeta) await this.#ports.listen();
     if (cluster === undefined) return isMeta ? this.#startMeta() : this.#startOther();
     return isMeta ? this.#startMetaOfNode(cluster) : this.#startOtherOfNode(cluster);
@@ -183,7 +191,7 @@ export class ShardProcess {
         sharedPort: this.#ports.opener,
         join: (engine, context, node) => this.#join(engine, context, node),
         follow: (engine, announced) => this.#planner.follow(engine, announced),
-        serveCopy: this.#serveCopy,
+        serveCopy: this.#serveReplica,
       },
     });
     this.#retire = () => server.retire();
@@ -199,11 +207,11 @@ export class ShardProcess {
 
   async #startOtherOfNode(cluster: ClusterConfig): Promise<Stop> {
     const { openShardNode } = await import("./shard-node.ts");
-    await loadProtocols(this.#config);
-    const { shard } = this.#place;
+    await preloadProtocolModules(this.#config);
+    const { shard } = this.#processInfo;
     const config = this.#config;
     const serve = (engine: Engine, node: RunningClusterNode) => this.#serveClients(engine, node);
-    const serveCopy = this.#serveCopy;
+    const serveCopy = this.#serveReplica;
     const node = await openShardNode({ ...this.#parts, shard, config, cluster, serve, serveCopy });
     this.#ports.keepsClients = () => node.mayResumeClients;
     this.#retire = async () => {
@@ -216,13 +224,13 @@ export class ShardProcess {
 
   #open(reports: ShardOpenOptions): Promise<Engine> {
     const options = { ...reports, settings: this.#config.engine, isShard: true };
-    return open(shardDirectory(this.#config.dataDir, this.#place.shard), options);
+    return open(shardDirectory(this.#config.dataDir, this.#processInfo.shard), options);
   }
 
   /** Connects the meta shard to the other shards. Its Server starts the listeners afterwards. */
   async #join(
     engine: Engine,
-    context: ListenContext,
+    context: ListenerDependencies,
     node?: RunningClusterNode,
   ): Promise<MultiShardServices> {
     const { tls, clients } = context;
@@ -233,14 +241,15 @@ export class ShardProcess {
     shards.loadBalancer.mode = () => context.configNow().balancer;
     shards.topics.onMoved = (moved) => context.log.info(moved, "Topic has moved");
     await this.#planner.lead(engine, shards);
-    const control = new ShardControl({
+    const control = new ShardAdminService({
       shards,
       ...(node && startClusterReconcilers(shards, node, context)),
       change: (change) => this.#planner.change(shards, change),
     });
     await sendToSupervisor({ kind: "serving", isOn: true });
     const drain = (listeners: Promise<void>) => this.#drain(served, listeners);
-    const readOthers = (goesOn: () => boolean) => shards.verifier.verifyOthers(goesOn);
+    const readOthers = (shouldContinue: () => boolean) =>
+      shards.verifier.verifyOthers(shouldContinue);
     const readOtherRows = node === undefined ? readOthers : undefined;
     const others = () => reports.collect();
     return { ...served, control, sharedPort: this.#ports.opener, drain, readOtherRows, others };
@@ -258,7 +267,7 @@ export class ShardProcess {
     const context = { engine, clock, log, clients, config, configNow, tls };
     const resp = { ...respServerOptions(context), tls };
     const served = await this.#serve(engine, resp, node);
-    const { resp: address } = this.#place.ports;
+    const { resp: address } = this.#processInfo.ports;
     const openPort = this.#ports.opener("resp");
     const shared = {
       routing: served.routing,
@@ -268,13 +277,13 @@ export class ShardProcess {
     };
     const listener = address && (await listenResp({ ...resp, ...shared, ...address }));
     const cluster = node && (() => must(node.process).metaView);
-    const closeFront = await startGateway({ ...context, ...served, cluster, ports: this.#ports });
+    const closeGateway = await startGateway({ ...context, ...served, cluster, ports: this.#ports });
     const stopWatchingHosts = this.#startWebhooks(engine);
     await sendToSupervisor({ kind: "serving", isOn: true });
     return () => {
       stopWatchingHosts?.();
       ignoreReloads?.();
-      return this.#drain(served, Promise.all([listener?.close(), closeFront()]));
+      return this.#drain(served, Promise.all([listener?.close(), closeGateway()]));
     };
   }
 
@@ -296,21 +305,21 @@ export class ShardProcess {
     engine: Engine,
     resp: ServeShardOptions["resp"],
     node?: RunningClusterNode,
-  ): Promise<ServedShard> {
-    const { shard: own, linksDir } = this.#place;
+  ): Promise<RunningShardServices> {
+    const { shard: own, linksDir } = this.#processInfo;
     const { cluster } = this.#config;
     const onFault = (err: unknown): void => this.#parts.log.error({ err }, "A link failed");
     const addressOf = (shard: number): string => `${linksDir}/${shard}`;
-    const way = node?.process?.linkParts ?? { network: new RealNetwork(), addressOf };
+    const transport = node?.process?.linkParts ?? { network: new RealNetwork(), addressOf };
     const address = this.#shardAddress;
     const host = cluster && address && reachableHost(address.host, cluster.advertise);
-    const { grpc } = this.#place.ports;
+    const { grpc } = this.#processInfo.ports;
     const grpcAddress = cluster && grpc && reachableAddress(grpc, cluster.advertise);
-    const links = { own, ...way, onFault, grpcAddress, isNode: cluster !== undefined };
+    const links = { own, ...transport, onFault, grpcAddress, isNode: cluster !== undefined };
     const served = await serveShard(engine, { links, resp, address, host });
     this.#shardPort = served.port;
     if (cluster === undefined) return served;
-    const { oldReads, close } = this.#serveCopy(engine, resp.clients);
+    const { oldReads, close } = this.#serveReplica(engine, resp.clients);
     return { ...served, oldReads, drain: () => served.drain().finally(close) };
   }
 
@@ -318,14 +327,14 @@ export class ShardProcess {
     const { resp, shardPorts } = this.#config;
     if (resp === undefined || shardPorts === "off") return undefined;
     const first = shardPorts === "auto" ? resp.port && resp.port + 1 : shardPorts;
-    return { host: resp.host, port: this.#shardPort ?? (first && first + this.#place.shard) };
+    return { host: resp.host, port: this.#shardPort ?? (first && first + this.#processInfo.shard) };
   }
 
   /**
    * Stops serving clients. Resolves when the shard may close: when no other process needs it any
    * more or, in a cluster, when all processes wait for its next leader.
    */
-  async #drain(served: ServedShard, listeners: Promise<unknown>): Promise<void> {
+  async #drain(served: RunningShardServices, listeners: Promise<unknown>): Promise<void> {
     void sendToSupervisor({ kind: "serving", isOn: false });
     await Promise.all([listeners, served.drain()]);
     if (this.#config.cluster !== undefined) return served.shards.prepareHandover();
@@ -336,7 +345,7 @@ export class ShardProcess {
     await this.#awaitedCommand("close").promise;
   }
 
-  #ready(line?: ReadyLine): Promise<void> {
+  #ready(line?: ServerReadyAnnouncement): Promise<void> {
     this.#parts.onStarted();
     return sendToSupervisor({ kind: "ready", line, shardPort: this.#shardPort });
   }

@@ -5,13 +5,13 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { RealClock } from "../../ports/real-clock.ts";
-import { SharedPorts } from "./shared-ports.ts";
+import { SharedPortAcceptor } from "./shared-ports.ts";
 
 test("a connection is proxied to the meta shard's process once that process listens", async (t) => {
   const place = { linksDir: mkdtempSync(join(tmpdir(), "cronosdb-")), ports: {} };
   t.after(() => rmSync(place.linksDir, { recursive: true }));
-  const meta = new SharedPorts(place, new RealClock());
-  const other = new SharedPorts(place, new RealClock());
+  const meta = new SharedPortAcceptor(place, new RealClock());
+  const other = new SharedPortAcceptor(place, new RealClock());
   assert.equal(meta.opener("mongo"), undefined);
   const ends = { remoteAddress: "192.0.2.1", remotePort: 7 };
   const connecting = other.routeToMeta("http").connect(ends);

@@ -21,7 +21,7 @@ import type { ConnectionAcceptor, ClientSocket, PortOpener } from "../../protoco
 import { restoreSuspendedClient } from "../../protocols/served-socket.ts";
 import { isSharedPort, sendToSupervisor } from "./messages.ts";
 import type { ShardProcessInfo, SharedPortName } from "./messages.ts";
-import { stopReading } from "./stop-reading.ts";
+import { pauseSocketForHandover } from "./stop-reading.ts";
 
 const RETRY_MS = 50;
 const AWAKE_MS_MAX = 2_000;
@@ -31,19 +31,19 @@ interface Request {
   readonly ends: ConnectionAddresses;
 }
 
-export class SharedPorts {
+export class SharedPortAcceptor {
   /**
    * Returns whether a closing listener passes its clients to another process instead of
    * disconnecting them, as during a leadership handover on a node that keeps running.
    */
   keepsClients = (): boolean => false;
-  readonly #place: Pick<ShardProcessInfo, "linksDir" | "ports">;
+  readonly #processInfo: Pick<ShardProcessInfo, "linksDir" | "ports">;
   readonly #clock: Clock;
   readonly #acceptors = new Map<SharedPortName, ConnectionAcceptor>();
   readonly #proxied = { grpc: 0, http: 0, resp: 0, mongo: 0 };
 
-  constructor(place: Pick<ShardProcessInfo, "linksDir" | "ports">, clock: Clock) {
-    this.#place = place;
+  constructor(processInfo: Pick<ShardProcessInfo, "linksDir" | "ports">, clock: Clock) {
+    this.#processInfo = processInfo;
     this.#clock = clock;
   }
 
@@ -52,13 +52,14 @@ export class SharedPorts {
    * port.
    */
   readonly opener = (name: string): PortOpener | undefined => {
-    if (!isSharedPort(name) || (name === "mongo" && !this.#place.ports.mongo)) return undefined;
+    if (!isSharedPort(name) || (name === "mongo" && !this.#processInfo.ports.mongo))
+      return undefined;
     const open: PortOpener = async (address, acceptor) => {
       this.#acceptors.set(name, acceptor);
       const close = async (): Promise<void> => {
         if (this.#acceptors.get(name) === acceptor) this.#acceptors.delete(name);
       };
-      return { ...(this.#place.ports[name] ?? address), close };
+      return { ...(this.#processInfo.ports[name] ?? address), close };
     };
     const keep = (socket: ClientSocket): Promise<void> => this.#handOver(name, socket);
     return Object.assign(open, { keeper: { keeps: () => this.keepsClients(), keep } });
@@ -84,7 +85,10 @@ export class SharedPorts {
    * Listens for proxied connections in the meta shard's process, without keeping the process alive.
    */
   async listen(): Promise<{ close(): void }> {
-    const server = createServer({ allowHalfOpen: true }, (socket) => void this.#take(socket));
+    const server = createServer(
+      { allowHalfOpen: true },
+      (socket) => void this.#acceptProxied(socket),
+    );
     await removeSocket(this.#path);
     await once(server.listen(socketAddress(this.#path)).unref(), "listening");
     return server;
@@ -109,11 +113,12 @@ export class SharedPorts {
   }
 
   get #path(): string {
-    return `${this.#place.linksDir}/clients`;
+    return `${this.#processInfo.linksDir}/clients`;
   }
 
   async #handOver(port: SharedPortName, socket: ClientSocket): Promise<void> {
-    if (!stopReading(socket)) return void this.#proxy(port, socket).catch(() => socket.destroy());
+    if (!pauseSocketForHandover(socket))
+      return void this.#proxy(port, socket).catch(() => socket.destroy());
     const state = must((socket as ClientSocket).clientState);
     const unread = (socket.read() as Buffer | null) ?? Buffer.alloc(0);
     // Flush the last replies to the kernel before another process starts writing to the socket.
@@ -135,7 +140,7 @@ export class SharedPorts {
     socket.pipe(meta).pipe(socket);
   }
 
-  async #take(socket: Socket): Promise<void> {
+  async #acceptProxied(socket: Socket): Promise<void> {
     const line = await firstBytes(socket);
     const { port, ends } = line?.endsWith("\n") === true ? (JSON.parse(line) as Request) : {};
     const acceptor = port && this.#acceptors.get(port);

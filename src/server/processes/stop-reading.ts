@@ -11,7 +11,7 @@ interface Handle {
  * Leaves all further bytes in the kernel, so that another process can take over the socket. Returns
  * false if that is impossible, as with TLS, whose session keys are in this process.
  */
-export function stopReading(socket: ClientSocket): socket is Socket {
+export function pauseSocketForHandover(socket: ClientSocket): socket is Socket {
   const handle = Reflect.get(socket, "_handle") as Handle | null | undefined;
   const isPlain = Object.getPrototypeOf(socket) === Socket.prototype;
   if (!isPlain || handle?.readStop === undefined || process.platform === "win32") return false;

@@ -25,15 +25,20 @@ import { RealDisk } from "../../ports/real-disk.ts";
 import { createPrivateTempDirectory, removeDirectory } from "../../ports/real-directories.ts";
 import { sleep } from "../../ports/sleep.ts";
 import type { ServerConfig } from "../config/server-config.ts";
-import type { ReadyLine, ServerDependencies } from "../server.ts";
+import type { ServerReadyAnnouncement, ServerDependencies } from "../server.ts";
 import { ShardChildProcess } from "./child.ts";
-import type { PlanMessage, ReadyMessage, ShardMessage, SharedPortName } from "./messages.ts";
-import type { Certificate } from "../certificate.ts";
+import type {
+  ProcessPlanMessage,
+  ShardReadyMessage,
+  ShardToSupervisorMessage,
+  SharedPortName,
+} from "./messages.ts";
+import type { CertificateReloader } from "../certificate.ts";
 import type { SettingValues } from "../config/declaration.ts";
 import { buildServerConfig } from "../config/server-config.ts";
-import { ClientPorts } from "./client-ports.ts";
+import { ClientConnectionDistributor } from "./client-ports.ts";
 import { sharesMongoPort } from "./messages.ts";
-import { UNRESPONSIVE_AFTER_PINGS, watchChildren } from "./watch-children.ts";
+import { UNRESPONSIVE_AFTER_PINGS, startShardProcessWatchdog } from "./watch-children.ts";
 
 /** The delay before restarting a process, which doubles after each failed start. */
 const RESTART_BACKOFF = { firstMs: 100, maxMs: 30_000 };
@@ -48,7 +53,7 @@ export interface SupervisorDependencies extends Pick<
   "clock" | "log" | "probes"
 > {
   readonly values: SettingValues;
-  readonly certificate: Certificate | undefined;
+  readonly certificate: CertificateReloader | undefined;
 }
 
 export class Supervisor {
@@ -57,10 +62,10 @@ export class Supervisor {
   readonly #linksDir = createPrivateTempDirectory();
   /** The shard processes, keyed by shard number. */
   readonly #children = new Map<number, ShardChildProcess>();
-  readonly #addresses = new Map<number, ReadyMessage>();
+  readonly #addresses = new Map<number, ShardReadyMessage>();
   readonly #restarts = new Map<number, Timer>();
-  readonly #ports = new ClientPorts((port) => this.#acceptingProcesses(port));
-  #plan: PlanMessage | undefined;
+  readonly #ports = new ClientConnectionDistributor((port) => this.#acceptingProcesses(port));
+  #plan: ProcessPlanMessage | undefined;
   /** The settings that are currently in effect. */
   #values: SettingValues;
   #state: "starting" | "ready" | "handing over" | "stopping" = "starting";
@@ -79,7 +84,7 @@ export class Supervisor {
   }
 
   /** Starts all shard processes. If one fails, stops them all and rejects with its error. */
-  async start(): Promise<ReadyLine> {
+  async start(): Promise<ServerReadyAnnouncement> {
     try {
       const found = await this.#findShards();
       const { mongo: _, ...withoutMongo } = this.#config;
@@ -98,16 +103,16 @@ export class Supervisor {
       const ready = Promise.all(children.map((child) => child.waitForMessage("ready")));
       // For a new standalone database, also wait until its hash slots are distributed over the
       // shards.
-      const spread =
+      const shardsReady =
         isEmpty && !isNode && meta.waitForMessage("planned", ({ isReached }) => isReached);
-      const all = Promise.all([ready, spread]).then(() => undefined);
+      const all = Promise.all([ready, shardsReady]).then(() => undefined);
       const failure = await Promise.race([all, failed]);
       if (failure !== undefined) throw failure;
       this.#state = "ready";
       this.#isStarted();
       this.#ports.assignWaiting();
-      watchChildren(this.#children, this.#parts);
-      return meta.lastMessage("ready")?.line as ReadyLine;
+      startShardProcessWatchdog(this.#children, this.#parts);
+      return meta.lastMessage("ready")?.line as ServerReadyAnnouncement;
     } catch (error) {
       await this.#stopAll([...this.#children.values()], "now");
       throw error;
@@ -186,10 +191,10 @@ export class Supervisor {
     const serving = awake.filter(([, child]) => child.lastMessage("serving")?.isOn === true);
     // During an upgrade only the meta shard serves MongoDB, as older nodes accept no relayed
     // commands.
-    const isOfMeta =
+    const isMetaOnly =
       port === "mongo" && this.#children.get(META_SHARD)?.lastMessage("upgrading")?.isOn;
     const meta = awake.filter(([shard]) => shard === META_SHARD);
-    const ready = serving.length === 0 || isOfMeta === true ? meta : serving;
+    const ready = serving.length === 0 || isMetaOnly === true ? meta : serving;
     const isOpen = this.#state === "ready" || this.#state === "handing over";
     return isOpen ? ready.map(([, child]) => child) : [];
   }
@@ -200,8 +205,12 @@ export class Supervisor {
 
   #fork(shard: number, failedStarts = 0): ShardChildProcess {
     const known = { ports: this.#ports.addresses, before: this.#addresses.get(shard) };
-    const place = { shard, linksDir: this.#linksDir, ...known };
-    const start = { place, values: this.#values, tls: this.#parts.certificate?.checked };
+    const processInfo = { shard, linksDir: this.#linksDir, ...known };
+    const start = {
+      place: processInfo,
+      values: this.#values,
+      tls: this.#parts.certificate?.checked,
+    };
     const child: ShardChildProcess = new ShardChildProcess(start, (message, socket) => {
       if (message.kind === "offered") this.#ports.offered(child, message.isTaken);
       else if (message.kind === "suspended") this.#ports.takeBack(message, socket);
@@ -225,7 +234,7 @@ export class Supervisor {
     return child;
   }
 
-  #onMessage(shard: number, message: ShardMessage): void {
+  #onMessage(shard: number, message: ShardToSupervisorMessage): void {
     if (message.kind === "ready") {
       this.#addresses.set(shard, message);
       const about = { shard, process: this.#children.get(shard)?.pid, port: message.shardPort };
@@ -248,7 +257,7 @@ export class Supervisor {
     }
   }
 
-  #enqueuePlan(plan: PlanMessage): void {
+  #enqueuePlan(plan: ProcessPlanMessage): void {
     const meta = this.#children.get(META_SHARD);
     this.#plan = plan;
     this.#planQueue = this.#planQueue.then(async () => {

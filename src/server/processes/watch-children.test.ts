@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { NodeClock } from "../../../test/support/node-clock.ts";
 import { SimulatedClock } from "../../ports/simulated-clock.ts";
-import { watchChildren } from "./watch-children.ts";
+import { startShardProcessWatchdog } from "./watch-children.ts";
 
 /** Shard 0 answers, shard 1 does not, and shard 2 is still starting. */
 function watched() {
@@ -21,7 +21,7 @@ function watched() {
   }));
   const tell = (_about: object, text: string): void => note(text);
   const log = { debug: tell, info: tell, warn: tell, error: tell };
-  watchChildren(new Map(children.entries()), { clock, log });
+  startShardProcessWatchdog(new Map(children.entries()), { clock, log });
   return { time, clock, events };
 }
 

@@ -12,7 +12,7 @@ const PING_MS = 1_000;
  * Starts the ping loop. It counts pings rather than time, as the whole machine may have been
  * paused.
  */
-export function watchChildren(
+export function startShardProcessWatchdog(
   children: ReadonlyMap<
     number,
     Pick<ShardChildProcess, "isReady" | "unanswered" | "ping" | "kill">
@@ -30,5 +30,5 @@ export function watchChildren(
     }
     child.ping();
   }
-  clock.after(PING_MS, () => watchChildren(children, parts));
+  clock.after(PING_MS, () => startShardProcessWatchdog(children, parts));
 }

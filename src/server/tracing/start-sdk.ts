@@ -69,8 +69,8 @@ export function startTracingSdk(
 }
 
 function logSdkErrors(warnings: WarningThrottle): void {
-  const tell = (message: string): void => warnings.warn("sdk", `Tracing: ${message}`);
-  const logger = { error: tell, warn: tell, info: tell, debug: tell, verbose: tell };
+  const report = (message: string): void => warnings.warn("sdk", `Tracing: ${message}`);
+  const logger = { error: report, warn: report, info: report, debug: report, verbose: report };
   diag.setLogger(logger, DiagLogLevel.WARN);
   setGlobalErrorHandler((error) => {
     warnings.warn("export", `Tracing: spans were not sent: ${toCronosError(error).message}`);

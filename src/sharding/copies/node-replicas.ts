@@ -14,21 +14,21 @@ import { META_SHARD } from "../../cluster/slot-map.ts";
 import { awaitWithTimeout } from "../../ports/sleep.ts";
 import { leaderOnlyError } from "../../shard/follower-shard.ts";
 import type { Engine } from "../../engine/engine.ts";
-import { ReplicaDocuments, isDocumentRead } from "../documents/replica-documents.ts";
-import { ReplicaTopics, isTopicRead } from "../topics/replica-topics.ts";
+import { ReplicaDocumentReader, isReadOnlyDocumentCall } from "../documents/replica-documents.ts";
+import { ReplicaTopicReader, isReadOnlyTopicCall } from "../topics/replica-topics.ts";
 import type { TopicPartitions } from "../topics/replica-topics.ts";
-import { servePoints } from "../points/serve-points.ts";
+import { servePointShardCalls } from "../points/serve-points.ts";
 import { CrossShardKeyAdmin } from "../keys/cross-shard-key-admin.ts";
-import { createRoutedKeys } from "../keys/routed-keys.ts";
-import type { WithCoordinator } from "../keys/routed-keys.ts";
+import { createRoutedKeysApi } from "../keys/routed-keys.ts";
+import type { CoordinatorRunner } from "../keys/routed-keys.ts";
 import { createRoutedZMap } from "../keys/routed-zmap.ts";
 import { isSlotMigrationComplete } from "../../engine/layout/rows.ts";
 import type { CrossShardServices } from "../../engine/parts/other-shards.ts";
-import { ReplicaKeys } from "./replica-keys.ts";
+import { ReplicaKeyReader } from "./replica-keys.ts";
 
 const readOnlyCalls = /^(?:cop(?:y|ied)|points\.(?:open|ask|release|windows|bytes)$)/;
 
-export type NodeReplicasOptions = Pick<
+export type NodeStaleReadRouterOptions = Pick<
   ShardLinkManagerDependencies,
   "own" | "network" | "addressOf" | "onFault"
 >;
@@ -41,19 +41,19 @@ interface Calls {
   show(version: number, topics: readonly TopicPartitions[]): boolean;
 }
 
-export class NodeReplicas {
+export class NodeStaleReadRouter {
   readonly links: ShardLinkManager;
-  readonly keys: ReplicaKeys;
-  readonly documents: ReplicaDocuments;
+  readonly keys: ReplicaKeyReader;
+  readonly documents: ReplicaDocumentReader;
   readonly #engine: Engine;
-  readonly #topics: ReplicaTopics;
+  readonly #topics: ReplicaTopicReader;
   readonly #service: ShardRpcClient<Calls>;
 
   /** The links are not opened until start(), so callers can still register services on them. */
-  constructor(engine: Engine, options: NodeReplicasOptions) {
+  constructor(engine: Engine, options: NodeStaleReadRouterOptions) {
     const { series, topics, ...own } = engine.shardParts;
     const refusal: ShardLinkManagerDependencies["refusal"] = (name, args) => {
-      const isRead = isTopicRead(name, args) || isDocumentRead(name, args);
+      const isRead = isReadOnlyTopicCall(name, args) || isReadOnlyDocumentCall(name, args);
       return isRead || readOnlyCalls.test(name) ? undefined : leaderOnlyError();
     };
     // Use a dummy shard clock. Links between replicas never cause writes, so they need not exchange
@@ -64,10 +64,10 @@ export class NodeReplicas {
     const links = new ShardLinkManager({ ...options, clock, time, refusal, mayBeAbsent: true });
     this.#engine = engine;
     this.links = links;
-    this.keys = new ReplicaKeys({ ...own, links });
-    this.documents = new ReplicaDocuments(engine, links);
-    this.#topics = new ReplicaTopics({ ...own, ...topics, links, isCopy: true });
-    const points = servePoints({ ...own, ...series, links, isCopy: true });
+    this.keys = new ReplicaKeyReader({ ...own, links });
+    this.documents = new ReplicaDocumentReader(engine, links);
+    this.#topics = new ReplicaTopicReader({ ...own, ...topics, links, isCopy: true });
+    const points = servePointShardCalls({ ...own, ...series, links, isCopy: true });
     this.#service = links.offer<Calls>("copy", {
       show: (_from, version, shares) => {
         engine.refresh();
@@ -112,8 +112,8 @@ export class NodeReplicas {
   }
 
   #asShards(): CrossShardServices {
-    const run: WithCoordinator = async (work) => work(this.keys);
-    const keysOf = (namespace: string) => createRoutedKeys(run, namespace);
+    const run: CoordinatorRunner = async (work) => work(this.keys);
+    const keysOf = (namespace: string) => createRoutedKeysApi(run, namespace);
     const apart = () => Promise.reject(leaderOnlyError());
     const zmapOf = (namespace: string) => createRoutedZMap({ run, apart, namespace });
     const { events, counts } = this.#topics.readAll();

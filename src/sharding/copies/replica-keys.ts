@@ -9,31 +9,31 @@ import { notRunError } from "../../base/outcome.ts";
 import type { ShardLinkManager, ShardRpcClient } from "../../cluster/links.ts";
 import { leaderOnlyError } from "../../shard/follower-shard.ts";
 import type { Session } from "../../engine/sessions/session.ts";
-import type { ShardKeyAccess } from "../transactions/coordinator.ts";
+import type { ShardKeyUsage } from "../transactions/coordinator.ts";
 import { keyOperations } from "../transactions/key-operations.ts";
 import type {
   KeyOperationArguments,
-  KeyOperation,
+  KeyOperationName,
   KeyOperationResult,
 } from "../transactions/key-operations.ts";
 import type { LocalShardDependencies } from "../links/local-shard.ts";
 import type { ShardPlacement } from "../../engine/layout/placement.ts";
-import { TrialRunner } from "../transactions/prepared-writes.ts";
+import { DryRunExecutor } from "../transactions/prepared-writes.ts";
 import { slotMapKey, noBytes, decodePlacement } from "../../engine/layout/rows.ts";
-import type { KeyCalls } from "../keys/several-keys.ts";
+import type { CrossShardKeyClient } from "../keys/several-keys.ts";
 
-const trials = new TrialRunner();
+const trials = new DryRunExecutor();
 
 interface Calls {
   operate(
     version: number,
     namespace: string,
-    name: KeyOperation,
+    name: KeyOperationName,
     args: readonly unknown[],
   ): unknown;
 }
 
-export class ReplicaKeys implements KeyCalls {
+export class ReplicaKeyReader implements CrossShardKeyClient {
   readonly #parts: LocalShardDependencies & { readonly links: ShardLinkManager };
   readonly #service: ShardRpcClient<Calls>;
   #known = { row: noBytes as Uint8Array, map: decodePlacement(undefined) };
@@ -69,8 +69,8 @@ export class ReplicaKeys implements KeyCalls {
     return this.map.ownerOfMap(namespaces.find(shard.tip, namespace).id);
   }
 
-  async operate<Name extends KeyOperation>(
-    { shard, namespace, isWrite }: ShardKeyAccess,
+  async operate<Name extends KeyOperationName>(
+    { shard, namespace, isWrite }: ShardKeyUsage,
     name: Name,
     ...args: KeyOperationArguments<Name>
   ): Promise<KeyOperationResult<Name>> {

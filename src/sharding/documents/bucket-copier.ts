@@ -24,10 +24,10 @@ import type { Transaction } from "../../shard/transaction.ts";
 import { RowMover } from "../moves/row-mover.ts";
 import type { IncomingRowTransfer } from "../moves/row-mover.ts";
 import type { CopyProgress, MovingRowSelection, CopiedRowBatch } from "../moves/row-sender.ts";
-import type { ChangeOutbox } from "./change-outbox.ts";
+import type { ChangeStreamOutbox } from "./change-outbox.ts";
 import { BucketCopyWriter } from "./copy-writer.ts";
 import type { CopiedDocument } from "./copy-writer.ts";
-import type { BucketPartsHost } from "./part-server.ts";
+import type { BucketShardDependencies } from "./part-server.ts";
 
 /**
  * The number of rows per pull. A target indexes them in one operation, which blocks its other
@@ -55,11 +55,11 @@ export interface BucketCopyCalls {
 
 export class BucketCopier {
   readonly service: ShardRpcClient<BucketCopyCalls>;
-  readonly #host: BucketPartsHost;
+  readonly #host: BucketShardDependencies;
   /** The writer of the new copy, while this shard is the target of a move. */
   #writer: BucketCopyWriter | undefined;
 
-  constructor(host: BucketPartsHost, outbox: ChangeOutbox) {
+  constructor(host: BucketShardDependencies, outbox: ChangeStreamOutbox) {
     this.#host = host;
     const rows = new RowMover<BucketMoveId, undefined>(host, {
       name: "bucket rows",

@@ -4,10 +4,10 @@ import type { Bucket } from "../../models/documents/bucket.ts";
 import { readBucketTotals } from "../../models/documents/bucket-totals.ts";
 import { canBucketChangeShards } from "../../models/documents/placement-rules.ts";
 import { placementOf } from "../../models/documents/placement.ts";
-import type { LoadUnitKind } from "../placement/load-balancer.ts";
-import type { LoadUnit } from "../placement/next-move.ts";
+import type { MovableUnitProvider } from "../placement/load-balancer.ts";
+import type { MovableUnit } from "../placement/next-move.ts";
 import type { BucketPlacer } from "./bucket-placer.ts";
-import type { BucketPartsHost } from "./part-server.ts";
+import type { BucketShardDependencies } from "./part-server.ts";
 
 /**
  * The size of the largest bucket that is moved automatically. A move needs disk space for a second
@@ -33,8 +33,8 @@ interface Calls {
   take(): Map<number, { readonly calls: number; readonly bytes: number }>;
 }
 
-export class BucketLoads implements LoadUnitKind {
-  readonly #host: BucketPartsHost;
+export class BucketLoadReporter implements MovableUnitProvider {
+  readonly #host: BucketShardDependencies;
   readonly #placer: () => BucketPlacer;
   readonly #service: ShardRpcClient<Calls>;
   /** The monotonic time in ms at which a transaction last used each bucket, by bucket id. */
@@ -45,7 +45,7 @@ export class BucketLoads implements LoadUnitKind {
   /**
    * `placer` exists only on the meta shard. Other shards only reply to requests for their loads.
    */
-  constructor(host: BucketPartsHost, placer: () => BucketPlacer) {
+  constructor(host: BucketShardDependencies, placer: () => BucketPlacer) {
     this.#host = host;
     this.#placer = placer;
     this.#service = host.links.offer<Calls>("bucket loads", {
@@ -74,16 +74,16 @@ export class BucketLoads implements LoadUnitKind {
     if (this.#counts !== undefined) this.#counts[shard] = this.countOn(shard) + 1;
   }
 
-  async measure(seconds: number): Promise<LoadUnit[]> {
+  async measure(seconds: number): Promise<MovableUnit[]> {
     const { routes, links } = this.#host;
     const placer = this.#placer();
     this.#counts = undefined;
     if (links.olderNode !== undefined) return [];
-    const asked = routes.map.shards.map(async (shard) => {
+    const requests = routes.map.shards.map(async (shard) => {
       return [shard, await this.#service.call(shard, "take")] as const;
     });
-    const used = new Map(await Promise.all(asked));
-    this.#noteTransactions();
+    const used = new Map(await Promise.all(requests));
+    this.#recordTransactions();
     return placer.buckets.flatMap((bucket) => {
       const { shards, key } = placementOf(bucket);
       return shards.map((shard) => {
@@ -99,7 +99,7 @@ export class BucketLoads implements LoadUnitKind {
     });
   }
 
-  #noteTransactions(): void {
+  #recordTransactions(): void {
     const all = this.#transacted;
     const now = this.#host.clock.monotonic();
     for (const id of this.#host.traffic.takeTransacted()) all.set(id, now);

@@ -14,7 +14,7 @@ import type { BucketShardLayout } from "../../models/documents/placement.ts";
 import { sleep } from "../../ports/sleep.ts";
 import type { LoadBalancer } from "../placement/load-balancer.ts";
 import { cancelBucketMoves, moveBucket } from "./move-bucket.ts";
-import type { BucketMoveHost } from "./move-bucket.ts";
+import type { BucketMoveDependencies } from "./move-bucket.ts";
 
 const TRIES_MAX = 5;
 const PAUSE_MS = 500;
@@ -36,11 +36,11 @@ type ChooseLayout = (now: BucketShardLayout) => BucketShardLayout | undefined;
 export class BucketPlacer {
   /** The reason why the last move failed, if it did. */
   problem: string | undefined;
-  readonly #host: BucketMoveHost & BucketPlacerDependencies;
+  readonly #host: BucketMoveDependencies & BucketPlacerDependencies;
   #last: Promise<unknown>;
   #waiting = 0;
 
-  constructor(host: BucketMoveHost & BucketPlacerDependencies) {
+  constructor(host: BucketMoveDependencies & BucketPlacerDependencies) {
     this.#host = host;
     const interrupted = this.buckets.filter(({ placement }) => placement?.move !== undefined);
     this.#last = cancelBucketMoves(host);

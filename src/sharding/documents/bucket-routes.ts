@@ -23,17 +23,21 @@ import {
 } from "../../models/documents/placement.ts";
 import { sleep } from "../../ports/sleep.ts";
 import {
-  reasonBucketMoved,
+  abortReasonBucketMoved,
   isOutcomeUnknown,
   convertUnknownOutcomeToAbort,
-  abortedError,
+  transactionAbortedError,
 } from "../links/local-shard.ts";
 import { invokeDocumentCall, isWriteCall, openNamespaceContext } from "./documents-host.ts";
 import type { DocumentCallName, DocumentResultOf } from "./documents-host.ts";
-import { runOnBucketPart } from "./part-call.ts";
-import type { BucketPartCall } from "./part-call.ts";
-import { currentBucket, BucketPartServer, whenChangesVisible } from "./part-server.ts";
-import type { RoutedBucketCall, BucketPartsHost } from "./part-server.ts";
+import { runBucketCallOnLocalShard } from "./part-call.ts";
+import type { BucketShardCall } from "./part-call.ts";
+import {
+  currentBucketDefinition,
+  BucketShardServer,
+  waitForStreamedWritesVisible,
+} from "./part-server.ts";
+import type { RoutedBucketCall, BucketShardDependencies } from "./part-server.ts";
 
 const RETRY_MS = 5;
 /**
@@ -43,21 +47,21 @@ const RETRY_MS = 5;
 const CONFLICT_MS_MAX = 250;
 
 /** A call's context, with the bucket's definition at the time the call was routed. */
-export interface BucketTarget {
+export interface RoutedBucketContext {
   readonly context: SessionCallContext;
   readonly namespace: string;
   readonly bucket: Bucket;
 }
 
-export class BucketRoutes {
-  readonly host: BucketPartsHost;
-  readonly #server: BucketPartServer;
+export class BucketCallRouter {
+  readonly host: BucketShardDependencies;
+  readonly #server: BucketShardServer;
   /** The number of writes to bucket parts that each transaction has completed. */
   readonly #writes = new WeakMap<object, number>();
 
-  constructor(host: BucketPartsHost) {
+  constructor(host: BucketShardDependencies) {
     this.host = host;
-    this.#server = new BucketPartServer(host);
+    this.#server = new BucketShardServer(host);
   }
 
   /**
@@ -65,8 +69,8 @@ export class BucketRoutes {
    */
   route<Name extends DocumentCallName>(
     context: SessionCallContext,
-    call: BucketPartCall<Name>,
-    divided: (target: BucketTarget) => MaybePromise<DocumentResultOf<Name>>,
+    call: BucketShardCall<Name>,
+    divided: (target: RoutedBucketContext) => MaybePromise<DocumentResultOf<Name>>,
   ): MaybePromise<DocumentResultOf<Name>> {
     const { links, traffic, calls } = this.host;
     const name = call.request.bucket;
@@ -88,9 +92,9 @@ export class BucketRoutes {
    * Looks up the bucket. Returns undefined if it does not exist or only the meta shard knows it.
    * Throws bucketMovedError() if the call cannot be routed now.
    */
-  find(context: SessionCallContext, name: string): BucketTarget | undefined {
+  find(context: SessionCallContext, name: string): RoutedBucketContext | undefined {
     if (!this.host.catalog.isCurrent) throw bucketMovedError(name);
-    const bucket = currentBucket(this.host, context, name);
+    const bucket = currentBucketDefinition(this.host, context, name);
     if (bucket !== undefined && isBlockedByMove(bucket)) throw bucketMovedError(name);
     if (context.isAtomic && !isOnlyOnShard(bucket ?? {}, this.host.links.own))
       throw bucketMovedError(name);
@@ -122,7 +126,7 @@ export class BucketRoutes {
 
   onMeta<Name extends DocumentCallName>(
     context: SessionCallContext,
-    call: BucketPartCall<Name>,
+    call: BucketShardCall<Name>,
   ): Promise<DocumentResultOf<Name>> {
     if (context.transaction !== undefined) throw bucketMovedError(call.request.bucket);
     return this.#server.call(META_SHARD, { ...call, namespace: context.namespaceName }, context);
@@ -133,9 +137,9 @@ export class BucketRoutes {
    * called in the same tick as the find() that returned `target`.
    */
   runOn<Name extends DocumentCallName>(
-    target: BucketTarget,
+    target: RoutedBucketContext,
     shard: number,
-    call: BucketPartCall<Name>,
+    call: BucketShardCall<Name>,
   ): MaybePromise<DocumentResultOf<Name>> {
     const { links, held, traffic } = this.host;
     const { context, bucket } = target;
@@ -143,10 +147,11 @@ export class BucketRoutes {
       context.transaction === undefined ? held.isEmpty : isOnlyOnShard(bucket, META_SHARD);
     if (shard !== links.own || !isDirect || call.mode) return this.send(target, shard, call);
     if (this.host.batches.of(context)?.links.size) return this.send(target, shard, call);
-    if (whenChangesVisible(this.host, context, bucket.name) !== undefined) context.seeNewest();
+    if (waitForStreamedWritesVisible(this.host, context, bucket.name) !== undefined)
+      context.seeNewest();
     traffic.count(bucket.id);
     const part = { context, bucket, address: undefined };
-    return runOnBucketPart(this.host, part, call) as MaybePromise<DocumentResultOf<Name>>;
+    return runBucketCallOnLocalShard(this.host, part, call) as MaybePromise<DocumentResultOf<Name>>;
   }
 
   /**
@@ -154,9 +159,9 @@ export class BucketRoutes {
    * out of date.
    */
   async send<Name extends DocumentCallName>(
-    target: BucketTarget,
+    target: RoutedBucketContext,
     shard: number,
-    { name, request, mode, snapshot, staysOnShard, locksNewest }: BucketPartCall<Name>,
+    { name, request, mode, snapshot, staysOnShard, locksNewest }: BucketShardCall<Name>,
   ): Promise<DocumentResultOf<Name>> {
     const { links, clock, batches } = this.host;
     const { context, namespace, bucket } = target;
@@ -195,7 +200,10 @@ export class BucketRoutes {
    * Runs writes on several shards of a bucket and returns their results. If one fails, the others
    * may still have been applied.
    */
-  async writeToParts<T>({ context }: BucketTarget, writes: () => Promise<T>[]): Promise<T[]> {
+  async writeToParts<T>(
+    { context }: RoutedBucketContext,
+    writes: () => Promise<T>[],
+  ): Promise<T[]> {
     if (context.transaction !== undefined)
       return this.abortIfPartial(context, () => allSettledOrThrow(writes()));
     return awaitAllWrites(writes()).catch((error: unknown) => {
@@ -244,7 +252,7 @@ export class BucketRoutes {
       // transaction without this call.
       const isDown = this.host.links.linkToken(shard) === undefined;
       const error = isDown
-        ? abortedError(`shard ${shard} was not running`)
+        ? transactionAbortedError(`shard ${shard} was not running`)
         : convertUnknownOutcomeToAbort(thrown);
       if (isCronosError(error, "CONFLICT")) own.end(error);
       throw error;
@@ -265,14 +273,14 @@ export class BucketRoutes {
   }
 
   async #conflict(context: SessionCallContext, name: string): Promise<never> {
-    const error = abortedError(reasonBucketMoved);
+    const error = transactionAbortedError(abortReasonBucketMoved);
     const outside = openNamespaceContext(this.host, context.namespaceName);
     context.transaction?.end(error);
     for (let ms = 0; ms < CONFLICT_MS_MAX; ms += RETRY_MS) {
       await sleep(this.host.clock, RETRY_MS);
       if (
         this.host.links.isClosed ||
-        !isBlockedByMove(currentBucket(this.host, outside, name) ?? {})
+        !isBlockedByMove(currentBucketDefinition(this.host, outside, name) ?? {})
       )
         break;
     }

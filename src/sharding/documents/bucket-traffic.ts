@@ -7,7 +7,7 @@ import type { MaybePromise } from "../../engine/documents/documents-api.ts";
 /** The maximum number of buckets that are tracked between two polls by the balancer. */
 const COUNTED_MAX = 10_000;
 
-export class BucketTraffic {
+export class BucketTrafficTracker {
   /**
    * Resolves when this shard's readers see all writes that change streams may already have
    * reported. It is undefined if they already do.

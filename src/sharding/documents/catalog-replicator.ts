@@ -27,10 +27,10 @@ import {
   watchedScopesKey,
 } from "../../models/documents/rows.ts";
 import { sleep } from "../../ports/sleep.ts";
-import type { Operation } from "../../shard/operation.ts";
+import type { OperationTransaction } from "../../shard/operation.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import { executeWithoutQuotas, withoutQuotas } from "../links/local-shard.ts";
-import type { DocumentsHost } from "./documents-host.ts";
+import type { DocumentShardDependencies } from "./documents-host.ts";
 
 /**
  * The time that the meta shard waits for a process to confirm an update. All its writes wait
@@ -61,7 +61,7 @@ export class CatalogReplicator {
    * this.
    */
   wasSent = false;
-  readonly #host: DocumentsHost;
+  readonly #host: DocumentShardDependencies;
   readonly #service: ShardRpcClient<Calls>;
   /**
    * The definitions that the meta shard has sent or, on another shard, that were received but are
@@ -73,7 +73,7 @@ export class CatalogReplicator {
   #isStoring = false;
   #hasRemoteBuckets: boolean | undefined;
 
-  constructor(host: DocumentsHost) {
+  constructor(host: DocumentShardDependencies) {
     this.#host = host;
     const { links, shard } = host;
     this.#service = links.offer<Calls>("buckets", {
@@ -130,7 +130,7 @@ export class CatalogReplicator {
    * Returns a function that sends the operation's catalog changes to the other shards, if it has
    * any. Runs on the meta shard; see CrossShardHooks.copying().
    */
-  copying(operation: Operation): (() => Promise<void>) | undefined {
+  copying(operation: OperationTransaction): (() => Promise<void>) | undefined {
     let rows: Rows | undefined;
     const note = (key: Key): void => {
       if (key === watchedScopesKey) rows ??= new Map();

@@ -17,8 +17,8 @@ import { awaitWithTimeout } from "../../ports/sleep.ts";
 import { RowsLockedError } from "../../shard/cross-shard-hooks.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import { withoutQuotas } from "../links/local-shard.ts";
-import type { ChangeOutbox } from "./change-outbox.ts";
-import type { BucketPartsHost } from "./part-server.ts";
+import type { ChangeStreamOutbox } from "./change-outbox.ts";
+import type { BucketShardDependencies } from "./part-server.ts";
 
 /**
  * The size limit for the recent changes of all shards together, which are stored in one operation.
@@ -32,22 +32,22 @@ interface Calls {
 }
 
 export class ChangeHistoryStarter {
-  readonly #host: BucketPartsHost;
-  readonly #outbox: ChangeOutbox;
+  readonly #host: BucketShardDependencies;
+  readonly #outbox: ChangeStreamOutbox;
   readonly #service: ShardRpcClient<Calls>;
   /** The scopes whose history the meta shard is still collecting. */
   readonly #begun = new Map<WatchedScope, Promise<number>>();
   /** For each scope, resolves when this shard's handover of its recent changes is durable. */
-  readonly #handed = new Map<WatchedScope, Promise<void>>();
+  readonly #handovers = new Map<WatchedScope, Promise<void>>();
 
-  constructor(host: BucketPartsHost, outbox: ChangeOutbox) {
+  constructor(host: BucketShardDependencies, outbox: ChangeStreamOutbox) {
     this.#host = host;
     this.#outbox = outbox;
     this.#service = host.links.offer<Calls>("first watch", {
       handOver: (_from, scope, bytesMax) => this.#handOver(scope, bytesMax),
       confirm: (_from, scope) => {
-        const durable = this.#handed.get(scope);
-        this.#handed.delete(scope);
+        const durable = this.#handovers.get(scope);
+        this.#handovers.delete(scope);
         return durable ?? Promise.reject(shardDownError(host.links.own));
       },
     });
@@ -103,7 +103,7 @@ export class ChangeHistoryStarter {
       const part = this.#write((tx) => parts.changes.handOver(tx, scope, bytesMax));
       const durable = shard.tipDurable();
       durable.catch(() => {});
-      this.#handed.set(scope, durable);
+      this.#handovers.set(scope, durable);
       return part;
     } catch (error) {
       if (!(error instanceof RowsLockedError)) throw error;

@@ -21,10 +21,10 @@ import {
   changeNumberOfRowKey,
 } from "../../models/documents/rows.ts";
 import { awaitWithTimeout } from "../../ports/sleep.ts";
-import type { Operation } from "../../shard/operation.ts";
+import type { OperationTransaction } from "../../shard/operation.ts";
 import type { Transaction } from "../../shard/transaction.ts";
-import type { BucketTraffic } from "./bucket-traffic.ts";
-import type { DocumentsHost } from "./documents-host.ts";
+import type { BucketTrafficTracker } from "./bucket-traffic.ts";
+import type { DocumentShardDependencies } from "./documents-host.ts";
 
 const BATCH_BYTES = 1024 * 1024;
 /**
@@ -33,14 +33,14 @@ const BATCH_BYTES = 1024 * 1024;
  */
 const WAIT_MS_MAX = 2_000;
 
-type Host = DocumentsHost & { readonly traffic: BucketTraffic };
+type Host = DocumentShardDependencies & { readonly traffic: BucketTrafficTracker };
 type Change = readonly [number: number, row: Buffer];
 
 interface Calls {
   collect(changes: readonly Change[]): void;
 }
 
-export class ChangeOutbox {
+export class ChangeStreamOutbox {
   /**
    * True while change-history-starter.ts runs an operation that starts a change history. That
    * operation may store changes although nothing is watched yet.
@@ -72,7 +72,7 @@ export class ChangeOutbox {
    * Returns a function that sends the operation's changes to the meta shard, if it has any. See
    * CrossShardHooks.copying().
    */
-  copying(operation: Operation): (() => Promise<void>) | undefined {
+  copying(operation: OperationTransaction): (() => Promise<void>) | undefined {
     const { parts, shard, clock, traffic } = this.#host;
     if (!parts.changes.hasWatchedScopes && !this.isBeginning) return undefined;
     const next = nextChangeNumber(operation);

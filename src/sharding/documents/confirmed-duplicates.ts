@@ -7,7 +7,7 @@ import type { DuplicateId } from "../../models/documents/duplicate-ids.ts";
 import { documentRowPrefix } from "../../models/documents/rows.ts";
 import { KeyRangeSet } from "../../shard/retry-priorities.ts";
 import type { ReadView } from "../../store/base-tree.ts";
-import { readPreparedHeader } from "../transactions/prepared-writes.ts";
+import { readPreparedTransactionHeader } from "../transactions/prepared-writes.ts";
 
 /** The maximum number of ids per bucket in the error message. The error's details list all ids. */
 const LISTED_MAX = 1_000;
@@ -22,7 +22,10 @@ export function findConfirmedDuplicateIds(viewOf: (shard: number) => ReadView): 
   const preparedOn = (shard: number): KeyRangeSet[] => {
     return getOrCreate(prepared, shard, () => {
       const rows = rowsWithPrefix(viewOf(shard), preparedTransactionPrefix);
-      return Array.from(rows, ([, row]) => new KeyRangeSet(readPreparedHeader(row).held?.writes));
+      return Array.from(
+        rows,
+        ([, row]) => new KeyRangeSet(readPreparedTransactionHeader(row).held?.writes),
+      );
     });
   };
   return findDuplicateIds(viewOf).filter(({ bucket, idKey, shards }) => {

@@ -52,16 +52,16 @@ import type {
 import { filterDocuments } from "../../mql/pipeline/stages/match.ts";
 import { wrapDocumentWithScore } from "../../mql/pipeline/stages/vector-search.ts";
 import type { PausableIterable } from "../../mql/steps.ts";
-import type { BucketRoutes } from "./bucket-routes.ts";
+import type { BucketCallRouter } from "./bucket-routes.ts";
 import { isRemoteBucket } from "./catalog-replicator.ts";
 import { shardOfNewDocument } from "./divided-insert.ts";
-import type { DividedReads } from "./divided-reads.ts";
+import type { DividedBucketReader } from "./divided-reads.ts";
 import { openNamespaceContext } from "./documents-host.ts";
-import type { DocumentsHost } from "./documents-host.ts";
-import { currentBucket } from "./part-server.ts";
-import type { BucketPartCall } from "./part-call.ts";
+import type { DocumentShardDependencies } from "./documents-host.ts";
+import { currentBucketDefinition } from "./part-server.ts";
+import type { BucketShardCall } from "./part-call.ts";
 import { ShardPipelineInputs } from "./shard-inputs.ts";
-import { readPartsConsistently } from "./snapshot-reads.ts";
+import { readShardsAtSnapshot } from "./snapshot-reads.ts";
 
 /** The maximum number of documents in one write of $merge. */
 const MERGE_DOCUMENTS = 500;
@@ -69,9 +69,9 @@ const MERGE_BYTES = 1024 * 1024;
 
 const simple = bsonDocumentFromFields({ locale: "simple" });
 
-export interface PipelineHost {
-  readonly routes: BucketRoutes;
-  readonly reads: DividedReads;
+export interface PipelineRoutingDependencies {
+  readonly routes: BucketCallRouter;
+  readonly reads: DividedBucketReader;
   /** The document calls that route to other shards, as opposed to the local calls. */
   readonly calls: RoutableDocumentOperations;
 }
@@ -80,7 +80,7 @@ export interface PipelineHost {
 type Request = AggregateRequest & { readonly depth?: number };
 
 export function routePipeline(
-  host: PipelineHost,
+  host: PipelineRoutingDependencies,
   context: SessionCallContext,
   request: Request,
 ): MaybePromise<DocumentCursor> {
@@ -94,7 +94,7 @@ export function routePipeline(
       const [shard, other] = placementOf(target.bucket).shards;
       if (other === undefined) return routes.runOn(target, must(shard), call);
     } else if (links.own !== META_SHARD) return routes.onMeta(context, call);
-    else if (!catalog.hasRemoteBuckets || !usesOtherShards(routes.host, context, request)) {
+    else if (!catalog.hasRemoteBuckets || !pipelineUsesOtherShards(routes.host, context, request)) {
       const written = named.find(({ isWritten }) => isWritten);
       const result = calls.aggregate(context, request);
       return written === undefined ? result : traffic.trackWrite(written.bucket, result);
@@ -104,8 +104,8 @@ export function routePipeline(
   });
 }
 
-export function usesOtherShards(
-  host: DocumentsHost,
+export function pipelineUsesOtherShards(
+  host: DocumentShardDependencies,
   context: SessionCallContext,
   request: Request,
 ): boolean {
@@ -113,7 +113,7 @@ export function usesOtherShards(
   const uses = (own: SessionCallContext, bucket: string, pipeline: BsonArray): boolean => {
     return [{ namespace: undefined, bucket }, ...bucketsInPipeline(pipeline)].some((each) => {
       const there = each.namespace === undefined ? own : openNamespaceContext(host, each.namespace);
-      const found = currentBucket(host, there, each.bucket);
+      const found = currentBucketDefinition(host, there, each.bucket);
       if (found === undefined || seen.has(found.id)) return false;
       seen.add(found.id);
       const view = viewDefinitionOf(found.settings);
@@ -124,7 +124,7 @@ export function usesOtherShards(
 }
 
 class CrossShardPipeline implements ForeignCollectionReader {
-  readonly #host: PipelineHost;
+  readonly #host: PipelineRoutingDependencies;
   readonly #context: SessionCallContext;
   /**
    * The context for reading other buckets. The client's session may have changed its namespace by
@@ -136,7 +136,7 @@ class CrossShardPipeline implements ForeignCollectionReader {
   readonly #depth: number;
   readonly #inputs = new ShardPipelineInputs();
 
-  constructor(host: PipelineHost, context: SessionCallContext, request: Request) {
+  constructor(host: PipelineRoutingDependencies, context: SessionCallContext, request: Request) {
     const { parts } = host.routes.host;
     this.#host = host;
     this.#context = context;
@@ -178,8 +178,8 @@ class CrossShardPipeline implements ForeignCollectionReader {
       return this.#inputs.lazily(() => calls.scan(context, { ...request, node }));
     }
     if (this.#depth === VIEW_DEPTH_MAX) throw viewDepthError();
-    const ofView = { ...request, pipeline: source.pipeline, depth: this.#depth + 1 };
-    const all = this.#inputs.lazily(() => routePipeline(this.#host, context, ofView));
+    const viewRequest = { ...request, pipeline: source.pipeline, depth: this.#depth + 1 };
+    const all = this.#inputs.lazily(() => routePipeline(this.#host, context, viewRequest));
     return eachBytes(filterDocuments(all, compileFilterNode(node, environment)));
   }
 
@@ -224,7 +224,7 @@ class CrossShardPipeline implements ForeignCollectionReader {
     const name = "pipeline" in part ? "aggregate" : "find";
     const call = { name, request: { ...options, ...part } } as const;
     const parts = await this.#inputs.open(
-      await readPartsConsistently(routes, target, { shards, call }),
+      await readShardsAtSnapshot(routes, target, { shards, call }),
     );
     return split?.merge(parts, this) ?? eachBytes(pipeline.run(mergeShardResults(parts, {}), this));
   }
@@ -253,7 +253,7 @@ class CrossShardPipeline implements ForeignCollectionReader {
   ): Promise<void> {
     const { routes } = this.#host;
     const { asked } = this.#compiled;
-    const callFor = (share: readonly Buffer[]): BucketPartCall<"aggregate"> => {
+    const callFor = (share: readonly Buffer[]): BucketShardCall<"aggregate"> => {
       const $documents = bsonDocumentFromFields({
         $literal: share.map((each) => readDocument(each)),
       });

@@ -30,7 +30,7 @@ import {
   shardOfSlot,
 } from "../../models/documents/placement.ts";
 import type { BucketShardLayout } from "../../models/documents/placement.ts";
-import type { BucketRoutes, BucketTarget } from "./bucket-routes.ts";
+import type { BucketCallRouter, RoutedBucketContext } from "./bucket-routes.ts";
 import { sumOf } from "./divided-reads.ts";
 import { transactWithRetries } from "./document-transactions.ts";
 
@@ -46,7 +46,7 @@ type Groups = ReadonlyMap<number, readonly number[]>;
 type Outcome = readonly [positions: readonly number[], result: InsertResult];
 
 /** Rolls back a transaction in which a document has failed. */
-class InsertStopped extends Error {
+class InsertStoppedError extends Error {
   readonly at: FailedStatement;
 
   constructor(at: FailedStatement) {
@@ -55,9 +55,9 @@ class InsertStopped extends Error {
   }
 }
 
-export function insertDivided(
-  routes: BucketRoutes,
-  target: BucketTarget,
+export function insertIntoDividedBucket(
+  routes: BucketCallRouter,
+  target: RoutedBucketContext,
   request: InsertRequest,
 ): MaybePromise<InsertResult> {
   const { once, documents } = request;
@@ -116,14 +116,14 @@ export function shardOfNewDocument(
 }
 
 class DividedInsert {
-  readonly #routes: BucketRoutes;
-  readonly #target: BucketTarget;
+  readonly #routes: BucketCallRouter;
+  readonly #target: RoutedBucketContext;
   readonly #request: InsertRequest;
   readonly #owners: readonly number[];
 
   constructor(
-    routes: BucketRoutes,
-    target: BucketTarget,
+    routes: BucketCallRouter,
+    target: RoutedBucketContext,
     { request, owners }: { readonly request: InsertRequest; readonly owners: readonly number[] },
   ) {
     this.#routes = routes;
@@ -187,7 +187,7 @@ class DividedInsert {
         if (outcomes.at(-1)?.[1].failed.length) return mergeResults(outcomes);
         start = end;
       } catch (error) {
-        if (error instanceof InsertStopped) {
+        if (error instanceof InsertStoppedError) {
           limit = error.at.index;
           failed = [error.at];
         } else throw start > 0 ? this.#afterSteps(error) : error;
@@ -227,7 +227,7 @@ class DividedInsert {
     return transactWithRetries(this.#routes.host, this.#target.context, async (context) => {
       const outcomes = await allSettledOrThrow(this.#send({ ...this.#target, context }, groups));
       const [failed] = mergeResults(outcomes).failed;
-      if (failed !== undefined) throw new InsertStopped(failed);
+      if (failed !== undefined) throw new InsertStoppedError(failed);
       return outcomes;
     });
   }
@@ -238,7 +238,7 @@ class DividedInsert {
     return groups;
   }
 
-  #send(target: BucketTarget, groups: Groups, mode?: "trial"): Promise<Outcome>[] {
+  #send(target: RoutedBucketContext, groups: Groups, mode?: "trial"): Promise<Outcome>[] {
     return Array.from(groups, async ([shard, positions]): Promise<Outcome> => {
       const documents = positions.map((at) => this.#request.documents[at] as Buffer);
       const request = { ...this.#request, documents, positions };

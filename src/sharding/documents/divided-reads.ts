@@ -33,20 +33,24 @@ import type { ShardedFindPlan } from "../../mql/divided/split-find.ts";
 import { planShardedPipeline } from "../../mql/divided/split-pipeline.ts";
 import { parseFilter } from "../../mql/filter/parse-filter.ts";
 import type { PausableIterable } from "../../mql/steps.ts";
-import type { BucketRoutes, BucketTarget } from "./bucket-routes.ts";
+import type { BucketCallRouter, RoutedBucketContext } from "./bucket-routes.ts";
 import type { DocumentCallName, DocumentRequestOf } from "./documents-host.ts";
-import type { BucketPartCall } from "./part-call.ts";
+import type { BucketShardCall } from "./part-call.ts";
 import { ShardPipelineInputs } from "./shard-inputs.ts";
-import { needsSnapshots, readPartsIndependently, readPartsConsistently } from "./snapshot-reads.ts";
+import {
+  needsCoordinatedSnapshots,
+  readShardsIndependently,
+  readShardsAtSnapshot,
+} from "./snapshot-reads.ts";
 
 type Merging = FindRequest & Pick<ShardedFindPlan, "merge">;
 
 const byId = new ShardKey(bsonDocumentFromFields({ _id: 1 }));
 
-export class DividedReads {
-  readonly #routes: BucketRoutes;
+export class DividedBucketReader {
+  readonly #routes: BucketCallRouter;
 
-  constructor(routes: BucketRoutes) {
+  constructor(routes: BucketCallRouter) {
     this.#routes = routes;
   }
 
@@ -55,7 +59,7 @@ export class DividedReads {
    * request is validated.
    */
   shardsOf(
-    { bucket }: BucketTarget,
+    { bucket }: RoutedBucketContext,
     request: FindRequest & Partial<ScanRequest>,
   ): readonly number[] {
     const layout = placementOf(bucket);
@@ -71,7 +75,7 @@ export class DividedReads {
   }
 
   /** Whether the filter allows only one _id. */
-  isById({ bucket }: BucketTarget, request: FindRequest & Partial<ScanRequest>): boolean {
+  isById({ bucket }: RoutedBucketContext, request: FindRequest & Partial<ScanRequest>): boolean {
     const spec = request.collation ?? bucket.settings.collation;
     const node = request.node ?? (request.filter && parseFilter(request.filter));
     return node !== undefined && byId.valuesOf(node, spec && collationOf(spec))?.length === 1;
@@ -79,7 +83,7 @@ export class DividedReads {
 
   /** Sends a call to each shard of shardsOf(). */
   scatter<Name extends DocumentCallName>(
-    target: BucketTarget,
+    target: RoutedBucketContext,
     name: Name,
     request: DocumentRequestOf<Name>,
   ) {
@@ -87,7 +91,7 @@ export class DividedReads {
     return shards.map((shard) => this.#routes.send(target, shard, { name, request }));
   }
 
-  find(target: BucketTarget, request: FindRequest): MaybePromise<DocumentCursor> {
+  find(target: RoutedBucketContext, request: FindRequest): MaybePromise<DocumentCursor> {
     const [first, other] = this.shardsOf(target, request);
     if (other === undefined)
       return this.#routes.runOn(target, must(first), { name: "find", request });
@@ -97,18 +101,21 @@ export class DividedReads {
     return this.#open(target, call, { ...request, merge });
   }
 
-  scan(target: BucketTarget, request: ScanRequest): Promise<DocumentCursor> {
+  scan(target: RoutedBucketContext, request: ScanRequest): Promise<DocumentCursor> {
     const merge: ShardedFindPlan["merge"] = (parts) => mergeShardResults(parts, {});
     return this.#open(target, { name: "scan", request }, { ...request, merge });
   }
 
-  async count(target: BucketTarget, { skip = 0, limit, ...rest }: FindRequest): Promise<number> {
+  async count(
+    target: RoutedBucketContext,
+    { skip = 0, limit, ...rest }: FindRequest,
+  ): Promise<number> {
     const counts = this.#read(target, "count", { ...rest, limit: limit && limit + skip });
     const count = sumOf(await counts, (each) => each);
     return Math.min(Math.max(0, count - skip), limit || Infinity);
   }
 
-  async distinct(target: BucketTarget, request: DistinctRequest): Promise<BsonArray> {
+  async distinct(target: RoutedBucketContext, request: DistinctRequest): Promise<BsonArray> {
     const { parts } = this.#routes.host;
     const { context, bucket } = target;
     const lists = await this.#read(target, "distinct", request);
@@ -122,7 +129,7 @@ export class DividedReads {
   }
 
   async searchVectors(
-    target: BucketTarget,
+    target: RoutedBucketContext,
     request: VectorSearchRequest,
   ): Promise<readonly VectorMatch[]> {
     const all = await this.#read(target, "searchVectors", request);
@@ -132,11 +139,11 @@ export class DividedReads {
       .slice(0, request.count);
   }
 
-  async stats(target: BucketTarget, request: BaseBucketRequest): Promise<BucketStats> {
+  async stats(target: RoutedBucketContext, request: BaseBucketRequest): Promise<BucketStats> {
     return (await this.#read(target, "stats", request)).reduce(sumStatistics);
   }
 
-  async check(target: BucketTarget, request: BaseBucketRequest): Promise<BucketCheckResult> {
+  async check(target: RoutedBucketContext, request: BaseBucketRequest): Promise<BucketCheckResult> {
     return (await this.#read(target, "check", request)).reduce(sumStatistics);
   }
 
@@ -144,7 +151,7 @@ export class DividedReads {
    * Explains a query. As in MongoDB, the result lists the shards that the query runs on, each with
    * its own plan.
    */
-  async explain(target: BucketTarget, request: ExplainRequest): Promise<ExplainResult> {
+  async explain(target: RoutedBucketContext, request: ExplainRequest): Promise<ExplainResult> {
     const environment = createQueryContext(this.#routes.host.parts, target.bucket, request);
     const split =
       "pipeline" in request ? planShardedPipeline(request.pipeline, environment) : undefined;
@@ -162,35 +169,43 @@ export class DividedReads {
   }
 
   #read<Name extends DocumentCallName>(
-    target: BucketTarget,
+    target: RoutedBucketContext,
     name: Name,
     request: DocumentRequestOf<Name>,
   ) {
     const shards = this.shardsOf(target, request);
-    return readPartsConsistently(this.#routes, target, { shards, call: { name, request } });
+    return readShardsAtSnapshot(this.#routes, target, { shards, call: { name, request } });
   }
 
-  async #open(target: BucketTarget, call: BucketPartCall<"find" | "scan">, merging: Merging) {
+  async #open(
+    target: RoutedBucketContext,
+    call: BucketShardCall<"find" | "scan">,
+    merging: Merging,
+  ) {
     const routes = this.#routes;
     const read = { shards: this.shardsOf(target, call.request), call };
-    if (needsSnapshots(routes, target) && !merging.skip && this.isById(target, call.request)) {
+    if (
+      needsCoordinatedSnapshots(routes, target) &&
+      !merging.skip &&
+      this.isById(target, call.request)
+    ) {
       // Try a read by _id without coordinated snapshots first, and accept it if it finds exactly
       // one document. A concurrent shard key change can make the document appear twice or not at
       // all.
       const cursor = await this.#merged(
         target,
-        await readPartsIndependently(routes, target, read),
+        await readShardsIndependently(routes, target, read),
         merging,
       );
       const found = await cursor.next(2, Number.POSITIVE_INFINITY);
       cursor.close();
       if (found.length === 1) return new InMemoryCursor(found);
     }
-    return this.#merged(target, await readPartsConsistently(routes, target, read), merging);
+    return this.#merged(target, await readShardsAtSnapshot(routes, target, read), merging);
   }
 
   async #merged(
-    { context }: BucketTarget,
+    { context }: RoutedBucketContext,
     cursors: readonly DocumentCursor[],
     { merge, limit, maxTimeMs }: Merging,
   ): Promise<DocumentCursor> {

@@ -20,15 +20,15 @@ import type {
 import { restrictFilterToIds } from "../../engine/documents/update-documents.ts";
 import type { SessionCallContext } from "../../engine/sessions/call-context.ts";
 import { placementOf, shardOfDocument, shardOfSlot } from "../../models/documents/placement.ts";
-import type { BucketRoutes, BucketTarget } from "./bucket-routes.ts";
+import type { BucketCallRouter, RoutedBucketContext } from "./bucket-routes.ts";
 import { sumOf } from "./divided-reads.ts";
-import type { DividedReads } from "./divided-reads.ts";
+import type { DividedBucketReader } from "./divided-reads.ts";
 import { transactWithRetries } from "./document-transactions.ts";
 import type { DocumentResultOf } from "./documents-host.ts";
 import type { ShardKeyChangeResult } from "./key-change.ts";
-import { hasChangedDocuments, IdListWrite } from "./listed-writes.ts";
-import type { BucketPartCall } from "./part-call.ts";
-import { needsSnapshots } from "./snapshot-reads.ts";
+import { hasChangedDocuments, MultiDocumentWriteByIds } from "./listed-writes.ts";
+import type { BucketShardCall } from "./part-call.ts";
+import { needsCoordinatedSnapshots } from "./snapshot-reads.ts";
 
 /**
  * The maximum number of attempts at a single-document write whose match other clients keep
@@ -40,18 +40,18 @@ type ManyName = "update" | "delete";
 type SingleName = ManyName | "findAndModify";
 type SingleWriteRequest = Omit<UpdateOrDeleteRequest, "isMulti">;
 
-export class DividedWrites {
-  readonly #routes: BucketRoutes;
-  readonly #reads: DividedReads;
+export class DividedBucketWriter {
+  readonly #routes: BucketCallRouter;
+  readonly #reads: DividedBucketReader;
   /** The tail of the queue of sorted writes that are waiting to retry, by bucket id. */
   readonly #queueTails = new Map<number, Promise<unknown>>();
 
-  constructor(routes: BucketRoutes, reads: DividedReads) {
+  constructor(routes: BucketCallRouter, reads: DividedBucketReader) {
     this.#routes = routes;
     this.#reads = reads;
   }
 
-  async update(target: BucketTarget, request: UpdateRequest): Promise<UpdateResult> {
+  async update(target: RoutedBucketContext, request: UpdateRequest): Promise<UpdateResult> {
     const call = { name: "update", request } as const;
     const shards = this.#shardsOf(target, request);
     if (!request.isMulti || shards.length === 1) return this.writeOne(target, call, shards);
@@ -65,7 +65,7 @@ export class DividedWrites {
     return { matched, modified: changedIds.length, changedIds, upsertedId: undefined };
   }
 
-  async delete(target: BucketTarget, request: DeleteRequest): Promise<DeleteResult> {
+  async delete(target: RoutedBucketContext, request: DeleteRequest): Promise<DeleteResult> {
     const call = { name: "delete", request } as const;
     const shards = this.#shardsOf(target, request);
     if (!request.isMulti || shards.length === 1) return this.writeOne(target, call, shards);
@@ -78,8 +78,8 @@ export class DividedWrites {
    * and then writes on the shard of that match.
    */
   async writeOne<Name extends SingleName>(
-    target: BucketTarget,
-    call: BucketPartCall<Name>,
+    target: RoutedBucketContext,
+    call: BucketShardCall<Name>,
     shards = this.#shardsOf(target, call.request),
   ): Promise<DocumentResultOf<Name>> {
     if (shards.length === 1) return this.#upsert(target, shards, call);
@@ -89,11 +89,11 @@ export class DividedWrites {
   }
 
   async #writeFirstMatch<Name extends SingleName>(
-    target: BucketTarget,
-    call: BucketPartCall<Name>,
+    target: RoutedBucketContext,
+    call: BucketShardCall<Name>,
     { shards, checkInterrupt }: { shards: readonly number[]; checkInterrupt: () => void },
   ): Promise<DocumentResultOf<Name>> {
-    const routes: BucketRoutes = this.#routes;
+    const routes: BucketCallRouter = this.#routes;
     const request: SingleWriteRequest = call.request;
     const { bucket, sort, collation, hint, maxTimeMs } = request;
     const options = { bucket, sort, collation, hint, maxTimeMs, let: request.let, limit: 1 };
@@ -129,19 +129,24 @@ export class DividedWrites {
    * Runs the bucket's contended sorted writes one at a time. Concurrently, they would all compete
    * for the first document, which takes quadratic work.
    */
-  #enqueue<T>({ bucket: { id }, context }: BucketTarget, write: () => Promise<T>): Promise<T> {
+  #enqueue<T>(
+    { bucket: { id }, context }: RoutedBucketContext,
+    write: () => Promise<T>,
+  ): Promise<T> {
     // A transaction skips the queue, because a queued write may be waiting for its locks.
     if (context.transaction !== undefined) return write();
-    const turn = this.#queueTails.get(id)?.then(write, write) ?? write();
-    this.#queueTails.set(id, turn);
-    return turn.finally(() => this.#queueTails.get(id) === turn && this.#queueTails.delete(id));
+    const queuedWrite = this.#queueTails.get(id)?.then(write, write) ?? write();
+    this.#queueTails.set(id, queuedWrite);
+    return queuedWrite.finally(
+      () => this.#queueTails.get(id) === queuedWrite && this.#queueTails.delete(id),
+    );
   }
 
   /** Returns the shard on which an earlier attempt of a retryable write was done, if any. */
   async #shardWithReceipt(
-    target: BucketTarget,
+    target: RoutedBucketContext,
     shards: readonly number[],
-    call: BucketPartCall<SingleName>,
+    call: BucketShardCall<SingleName>,
   ) {
     if (call.request.once?.mayBeDone !== true) return undefined;
     const ask = (shard: number) => this.#routes.send(target, shard, { ...call, mode: "receipt" });
@@ -155,12 +160,15 @@ export class DividedWrites {
    * upserts could insert documents with different shard keys. If their filter has the _id, the
    * uniqueness check catches that; otherwise only a transaction does.
    */
-  #upsertNeedsTransaction(target: BucketTarget, request: SingleWriteRequest): boolean {
-    if (request.isUpsert !== true || !needsSnapshots(this.#routes, target)) return false;
+  #upsertNeedsTransaction(target: RoutedBucketContext, request: SingleWriteRequest): boolean {
+    if (request.isUpsert !== true || !needsCoordinatedSnapshots(this.#routes, target)) return false;
     return !this.#reads.isById(target, request);
   }
 
-  #transact<T>(target: BucketTarget, write: (inside: BucketTarget) => Promise<T>): Promise<T> {
+  #transact<T>(
+    target: RoutedBucketContext,
+    write: (inside: RoutedBucketContext) => Promise<T>,
+  ): Promise<T> {
     return transactWithRetries(this.#routes.host, target.context, (context) =>
       write({ ...target, context }),
     );
@@ -171,9 +179,9 @@ export class DividedWrites {
    * start on the same shard, so that they cannot both insert.
    */
   async #upsert<Name extends SingleName>(
-    target: BucketTarget,
+    target: RoutedBucketContext,
     shards: readonly number[],
-    call: BucketPartCall<Name>,
+    call: BucketShardCall<Name>,
   ): Promise<DocumentResultOf<Name>> {
     const hash = shards.length === 1 ? 0 : crc16(encodeDocument(call.request.filter));
     const { isUpsert = false, bucket }: SingleWriteRequest = call.request;
@@ -200,9 +208,9 @@ export class DividedWrites {
    * transaction that moves the document.
    */
   async #send<Name extends SingleName>(
-    target: BucketTarget,
+    target: RoutedBucketContext,
     shard: number,
-    call: BucketPartCall<Name>,
+    call: BucketShardCall<Name>,
   ) {
     const routes = this.#routes;
     const { context, bucket } = target;
@@ -232,13 +240,13 @@ export class DividedWrites {
   }
 
   #onAll<Name extends ManyName>(
-    target: BucketTarget,
+    target: RoutedBucketContext,
     shards: readonly number[],
-    call: BucketPartCall<Name>,
+    call: BucketShardCall<Name>,
   ) {
     const routes = this.#routes;
-    if (needsSnapshots(routes, target)) {
-      const write = new IdListWrite(routes, target, { shards, call });
+    if (needsCoordinatedSnapshots(routes, target)) {
+      const write = new MultiDocumentWriteByIds(routes, target, { shards, call });
       return awaitMultiCommitWrite(target.context, write.run(), () => write.hasChangedDocuments);
     }
     let hasChanged = false;
@@ -251,7 +259,7 @@ export class DividedWrites {
     return awaitMultiCommitWrite(target.context, writes, () => hasChanged);
   }
 
-  #shardsOf(target: BucketTarget, request: SingleWriteRequest): readonly number[] {
+  #shardsOf(target: RoutedBucketContext, request: SingleWriteRequest): readonly number[] {
     return this.#reads.shardsOf(target, { ...request, ...effectiveFilter(request) });
   }
 }
@@ -274,7 +282,9 @@ function stillSorted({ filter, sort }: SingleWriteRequest, document: Buffer): Bs
   return bsonDocumentFromFields({ $and: [filter, bsonDocumentFromFields({ $expr })] });
 }
 
-function withoutUpsert<Name extends SingleName>(call: BucketPartCall<Name>): BucketPartCall<Name> {
+function withoutUpsert<Name extends SingleName>(
+  call: BucketShardCall<Name>,
+): BucketShardCall<Name> {
   return { ...call, request: { ...call.request, isUpsert: false } };
 }
 

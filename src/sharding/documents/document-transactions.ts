@@ -10,11 +10,11 @@ import type { Session, TransactionControl } from "../../engine/sessions/session.
 import type { Timer } from "../../ports/clock.ts";
 import {
   convertAbortToNotRunError,
-  reasonProcessDown,
-  abortedError,
+  abortReasonProcessDown,
+  transactionAbortedError,
 } from "../links/local-shard.ts";
-import { Coordinator } from "../transactions/coordinator.ts";
-import type { DocumentsHost } from "./documents-host.ts";
+import { CrossShardCoordinator } from "../transactions/coordinator.ts";
+import type { DocumentShardDependencies } from "./documents-host.ts";
 
 /**
  * The maximum number of attempts. An attempt fails only if another client has committed or a bucket
@@ -24,27 +24,28 @@ const TRIES_MAX = 100;
 /** How long the shards remember a conflict in order to give the client's retry priority. */
 const RETRY_MS_MAX = 5_000;
 
-const awaitingRetry = new WeakMap<Session, { coordinator: Coordinator; timer: Timer }>();
+const awaitingRetry = new WeakMap<Session, { coordinator: CrossShardCoordinator; timer: Timer }>();
 
 /**
  * Returns the begin, commit and rollback calls for one cross-shard transaction of a session on the
  * meta shard.
  */
 export function createCoordinatedTransaction(
-  host: DocumentsHost,
+  host: DocumentShardDependencies,
   session: Session,
 ): TransactionControl {
   const kept = awaitingRetry.get(session);
   kept?.timer.cancel();
   awaitingRetry.delete(session);
-  const coordinator = kept?.coordinator ?? new Coordinator(host, session);
+  const coordinator = kept?.coordinator ?? new CrossShardCoordinator(host, session);
   return {
     async begin(isExclusive) {
       try {
         await coordinator.begin(isExclusive, true);
         // Abort if there is no consistent snapshot of all shards, because the transaction could
         // read half of another transaction unnoticed.
-        if (isExclusive !== true && !coordinator.isAligned) throw abortedError(reasonProcessDown);
+        if (isExclusive !== true && !coordinator.isAligned)
+          throw transactionAbortedError(abortReasonProcessDown);
         coordinator.use(META_SHARD, false);
       } catch (error) {
         coordinator.close();
@@ -53,9 +54,9 @@ export function createCoordinatedTransaction(
     },
     async commit(own, token) {
       try {
-        const place = await coordinator.commit(own, token);
+        const position = await coordinator.commit(own, token);
         coordinator.close();
-        return place;
+        return position;
       } catch (error) {
         if (isCronosError(error, "CONFLICT")) keepForRetry(host, session, coordinator);
         else coordinator.close();
@@ -69,7 +70,11 @@ export function createCoordinatedTransaction(
   };
 }
 
-function keepForRetry({ clock }: DocumentsHost, session: Session, coordinator: Coordinator): void {
+function keepForRetry(
+  { clock }: DocumentShardDependencies,
+  session: Session,
+  coordinator: CrossShardCoordinator,
+): void {
   const expire = (): void => {
     // Postpone closing the coordinator while the session has an open transaction. Closing would
     // roll it back, even if it began without this coordinator.
@@ -86,14 +91,14 @@ function keepForRetry({ clock }: DocumentsHost, session: Session, coordinator: C
 
 /** Runs `work` in a new transaction, and retries it after conflicts. */
 export async function transactWithRetries<T>(
-  host: DocumentsHost,
+  host: DocumentShardDependencies,
   outer: SessionCallContext,
   work: (context: SessionCallContext, isAligned: boolean) => MaybePromise<T>,
 ): Promise<T> {
   const session = host.openSession();
   session.enterNamespace(outer.namespaceName);
   await outer.settled();
-  const coordinator = new Coordinator(host, session);
+  const coordinator = new CrossShardCoordinator(host, session);
   let aligns = false;
   try {
     for (let tries = 1; ; tries++) {

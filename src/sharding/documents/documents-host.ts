@@ -6,9 +6,9 @@ import type { RoutableDocumentOperations } from "../../engine/documents/document
 import type { MaybePromise } from "../../engine/documents/documents-api.ts";
 import type { DocumentService } from "../../engine/documents/documents.ts";
 import type { SessionCallContext } from "../../engine/sessions/call-context.ts";
-import type { CoordinatorHost } from "../transactions/coordinator.ts";
+import type { CoordinatorDependencies } from "../transactions/coordinator.ts";
 
-export interface DocumentsHost extends CoordinatorHost {
+export interface DocumentShardDependencies extends CoordinatorDependencies {
   readonly documents: DocumentService;
   /** The local document services, which do not route to other shards. */
   readonly parts: DocumentService["shardParts"]["parts"];
@@ -37,7 +37,7 @@ export function isWriteCall(name: DocumentCallName): boolean {
 }
 
 export function openNamespaceContext(
-  host: Pick<DocumentsHost, "openSession">,
+  host: Pick<DocumentShardDependencies, "openSession">,
   namespace: string,
 ): SessionCallContext {
   return host.openSession().context.inNamespace(namespace);

@@ -9,16 +9,16 @@ import { getOrCreate } from "../../base/maps.ts";
 import type { MaybePromise } from "../../engine/documents/documents-api.ts";
 import type { WrittenDocument } from "../../models/documents/bucket-writer.ts";
 import type { InteractiveTransaction } from "../../shard/interactive.ts";
-import type { BranchAddress } from "../transactions/branches.ts";
-import { RowFootprint } from "../transactions/row-footprint.ts";
-import type { ChangeOutbox } from "./change-outbox.ts";
-import type { DocumentsHost } from "./documents-host.ts";
-import { IdReservations } from "./id-reservations.ts";
+import type { TransactionBranchAddress } from "../transactions/branches.ts";
+import { DocumentReadWriteSet } from "../transactions/row-footprint.ts";
+import type { ChangeStreamOutbox } from "./change-outbox.ts";
+import type { DocumentShardDependencies } from "./documents-host.ts";
+import { IdReservationTable } from "./id-reservations.ts";
 import type { IdReservation } from "./id-reservations.ts";
 import { idInsertLockName } from "./part-snapshots.ts";
-import type { BucketPartSnapshots } from "./part-snapshots.ts";
+import type { BucketSnapshotRegistry } from "./part-snapshots.ts";
 
-export interface TransactionAddress extends BranchAddress {
+export interface TransactionAddress extends TransactionBranchAddress {
   readonly isIsolated: boolean;
 }
 
@@ -37,31 +37,31 @@ export interface TransactionalIdLookupReply {
   readonly changes: readonly WrittenDocument[];
 }
 
-type Host = DocumentsHost & { readonly partSnapshots: BucketPartSnapshots };
+type Host = DocumentShardDependencies & { readonly partSnapshots: BucketSnapshotRegistry };
 
-export class IdLookups {
+export class DuplicateIdLookupService {
   readonly #host: Host;
-  readonly #outbox: ChangeOutbox;
-  readonly #autocommit = new IdReservations();
+  readonly #outbox: ChangeStreamOutbox;
+  readonly #autocommit = new IdReservationTable();
   /**
    * The _id reservations of each transaction, whose statements can run concurrently and compete for
    * an _id.
    */
-  readonly #byTransaction = new WeakMap<InteractiveTransaction, IdReservations>();
+  readonly #byTransaction = new WeakMap<InteractiveTransaction, IdReservationTable>();
   /** The ids that this shard has generated for open transactions. */
-  readonly #generated = new IdReservations();
+  readonly #generated = new IdReservationTable();
   readonly #generatedFor = new WeakMap<InteractiveTransaction, IdReservation>();
   /** Recently deleted rows. No other shard may insert such a row until its promise resolves. */
   readonly #deleted = new Map<Key, Promise<void>>();
 
-  constructor(host: Host, outbox: ChangeOutbox) {
+  constructor(host: Host, outbox: ChangeStreamOutbox) {
     this.#host = host;
     this.#outbox = outbox;
   }
 
-  reservationsOf(transaction: InteractiveTransaction | undefined): IdReservations {
+  reservationsOf(transaction: InteractiveTransaction | undefined): IdReservationTable {
     if (transaction === undefined) return this.#autocommit;
-    return getOrCreate(this.#byTransaction, transaction, () => new IdReservations());
+    return getOrCreate(this.#byTransaction, transaction, () => new IdReservationTable());
   }
 
   /**
@@ -103,7 +103,7 @@ export class IdLookups {
   find(from: number, rows: readonly Key[], hasYielded = false): MaybePromise<readonly Key[]> {
     const { shard, held } = this.#host;
     const again = () => this.find(from, rows, hasYielded);
-    const footprint = held.isEmpty ? undefined : footprintOfRows(rows, "reads");
+    const footprint = held.isEmpty ? undefined : readWriteSetOfRows(rows, "reads");
     if (footprint && !held.isFree(footprint)) return held.whenFree(footprint, again);
     // Reading `current` fails if this process is no longer the leader.
     const { current, tip } = shard;
@@ -146,7 +146,7 @@ export class IdLookups {
   }
 
   /** Makes the transaction's commit wait while a read of the bucket takes its snapshots. */
-  announceArrival({ process, client, id }: BranchAddress, bucketId: number): void {
+  announceArrival({ process, client, id }: TransactionBranchAddress, bucketId: number): void {
     this.#host.branches.find(process, client)?.hold(idInsertLockName(bucketId, id));
   }
 
@@ -154,7 +154,7 @@ export class IdLookups {
    * Waits for local reservations of the rows if this shard's number is lower than `from`. Giving
    * the lower shard priority keeps two shards from revoking each other's reservations forever.
    */
-  #waitForCompeting(from: number, reservations: IdReservations, rows: readonly Key[]) {
+  #waitForCompeting(from: number, reservations: IdReservationTable, rows: readonly Key[]) {
     if (from < this.#host.links.own) return undefined;
     const rivals = reservations.holding(rows);
     if (rivals.size === 0) return undefined;
@@ -167,8 +167,11 @@ export class IdLookups {
   }
 }
 
-export function footprintOfRows(rows: readonly Key[], use: "reads" | "writes"): RowFootprint {
-  return new RowFootprint({ [use]: { keys: rows, ranges: [] } });
+export function readWriteSetOfRows(
+  rows: readonly Key[],
+  use: "reads" | "writes",
+): DocumentReadWriteSet {
+  return new DocumentReadWriteSet({ [use]: { keys: rows, ranges: [] } });
 }
 
 function divide(rows: readonly Key[], exists: (row: Key) => boolean) {

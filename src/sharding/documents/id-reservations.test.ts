@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { IdReservations } from "./id-reservations.ts";
+import { IdReservationTable } from "./id-reservations.ts";
 
 test("an id that is revoked before or after the reply is undecided, unless it is taken", () => {
-  const all = new IdReservations();
+  const all = new IdReservationTable();
   const reservation = all.open();
   const rows = ["early", "late", "kept", "taken"];
   for (const row of rows) reservation.add(row);
@@ -18,7 +18,7 @@ test("an id that is revoked before or after the reply is undecided, unless it is
 });
 
 test("closing a reservation keeps the other reservations of its ids", async () => {
-  const all = new IdReservations();
+  const all = new IdReservationTable();
   const first = all.open();
   const second = all.open();
   for (const each of [first, second]) each.add("row", "free");

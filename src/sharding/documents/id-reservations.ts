@@ -17,7 +17,7 @@ export type IdReservationState = "undecided" | "asking" | "free" | number;
 
 type ByRow = Map<Key, IdReservation[]>;
 
-export class IdReservations {
+export class IdReservationTable {
   readonly #byRow: ByRow = new Map();
 
   open(): IdReservation {

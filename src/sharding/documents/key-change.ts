@@ -14,7 +14,7 @@ import { andThen } from "../../engine/documents/maybe-promise.ts";
 import type { SessionCallContext } from "../../engine/sessions/call-context.ts";
 import { documentRowKey } from "../../models/documents/bucket-writer.ts";
 import type { BucketWriter } from "../../models/documents/bucket-writer.ts";
-import type { DocumentsHost } from "./documents-host.ts";
+import type { DocumentShardDependencies } from "./documents-host.ts";
 
 export interface ShardKeyChangeResult<Result> {
   readonly result: Result;
@@ -22,41 +22,41 @@ export interface ShardKeyChangeResult<Result> {
   readonly document?: Buffer | undefined;
 }
 
-interface KeyChangeScope extends Pick<DocumentsHost["parts"], "buckets"> {
+interface KeyChangeScope extends Pick<DocumentShardDependencies["parts"], "buckets"> {
   readonly context: SessionCallContext;
   readonly bucket: string;
 }
 
-export function updateAndLeaveShard<T>(
-  place: KeyChangeScope,
+export function updateWithShardKeyChange<T>(
+  scope: KeyChangeScope,
   update: (keyChange: ShardKeyChange) => MaybePromise<T>,
   locksDocument = false,
 ): MaybePromise<ShardKeyChangeResult<T>> {
-  const { buckets, context } = place;
+  const { buckets, context } = scope;
   const transaction = must(context.transaction, "A key must change in a transaction");
   const keyChange: ShardKeyChange = {};
   return andThen(update(keyChange), (result) => {
     const { document } = keyChange;
     if (document === undefined) return { result };
-    write(place, (writer) => writer.delete(document));
-    const bucket = buckets.get(transaction, context, place.bucket);
+    write(scope, (writer) => writer.delete(document));
+    const bucket = buckets.get(transaction, context, scope.bucket);
     if (locksDocument) buckets.locks.tryLock(transaction, documentRowKey(bucket, document));
     return { result, document };
   });
 }
 
 export function insertOnNewShard(
-  place: KeyChangeScope,
+  scope: KeyChangeScope,
   { documents, newIds }: InsertRequest,
 ): MaybePromise<void> {
-  assert(place.context.transaction !== undefined, "A document must arrive in a transaction");
+  assert(scope.context.transaction !== undefined, "A document must arrive in a transaction");
   const insert = (writer: BucketWriter): void => {
     for (const document of documents) {
       writer.insert(document);
       newIds?.check(document, false);
     }
   };
-  return place.buckets.locks.retrying(() => write(place, insert));
+  return scope.buckets.locks.retrying(() => write(scope, insert));
 }
 
 function write(

@@ -16,9 +16,9 @@ import { documentIdOf } from "../../engine/documents/buckets.ts";
 import type { DocumentCursor, FindRequest } from "../../engine/documents/documents-api.ts";
 import { restrictFilterToIds } from "../../engine/documents/update-documents.ts";
 import { mqlError } from "../../mql/mql-error.ts";
-import type { BucketRoutes, BucketTarget } from "./bucket-routes.ts";
+import type { BucketCallRouter, RoutedBucketContext } from "./bucket-routes.ts";
 import type { DocumentResultOf } from "./documents-host.ts";
-import { readPartsConsistently } from "./snapshot-reads.ts";
+import { readShardsAtSnapshot } from "./snapshot-reads.ts";
 import type { MultiShardCall } from "./snapshot-reads.ts";
 
 /** The maximum number and total size of the ids in one call. */
@@ -35,15 +35,15 @@ const simple = bsonDocumentFromFields({ locale: "simple" });
 
 type IdList = readonly BsonValue[];
 
-export class IdListWrite<Name extends "update" | "delete"> {
-  readonly #routes: BucketRoutes;
-  readonly #target: BucketTarget;
+export class MultiDocumentWriteByIds<Name extends "update" | "delete"> {
+  readonly #routes: BucketCallRouter;
+  readonly #target: RoutedBucketContext;
   readonly #write: MultiShardCall<Name>;
   readonly #startedAt: number;
   readonly #results: DocumentResultOf<Name>[] = [];
   #checkInterrupt = (): void => {};
 
-  constructor(routes: BucketRoutes, target: BucketTarget, write: MultiShardCall<Name>) {
+  constructor(routes: BucketCallRouter, target: RoutedBucketContext, write: MultiShardCall<Name>) {
     this.#routes = routes;
     this.#target = target;
     this.#write = write;
@@ -79,7 +79,7 @@ export class IdListWrite<Name extends "update" | "delete"> {
     const bucket = this.#target.bucket.name;
     const request = { ...query, bucket, projection: onlyId, maxTimeMs: this.#timeLeft() };
     const read = { shards: this.#write.shards, call: { name: "find", request } } as const;
-    const cursors = await readPartsConsistently(this.#routes, this.#target, read);
+    const cursors = await readShardsAtSnapshot(this.#routes, this.#target, read);
     return allSettledOrThrow(
       cursors.map((cursor) => idListsOf(cursor).finally(() => cursor.close())),
     );

@@ -28,12 +28,12 @@ import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import { executeWithoutQuotas } from "../links/local-shard.ts";
 import type { CopyProgress } from "../moves/row-sender.ts";
-import { runMove } from "../moves/run-move.ts";
-import type { MoveSteps } from "../moves/run-move.ts";
+import { runDataMove } from "../moves/run-move.ts";
+import type { DataMoveSteps } from "../moves/run-move.ts";
 import { moveInterruptedError } from "./bucket-copier.ts";
 import type { BucketCopyCalls, BucketMoveId } from "./bucket-copier.ts";
-import type { DocumentsHost } from "./documents-host.ts";
-import type { BucketPartsHost } from "./part-server.ts";
+import type { DocumentShardDependencies } from "./documents-host.ts";
+import type { BucketShardDependencies } from "./part-server.ts";
 
 /**
  * How long new calls are paused while a long write finishes. After that, calls resume for
@@ -48,23 +48,23 @@ const DRAINS_MAX = 30;
  */
 const THROTTLE_MS_MAX = 100;
 
-export interface BucketMoveHost extends BucketPartsHost {
+export interface BucketMoveDependencies extends BucketShardDependencies {
   readonly copies: ShardRpcClient<BucketCopyCalls>;
 }
 
 export async function moveBucket(
-  host: BucketMoveHost,
+  host: BucketMoveDependencies,
   bucket: Bucket,
   layout: BucketShardLayout,
 ): Promise<void> {
   assert(host.links.own === META_SHARD, "Only the meta shard may move a bucket");
   const steps = new BucketMoveSteps(host, bucket, layout);
-  await runMove(host, steps);
+  await runDataMove(host, steps);
   if (!steps.isDone) throw moveInterruptedError();
 }
 
 /** Cancels all unfinished bucket moves, drops their copies, and lets paused calls continue. */
-export function cancelBucketMoves(host: DocumentsHost): Promise<void> {
+export function cancelBucketMoves(host: DocumentShardDependencies): Promise<void> {
   const {
     shard,
     parts: {
@@ -80,9 +80,9 @@ export function cancelBucketMoves(host: DocumentsHost): Promise<void> {
   });
 }
 
-class BucketMoveSteps implements MoveSteps<readonly Bucket[]> {
+class BucketMoveSteps implements DataMoveSteps<readonly Bucket[]> {
   isDone = false;
-  readonly #host: BucketMoveHost;
+  readonly #host: BucketMoveDependencies;
   readonly #bucket: Bucket;
   readonly #layout: BucketShardLayout;
   readonly #pairs: readonly (readonly [source: number, target: number])[];
@@ -91,7 +91,7 @@ class BucketMoveSteps implements MoveSteps<readonly Bucket[]> {
   #enteredAt = 0;
   #drains = 0;
 
-  constructor(host: BucketMoveHost, bucket: Bucket, layout: BucketShardLayout) {
+  constructor(host: BucketMoveDependencies, bucket: Bucket, layout: BucketShardLayout) {
     this.#host = host;
     this.#bucket = bucket;
     this.#layout = layout;
@@ -210,7 +210,11 @@ function withMove(bucket: Bucket, move: BucketMove | undefined): Bucket {
   return { ...bucket, placement: { ...placementOf(bucket), move } };
 }
 
-function replace({ parts, namespaces }: DocumentsHost, tx: Transaction, bucket: Bucket): void {
+function replace(
+  { parts, namespaces }: DocumentShardDependencies,
+  tx: Transaction,
+  bucket: Bucket,
+): void {
   const { catalog } = parts.buckets;
   dropRemovedBucketAndIndexRows(
     tx,

@@ -12,12 +12,16 @@ import type { SessionCallContext } from "../../engine/sessions/call-context.ts";
 import { isDividedByNonIdKey } from "../../models/documents/placement.ts";
 import { findWriteReceipt } from "../../models/documents/receipts.ts";
 import { invokeDocumentCall } from "./documents-host.ts";
-import type { DocumentCallName, DocumentsHost, DocumentRequestOf } from "./documents-host.ts";
-import { insertOnNewShard, updateAndLeaveShard } from "./key-change.ts";
-import type { SnapshotRequest } from "./part-snapshots.ts";
+import type {
+  DocumentCallName,
+  DocumentShardDependencies,
+  DocumentRequestOf,
+} from "./documents-host.ts";
+import { insertOnNewShard, updateWithShardKeyChange } from "./key-change.ts";
+import type { BucketSnapshotRequest } from "./part-snapshots.ts";
 import type { InsertContext, UniqueIdEnforcer } from "./unique-ids.ts";
 
-export interface BucketPartCall<Name extends DocumentCallName = DocumentCallName> {
+export interface BucketShardCall<Name extends DocumentCallName = DocumentCallName> {
   readonly name: Name;
   readonly request: DocumentRequestOf<Name>;
   /**
@@ -31,7 +35,7 @@ export interface BucketPartCall<Name extends DocumentCallName = DocumentCallName
    */
   readonly mode?: "trial" | "receipt" | "merge" | "leave" | "arrive" | "snapshot" | undefined;
   /** The snapshot to take or to read from. See part-snapshots.ts. */
-  readonly snapshot?: SnapshotRequest | undefined;
+  readonly snapshot?: BucketSnapshotRequest | undefined;
   /**
    * Whether to read and lock the newest version of the document. A transaction that only changes a
    * shard key sets this on its first call, because frequent updates would otherwise make every
@@ -46,44 +50,44 @@ export interface BucketPartCall<Name extends DocumentCallName = DocumentCallName
 
 const undo = new CronosError("CONFLICT", "It was only a trial");
 
-export function runOnBucketPart(
-  host: DocumentsHost & { readonly uniqueIds?: UniqueIdEnforcer },
+export function runBucketCallOnLocalShard(
+  host: DocumentShardDependencies & { readonly uniqueIds?: UniqueIdEnforcer },
   part: InsertContext,
-  call: BucketPartCall,
+  call: BucketShardCall,
 ): MaybePromise<unknown> {
   const { context, bucket } = part;
   if (!isDividedByNonIdKey(bucket) || !mayAddIds(call)) return runInMode(host, context, call);
   return must(host.uniqueIds).withIdCheck(part, (newIds) => {
     const request = { ...call.request, newIds };
-    const asked = "documents" in request ? newIds.expect(request.documents) : undefined;
+    const idCheck = "documents" in request ? newIds.expect(request.documents) : undefined;
     const run = () => runInMode(host, context, { ...call, request });
     // Check backpressure again: an exclusive transaction may have begun during the _id lookup.
-    return asked instanceof Promise ? asked.then(() => context.room()).then(run) : run();
+    return idCheck instanceof Promise ? idCheck.then(() => context.room()).then(run) : run();
   });
 }
 
-function mayAddIds({ name, mode, request, staysOnShard }: BucketPartCall): boolean {
+function mayAddIds({ name, mode, request, staysOnShard }: BucketShardCall): boolean {
   if (mode === "receipt" || staysOnShard === true) return false;
   const isUpsert = "isUpsert" in request && request.isUpsert === true;
   return isUpsert || name === "insert" || mode === "merge";
 }
 
 function runInMode(
-  host: DocumentsHost,
+  host: DocumentShardDependencies,
   context: SessionCallContext,
-  call: BucketPartCall,
+  call: BucketShardCall,
 ): MaybePromise<unknown> {
   const { calls, parts } = host;
   const { mode, request } = call;
   if (mode === undefined) return invokeDocumentCall(calls, context, call);
-  const place = { buckets: parts.buckets, context, bucket: request.bucket };
+  const scope = { buckets: parts.buckets, context, bucket: request.bucket };
   if (mode === "leave") {
     const update = (keyChange: ShardKeyChange) => {
       return invokeDocumentCall(calls, context, { ...call, request: { ...request, keyChange } });
     };
-    return updateAndLeaveShard(place, update, call.locksNewest);
+    return updateWithShardKeyChange(scope, update, call.locksNewest);
   }
-  if (mode === "arrive") return insertOnNewShard(place, request as DocumentRequestOf<"insert">);
+  if (mode === "arrive") return insertOnNewShard(scope, request as DocumentRequestOf<"insert">);
   if (mode === "merge") {
     return calls.aggregate(context, { ...(request as AggregateRequest), bucket: "" });
   }

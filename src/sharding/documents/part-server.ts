@@ -22,20 +22,24 @@ import { bucketMovedError } from "../../models/documents/placement.ts";
 import { documentRowPrefix, rowRangeOfPrefix } from "../../models/documents/rows.ts";
 import { mqlError } from "../../mql/mql-error.ts";
 import type { Snapshot } from "../../store/base-tree.ts";
-import { RowFootprint } from "../transactions/row-footprint.ts";
-import type { BucketTraffic } from "./bucket-traffic.ts";
+import { DocumentReadWriteSet } from "../transactions/row-footprint.ts";
+import type { BucketTrafficTracker } from "./bucket-traffic.ts";
 import type { CatalogReplicator } from "./catalog-replicator.ts";
 import { isWriteCall, openNamespaceContext } from "./documents-host.ts";
-import type { DocumentCallName, DocumentsHost, DocumentResultOf } from "./documents-host.ts";
+import type {
+  DocumentCallName,
+  DocumentShardDependencies,
+  DocumentResultOf,
+} from "./documents-host.ts";
 import type { TransactionAddress } from "./id-lookups.ts";
-import { runOnBucketPart } from "./part-call.ts";
-import type { BucketPartCall } from "./part-call.ts";
+import { runBucketCallOnLocalShard } from "./part-call.ts";
+import type { BucketShardCall } from "./part-call.ts";
 import { RemoteCursor } from "./remote-cursor.ts";
 import type { RemoteCursorBatch } from "./remote-cursor.ts";
-import type { BucketPartSnapshots } from "./part-snapshots.ts";
+import type { BucketSnapshotRegistry } from "./part-snapshots.ts";
 import type { UniqueIdEnforcer } from "./unique-ids.ts";
-import { fromWire, decodeWireReply, toWire, encodeWireReply } from "./wire.ts";
-import type { WriteBatches } from "./write-batches.ts";
+import { decodeWireValue, decodeWireReply, encodeWireValue, encodeWireReply } from "./wire.ts";
+import type { ShardWriteBatcher } from "./write-batches.ts";
 
 /**
  * The number of documents in a cursor's first reply. It is one more than MongoDB's first batch, to
@@ -48,7 +52,7 @@ const READERS_MAX = 1_000;
 
 export interface RoutedBucketCall<
   Name extends DocumentCallName = DocumentCallName,
-> extends BucketPartCall<Name> {
+> extends BucketShardCall<Name> {
   readonly namespace: string;
   /**
    * The bucket id with which the call was routed. If it is omitted, the meta shard routes the call.
@@ -67,13 +71,13 @@ interface Calls {
   close(cursor: number): void;
 }
 
-export interface BucketPartsHost extends DocumentsHost {
+export interface BucketShardDependencies extends DocumentShardDependencies {
   readonly catalog: CatalogReplicator;
-  readonly traffic: BucketTraffic;
-  readonly batches: WriteBatches;
+  readonly traffic: BucketTrafficTracker;
+  readonly batches: ShardWriteBatcher;
   /** `uniqueIds` and `partSnapshots` are absent on replicas that serve stale reads. */
   readonly uniqueIds?: UniqueIdEnforcer;
-  readonly partSnapshots?: BucketPartSnapshots;
+  readonly partSnapshots?: BucketSnapshotRegistry;
 }
 
 interface OpenCursor {
@@ -81,8 +85,8 @@ interface OpenCursor {
   readonly snapshot: Snapshot | undefined;
 }
 
-export class BucketPartServer {
-  readonly #host: BucketPartsHost;
+export class BucketShardServer {
+  readonly #host: BucketShardDependencies;
   readonly #service: ShardRpcClient<Calls>;
   /**
    * The open cursors of each calling process. The caller limits and expires them together with its
@@ -98,12 +102,12 @@ export class BucketPartServer {
   readonly #running = createPerShardArray(() => new Map<number, InterruptibleOperationTracker>());
   #lastId = 0;
 
-  constructor(host: BucketPartsHost) {
+  constructor(host: BucketShardDependencies) {
     this.#host = host;
     this.#readerIn = memoize(READERS_MAX, (namespace) => openNamespaceContext(host, namespace));
     this.#service = host.links.offer<Calls>("documents", {
       run: (from, id, call) =>
-        encodeWireReply(this.#serve(from, id, fromWire(call) as RoutedBucketCall)),
+        encodeWireReply(this.#serve(from, id, decodeWireValue(call) as RoutedBucketCall)),
       more: (from, cursor) => encodeWireReply(this.#read(from, cursor, BATCH_DOCUMENTS)),
       interrupt: (from, id) => this.#running[from]?.get(id)?.interrupt(),
       close: (from, cursor) => this.#close(from, cursor),
@@ -135,7 +139,7 @@ export class BucketPartServer {
     };
     const sent = isOwn
       ? this.#serve(shard, id, call)
-      : service.call(shard, "run", id, toWire(call));
+      : service.call(shard, "run", id, encodeWireValue(call));
     const answer = await interruptions.trackRemote(sent, interrupt);
     const result = isOwn ? answer : decodeWireReply(answer);
     if (!hasCursor(call)) return result as DocumentResultOf<Name>;
@@ -161,8 +165,10 @@ export class BucketPartServer {
     const isWrite = isWriteCall(call.name) || call.mode === "merge";
     const link = links.linkToken(from);
     const base = this.#contextOf(from, call, isWrite);
-    const room = isWrite ? base.room() : whenChangesVisible(this.#host, base, call.request.bucket);
-    if (room !== undefined) await room;
+    const readiness = isWrite
+      ? base.room()
+      : waitForStreamedWritesVisible(this.#host, base, call.request.bucket);
+    if (readiness !== undefined) await readiness;
     const taken = call.mode === undefined ? call.snapshot : undefined;
     assert(!taken || !(isWrite || call.transaction), "Only a plain read may use a snapshot");
     const snapshot = taken && must(this.#host.partSnapshots).use(taken.id);
@@ -220,14 +226,14 @@ export class BucketPartServer {
       return documents[call.name as "find"](context, call.request);
     }
     if (!catalog.isCurrent) throw bucketMovedError(call.request.bucket);
-    const bucket = currentBucket(this.#host, context, call.request.bucket);
+    const bucket = currentBucketDefinition(this.#host, context, call.request.bucket);
     const isFenced = bucket?.placement?.move?.phase === "fenced";
     if (bucket?.id !== call.bucketId || isFenced) throw bucketMovedError(call.request.bucket);
     // Wait for prepared transactions that write to the bucket. An insert skips this, and waits
     // later for only the rows that it writes.
     const readsNewest = context.transaction === undefined && !context.hasSnapshot;
     if (!held.isEmpty && readsNewest && call.name !== "insert") {
-      const rows = new RowFootprint();
+      const rows = new DocumentReadWriteSet();
       const { start, end } = rowRangeOfPrefix(documentRowPrefix(bucket.id));
       rows.reads.deleteRange(start, end);
       if (!held.isFree(rows)) return held.whenFree(rows, () => this.#run(from, context, call));
@@ -239,7 +245,11 @@ export class BucketPartServer {
       return context.settled()?.then(take) ?? take();
     }
     this.#host.traffic.count(bucket.id);
-    return runOnBucketPart(this.#host, { context, bucket, address: call.transaction }, call);
+    return runBucketCallOnLocalShard(
+      this.#host,
+      { context, bucket, address: call.transaction },
+      call,
+    );
   }
 
   async #read(from: number, id: number, count: number): Promise<RemoteCursorBatch> {
@@ -268,8 +278,8 @@ export class BucketPartServer {
  * Returns the bucket's newest definition, or the definition that the transaction sees. Makes the
  * session's later reads consistent with that definition.
  */
-export function currentBucket(
-  { parts: { buckets }, shard }: DocumentsHost,
+export function currentBucketDefinition(
+  { parts: { buckets }, shard }: DocumentShardDependencies,
   context: SessionCallContext,
   name: string,
 ): Bucket | undefined {
@@ -286,8 +296,8 @@ export function currentBucket(
  * Returns a promise that a read must await if change streams have reported writes that are not
  * visible yet. A client that has received a change expects to be able to read it.
  */
-export function whenChangesVisible(
-  { traffic: { announced }, parts }: BucketPartsHost,
+export function waitForStreamedWritesVisible(
+  { traffic: { announced }, parts }: BucketShardDependencies,
   context: SessionCallContext,
   bucket: string,
 ): Promise<void> | undefined {
@@ -297,7 +307,7 @@ export function whenChangesVisible(
   );
 }
 
-function hasCursor({ name }: BucketPartCall): boolean {
+function hasCursor({ name }: BucketShardCall): boolean {
   return name === "find" || name === "scan" || name === "aggregate";
 }
 

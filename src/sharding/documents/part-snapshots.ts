@@ -25,8 +25,8 @@ import { documentModelKeyPrefix, rowRangeOfPrefix } from "../../models/documents
 import type { Timer } from "../../ports/clock.ts";
 import type { Snapshot } from "../../store/base-tree.ts";
 import type { QueuedRowLock } from "../transactions/row-locks.ts";
-import { RowFootprint } from "../transactions/row-footprint.ts";
-import type { DocumentsHost } from "./documents-host.ts";
+import { DocumentReadWriteSet } from "../transactions/row-footprint.ts";
+import type { DocumentShardDependencies } from "./documents-host.ts";
 
 const SERVICE = "part snapshots";
 /**
@@ -35,18 +35,18 @@ const SERVICE = "part snapshots";
  */
 const UNUSED_MS_MAX = 2_000;
 
-export interface SnapshotRequest {
+export interface BucketSnapshotRequest {
   readonly id: string;
   readonly pins?: boolean;
 }
 
-export interface BucketPartSnapshot extends DurableSnapshot {
+export interface BucketShardSnapshot extends DurableSnapshot {
   readonly view: Snapshot;
   /** The time of the oldest change that the snapshot may lack. See unseen-changes.ts. */
   readonly unseenSince: number | undefined;
 }
 
-interface UnusedSnapshot extends BucketPartSnapshot {
+interface UnusedSnapshot extends BucketShardSnapshot {
   readonly reader: number;
   readonly takenAt: number;
   readonly pin: QueuedRowLock | undefined;
@@ -58,12 +58,12 @@ interface Calls {
   drop(id: string): void;
 }
 
-export class BucketPartSnapshots {
-  readonly #host: DocumentsHost;
+export class BucketSnapshotRegistry {
+  readonly #host: DocumentShardDependencies;
   readonly #service: ShardRpcClient<Calls>;
   readonly #unused = new Map<string, UnusedSnapshot>();
 
-  constructor(host: DocumentsHost) {
+  constructor(host: DocumentShardDependencies) {
     this.#host = host;
     this.#service = host.links.offer<Calls>(SERVICE, { drop: (_from, id) => this.#drop(id) });
     host.links.onDown((other) => {
@@ -75,7 +75,7 @@ export class BucketPartSnapshots {
    * Takes this shard's snapshot for a read. The caller must have waited for the prepared
    * transactions that write to the bucket.
    */
-  async take(reader: number, bucketId: number, { id, pins }: SnapshotRequest): Promise<void> {
+  async take(reader: number, bucketId: number, { id, pins }: BucketSnapshotRequest): Promise<void> {
     const { shard, clock, parts, links } = this.#host;
     const link = links.linkToken(reader);
     const pin = pins === true ? this.#pin(bucketId) : undefined;
@@ -103,7 +103,7 @@ export class BucketPartSnapshots {
    * Returns the snapshot and lets the shard key changes that it has blocked continue. The caller
    * must release the view. Throws if the snapshot was dropped.
    */
-  use(id: string): BucketPartSnapshot {
+  use(id: string): BucketShardSnapshot {
     if (!this.#unused.has(id)) throw snapshotLost();
     const { view, unseenSince, takenAt, index } = this.#remove(id);
     const isOutdated = this.#host.shard.durableIndex > index;
@@ -132,7 +132,7 @@ export class BucketPartSnapshots {
     const { held, links } = this.#host;
     assert(links.own !== META_SHARD, "A pin must be on a shard that prepares");
     const ranges = [rowRangeOfPrefix(idInsertLockName(bucketId, ""))];
-    return held.claim(new RowFootprint({ reads: { keys: [], ranges } }));
+    return held.claim(new DocumentReadWriteSet({ reads: { keys: [], ranges } }));
   }
 
   #drop(id: string): void {
@@ -162,6 +162,6 @@ function snapshotLost(): Error {
   return notRunError(text, { isSnapshotLost: true });
 }
 
-export function isSnapshotLost(error: unknown): boolean {
+export function isSnapshotLostError(error: unknown): boolean {
   return isCronosError(error) && error.details["isSnapshotLost"] === true;
 }

@@ -5,7 +5,7 @@ import { indexBuildProgress } from "../../engine/documents/index-definitions.ts"
 import type { Bucket } from "../../models/documents/bucket.ts";
 import { placementOf } from "../../models/documents/placement.ts";
 import { awaitWithTimeout } from "../../ports/sleep.ts";
-import type { BucketPartsHost } from "./part-server.ts";
+import type { BucketShardDependencies } from "./part-server.ts";
 import { decodeWireReply, encodeWireReply } from "./wire.ts";
 
 const PROGRESS_MS = 250;
@@ -17,16 +17,16 @@ interface Calls {
   progress(bucket: BucketName, indexId: number): number;
 }
 
-export class RemoteIndexBuilds {
+export class RemoteIndexBuilder {
   /**
    * The summed build progress of the other shards, by index id. See
    * DocumentRouter.indexBuildProgress().
    */
   readonly progress = new Map<number, number>();
-  readonly #host: BucketPartsHost;
+  readonly #host: BucketShardDependencies;
   readonly #service: ShardRpcClient<Calls>;
 
-  constructor(host: BucketPartsHost) {
+  constructor(host: BucketShardDependencies) {
     const { links, parts, catalog, shard } = (this.#host = host);
     this.#service = links.offer<Calls>("index builds", {
       build: (_from, id) =>
@@ -54,10 +54,10 @@ export class RemoteIndexBuilds {
     const builds = others.map((each) => service.call(each, "build", indexId).then(decodeWireReply));
     const name = { namespaceId: bucket.namespaceId, name: bucket.name };
     while ((await awaitWithTimeout(clock, PROGRESS_MS, Promise.all(builds))) === undefined) {
-      const asked = others.map((each) => service.call(each, "progress", name, indexId));
+      const requests = others.map((each) => service.call(each, "progress", name, indexId));
       this.progress.set(
         indexId,
-        (await Promise.all(asked)).reduce((sum, each) => sum + each),
+        (await Promise.all(requests)).reduce((sum, each) => sum + each),
       );
     }
     this.progress.set(indexId, others.length);

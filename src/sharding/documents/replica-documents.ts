@@ -10,24 +10,24 @@ import { viewDefinitionOf } from "../../engine/documents/view-definition.ts";
 import type { SessionCallContext } from "../../engine/sessions/call-context.ts";
 import { placementOf } from "../../models/documents/placement.ts";
 import { leaderOnlyError } from "../../shard/follower-shard.ts";
-import { RowLocks } from "../transactions/row-locks.ts";
-import { BucketRoutes } from "./bucket-routes.ts";
-import { BucketTraffic } from "./bucket-traffic.ts";
+import { RowLockTable } from "../transactions/row-locks.ts";
+import { BucketCallRouter } from "./bucket-routes.ts";
+import { BucketTrafficTracker } from "./bucket-traffic.ts";
 import { isWriteCall } from "./documents-host.ts";
-import type { BucketPartCall } from "./part-call.ts";
-import type { BucketPartsHost } from "./part-server.ts";
+import type { BucketShardCall } from "./part-call.ts";
+import type { BucketShardDependencies } from "./part-server.ts";
 import { createRoutedDocumentCalls } from "./routed-calls.ts";
-import { WriteBatches } from "./write-batches.ts";
+import { ShardWriteBatcher } from "./write-batches.ts";
 
 /** Returns whether a call only reads documents, and so is allowed on the links between replicas. */
-export function isDocumentRead(name: string, args: readonly unknown[]): boolean {
+export function isReadOnlyDocumentCall(name: string, args: readonly unknown[]): boolean {
   if (name !== "documents.run") return name.startsWith("documents.");
-  const call = args[1] as BucketPartCall;
+  const call = args[1] as BucketShardCall;
   return !isWriteCall(call.name) && call.mode === undefined;
 }
 
-export class ReplicaDocuments {
-  readonly #host: BucketPartsHost;
+export class ReplicaDocumentReader {
+  readonly #host: BucketShardDependencies;
 
   constructor(engine: Engine, links: ShardLinkManager) {
     const { documents, shardParts } = engine;
@@ -41,13 +41,13 @@ export class ReplicaDocuments {
         return true;
       },
     };
-    const idle = { clock, held: new RowLocks(clock), traffic: new BucketTraffic() };
+    const idle = { clock, held: new RowLockTable(clock), traffic: new BucketTrafficTracker() };
     const own = { ...shardParts, ...documents.shardParts, ...idle, documents, links, catalog };
     // The fields that the cast leaves out are needed only by transactions, which stale reads do not
     // use.
-    const host = own as unknown as BucketPartsHost;
-    this.#host = { ...host, batches: new WriteBatches(host) };
-    const routes = new BucketRoutes(this.#host);
+    const host = own as unknown as BucketShardDependencies;
+    this.#host = { ...host, batches: new ShardWriteBatcher(host) };
+    const routes = new BucketCallRouter(this.#host);
     if (links.own === META_SHARD && engine.follows)
       documents.readThrough(createRoutedDocumentCalls(routes, refuse));
   }

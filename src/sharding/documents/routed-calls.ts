@@ -8,28 +8,28 @@ import { collectDistinctValues } from "../../engine/documents/read-documents.ts"
 import { andThen } from "../../engine/documents/maybe-promise.ts";
 import type { SessionCallContext } from "../../engine/sessions/call-context.ts";
 import { bucketMovedError, isOnlyOnShard } from "../../models/documents/placement.ts";
-import type { BucketRoutes, BucketTarget } from "./bucket-routes.ts";
-import { insertDivided } from "./divided-insert.ts";
-import { DividedReads } from "./divided-reads.ts";
-import { DividedWrites } from "./divided-writes.ts";
+import type { BucketCallRouter, RoutedBucketContext } from "./bucket-routes.ts";
+import { insertIntoDividedBucket } from "./divided-insert.ts";
+import { DividedBucketReader } from "./divided-reads.ts";
+import { DividedBucketWriter } from "./divided-writes.ts";
 import type { DocumentCallName, DocumentRequestOf, DocumentResultOf } from "./documents-host.ts";
 import { ShardPipelineInputs } from "./shard-inputs.ts";
-import { routePipeline, usesOtherShards } from "./cross-shard-pipeline.ts";
+import { routePipeline, pipelineUsesOtherShards } from "./cross-shard-pipeline.ts";
 
 /**
  * `beforeInsert` runs before each insert or upsert, and can create a missing bucket on another
  * shard.
  */
 export function createRoutedDocumentCalls(
-  routes: BucketRoutes,
+  routes: BucketCallRouter,
   beforeInsert: (context: SessionCallContext, bucket: string) => void,
 ): RoutableDocumentOperations {
-  const reads = new DividedReads(routes);
-  const writes = new DividedWrites(routes, reads);
+  const reads = new DividedBucketReader(routes);
+  const writes = new DividedBucketWriter(routes, reads);
   const routed = <Name extends DocumentCallName>(
     name: Name,
     divided: (
-      target: BucketTarget,
+      target: RoutedBucketContext,
       request: DocumentRequestOf<Name>,
     ) => MaybePromise<DocumentResultOf<Name>>,
   ) => {
@@ -49,7 +49,7 @@ export function createRoutedDocumentCalls(
     distinct: routed("distinct", reads.distinct.bind(reads)),
     explain: routed("explain", reads.explain.bind(reads)),
     searchVectors: routed("searchVectors", reads.searchVectors.bind(reads)),
-    insert: routed("insert", (target, request) => insertDivided(routes, target, request)),
+    insert: routed("insert", (target, request) => insertIntoDividedBucket(routes, target, request)),
     update: routed("update", writes.update.bind(writes)),
     delete: routed("delete", writes.delete.bind(writes)),
     findAndModify: routed("findAndModify", (target, request) => {
@@ -62,7 +62,7 @@ export function createRoutedDocumentCalls(
     distinctResults: (context, request) => {
       const { host } = routes;
       const { path, maxTimeMs } = request;
-      if (!usesOtherShards(host, context, request)) {
+      if (!pipelineUsesOtherShards(host, context, request)) {
         return host.calls.distinctResults(context, request);
       }
       if (context.isAtomic) throw bucketMovedError(request.bucket);

@@ -24,27 +24,27 @@ import { canBucketChangeShards } from "../../models/documents/placement-rules.ts
 import { isOnlyOnShard, placementOf } from "../../models/documents/placement.ts";
 import type { BucketShardLayout } from "../../models/documents/placement.ts";
 import { awaitWithTimeout } from "../../ports/sleep.ts";
-import type { Operation } from "../../shard/operation.ts";
+import type { OperationTransaction } from "../../shard/operation.ts";
 import { BucketCopier } from "./bucket-copier.ts";
-import { BucketLoads } from "./bucket-loads.ts";
+import { BucketLoadReporter } from "./bucket-loads.ts";
 import { BucketPlacer } from "./bucket-placer.ts";
 import type { BucketPlacerDependencies } from "./bucket-placer.ts";
-import { BucketRoutes } from "./bucket-routes.ts";
-import { BucketTraffic } from "./bucket-traffic.ts";
+import { BucketCallRouter } from "./bucket-routes.ts";
+import { BucketTrafficTracker } from "./bucket-traffic.ts";
 import { CatalogReplicator } from "./catalog-replicator.ts";
-import { ChangeOutbox } from "./change-outbox.ts";
+import { ChangeStreamOutbox } from "./change-outbox.ts";
 import { sumOf } from "./divided-reads.ts";
 import { createCoordinatedTransaction, transactWithRetries } from "./document-transactions.ts";
-import type { DocumentsHost } from "./documents-host.ts";
+import type { DocumentShardDependencies } from "./documents-host.ts";
 import { ChangeHistoryStarter } from "./change-history-starter.ts";
-import { IdLookups } from "./id-lookups.ts";
-import { RemoteIndexBuilds } from "./remote-index-builds.ts";
-import { currentBucket } from "./part-server.ts";
-import type { BucketPartsHost } from "./part-server.ts";
-import { BucketPartSnapshots } from "./part-snapshots.ts";
+import { DuplicateIdLookupService } from "./id-lookups.ts";
+import { RemoteIndexBuilder } from "./remote-index-builds.ts";
+import { currentBucketDefinition } from "./part-server.ts";
+import type { BucketShardDependencies } from "./part-server.ts";
+import { BucketSnapshotRegistry } from "./part-snapshots.ts";
 import { createRoutedDocumentCalls } from "./routed-calls.ts";
 import { UniqueIdEnforcer } from "./unique-ids.ts";
-import { WriteBatches } from "./write-batches.ts";
+import { ShardWriteBatcher } from "./write-batches.ts";
 
 /** A process that does not reply within this time is left out of the metrics. */
 const REPLY_MS_MAX = 1_000;
@@ -62,34 +62,40 @@ interface Calls {
   cursors(): number;
 }
 
-export class ShardedDocuments implements DocumentRouter {
+export class ShardedDocumentService implements DocumentRouter {
   readonly calls: RoutableDocumentOperations;
   /** Only the meta shard has a placer. */
   readonly placer: BucketPlacer | undefined;
-  readonly #host: BucketPartsHost & BucketPlacerDependencies;
-  readonly #routes: BucketRoutes;
-  readonly #outbox: ChangeOutbox;
-  readonly #lookups: IdLookups;
+  readonly #host: BucketShardDependencies & BucketPlacerDependencies;
+  readonly #routes: BucketCallRouter;
+  readonly #outbox: ChangeStreamOutbox;
+  readonly #lookups: DuplicateIdLookupService;
   readonly #firstWatch: ChangeHistoryStarter;
-  readonly #builds: RemoteIndexBuilds;
-  readonly #loads: BucketLoads;
+  readonly #builds: RemoteIndexBuilder;
+  readonly #loads: BucketLoadReporter;
   readonly #service: ShardRpcClient<Calls>;
 
-  constructor(given: Omit<DocumentsHost, "parts" | "calls"> & BucketPlacerDependencies) {
-    const own = { ...given, ...given.documents.shardParts, traffic: new BucketTraffic() };
-    const host = { ...own, catalog: new CatalogReplicator(own), batches: new WriteBatches(own) };
+  constructor(
+    given: Omit<DocumentShardDependencies, "parts" | "calls"> & BucketPlacerDependencies,
+  ) {
+    const own = { ...given, ...given.documents.shardParts, traffic: new BucketTrafficTracker() };
+    const host = {
+      ...own,
+      catalog: new CatalogReplicator(own),
+      batches: new ShardWriteBatcher(own),
+    };
     const { links, parts, documents } = (this.#host = host);
     parts.buckets.shard = links.own;
-    this.#outbox = new ChangeOutbox(host);
-    const partSnapshots = new BucketPartSnapshots(host);
-    this.#lookups = new IdLookups({ ...host, partSnapshots }, this.#outbox);
+    this.#outbox = new ChangeStreamOutbox(host);
+    const partSnapshots = new BucketSnapshotRegistry(host);
+    this.#lookups = new DuplicateIdLookupService({ ...host, partSnapshots }, this.#outbox);
     const uniqueIds = new UniqueIdEnforcer(host, this.#lookups);
-    this.#routes = new BucketRoutes({ ...host, partSnapshots, uniqueIds });
+    this.#routes = new BucketCallRouter({ ...host, partSnapshots, uniqueIds });
     this.#firstWatch = new ChangeHistoryStarter(host, this.#outbox);
-    this.#builds = new RemoteIndexBuilds(host);
-    this.#loads = new BucketLoads(host, () => must(this.placer));
+    this.#builds = new RemoteIndexBuilder(host);
+    this.#loads = new BucketLoadReporter(host, () => must(this.placer));
     this.calls = createRoutedDocumentCalls(this.#routes, (context, name) => {
-      if (this.#placesNew(context, name)) documents.createBucket(context, name);
+      if (this.#shouldPlaceNewBucket(context, name)) documents.createBucket(context, name);
     });
     this.#service = links.offer<Calls>("bucket work", {
       cursors: () => documents.counts().documentCursors,
@@ -135,7 +141,7 @@ export class ShardedDocuments implements DocumentRouter {
    * Returns a function that sends an operation's definitions or change events to other shards. See
    * CrossShardHooks.copying().
    */
-  copying(operation: Operation): (() => Promise<void>) | undefined {
+  copying(operation: OperationTransaction): (() => Promise<void>) | undefined {
     return (this.placer === undefined ? this.#outbox : this.#host.catalog).copying(operation);
   }
 
@@ -174,10 +180,10 @@ export class ShardedDocuments implements DocumentRouter {
   }
 
   creating<T>(context: SessionCallContext, name: string, create: () => T): T {
-    if (!this.#placesNew(context, name)) return create();
+    if (!this.#shouldPlaceNewBucket(context, name)) return create();
     const placement = this.newLayout();
     const result = create();
-    const bucket = currentBucket(this.#host, context, name);
+    const bucket = currentBucketDefinition(this.#host, context, name);
     if (placement !== undefined && bucket !== undefined && canBucketChangeShards(bucket)) {
       context.write((tx) => this.#host.parts.buckets.catalog.save(tx, { ...bucket, placement }));
     }
@@ -212,23 +218,26 @@ export class ShardedDocuments implements DocumentRouter {
 
   async countRemoteCursors(): Promise<number> {
     const { links, catalog, clock } = this.#host;
-    const asked = (catalog.wasSent ? links.others : []).map((other) => {
+    const requests = (catalog.wasSent ? links.others : []).map((other) => {
       return awaitWithTimeout(
         clock,
         REPLY_MS_MAX,
         this.#service.call(other, "cursors").catch(() => 0),
       );
     });
-    return sumOf(await Promise.all(asked), (count) => count ?? 0);
+    return sumOf(await Promise.all(requests), (count) => count ?? 0);
   }
 
   /**
    * Returns whether the bucket is new and should be placed by load. A bucket that a transaction
    * creates stays on the meta shard, because no other shard knows it before the commit.
    */
-  #placesNew(context: SessionCallContext, name: string): boolean {
+  #shouldPlaceNewBucket(context: SessionCallContext, name: string): boolean {
     if (!this.placer || !context.isAutocommit) return false;
-    return currentBucket(this.#host, context, name) === undefined && !this.#host.loadBalancer.isOff;
+    return (
+      currentBucketDefinition(this.#host, context, name) === undefined &&
+      !this.#host.loadBalancer.isOff
+    );
   }
 
   #hasPlacedBucket(scope: WatchedScope): boolean {

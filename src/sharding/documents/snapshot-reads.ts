@@ -4,25 +4,28 @@ import { outcomeOfFailedCall } from "../../base/outcome.ts";
 import { allSettledOrThrow } from "../../engine/common/all-settled-or-throw.ts";
 import { InterruptibleOperationTracker } from "../../engine/sessions/interruptions.ts";
 import { isDividedByNonIdKey } from "../../models/documents/placement.ts";
-import type { BucketRoutes, BucketTarget } from "./bucket-routes.ts";
+import type { BucketCallRouter, RoutedBucketContext } from "./bucket-routes.ts";
 import type { DocumentCallName, DocumentResultOf } from "./documents-host.ts";
 import { RemoteCursor } from "./remote-cursor.ts";
-import type { BucketPartCall } from "./part-call.ts";
-import { isSnapshotLost } from "./part-snapshots.ts";
+import type { BucketShardCall } from "./part-call.ts";
+import { isSnapshotLostError } from "./part-snapshots.ts";
 
 /** The maximum number of attempts. An attempt fails if a shard restarts or hangs. */
 const TRIES_MAX = 10;
 
 export interface MultiShardCall<Name extends DocumentCallName> {
   readonly shards: readonly number[];
-  readonly call: BucketPartCall<Name>;
+  readonly call: BucketShardCall<Name>;
 }
 
 /**
  * Returns whether a read needs coordinated snapshots. It does not in a transaction, which already
  * has snapshots, or if the shard key is _id, which never changes.
  */
-export function needsSnapshots({ host }: BucketRoutes, { context, bucket }: BucketTarget): boolean {
+export function needsCoordinatedSnapshots(
+  { host }: BucketCallRouter,
+  { context, bucket }: RoutedBucketContext,
+): boolean {
   if (context.transaction !== undefined || !isDividedByNonIdKey(bucket)) return false;
   return host.uniqueIds?.isSupported(bucket) === true;
 }
@@ -31,14 +34,14 @@ export function needsSnapshots({ host }: BucketRoutes, { context, bucket }: Buck
  * Reads from several shards so that each document is seen exactly once. Returns the results in the
  * order of the shards.
  */
-export function readPartsConsistently<Name extends DocumentCallName>(
-  routes: BucketRoutes,
-  target: BucketTarget,
+export function readShardsAtSnapshot<Name extends DocumentCallName>(
+  routes: BucketCallRouter,
+  target: RoutedBucketContext,
   read: MultiShardCall<Name>,
 ): Promise<DocumentResultOf<Name>[]> {
   const { shards, call } = read;
-  if (shards.length === 1 || !needsSnapshots(routes, target))
-    return readPartsIndependently(routes, target, read);
+  if (shards.length === 1 || !needsCoordinatedSnapshots(routes, target))
+    return readShardsIndependently(routes, target, read);
   // An interrupt of this call must also reach the reads that start later, after an await.
   const interruptions = new InterruptibleOperationTracker();
   const run = async (checkInterrupt: () => void): Promise<DocumentResultOf<Name>[]> => {
@@ -49,11 +52,11 @@ export function readPartsConsistently<Name extends DocumentCallName>(
         checkInterrupt();
         const atSnapshots = { shards, call: { ...call, snapshot: { id } } };
         return await interruptions.claiming(() =>
-          readPartsIndependently(routes, target, atSnapshots),
+          readShardsIndependently(routes, target, atSnapshots),
         );
       } catch (error) {
         must(routes.host.partSnapshots).dropOn(shards, id);
-        const isLost = isSnapshotLost(error) || outcomeOfFailedCall(error) === "unknown";
+        const isLost = isSnapshotLostError(error) || outcomeOfFailedCall(error) === "unknown";
         if (!isLost || tries === TRIES_MAX) throw error;
       }
     }
@@ -66,9 +69,9 @@ export function readPartsConsistently<Name extends DocumentCallName>(
  * Reads each part independently, without coordinated snapshots. If a read fails, the other cursors
  * are closed.
  */
-export async function readPartsIndependently<Name extends DocumentCallName>(
-  routes: BucketRoutes,
-  target: BucketTarget,
+export async function readShardsIndependently<Name extends DocumentCallName>(
+  routes: BucketCallRouter,
+  target: RoutedBucketContext,
   { shards, call }: MultiShardCall<Name>,
 ): Promise<DocumentResultOf<Name>[]> {
   const reads = shards.map((shard) => routes.send(target, shard, call));
@@ -87,8 +90,8 @@ export async function readPartsIndependently<Name extends DocumentCallName>(
  * others. See part-snapshots.ts.
  */
 async function takeSnapshots(
-  routes: BucketRoutes,
-  target: BucketTarget,
+  routes: BucketCallRouter,
+  target: RoutedBucketContext,
   { shards, id }: { readonly shards: readonly number[]; readonly id: string },
 ): Promise<void> {
   const highest = Math.max(...shards);

@@ -31,17 +31,17 @@ import type { Bucket } from "../../models/documents/bucket.ts";
 import { placementOf } from "../../models/documents/placement.ts";
 import { isInternalError } from "../../shard/operation.ts";
 import { RowsLockedError } from "../../shard/cross-shard-hooks.ts";
-import { reasonProcessDown, abortedError } from "../links/local-shard.ts";
-import type { DocumentsHost } from "./documents-host.ts";
-import { footprintOfRows } from "./id-lookups.ts";
+import { abortReasonProcessDown, transactionAbortedError } from "../links/local-shard.ts";
+import type { DocumentShardDependencies } from "./documents-host.ts";
+import { readWriteSetOfRows } from "./id-lookups.ts";
 import type {
-  IdLookups,
+  DuplicateIdLookupService,
   TransactionAddress,
   TransactionalIdLookupReply,
   TransactionalIdLookup,
 } from "./id-lookups.ts";
 import type { IdReservation } from "./id-reservations.ts";
-import { fromWire, toWire } from "./wire.ts";
+import { decodeWireValue, encodeWireValue } from "./wire.ts";
 
 /**
  * The name of the link service for _id lookups. Version 0.2.0 lacks it, and also lacks the features
@@ -69,18 +69,19 @@ export interface InsertContext {
 }
 
 interface Dependencies {
-  readonly host: DocumentsHost;
-  readonly lookups: IdLookups;
+  readonly host: DocumentShardDependencies;
+  readonly lookups: DuplicateIdLookupService;
   readonly service: ShardRpcClient<Calls>;
 }
 
 export class UniqueIdEnforcer {
   readonly #parts: Dependencies;
 
-  constructor(host: DocumentsHost, lookups: IdLookups) {
+  constructor(host: DocumentShardDependencies, lookups: DuplicateIdLookupService) {
     const service = host.links.offer<Calls>(SERVICE, {
       find: (from, rows) => lookups.find(from, rows),
-      findInTransaction: (from, lookup) => lookups.findInTransaction(from, lookup).then(toWire),
+      findInTransaction: (from, lookup) =>
+        lookups.findInTransaction(from, lookup).then(encodeWireValue),
     });
     this.#parts = { host, lookups, service };
   }
@@ -169,7 +170,7 @@ class IdCheck implements IdUniquenessCheck {
   #askWhenFree(rows: readonly Key[]): Promise<void> {
     const { held } = this.#parts.host;
     if (held.isEmpty || this.#call.address !== undefined) return this.#ask(rows);
-    return held.whenFree(footprintOfRows(rows, "writes"), () => this.#ask(rows));
+    return held.whenFree(readWriteSetOfRows(rows, "writes"), () => this.#ask(rows));
   }
 
   async #ask(rows: readonly Key[]): Promise<void> {
@@ -217,7 +218,7 @@ class IdCheck implements IdUniquenessCheck {
       if (host.links.linkToken(shard) === undefined) await host.links.whenUp(shard);
       if (host.links.lacksService(shard, SERVICE)) return [];
       const answer = await service.call(shard, "findInTransaction", lookup);
-      const { taken, changes } = fromWire(answer) as TransactionalIdLookupReply;
+      const { taken, changes } = decodeWireValue(answer) as TransactionalIdLookupReply;
       if (changes.length > 0) {
         const target = { namespace: context.namespace, bucket };
         context.write((tx) => host.parts.buckets.adoptChanges(tx, target, changes));
@@ -227,7 +228,8 @@ class IdCheck implements IdUniquenessCheck {
       if (isInternalError(thrown) || !isCronosError(thrown)) throw thrown;
       // Abort, because the lost reply may have carried change events that the transaction must
       // report.
-      const error = thrown.code === "UNAVAILABLE" ? abortedError(reasonProcessDown) : thrown;
+      const error =
+        thrown.code === "UNAVAILABLE" ? transactionAbortedError(abortReasonProcessDown) : thrown;
       must(context.transaction).end(error);
       throw error;
     }

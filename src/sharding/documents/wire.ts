@@ -17,13 +17,13 @@ const VALUE = 4;
 const ERROR = 5;
 
 /** Encodes a value for a link. In an array of buffers, each buffer must be a BSON document. */
-export function toWire(value: unknown): unknown {
+export function encodeWireValue(value: unknown): unknown {
   if (typeof value !== "object" || value === null) return value;
   const bson = value as BsonValue;
   if (isDocument(bson)) return [DOCUMENT, encodeDocument(bson).toString("latin1")];
   if (value instanceof ObjectId) return [OBJECT_ID, value.hex];
   if (Array.isArray(value)) {
-    if (!Buffer.isBuffer(value[0])) return [LIST, value.map(toWire)];
+    if (!Buffer.isBuffer(value[0])) return [LIST, value.map(encodeWireValue)];
     // Send the documents as one string, because the serializer would call back into JavaScript for
     // each buffer.
     return [DOCUMENTS, Buffer.concat(value).toString("latin1")];
@@ -31,23 +31,23 @@ export function toWire(value: unknown): unknown {
   if (needsNoEncoding(value)) return value;
   if (isError(value)) {
     const { code, message, details } = toCronosError(value);
-    return [ERROR, toWire({ code, message, details })];
+    return [ERROR, encodeWireValue({ code, message, details })];
   }
-  if (Object.getPrototypeOf(value) === Object.prototype) return mapFields(value, toWire);
-  return [VALUE, toWire(new Map([["", value]]))];
+  if (Object.getPrototypeOf(value) === Object.prototype) return mapFields(value, encodeWireValue);
+  return [VALUE, encodeWireValue(new Map([["", value]]))];
 }
 
-export function fromWire(value: unknown): unknown {
+export function decodeWireValue(value: unknown): unknown {
   if (typeof value !== "object" || value === null) return value;
   if (needsNoEncoding(value)) return value;
-  if (!Array.isArray(value)) return mapFields(value, fromWire);
+  if (!Array.isArray(value)) return mapFields(value, decodeWireValue);
   const [tag, payload] = value as [number, unknown];
-  if (tag === LIST) return (payload as unknown[]).map(fromWire);
+  if (tag === LIST) return (payload as unknown[]).map(decodeWireValue);
   if (tag === DOCUMENT) return readDocument(Buffer.from(payload as string, "latin1"));
   if (tag === DOCUMENTS) return split(Buffer.from(payload as string, "latin1"));
   if (tag === OBJECT_ID) return new ObjectId(payload as string);
-  if (tag === VALUE) return (fromWire(payload) as BsonDocument).get("");
-  const { code, message, details } = fromWire(payload) as CronosError;
+  if (tag === VALUE) return (decodeWireValue(payload) as BsonDocument).get("");
+  const { code, message, details } = decodeWireValue(payload) as CronosError;
   return new CronosError(code, message, { details });
 }
 
@@ -80,11 +80,11 @@ function split(bytes: Buffer): Buffer[] {
  * values of a duplicate key.
  */
 export function encodeWireReply(result: Promise<unknown>): Promise<unknown> {
-  return result.then(toWire, toWire);
+  return result.then(encodeWireValue, encodeWireValue);
 }
 
 export function decodeWireReply<T>(answer: unknown): T {
-  const result = fromWire(answer);
+  const result = decodeWireValue(answer);
   if (isError(result)) throw result;
   return result as T;
 }

@@ -12,10 +12,10 @@ import { allSettledOrThrow } from "../../engine/common/all-settled-or-throw.ts";
 import type { WriteBatchTask } from "../../engine/documents/document-calls.ts";
 import type { MaybePromise } from "../../engine/documents/documents-api.ts";
 import type { SessionCallContext } from "../../engine/sessions/call-context.ts";
-import type { BucketTraffic } from "./bucket-traffic.ts";
-import type { DocumentsHost } from "./documents-host.ts";
+import type { BucketTrafficTracker } from "./bucket-traffic.ts";
+import type { DocumentShardDependencies } from "./documents-host.ts";
 
-type BatchesHost = DocumentsHost & { readonly traffic: BucketTraffic };
+type BatcherDependencies = DocumentShardDependencies & { readonly traffic: BucketTrafficTracker };
 
 interface Calls {
   /** Waits until the batch's writes on this shard are durable. */
@@ -34,8 +34,8 @@ export interface StatementBatch {
   synced: Promise<void> | undefined;
 }
 
-export class WriteBatches {
-  readonly #host: BatchesHost;
+export class ShardWriteBatcher {
+  readonly #host: BatcherDependencies;
   readonly #service: ShardRpcClient<Calls>;
   readonly #open = new Map<object, StatementBatch>();
   /** The pending syncs of unacknowledged batches, by session. */
@@ -44,7 +44,7 @@ export class WriteBatches {
   readonly #served = createPerShardArray(() => new Map<number, SessionCallContext>());
   #lastId = 0;
 
-  constructor(host: BatchesHost) {
+  constructor(host: BatcherDependencies) {
     this.#host = host;
     this.#service = host.links.offer<Calls>("write batches", {
       sync: (from, batch, isLast) => {

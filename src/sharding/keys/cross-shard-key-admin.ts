@@ -7,15 +7,15 @@ import type {
 } from "../../engine/keys/cross-shard-keys-api.ts";
 import type { KeyScanProgress, ListedKey, KeyScanDecision } from "../../models/keys/key-levels.ts";
 import { shortenLongName } from "../../models/keys/rows.ts";
-import type { WithCoordinator } from "./routed-keys.ts";
-import { countAcrossShards, listKeysAcrossShards, withKeysLocked } from "./several-keys.ts";
+import type { CoordinatorRunner } from "./routed-keys.ts";
+import { deleteOrCountAcrossShards, listKeysAcrossShards, withKeysLocked } from "./several-keys.ts";
 
 const SLICE_KEYS = 256;
 
 export class CrossShardKeyAdmin implements CrossShardKeysApi {
-  readonly #run: WithCoordinator;
+  readonly #run: CoordinatorRunner;
 
-  constructor(run: WithCoordinator) {
+  constructor(run: CoordinatorRunner) {
     this.#run = run;
   }
 
@@ -52,7 +52,7 @@ export class CrossShardKeyAdmin implements CrossShardKeysApi {
 
   async delete(namespace: string, keys: readonly Key[]): Promise<void> {
     await this.#run((coordinator) => {
-      const work = () => countAcrossShards(coordinator, "delete", { namespace, keys });
+      const work = () => deleteOrCountAcrossShards(coordinator, "delete", { namespace, keys });
       return withKeysLocked(coordinator, { namespace, keys, isWrite: true }, work);
     });
   }

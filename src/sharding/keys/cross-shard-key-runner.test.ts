@@ -4,7 +4,7 @@ import { SimulatedShards } from "../../../test/support/simulated-shards.ts";
 import { keyAfterPrefix } from "../../base/key.ts";
 import { elementRowPrefix } from "../../models/keys/rows.ts";
 import { rowReplyBytes } from "../transactions/key-rows.ts";
-import { FetchedRows } from "./fetched-rows.ts";
+import { FetchedRowsView } from "./fetched-rows.ts";
 
 const members = Array.from({ length: 5_000 }, (_, n) => String(n).padStart(200, "m"));
 
@@ -24,7 +24,7 @@ test("a command over shards fetches only the rows of a large key that it needs",
   const scored = members.flatMap((member, n) => [String(n), member]);
   await client.pipeline(["RPUSH", list, ...members], ["SADD", set, ...members]);
   await client.call(["ZADD", zset, ...scored]);
-  const { mock } = t.mock.method(FetchedRows.prototype, "add");
+  const { mock } = t.mock.method(FetchedRowsView.prototype, "add");
   const cases = [
     [`RPOPLPUSH ${list} ${l2}`, /m4999$/],
     [`SMOVE ${set} ${s2} ${members[77]}`, /^1$/],

@@ -25,24 +25,24 @@ import {
   shortenLongName,
 } from "../../models/keys/rows.ts";
 import { SeededRandom } from "../../ports/seeded-random.ts";
-import type { Operation } from "../../shard/operation.ts";
+import type { OperationTransaction } from "../../shard/operation.ts";
 import { WriteOverlay } from "../../shard/write-overlay.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import {
-  reasonLocksNeeded,
+  abortReasonLocksNeeded,
   convertUnknownOutcomeToAbort,
-  reasonSlotsMoved,
-  abortedError,
+  abortReasonSlotsMoved,
+  transactionAbortedError,
 } from "../links/local-shard.ts";
-import type { Coordinator } from "../transactions/coordinator.ts";
+import type { CrossShardCoordinator } from "../transactions/coordinator.ts";
 import { elementsPrefixOfHeader, parseHeaderRowKey } from "../transactions/key-rows.ts";
 import type { RowRequest, RowWrite } from "../transactions/key-rows.ts";
-import { TrialRunner } from "../transactions/prepared-writes.ts";
-import { elementsPrefixOfRow, FetchedRows } from "./fetched-rows.ts";
-import { DiscoveredLocks } from "./discovered-locks.ts";
+import { DryRunExecutor } from "../transactions/prepared-writes.ts";
+import { elementsPrefixOfRow, FetchedRowsView } from "./fetched-rows.ts";
+import { RuntimeDiscoveredLocks } from "./discovered-locks.ts";
 import type { LockPlan } from "./several-keys.ts";
 
-const trials = new TrialRunner();
+const trials = new DryRunExecutor();
 
 export type AttemptOutcome<T> = { readonly value: T } | { readonly error: unknown };
 
@@ -51,11 +51,11 @@ export function unwrapOutcome<T>(outcome: AttemptOutcome<T>): T {
   return outcome.value;
 }
 
-export interface CrossShardOptions {
+export interface CrossShardRunOptions {
   /** Returns the keys that are known in advance. It is called again after each restart. */
   readonly plan: () => LockPlan;
   /** The locks discovered by an enclosing transaction, if the caller handles its restarts. */
-  readonly found?: DiscoveredLocks | undefined;
+  readonly found?: RuntimeDiscoveredLocks | undefined;
   /** The session that the operations use. Default: the coordinator's. */
   readonly session?: Session;
 }
@@ -64,9 +64,13 @@ export interface CrossShardOptions {
  * Calls `run` in the coordinator's open transaction, or else in a new transaction that restarts
  * when it needs more locks.
  */
-export async function runAcrossShards<T>(
-  coordinator: Coordinator,
-  { plan, found = new DiscoveredLocks(), session = coordinator.branch.session }: CrossShardOptions,
+export async function runInCrossShardTransaction<T>(
+  coordinator: CrossShardCoordinator,
+  {
+    plan,
+    found = new RuntimeDiscoveredLocks(),
+    session = coordinator.branch.session,
+  }: CrossShardRunOptions,
   run: (work: CrossShardKeyRunner) => Promise<T>,
 ): Promise<T> {
   const isOwn = !coordinator.isOpen;
@@ -87,9 +91,9 @@ export async function runAcrossShards<T>(
 }
 
 export class CrossShardKeyRunner {
-  readonly found: DiscoveredLocks;
-  readonly rows: FetchedRows;
-  readonly #coordinator: Coordinator;
+  readonly found: RuntimeDiscoveredLocks;
+  readonly rows: FetchedRowsView;
+  readonly #coordinator: CrossShardCoordinator;
   readonly #session: Session;
   readonly #now: WallTimeMs;
   readonly #writes = new WriteOverlay();
@@ -109,9 +113,9 @@ export class CrossShardKeyRunner {
    */
   #seed: number;
 
-  constructor(coordinator: Coordinator, session: Session, found: DiscoveredLocks) {
+  constructor(coordinator: CrossShardCoordinator, session: Session, found: RuntimeDiscoveredLocks) {
     this.found = found;
-    this.rows = new FetchedRows(coordinator.tip);
+    this.rows = new FetchedRowsView(coordinator.tip);
     this.#coordinator = coordinator;
     this.#session = session;
     this.#now = session.now;
@@ -246,18 +250,18 @@ export class CrossShardKeyRunner {
     const owner = this.#owners.get(name) ?? shard;
     this.#owners.set(name, owner);
     if (owner === shard) return;
-    if (this.#coordinator.isLocked) throw abortedError(reasonLocksNeeded);
+    if (this.#coordinator.isLocked) throw transactionAbortedError(abortReasonLocksNeeded);
     // Move the key now for the client's retry. If this fails, the retry reports the error.
     const keys = [must(this.found.keys.get(name))];
     this.#coordinator.fetch(owner, parseHeaderRowKey(name).namespaceId, keys).catch(() => {});
-    throw abortedError(reasonSlotsMoved);
+    throw transactionAbortedError(abortReasonSlotsMoved);
   }
 
   /**
    * Assigns the rows of each written collection to the shard of its header. RENAME leaves the rows
    * under the collection's id, so they are copied to a new id if the new name is on another shard.
    */
-  #placeBodies(tx: Operation): void {
+  #placeBodies(tx: OperationTransaction): void {
     if (this.isGuessing) return;
     const headers = new Map<Key, Uint8Array>();
     const put = (row: Key, value: Uint8Array) => void (isHeaderRow(row) && headers.set(row, value));

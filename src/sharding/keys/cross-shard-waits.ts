@@ -20,10 +20,10 @@ import type { Session } from "../../engine/sessions/session.ts";
 import { keyTypeFromHeader } from "../../models/keys/header.ts";
 import { findLiveKeyHeader } from "../../models/keys/keys.ts";
 import { sleep, awaitWithTimeout } from "../../ports/sleep.ts";
-import { Coordinator } from "../transactions/coordinator.ts";
-import type { CoordinatorHost } from "../transactions/coordinator.ts";
+import { CrossShardCoordinator } from "../transactions/coordinator.ts";
+import type { CoordinatorDependencies } from "../transactions/coordinator.ts";
 import { LockPlan } from "./several-keys.ts";
-import { runAcrossShards } from "./cross-shard-key-runner.ts";
+import { runInCrossShardTransaction } from "./cross-shard-key-runner.ts";
 
 /**
  * The longest time for which later waiters on a key are blocked while the first waiter's process,
@@ -33,7 +33,7 @@ const OFFER_MS_MAX = 2_000;
 const RETRY_MS = 100;
 const cancelled = new Error("The wait has ended");
 
-export interface WaitingCaller {
+export interface BlockedCommandCaller {
   /** The session in which the blocking command runs. */
   readonly session: Session;
   /** Keys that an attempt uses besides the awaited one, such as the destination of BLMOVE. */
@@ -59,7 +59,7 @@ interface Calls {
   offer(id: number, key: Key): void;
 }
 
-interface Wait extends WaitingCaller {
+interface Wait extends BlockedCommandCaller {
   readonly id: number;
   readonly request: KeyWaitRequest<unknown>;
   readonly resolve: (result: unknown) => void;
@@ -78,15 +78,15 @@ interface Wait extends WaitingCaller {
   isCancelled: boolean;
 }
 
-export class CrossShardWaits {
-  readonly #host: CoordinatorHost;
+export class CrossShardBlockingCommands {
+  readonly #host: CoordinatorDependencies;
   readonly #service: ShardRpcClient<Calls>;
   /** The active waits by id, in order of arrival. */
   readonly #waits = new Map<number, Wait>();
   readonly #watchers = createPerShardArray(() => new Map<number, KeyWaitHandle<unknown>>());
   #lastId = 0;
 
-  constructor(host: CoordinatorHost) {
+  constructor(host: CoordinatorDependencies) {
     const { links, routes } = host;
     this.#host = host;
     this.#service = links.offer<Calls>("waits", {
@@ -108,7 +108,7 @@ export class CrossShardWaits {
    * Works like KeyWaiterRegistry.wait(), across shards. `request.attempt` may run several times,
    * and only its last run takes effect.
    */
-  wait<T>(request: KeyWaitRequest<T>, caller: WaitingCaller): KeyWaitHandle<T> {
+  wait<T>(request: KeyWaitRequest<T>, caller: BlockedCommandCaller): KeyWaitHandle<T> {
     let wait!: Wait;
     const ended = new Promise((resolve, reject) => {
       const state = { local: undefined, watched: new Map(), attempts: Promise.resolve() };
@@ -221,7 +221,7 @@ export class CrossShardWaits {
    */
   async #attempt(wait: Wait, offered: Key): Promise<unknown> {
     const { session, request } = wait;
-    const coordinator = new Coordinator(this.#host, this.#host.openSession());
+    const coordinator = new CrossShardCoordinator(this.#host, this.#host.openSession());
     const earlier = request.keys.slice(0, request.keys.indexOf(offered)).filter((key) => {
       return this.#host.links.linkToken(coordinator.ownerOf(key)) !== undefined;
     });
@@ -244,7 +244,7 @@ export class CrossShardWaits {
       }
       return undefined;
     };
-    return runAcrossShards(coordinator, { plan, session }, async (work) => {
+    return runInCrossShardTransaction(coordinator, { plan, session }, async (work) => {
       const result = await work.complete(keys, attempt);
       checkIsWaiting();
       wait.isCommitting = result !== undefined;

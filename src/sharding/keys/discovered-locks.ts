@@ -8,7 +8,11 @@
 import { isCronosError } from "../../base/errors.ts";
 import type { Key } from "../../base/key.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
-import { reasonBucketMoved, reasonLocksNeeded, reasonTopicsChanged } from "../links/local-shard.ts";
+import {
+  abortReasonBucketMoved,
+  abortReasonLocksNeeded,
+  abortReasonTopicsChanged,
+} from "../links/local-shard.ts";
 import { parseHeaderRowKey } from "../transactions/key-rows.ts";
 import type { LockPlan, TopicLockRequest } from "./several-keys.ts";
 
@@ -19,7 +23,7 @@ const TRIES_BEFORE_LOCKING_ALL = 4;
  */
 const TRIES_MAX = 1_000;
 
-export class DiscoveredLocks {
+export class RuntimeDiscoveredLocks {
   /** The keys to lock, by the key of their header row. */
   readonly keys = new Map<Key, Key>();
   /** The namespaces whose ordered maps are used. */
@@ -52,11 +56,11 @@ export class DiscoveredLocks {
     if (!isCronosError(error)) return false;
     const isConflict = error.code === "CONFLICT" && (this.keys.size > 0 || this.usesMeta);
     const { why, isMoving } = error.details;
-    const isOfTopics =
-      error.code === "CONFLICT" || why === reasonTopicsChanged || isMoving === true;
-    if (isOfTopics && this.topics !== undefined) return ++this.#tries <= TRIES_MAX;
+    const isTopicConflict =
+      error.code === "CONFLICT" || why === abortReasonTopicsChanged || isMoving === true;
+    if (isTopicConflict && this.topics !== undefined) return ++this.#tries <= TRIES_MAX;
     return (
-      (isConflict || why === reasonLocksNeeded || why === reasonBucketMoved) &&
+      (isConflict || why === abortReasonLocksNeeded || why === abortReasonBucketMoved) &&
       ++this.#tries <= TRIES_MAX
     );
   }

@@ -6,10 +6,10 @@ import { keyAfterPrefix } from "../../base/key.ts";
 import { tryOrUndefined } from "../../base/or-undefined.ts";
 import { pushElements } from "../../models/keys/lists/lists.ts";
 import type { ReadView } from "../../store/base-tree.ts";
-import { elementsPrefixOfHeader, readRows } from "../transactions/key-rows.ts";
-import { FetchedRows } from "./fetched-rows.ts";
+import { elementsPrefixOfHeader, readRequestedRows } from "../transactions/key-rows.ts";
+import { FetchedRowsView } from "./fetched-rows.ts";
 
-test("FetchedRows completes a long scan in either direction with few fetches", async () => {
+test("FetchedRowsView completes a long scan in either direction with few fetches", async () => {
   const db = await keysFixture();
   const values = Array.from({ length: 5_000 }, (_, n) => Buffer.from(String(n)));
   db.run((tx, at) => pushElements(tx, at, { key: "k", end: "right", values }));
@@ -20,12 +20,12 @@ test("FetchedRows completes a long scan in either direction with few fetches", a
       const prefix = must(elementsPrefixOfHeader(name, must(view.get(name))));
       return Array.from(view.range(prefix, keyAfterPrefix(prefix), { reverse }), String);
     };
-    const rows = new FetchedRows(tip);
+    const rows = new FetchedRowsView(tip);
     for (let fetches = 0; tryOrUndefined(() => scan(rows)) === undefined; fetches++) {
       assert.ok(fetches < 5);
       const { names, others } = rows.takeMisses();
       for (const request of [...names, ...others.map(([, each]) => each)]) {
-        rows.add(0, request, must(readRows(tip, [request])[0]));
+        rows.add(0, request, must(readRequestedRows(tip, [request])[0]));
       }
     }
     assert.deepEqual(scan(rows), scan(tip));

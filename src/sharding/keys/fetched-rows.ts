@@ -16,11 +16,11 @@ import {
   headerRowPrefix,
   keysModelPrefix,
 } from "../../models/keys/rows.ts";
-import type { RangeOptions, ReadView, Row } from "../../store/base-tree.ts";
+import type { RangeScanOptions, ReadView, Row } from "../../store/base-tree.ts";
 import {
   rowReplyBytes,
   elementsPrefixOfHeader,
-  READ_AHEAD_BYTES,
+  ELEMENT_READ_AHEAD_BYTES,
   rowBytes,
 } from "../transactions/key-rows.ts";
 import type { RowReply, RowRequest, FetchedRowRange } from "../transactions/key-rows.ts";
@@ -52,7 +52,7 @@ export function elementsPrefixOfRow(row: Key): Key | undefined {
   return row.slice(0, readKeyBytes(row, NAMESPACE_END).next);
 }
 
-export class FetchedRows implements ReadView {
+export class FetchedRowsView implements ReadView {
   readonly #local: ReadView;
   readonly #values = new Map<Key, Uint8Array | undefined>();
   /**
@@ -89,7 +89,7 @@ export class FetchedRows implements ReadView {
     return undefined;
   }
 
-  range(start: Key, end: Key | undefined, options: RangeOptions = {}): Iterable<Row> {
+  range(start: Key, end: Key | undefined, options: RangeScanOptions = {}): Iterable<Row> {
     if (!start.startsWith(keysModelPrefix)) return this.#local.range(start, end, options);
     assert(
       end !== undefined && !start.startsWith(headerRowPrefix),
@@ -145,7 +145,7 @@ export class FetchedRows implements ReadView {
     this.#bodies.clear();
   }
 
-  *#scan(body: Body, rest: { start: Key; end: Key }, options: RangeOptions): Iterable<Row> {
+  *#scan(body: Body, rest: { start: Key; end: Key }, options: RangeScanOptions): Iterable<Row> {
     const { reverse = false, limit = Number.POSITIVE_INFINITY } = options;
     let count = 0;
     let scannedBytes = 0;
@@ -185,7 +185,7 @@ export class FetchedRows implements ReadView {
 }
 
 function readAhead({ fetches }: Body): number {
-  return READ_AHEAD_BYTES * (fetches + 1) ** 2;
+  return ELEMENT_READ_AHEAD_BYTES * (fetches + 1) ** 2;
 }
 
 /** Returns the fetched range of rows in which a scan can continue from `bound`, if any. */

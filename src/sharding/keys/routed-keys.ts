@@ -17,20 +17,22 @@ import type { KeyOperation } from "../../engine/operations/key-operations.ts";
 import { createApiFromOperations } from "../../engine/operations/operation.ts";
 import type { OperationRunner } from "../../engine/operations/operation.ts";
 import type { KeyListSlice } from "../transactions/key-operations.ts";
-import { countAcrossShards, listKeysAcrossShards, withKeysLocked } from "./several-keys.ts";
-import type { KeyCalls } from "./several-keys.ts";
+import { deleteOrCountAcrossShards, listKeysAcrossShards, withKeysLocked } from "./several-keys.ts";
+import type { CrossShardKeyClient } from "./several-keys.ts";
 
 const SLICE_KEYS = 256;
 
 /** Runs `work` with the coordinator of the current transaction, or with a temporary coordinator. */
-export type WithCoordinator = <T>(work: (coordinator: KeyCalls) => Promise<T>) => Promise<T>;
+export type CoordinatorRunner = <T>(
+  work: (coordinator: CrossShardKeyClient) => Promise<T>,
+) => Promise<T>;
 
 interface Target extends BlockingCallContext {
-  readonly run: WithCoordinator;
+  readonly run: CoordinatorRunner;
 }
 
-export function createRoutedKeys(
-  run: WithCoordinator,
+export function createRoutedKeysApi(
+  run: CoordinatorRunner,
   namespace: string,
   waits?: KeyWaitProvider,
 ): KeysApi {
@@ -66,7 +68,7 @@ function countKeys(name: "delete" | "exists"): OperationRunner<Target> {
     return run((coordinator) => {
       const keys = (args as readonly Bytes[]).map(toBinaryKey);
       const work = () =>
-        countAcrossShards(coordinator, isWrite ? "delete" : "count", { namespace, keys });
+        deleteOrCountAcrossShards(coordinator, isWrite ? "delete" : "count", { namespace, keys });
       if (new Set(keys.map((key) => coordinator.ownerOf(key))).size <= 1) return work();
       return withKeysLocked(coordinator, { namespace, keys, isWrite }, work);
     });
@@ -74,7 +76,7 @@ function countKeys(name: "delete" | "exists"): OperationRunner<Target> {
 }
 
 async function* scan(
-  run: WithCoordinator,
+  run: CoordinatorRunner,
   name: string,
   options: KeyScanOptions,
 ): AsyncGenerator<Buffer> {

@@ -7,38 +7,43 @@ import { toBinaryKey } from "../../engine/keys/zmap-scope.ts";
 import { orderedMapOperations } from "../../engine/operations/key-operations.ts";
 import type { KeyOperation } from "../../engine/operations/key-operations.ts";
 import { createApiFromOperations } from "../../engine/operations/operation.ts";
-import type { Coordinator } from "../transactions/coordinator.ts";
-import type { MapEntryKeys } from "../transactions/lock-names.ts";
-import type { WithCoordinator } from "./routed-keys.ts";
+import type { CrossShardCoordinator } from "../transactions/coordinator.ts";
+import type { OrderedMapEntryKeys } from "../transactions/lock-names.ts";
+import type { CoordinatorRunner } from "./routed-keys.ts";
 
-export interface MapRouting {
+export interface OrderedMapRoutingContext {
   readonly namespace: string;
-  readonly run: WithCoordinator;
+  readonly run: CoordinatorRunner;
   /**
    * Opens a separate coordinator for a watch. A watch can last indefinitely, so slot map changes
    * must not wait for it.
    */
-  readonly apart: () => Promise<Coordinator>;
+  readonly apart: () => Promise<CrossShardCoordinator>;
 }
 
-export const createRoutedZMap = createApiFromOperations<ZMapApi, MapRouting, KeyOperation>(
-  orderedMapOperations,
-  (name, { reach, writes }) => {
-    if (name === "watch") return (routing, args) => watch(routing, args as WatchArguments);
-    return ({ run, namespace }, args) => {
-      return run(async (coordinator) => {
-        const shard = coordinator.ownerOfMap(namespace);
-        const entries: MapEntryKeys = reach === "key" ? [toBinaryKey(args[0] as Bytes)] : "all";
-        const use = { shard, namespace, keys: [], entries, isWrite: writes(args) };
-        return coordinator.operate(use, "callMap", name, args);
-      });
-    };
-  },
-);
+export const createRoutedZMap = createApiFromOperations<
+  ZMapApi,
+  OrderedMapRoutingContext,
+  KeyOperation
+>(orderedMapOperations, (name, { reach, writes }) => {
+  if (name === "watch") return (routing, args) => watch(routing, args as WatchArguments);
+  return ({ run, namespace }, args) => {
+    return run(async (coordinator) => {
+      const shard = coordinator.ownerOfMap(namespace);
+      const entries: OrderedMapEntryKeys =
+        reach === "key" ? [toBinaryKey(args[0] as Bytes)] : "all";
+      const use = { shard, namespace, keys: [], entries, isWrite: writes(args) };
+      return coordinator.operate(use, "callMap", name, args);
+    });
+  };
+});
 
 type WatchArguments = Parameters<ZMapApi["watch"]>;
 
-async function watch({ apart, namespace }: MapRouting, [key, { signal } = {}]: WatchArguments) {
+async function watch(
+  { apart, namespace }: OrderedMapRoutingContext,
+  [key, { signal } = {}]: WatchArguments,
+) {
   const coordinator = await apart();
   const close = (): void => coordinator.close();
   signal?.addEventListener("abort", close, { once: true });

@@ -7,18 +7,18 @@ import { Keyspace, shortenLongName } from "../../models/keys/rows.ts";
 import type { SessionNamespace } from "../../engine/common/session-namespace.ts";
 import { numberedDatabaseId } from "../../models/namespaces/databases.ts";
 import type { StoredKeyRangeSet } from "../../shard/retry-priorities.ts";
-import { Coordinator } from "../transactions/coordinator.ts";
-import type { ShardKeyAccess } from "../transactions/coordinator.ts";
-import type { LockRequest } from "../transactions/key-locks.ts";
-import type { KeyListSlice, KeySliceRequest } from "../transactions/key-operations.ts";
-import { lockStripesOf } from "../transactions/lock-names.ts";
-import type { MapEntryKeys } from "../transactions/lock-names.ts";
+import { CrossShardCoordinator } from "../transactions/coordinator.ts";
+import type { ShardKeyUsage } from "../transactions/coordinator.ts";
+import type { KeyLockRequest } from "../transactions/key-locks.ts";
+import type { KeyListSlice, KeyListSliceRequest } from "../transactions/key-operations.ts";
+import { orderedMapLockStripes } from "../transactions/lock-names.ts";
+import type { OrderedMapEntryKeys } from "../transactions/lock-names.ts";
 import { convertUnknownOutcomeToAbort, convertAbortToNotRunError } from "../links/local-shard.ts";
 import type { ShardPlacement } from "../../engine/layout/placement.ts";
 
 /** The conditions that a transaction which changes events waits for before it is retried. */
 export interface TopicLockRequest {
-  /** The topic locks to claim, by shard. See BeginRequest.names. */
+  /** The topic locks to claim, by shard. See BranchBeginRequest.names. */
   readonly names: Map<number, StoredKeyRangeSet>;
   /** Resolves when the transaction's topics have stopped moving. */
   readonly ready: () => Promise<void>;
@@ -27,7 +27,7 @@ export interface TopicLockRequest {
 /** Collects the keys and ordered map entries that a transaction locks when it begins. */
 export class LockPlan {
   isWrite = false;
-  readonly #coordinator: Coordinator;
+  readonly #coordinator: CrossShardCoordinator;
   readonly #map: ShardPlacement;
   /** The keys to lock, by shard and namespace id. */
   readonly #keys = new Map<number, Map<number, Key[]>>();
@@ -38,7 +38,7 @@ export class LockPlan {
   #usesBuckets = false;
   #topics: TopicLockRequest | undefined;
 
-  constructor(coordinator: Coordinator) {
+  constructor(coordinator: CrossShardCoordinator) {
     this.#coordinator = coordinator;
     this.#map = coordinator.map;
   }
@@ -54,18 +54,18 @@ export class LockPlan {
   /** Adds keys to the plan. The same keys are also locked in the numbered `databases`. */
   addKeys(namespaceId: number, keys: Iterable<Key>, databases: readonly number[] = []): this {
     for (const key of keys) {
-      const ofShard = this.addShard(this.#coordinator.ownerOf(key));
-      pushToMapList(ofShard, namespaceId, key);
+      const shardKeys = this.addShard(this.#coordinator.ownerOf(key));
+      pushToMapList(shardKeys, namespaceId, key);
       for (const each of databases)
-        pushToMapList(ofShard, numberedDatabaseId(namespaceId, each), key);
+        pushToMapList(shardKeys, numberedDatabaseId(namespaceId, each), key);
     }
     return this;
   }
 
-  addEntries(namespaceId: number, entries: MapEntryKeys): void {
+  addEntries(namespaceId: number, entries: OrderedMapEntryKeys): void {
     this.addShard(this.#map.ownerOfMap(namespaceId));
     const known = this.#stripes.get(namespaceId) ?? new Set();
-    for (const name of lockStripesOf(namespaceId, entries)) known.add(name);
+    for (const name of orderedMapLockStripes(namespaceId, entries)) known.add(name);
     this.#stripes.set(namespaceId, known);
   }
 
@@ -97,10 +97,10 @@ export class LockPlan {
     this.#holdsMeta = true;
   }
 
-  /** Begins the transaction: see Coordinator.lock(). */
+  /** Begins the transaction: see CrossShardCoordinator.lock(). */
   async lock(purpose?: "exec"): Promise<boolean> {
     if (this.#topics !== undefined) await this.#topics.ready();
-    const locks = new Map<number, LockRequest>();
+    const locks = new Map<number, KeyLockRequest>();
     for (const [shard, namespaces] of this.#keys) {
       const names: Key[] = [];
       for (const [id, keys] of namespaces) {
@@ -149,18 +149,21 @@ export class LockPlan {
  * Access to the keys of all shards, through a coordinator or, for stale reads, through a node's
  * replicas.
  */
-export type KeyCalls = Pick<Coordinator, "map" | "ownerOf" | "ownerOfMap" | "operate" | "fail">;
+export type CrossShardKeyClient = Pick<
+  CrossShardCoordinator,
+  "map" | "ownerOf" | "ownerOfMap" | "operate" | "fail"
+>;
 
 /**
  * Runs `work` in a transaction that locks the keys. Stale reads run without one, because replicas
  * have no common snapshot.
  */
 export function withKeysLocked<T>(
-  calls: KeyCalls,
-  { namespace, keys, isWrite }: Omit<ShardKeyAccess, "shard">,
+  calls: CrossShardKeyClient,
+  { namespace, keys, isWrite }: Omit<ShardKeyUsage, "shard">,
   work: () => Promise<T>,
 ): Promise<T> {
-  if (!(calls instanceof Coordinator)) return work();
+  if (!(calls instanceof CrossShardCoordinator)) return work();
   const plan = new LockPlan(calls);
   const { session } = calls.branch;
   plan.isWrite = isWrite;
@@ -174,7 +177,7 @@ export function withKeysLocked<T>(
  * over several shards aborts the transaction, because other shards may already have written.
  */
 export async function runPerShard<Item, Result>(
-  coordinator: KeyCalls,
+  coordinator: CrossShardKeyClient,
   { items, keyOf, isWrite }: { items: readonly Item[]; keyOf(item: Item): Key; isWrite: boolean },
   part: (shard: number, items: Item[]) => Promise<Result>,
 ): Promise<{ readonly items: readonly Item[]; readonly result: Result }[]> {
@@ -196,8 +199,8 @@ export async function runPerShard<Item, Result>(
  * Runs DEL or EXISTS on the keys' shards and sums the counts. The caller must provide the
  * transaction.
  */
-export async function countAcrossShards(
-  coordinator: KeyCalls,
+export async function deleteOrCountAcrossShards(
+  coordinator: CrossShardKeyClient,
   name: "delete" | "count",
   { namespace, keys }: { readonly namespace: string; readonly keys: readonly Key[] },
 ): Promise<number> {
@@ -211,9 +214,9 @@ export async function countAcrossShards(
 
 /** Returns the next slice of keys from all shards, merged in storage order. */
 export async function listKeysAcrossShards(
-  coordinator: KeyCalls,
+  coordinator: CrossShardKeyClient,
   { name: namespace }: Pick<SessionNamespace, "name">,
-  request: KeySliceRequest,
+  request: KeyListSliceRequest,
 ): Promise<KeyListSlice> {
   const { shards, isMoving } = coordinator.map;
   const keys = isMoving ? undefined : [];

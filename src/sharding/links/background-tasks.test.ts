@@ -4,7 +4,7 @@ import { AssertionError } from "../../base/assert.ts";
 import { CronosError } from "../../base/errors.ts";
 import { movedError, notRunError, unknownOutcomeError } from "../../base/outcome.ts";
 import { SimulatedClock } from "../../ports/simulated-clock.ts";
-import { BackgroundTasks } from "./background-tasks.ts";
+import { RetryingTaskRunner } from "./background-tasks.ts";
 
 function failingTask(errors: Error[]) {
   const clock = new SimulatedClock();
@@ -12,7 +12,7 @@ function failingTask(errors: Error[]) {
   const log = (entry: unknown): void => void logged.push(entry);
   let linkUp = (_shard: number): void => {};
   const links = { isClosed: false, onUp: (run: typeof linkUp) => void (linkUp = run) };
-  const tasks = new BackgroundTasks({ clock, links, warn: log, onFault: log });
+  const tasks = new RetryingTaskRunner({ clock, links, warn: log, onFault: log });
   const done = tasks.retryUntilDone("Copying", async () => {
     if (errors.length > 0) throw errors.shift();
   });

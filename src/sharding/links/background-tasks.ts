@@ -19,21 +19,21 @@ import { sleep } from "../../ports/sleep.ts";
 
 const RETRY_MS = 250;
 
-export interface BackgroundTasksDependencies {
+export interface RetryingTaskRunnerDependencies {
   readonly clock: Clock;
   readonly links: Pick<ShardLinkManager, "isClosed" | "onUp">;
   readonly warn: (message: string) => void;
   readonly onFault: (fault: unknown) => void;
 }
 
-export class BackgroundTasks {
-  readonly #parts: BackgroundTasksDependencies;
+export class RetryingTaskRunner {
+  readonly #parts: RetryingTaskRunnerDependencies;
   readonly #warnings: WarningThrottle;
   /** The last error of each task that is failing. */
   readonly #problems = new Map<symbol, string>();
   readonly #suspended: (() => void)[] = [];
 
-  constructor(parts: BackgroundTasksDependencies) {
+  constructor(parts: RetryingTaskRunnerDependencies) {
     this.#parts = parts;
     this.#warnings = new WarningThrottle(parts);
     parts.links.onUp(() => this.resume());

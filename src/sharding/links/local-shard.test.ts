@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { memoryEngine } from "../../../test/support/memory-engine.ts";
 import { SimulatedClock } from "../../ports/simulated-clock.ts";
-import { KeyLocks } from "../transactions/key-locks.ts";
+import { KeyLockTable } from "../transactions/key-locks.ts";
 import { executeWithoutQuotas } from "./local-shard.ts";
 
 test("executeWithoutQuotas() still bypasses quotas after it has waited for a lock", async (t) => {
@@ -10,7 +10,7 @@ test("executeWithoutQuotas() still bypasses quotas after it has waited for a loc
   const { engine } = await memoryEngine(clock);
   t.after(() => engine.close());
   const { shard } = engine.shardParts;
-  const locks = new KeyLocks();
+  const locks = new KeyLockTable();
   const row = "Z\0\0\0\0k";
   shard.crossShard = { check: (each) => locks.check(each), copying: () => undefined };
   shard.guard = () => assert.fail("Full");

@@ -14,10 +14,10 @@ import type { SharedKeyspaceServices } from "../../engine/keys/shared-key-state.
 import type { NamespacesService } from "../../engine/keys/namespaces-service.ts";
 import type { ZMapWatchRegistry } from "../../engine/keys/zmap-watches.ts";
 import type { Session } from "../../engine/sessions/session.ts";
-import type { RowLocks } from "../transactions/row-locks.ts";
-import type { KeyLocks } from "../transactions/key-locks.ts";
-import type { SlotRoutes } from "../placement/routes.ts";
-import type { BackgroundTasks } from "./background-tasks.ts";
+import type { RowLockTable } from "../transactions/row-locks.ts";
+import type { KeyLockTable } from "../transactions/key-locks.ts";
+import type { SlotRoutingTable } from "../placement/routes.ts";
+import type { RetryingTaskRunner } from "./background-tasks.ts";
 
 /** The services that an open engine provides. */
 export interface LocalShardDependencies {
@@ -31,12 +31,12 @@ export interface LocalShardDependencies {
   readonly warn: (message: string) => void;
 }
 
-export interface LocalShard extends LocalShardDependencies {
+export interface LocalShardServices extends LocalShardDependencies {
   readonly links: ShardLinkManager;
-  readonly locks: KeyLocks;
-  readonly held: RowLocks;
-  readonly routes: SlotRoutes;
-  readonly tasks: BackgroundTasks;
+  readonly locks: KeyLockTable;
+  readonly held: RowLockTable;
+  readonly routes: SlotRoutingTable;
+  readonly tasks: RetryingTaskRunner;
 }
 
 /**
@@ -73,7 +73,7 @@ export async function executeWithoutQuotas<T>(
  * Returns the CONFLICT error for a transaction that was aborted by an outside event, such as a
  * restart or a move.
  */
-export function abortedError(reason: string): CronosError {
+export function transactionAbortedError(reason: string): CronosError {
   const text = `Transaction not committed: ${reason}. Run it again`;
   return new CronosError("CONFLICT", text, { details: { reason: "void", why: reason } });
 }
@@ -97,14 +97,15 @@ export function isOutcomeUnknown(error: unknown): boolean {
  * reply means that the transaction will not commit.
  */
 export function convertUnknownOutcomeToAbort(error: unknown): unknown {
-  return isOutcomeUnknown(error) ? abortedError(reasonProcessDown) : error;
+  return isOutcomeUnknown(error) ? transactionAbortedError(abortReasonProcessDown) : error;
 }
 
 /** A statement that finds its transaction ended cannot tell which of these happened. */
-export const reasonEnded = "it was aborted, or its client or one of its shards has disconnected";
-export const reasonProcessDown = "a process of the database has ended or does not answer";
-export const reasonSlotsMoved = "slots were reassigned to other shards";
-export const reasonNamespacesChanged = "namespaces were changed meanwhile";
-export const reasonLocksNeeded = "it needs keys that it has not locked";
-export const reasonBucketMoved = "one of its buckets has moved";
-export const reasonTopicsChanged = "its topics were changed or moved meanwhile";
+export const abortReasonAlreadyEnded =
+  "it was aborted, or its client or one of its shards has disconnected";
+export const abortReasonProcessDown = "a process of the database has ended or does not answer";
+export const abortReasonSlotsMoved = "slots were reassigned to other shards";
+export const abortReasonNamespacesChanged = "namespaces were changed meanwhile";
+export const abortReasonLocksNeeded = "it needs keys that it has not locked";
+export const abortReasonBucketMoved = "one of its buckets has moved";
+export const abortReasonTopicsChanged = "its topics were changed or moved meanwhile";

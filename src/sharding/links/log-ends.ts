@@ -18,7 +18,7 @@ import { awaitWithTimeout } from "../../ports/sleep.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import { databaseId } from "../../engine/common/database-id.ts";
-import type { LocalShard } from "./local-shard.ts";
+import type { LocalShardServices } from "./local-shard.ts";
 import { shardLogEndKeyPrefix, readShardIdentity } from "../../engine/layout/rows.ts";
 import type { ShardIdentity } from "../../engine/layout/rows.ts";
 
@@ -37,7 +37,7 @@ interface LogEnd {
   readonly index: number;
 }
 
-export interface LocalLogState extends Pick<LogEnd, "since"> {
+export interface RollbackDetectionState extends Pick<LogEnd, "since"> {
   /**
    * The shard that refused this shard, and the log's end at that time. The end is stored because
    * every start appends records, which could eventually hide the gap.
@@ -57,19 +57,19 @@ interface Calls {
   ended(end: LogEnd): void;
 }
 
-export class LogEndGuard implements LinkHandshake {
+export class ShardRollbackDetector implements LinkHandshake {
   /** Rejects when this shard or a peer turns out to be an older copy. It never resolves. */
   readonly failed: Promise<never>;
   /** The error that is set if this shard itself is the older copy. */
   refusal: CronosError | undefined;
-  readonly #own: LocalShard;
+  readonly #own: LocalShardServices;
   readonly #service: ShardRpcClient<Calls>;
   readonly #warned = new Set<string>();
   /** The last synced log index, which is what this process reports to the other shards. */
   #index = 0;
   #fail: (error: CronosError) => void = () => {};
 
-  constructor(own: LocalShard) {
+  constructor(own: LocalShardServices) {
     this.#own = own;
     this.failed = new Promise((_, reject) => (this.#fail = reject));
     this.failed.catch(() => {});
@@ -118,12 +118,12 @@ export class LogEndGuard implements LinkHandshake {
     // refer to other logs, so they are not compared.
     if (haveIdentityMismatch([links.own, this.#identity], [other, identity])) return true;
     const own = this.#endFor(other);
-    const heard = this.#storedEndOf(other);
+    const storedEnd = this.#storedEndOf(other);
     if (own !== undefined && yours !== undefined && isBefore(own, yours)) {
       return this.#refuseSelf(olderCopy([links.own, own], [other, yours]), other, own);
     }
-    if (theirs !== undefined && heard !== undefined && isBefore(theirs, heard)) {
-      const error = olderCopy([other, theirs], [links.own, heard]);
+    if (theirs !== undefined && storedEnd !== undefined && isBefore(theirs, storedEnd)) {
+      const error = olderCopy([other, theirs], [links.own, storedEnd]);
       this.#warn(error);
       this.#fail(error);
       return false;
@@ -132,10 +132,10 @@ export class LogEndGuard implements LinkHandshake {
     // Give a new shard a later time than the peer has stored for its number, so that the log
     // position of a removed shard with that number becomes obsolete.
     const since = own?.since ?? Math.max(shard.now, (yours?.since ?? 0) + 1);
-    if (own === undefined || readLocalLogState(shard.tip).refused?.[0] === other) {
+    if (own === undefined || readRollbackDetectionState(shard.tip).refused?.[0] === other) {
       void this.#store(shardLogEndKeyPrefix, { since });
     }
-    if (theirs !== undefined && (heard === undefined || isBefore(heard, theirs))) {
+    if (theirs !== undefined && (storedEnd === undefined || isBefore(storedEnd, theirs))) {
       void this.#store(shardLogEndKeyPrefix + encodeKeyU8(other), theirs);
     }
     return true;
@@ -166,7 +166,7 @@ export class LogEndGuard implements LinkHandshake {
 
   #endFor(other: number): LogEnd | undefined {
     if (this.#identity === undefined) return undefined;
-    const { since, refused } = readLocalLogState(this.#own.shard.tip);
+    const { since, refused } = readRollbackDetectionState(this.#own.shard.tip);
     return { since, index: refused?.[0] === other ? refused[1] : this.#index };
   }
 
@@ -176,7 +176,7 @@ export class LogEndGuard implements LinkHandshake {
   }
 
   /** Stores a row synchronously, so that it precedes any write that arrives on the new link. */
-  async #store(key: Key, value: LogEnd | LocalLogState): Promise<void> {
+  async #store(key: Key, value: LogEnd | RollbackDetectionState): Promise<void> {
     const { shard } = this.#own;
     try {
       shard.run((tx) => {
@@ -191,16 +191,16 @@ export class LogEndGuard implements LinkHandshake {
   }
 }
 
-export function readLocalLogState(view: ReadView): LocalLogState {
+export function readRollbackDetectionState(view: ReadView): RollbackDetectionState {
   const row = view.get(shardLogEndKeyPrefix);
-  return row === undefined ? { since: 0 } : decodeJsonRowValue<LocalLogState>(row);
+  return row === undefined ? { since: 0 } : decodeJsonRowValue<RollbackDetectionState>(row);
 }
 
 /** Makes the other shards accept this shard's log as it is, even if it has lost records. */
-export function acceptLogEnd(tx: Transaction): void {
+export function acceptRolledBackLog(tx: Transaction): void {
   tx.put(
     shardLogEndKeyPrefix,
-    encodeJsonRowValue({ since: Math.max(tx.now, readLocalLogState(tx).since + 1) }),
+    encodeJsonRowValue({ since: Math.max(tx.now, readRollbackDetectionState(tx).since + 1) }),
   );
 }
 
@@ -222,9 +222,9 @@ function olderCopy([shard, end]: ShardLogEnd, [other, heard]: ShardLogEnd): Cron
     end.since === heard.since
       ? `its log ends at record ${end.index}, but shard ${other} has seen record ${heard.index}`
       : `shard ${other} has seen a copy that was created or repaired later`;
-  const place = shard === META_SHARD ? "the data directory" : `shards/${shard}`;
-  const way =
-    `Put the newest copy back, or restore a backup; \`cronosdb repair --yes\` on ${place} ` +
+  const location = shard === META_SHARD ? "the data directory" : `shards/${shard}`;
+  const advice =
+    `Put the newest copy back, or restore a backup; \`cronosdb repair --yes\` on ${location} ` +
     "accepts the loss";
-  return new CronosError("CORRUPTION", `Shard ${shard} is an older copy: ${state}. ${way}`);
+  return new CronosError("CORRUPTION", `Shard ${shard} is an older copy: ${state}. ${advice}`);
 }

@@ -23,7 +23,7 @@ import {
   globalNamespaceId,
   nextNamespaceIdKey,
 } from "../../models/namespaces/rows.ts";
-import type { Operation } from "../../shard/operation.ts";
+import type { OperationTransaction } from "../../shard/operation.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { AccessDenialEntry } from "../../engine/auth/access-log.ts";
 import type { StoredUserState } from "../../engine/auth/access.ts";
@@ -34,7 +34,7 @@ import type { LimitEnforcer } from "../../engine/limits/limits.ts";
 import { limitsPrefix } from "../../engine/limits/subjects.ts";
 import { loadedScriptsPrefix } from "../../engine/scripts/script-rows.ts";
 import { withoutQuotas } from "./local-shard.ts";
-import type { LocalShard } from "./local-shard.ts";
+import type { LocalShardServices } from "./local-shard.ts";
 import {
   shardIdentityKey,
   slotMapKey,
@@ -91,14 +91,14 @@ export class MetaRowReplicator {
    * date.
    */
   outdatedError: CronosError | undefined;
-  readonly #own: LocalShard;
+  readonly #own: LocalShardServices;
   readonly #parts: MetaRowReplicatorDependencies;
   readonly #service: ShardRpcClient<Calls>;
   /** The rows that the meta shard has sent to the other shards. */
   readonly #rows = new Map<Key, Uint8Array>();
   #settle: (error?: unknown) => void = () => {};
 
-  constructor(own: LocalShard, parts: MetaRowReplicatorDependencies) {
+  constructor(own: LocalShardServices, parts: MetaRowReplicatorDependencies) {
     this.#own = own;
     this.#parts = parts;
     const { links, shard } = own;
@@ -128,7 +128,7 @@ export class MetaRowReplicator {
    * Returns a function that sends the operation's changes to copied rows, if it has any. See
    * CrossShardHooks.copying().
    */
-  copying(operation: Operation): (() => Promise<void>) | undefined {
+  copying(operation: OperationTransaction): (() => Promise<void>) | undefined {
     if (this.#own.links.own !== META_SHARD) return undefined;
     let keys: Set<Key> | undefined;
     const note = (key: Key): void => void (isCopied(key) && (keys ??= new Set()).add(key));
@@ -230,8 +230,8 @@ export class MetaRowReplicator {
 
   #refuse(state: string): void {
     const text = `Directory shards/${this.#own.links.own} ${state}`;
-    const way = "use directories of the same database, or restore a backup";
-    this.outdatedError = new CronosError("CORRUPTION", `${text}: ${way}`);
+    const advice = "use directories of the same database, or restore a backup";
+    this.outdatedError = new CronosError("CORRUPTION", `${text}: ${advice}`);
     this.#settle(this.outdatedError);
   }
 

@@ -14,7 +14,7 @@ import { createPerShardArray } from "../../cluster/links.ts";
 import type { ShardRpcClient } from "../../cluster/links.ts";
 import { baseNamespaceId } from "../../models/namespaces/databases.ts";
 import { awaitWithTimeout } from "../../ports/sleep.ts";
-import type { LocalShard } from "./local-shard.ts";
+import type { LocalShardServices } from "./local-shard.ts";
 
 /**
  * The longest time for which a key's notifications are delayed. A client that does not read its
@@ -34,8 +34,8 @@ export interface DelayedNotificationKeys {
   readonly keys: readonly Key[];
 }
 
-export class KeyNotificationDelays {
-  readonly #own: LocalShard;
+export class KeyNotificationDelayer {
+  readonly #own: LocalShardServices;
   readonly #service: ShardRpcClient<Calls>;
   /**
    * For each key whose notifications are delayed, a promise that resolves when all delays requested
@@ -54,7 +54,7 @@ export class KeyNotificationDelays {
   readonly #unsupported = new WeakSet<object>();
   #lastId = 0;
 
-  constructor(own: LocalShard) {
+  constructor(own: LocalShardServices) {
     this.#own = own;
     this.#service = own.links.offer<Calls>("holds", {
       hold: (from, id, names) => this.#hold(from, id, names),
@@ -112,8 +112,8 @@ export class KeyNotificationDelays {
     }
     const waits = Array.from(byShard, ([shard, names]) => {
       if (shard === links.own) return this.#releasedHere(names);
-      const asked = this.#ask(shard, () => this.#service.call(shard, "released", names));
-      return asked && awaitWithTimeout(clock, HOLD_MS_MAX, asked);
+      const request = this.#ask(shard, () => this.#service.call(shard, "released", names));
+      return request && awaitWithTimeout(clock, HOLD_MS_MAX, request);
     });
     return allOf(waits);
   }

@@ -5,7 +5,7 @@
 import type { ShardRpcClient } from "../../cluster/links.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import type { Timer } from "../../ports/clock.ts";
-import type { LocalShard } from "./local-shard.ts";
+import type { LocalShardServices } from "./local-shard.ts";
 
 const POLL_MS = 1_000;
 const SILENT_MS_MAX = 5_000;
@@ -14,15 +14,15 @@ interface Calls {
   notWritable(): string | undefined;
 }
 
-export class ShardHealth {
-  readonly #own: LocalShard;
+export class ShardHealthMonitor {
+  readonly #own: LocalShardServices;
   readonly #service: ShardRpcClient<Calls>;
-  /** The last reply of each shard. `#askedAt` has the start time of each unanswered poll. */
+  /** The last reply of each shard. `#requestedAt` has the start time of each unanswered poll. */
   readonly #replies = new Map<number, string | undefined>();
-  readonly #askedAt = new Map<number, number>();
+  readonly #requestedAt = new Map<number, number>();
   #timer: Timer | undefined;
 
-  constructor(own: LocalShard) {
+  constructor(own: LocalShardServices) {
     this.#own = own;
     this.#service = own.links.offer<Calls>("health", {
       notWritable: () => own.shard.cause?.message,
@@ -35,7 +35,7 @@ export class ShardHealth {
     const { routes, links, clock } = this.#own;
     for (const shard of routes.map.shards.filter((each) => each !== META_SHARD)) {
       if (links.linkToken(shard) === undefined) return `Shard ${shard} is not running`;
-      const silentMs = clock.monotonic() - (this.#askedAt.get(shard) ?? Infinity);
+      const silentMs = clock.monotonic() - (this.#requestedAt.get(shard) ?? Infinity);
       if (silentMs > SILENT_MS_MAX) return `Shard ${shard} does not answer`;
       const answer = this.#replies.get(shard);
       if (answer !== undefined) return `Shard ${shard}: ${answer}`;
@@ -50,12 +50,12 @@ export class ShardHealth {
   #poll(): void {
     const { links, clock } = this.#own;
     this.#timer = clock.after(POLL_MS, () => this.#poll());
-    for (const shard of links.others.filter((each) => !this.#askedAt.has(each))) {
-      this.#askedAt.set(shard, clock.monotonic());
-      const asked = this.#service.call(shard, "notWritable").catch(() => undefined);
-      void asked.then((answer) => {
+    for (const shard of links.others.filter((each) => !this.#requestedAt.has(each))) {
+      this.#requestedAt.set(shard, clock.monotonic());
+      const request = this.#service.call(shard, "notWritable").catch(() => undefined);
+      void request.then((answer) => {
         this.#replies.set(shard, answer);
-        this.#askedAt.delete(shard);
+        this.#requestedAt.delete(shard);
       });
     }
   }

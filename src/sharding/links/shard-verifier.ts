@@ -6,7 +6,7 @@ import type { Key } from "../../base/key.ts";
 import type { ShardRpcClient } from "../../cluster/links.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import { verifyRowsForTimeSlice } from "../../engine/admin/read-all-rows.ts";
-import type { LocalShard } from "./local-shard.ts";
+import type { LocalShardServices } from "./local-shard.ts";
 import { storedShardCount } from "../../engine/layout/rows.ts";
 
 interface Calls {
@@ -14,10 +14,10 @@ interface Calls {
 }
 
 export class ShardVerifier {
-  readonly #own: LocalShard;
+  readonly #own: LocalShardServices;
   readonly #service: ShardRpcClient<Calls>;
 
-  constructor(own: LocalShard) {
+  constructor(own: LocalShardServices) {
     this.#own = own;
     this.#service = own.links.offer<Calls>("rows", {
       slice: (_from, from) => verifyRowsForTimeSlice(own.shard.current, from),
@@ -25,14 +25,15 @@ export class ShardVerifier {
   }
 
   /**
-   * Verifies all shards other than the meta shard, on which it runs. Returns false if `goesOn`
-   * stopped it early. Rejects with CORRUPTION, or with UNAVAILABLE if a shard is down.
+   * Verifies all shards other than the meta shard, on which it runs. Returns false if
+   * `shouldContinue` stopped it early. Rejects with CORRUPTION, or with UNAVAILABLE if a shard is
+   * down.
    */
-  async verifyOthers(goesOn: () => boolean): Promise<boolean> {
+  async verifyOthers(shouldContinue: () => boolean): Promise<boolean> {
     const { links, shard: meta } = this.#own;
     for (let shard = META_SHARD + 1; shard < storedShardCount(meta.tip); shard++) {
       for (let from: Key | undefined = ""; from !== undefined;) {
-        if (!goesOn()) return false;
+        if (!shouldContinue()) return false;
         await links.whenUp(shard);
         from = await this.#service.call(shard, "slice", from).catch((error: unknown) => {
           if (!isCronosError(error, "CORRUPTION")) throw error;

@@ -25,7 +25,7 @@ interface ProxySubscribers {
   readonly all: PubSubSubscriber[];
 }
 
-export class SharedChannels {
+export class CrossProcessPubSub {
   readonly #pubsub: PubSub;
   readonly #service: ShardRpcClient<Calls>;
   /** The proxy subscribers, by process and then by kind and name. */

@@ -8,7 +8,7 @@ import type {
   ClientCacheTracker,
   RemoteCachingClients,
 } from "../../engine/keys/key-tracking.ts";
-import type { TransactionBranches } from "../transactions/branches.ts";
+import type { TransactionBranchServer } from "../transactions/branches.ts";
 
 interface Calls {
   tracks(isOn: boolean): void;
@@ -20,17 +20,17 @@ interface Calls {
   allChanged(): void;
 }
 
-export class SharedKeyTracking implements RemoteCachingClients {
+export class CrossProcessKeyTracking implements RemoteCachingClients {
   readonly #links: ShardLinkManager;
   readonly #tracking: ClientCacheTracker;
-  readonly #branches: TransactionBranches;
+  readonly #branches: TransactionBranchServer;
   readonly #service: ShardRpcClient<Calls>;
   readonly #tracked = new Set<number>();
 
   constructor(
     links: ShardLinkManager,
     tracking: ClientCacheTracker,
-    branches: TransactionBranches,
+    branches: TransactionBranchServer,
   ) {
     this.#links = links;
     this.#tracking = tracking;

@@ -10,7 +10,7 @@ import type { LimitName } from "../../engine/limits/limit-names.ts";
 import type { LimitEnforcer } from "../../engine/limits/limits.ts";
 import type { TokenBucketRateLimiter } from "../../engine/limits/rate.ts";
 import type { LimitSubject } from "../../engine/limits/subject.ts";
-import type { LocalShard } from "./local-shard.ts";
+import type { LocalShardServices } from "./local-shard.ts";
 
 const REPORT_MS = 100;
 
@@ -31,8 +31,8 @@ interface Calls {
   used(uses: readonly UsageReport[]): void;
 }
 
-export class SharedLimits {
-  readonly #own: LocalShard;
+export class CrossProcessLimitSync {
+  readonly #own: LocalShardServices;
   readonly #limits: LimitEnforcer;
   readonly #service: ShardRpcClient<Calls>;
   /**
@@ -46,7 +46,7 @@ export class SharedLimits {
   readonly #held: Map<string, Held>[];
   #isScheduled = false;
 
-  constructor(own: LocalShard, limits: LimitEnforcer) {
+  constructor(own: LocalShardServices, limits: LimitEnforcer) {
     this.#own = own;
     this.#limits = limits;
     const { links } = own;

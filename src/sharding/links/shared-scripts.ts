@@ -9,7 +9,10 @@ interface Calls {
   remember(source: string): void;
 }
 
-export function shareScripts(links: ShardLinkManager, scripts: LuaScriptService): void {
+export function shareScriptsAcrossProcesses(
+  links: ShardLinkManager,
+  scripts: LuaScriptService,
+): void {
   const service = links.offer<Calls>("scripts", {
     remember: (_from, source) => scripts.remember(source, { isShared: true }),
   });

@@ -29,7 +29,7 @@ export async function dropOrderedMaps(
   const step = (tx: Transaction, start: Key): Key | undefined => {
     let from = start;
     for (let left = STEP_MAPS; left > 0; left--) {
-      const id = firstNamespaceWithMap(shard.tip, from);
+      const id = firstNamespaceWithOrderedMap(shard.tip, from);
       if (id === undefined) return undefined;
       const space = new ZMapKeyspace(id);
       if (isDropped(id)) tx.deleteRange(space.start, space.end);
@@ -47,7 +47,7 @@ export async function dropOrderedMaps(
 /** Deletes the ordered maps of purged namespaces. Namespace ids are never reused. */
 export async function dropPurgedOrderedMaps(parts: Dependencies): Promise<void> {
   const { tip } = parts.shard;
-  if (firstNamespaceWithMap(tip) === undefined) return;
+  if (firstNamespaceWithOrderedMap(tip) === undefined) return;
   const known = new Set(
     rowsWithPrefix(tip, namespaceRowPrefix).map(([, row]) => decodeNamespace(row).id),
   );
@@ -60,7 +60,7 @@ export async function dropPurgedOrderedMaps(parts: Dependencies): Promise<void> 
 }
 
 /** Returns the id of the first namespace whose ordered map has a row on this shard. */
-export function firstNamespaceWithMap(
+export function firstNamespaceWithOrderedMap(
   view: ReadView,
   from: Key = allZMapRowsRange.start,
 ): number | undefined {

@@ -4,9 +4,9 @@ import { keysFixture } from "../../../test/support/keys-fixture.ts";
 import { keyToBytes } from "../../base/key.ts";
 import { partlyMigratedKeyPrefix } from "../../engine/layout/rows.ts";
 import { findKeyIntegrityFaults } from "../../models/keys/check-keys.ts";
-import { incomingElementPrefixes } from "./incoming-elements.ts";
+import { stagedElementPrefixes } from "./incoming-elements.ts";
 
-test("incomingElementPrefixes() keeps a repair from removing the rows of a key that moves", async () => {
+test("stagedElementPrefixes() keeps a repair from removing the rows of a key that moves", async () => {
   const { run, shard } = await keysFixture();
   run((tx, { space, watcher }) => {
     const prefix = space.elements + watcher.newId();
@@ -16,5 +16,5 @@ test("incomingElementPrefixes() keeps a repair from removing the rows of a key t
     for (const each of [prefix, space.hashFields("hash")]) tx.put(`${each}row`, Buffer.alloc(1));
   });
   assert.equal([...findKeyIntegrityFaults(shard.tip)].length, 2);
-  assert.deepEqual([...findKeyIntegrityFaults(shard.tip, incomingElementPrefixes(shard.tip))], []);
+  assert.deepEqual([...findKeyIntegrityFaults(shard.tip, stagedElementPrefixes(shard.tip))], []);
 });

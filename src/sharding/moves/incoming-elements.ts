@@ -11,8 +11,8 @@ import { fieldRowPrefix, headerRowPrefix } from "../../models/keys/rows.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { TransactionBranch } from "../transactions/branch.ts";
-import { abortedError, withoutQuotas } from "../links/local-shard.ts";
-import type { LocalShard } from "../links/local-shard.ts";
+import { transactionAbortedError, withoutQuotas } from "../links/local-shard.ts";
+import type { LocalShardServices } from "../links/local-shard.ts";
 import { partlyMigratedKeyPrefix, rowsWithPrefix } from "../../engine/layout/rows.ts";
 
 interface Arriving {
@@ -21,8 +21,8 @@ interface Arriving {
   readonly prefix?: Key | undefined;
 }
 
-export class IncomingElements {
-  readonly #own: LocalShard;
+export class MovingKeyElementStager {
+  readonly #own: LocalShardServices;
   /** The key whose elements each transaction branch (branch.ts) is receiving. */
   readonly #begun = new WeakMap<TransactionBranch, Key>();
 
@@ -30,7 +30,7 @@ export class IncomingElements {
    * Removes the elements of keys whose header never arrived. Prepared transactions must already
    * have their locks, because one of them may contain the header.
    */
-  constructor(own: LocalShard) {
+  constructor(own: LocalShardServices) {
     this.#own = own;
     for (const [name] of rowsWithPrefix(own.shard.tip, partlyMigratedKeyPrefix))
       this.#removeIfLeft(name);
@@ -46,7 +46,7 @@ export class IncomingElements {
     const { shard } = this.#own;
     await shard.backpressure();
     const store = (tx: Transaction): void => {
-      if (tx.get(name) !== undefined) throw abortedError("the key has arrived already");
+      if (tx.get(name) !== undefined) throw transactionAbortedError("the key has arrived already");
       tx.put(partlyMigratedKeyPrefix + name, keyToBytes(prefix));
       for (const [tail, value] of rows) tx.put(prefix + tail, value);
     };
@@ -88,7 +88,7 @@ export class IncomingElements {
 }
 
 /** Returns the prefixes of the element rows whose headers have not arrived yet. */
-export function incomingElementPrefixes(view: ReadView): Key[] {
+export function stagedElementPrefixes(view: ReadView): Key[] {
   return Array.from(
     view.range(partlyMigratedKeyPrefix, keyAfterPrefix(partlyMigratedKeyPrefix)),
     ([row, mark]) => {

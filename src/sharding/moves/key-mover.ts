@@ -22,9 +22,9 @@ import type { ElementRow, KeyTransferData } from "../../models/keys/key-transfer
 import { elementsPrefix } from "../../models/keys/key-types.ts";
 import { fieldRowPrefix, headerRowPrefix, Keyspace } from "../../models/keys/rows.ts";
 import type { Transaction } from "../../shard/transaction.ts";
-import type { IncomingElements } from "./incoming-elements.ts";
-import { Coordinator } from "../transactions/coordinator.ts";
-import type { CoordinatorHost } from "../transactions/coordinator.ts";
+import type { MovingKeyElementStager } from "./incoming-elements.ts";
+import { CrossShardCoordinator } from "../transactions/coordinator.ts";
+import type { CoordinatorDependencies } from "../transactions/coordinator.ts";
 import { convertUnknownOutcomeToAbort, convertAbortToNotRunError } from "../links/local-shard.ts";
 import type { ShardPlacement } from "../../engine/layout/placement.ts";
 
@@ -51,10 +51,10 @@ interface Calls {
 }
 
 export class KeyMover {
-  readonly #host: CoordinatorHost;
+  readonly #host: CoordinatorDependencies;
   readonly #service: ShardRpcClient<Calls>;
 
-  constructor(host: CoordinatorHost, arriving: IncomingElements) {
+  constructor(host: CoordinatorDependencies, arriving: MovingKeyElementStager) {
     this.#host = host;
     const { links, routes, branches } = host;
     this.#service = links.offer<Calls>("mover", {
@@ -168,14 +168,14 @@ export class KeyMover {
    */
   #nextStep(keys: readonly NamespacedKey[]): readonly NamespacedKey[] {
     const { tip } = this.#host.shard;
-    let room = STEP_BYTES / 2;
+    let bytesLeft = STEP_BYTES / 2;
     const count = keys.findIndex(([namespaceId, key]) => {
       const header = tip.get(nameOf([namespaceId, key]));
       const prefix = header && elementsPrefix(new Keyspace(namespaceId), key, header);
       if (prefix === undefined) return false;
       for (const [row, value] of tip.range(prefix, keyAfterPrefix(prefix))) {
-        room -= row.length + value.length;
-        if (room <= 0) return true;
+        bytesLeft -= row.length + value.length;
+        if (bytesLeft <= 0) return true;
       }
       return false;
     });
@@ -186,7 +186,7 @@ export class KeyMover {
   async #move(keys: readonly NamespacedKey[], owner: number, map: ShardPlacement): Promise<number> {
     const { links, shard, openSession } = this.#host;
     assert(owner !== links.own, "A key must move to another shard");
-    const coordinator = new Coordinator(this.#host, openSession());
+    const coordinator = new CrossShardCoordinator(this.#host, openSession());
     try {
       const lock = { names: keys.map(nameOf), isWrite: true };
       const locks = new Map([
@@ -225,7 +225,7 @@ export class KeyMover {
    * ahead in pieces.
    */
   async #copy(
-    { coordinator, owner }: { readonly coordinator: Coordinator; readonly owner: number },
+    { coordinator, owner }: { readonly coordinator: CrossShardCoordinator; readonly owner: number },
     placed: NamespacedKey,
     header: Uint8Array,
   ): Promise<Moved> {

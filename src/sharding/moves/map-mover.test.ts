@@ -9,7 +9,7 @@ import {
 } from "../../../test/support/sharded-maps.ts";
 import { SimulatedShards } from "../../../test/support/simulated-shards.ts";
 import { encodeJsonRowValue } from "../../models/events/topics/rows.ts";
-import { versionOfStamp } from "../../shard/stamps.ts";
+import { versionOfCommitStamp } from "../../shard/stamps.ts";
 import { withShardCount } from "../placement/plan.ts";
 import { slotMapKey, shardPlanKey } from "../../engine/layout/rows.ts";
 
@@ -81,7 +81,7 @@ test("stamps and versions grow when a map moves to a shard with a shorter log", 
     const stamp = String(answers[1]);
     assert.ok(stamp > last);
     const version = Number(await all.until(client.call("GETREADVERSION")));
-    assert.ok(version >= versionOfStamp(Buffer.from(stamp, "latin1")));
+    assert.ok(version >= versionOfCommitStamp(Buffer.from(stamp, "latin1")));
     last = stamp;
   }
 });

@@ -25,7 +25,7 @@ import {
   convertUnknownOutcomeToAbort,
   convertAbortToNotRunError,
 } from "../links/local-shard.ts";
-import type { LocalShard } from "../links/local-shard.ts";
+import type { LocalShardServices } from "../links/local-shard.ts";
 import { ShardPlacement } from "../../engine/layout/placement.ts";
 import type { StoredPlacement } from "../../engine/layout/placement.ts";
 import {
@@ -48,7 +48,7 @@ interface Calls {
 }
 
 export class OrderedMapMover {
-  readonly #own: LocalShard;
+  readonly #own: LocalShardServices;
   readonly #service: ShardRpcClient<Calls>;
   /**
    * Transfers the rows. With each piece, the source sends a commit stamp that is later than all its
@@ -62,13 +62,14 @@ export class OrderedMapMover {
    */
   #jobs = 0;
 
-  constructor(own: LocalShard) {
+  constructor(own: LocalShardServices) {
     this.#own = own;
     const { links, routes, zmapWatches } = own;
     this.#rows = new RowMover<StoredPlacement, Uint8Array>(own, {
       name: "map rows",
       interrupted,
-      rowsOf: (next, owner) => movingMapRows(moving(new ShardPlacement(next), links.own, owner)),
+      rowsOf: (next, owner) =>
+        selectMovingOrderedMapRows(moving(new ShardPlacement(next), links.own, owner)),
       stateOf: () => own.shard.stamps.next(),
       lastWrite: async ({ version }) => {
         await routes.whenVersion(version);
@@ -112,7 +113,7 @@ export class OrderedMapMover {
     });
   }
 
-  /** Implements MoveSteps.copy() on the meta shard. */
+  /** Implements DataMoveSteps.copy() on the meta shard. */
   async copyAhead(next: ShardPlacement, round: number): Promise<boolean> {
     const { owners, isMoving } = next.maps;
     if (!isMoving) return true;
@@ -240,7 +241,9 @@ function moving(
   return (id) => next.sourceOfMap(id) === source && next.ownerOfMap(id) === owner;
 }
 
-export function movingMapRows(isMoving: (namespaceId: number) => boolean): MovingRowSelection {
+export function selectMovingOrderedMapRows(
+  isMoving: (namespaceId: number) => boolean,
+): MovingRowSelection {
   return {
     ranges: [[allZMapRowsRange.start, allZMapRowsRange.end]],
     pieceRows: PIECE_ROWS,

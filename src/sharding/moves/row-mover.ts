@@ -13,7 +13,7 @@ import type { CronosError } from "../../base/errors.ts";
 import type { ShardRpcClient } from "../../cluster/links.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import { executeWithoutQuotas } from "../links/local-shard.ts";
-import type { LocalShard } from "../links/local-shard.ts";
+import type { LocalShardServices } from "../links/local-shard.ts";
 import { applyCopiedRowBatch, RowSender } from "./row-sender.ts";
 import type { CopyProgress, MovingRowSelection, CopiedRowBatch } from "./row-sender.ts";
 
@@ -67,7 +67,7 @@ interface Calls<What, State> {
   piece(isFinal: boolean): { readonly piece: CopiedRowBatch; readonly state: State };
 }
 
-type Dependencies = Pick<LocalShard, "shard" | "links">;
+type Dependencies = Pick<LocalShardServices, "shard" | "links">;
 
 export class RowMover<What, State> {
   readonly #shard: Dependencies["shard"];

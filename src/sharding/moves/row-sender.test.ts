@@ -9,8 +9,8 @@ import { SeededRandom } from "../../ports/seeded-random.ts";
 import { SimulatedClock } from "../../ports/simulated-clock.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { Transaction } from "../../shard/transaction.ts";
-import { movingTopicRows } from "../topics/moving-topic.ts";
-import { movingMapRows } from "./map-mover.ts";
+import { selectMovingTopicRows } from "../topics/moving-topic.ts";
+import { selectMovingOrderedMapRows } from "./map-mover.ts";
 import { applyCopiedRowBatch, RowSender } from "./row-sender.ts";
 
 async function openShard(t: TestContext): Promise<Shard> {
@@ -24,9 +24,9 @@ function rowsIn(shard: Shard, [start, end]: readonly [Key, Key]): [Key, string][
 }
 
 const models = {
-  map: { moving: movingMapRows((id) => id === 7), kinds: ["Z"], all: ["Z", "["] },
+  map: { moving: selectMovingOrderedMapRows((id) => id === 7), kinds: ["Z"], all: ["Z", "["] },
   topic: {
-    moving: movingTopicRows({ topicId: 7 }),
+    moving: selectMovingTopicRows({ topicId: 7 }),
     kinds: ["E\x03", "E\x0d"],
     all: ["E\x03", "E\x0e"],
   },

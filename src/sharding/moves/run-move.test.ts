@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SimulatedClock } from "../../ports/simulated-clock.ts";
-import { runMove } from "./run-move.ts";
+import { runDataMove } from "./run-move.ts";
 import { notRunError } from "../../base/outcome.ts";
-import { BackgroundTasks } from "../links/background-tasks.ts";
+import { RetryingTaskRunner } from "../links/background-tasks.ts";
 
 for (const [failing, expected, error] of [
   [[], "begin copy copy hold switch settle", undefined],
@@ -13,7 +13,7 @@ for (const [failing, expected, error] of [
   [["switch"], "begin copy copy hold switch switch settle", undefined],
   [["settle"], "begin copy copy hold switch settle", "settle"],
 ] as const) {
-  test(`runMove() with failures of [${failing.join()}] runs: ${expected}`, async () => {
+  test(`runDataMove() with failures of [${failing.join()}] runs: ${expected}`, async () => {
     const clock = new SimulatedClock();
     const failures = new Set<string>(failing);
     const ran: string[] = [];
@@ -22,8 +22,13 @@ for (const [failing, expected, error] of [
       if (failures.delete(name)) throw notRunError(name);
     };
     const links = { isClosed: false, onUp: () => {} };
-    const tasks = new BackgroundTasks({ clock, links, warn: assert.fail, onFault: assert.ifError });
-    const outcome = runMove(
+    const tasks = new RetryingTaskRunner({
+      clock,
+      links,
+      warn: assert.fail,
+      onFault: assert.ifError,
+    });
+    const outcome = runDataMove(
       { tasks },
       {
         begin: () => step("begin"),

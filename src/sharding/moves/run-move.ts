@@ -5,10 +5,10 @@
  *   begin ─▶ copy and follow ─▶ hold calls ─▶ switch ─▶ drop the source's rows
  *     └─────────────┴───────────────┴─ on failure ────▶ drop the copy
  */
-import type { LocalShard } from "../links/local-shard.ts";
+import type { LocalShardServices } from "../links/local-shard.ts";
 
 /** The parts of a move that depend on the model. `Placed` describes the new owner. */
-export interface MoveSteps<Placed> {
+export interface DataMoveSteps<Placed> {
   /** Prepares the source and the target. */
   begin(): Promise<void>;
   /**
@@ -24,9 +24,9 @@ export interface MoveSteps<Placed> {
   settle(): Promise<void>;
 }
 
-export async function runMove<Placed>(
-  own: Pick<LocalShard, "tasks">,
-  steps: MoveSteps<Placed>,
+export async function runDataMove<Placed>(
+  own: Pick<LocalShardServices, "tasks">,
+  steps: DataMoveSteps<Placed>,
 ): Promise<void> {
   try {
     await steps.begin();

@@ -9,7 +9,7 @@ import { shardNumbers, SlotMap } from "../../cluster/slot-map.ts";
 import { encodeJsonRowValue } from "../../models/events/topics/rows.ts";
 import { slotMapKey } from "../../engine/layout/rows.ts";
 
-test("alignShards() applies each log up to the cut, and no further", async () => {
+test("alignShardsToConsistentCut() applies each log up to the cut, and no further", async () => {
   const node = await StoppedNode.make();
   await node.write(0, 1, 2, 3);
   await node.write(1, 1, 2);
@@ -33,7 +33,7 @@ test("alignShards() applies each log up to the cut, and no further", async () =>
   assert.deepEqual((await node.file(0).read())?.cut, [3, 2]);
 });
 
-test("alignShards() leaves the recorded cut if it cannot begin", async () => {
+test("alignShardsToConsistentCut() leaves the recorded cut if it cannot begin", async () => {
   const node = await StoppedNode.make();
   await node.write(0, 1);
   await node.write(1, 1);
@@ -57,7 +57,7 @@ test("alignShards() leaves the recorded cut if it cannot begin", async () => {
   );
 });
 
-test("alignShards() records no cut that needs a shard which the directory lacks", async () => {
+test("alignShardsToConsistentCut() records no cut that needs a shard which the directory lacks", async () => {
   const node = await StoppedNode.make();
   await node.write(0, 1);
   const map = new SlotMap().evenlyOver(shardNumbers(3));

@@ -53,7 +53,7 @@ type Connected = StoppedShard & DetachConnection;
 /**
  * Aligns the shards and returns the log position of each. Throws UNAVAILABLE or INVALID_ARGUMENT.
  */
-export async function alignShards(
+export async function alignShardsToConsistentCut(
   shards: readonly StoppedShard[],
   parts: AlignShardsDependencies,
 ): Promise<ShutdownPosition[]> {
@@ -88,8 +88,8 @@ async function findCut(
         ? base.appliedIndex === 0
         : isSameStreamCreationTime(logMadeAt, state.log);
     if (!isOwn) throw logMismatchError(path);
-    const heard = Math.max(base.appliedIndex, state?.stopped?.newest ?? 0);
-    return new StreamLogTimestampReader(log, clock, async () => heard);
+    const newestKnownIndex = Math.max(base.appliedIndex, state?.stopped?.newest ?? 0);
+    return new StreamLogTimestampReader(log, clock, async () => newestKnownIndex);
   });
   const cut = await findCausalCut(logs, clock);
   for (const [shard, { path, base }] of shards.entries()) {

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { StoppedNode } from "../../../test/support/stopped-shards.ts";
 import { logIndex } from "../../base/ids.ts";
-import { detachShards } from "./detach-shards.ts";
+import { detachShardsFromCluster } from "./detach-shards.ts";
 import type { DetachShardsOptions } from "./detach-shards.ts";
 import { listClusteredShards } from "../../engine/layout/directories.ts";
 import { throwIfDetachInterrupted } from "../../engine/open/shard-directories.ts";
@@ -17,12 +17,12 @@ async function written() {
   await node.write(0, 1, 2);
   await node.write(1, 1);
   const detach = (options: Partial<DetachShardsOptions> = {}): Promise<void> => {
-    return node.until(detachShards("data", { ...node.parts, ...options }));
+    return node.until(detachShardsFromCluster("data", { ...node.parts, ...options }));
   };
   return { node, detach };
 }
 
-test("detachShards() needs the servers, unless all stores are at the recorded cut", async () => {
+test("detachShardsFromCluster() needs the servers, unless all stores are at the recorded cut", async () => {
   const { node, detach } = await written();
   const ways = /different points in time\. Add --cluster.*`cronosdb repair --yes data`/;
   await assert.rejects(detach(), ways);
@@ -38,7 +38,7 @@ test("detachShards() needs the servers, unless all stores are at the recorded cu
   assert.equal(node.logged.length, 2);
 });
 
-test("detachShards() resumes at the same cut wherever it was interrupted", async () => {
+test("detachShardsFromCluster() resumes at the same cut wherever it was interrupted", async () => {
   for (const last of detached) {
     const { node, detach } = await written();
     const { connect } = node;

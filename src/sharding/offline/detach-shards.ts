@@ -11,7 +11,7 @@ import type { ShutdownPosition } from "../../cluster/node-file.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import { startStandaloneLog } from "../../engine/open/leave-cluster.ts";
 import type { DetachOptions } from "../../engine/open/leave-cluster.ts";
-import { alignShards } from "./align-shards.ts";
+import { alignShardsToConsistentCut } from "./align-shards.ts";
 import type { AlignShardsDependencies } from "./align-shards.ts";
 import { listClusteredShards } from "../../engine/layout/directories.ts";
 import { withStoppedShards } from "./stopped-shards.ts";
@@ -26,7 +26,10 @@ export interface DetachShardsOptions extends Omit<DetachOptions, "connect"> {
  * Detaches all shards that are not standalone yet. Throws INVALID_ARGUMENT if no consistent cut is
  * available.
  */
-export async function detachShards(dataDir: string, options: DetachShardsOptions): Promise<void> {
+export async function detachShardsFromCluster(
+  dataDir: string,
+  options: DetachShardsOptions,
+): Promise<void> {
   const { disk, connect } = options;
   if ((await listClusteredShards(disk, dataDir)).length === 0) return;
   await withStoppedShards(dataDir, options, async (shards) => {
@@ -34,7 +37,7 @@ export async function detachShards(dataDir: string, options: DetachShardsOptions
     const ends =
       connect === undefined || isBegun
         ? recordedEnds(shards)
-        : await alignShards(shards, { ...options, connect });
+        : await alignShardsToConsistentCut(shards, { ...options, connect });
     if (ends === undefined) throw notAligned(dataDir, isBegun);
     const file = nodeStateFile(disk, dataDir);
     const state = await file.read();
@@ -66,8 +69,8 @@ function notAligned(path: string, isBegun: boolean): CronosError {
     ? `Some shards in ${path} are detached, and the others are at a different point in time.`
     : `The shards of the node in ${path} are at different points in time. Add --cluster with ` +
       "its servers to align them. Without the servers,";
-  const way =
+  const advice =
     `\`cronosdb repair --yes ${path}\` continues with the data on its disk, which after a kill ` +
     "can be little or nothing: without --yes it reports how much";
-  return new CronosError("INVALID_ARGUMENT", `${state} ${way}`, { details: { path } });
+  return new CronosError("INVALID_ARGUMENT", `${state} ${advice}`, { details: { path } });
 }

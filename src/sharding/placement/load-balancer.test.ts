@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { SimulatedClock } from "../../ports/simulated-clock.ts";
 import { LoadBalancer, BALANCER_ROUND_MS } from "./load-balancer.ts";
 
-/** Each unit has its own LoadUnitKind, and starts on shard 0. Shard 3 is down. */
+/** Each unit has its own MovableUnitProvider, and starts on shard 0. Shard 3 is down. */
 function balanced(loads: readonly number[], failing?: number) {
   const clock = new SimulatedClock();
   const linkTo = (shard: number) => (shard === 3 ? undefined : {});

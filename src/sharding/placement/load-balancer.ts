@@ -1,13 +1,13 @@
 /**
  * Chooses the shard for each new topic or bucket (a *unit*), and moves busy units by the rule in
- * next-move.ts. It runs on the meta shard and stores nothing: each `LoadUnitKind` knows where its
- * units are, and moves them.
+ * next-move.ts. It runs on the meta shard and stores nothing: each `MovableUnitProvider` knows
+ * where its units are, and moves them.
  */
 import type { ShardLinkManager } from "../../cluster/links.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import type { Clock, Timer } from "../../ports/clock.ts";
-import { LOAD_DIFFERENCE_MIN, loadsByShard, chooseNextMove } from "./next-move.ts";
-import type { LoadUnit } from "./next-move.ts";
+import { IMBALANCE_OPS_PER_SECOND_MIN, loadsByShard, chooseNextMove } from "./next-move.ts";
+import type { MovableUnit } from "./next-move.ts";
 
 /**
  * "on" places new topics and buckets and moves busy ones. "new" only places new ones. With "off"
@@ -19,12 +19,12 @@ export type BalancerMode = (typeof balancerModes)[number];
 export const BALANCER_ROUND_MS = 10_000;
 
 /** A kind of data that the balancer places: topics or buckets. */
-export interface LoadUnitKind {
+export interface MovableUnitProvider {
   /**
    * Returns the load of the topics or buckets that were used since the last call, which was
    * `seconds` ago.
    */
-  measure(seconds: number): Promise<readonly LoadUnit[]> | readonly LoadUnit[];
+  measure(seconds: number): Promise<readonly MovableUnit[]> | readonly MovableUnit[];
   /** Returns the number of topics or buckets on a shard, whether or not they are in use. */
   countOn(shard: number): number;
 }
@@ -40,7 +40,7 @@ export class LoadBalancer {
   /** Returns the configured mode, which a configuration reload can change. */
   mode: () => BalancerMode = () => "on";
   readonly #parts: LoadBalancerDependencies;
-  readonly #kinds: LoadUnitKind[] = [];
+  readonly #kinds: MovableUnitProvider[] = [];
   /** The load of each shard in the last round. */
   #loads: ReadonlyMap<number, number> = new Map();
   /**
@@ -56,7 +56,7 @@ export class LoadBalancer {
     this.#measuredAt = parts.clock.monotonic();
   }
 
-  register(kind: LoadUnitKind): void {
+  register(kind: MovableUnitProvider): void {
     this.#kinds.push(kind);
     this.#timer ??= this.#nextRound();
   }
@@ -77,7 +77,7 @@ export class LoadBalancer {
   leastLoadedOf(shards: readonly number[]): number {
     const loadOf = (shard: number): number => this.#loads.get(shard) ?? 0;
     const lowest = Math.min(...shards.map(loadOf));
-    const idle = shards.filter((shard) => loadOf(shard) - lowest < LOAD_DIFFERENCE_MIN);
+    const idle = shards.filter((shard) => loadOf(shard) - lowest < IMBALANCE_OPS_PER_SECOND_MIN);
     const counts = idle.map((shard) => {
       return this.#kinds.reduce((sum, kind) => sum + kind.countOn(shard), 0);
     });
@@ -112,14 +112,14 @@ export class LoadBalancer {
     if (!links.isClosed) this.#timer = this.#nextRound();
   }
 
-  async #measure(): Promise<LoadUnit[]> {
+  async #measure(): Promise<MovableUnit[]> {
     const now = this.#parts.clock.monotonic();
     const seconds = (now - this.#measuredAt) / 1_000;
     this.#measuredAt = now;
     return (await Promise.all(this.#kinds.map(async (kind) => kind.measure(seconds)))).flat();
   }
 
-  async #moveOne(units: readonly LoadUnit[]): Promise<void> {
+  async #moveOne(units: readonly MovableUnit[]): Promise<void> {
     const next = chooseNextMove(units, this.#targets, this.#failed);
     if (next === undefined) return this.#failed.clear();
     await next.unit.move(next.to).catch(() => this.#failed.add(next.unit.id));

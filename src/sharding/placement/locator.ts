@@ -13,14 +13,15 @@ import type {
   ShardProcessEndpoint,
 } from "../../engine/parts/shard-locations.ts";
 import { placementOf } from "../../models/documents/placement.ts";
-import type { LocalShard } from "../links/local-shard.ts";
+import type { LocalShardServices } from "../links/local-shard.ts";
 import { shardOfPartition } from "../topics/topic-location.ts";
-import type { ShardedTopics } from "../topics/sharded-topics.ts";
+import type { ShardedTopicService } from "../topics/sharded-topics.ts";
 
-export interface LocatorDependencies extends LocalShard, Pick<ShardLocator, "checkCurrent"> {
+export interface LocatorDependencies
+  extends LocalShardServices, Pick<ShardLocator, "checkCurrent"> {
   readonly self: ShardProcessEndpoint;
   readonly documents: DocumentService;
-  readonly topics: ShardedTopics;
+  readonly topics: ShardedTopicService;
 }
 
 export function createShardLocator(parts: LocatorDependencies): ShardLocator {

@@ -5,7 +5,7 @@
  */
 
 /** Shards whose loads differ by fewer operations per second than this count as equally loaded. */
-export const LOAD_DIFFERENCE_MIN = 1_000;
+export const IMBALANCE_OPS_PER_SECOND_MIN = 1_000;
 /**
  * The smallest load difference between two shards that causes a move, as a fraction of the busier
  * shard's load.
@@ -18,7 +18,7 @@ const GAP_SHARE_MIN = 1 / 4;
 const FIT = { min: 1 / 50, max: 2 / 3 } as const;
 
 /** The part of a topic or bucket that is on one shard. */
-export interface LoadUnit {
+export interface MovableUnit {
   /** An id that is unique among topics and buckets, such as "topic 7". */
   readonly id: string;
   readonly shard: number;
@@ -30,10 +30,10 @@ export interface LoadUnit {
   /**
    * Returns a part of the unit that has about this load and can move separately, if there is one.
    */
-  part?(load: number): LoadUnit | undefined;
+  part?(load: number): MovableUnit | undefined;
 }
 
-export function loadsByShard(units: readonly LoadUnit[]): Map<number, number> {
+export function loadsByShard(units: readonly MovableUnit[]): Map<number, number> {
   const loads = new Map<number, number>();
   for (const { shard, load } of units) loads.set(shard, (loads.get(shard) ?? 0) + load);
   return loads;
@@ -44,10 +44,10 @@ export function loadsByShard(units: readonly LoadUnit[]): Map<number, number> {
  * the ids of units that must not move.
  */
 export function chooseNextMove(
-  units: readonly LoadUnit[],
+  units: readonly MovableUnit[],
   targets: readonly number[],
   skipped: ReadonlySet<string> = new Set(),
-): { readonly unit: LoadUnit; readonly to: number } | undefined {
+): { readonly unit: MovableUnit; readonly to: number } | undefined {
   const loads = loadsByShard(units);
   const loadOf = (shard: number): number => loads.get(shard) ?? 0;
   const [to] = targets.toSorted((a, b) => loadOf(a) - loadOf(b));
@@ -55,8 +55,8 @@ export function chooseNextMove(
   const busiestFirst = units.filter(({ id }) => !skipped.has(id)).sort((a, b) => b.load - a.load);
   for (const [from, load] of [...loads].sort((a, b) => b[1] - a[1])) {
     const gap = load - loadOf(to);
-    if (gap < Math.max(LOAD_DIFFERENCE_MIN, load * GAP_SHARE_MIN)) break;
-    const fits = (unit: LoadUnit): boolean => {
+    if (gap < Math.max(IMBALANCE_OPS_PER_SECOND_MIN, load * GAP_SHARE_MIN)) break;
+    const fits = (unit: MovableUnit): boolean => {
       return unit.load >= gap * FIT.min && unit.load <= gap * FIT.max && unit.mayMove();
     };
     const own = busiestFirst.filter(({ shard }) => shard === from);

@@ -1,29 +1,35 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SlotMap } from "../../cluster/slot-map.ts";
-import { addShards, drainShard, moveSlots, rebalance, withShardCount } from "./plan.ts";
+import {
+  withAddedShards,
+  withDrainedShard,
+  withMovedSlots,
+  withRebalancedSlots,
+  withShardCount,
+} from "./plan.ts";
 import type { ShardPlan } from "./plan.ts";
 
 const one: ShardPlan = { map: new SlotMap(), kept: 1, drained: [], pinned: [] };
 
-test("withShardCount() keeps uneven slot shares if the count is unchanged; rebalance() does not", () => {
-  const split = moveSlots(one, [0, 99], 1);
+test("withShardCount() keeps uneven slot shares if the count is unchanged; withRebalancedSlots() does not", () => {
+  const split = withMovedSlots(one, [0, 99], 1);
   assert.equal(withShardCount(split, 2), split);
-  assert.equal(rebalance(split).map.slotCountOf(1), 8192);
+  assert.equal(withRebalancedSlots(split).map.slotCountOf(1), 8192);
   assert.deepEqual(withShardCount(split, 1).map.owners, [0]);
 });
 
-test("addShards() first uses the numbers of drained shards", () => {
-  const drained = drainShard(addShards(one, 3), 1);
+test("withAddedShards() first uses the numbers of drained shards", () => {
+  const drained = withDrainedShard(withAddedShards(one, 3), 1);
   assert.deepEqual(drained.map.owners, [0, 2, 3]);
-  assert.deepEqual(addShards(drained, 2).map.owners, [0, 1, 2, 3, 4]);
+  assert.deepEqual(withAddedShards(drained, 2).map.owners, [0, 1, 2, 3, 4]);
 });
 
 test("an impossible change is refused with a message that lists the valid values", () => {
-  assert.throws(() => addShards(one, 64), /Cannot add 64 shards to 1: the maximum is 64/);
-  assert.throws(() => drainShard(one, 0), /no other one has slots/);
-  assert.throws(() => drainShard(one, 2), /the shards with slots are 0/);
-  assert.throws(() => moveSlots(one, [9, 8], 0), /from 0 to 16383: got 9-8/);
-  assert.throws(() => moveSlots(one, [0, 16_384], 0), /got 0-16384/);
-  assert.throws(() => moveSlots(one, [0, 1], 2), /from 0 to 1: got 2/);
+  assert.throws(() => withAddedShards(one, 64), /Cannot add 64 shards to 1: the maximum is 64/);
+  assert.throws(() => withDrainedShard(one, 0), /no other one has slots/);
+  assert.throws(() => withDrainedShard(one, 2), /the shards with slots are 0/);
+  assert.throws(() => withMovedSlots(one, [9, 8], 0), /from 0 to 16383: got 9-8/);
+  assert.throws(() => withMovedSlots(one, [0, 16_384], 0), /got 0-16384/);
+  assert.throws(() => withMovedSlots(one, [0, 1], 2), /from 0 to 1: got 2/);
 });

@@ -41,7 +41,7 @@ export function readShardPlan(view: ReadView): ShardPlan {
 }
 
 /** Returns the number of shards that must run. */
-export function processesNeeded(view: ReadView): number {
+export function requiredShardProcessCount(view: ReadView): number {
   const { map, kept } = readShardPlan(view);
   return Math.max(map.shards.length, kept, storedShardCount(view));
 }
@@ -59,18 +59,18 @@ export function withShardCount(plan: ShardPlan, count: number): ShardPlan {
  * Removes the cluster settings from the plan of a database that was detached or restored from a
  * cluster, so that drained shards can be removed.
  */
-export function withoutCluster(plan: ShardPlan): ShardPlan {
+export function withoutClusterSettings(plan: ShardPlan): ShardPlan {
   const isAlone = plan.kept === 1 && plan.replicas === undefined;
   return isAlone ? plan : { map: plan.map, kept: 1, drained: [], pinned: [] };
 }
 
-export function withReplicas(plan: ShardPlan, count: ReplicaCount): ShardPlan {
+export function withReplicaCount(plan: ShardPlan, count: ReplicaCount): ShardPlan {
   if (count !== "all") return { ...plan, replicas: count };
   return { ...plan, replicas: undefined, holders: undefined };
 }
 
 /** Returns a plan in which `count` more shards own hash slots. Drained shards are reused first. */
-export function addShards(plan: ShardPlan, count: number): ShardPlan {
+export function withAddedShards(plan: ShardPlan, count: number): ShardPlan {
   const { owners } = plan.map;
   const free = shardNumbers(SHARDS_MAX).filter((shard) => !owners.includes(shard));
   if (count > free.length) {
@@ -80,7 +80,7 @@ export function addShards(plan: ShardPlan, count: number): ShardPlan {
   return { ...plan, map: plan.map.evenlyOver(all) };
 }
 
-export function drainShard(plan: ShardPlan, shard: number): ShardPlan {
+export function withDrainedShard(plan: ShardPlan, shard: number): ShardPlan {
   const { owners } = plan.map;
   const others = owners.filter((each) => each !== shard);
   if (others.length === owners.length) {
@@ -94,7 +94,7 @@ export function drainShard(plan: ShardPlan, shard: number): ShardPlan {
  * Returns a plan that assigns a range of hash slots to `shard`, which may be the next unused shard
  * number.
  */
-export function moveSlots(
+export function withMovedSlots(
   plan: ShardPlan,
   slots: readonly [number, number],
   shard: number,
@@ -111,7 +111,7 @@ export function moveSlots(
   return { ...plan, map: plan.map.giving(slots, shard) };
 }
 
-export function rebalance(plan: ShardPlan): ShardPlan {
+export function withRebalancedSlots(plan: ShardPlan): ShardPlan {
   return { ...plan, map: plan.map.evenlyOver(plan.map.owners), pinned: [] };
 }
 

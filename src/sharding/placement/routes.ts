@@ -25,7 +25,7 @@ const BEHIND_MS_MAX = 10_000;
 export const outdatedSlotMapMessage =
   "Slots were reassigned to other shards: nothing was done, send it again";
 
-export class SlotRoutes {
+export class SlotRoutingTable {
   map: ShardPlacement;
   /**
    * The promise that new key commands must await while they are paused for a change of the slot
@@ -125,12 +125,12 @@ export class SlotRoutes {
     return new Promise((resolve) => {
       const end = (): void => {
         timer.cancel();
-        this.#listeners.delete(look);
+        this.#listeners.delete(check);
         resolve();
       };
-      const look = (): void => void (isSo() && end());
+      const check = (): void => void (isSo() && end());
       const timer = this.#clock.after(msMax, end);
-      this.#listeners.add(look);
+      this.#listeners.add(check);
     });
   }
 }
@@ -140,6 +140,6 @@ export function outdatedSlotMapError(): CronosError {
   return notRunError(outdatedSlotMapMessage, { isMapOutdated: true });
 }
 
-export function isMapOutdated(error: unknown): boolean {
+export function isOutdatedSlotMapError(error: unknown): boolean {
   return isCronosError(error) && error.details["isMapOutdated"] === true;
 }

@@ -2,10 +2,10 @@
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import type { SeriesWriteService } from "../../engine/series/results/write-service.ts";
 import type { WriteFeedBypassSwitch } from "../../engine/series/standing/feed-bypass.ts";
-import { DirectWrites } from "./direct-writes.ts";
-import { ForwardedWrites } from "./forwarded-writes.ts";
-import type { WritePermissions } from "./forwarded-writes.ts";
-import { servePoints } from "./serve-points.ts";
+import { LineProtocolDistributor } from "./direct-writes.ts";
+import { PointWriteForwarder } from "./forwarded-writes.ts";
+import type { PointWriteAuthDependencies } from "./forwarded-writes.ts";
+import { servePointShardCalls } from "./serve-points.ts";
 import type { PointServiceDependencies } from "./serve-points.ts";
 
 export interface SeriesLinkDependencies extends Pick<
@@ -14,19 +14,24 @@ export interface SeriesLinkDependencies extends Pick<
 > {
   readonly writes: SeriesWriteService;
   readonly bypass: WriteFeedBypassSwitch;
-  readonly rights: WritePermissions;
+  readonly rights: PointWriteAuthDependencies;
 }
 
 export function connectSeriesServices(
   parts: PointServiceDependencies & SeriesLinkDependencies,
-): ForwardedWrites {
+): PointWriteForwarder {
   const { links, writes, models } = parts;
   const { spread } = models;
-  const service = servePoints(parts);
-  const direct = new DirectWrites({ ...parts, points: service, spread, writer: writes.writer });
+  const service = servePointShardCalls(parts);
+  const direct = new LineProtocolDistributor({
+    ...parts,
+    points: service,
+    spread,
+    writer: writes.writer,
+  });
   if (links.own === META_SHARD) {
     spread.link({ links, service });
     writes.offload = (source, writeHere) => direct.write(source, writeHere);
   }
-  return new ForwardedWrites({ ...parts, direct });
+  return new PointWriteForwarder({ ...parts, direct });
 }

@@ -12,7 +12,7 @@ import { STREAM_RESUME_PERIOD_MS } from "../../engine/series/standing/stream-log
 const fields = 'v=1,s="a b",i=-7i,b=t';
 const body = repeatToDirectWriteSize(pointPerHost(fields, START_SECONDS));
 
-test("DirectWrites lets every process parse lines of known series, without the outbox", async (t) => {
+test("LineProtocolDistributor lets every process parse lines of known series, without the outbox", async (t) => {
   const series = await SeriesShards.start(t);
   assert.ok(await series.warmUp(body));
   for (let second = 1; second <= 6; second++) {
@@ -30,7 +30,7 @@ test("DirectWrites lets every process parse lines of known series, without the o
   assert.deepEqual(await series.stored(), [32, 32, 32]);
 });
 
-test("DirectWrites produces the same reports and points as a single shard", async (t) => {
+test("LineProtocolDistributor produces the same reports and points as a single shard", async (t) => {
   const lastLines = [
     "",
     "# a comment",
@@ -54,7 +54,7 @@ test("DirectWrites produces the same reports and points as a single shard", asyn
   });
 });
 
-test("DirectWrites forgets series that are dropped", async (t) => {
+test("LineProtocolDistributor forgets series that are dropped", async (t) => {
   const series = await SeriesShards.start(t);
   for (const drop of ["DROP SERIES FROM m", "DROP DATABASE db; CREATE DATABASE db"]) {
     assert.ok(await series.warmUp(body));
@@ -64,7 +64,7 @@ test("DirectWrites forgets series that are dropped", async (t) => {
   }
 });
 
-test("DirectWrites overwrites older points that still wait in the outbox", async (t) => {
+test("LineProtocolDistributor overwrites older points that still wait in the outbox", async (t) => {
   const series = await SeriesShards.start(t);
   assert.ok(await series.warmUp(body));
   series.all.processes[2]?.clock.pause();
@@ -76,7 +76,7 @@ test("DirectWrites overwrites older points that still wait in the outbox", async
   assert.deepEqual(await series.ask("SELECT min(v), max(v) FROM m"), ["0 4 4"]);
 });
 
-test("DirectWrites does not bypass a connected stream; a disconnected stream gets a gap", async (t) => {
+test("LineProtocolDistributor does not bypass a connected stream; a disconnected stream gets a gap", async (t) => {
   const series = await SeriesShards.start(t);
   const { all } = series;
   const open = (token?: string) =>
@@ -98,7 +98,7 @@ test("DirectWrites does not bypass a connected stream; a disconnected stream get
   await second.return?.();
 });
 
-test("DirectWrites does not bypass a subscription, which sends each point once", async (t) => {
+test("LineProtocolDistributor does not bypass a subscription, which sends each point once", async (t) => {
   const sent: string[] = [];
   const series = await SeriesShards.start(t, {
     count: 3,

@@ -64,7 +64,7 @@ export interface RemoteWriteBodyRef {
   readonly id: number;
 }
 
-export interface DirectWritesDependencies {
+export interface LineDistributorDependencies {
   readonly links: ShardLinkManager;
   readonly shard: Shard;
   readonly clock: Clock;
@@ -74,8 +74,8 @@ export interface DirectWritesDependencies {
   readonly bypass: WriteFeedBypassSwitch;
 }
 
-export class DirectWrites {
-  readonly #parts: DirectWritesDependencies;
+export class LineProtocolDistributor {
+  readonly #parts: LineDistributorDependencies;
   readonly #service: ShardRpcClient<Calls>;
   /**
    * The ids of the databases whose last locally parsed body had no new series and no unusual lines.
@@ -86,7 +86,7 @@ export class DirectWrites {
   readonly #held = new Map<number, Uint8Array>();
   #lastHeld = 0;
 
-  constructor(parts: DirectWritesDependencies) {
+  constructor(parts: LineDistributorDependencies) {
     const reader = new BodyReader(parts);
     this.#parts = parts;
     this.#service = parts.links.offer<Calls>("lines", {
@@ -189,12 +189,12 @@ export class DirectWrites {
  * one.
  */
 class BodyReader {
-  readonly #parts: DirectWritesDependencies;
+  readonly #parts: LineDistributorDependencies;
   readonly #batch = new WriteBatchBuilder();
   #known: { readonly generation: string; readonly lines: CachedLineParser } | undefined;
   #map = new SlotMap();
 
-  constructor(parts: DirectWritesDependencies) {
+  constructor(parts: LineDistributorDependencies) {
     this.#parts = parts;
     parts.links.onDown((shard) => {
       // A restarted meta shard reuses generation numbers, so the cache must be cleared.

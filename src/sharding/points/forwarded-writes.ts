@@ -13,15 +13,15 @@ import type {
   LineWriteRequest,
 } from "../../engine/series/results/write-service.ts";
 import { OFFLOADED_BODY_BYTES_MIN } from "./direct-writes.ts";
-import type { DirectWrites } from "./direct-writes.ts";
+import type { LineProtocolDistributor } from "./direct-writes.ts";
 
-export interface WritePermissions {
+export interface PointWriteAuthDependencies {
   readonly users: UserStore;
   readonly access: SeriesAccessControl;
 }
 
 /** The client of a write. The receiving process has already checked its password. */
-export interface WriteSender {
+export interface PointWriteCaller {
   readonly caller: SeriesCaller;
   readonly client: string;
 }
@@ -46,21 +46,21 @@ interface Calls {
   offer(sender: Sender, request: LineWriteRequest, heldId: number): Written | undefined;
 }
 
-interface ForwardedWritesDependencies {
+interface PointWriteForwarderDependencies {
   readonly links: ShardLinkManager;
   readonly writes: SeriesWriteService;
-  readonly direct: DirectWrites;
-  readonly rights: WritePermissions;
+  readonly direct: LineProtocolDistributor;
+  readonly rights: PointWriteAuthDependencies;
 }
 
 const noLines = new Uint8Array(0);
 
-export class ForwardedWrites {
-  readonly #parts: ForwardedWritesDependencies;
+export class PointWriteForwarder {
+  readonly #parts: PointWriteForwarderDependencies;
   readonly #service: ShardRpcClient<Calls>;
   readonly #running = new Set<Promise<unknown>>();
 
-  constructor(parts: ForwardedWritesDependencies) {
+  constructor(parts: PointWriteForwarderDependencies) {
     const { links, writes, direct } = parts;
     this.#parts = parts;
     this.#service = links.offer<Calls>("passed writes", {
@@ -80,7 +80,7 @@ export class ForwardedWrites {
   }
 
   /** Works like SeriesWriteService.write(), for users without an API key or limits. */
-  async write(request: LineWriteRequest, { caller, client }: WriteSender): Promise<Written> {
+  async write(request: LineWriteRequest, { caller, client }: PointWriteCaller): Promise<Written> {
     const { links } = this.#parts;
     const sender = { user: caller === "nobody" ? undefined : caller.account?.name, client };
     await links.whenUp(META_SHARD);

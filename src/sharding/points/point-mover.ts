@@ -89,7 +89,9 @@ export class PointMover {
       for (const database of catalog.databases) {
         for (const each of catalog.measurements(database)) await this.#copyMeasurement(each);
       }
-      await spread.outbox.betweenRounds(() => this.#shard.execute((tx) => this.#settle(tx, map)));
+      await spread.outbox.betweenRounds(() =>
+        this.#shard.execute((tx) => this.#markMoveComplete(tx, map)),
+      );
     }
     await this.#dropLeftBehind();
   }
@@ -103,7 +105,7 @@ export class PointMover {
     return Promise.all([spread.directWritesDone(), own.seal()]);
   }
 
-  #settle(tx: Transaction, map: SlotMap): void {
+  #markMoveComplete(tx: Transaction, map: SlotMap): void {
     this.#models.spread.setMap(tx, map.settled());
     tx.put(pointCleanupSlotMapKey, encodeJsonBytes(map));
   }
@@ -145,8 +147,12 @@ export class PointMover {
       from = reached.from;
       return ids.length > 0;
     };
-    const inTurn = (): Promise<boolean> => spread.outbox.betweenRounds(piece);
-    while (await (what.only === undefined ? spread.deleteAndCopyQueue.run(inTurn) : inTurn()));
+    const runBetweenRounds = (): Promise<boolean> => spread.outbox.betweenRounds(piece);
+    while (
+      await (what.only === undefined
+        ? spread.deleteAndCopyQueue.run(runBetweenRounds)
+        : runBetweenRounds())
+    );
   }
 
   async #copyPiece(

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { pointPerHost, SeriesShards } from "../../../test/support/sharded-series.ts";
 
-test("servePoints() does not let a call from a closed link overwrite newer points", async (t) => {
+test("servePointShardCalls() does not let a call from a closed link overwrite newer points", async (t) => {
   const series = await SeriesShards.start(t);
   const { all } = series;
   const gate = { open: (): void => {} };
@@ -18,7 +18,7 @@ test("servePoints() does not let a call from a closed link overwrite newer point
   assert.deepEqual(await series.ask("SELECT count(v), min(v) FROM m"), ["0 12 2"]);
 });
 
-test("servePoints() fails a query whose view was lost in a restart", async (t) => {
+test("servePointShardCalls() fails a query whose view was lost in a restart", async (t) => {
   const { all, engine } = await SeriesShards.start(t);
   const pace = { signal: new AbortController().signal, pause: async () => {}, clock: () => 0 };
   const views = await all.until(engine.seriesModels.points.views(pace));

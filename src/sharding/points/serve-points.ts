@@ -57,7 +57,9 @@ interface OpenView {
   readonly abort: AbortController;
 }
 
-export function servePoints(parts: PointServiceDependencies): ShardRpcClient<PointShardRpcMethods> {
+export function servePointShardCalls(
+  parts: PointServiceDependencies,
+): ShardRpcClient<PointShardRpcMethods> {
   const { links, shard, models } = parts;
   const { own } = models;
   const views = new OpenViews(parts);
@@ -144,9 +146,9 @@ async function run(
   { shard, models }: PointServiceDependencies,
 ) {
   for (let waits = 0; waits < WAITS_MAX; waits++) {
-    const room = shard.backpressure() ?? models.own.room();
-    if (room === undefined) break;
-    await room;
+    const backpressure = shard.backpressure() ?? models.own.room();
+    if (backpressure === undefined) break;
+    await backpressure;
   }
   shard.run(operation);
   const durable = shard.tipDurable();
@@ -219,12 +221,12 @@ class OpenViews {
     });
   }
 
-  async ask(number: number, name: PointReadMethod, asked: unknown): Promise<unknown> {
+  async ask(number: number, name: PointReadMethod, requested: unknown): Promise<unknown> {
     const open = this.#open.get(number);
     if (open === undefined) throw this.#ended();
     const pacer = new EventLoopPacer(createPacingContext(this.#parts.clock, open.abort.signal));
     const memory = new ScopedMemoryAccount(this.#parts.memory);
-    return handlePointReadRequest(name, asked, { view: open.view, pacer, memory }).finally(() =>
+    return handlePointReadRequest(name, requested, { view: open.view, pacer, memory }).finally(() =>
       memory.end(),
     );
   }

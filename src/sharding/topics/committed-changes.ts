@@ -17,13 +17,13 @@ import {
   decodeJsonRowValue,
 } from "../../models/events/topics/rows.ts";
 import type { Transaction } from "../../shard/transaction.ts";
-import type { LocalShard } from "../links/local-shard.ts";
-import type { StoredChange, StoredChanges } from "./stored-changes.ts";
+import type { LocalShardServices } from "../links/local-shard.ts";
+import type { PreparedTopicChange, PreparedTopicChangeSet } from "./stored-changes.ts";
 import { applyTopicChange } from "./topic-change.ts";
 import type { TopicChangeResult } from "./topic-change.ts";
 import type { TopicRoutingDependencies } from "./topic-dependencies.ts";
 
-type Dependencies = TopicRoutingDependencies & { readonly host: Pick<LocalShard, "held"> };
+type Dependencies = TopicRoutingDependencies & { readonly host: Pick<LocalShardServices, "held"> };
 
 export class CommittedChangeApplier {
   readonly #parts: Dependencies;
@@ -43,7 +43,7 @@ export class CommittedChangeApplier {
   }
 
   /** Applies the changes and returns their results. If it throws, the caller must retry later. */
-  finish(tx: Transaction, stored: StoredChanges): TopicChangeResult[] {
+  finish(tx: Transaction, stored: PreparedTopicChangeSet): TopicChangeResult[] {
     const { id, changes } = stored;
     if (this.#inSteps.has(id)) throw new CronosError("UNAVAILABLE", "Events are being changed");
     const hasSteps = tx.get(stepKey(id, 0)) !== undefined;
@@ -66,7 +66,7 @@ export class CommittedChangeApplier {
     }
   }
 
-  async #applyInSteps({ id, changes }: StoredChanges): Promise<void> {
+  async #applyInSteps({ id, changes }: PreparedTopicChangeSet): Promise<void> {
     const { shard, model, host } = this.#parts;
     for (const [at, change] of changes.entries()) {
       if (shard.tip.get(stepKey(id, at)) !== undefined) continue;
@@ -84,7 +84,7 @@ export class CommittedChangeApplier {
    * Runs a cancel or reschedule in as many operations as needed. It is safe to repeat after a
    * restart.
    */
-  async #changeSelection(change: StoredChange): Promise<TopicChangeResult | undefined> {
+  async #changeSelection(change: PreparedTopicChange): Promise<TopicChangeResult | undefined> {
     const { model, shard } = this.#parts;
     const topic = model.catalog.byId(change.topicId ?? 0);
     if (!("selector" in change) || !topic || change.tried?.error) return undefined;
@@ -98,7 +98,7 @@ export class CommittedChangeApplier {
     }
   }
 
-  #apply(tx: Transaction, change: StoredChange): TopicChangeResult {
+  #apply(tx: Transaction, change: PreparedTopicChange): TopicChangeResult {
     const { model } = this.#parts;
     const { onStored } = model;
     if (change.tried?.error !== undefined) return change.tried;
@@ -122,7 +122,7 @@ export class CommittedChangeApplier {
     }
   }
 
-  #settle(tx: Transaction, change: StoredChange & { kind: "settle" }): TopicChangeResult {
+  #settle(tx: Transaction, change: PreparedTopicChange & { kind: "settle" }): TopicChangeResult {
     const { model, shard: views } = this.#parts;
     const { singleIds, outcome } = change;
     const isOut = model.dispatcher.open.find(change.deliveryId)?.isSettling === false;
@@ -137,7 +137,7 @@ export class CommittedChangeApplier {
    * Handles a change whose topic no longer exists, as if the topic had been deleted just after the
    * transaction.
    */
-  #withoutTopic(tx: Transaction, change: StoredChange): TopicChangeResult {
+  #withoutTopic(tx: Transaction, change: PreparedTopicChange): TopicChangeResult {
     const { outbox } = this.#parts.model.results;
     if (change.kind === "children") outbox.send(tx, { kind: "recheck", number: change.number });
     if (change.kind === "message") outbox.send(tx, change.message);

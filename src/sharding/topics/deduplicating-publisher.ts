@@ -16,26 +16,30 @@ import { eventErrorNumber } from "../../models/events/messages/event-error.ts";
 import type { EventList } from "../../models/events/messages/event-list.ts";
 import { topicRef } from "../../models/events/messages/topic-ref.ts";
 import type { Topic } from "../../models/events/topics/topic.ts";
-import { eventsOfPublish, mergePublishParts, splitPublish } from "./publish-call.ts";
+import {
+  parsePublishCallEvents,
+  mergePublishReceipts,
+  splitPublishByTarget,
+} from "./publish-call.ts";
 import type { PublishCall, AnyPublishReceipt } from "./publish-call.ts";
-import { packIds } from "./part-calls.ts";
-import type { TopicPartCalls } from "./part-calls.ts";
-import type { TopicLocations } from "./topic-locations.ts";
-import type { TopicCalls } from "./topic-calls.ts";
+import { packEventIds } from "./part-calls.ts";
+import type { DividedTopicShardCalls } from "./part-calls.ts";
+import type { TopicLocationDirectory } from "./topic-locations.ts";
+import type { TopicCallDispatcher } from "./topic-calls.ts";
 import type { TopicRoutingDependencies } from "./topic-dependencies.ts";
 import { shardOfPartition, shardsOfTopic } from "./topic-location.ts";
 import type { TopicLocation } from "./topic-location.ts";
 import type { TopicPlacer } from "./topic-placer.ts";
-import type { TopicRoutes } from "./topic-routes.ts";
+import type { TopicCallGate } from "./topic-routes.ts";
 
 export interface DeduplicatingPublisherDependencies extends Pick<
   TopicRoutingDependencies,
   "model" | "shard" | "clock"
 > {
-  readonly routes: TopicRoutes;
-  readonly places: TopicLocations;
-  readonly calls: TopicCalls;
-  readonly topicParts: ShardRpcClient<TopicPartCalls>;
+  readonly routes: TopicCallGate;
+  readonly places: TopicLocationDirectory;
+  readonly calls: TopicCallDispatcher;
+  readonly topicParts: ShardRpcClient<DividedTopicShardCalls>;
   readonly placer: Pick<TopicPlacer, "gather">;
 }
 
@@ -74,7 +78,7 @@ type Step =
 
 export class DeduplicatingPublisher {
   readonly #parts: DeduplicatingPublisherDependencies;
-  readonly #lanes = new Map<number, PublishQueue>();
+  readonly #queues = new Map<number, PublishQueue>();
 
   constructor(parts: DeduplicatingPublisherDependencies) {
     this.#parts = parts;
@@ -82,27 +86,27 @@ export class DeduplicatingPublisher {
 
   /** Publishes a request whose valid events must all belong to `topic`. */
   async publish(topic: TopicLocation, request: PublishCall): Promise<AnyPublishReceipt> {
-    const events = eventsOfPublish(request, this.#parts.clock.now());
+    const events = parsePublishCallEvents(request, this.#parts.clock.now());
     const items = itemsOf(events);
     const none = Promise.resolve();
     const needsWhole = events.replace || items.some(({ at }) => events.priority[at] !== 0);
-    const lane = this.#lanes.get(topic.id) ?? {
+    const queue = this.#queues.get(topic.id) ?? {
       requests: 0,
       admitted: none,
       sent: none,
       busy: new Map(),
     };
     const allowsDuplicates = events.allowDuplicate;
-    const job = { topic, request, lane, items, needsWhole, allowsDuplicates };
-    this.#lanes.set(topic.id, lane);
-    lane.requests++;
-    const admitted = lane.admitted.then(() => this.#admit(job));
-    lane.admitted = admitted.catch(() => {});
+    const job = { topic, request, lane: queue, items, needsWhole, allowsDuplicates };
+    this.#queues.set(topic.id, queue);
+    queue.requests++;
+    const admitted = queue.admitted.then(() => this.#admit(job));
+    queue.admitted = admitted.catch(() => {});
     try {
       const { receipt } = await admitted;
       return await receipt;
     } finally {
-      if (--lane.requests === 0) this.#lanes.delete(topic.id);
+      if (--queue.requests === 0) this.#queues.delete(topic.id);
     }
   }
 
@@ -168,10 +172,10 @@ export class DeduplicatingPublisher {
     const shards = new Map(items.map((item) => [item.at, homeOf(item)]));
     if (job.allowsDuplicates) return shards;
     const answers = shardsOfTopic(topic).map(async (shard) => {
-      const asked = items.filter((item) => homeOf(item) !== shard);
-      const ids = packIds(asked.map(({ id }) => id));
+      const lookup = items.filter((item) => homeOf(item) !== shard);
+      const ids = packEventIds(lookup.map(({ id }) => id));
       const known = await this.#parts.topicParts.call(shard, "known", topic.id, ids);
-      for (const at of known ?? []) shards.set((asked[at] as Item).at, shard);
+      for (const at of known ?? []) shards.set((lookup[at] as Item).at, shard);
       return known;
     });
     if ((await Promise.all(answers)).includes(undefined)) return shards;
@@ -187,13 +191,13 @@ export class DeduplicatingPublisher {
    * the receipt.
    */
   async #chooseOldest(topic: Topic, items: readonly Item[], shards: Map<number, number>) {
-    const ids = packIds(items.map(({ id }) => id));
+    const ids = packEventIds(items.map(({ id }) => id));
     const oldest = new Map<number, EventCreationOrder>();
     const answers = shardsOfTopic(topic).map(async (shard) => {
-      const asked = this.#parts.topicParts.call(shard, "origins", topic.id, ids);
+      const lookup = this.#parts.topicParts.call(shard, "origins", topic.id, ids);
       // Ignore a failure, because older software versions lack this call. Any shard that knows the
       // id still refuses the duplicate.
-      const origins = await asked.catch(() => []);
+      const origins = await lookup.catch(() => []);
       for (const [n, { at }] of items.entries()) {
         const origin = origins[n];
         if (origin === undefined || !wasEventStoredBefore(origin, oldest.get(at))) continue;
@@ -210,11 +214,11 @@ export class DeduplicatingPublisher {
       return calls.call({ shard, namespaceId: topic.namespaceId }, call, args);
     };
     if (typeof shards === "number") return { joined: send(shards, request) };
-    const events = eventsOfPublish(request, clock.now());
+    const events = parsePublishCallEvents(request, clock.now());
     const targets = Array.from({ length: events.count }, (_, at) => shards.get(at) ?? META_SHARD);
-    const shares = splitPublish(request, events, targets);
+    const shares = splitPublishByTarget(request, events, targets);
     const sent = shares.map((share) => send(share.target, share.request));
-    return { joined: mergePublishParts(shares, sent) };
+    return { joined: mergePublishReceipts(shares, sent) };
   }
 }
 

@@ -90,14 +90,14 @@ export class DeliveryQueue {
     if (this.#window !== undefined || this.passedId === undefined) this.#passed(resumeId);
   }
 
-  receive(from: ShardSubscription, news: TopicStreamMessage): void {
+  receive(from: ShardSubscription, message: TopicStreamMessage): void {
     if (this.#isClosed) return;
-    if (news[0] === "deliver") this.#add(from, news[1], news[2]);
-    else if (news[0] === "revoked") this.#revoke(news[1], news[2]);
-    else if (news[0] === "dropped") this.#window?.remove(news[1]);
-    else if (news[0] === "holds") {
-      this.#window?.keep(from.shard, news[1]);
-      for (const id of news[1]) this.#hold(id, from.shard);
+    if (message[0] === "deliver") this.#add(from, message[1], message[2]);
+    else if (message[0] === "revoked") this.#revoke(message[1], message[2]);
+    else if (message[0] === "dropped") this.#window?.remove(message[1]);
+    else if (message[0] === "holds") {
+      this.#window?.keep(from.shard, message[1]);
+      for (const id of message[1]) this.#hold(id, from.shard);
     }
     this.#pass();
   }
@@ -118,10 +118,10 @@ export class DeliveryQueue {
   }
 
   shareHandlers(): void {
-    for (const leg of this.#parts.legs.values()) {
-      const occupied = this.occupiedFor(leg.shard);
-      if (leg.isOpen && occupied !== leg.occupied)
-        leg.send(["occupied", (leg.occupied = occupied)]);
+    for (const shardSubscription of this.#parts.legs.values()) {
+      const occupied = this.occupiedFor(shardSubscription.shard);
+      if (shardSubscription.isOpen && occupied !== shardSubscription.occupied)
+        shardSubscription.send(["occupied", (shardSubscription.occupied = occupied)]);
     }
   }
 
@@ -197,7 +197,7 @@ export class DeliveryQueue {
     }
     if (this.#hasGivenBack && this.#window?.isFull !== true) {
       this.#hasGivenBack = false;
-      for (const leg of this.#parts.legs.values()) reportBytesRead(leg);
+      for (const shardSubscription of this.#parts.legs.values()) reportBytesRead(shardSubscription);
     }
     if (this.#window !== undefined) this.#scheduleCheck();
   }
@@ -229,7 +229,8 @@ export class DeliveryQueue {
     const waiting = [...this.#queued].filter(([, { isRevoked }]) => !isRevoked);
     const ids = waiting.map(([id]) => id);
     if (this.#parts.isJoining()) return this.#scheduleCheck();
-    for (const leg of this.#parts.legs.values()) leg.send(["giveBack", ids]);
+    for (const shardSubscription of this.#parts.legs.values())
+      shardSubscription.send(["giveBack", ids]);
     for (const [id, queued] of waiting) {
       queued.isRevoked = true;
       this.#window?.remove(id);
@@ -239,7 +240,7 @@ export class DeliveryQueue {
   }
 }
 
-function reportBytesRead(leg: ShardSubscription): void {
-  leg.send(["read", leg.unreadBytes]);
-  leg.unreadBytes = 0;
+function reportBytesRead(shardSubscription: ShardSubscription): void {
+  shardSubscription.send(["read", shardSubscription.unreadBytes]);
+  shardSubscription.unreadBytes = 0;
 }

@@ -18,30 +18,30 @@ import type { BatchReceipt, PublishReceipt } from "../../engine/events/events-ap
 import type { EventsService, NamespaceEventsOptions } from "../../engine/events/events-service.ts";
 import type { PublishCall, AnyPublishReceipt } from "./publish-call.ts";
 import type { PublishRouter } from "./publish-router.ts";
-import { RoutedSubscription } from "./routed-subscription.ts";
+import { CrossShardSubscription } from "./routed-subscription.ts";
 import type { TopicStreamDependencies } from "./routed-subscription.ts";
-import { startRoutedTake } from "./routed-take.ts";
+import { startCrossShardEventPoll } from "./routed-take.ts";
 import type {
   TopicCallArguments,
   TopicCallName,
   TopicCallResult,
-  TopicCalls,
+  TopicCallDispatcher,
 } from "./topic-calls.ts";
 import { shardOfPartition } from "./topic-location.ts";
 
-export interface DirectEventsDependencies extends Omit<TopicStreamDependencies, "namespaceId"> {
-  readonly calls: TopicCalls;
+export interface DirectEventCallDependencies extends Omit<TopicStreamDependencies, "namespaceId"> {
+  readonly calls: TopicCallDispatcher;
   readonly router: PublishRouter;
   /** Throws if this process's copy of the users may be out of date. */
   readonly checkCurrent: () => void;
 }
 
-export class DirectEvents {
+export class DirectToShardEventCalls {
   /** The local shard's events service for the same namespace. */
   readonly local: EventsService;
-  readonly #parts: DirectEventsDependencies;
+  readonly #parts: DirectEventCallDependencies;
 
-  constructor(parts: DirectEventsDependencies, local: EventsService) {
+  constructor(parts: DirectEventCallDependencies, local: EventsService) {
     this.#parts = parts;
     this.local = local;
   }
@@ -81,15 +81,15 @@ export class DirectEvents {
   }
 
   settleEncoded(...args: TopicCallArguments<"settleEncoded">) {
-    return this.#ofDelivery("settleEncoded", args);
+    return this.#callDeliveryShard("settleEncoded", args);
   }
 
   extendEncoded(...args: TopicCallArguments<"extendEncoded">) {
-    return this.#ofDelivery("extendEncoded", args);
+    return this.#callDeliveryShard("extendEncoded", args);
   }
 
   reportProgress(...args: TopicCallArguments<"reportProgress">) {
-    return this.#ofDelivery("reportProgress", args);
+    return this.#callDeliveryShard("reportProgress", args);
   }
 
   async subscribeEncoded(
@@ -101,7 +101,7 @@ export class DirectEvents {
     // The warning about a mistyped topic suggests another topic. It is omitted for restricted
     // users, because only the meta shard can filter the suggestion by permissions.
     const wanted = { options, subscriber, events: this, isWarned: isVisible === undefined };
-    return RoutedSubscription.open(this.streamParts, wanted);
+    return CrossShardSubscription.open(this.streamParts, wanted);
   }
 
   /** Starts a local worker. Only this shard's webhooks use it. */
@@ -110,7 +110,7 @@ export class DirectEvents {
   }
 
   takeEncoded(options: EventPollOptions): EventPollHandle {
-    return startRoutedTake(this.streamParts, options);
+    return startCrossShardEventPoll(this.streamParts, options);
   }
 
   topicOfDelivery(deliveryId: string): DeliveryTopic | undefined {
@@ -153,7 +153,7 @@ export class DirectEvents {
     return this.#parts.router.publish(request, sender) as Promise<Kind>;
   }
 
-  async #ofDelivery<Name extends "settleEncoded" | "extendEncoded" | "reportProgress">(
+  async #callDeliveryShard<Name extends "settleEncoded" | "extendEncoded" | "reportProgress">(
     name: Name,
     args: TopicCallArguments<Name>,
   ): Promise<TopicCallResult<Name>> {

@@ -13,17 +13,17 @@ import { topicRef } from "../../models/events/messages/topic-ref.ts";
 import type { Topic } from "../../models/events/topics/topic.ts";
 import type { EncodedSubscribeOptions } from "../../engine/events/encoded-events.ts";
 import { toSubscribeRequest } from "../../engine/events/subscribe-request.ts";
-import type { GroupIdentity, TopicPartCalls } from "./part-calls.ts";
-import type { TopicCalls } from "./topic-calls.ts";
+import type { GroupIdentity, DividedTopicShardCalls } from "./part-calls.ts";
+import type { TopicCallDispatcher } from "./topic-calls.ts";
 import type { TopicRoutingDependencies } from "./topic-dependencies.ts";
 import { shardsOfTopic } from "./topic-location.ts";
 
-export interface DividedGroupsDependencies extends Pick<
+export interface GroupIdentityDependencies extends Pick<
   TopicRoutingDependencies,
   "model" | "shard" | "random" | "links"
 > {
-  readonly calls: TopicCalls;
-  readonly topicParts: ShardRpcClient<TopicPartCalls>;
+  readonly calls: TopicCallDispatcher;
+  readonly topicParts: ShardRpcClient<DividedTopicShardCalls>;
 }
 
 type Admission = Pick<EncodedSubscribeOptions, "privateGroup">;
@@ -35,15 +35,15 @@ interface Calls {
 }
 
 /** Callers must keep the topic from moving while they use these methods. */
-export class DividedGroups {
-  readonly #parts: DividedGroupsDependencies;
+export class GroupIdentityCoordinator {
+  readonly #parts: GroupIdentityDependencies;
   readonly #service: ShardRpcClient<Calls>;
   /** Names of the groups that all shards are known to have. */
   readonly #agreed = new WeakMap<Topic, Set<string>>();
   /** The tail of each topic's queue of group changes. It never rejects. */
   readonly #last = new WeakMap<Topic, Promise<unknown>>();
 
-  constructor(parts: DividedGroupsDependencies) {
+  constructor(parts: GroupIdentityDependencies) {
     const { links, model } = parts;
     this.#parts = parts;
     this.#service = links.offer<Calls>("topic groups", {
@@ -123,10 +123,10 @@ export class DividedGroups {
   /** Throws OUT_OF_RANGE unless some partition has reached `offset`. */
   async checkReached(topic: Topic, offset: number): Promise<void> {
     const { name, namespaceId } = topic;
-    const asked = shardsOfTopic(topic).map((shard) => {
+    const requests = shardsOfTopic(topic).map((shard) => {
       return this.#parts.calls.call({ shard, namespaceId }, "listPartitions", [name]);
     });
-    const ends = (await Promise.all(asked)).flat().map(({ partition, highWatermark }) => {
+    const ends = (await Promise.all(requests)).flat().map(({ partition, highWatermark }) => {
       return { topic, number: partition, nextOffset: highWatermark };
     });
     checkSeekOffset({ offset }, ends);
@@ -134,8 +134,10 @@ export class DividedGroups {
 
   async #find(topic: Topic, name: string): Promise<GroupIdentity[]> {
     const { topicParts } = this.#parts;
-    const asked = shardsOfTopic(topic).map((shard) => topicParts.call(shard, "groups", topic.id));
-    return (await Promise.all(asked)).flatMap((groups) => groups.get(name) ?? []);
+    const requests = shardsOfTopic(topic).map((shard) =>
+      topicParts.call(shard, "groups", topic.id),
+    );
+    return (await Promise.all(requests)).flatMap((groups) => groups.get(name) ?? []);
   }
 
   #newId(): Promise<number> {

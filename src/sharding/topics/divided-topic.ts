@@ -22,11 +22,11 @@ import type {
   Page,
   StoredEvent,
 } from "../../engine/events/events-api.ts";
-import type { DividedGroups } from "./divided-groups.ts";
+import type { GroupIdentityCoordinator } from "./divided-groups.ts";
 import { sumFields, mergeGroupInfo, mergeTopicInfo, mergeByKey } from "./merge-results.ts";
 import { mergePages } from "./merge-pages.ts";
-import { packIds } from "./part-calls.ts";
-import type { TopicPartCalls } from "./part-calls.ts";
+import { packEventIds } from "./part-calls.ts";
+import type { DividedTopicShardCalls } from "./part-calls.ts";
 import type { TopicCallArguments, TopicCallName, TopicCallResult } from "./topic-calls.ts";
 import { shardOfPartition, shardsOfTopic } from "./topic-location.ts";
 
@@ -49,8 +49,8 @@ const merges = {
 
 export interface DividedTopicDependencies {
   readonly links: Pick<ShardLinkManager, "olderNode">;
-  readonly groups: DividedGroups;
-  readonly topicParts: ShardRpcClient<TopicPartCalls>;
+  readonly groups: GroupIdentityCoordinator;
+  readonly topicParts: ShardRpcClient<DividedTopicShardCalls>;
   on<Name extends TopicCallName>(
     shard: number,
     name: Name,
@@ -59,7 +59,7 @@ export interface DividedTopicDependencies {
 }
 
 /** An instance serves one call, during which the topic must not move. */
-export class DividedTopic {
+export class DividedTopicFanOut {
   readonly #topic: Topic;
   readonly #parts: DividedTopicDependencies;
 
@@ -184,12 +184,12 @@ export class DividedTopic {
     args: TopicCallArguments<Name>,
     partition?: number,
   ) {
-    const asked = shardsOfTopic(this.#topic, partition).map((each) =>
+    const requests = shardsOfTopic(this.#topic, partition).map((each) =>
       this.#parts.on(each, name, args),
     );
     return eventOperationByName(name).writes(args)
-      ? awaitAllWrites(asked)
-      : allSettledOrThrow(asked);
+      ? awaitAllWrites(requests)
+      : allSettledOrThrow(requests);
   }
 
   #ensureGroup(name: string): Promise<void> {
@@ -207,15 +207,15 @@ export class DividedTopic {
     const { ids } = selector;
     const isByIds = Array.isArray(ids) && ids.length > 0 && ids.every(isText);
     const distinct = isByIds && ids.length <= SELECTED_IDS_MAX ? [...new Set(ids)] : undefined;
-    const places = distinct && (await this.#locate(distinct));
-    const repeats = [...(places?.values() ?? [])].flat().length - (distinct?.length ?? 0);
+    const locations = distinct && (await this.#locate(distinct));
+    const repeats = [...(locations?.values() ?? [])].flat().length - (distinct?.length ?? 0);
     const mustAsk = repeats > 0 && this.#parts.links.olderNode === undefined;
-    const unknown = places && mustAsk ? await this.#countUnknown(places) : undefined;
-    const asked = [...(places?.keys() ?? shardsOfTopic(this.#topic))].map((shard) => {
-      const own = places?.get(shard);
+    const unknown = locations && mustAsk ? await this.#countUnknown(locations) : undefined;
+    const requests = [...(locations?.keys() ?? shardsOfTopic(this.#topic))].map((shard) => {
+      const own = locations?.get(shard);
       return change(shard, own === undefined ? selector : { ...selector, ids: own });
     });
-    const sums = (await awaitAllWrites(asked)).reduce((sum, each) =>
+    const sums = (await awaitAllWrites(requests)).reduce((sum, each) =>
       sumFields(sum, [each], changes),
     );
     // An older software version cannot list its unknown ids. In that case, estimate their number by
@@ -227,14 +227,14 @@ export class DividedTopic {
    * Counts the ids that no shard has. The shards' counts cannot be summed, because with partition
    * keys an id can be on several shards.
    */
-  async #countUnknown(places: ReadonlyMap<number, readonly string[]>): Promise<number> {
-    const unknown = new Set([...places.values()].flat());
-    const asked = Array.from(places, async ([shard, ids]) => {
+  async #countUnknown(locations: ReadonlyMap<number, readonly string[]>): Promise<number> {
+    const unknown = new Set([...locations.values()].flat());
+    const requests = Array.from(locations, async ([shard, ids]) => {
       const absent = await this.#parts.topicParts.call(shard, "unknownIds", this.#topic.id, ids);
       const isAbsent = new Set(absent);
       for (const id of ids) if (!isAbsent.has(id)) unknown.delete(id);
     });
-    await Promise.all(asked);
+    await Promise.all(requests);
     return unknown.size;
   }
 
@@ -269,18 +269,23 @@ export class DividedTopic {
       const partition = primaryIdHash(id, 0, id.length) % topic.settings.partitions;
       return topic.isKeyless ? [shardOfPartition(topic, partition)] : [];
     });
-    const asked = (topic.isKeyless ? [] : shardsOfTopic(topic)).map(async (shard) => {
-      const known = await this.#parts.topicParts.call(shard, "known", topic.id, packIds(bytes));
+    const requests = (topic.isKeyless ? [] : shardsOfTopic(topic)).map(async (shard) => {
+      const known = await this.#parts.topicParts.call(
+        shard,
+        "known",
+        topic.id,
+        packEventIds(bytes),
+      );
       for (const at of known ?? []) shards[at]?.push(shard);
     });
-    await Promise.all(asked);
-    const places = new Map<number, string[]>();
+    await Promise.all(requests);
+    const locations = new Map<number, string[]>();
     for (const [at, id] of ids.entries()) {
       for (const shard of shards[at]?.length ? shards[at] : shardsOfTopic(topic)) {
-        pushToMapList(places, shard, id);
+        pushToMapList(locations, shard, id);
       }
     }
-    return places;
+    return locations;
   }
 }
 
@@ -293,13 +298,13 @@ function merged<Item>(
   pages: readonly Page<Item>[],
   how: Parameters<typeof mergePages<Item, never>>[1] & { tokenOf(item: Item): string },
 ): Page<Item> {
-  const placeOf = (token: string) => ({
+  const positionOf = (token: string) => ({
     token,
     rank: keyFromBytes(Buffer.from(token, "base64url")),
   });
   const ranked = pages.map(({ items, next }) => {
-    const places = items.map((item) => placeOf(how.tokenOf(item)));
-    return { items, places, end: next === undefined ? undefined : placeOf(next) };
+    const locations = items.map((item) => positionOf(how.tokenOf(item)));
+    return { items, places: locations, end: next === undefined ? undefined : positionOf(next) };
   });
   const { items, end } = mergePages(ranked, how);
   return end === undefined ? { items } : { items, next: end.token };

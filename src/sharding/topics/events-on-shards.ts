@@ -7,13 +7,13 @@ import type { EventsService, NamespaceEventsApi } from "../../engine/events/even
 import { eventOperations } from "../../engine/operations/event-operations.ts";
 import type { EventOperation } from "../../engine/operations/define-event-operation.ts";
 import { createApiFromOperations, createMethodInvoker } from "../../engine/operations/operation.ts";
-import { DirectEvents } from "./direct-events.ts";
-import type { DirectEventsDependencies } from "./direct-events.ts";
-import { RoutedEvents } from "./routed-events.ts";
-import type { RoutedEventsDependencies } from "./routed-events.ts";
+import { DirectToShardEventCalls } from "./direct-events.ts";
+import type { DirectEventCallDependencies } from "./direct-events.ts";
+import { MetaShardEventRouter } from "./routed-events.ts";
+import type { EventRouterDependencies } from "./routed-events.ts";
 import type { TopicCallArguments, TopicCallName } from "./topic-calls.ts";
 
-const onMeta = createApiFromOperations<NamespaceEventsApi, RoutedEvents, EventOperation>(
+const onMeta = createApiFromOperations<NamespaceEventsApi, MetaShardEventRouter, EventOperation>(
   eventOperations,
   (name, { at, topics }) => {
     const call = createMethodInvoker(name);
@@ -27,7 +27,7 @@ const onMeta = createApiFromOperations<NamespaceEventsApi, RoutedEvents, EventOp
         );
       };
     }
-    assert(name in RoutedEvents.prototype, `RoutedEvents must have the method ${name}`);
+    assert(name in MetaShardEventRouter.prototype, `RoutedEvents must have the method ${name}`);
     return call;
   },
 );
@@ -36,36 +36,36 @@ const onMeta = createApiFromOperations<NamespaceEventsApi, RoutedEvents, EventOp
  * The other processes support only the direct calls. Their gateways forward all other requests to
  * the meta shard.
  */
-const onOthers = createApiFromOperations<NamespaceEventsApi, DirectEvents>(
+const onOthers = createApiFromOperations<NamespaceEventsApi, DirectToShardEventCalls>(
   eventOperations,
   (name) => {
-    if (name in DirectEvents.prototype) return createMethodInvoker(name);
+    if (name in DirectToShardEventCalls.prototype) return createMethodInvoker(name);
     return () => assert(false, `${name}() must be called on the meta shard`);
   },
 );
 
 /** Returns the meta shard's events API, which routes every operation to its topic. */
-export function createRoutedEvents(
-  parts: RoutedEventsDependencies,
+export function createMetaShardEventsApi(
+  parts: EventRouterDependencies,
   local: EventsService,
 ): NamespaceEventsApi {
-  const router = new RoutedEvents(parts, local);
-  return scoped(onMeta(router), router, (other) => createRoutedEvents(parts, other));
+  const router = new MetaShardEventRouter(parts, local);
+  return scoped(onMeta(router), router, (other) => createMetaShardEventsApi(parts, other));
 }
 
 /** Returns the events API of the other shards, which can publish, subscribe and acknowledge. */
-export function createDirectEvents(
-  parts: DirectEventsDependencies,
+export function createNonMetaShardEventsApi(
+  parts: DirectEventCallDependencies,
   local: EventsService,
 ): NamespaceEventsApi {
-  const router = new DirectEvents(parts, local);
-  return scoped(onOthers(router), router, (other) => createDirectEvents(parts, other));
+  const router = new DirectToShardEventCalls(parts, local);
+  return scoped(onOthers(router), router, (other) => createNonMetaShardEventsApi(parts, other));
 }
 
 /** Adds the members that are not operations. */
 function scoped(
   events: NamespaceEventsApi,
-  router: DirectEvents,
+  router: DirectToShardEventCalls,
   over: (local: EventsService) => NamespaceEventsApi,
 ): NamespaceEventsApi {
   const { local } = router;

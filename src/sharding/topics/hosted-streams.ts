@@ -25,7 +25,7 @@ import type { TopicRoutingDependencies } from "./topic-dependencies.ts";
 const WINDOW_BYTES = 1024 * 1024;
 const REPLAY_PAGE = { events: 1_000, bytes: 512 * 1024 } as const;
 
-export interface StreamAddress {
+export interface TopicStreamAddress {
   readonly id: number;
   readonly namespaceId: number;
 }
@@ -52,7 +52,7 @@ export type TopicStreamMessage =
   | readonly ["notice", notice: EventActivityNotice]
   | readonly ["ended", reason: string, how?: { readonly isPassing: boolean } | undefined];
 
-interface SubscriptionAddress extends StreamAddress, Pick<EncodedEventSubscriber, "origin"> {
+interface SubscriptionAddress extends TopicStreamAddress, Pick<EncodedEventSubscriber, "origin"> {
   readonly isShared: boolean;
   /**
    * Whether the subscriber's process routes to each shard itself. The previous software version
@@ -61,22 +61,25 @@ interface SubscriptionAddress extends StreamAddress, Pick<EncodedEventSubscriber
   readonly isDirect?: boolean;
 }
 
-export interface StreamCalls {
+export interface TopicStreamCalls {
   subscribe(
-    place: SubscriptionAddress,
+    address: SubscriptionAddress,
     options: EncodedSubscribeOptions,
   ): Record<"resumeId" | "warning", string | undefined> & { readonly subscriptionId: string };
   order(id: number, order: SubscriptionCommand): void;
   /** Takes events. Returns undefined if the topic was closed for a move before any arrived. */
-  take(place: StreamAddress, options: EventPollOptions): readonly EncodedDelivery[] | undefined;
+  take(
+    address: TopicStreamAddress,
+    options: EventPollOptions,
+  ): readonly EncodedDelivery[] | undefined;
   /**
    * Returns the next page of a replay, which is empty at the end. Only the first call passes
    * `options`.
    */
-  replay(place: StreamAddress, options?: ReplayOptions): readonly EncodedEvent[];
+  replay(address: TopicStreamAddress, options?: ReplayOptions): readonly EncodedEvent[];
   watch(id: number, topicId: number): void;
   end(id: number): void;
-  news(id: number, news: TopicStreamMessage): void;
+  news(id: number, message: TopicStreamMessage): void;
 }
 
 interface Hosted {
@@ -85,8 +88,8 @@ interface Hosted {
   page?(): Promise<readonly EncodedEvent[]>;
 }
 
-export class HostedStreams {
-  readonly service: ShardRpcClient<StreamCalls>;
+export class TopicStreamService {
+  readonly service: ShardRpcClient<TopicStreamCalls>;
   /**
    * The meta shard's routed events API, for subscribers that do not route themselves. See
    * SubscriptionAddress.isDirect.
@@ -97,7 +100,7 @@ export class HostedStreams {
    */
   readonly #listeners = new Map<
     number,
-    { shard: number; hear: (news?: TopicStreamMessage) => void }
+    { shard: number; hear: (message?: TopicStreamMessage) => void }
   >();
   readonly #hosted = new Map<number, Hosted>();
   readonly #parts: TopicRoutingDependencies;
@@ -106,14 +109,14 @@ export class HostedStreams {
   constructor(parts: TopicRoutingDependencies) {
     const { links } = parts;
     this.#parts = parts;
-    this.service = links.offer<StreamCalls>("topic streams", {
-      subscribe: (from, place, options) => this.#subscribe(from, place, options),
+    this.service = links.offer<TopicStreamCalls>("topic streams", {
+      subscribe: (from, address, options) => this.#subscribe(from, address, options),
       order: (_from, id, order) => this.#hosted.get(id)?.order?.(order),
-      take: (_from, place, options) => this.#take(place, options),
-      replay: (_from, place, options) => this.#replay(place, options),
+      take: (_from, address, options) => this.#take(address, options),
+      replay: (_from, address, options) => this.#replay(address, options),
       watch: (_from, id, topicId) => this.#watch(id, topicId),
       end: (_from, id) => this.#end(id),
-      news: (_from, id, news) => this.#listeners.get(id)?.hear(news),
+      news: (_from, id, message) => this.#listeners.get(id)?.hear(message),
     });
     links.onDown((shard) => {
       for (const id of this.#hosted.keys()) if (requesterOf(id) === shard) this.#end(id);
@@ -131,8 +134,8 @@ export class HostedStreams {
    * Registers a stream's listener, which is called without an argument if the link closes. Returns
    * a function that removes it.
    */
-  listen(id: number, shard: number, hear: (news?: TopicStreamMessage) => void): () => void {
-    this.#listeners.set(id, { shard, hear });
+  listen(id: number, shard: number, receive: (message?: TopicStreamMessage) => void): () => void {
+    this.#listeners.set(id, { shard, hear: receive });
     return () => void this.#listeners.delete(id);
   }
 
@@ -141,22 +144,22 @@ export class HostedStreams {
     this.#hosted.delete(id);
   }
 
-  #send(id: number, ...news: TopicStreamMessage): void {
-    this.service.notify(requesterOf(id), "news", id, news);
+  #send(id: number, ...message: TopicStreamMessage): void {
+    this.service.notify(requesterOf(id), "news", id, message);
   }
 
-  #eventsOf({ namespaceId }: StreamAddress, topic: string): EventsService {
+  #eventsOf({ namespaceId }: TopicStreamAddress, topic: string): EventsService {
     this.#parts.model.catalog.findOpen(topicRef(namespaceId, topic));
     return this.#parts.events.inNamespace(() => namespaceId);
   }
 
-  async #subscribe(from: number, ...[place, options]: Parameters<StreamCalls["subscribe"]>) {
+  async #subscribe(from: number, ...[place, options]: Parameters<TopicStreamCalls["subscribe"]>) {
     const { id, origin, isShared, namespaceId } = place;
     let subscription: EncodedEventSubscription | undefined;
     let unreadBytes = 0;
     let isGivingBack = false;
-    const over = (...news: TopicStreamMessage): void => {
-      if (this.#hosted.delete(id)) this.#send(id, ...news);
+    const over = (...message: TopicStreamMessage): void => {
+      if (this.#hosted.delete(id)) this.#send(id, ...message);
     };
     const hosted: Hosted = {
       end: () => void subscription?.release().catch(() => {}),
@@ -195,13 +198,13 @@ export class HostedStreams {
     return { subscriptionId, warning, resumeId: subscription.resumeId() };
   }
 
-  async #take(place: StreamAddress, options: EventPollOptions) {
+  async #take(address: TopicStreamAddress, options: EventPollOptions) {
     const { catalog } = this.#parts.model;
-    const ref = topicRef(place.namespaceId, options.topic);
-    const take = this.#eventsOf(place, options.topic).takeEncoded(options);
+    const ref = topicRef(address.namespaceId, options.topic);
+    const take = this.#eventsOf(address, options.topic).takeEncoded(options);
     const isClosed = (): boolean => catalog.find(ref)?.away !== undefined;
     const hosted = { end: () => take.cancel() };
-    this.#hosted.set(place.id, hosted);
+    this.#hosted.set(address.id, hosted);
     try {
       const taken = await take.taken;
       return taken.length === 0 && isClosed() ? undefined : taken.map(plain);
@@ -209,20 +212,20 @@ export class HostedStreams {
       if (isClosed()) return undefined;
       throw error;
     } finally {
-      if (this.#hosted.get(place.id) === hosted) this.#hosted.delete(place.id);
+      if (this.#hosted.get(address.id) === hosted) this.#hosted.delete(address.id);
     }
   }
 
-  #replay(place: StreamAddress, options?: ReplayOptions): Promise<readonly EncodedEvent[]> {
+  #replay(address: TopicStreamAddress, options?: ReplayOptions): Promise<readonly EncodedEvent[]> {
     if (options !== undefined) {
-      const events = this.#eventsOf(place, options.topic).replayEncoded(options);
+      const events = this.#eventsOf(address, options.topic).replayEncoded(options);
       const iterator = events[Symbol.asyncIterator]();
       // A paced replay sends each event separately, at its own time.
       const countMax = (options.speed ?? 0) > 0 ? 1 : REPLAY_PAGE.events;
       const end = (): void => void iterator.return?.().catch(() => {});
-      this.#hosted.set(place.id, { end, page: () => replayPage(iterator, countMax) });
+      this.#hosted.set(address.id, { end, page: () => replayPage(iterator, countMax) });
     }
-    const page = this.#hosted.get(place.id)?.page?.();
+    const page = this.#hosted.get(address.id)?.page?.();
     if (page !== undefined) return page;
     throw new CronosError("UNAVAILABLE", "Replay ended: the process of its shard has ended");
   }

@@ -3,11 +3,11 @@ import { PageByteBudget } from "../../models/events/topics/page-size.ts";
 import { resolvePageLimit } from "../../engine/common/page.ts";
 
 /** A position in a listing. Comparing ranks as strings gives the listing's order. */
-export interface RankedPosition {
+export interface SortablePosition {
   readonly rank: string;
 }
 
-export interface RankedPage<Item, Place extends RankedPosition> {
+export interface SortedShardPage<Item, Place extends SortablePosition> {
   readonly items: readonly Item[];
   /** The position after each item. */
   readonly places: readonly Place[];
@@ -16,18 +16,18 @@ export interface RankedPage<Item, Place extends RankedPosition> {
 }
 
 /** Merges the pages. The result ends at the earliest end of an input page, or when it is full. */
-export function mergePages<Item, Place extends RankedPosition>(
-  pages: readonly RankedPage<Item, Place>[],
+export function mergePages<Item, Place extends SortablePosition>(
+  pages: readonly SortedShardPage<Item, Place>[],
   size: { readonly limit: number | undefined; readonly bytesOf: (item: Item) => number },
-): RankedPage<Item, Place> & { readonly isFull: boolean } {
+): SortedShardPage<Item, Place> & { readonly isFull: boolean } {
   const [end] = pages.flatMap((page) => page.end ?? []).sort(byRank);
   const found = pages
     .flatMap(({ items, places }) => items.map((item, at) => ({ item, place: places[at] as Place })))
     .filter(({ place }) => end === undefined || place.rank <= end.rank)
     .sort((a, b) => byRank(a.place, b.place));
-  const room = new PageByteBudget();
+  const budget = new PageByteBudget();
   const limit = resolvePageLimit(size.limit);
-  const count = found.findIndex(({ item }, at) => at >= limit || !room.take(size.bytesOf(item)));
+  const count = found.findIndex(({ item }, at) => at >= limit || !budget.take(size.bytesOf(item)));
   const taken = count < 0 ? found : found.slice(0, count);
   return {
     items: taken.map(({ item }) => item),
@@ -37,6 +37,6 @@ export function mergePages<Item, Place extends RankedPosition>(
   };
 }
 
-function byRank(a: RankedPosition, b: RankedPosition): number {
+function byRank(a: SortablePosition, b: SortablePosition): number {
   return a.rank < b.rank ? -1 : Number(a.rank > b.rank);
 }

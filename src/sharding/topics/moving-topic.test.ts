@@ -6,11 +6,11 @@ import {
   allHistoryNotesPrefix,
   prefixUpperBound,
 } from "../../models/events/topics/rows.ts";
-import { movingTopicRows } from "./moving-topic.ts";
+import { selectMovingTopicRows } from "./moving-topic.ts";
 
-test("movingTopicRows() of some partitions leaves the others alone, on both shards", () => {
+test("selectMovingTopicRows() of some partitions leaves the others alone, on both shards", () => {
   const rows = (isLast: boolean) =>
-    movingTopicRows({ topicId: 7, part: { partitions: [1], isLast } });
+    selectMovingTopicRows({ topicId: 7, part: { partitions: [1], isLast } });
   const block = (topic: number, partition: number) => {
     return allBlocksPrefix + encodeKeyU32(topic) + encodeKeyU16(partition);
   };

@@ -17,24 +17,24 @@ const PIECE_ROWS = 4_096;
 export interface MovingTopic {
   readonly topicId: number;
   /** The partitions to move. If it is omitted, the whole topic moves. */
-  readonly part?: MovingPart | undefined;
+  readonly part?: MovingPartitions | undefined;
 }
 
 /** Partitions that move without the rest of their topic, and without its groups. */
-interface MovingPart {
+interface MovingPartitions {
   readonly partitions: readonly number[];
   /** Whether these are the source's last partitions, in which case the event history moves too. */
   readonly isLast: boolean;
 }
 
-export function movingTopicRows({ topicId, part }: MovingTopic): MovingRowSelection {
-  const ofPart = [
+export function selectMovingTopicRows({ topicId, part }: MovingTopic): MovingRowSelection {
+  const partitionPrefixes = [
     ...partitionOffsetByRowPrefix.keys(),
     ...(part?.isLast === true ? [allHistoryNotesPrefix] : []),
   ];
   // Leave out the rows that describe the deduplication index, because each shard has its own index
   // of event ids.
-  const kinds = (part ? ofPart : perTopicPrefixes).filter(
+  const kinds = (part ? partitionPrefixes : perTopicPrefixes).filter(
     (kind) => kind !== dedupIndexedOffsetPrefix,
   );
   const prefixes = new Set(kinds.map((kind) => kind + encodeKeyU32(topicId)));

@@ -14,13 +14,13 @@ import { topicRefNamespaceId } from "../../models/events/messages/topic-ref.ts";
 import type { TopicRef } from "../../models/events/messages/topic-ref.ts";
 import type { Topic, TopicSettings } from "../../models/events/topics/topic.ts";
 import { sleep, awaitWithTimeout } from "../../ports/sleep.ts";
-import type { LocalShard } from "../links/local-shard.ts";
+import type { LocalShardServices } from "../links/local-shard.ts";
 import type { LoadBalancer } from "../placement/load-balancer.ts";
-import type { TopicLocations } from "./topic-locations.ts";
+import type { TopicLocationDirectory } from "./topic-locations.ts";
 import type { TopicMover } from "./topic-mover.ts";
 import type { TopicRoutingDependencies } from "./topic-dependencies.ts";
-import { isNewTopic } from "./topic-location.ts";
-import type { TopicRoutes } from "./topic-routes.ts";
+import { isUnassignedTopic } from "./topic-location.ts";
+import type { TopicCallGate } from "./topic-routes.ts";
 
 /**
  * How long a call waits for its topic's move, which may be queued behind the move of a large topic.
@@ -47,9 +47,9 @@ export interface NewTopicPlacerDependencies extends Pick<
   TopicRoutingDependencies,
   "model" | "clock" | "links" | "shard"
 > {
-  readonly host: Pick<LocalShard, "namespaces">;
-  readonly routes: TopicRoutes;
-  readonly places: TopicLocations;
+  readonly host: Pick<LocalShardServices, "namespaces">;
+  readonly routes: TopicCallGate;
+  readonly places: TopicLocationDirectory;
   readonly mover: TopicMover;
   readonly loadBalancer: LoadBalancer;
   /** Throws INVALID_ARGUMENT if the topic must not move to shard `to`. */
@@ -106,7 +106,7 @@ export class NewTopicPlacer {
     await shard.backpressure();
     for (const ref of this.isOn ? refs : []) {
       const isRemoved = host.namespaces.pathOf(topicRefNamespaceId(ref)) === undefined;
-      if (isRemoved || !isNewTopic(model.catalog.find(ref))) continue;
+      if (isRemoved || !isUnassignedTopic(model.catalog.find(ref))) continue;
       // Errors are ignored, because the caller's next step fails in the same way and reports them.
       tryOrUndefined(() => this.#create(ref, settings));
     }

@@ -16,13 +16,13 @@ import {
   decodeJsonRowValue,
 } from "../../models/events/topics/rows.ts";
 import { awaitWithTimeout } from "../../ports/sleep.ts";
-import { DiscoveredLocks } from "../keys/discovered-locks.ts";
+import { RuntimeDiscoveredLocks } from "../keys/discovered-locks.ts";
 import { LockPlan } from "../keys/several-keys.ts";
-import { Coordinator } from "../transactions/coordinator.ts";
-import type { CoordinatorHost } from "../transactions/coordinator.ts";
+import { CrossShardCoordinator } from "../transactions/coordinator.ts";
+import type { CoordinatorDependencies } from "../transactions/coordinator.ts";
 import { eventLockName } from "./topic-locks.ts";
-import type { RoutedChanges } from "./routed-changes.ts";
-import type { TopicLocations } from "./topic-locations.ts";
+import type { TransactionTopicChangeRouter } from "./routed-changes.ts";
+import type { TopicLocationDirectory } from "./topic-locations.ts";
 import type { TopicRoutingDependencies } from "./topic-dependencies.ts";
 
 const ROUND = { messages: 1_000, bytes: 1024 * 1024 } as const;
@@ -39,9 +39,12 @@ interface Calls {
 }
 
 export interface OutboxSenderDependencies extends TopicRoutingDependencies {
-  readonly host: CoordinatorHost;
-  readonly places: TopicLocations;
-  readonly changesOf: (coordinator: Coordinator, found: DiscoveredLocks) => RoutedChanges;
+  readonly host: CoordinatorDependencies;
+  readonly places: TopicLocationDirectory;
+  readonly changesOf: (
+    coordinator: CrossShardCoordinator,
+    found: RuntimeDiscoveredLocks,
+  ) => TransactionTopicChangeRouter;
 }
 
 export class OutboxSender {
@@ -117,14 +120,14 @@ export class OutboxSender {
 
   async #send(): Promise<void> {
     const { host, links } = this.#parts;
-    const coordinator = new Coordinator(host, host.openSession());
-    const found = new DiscoveredLocks();
+    const coordinator = new CrossShardCoordinator(host, host.openSession());
+    const found = new RuntimeDiscoveredLocks();
     const names = new Map([[links.own, { keys: [outboxName], ranges: [] }]]);
     found.topics = { names, ready: async () => links.whenUp(META_SHARD) };
     try {
       for (;;) {
         // Build the lock plan directly, because this transaction uses no keys.
-        // DiscoveredLocks.addTo() would lock all keys after a few restarts.
+        // RuntimeDiscoveredLocks.addTo() would lock all keys after a few restarts.
         const plan = new LockPlan(coordinator);
         plan.addShard(links.own);
         plan.addTopics(found.topics);
@@ -142,7 +145,7 @@ export class OutboxSender {
     }
   }
 
-  #take(coordinator: Coordinator, found: DiscoveredLocks): void {
+  #take(coordinator: CrossShardCoordinator, found: RuntimeDiscoveredLocks): void {
     const { shard, host, changesOf } = this.#parts;
     const tx = must(coordinator.branch.session.transaction);
     const changes = changesOf(coordinator, found);

@@ -7,7 +7,7 @@ import type { Topic } from "../../models/events/topics/topic.ts";
 import type { TopicRoutingDependencies } from "./topic-dependencies.ts";
 
 /** Event ids, concatenated as UTF-8, with the end offset of each. */
-export interface PackedIds {
+export interface PackedEventIds {
   readonly bytes: Buffer;
   readonly ends: Uint32Array;
 }
@@ -15,14 +15,14 @@ export interface PackedIds {
 /** The fields of a group that must be equal on all shards, because delivery ids contain them. */
 export type GroupIdentity = Pick<Group, "id" | "moves">;
 
-export interface TopicPartCalls {
+export interface DividedTopicShardCalls {
   /**
    * Returns the positions of the ids that would be duplicates, or undefined if the topic does not
    * deduplicate.
    */
-  known(topicId: number, ids: PackedIds): readonly number[] | undefined;
+  known(topicId: number, ids: PackedEventIds): readonly number[] | undefined;
   /** Returns, for each id, the event whose receipt a duplicate would get on this shard. */
-  origins(topicId: number, ids: PackedIds): readonly (EventCreationOrder | undefined)[];
+  origins(topicId: number, ids: PackedEventIds): readonly (EventCreationOrder | undefined)[];
   /** The ids that have no event on this shard. */
   unknownIds(topicId: number, ids: readonly string[]): readonly string[];
   /** Returns the topic's groups by name, without private groups. */
@@ -33,22 +33,22 @@ export interface TopicPartCalls {
   refuseMistyped(topicId: number, name: string): void;
 }
 
-export function serveTopicParts({
+export function serveDividedTopicShardCalls({
   links,
   model,
   shard,
   events,
-}: TopicRoutingDependencies): ShardRpcClient<TopicPartCalls> {
+}: TopicRoutingDependencies): ShardRpcClient<DividedTopicShardCalls> {
   const open = (topicId: number): Topic => {
     const topic = model.catalog.byId(topicId);
     if (topic === undefined || topic.away !== undefined) throw topicMovedError(topic?.name ?? "");
     return topic;
   };
-  return links.offer<TopicPartCalls>("topic parts", {
+  return links.offer<DividedTopicShardCalls>("topic parts", {
     known: async (_from, topicId, { bytes, ends }) => {
       // Queue behind the publishes that are waiting for backpressure, so that their ids are seen.
-      const room = shard.backpressure();
-      if (room !== undefined) await room;
+      const backpressure = shard.backpressure();
+      if (backpressure !== undefined) await backpressure;
       const { ref, settings } = open(topicId);
       if (settings.dedupTtlMs === 0) return undefined;
       const known: number[] = [];
@@ -80,7 +80,7 @@ export function serveTopicParts({
   });
 }
 
-export function packIds(ids: readonly Uint8Array[]): PackedIds {
+export function packEventIds(ids: readonly Uint8Array[]): PackedEventIds {
   let end = 0;
   return {
     bytes: Buffer.concat(ids),

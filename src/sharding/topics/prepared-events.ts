@@ -17,16 +17,20 @@ import type { TopicRef } from "../../models/events/messages/topic-ref.ts";
 import type { Topic } from "../../models/events/topics/topic.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { StoredKeyRangeSet } from "../../shard/retry-priorities.ts";
-import { reasonEnded, reasonTopicsChanged, abortedError } from "../links/local-shard.ts";
+import {
+  abortReasonAlreadyEnded,
+  abortReasonTopicsChanged,
+  transactionAbortedError,
+} from "../links/local-shard.ts";
 import type { TransactionBranch } from "../transactions/branch.ts";
-import type { CoordinatorHost } from "../transactions/coordinator.ts";
-import { TrialRunner } from "../transactions/prepared-writes.ts";
-import type { PreparedTransactions } from "../transactions/prepared.ts";
+import type { CoordinatorDependencies } from "../transactions/coordinator.ts";
+import { DryRunExecutor } from "../transactions/prepared-writes.ts";
+import type { PreparedTransactionStore } from "../transactions/prepared.ts";
 import { CommittedChangeApplier } from "./committed-changes.ts";
 import { eventLockName, offsetsLockName, topicLockRange } from "./topic-locks.ts";
-import { decodeChanges, encodeChanges } from "./stored-changes.ts";
-import type { StoredChange, StoredChanges } from "./stored-changes.ts";
-import { applyTopicChange, eventIdsOf, topicNameOf } from "./topic-change.ts";
+import { decodePreparedTopicChanges, encodePreparedTopicChanges } from "./stored-changes.ts";
+import type { PreparedTopicChange, PreparedTopicChangeSet } from "./stored-changes.ts";
+import { applyTopicChange, eventIdsAffectedBy, topicNameOfChange } from "./topic-change.ts";
 import type { TopicChangeResult, ShardTopicChange } from "./topic-change.ts";
 import type { TopicRoutingDependencies } from "./topic-dependencies.ts";
 
@@ -69,29 +73,29 @@ export interface EventChangeCalls {
   audit(actor: AuditActor, entry: AuditEntry): void;
 }
 
-export interface PreparedEventsDependencies extends TopicRoutingDependencies {
-  readonly host: CoordinatorHost;
-  readonly prepared: Pick<PreparedTransactions, "finishers">;
+export interface EventParticipantDependencies extends TopicRoutingDependencies {
+  readonly host: CoordinatorDependencies;
+  readonly prepared: Pick<PreparedTransactionStore, "finishers">;
   readonly audit: Pick<AuditLog, "record">;
 }
 
-export class PreparedEvents {
+export class EventTransactionParticipant {
   readonly service: ShardRpcClient<EventChangeCalls>;
   /** The callbacks in this process that are waiting for results, by shard and transaction id. */
   readonly listeners = new Map<string, (results: readonly TopicChangeResult[]) => void>();
-  readonly #parts: PreparedEventsDependencies;
-  readonly #trials = new TrialRunner();
+  readonly #parts: EventParticipantDependencies;
+  readonly #trials = new DryRunExecutor();
 
-  constructor(parts: PreparedEventsDependencies) {
+  constructor(parts: EventParticipantDependencies) {
     const { links, model, prepared, audit } = (this.#parts = parts);
     const finisher = new CommittedChangeApplier(parts);
     prepared.finishers[FINISHER] = (tx, bytes) => {
-      const stored = decodeChanges(bytes);
+      const stored = decodePreparedTopicChanges(bytes);
       this.#report(tx, stored, finisher.finish(tx, stored));
     };
     this.service = links.offer<EventChangeCalls>("event changes", {
       atCommit: (from, request) => this.#atCommit(from, request),
-      foresee: (from, request) => this.#foresee(from, request),
+      foresee: (from, request) => this.#preview(from, request),
       isKnown: (_from, topic, id) => model.changes.isKnown(topic, Buffer.from(id)),
       applied: (from, id, results) => this.listeners.get(`${from} ${id}`)?.(results),
       audit: (_from, actor, entry) => audit.record(actor, entry),
@@ -114,7 +118,7 @@ export class PreparedEvents {
     }
   }
 
-  #foresee(from: number, request: EventChangeRequest): EventChangeReply {
+  #preview(from: number, request: EventChangeRequest): EventChangeReply {
     const { branch, id } = this.#branchOf(from, request);
     const { shard } = this.#parts;
     this.#hold(branch, { ...must(request.changes.at(-1)), foreseen: {} });
@@ -129,7 +133,8 @@ export class PreparedEvents {
     const branch = this.#parts.host.branches.find(from, client);
     const transaction = branch?.session.transaction;
     const id = branch?.transactionId;
-    if (!branch || !transaction || id === undefined) throw abortedError(reasonEnded);
+    if (!branch || !transaction || id === undefined)
+      throw transactionAbortedError(abortReasonAlreadyEnded);
     return { branch, transaction, id };
   }
 
@@ -137,7 +142,7 @@ export class PreparedEvents {
     const topic = this.#topicOf(change);
     if (topic === undefined) return;
     const hasOffset = change.foreseen !== undefined && change.kind === "publish";
-    const ids = hasOffset ? undefined : eventIdsOf(this.#parts.model, change);
+    const ids = hasOffset ? undefined : eventIdsAffectedBy(this.#parts.model, change);
     if (hasOffset) branch.hold(offsetsLockName(topic.id));
     if (ids === undefined) branch.hold(...topicLockRange(topic.id));
     for (const id of ids ?? []) branch.hold(eventLockName(topic.id, String(id)));
@@ -149,17 +154,17 @@ export class PreparedEvents {
       model: { catalog },
       links,
     } = this.#parts;
-    const name = topicNameOf(change);
+    const name = topicNameOfChange(change);
     const named = name === undefined ? undefined : catalog.find(topicRef(change.namespaceId, name));
     const origin =
       change.kind === "settle" ? decodeUnverifiedTopicPartition(change.deliveryId) : undefined;
     const topic = origin === undefined ? named : catalog.byId(origin.topicId);
     const isOpen = topic === undefined ? links.own === META_SHARD : topic.away === undefined;
     if (isOpen && String(topic?.held) === String(change.partitions)) return topic;
-    throw abortedError(reasonTopicsChanged);
+    throw transactionAbortedError(abortReasonTopicsChanged);
   }
 
-  #commit(tx: Transaction, all: StoredChanges): void {
+  #commit(tx: Transaction, all: PreparedTopicChangeSet): void {
     if (tx.atFinish === undefined) {
       return this.#report(
         tx,
@@ -169,13 +174,16 @@ export class PreparedEvents {
     }
     const { open } = this.#parts.model.dispatcher;
     const results = this.#try(tx, all);
-    const changes = all.changes.map((change, at): StoredChange => {
-      const isOfMany = change.kind === "settle" && open.decodeId(change.deliveryId) === undefined;
-      const singleIds = isOfMany ? open.singleIds(must(open.find(change.deliveryId))) : undefined;
+    const changes = all.changes.map((change, at): PreparedTopicChange => {
+      const isBatchDelivery =
+        change.kind === "settle" && open.decodeId(change.deliveryId) === undefined;
+      const singleIds = isBatchDelivery
+        ? open.singleIds(must(open.find(change.deliveryId)))
+        : undefined;
       const tried = change.mayFail === true ? results[at] : undefined;
       return { ...change, topicId: this.#topicOf(change)?.id, singleIds, tried };
     });
-    return tx.atFinish(FINISHER, encodeChanges({ ...all, changes }));
+    return tx.atFinish(FINISHER, encodePreparedTopicChanges({ ...all, changes }));
   }
 
   #try(tx: Transaction, { changes }: Pick<EventChangeRequest, "changes">): TopicChangeResult[] {
@@ -201,7 +209,7 @@ export class PreparedEvents {
     this.#topicOf(change);
     const result = this.#resultOf(tx, change);
     if (foreseen !== undefined && comparableResult(foreseen) !== comparableResult(result))
-      throw abortedError(reasonTopicsChanged);
+      throw transactionAbortedError(abortReasonTopicsChanged);
     if (expected !== undefined && change.kind === "publish") {
       checkDuplicatePrediction(expected, must(result.receipt).duplicate, change.event);
     }
@@ -217,7 +225,11 @@ export class PreparedEvents {
     }
   }
 
-  #report(tx: Transaction, all: StoredChanges, results: readonly TopicChangeResult[]): void {
+  #report(
+    tx: Transaction,
+    all: PreparedTopicChangeSet,
+    results: readonly TopicChangeResult[],
+  ): void {
     const { id, replyTo, changes } = all;
     tx.onDurable(() => {
       if (replyTo !== undefined) this.service.notify(replyTo, "applied", id, results);

@@ -2,10 +2,10 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { encodeBytesField } from "../../base/protobuf.ts";
 import {
-  eventsOfPublish,
-  mergePublishParts,
-  splitPublish,
-  topicsOfPublish,
+  parsePublishCallEvents,
+  mergePublishReceipts,
+  splitPublishByTarget,
+  topicsOfPublishCall,
 } from "./publish-call.ts";
 import type { PublishCall } from "./publish-call.ts";
 
@@ -23,20 +23,25 @@ const batchOf = (own: readonly Buffer[]): PublishCall => {
 };
 
 test("the topics of a request are found in events and in their bytes", () => {
-  assert.deepEqual(topicsOfPublish(batchOf(events)), ["a", "b", "", "ab"]);
+  assert.deepEqual(topicsOfPublishCall(batchOf(events)), ["a", "b", "", "ab"]);
   const objects = ["a", "b", "a"].map((topic) => ({ topic, id: "1", payload: "x" }));
-  assert.deepEqual(topicsOfPublish({ call: "publishBatch", args: [objects] }), ["a", "b"]);
-  assert.deepEqual(topicsOfPublish({ call: "publishEncoded", args: [encodeBytesField(4, "ä")] }), [
-    "ä",
-  ]);
+  assert.deepEqual(topicsOfPublishCall({ call: "publishBatch", args: [objects] }), ["a", "b"]);
+  assert.deepEqual(
+    topicsOfPublishCall({ call: "publishEncoded", args: [encodeBytesField(4, "ä")] }),
+    ["ä"],
+  );
   assert.throws(() =>
-    topicsOfPublish({ call: "publishBatchEncoded", args: [Buffer.from([0xff])] }),
+    topicsOfPublishCall({ call: "publishBatchEncoded", args: [Buffer.from([0xff])] }),
   );
 });
 
 test("the parts of a split request keep the order of the events and the options", () => {
   const request = batchOf(events);
-  const shares = splitPublish(request, eventsOfPublish(request, 0), [1, 1, 2, 0, 1, 2]);
+  const shares = splitPublishByTarget(
+    request,
+    parsePublishCallEvents(request, 0),
+    [1, 1, 2, 0, 1, 2],
+  );
   assert.deepEqual(
     shares.map(({ target, positions }) => [target, ...positions].join(" ")),
     ["1 0 1 4", "2 2 5", "0 3"],
@@ -52,11 +57,11 @@ test("errors get their positions in the whole batch, and a failed part fails the
     return Promise.resolve({ published: 1, duplicates: 0, errors, firstOffset: 3, lastOffset: 3 });
   };
   const shares = [{ positions: [0, 3] }, { positions: [1, 2] }];
-  const joined = await mergePublishParts(shares, [receipt(1), receipt(0)]);
+  const joined = await mergePublishReceipts(shares, [receipt(1), receipt(0)]);
   assert.ok("errors" in joined);
   assert.deepEqual([joined.published, ...joined.errors.map(({ index }) => index)], [2, 1, 3]);
   await assert.rejects(
-    mergePublishParts(shares, [Promise.reject(new Error("no")), receipt(0)]),
+    mergePublishReceipts(shares, [Promise.reject(new Error("no")), receipt(0)]),
     /no/,
   );
 });

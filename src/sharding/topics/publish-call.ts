@@ -27,7 +27,7 @@ export type PublishCall = {
 export type AnyPublishReceipt = PublishReceipt | BatchReceipt;
 
 /** The events of a request that go to the same target. */
-export interface PublishPart<Target> {
+export interface PerTargetPublish<Target> {
   readonly target: Target;
   /** The positions of these events in the whole request. */
   readonly positions: readonly number[];
@@ -40,7 +40,7 @@ const list = new EventList();
  * Returns the distinct topics of a request, including values that are not valid names. Throws
  * INVALID_ARGUMENT.
  */
-export function topicsOfPublish({ call, args }: PublishCall): readonly unknown[] {
+export function topicsOfPublishCall({ call, args }: PublishCall): readonly unknown[] {
   if (call === "publish") return [args[0]?.topic];
   if (call === "publishBatch") {
     return Array.isArray(args[0]) ? [...new Set(args[0].map((event) => event?.topic))] : [];
@@ -86,7 +86,7 @@ function topicIn(event: ProtobufFieldReader): readonly [start: number, end: numb
  * Parses the request's events into a shared list, which is valid until the next call. Throws the
  * errors that the publish would.
  */
-export function eventsOfPublish({ call, args }: PublishCall, now: number): EventList {
+export function parsePublishCallEvents({ call, args }: PublishCall, now: number): EventList {
   if (call === "publish") list.encodeAll([args[0]], now);
   else if (call === "publishBatch") list.encodeAll(args[0], now);
   else if (call === "publishBatchEncoded") list.scanBatch(args[0]);
@@ -100,11 +100,11 @@ export function eventsOfPublish({ call, args }: PublishCall, now: number): Event
 }
 
 /** Splits a request by target. `targets` has one entry for each of the request's `events`. */
-export function splitPublish<Target>(
+export function splitPublishByTarget<Target>(
   request: PublishCall,
   events: EventList,
   targets: readonly Target[],
-): PublishPart<Target>[] {
+): PerTargetPublish<Target>[] {
   const all = new Map<Target, number[]>();
   for (const [at, target] of targets.entries()) {
     pushToMapList(all, target, at);
@@ -145,8 +145,8 @@ function batchOf(events: EventList, positions: readonly number[], options: Buffe
 }
 
 /** Waits for all parts of a split request, and merges their receipts. */
-export async function mergePublishParts(
-  shares: readonly Pick<PublishPart<unknown>, "positions">[],
+export async function mergePublishReceipts(
+  shares: readonly Pick<PerTargetPublish<unknown>, "positions">[],
   sent: readonly Promise<AnyPublishReceipt>[],
 ): Promise<AnyPublishReceipt> {
   const [only, other] = sent;

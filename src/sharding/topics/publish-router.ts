@@ -10,24 +10,24 @@ import { topicRef } from "../../models/events/messages/topic-ref.ts";
 import type { TopicRef } from "../../models/events/messages/topic-ref.ts";
 import type { Clock } from "../../ports/clock.ts";
 import {
-  eventsOfPublish,
-  mergePublishParts,
-  splitPublish,
-  topicsOfPublish,
+  parsePublishCallEvents,
+  mergePublishReceipts,
+  splitPublishByTarget,
+  topicsOfPublishCall,
 } from "./publish-call.ts";
-import type { PublishCall, AnyPublishReceipt, PublishPart } from "./publish-call.ts";
-import type { TopicLocations } from "./topic-locations.ts";
-import { isNewTopic, shardOfPartition } from "./topic-location.ts";
+import type { PublishCall, AnyPublishReceipt, PerTargetPublish } from "./publish-call.ts";
+import type { TopicLocationDirectory } from "./topic-locations.ts";
+import { isUnassignedTopic, shardOfPartition } from "./topic-location.ts";
 import type { TopicLocation } from "./topic-location.ts";
-import type { TopicRoutes } from "./topic-routes.ts";
+import type { TopicCallGate } from "./topic-routes.ts";
 
 /** A shard number, or a topic whose events the meta shard must check for duplicates. */
 type Target = number | TopicLocation;
 
 export interface PublishRouterDependencies {
   readonly clock: Clock;
-  readonly routes: TopicRoutes;
-  readonly places: TopicLocations;
+  readonly routes: TopicCallGate;
+  readonly places: TopicLocationDirectory;
   /** Creates missing topics. See NewTopicPlacer.create(). */
   readonly create: (refs: readonly TopicRef[]) => Promise<void>;
   readonly check: (topic: TopicLocation, request: PublishCall) => Promise<AnyPublishReceipt>;
@@ -58,8 +58,8 @@ export class PublishRouter {
   async publish(request: PublishCall, sender: PublishSender): Promise<AnyPublishReceipt> {
     const { places } = this.#parts;
     const { namespaceId } = sender;
-    const names = topicsOfPublish(request);
-    const hasNew = names.some((name) => isNewTopic(places.find(namespaceId, name)));
+    const names = topicsOfPublishCall(request);
+    const hasNew = names.some((name) => isUnassignedTopic(places.find(namespaceId, name)));
     const send = () => this.#send(request, sender, names);
     if (!hasNew && this.#waiting.size === 0) return send();
     const keys = names.map((name) => `${namespaceId} ${String(name)}`);
@@ -77,7 +77,10 @@ export class PublishRouter {
   /** Creates the missing topics of the request's valid events. */
   async #create(request: PublishCall, namespaceId: number): Promise<void> {
     const { clock, create } = this.#parts;
-    const { bytes, count, error, topicStart, topicEnd } = eventsOfPublish(request, clock.now());
+    const { bytes, count, error, topicStart, topicEnd } = parsePublishCallEvents(
+      request,
+      clock.now(),
+    );
     const names = new Set<string>();
     for (let at = 0; at < count; at++) {
       if (error[at] !== eventErrorNumber.none) continue;
@@ -100,7 +103,7 @@ export class PublishRouter {
       const sent = shares.map(({ target, request: own }) => {
         return typeof target === "number" ? send(target, own) : this.#check(target, own);
       });
-      (receipt = mergePublishParts(shares, sent)).catch(() => {});
+      (receipt = mergePublishReceipts(shares, sent)).catch(() => {});
       // Do not wait for the events that the meta shard checks for duplicates. That check may need a
       // topic move, which waits for running calls and would deadlock.
       return Promise.allSettled(sent.filter((_, at) => typeof shares[at]?.target === "number"));
@@ -111,11 +114,11 @@ export class PublishRouter {
   #divide(
     request: PublishCall,
     topics: readonly (TopicLocation | undefined)[],
-  ): PublishPart<Target>[] {
+  ): PerTargetPublish<Target>[] {
     const wholes = new Set(topics.map((topic) => this.#targetOf(topic)));
     const [only] = wholes.size === 0 ? [META_SHARD] : wholes;
     if (only !== undefined && wholes.size <= 1) return [{ target: only, positions: [], request }];
-    const events = eventsOfPublish(request, this.#parts.clock.now());
+    const events = parsePublishCallEvents(request, this.#parts.clock.now());
     const own = topicsOfEvents(events, topics);
     const checked = new Set<TopicLocation>();
     for (const [at, topic] of own.entries()) {
@@ -128,7 +131,7 @@ export class PublishRouter {
       const partition = (events.placement[at] as number) % (topic.homes?.length ?? 1);
       return this.#targetOf(topic) ?? shardOfPartition(topic, partition);
     });
-    return splitPublish(request, events, targets);
+    return splitPublishByTarget(request, events, targets);
   }
 
   /** Returns the target for all events of the topic, or undefined if it depends on the event. */

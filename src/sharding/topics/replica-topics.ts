@@ -5,20 +5,20 @@ import type { OperationArguments } from "../../engine/operations/operation.ts";
 import { topicMovedError } from "../../models/events/topics/topic.ts";
 import { leaderOnlyError } from "../../shard/follower-shard.ts";
 import type { NamespaceEventsApi } from "../../engine/events/events-service.ts";
-import { DividedGroups } from "./divided-groups.ts";
-import { createRoutedEvents } from "./events-on-shards.ts";
-import { HostedStreams } from "./hosted-streams.ts";
-import { serveTopicParts } from "./part-calls.ts";
+import { GroupIdentityCoordinator } from "./divided-groups.ts";
+import { createMetaShardEventsApi } from "./events-on-shards.ts";
+import { TopicStreamService } from "./hosted-streams.ts";
+import { serveDividedTopicShardCalls } from "./part-calls.ts";
 import { PublishRouter } from "./publish-router.ts";
 import { serveWebhookCalls, createRoutedWebhookStore } from "./routed-webhooks.ts";
-import { isRemoteTopic, TopicLocations } from "./topic-locations.ts";
-import { serveTopicReads, ShardedTopicReads } from "./sharded-topic-reads.ts";
-import { TopicCalls } from "./topic-calls.ts";
-import { TopicCounts } from "./topic-counts.ts";
+import { isRemoteTopic, TopicLocationDirectory } from "./topic-locations.ts";
+import { serveTopicMonitorReads, ShardedTopicMonitorReader } from "./sharded-topic-reads.ts";
+import { TopicCallDispatcher } from "./topic-calls.ts";
+import { EventStatisticsAggregator } from "./topic-counts.ts";
 import type { TopicRoutingDependencies } from "./topic-dependencies.ts";
-import { topicsByShard, partitionsOn, locationOfTopic } from "./topic-location.ts";
+import { topicsByShard, partitionsOnShard, copyTopicLocation } from "./topic-location.ts";
 import type { TopicLocation } from "./topic-location.ts";
-import { TopicRoutes } from "./topic-routes.ts";
+import { TopicCallGate } from "./topic-routes.ts";
 import type { TopicCallScope } from "./topic-routes.ts";
 
 /**
@@ -33,7 +33,7 @@ type Shares = ReadonlyMap<number, readonly TopicPartitions[]>;
  * Returns whether a call between processes only reads topics. Other calls must be refused, because
  * a replica that is the leader would execute them.
  */
-export function isTopicRead(name: string, args: readonly unknown[]): boolean {
+export function isReadOnlyTopicCall(name: string, args: readonly unknown[]): boolean {
   if (name === "topics.call") {
     const [, call, given = []] = args as readonly [unknown, string, OperationArguments?];
     return call === "countsOfTopics" || !eventOperationByName(call).writes(given);
@@ -42,14 +42,14 @@ export function isTopicRead(name: string, args: readonly unknown[]): boolean {
   return /^(?:topics\.counts|webhooks\.list|topic streams\.(?:replay|end))$/.test(name);
 }
 
-export class ReplicaTopics {
+export class ReplicaTopicReader {
   /**
    * The expected locations of the topics that are not entirely on the meta shard. It is empty until
    * readAll() is called.
    */
   shares: Shares = new Map();
   readonly #parts: TopicRoutingDependencies & ReturnType<typeof offer>;
-  readonly #service: ShardRpcClient<Pick<ReplicaTopics, "has">>;
+  readonly #service: ShardRpcClient<Pick<ReplicaTopicReader, "has">>;
 
   constructor(parts: TopicRoutingDependencies) {
     this.#parts = { ...parts, ...offer(parts) };
@@ -73,34 +73,38 @@ export class ReplicaTopics {
   /**
    * Returns an events API with which a follower of the meta shard reads the topics of all shards.
    */
-  readAll(): { readonly events: NamespaceEventsApi; readonly counts: TopicCounts["read"] } {
+  readAll(): {
+    readonly events: NamespaceEventsApi;
+    readonly counts: EventStatisticsAggregator["read"];
+  } {
     const parts = this.#parts;
     const routes = new CheckedRoutes(parts, (topics) => this.#checkOf(topics));
     const refuse = (): never => {
       throw leaderOnlyError();
     };
     const others = {
-      places: new TopicLocations(parts, routes),
-      topicParts: serveTopicParts(parts),
+      places: new TopicLocationDirectory(parts, routes),
+      topicParts: serveDividedTopicShardCalls(parts),
     };
     const nothing = async (): Promise<void> => {};
     const placer = { gather: refuse, create: nothing, settled: nothing };
     const shared = { ...parts, ...others, routes, placer, checkCurrent: refuse };
     const router = new PublishRouter({ ...shared, check: refuse, create: nothing });
     const outboxes = { catchUp: nothing };
-    const routing = { ...shared, router, outboxes, groups: new DividedGroups(shared) };
+    const routing = { ...shared, router, outboxes, groups: new GroupIdentityCoordinator(shared) };
     parts.webhooks.store = createRoutedWebhookStore(routing, parts.webhookCalls);
-    parts.monitors.useShardedReads(new ShardedTopicReads(routing));
-    parts.shard.attach({ rebuild: () => this.#findPlaces(routes) });
-    this.#findPlaces(routes);
-    const events = createRoutedEvents(routing, parts.events);
-    return { events, counts: new TopicCounts(shared).read };
+    parts.monitors.useShardedReads(new ShardedTopicMonitorReader(routing));
+    parts.shard.attach({ rebuild: () => this.#findLocations(routes) });
+    this.#findLocations(routes);
+    const events = createMetaShardEventsApi(routing, parts.events);
+    return { events, counts: new EventStatisticsAggregator(shared).read };
   }
 
-  #findPlaces({ remoteTopics: placed }: TopicRoutes): void {
+  #findLocations({ remoteTopics: placed }: TopicCallGate): void {
     const parted = Array.from(this.#parts.model.catalog.topics()).filter((each) => !each.isWhole);
     placed.clear();
-    for (const topic of parted.filter(isRemoteTopic)) placed.set(topic.id, locationOfTopic(topic));
+    for (const topic of parted.filter(isRemoteTopic))
+      placed.set(topic.id, copyTopicLocation(topic));
     this.shares = sharesOf(parted);
   }
 
@@ -112,8 +116,9 @@ export class ReplicaTopics {
     const known = topics?.filter((topic) => topic !== undefined);
     const shares = known === undefined ? this.shares : sharesOf(known);
     return async () => {
-      const asked = Array.from(shares, ([shard, own]) => this.#service.call(shard, "has", own));
-      if ((await Promise.all(asked)).includes(false)) throw topicMovedError(known?.[0]?.name ?? "");
+      const requests = Array.from(shares, ([shard, own]) => this.#service.call(shard, "has", own));
+      if ((await Promise.all(requests)).includes(false))
+        throw topicMovedError(known?.[0]?.name ?? "");
     };
   }
 }
@@ -124,7 +129,7 @@ type Topics = ReturnType<TopicCallScope["topics"]>;
  * Verifies the topics' locations before and after each read. Stale reads are not paused during a
  * move, and a topic that has left a replica would look empty.
  */
-class CheckedRoutes extends TopicRoutes {
+class CheckedRoutes extends TopicCallGate {
   readonly #checkOf: (topics: Topics) => () => Promise<void>;
 
   constructor(parts: TopicRoutingDependencies, checkOf: (topics: Topics) => () => Promise<void>) {
@@ -132,9 +137,9 @@ class CheckedRoutes extends TopicRoutes {
     this.#checkOf = checkOf;
   }
 
-  override run<T>(place: TopicCallScope, work: () => Promise<T>): Promise<T> {
-    return super.run(place, async () => {
-      const check = this.#checkOf(place.topics());
+  override run<T>(scope: TopicCallScope, work: () => Promise<T>): Promise<T> {
+    return super.run(scope, async () => {
+      const check = this.#checkOf(scope.topics());
       // Start the location check and the read in the same tick, so that the locations cannot change
       // in between.
       const before = check();
@@ -150,7 +155,7 @@ function sharesOf(topics: readonly TopicLocation[]): Shares {
   const shares = Array.from(topicsByShard(topics), ([shard, own]) => {
     const shareOf = ({ id, homes }: TopicLocation): TopicPartitions => [
       id,
-      homes && partitionsOn(homes, shard),
+      homes && partitionsOnShard(homes, shard),
     ];
     return [shard, own.map(shareOf)] as const;
   });
@@ -159,9 +164,9 @@ function sharesOf(topics: readonly TopicLocation[]): Shares {
 
 function offer(parts: TopicRoutingDependencies) {
   return {
-    calls: new TopicCalls(parts),
-    streams: new HostedStreams(parts),
+    calls: new TopicCallDispatcher(parts),
+    streams: new TopicStreamService(parts),
     webhookCalls: serveWebhookCalls(parts),
-    reads: serveTopicReads(parts),
+    reads: serveTopicMonitorReads(parts),
   };
 }

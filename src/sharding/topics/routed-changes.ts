@@ -24,38 +24,38 @@ import type { TopicRef } from "../../models/events/messages/topic-ref.ts";
 import { batchRowKeys } from "../../models/events/results/batch-rows.ts";
 import { awaitWithTimeout } from "../../ports/sleep.ts";
 import { activeTraceFields } from "../../ports/trace-context.ts";
-import { invalidWriteError } from "../../shard/operation.ts";
-import type { DiscoveredLocks } from "../keys/discovered-locks.ts";
+import { invalidWriteSizeError } from "../../shard/operation.ts";
+import type { RuntimeDiscoveredLocks } from "../keys/discovered-locks.ts";
 import type { TopicLockRequest } from "../keys/several-keys.ts";
 import {
   convertUnknownOutcomeToAbort,
   convertAbortToNotRunError,
-  reasonTopicsChanged,
-  abortedError,
-  reasonEnded,
+  abortReasonTopicsChanged,
+  transactionAbortedError,
+  abortReasonAlreadyEnded,
 } from "../links/local-shard.ts";
 import type { CommitResult } from "../transactions/branch-messages.ts";
-import type { Coordinator } from "../transactions/coordinator.ts";
-import type { DeferredChanges } from "../transactions/cross-shard-transaction.ts";
-import type { PreparedEvents } from "./prepared-events.ts";
+import type { CrossShardCoordinator } from "../transactions/coordinator.ts";
+import type { ChangesDeferredToCommit } from "../transactions/cross-shard-transaction.ts";
+import type { EventTransactionParticipant } from "./prepared-events.ts";
 import { isRemoteTopic } from "./topic-locations.ts";
-import type { TopicLocations } from "./topic-locations.ts";
-import { batchCreationChanges, splitChangeByShard, topicNameOf } from "./topic-change.ts";
+import type { TopicLocationDirectory } from "./topic-locations.ts";
+import { changesToCreateJobBatch, splitChangeByShard, topicNameOfChange } from "./topic-change.ts";
 import type { TopicChangeResult, ShardTopicChange, TopicChange } from "./topic-change.ts";
 import type { TopicRoutingDependencies } from "./topic-dependencies.ts";
-import { isNewTopic, shardsOfTopic } from "./topic-location.ts";
+import { isUnassignedTopic, shardsOfTopic } from "./topic-location.ts";
 import type { TopicLocation } from "./topic-location.ts";
-import type { PlacementCalls } from "./topic-placer.ts";
-import type { TopicRoutes } from "./topic-routes.ts";
+import type { TopicPlacerCalls } from "./topic-placer.ts";
+import type { TopicCallGate } from "./topic-routes.ts";
 
 /** The maximum size of the changes, which equals the write limit of any interactive transaction. */
 const BYTES_MAX = 64 * 1024 * 1024;
 
-export interface RoutedChangesDependencies extends TopicRoutingDependencies {
-  readonly routes: TopicRoutes;
-  readonly places: TopicLocations;
-  readonly preparedEvents: PreparedEvents;
-  readonly placement: ShardRpcClient<PlacementCalls>;
+export interface TopicChangeRouterDependencies extends TopicRoutingDependencies {
+  readonly routes: TopicCallGate;
+  readonly places: TopicLocationDirectory;
+  readonly preparedEvents: EventTransactionParticipant;
+  readonly placement: ShardRpcClient<TopicPlacerCalls>;
 }
 
 export interface PendingTopicChange {
@@ -69,9 +69,9 @@ export interface PendingTopicChange {
 
 type Shares = Map<number, (readonly [PendingTopicChange, ShardTopicChange])[]>;
 
-export class RoutedChanges implements DeferredChanges {
-  readonly #parts: RoutedChangesDependencies;
-  readonly #coordinator: Coordinator;
+export class TransactionTopicChangeRouter implements ChangesDeferredToCommit {
+  readonly #parts: TopicChangeRouterDependencies;
+  readonly #coordinator: CrossShardCoordinator;
   readonly #isLocked: boolean;
   readonly #isUpgrading: boolean;
   readonly #names: TopicLockRequest["names"];
@@ -83,7 +83,11 @@ export class RoutedChanges implements DeferredChanges {
   readonly #awaited: { shard: number; link: unknown; name: string; heard: Promise<true> }[] = [];
   #bytes = 0;
 
-  constructor(parts: RoutedChangesDependencies, coordinator: Coordinator, found?: DiscoveredLocks) {
+  constructor(
+    parts: TopicChangeRouterDependencies,
+    coordinator: CrossShardCoordinator,
+    found?: RuntimeDiscoveredLocks,
+  ) {
     this.#parts = parts;
     this.#coordinator = coordinator;
     this.#isLocked = coordinator.isLocked;
@@ -94,7 +98,8 @@ export class RoutedChanges implements DeferredChanges {
   }
 
   add(given: TopicChange, bytes = 0): PendingTopicChange {
-    if ((this.#bytes += bytes) > BYTES_MAX) this.#fail(invalidWriteError(this.#bytes, BYTES_MAX));
+    if ((this.#bytes += bytes) > BYTES_MAX)
+      this.#fail(invalidWriteSizeError(this.#bytes, BYTES_MAX));
     const trace = given.kind === "publish" && activeTraceFields();
     const change = trace ? { ...given, options: { ...given.options, trace } } : given;
     const added = { change, results: new Map() };
@@ -113,7 +118,7 @@ export class RoutedChanges implements DeferredChanges {
     if (this.#batches.has(name) || tip.get(name) !== undefined) return;
     this.#batches.add(name);
     const number = model.results.batches.newNumber(tip);
-    for (const change of batchCreationChanges(batch, { namespaceId, number, now }))
+    for (const change of changesToCreateJobBatch(batch, { namespaceId, number, now }))
       this.add(change);
   }
 
@@ -131,9 +136,9 @@ export class RoutedChanges implements DeferredChanges {
     } = this.#parts;
     const find = () => places.find(namespaceId, topic);
     const ref = topicRef(namespaceId, topic);
-    const ask = (place: TopicLocation | undefined) => {
+    const ask = (target: TopicLocation | undefined) => {
       return Promise.all(
-        shardsOfTopic(place).map((shard) => service.call(shard, "isKnown", ref, id)),
+        shardsOfTopic(target).map((shard) => service.call(shard, "isKnown", ref, id)),
       );
     };
     const known = this.#isUpgrading ? find() : undefined;
@@ -142,8 +147,8 @@ export class RoutedChanges implements DeferredChanges {
       if (this.#isLocked) this.#fail();
       await this.#ready().catch((error: unknown) => this.#fail(error));
     }
-    const asked = this.#isLocked ? ask(find()) : routes.at(find, ask);
-    return (await asked.catch((error: unknown) => this.#fail(error))).includes(true);
+    const replies = this.#isLocked ? ask(find()) : routes.at(find, ask);
+    return (await replies.catch((error: unknown) => this.#fail(error))).includes(true);
   }
 
   /**
@@ -151,14 +156,16 @@ export class RoutedChanges implements DeferredChanges {
    * results differ.
    */
   async predictResults(added: PendingTopicChange): Promise<void> {
-    const name = topicNameOf(added.change);
-    const related = this.#added.filter(({ change }) => (topicNameOf(change) ?? name) === name);
-    const asked = Array.from(this.#shares(related) ?? this.#fail(), async ([shard, own]) => {
+    const name = topicNameOfChange(added.change);
+    const related = this.#added.filter(
+      ({ change }) => (topicNameOfChange(change) ?? name) === name,
+    );
+    const replies = Array.from(this.#shares(related) ?? this.#fail(), async ([shard, own]) => {
       if (own.at(-1)?.[0] !== added) return;
       await this.#coordinator.join(shard);
       added.results.set(shard, must((await this.#call(shard, "foresee", own)).result));
     });
-    await allSettledOrThrow(asked).catch((error: unknown) => this.#fail(error));
+    await allSettledOrThrow(replies).catch((error: unknown) => this.#fail(error));
     added.isForeseen = true;
   }
 
@@ -174,7 +181,7 @@ export class RoutedChanges implements DeferredChanges {
       if (this.#coordinator.deferred === this) this.#coordinator.rollback();
       const isStarted = [...this.#batches].some((name) => shard.tip.get(name) !== undefined);
       if (isStarted && isCronosError(error, "ALREADY_EXISTS"))
-        throw abortedError(reasonTopicsChanged);
+        throw transactionAbortedError(abortReasonTopicsChanged);
       throw this.#isLocked ? convertAbortToNotRunError(error) : error;
     } finally {
       for (const { name } of this.#awaited) preparedEvents.listeners.delete(name);
@@ -183,7 +190,7 @@ export class RoutedChanges implements DeferredChanges {
 
   async #route(commit: () => Promise<CommitResult>): Promise<CommitResult> {
     const { routes } = this.#parts;
-    const place = { topics: this.#topics };
+    const target = { topics: this.#topics };
     const work = async (): Promise<CommitResult | undefined> => {
       const shares = this.#shares(this.#added);
       if (shares === undefined) return undefined;
@@ -193,11 +200,11 @@ export class RoutedChanges implements DeferredChanges {
       this.#checkOpen();
       return commit();
     };
-    if (this.#isLocked && routes.mustWait(place)) this.#fail();
-    const committed = await routes.run(place, work);
+    if (this.#isLocked && routes.mustWait(target)) this.#fail();
+    const committed = await routes.run(target, work);
     if (committed !== undefined || this.#isLocked) return committed ?? this.#fail();
     await this.#ready();
-    return (await routes.run(place, work)) ?? this.#fail();
+    return (await routes.run(target, work)) ?? this.#fail();
   }
 
   async #send(shares: Shares): Promise<void> {
@@ -209,13 +216,18 @@ export class RoutedChanges implements DeferredChanges {
       if (!this.#isLocked) return void answer.catch(() => {});
       const name = `${shard} ${(await answer).id}`;
       if (!own.some(([{ wantsResult }]) => wantsResult)) return undefined;
-      const heard = new Promise<true>((resolve) => {
+      const received = new Promise<true>((resolve) => {
         preparedEvents.listeners.set(name, (results) => {
           for (const [at, [added]] of own.entries()) added.results.set(shard, must(results[at]));
           resolve(true);
         });
       });
-      return void this.#awaited.push({ shard, link: links.linkToken(shard), name, heard });
+      return void this.#awaited.push({
+        shard,
+        link: links.linkToken(shard),
+        name,
+        heard: received,
+      });
     });
     await allSettledOrThrow(sent);
   }
@@ -233,7 +245,7 @@ export class RoutedChanges implements DeferredChanges {
       (answer) => {
         if (answer.busy === undefined) return answer;
         this.#names.set(shard, answer.busy);
-        throw abortedError(reasonTopicsChanged);
+        throw transactionAbortedError(abortReasonTopicsChanged);
       },
       (error: unknown) => this.#fail(error),
     );
@@ -304,9 +316,9 @@ export class RoutedChanges implements DeferredChanges {
   #newTopics(): TopicRef[] {
     const refs = new Map<string, TopicRef>();
     for (const change of this.#all) {
-      const name = topicNameOf(change);
+      const name = topicNameOfChange(change);
       const { namespaceId } = change;
-      if (name === undefined || !isNewTopic(this.#topicOf(change))) continue;
+      if (name === undefined || !isUnassignedTopic(this.#topicOf(change))) continue;
       refs.set(`${namespaceId} ${name}`, topicRef(namespaceId, name));
     }
     return [...refs.values()];
@@ -320,15 +332,15 @@ export class RoutedChanges implements DeferredChanges {
 
   #topicOf(change: TopicChange): TopicLocation | undefined {
     const { places } = this.#parts;
-    if (change.kind !== "settle") return places.find(change.namespaceId, topicNameOf(change));
+    if (change.kind !== "settle") return places.find(change.namespaceId, topicNameOfChange(change));
     return places.byId(decodeUnverifiedTopicPartition(change.deliveryId)?.topicId ?? 0);
   }
 
   #checkOpen(): void {
-    if (this.#coordinator.deferred !== this) throw abortedError(reasonEnded);
+    if (this.#coordinator.deferred !== this) throw transactionAbortedError(abortReasonAlreadyEnded);
   }
 
-  #fail(error: unknown = abortedError(reasonTopicsChanged)): never {
+  #fail(error: unknown = transactionAbortedError(abortReasonTopicsChanged)): never {
     this.#checkOpen();
     return this.#coordinator.fail(convertUnknownOutcomeToAbort(error));
   }

@@ -14,21 +14,26 @@ import type {
 } from "../../engine/events/encoded-events.ts";
 import type { EventCounts } from "../../engine/events/event-counts.ts";
 import type { ReplayOptions } from "../../engine/events/events-api.ts";
-import { DirectEvents } from "./direct-events.ts";
-import type { DirectEventsDependencies } from "./direct-events.ts";
-import { DividedTopic } from "./divided-topic.ts";
+import { DirectToShardEventCalls } from "./direct-events.ts";
+import type { DirectEventCallDependencies } from "./direct-events.ts";
+import { DividedTopicFanOut } from "./divided-topic.ts";
 import type { DividedTopicDependencies } from "./divided-topic.ts";
 import { sumFields, mergeByKey, mergeGroupInfo, mergeTopicInfo } from "./merge-results.ts";
 import type { NewTopicPlacer } from "./new-topic-placer.ts";
 import type { OutboxSender } from "./outbox-sender.ts";
-import { RoutedReplay } from "./routed-replay.ts";
-import { RoutedSubscription } from "./routed-subscription.ts";
+import { CrossShardTopicReplay } from "./routed-replay.ts";
+import { CrossShardSubscription } from "./routed-subscription.ts";
 import type { TopicCallArguments, TopicCallName, TopicCallResult } from "./topic-calls.ts";
-import { topicsByShard, isNewTopic, shardOfPartition, shardsOfTopic } from "./topic-location.ts";
+import {
+  topicsByShard,
+  isUnassignedTopic,
+  shardOfPartition,
+  shardsOfTopic,
+} from "./topic-location.ts";
 import type { TopicPlacer } from "./topic-placer.ts";
 
-export interface RoutedEventsDependencies
-  extends DirectEventsDependencies, Pick<DividedTopicDependencies, "topicParts"> {
+export interface EventRouterDependencies
+  extends DirectEventCallDependencies, Pick<DividedTopicDependencies, "topicParts"> {
   readonly placer: Pick<TopicPlacer, "gather"> & Pick<NewTopicPlacer, "create" | "settled">;
   readonly outboxes: Pick<OutboxSender, "catchUp">;
 }
@@ -42,10 +47,10 @@ const REMOTE_WAIT_MS_MAX = 5_000;
 type Listing = "listTopics" | "listGroups" | "getGroup" | "listPartitions";
 
 /** Has a method for each operation that the operation table marks with `at: "custom"`. */
-export class RoutedEvents extends DirectEvents {
-  readonly #parts: RoutedEventsDependencies;
+export class MetaShardEventRouter extends DirectToShardEventCalls {
+  readonly #parts: EventRouterDependencies;
 
-  constructor(parts: RoutedEventsDependencies, local: EventsService) {
+  constructor(parts: EventRouterDependencies, local: EventsService) {
     super(parts, local);
     this.#parts = parts;
   }
@@ -101,13 +106,13 @@ export class RoutedEvents extends DirectEvents {
     }
     await this.at(name, "setFailurePolicy", [name, policy]);
     if (target === undefined) return;
-    if (isNewTopic(this.#find(target))) await this.configureTopic(target, {});
+    if (isUnassignedTopic(this.#find(target))) await this.configureTopic(target, {});
     else await this.#parts.placer.settled([topicRef(this.#namespaceId, target)]);
   }
 
   async configureTopic(...[name, settings]: TopicCallArguments<"configureTopic">) {
     const ref = topicRef(this.#namespaceId, name);
-    if (isNewTopic(this.#find(name))) await this.#parts.placer.create([ref], settings);
+    if (isUnassignedTopic(this.#find(name))) await this.#parts.placer.create([ref], settings);
     return this.at(name, "configureTopic", [name, settings]);
   }
 
@@ -153,7 +158,7 @@ export class RoutedEvents extends DirectEvents {
     const { parts: own, isVisible } = this.scope;
     const warning = own.topics.typoWarning(topicRef(parts.namespaceId, options.topic), isVisible);
     const wanted = { options, subscriber, events: this, isWarned: false };
-    const opened = await RoutedSubscription.open(parts, wanted);
+    const opened = await CrossShardSubscription.open(parts, wanted);
     if (warning !== undefined) opened.warning = warning;
     return opened;
   }
@@ -198,7 +203,7 @@ export class RoutedEvents extends DirectEvents {
 
   override async countsOfTopics(): Promise<EventCounts> {
     const [own, others] = await this.#everywhere("countsOfTopics", []);
-    return sumFields(own, others, perShardCountNames);
+    return sumFields(own, others, summedEventCountNames);
   }
 
   get #namespaceId(): number {
@@ -221,10 +226,10 @@ export class RoutedEvents extends DirectEvents {
   ) {
     const work = async (found: Topic | undefined): Promise<TopicCallResult<Name>> => {
       if (found?.homes === undefined) return this.on(shardOfPartition(found), name, args);
-      const divided = new DividedTopic(found, { ...this.#parts, on: this.on.bind(this) });
+      const divided = new DividedTopicFanOut(found, { ...this.#parts, on: this.on.bind(this) });
       return divided.run(name, args) as Promise<TopicCallResult<Name>>;
     };
-    const isNew = typeof topic === "string" && isNewTopic(this.#find(topic));
+    const isNew = typeof topic === "string" && isUnassignedTopic(this.#find(topic));
     const done = this.#parts.routes.at(() => this.#find(topic), work);
     if (!isNew) return done;
     const ref = topicRef(this.#namespaceId, topic);
@@ -243,7 +248,7 @@ export class RoutedEvents extends DirectEvents {
     return {
       [Symbol.asyncIterator]: () => {
         if (this.#find(options.topic) === undefined) return own[Symbol.asyncIterator]();
-        return new RoutedReplay(this.streamParts, options, convert);
+        return new CrossShardTopicReplay(this.streamParts, options, convert);
       },
     };
   }
@@ -256,8 +261,8 @@ export class RoutedEvents extends DirectEvents {
     const { routes, model, calls, links } = this.#parts;
     return routes.run({ topics: () => undefined }, async () => {
       const namespaceId = this.#namespaceId;
-      const away = [...routes.remoteTopics.keys()].flatMap((id) => model.catalog.byId(id) ?? []);
-      const shown = away.filter((topic) => {
+      const remote = [...routes.remoteTopics.keys()].flatMap((id) => model.catalog.byId(id) ?? []);
+      const shown = remote.filter((topic) => {
         return topic.namespaceId === namespaceId && this.scope.isVisible?.(topic.name) !== false;
       });
       const elsewhere = [...topicsByShard(shown)].filter(([shard]) => shard !== META_SHARD);
@@ -286,19 +291,19 @@ export class RoutedEvents extends DirectEvents {
     if (theirs.length === 0) return own;
     const isClosed = (topic: string): boolean => this.#find(topic)?.away !== undefined;
     const topics = this.#parts.model.catalog.topicsIn(this.#namespaceId);
-    const places = new Map(Array.from(topics, (topic, at) => [topic.name, at]));
-    const placeOf = ({ topic }: Item): number => places.get(topic) ?? 0;
+    const positions = new Map(Array.from(topics, (topic, at) => [topic.name, at]));
+    const positionOf = ({ topic }: Item): number => positions.get(topic) ?? 0;
     const ours = (own as readonly Item[]).filter(({ topic }) => !isClosed(topic));
     const numberOf = (item: Item): number => ("partition" in item ? item.partition : 0);
     const all = [...ours, ...theirs];
-    return all.sort((a, b) => placeOf(a) - placeOf(b) || numberOf(a) - numberOf(b)) as Item[];
+    return all.sort((a, b) => positionOf(a) - positionOf(b) || numberOf(a) - numberOf(b)) as Item[];
   }
 }
 
 /**
  * The counts that are summed over all shards. The meta shard knows the remaining counts by itself.
  */
-export const perShardCountNames = [
+export const summedEventCountNames = [
   "subscriptions",
   "schedules",
   "eventsPending",

@@ -10,7 +10,7 @@ import type { Topic } from "../../models/events/topics/topic.ts";
 import type { EncodedEvent } from "../../engine/events/encoded-events.ts";
 import type { ReplayOptions } from "../../engine/events/events-api.ts";
 import type { TopicStreamDependencies } from "./routed-subscription.ts";
-import { partitionShardsOf, shardsOfTopic } from "./topic-location.ts";
+import { shardOfEachPartition, shardsOfTopic } from "./topic-location.ts";
 
 /** The current page from one shard. An empty page means that the shard has no more events. */
 interface Source {
@@ -21,7 +21,7 @@ interface Source {
   time?: number | undefined;
 }
 
-export class RoutedReplay<Event> implements AsyncIterator<Event, undefined> {
+export class CrossShardTopicReplay<Event> implements AsyncIterator<Event, undefined> {
   readonly #parts: TopicStreamDependencies;
   readonly #options: ReplayOptions;
   readonly #convert: (event: EncodedEvent) => Event;
@@ -103,8 +103,8 @@ export class RoutedReplay<Event> implements AsyncIterator<Event, undefined> {
 
   async #read(source: Source, options?: ReplayOptions): Promise<void> {
     const { streams, model, namespaceId, isCopy } = this.#parts;
-    const place = { id: this.#id, namespaceId };
-    source.page = await streams.service.call(source.shard, "replay", place, options);
+    const address = { id: this.#id, namespaceId };
+    source.page = await streams.service.call(source.shard, "replay", address, options);
     source.at = 0;
     const begun = this.#begun;
     const now = begun && model.catalog.byId(begun.topic.id);
@@ -112,7 +112,7 @@ export class RoutedReplay<Event> implements AsyncIterator<Event, undefined> {
     // A follower keeps reloading its catalog, so compare the locations by value.
     if (
       isCopy === true &&
-      String(partitionShardsOf(now)) === String(begun && partitionShardsOf(begun.topic))
+      String(shardOfEachPartition(now)) === String(begun && shardOfEachPartition(begun.topic))
     )
       return;
     throw new CronosError("UNAVAILABLE", "Replay ended: its topic has moved to another shard");

@@ -20,24 +20,28 @@ import type {
 import { topicRef } from "../../models/events/messages/topic-ref.ts";
 import { DeliveryQueue } from "./delivery-queue.ts";
 import type { ShardSubscription } from "./delivery-queue.ts";
-import type { DividedGroups } from "./divided-groups.ts";
-import type { HostedStreams, TopicStreamMessage, SubscriptionCommand } from "./hosted-streams.ts";
-import type { TopicLocations } from "./topic-locations.ts";
-import type { TopicCalls } from "./topic-calls.ts";
+import type { GroupIdentityCoordinator } from "./divided-groups.ts";
+import type {
+  TopicStreamService,
+  TopicStreamMessage,
+  SubscriptionCommand,
+} from "./hosted-streams.ts";
+import type { TopicLocationDirectory } from "./topic-locations.ts";
+import type { TopicCallDispatcher } from "./topic-calls.ts";
 import type { TopicRoutingDependencies } from "./topic-dependencies.ts";
 import { shardOfPartition, shardsOfTopic } from "./topic-location.ts";
 import type { TopicLocation } from "./topic-location.ts";
-import type { TopicRoutes } from "./topic-routes.ts";
+import type { TopicCallGate } from "./topic-routes.ts";
 
 export interface TopicStreamDependencies extends Pick<
   TopicRoutingDependencies,
   "model" | "clock" | "links" | "random" | "isCopy"
 > {
-  readonly routes: TopicRoutes;
-  readonly places: TopicLocations;
-  readonly streams: HostedStreams;
-  readonly calls: TopicCalls;
-  readonly groups: DividedGroups;
+  readonly routes: TopicCallGate;
+  readonly places: TopicLocationDirectory;
+  readonly streams: TopicStreamService;
+  readonly calls: TopicCallDispatcher;
+  readonly groups: GroupIdentityCoordinator;
   readonly namespaceId: number;
 }
 
@@ -49,7 +53,7 @@ interface SubscriptionRequest {
   readonly isWarned: boolean;
 }
 
-export class RoutedSubscription implements EncodedEventSubscription {
+export class CrossShardSubscription implements EncodedEventSubscription {
   subscriptionId: string;
   warning?: string;
   readonly #parts: TopicStreamDependencies;
@@ -75,8 +79,8 @@ export class RoutedSubscription implements EncodedEventSubscription {
   static async open(
     parts: TopicStreamDependencies,
     wanted: SubscriptionRequest,
-  ): Promise<RoutedSubscription> {
-    const subscription = new RoutedSubscription(parts, wanted);
+  ): Promise<CrossShardSubscription> {
+    const subscription = new CrossShardSubscription(parts, wanted);
     await subscription.#join(wanted.options).catch((error: unknown) => {
       subscription.#stop();
       throw error;
@@ -99,7 +103,8 @@ export class RoutedSubscription implements EncodedEventSubscription {
 
   allow(credits: number): void {
     this.#credits = credits;
-    for (const leg of this.#byShard.values()) leg.send(["allow", credits]);
+    for (const shardSubscription of this.#byShard.values())
+      shardSubscription.send(["allow", credits]);
   }
 
   occupied(handlers: number): void {
@@ -190,25 +195,30 @@ export class RoutedSubscription implements EncodedEventSubscription {
   ): Promise<void> {
     const { streams, namespaceId } = this.#parts;
     const id = streams.newId();
-    const leg: ShardSubscription = {
+    const shardSubscription: ShardSubscription = {
       id,
       shard,
       isOpen: false,
       unreadBytes: 0,
       occupied: this.#queue.occupiedFor(shard),
-      forget: streams.listen(id, shard, (news) => this.#receive(leg, news)),
-      send: (order) => void (leg.isOpen && streams.service.notify(shard, "order", id, order)),
+      forget: streams.listen(id, shard, (message) => this.#receive(shardSubscription, message)),
+      send: (order) =>
+        void (shardSubscription.isOpen && streams.service.notify(shard, "order", id, order)),
     };
-    this.#byShard.set(shard, leg);
+    this.#byShard.set(shard, shardSubscription);
     const { origin } = this.#request.subscriber;
-    const place = { id, namespaceId, origin, isShared, isDirect: this.#isDirect };
-    const options = { ...given, subscriptionId: this.subscriptionId, occupied: leg.occupied };
-    const opened = await streams.service.call(shard, "subscribe", place, options);
-    leg.isOpen = true;
+    const address = { id, namespaceId, origin, isShared, isDirect: this.#isDirect };
+    const options = {
+      ...given,
+      subscriptionId: this.subscriptionId,
+      occupied: shardSubscription.occupied,
+    };
+    const opened = await streams.service.call(shard, "subscribe", address, options);
+    shardSubscription.isOpen = true;
     this.subscriptionId = opened.subscriptionId;
     if (this.#request.isWarned && opened.warning !== undefined) this.warning = opened.warning;
     if (given.moved === undefined) this.#queue.began(opened.resumeId);
-    if (this.#credits !== undefined) leg.send(["allow", this.#credits]);
+    if (this.#credits !== undefined) shardSubscription.send(["allow", this.#credits]);
     this.#queue.shareHandlers();
   }
 
@@ -221,23 +231,23 @@ export class RoutedSubscription implements EncodedEventSubscription {
     this.#joining = joining;
   }
 
-  #receive(from: ShardSubscription, news: TopicStreamMessage | undefined): void {
-    if (news === undefined) return from.isOpen ? this.#lost(from.shard) : undefined;
-    if (news[0] === "moved") return this.#hasMoved(from, news[1]);
-    if (news[0] === "ended") return this.#end(news[1], news[2]);
-    return this.#queue.receive(from, news);
+  #receive(from: ShardSubscription, message: TopicStreamMessage | undefined): void {
+    if (message === undefined) return from.isOpen ? this.#lost(from.shard) : undefined;
+    if (message[0] === "moved") return this.#hasMoved(from, message[1]);
+    if (message[0] === "ended") return this.#end(message[1], message[2]);
+    return this.#queue.receive(from, message);
   }
 
   /**
    * Saves the state of a per-shard subscription that a move has closed, and schedules one rejoin. A
    * move closes the topic on both its source and its target before either reopens it.
    */
-  #hasMoved(leg: ShardSubscription, member: MemberStateForTopicMove): void {
+  #hasMoved(shardSubscription: ShardSubscription, member: MemberStateForTopicMove): void {
     const before = this.#moved;
     const { routes, links } = this.#parts;
-    leg.forget();
-    this.#byShard.delete(leg.shard);
-    this.#queue.receive(leg, ["holds", member.heldIds]);
+    shardSubscription.forget();
+    this.#byShard.delete(shardSubscription.shard);
+    this.#queue.receive(shardSubscription, ["holds", member.heldIds]);
     const heldIds = [...(before?.heldIds ?? []), ...member.heldIds];
     const hasAnswered = member.hasAnswered || before?.hasAnswered === true;
     this.#moved = { ...member, heldIds, hasAnswered };
@@ -280,11 +290,14 @@ export class RoutedSubscription implements EncodedEventSubscription {
     // If the topic is moving, the subscription must also be closed on the new shard.
     for (const left = new Set<ShardSubscription>(); ;) {
       while (this.#joining !== undefined) await this.#joining;
-      const legs = [...this.#byShard.values()].filter((leg) => !left.has(leg));
-      if (legs.length === 0) return left.forEach((leg) => leg.forget());
-      for (const leg of legs) left.add(leg);
+      const shardSubscriptions = [...this.#byShard.values()].filter(
+        (shardSubscription) => !left.has(shardSubscription),
+      );
+      if (shardSubscriptions.length === 0)
+        return left.forEach((shardSubscription) => shardSubscription.forget());
+      for (const shardSubscription of shardSubscriptions) left.add(shardSubscription);
       await Promise.allSettled(
-        legs.map(({ shard, id }) => service.call(shard, "order", id, order)),
+        shardSubscriptions.map(({ shard, id }) => service.call(shard, "order", id, order)),
       );
     }
   }

@@ -17,14 +17,14 @@ const notNow = { ok: false, error: "", delayMs: 0, isPostponed: true } as const;
  */
 type Taken = readonly EncodedDelivery[] | undefined;
 
-export function startRoutedTake(
+export function startCrossShardEventPoll(
   parts: TopicStreamDependencies,
   options: EventPollOptions,
 ): EventPollHandle {
-  return new RoutedTake(parts, options);
+  return new CrossShardEventPoll(parts, options);
 }
 
-class RoutedTake implements EventPollHandle {
+class CrossShardEventPoll implements EventPollHandle {
   readonly taken: Promise<readonly EncodedDelivery[]>;
   readonly #parts: TopicStreamDependencies;
   readonly #options: EventPollOptions;
@@ -39,7 +39,7 @@ class RoutedTake implements EventPollHandle {
     this.#options = options;
     this.#id = parts.streams.newId();
     this.#until = parts.clock.monotonic() + options.waitMs;
-    this.taken = this.#take();
+    this.taken = this.#poll();
   }
 
   cancel(): void {
@@ -51,7 +51,7 @@ class RoutedTake implements EventPollHandle {
     return Math.max(0, Math.ceil(this.#until - this.#parts.clock.monotonic()));
   }
 
-  async #take(): Promise<readonly EncodedDelivery[]> {
+  async #poll(): Promise<readonly EncodedDelivery[]> {
     const { routes, places, namespaceId } = this.#parts;
     const find = () => places.find(namespaceId, this.#options.topic);
     for (;;) {
@@ -96,20 +96,20 @@ class RoutedTake implements EventPollHandle {
   async #first(topic: TopicLocation): Promise<Taken> {
     const { calls, namespaceId } = this.#parts;
     const shards = shardsOfTopic(topic);
-    const asked = shards.map((shard) => this.#from(shard, 1).finally(() => this.#endWaits()));
+    const requests = shards.map((shard) => this.#from(shard, 1).finally(() => this.#endWaits()));
     const taken: EncodedDelivery[] = [];
-    for (const [at, outcome] of (await Promise.allSettled(asked)).entries()) {
+    for (const [at, outcome] of (await Promise.allSettled(requests)).entries()) {
       const [delivery] = outcome.status === "fulfilled" ? (outcome.value ?? []) : [];
       if (delivery === undefined) continue;
       if (taken.length < this.#options.count) taken.push(delivery);
       else {
-        const place = { shard: shards[at] as number, namespaceId };
+        const scope = { shard: shards[at] as number, namespaceId };
         // If this call fails, the event is redelivered after its acknowledgement timeout.
-        calls.call(place, "settleEncoded", [delivery.deliveryId, notNow]).catch(() => {});
+        calls.call(scope, "settleEncoded", [delivery.deliveryId, notNow]).catch(() => {});
       }
     }
     if (taken.length > 0) return taken;
-    return (await Promise.all(asked)).includes(undefined) ? undefined : [];
+    return (await Promise.all(requests)).includes(undefined) ? undefined : [];
   }
 
   async #from(shard: number, count: number, waitMs = this.#waitMs): Promise<Taken> {

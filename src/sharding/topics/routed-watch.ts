@@ -5,7 +5,7 @@ import type { TopicStreamDependencies } from "./routed-subscription.ts";
 import { shardsOfTopic } from "./topic-location.ts";
 
 /** Starts the watch, and returns a function that stops it. */
-export function startRoutedWatch(
+export function startCrossShardTopicWatch(
   { routes, streams, model, links }: Omit<TopicStreamDependencies, "namespaceId">,
   topicId: number,
   watcher: EventWatcher,
@@ -16,8 +16,8 @@ export function startRoutedWatch(
   const find = () => model.catalog.byId(topicId);
   const watchOn = (shard: number): void => {
     const id = streams.newId();
-    const forget = streams.listen(id, shard, (news) => {
-      if (news?.[0] === "notice") return watcher.notice(news[1]);
+    const forget = streams.listen(id, shard, (message) => {
+      if (message?.[0] === "notice") return watcher.notice(message[1]);
       end();
       const isMoving = routes.held(topicId) !== undefined;
       return isMoving ? void routes.at(find, begin) : watcher.ended();

@@ -6,7 +6,7 @@ import type { ShardRpcClient } from "../../cluster/links.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import type { WebhookRef, WebhookStore } from "../../engine/webhooks/webhooks.ts";
 import { topicRef } from "../../models/events/messages/topic-ref.ts";
-import type { RoutedEventsDependencies } from "./routed-events.ts";
+import type { EventRouterDependencies } from "./routed-events.ts";
 import type { TopicRoutingDependencies } from "./topic-dependencies.ts";
 import { shardOfPartition } from "./topic-location.ts";
 import type { TopicLocation } from "./topic-location.ts";
@@ -17,8 +17,8 @@ export function serveWebhookCalls({
 }: TopicRoutingDependencies): ShardRpcClient<WebhookStore> {
   return links.offer<WebhookStore>("webhooks", {
     list: (_from, namespaceId) => own.list(namespaceId),
-    put: (_from, place, request) => own.put(place, request),
-    delete: (_from, place) => own.delete(place),
+    put: (_from, webhookRef, request) => own.put(webhookRef, request),
+    delete: (_from, webhookRef) => own.delete(webhookRef),
   });
 }
 
@@ -27,11 +27,12 @@ export function serveWebhookCalls({
  * topic.
  */
 export function createRoutedWebhookStore(
-  parts: RoutedEventsDependencies,
+  parts: EventRouterDependencies,
   service: ShardRpcClient<WebhookStore>,
 ): WebhookStore {
   const { routes, places, placer, links } = parts;
-  const finder = (place: WebhookRef) => () => places.find(place.namespaceId, place.topic);
+  const finder = (webhookRef: WebhookRef) => () =>
+    places.find(webhookRef.namespaceId, webhookRef.topic);
   return {
     list: (namespaceId) => {
       return routes.run({ topics: () => undefined }, async () => {
@@ -43,17 +44,17 @@ export function createRoutedWebhookStore(
         return (await Promise.all(lists)).flat().sort((a, b) => idOf(a.topic) - idOf(b.topic));
       });
     },
-    put: async (place, request) => {
-      const topic = finder(place)();
+    put: async (webhookRef, request) => {
+      const topic = finder(webhookRef)();
       if (topic !== undefined) await placer.gather(topic);
       const put = (now?: TopicLocation) =>
-        service.call(shardOfPartition(now), "put", place, request);
-      const settled = () => placer.settled([topicRef(place.namespaceId, place.topic)]);
-      return routes.at(finder(place), put).finally(settled);
+        service.call(shardOfPartition(now), "put", webhookRef, request);
+      const settled = () => placer.settled([topicRef(webhookRef.namespaceId, webhookRef.topic)]);
+      return routes.at(finder(webhookRef), put).finally(settled);
     },
-    delete: (place) => {
-      return routes.at(finder(place), (topic) =>
-        service.call(shardOfPartition(topic), "delete", place),
+    delete: (webhookRef) => {
+      return routes.at(finder(webhookRef), (topic) =>
+        service.call(shardOfPartition(topic), "delete", webhookRef),
       );
     },
   };

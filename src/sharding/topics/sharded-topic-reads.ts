@@ -44,7 +44,7 @@ import {
   mergeTopicStatus,
 } from "./merge-results.ts";
 import { mergePages } from "./merge-pages.ts";
-import { startRoutedWatch } from "./routed-watch.ts";
+import { startCrossShardTopicWatch } from "./routed-watch.ts";
 import type { TopicStreamDependencies } from "./routed-subscription.ts";
 import { runTaskStepOnShard } from "./step-on-shard.ts";
 import type { TopicRoutingDependencies } from "./topic-dependencies.ts";
@@ -61,7 +61,11 @@ type Name = Exclude<keyof LocalTopicMonitoringReader, "watch">;
 type Result<Read extends Name> = Awaited<ReturnType<LocalTopicMonitoringReader[Read]>>;
 type Reads = ShardRpcClient<{ read(name: Name, args: readonly unknown[]): unknown }>;
 
-export function serveTopicReads({ links, monitors, shard }: TopicRoutingDependencies): Reads {
+export function serveTopicMonitorReads({
+  links,
+  monitors,
+  shard,
+}: TopicRoutingDependencies): Reads {
   return links.offer("topic reads", {
     read: async (_from, name, args) => {
       const result: unknown = await Reflect.apply(monitors.local[name], monitors.local, args);
@@ -71,7 +75,7 @@ export function serveTopicReads({ links, monitors, shard }: TopicRoutingDependen
   });
 }
 
-export class ShardedTopicReads implements TopicMonitoringReader, RemoteMonitorCalls {
+export class ShardedTopicMonitorReader implements TopicMonitoringReader, RemoteMonitorCalls {
   readonly #parts: Omit<TopicStreamDependencies, "namespaceId"> & { readonly reads: Reads };
 
   constructor(parts: Omit<TopicStreamDependencies, "namespaceId"> & { readonly reads: Reads }) {
@@ -96,12 +100,12 @@ export class ShardedTopicReads implements TopicMonitoringReader, RemoteMonitorCa
     const ids = [...new Set(places.map(({ topicId }) => topicId))];
     const read = await this.#each(ids, async (shard, own) => {
       const here = new Set(own);
-      const asked = places.filter(({ topicId }) => here.has(topicId));
-      const standings = await this.#read(shard, "groups", asked);
-      return asked.map((place, at) => [place, standings[at]] as const);
+      const requests = places.filter(({ topicId }) => here.has(topicId));
+      const standings = await this.#read(shard, "groups", requests);
+      return requests.map((groupRef, at) => [groupRef, standings[at]] as const);
     });
-    const byPlace = joined(read.flat(), mergeGroupStatus);
-    return places.map((place) => byPlace.get(place));
+    const byGroupRef = joined(read.flat(), mergeGroupStatus);
+    return places.map((groupRef) => byGroupRef.get(groupRef));
   }
 
   async timeline(ids: TopicIds, { from, to, bins, scale }: TimeAxis) {
@@ -196,9 +200,9 @@ export class ShardedTopicReads implements TopicMonitoringReader, RemoteMonitorCa
     const ids = this.#scheduled([...new Set(schedules.map(([topicId]) => topicId))]);
     const read = await this.#each(ids, async (shard, own) => {
       const here = new Set(own);
-      const asked = schedules.filter(([topicId]) => here.has(topicId));
-      const listed = await this.#read(shard, "withLastRuns", asked);
-      return asked.map((each, at) => [each, listed[at]] as const);
+      const requests = schedules.filter(([topicId]) => here.has(topicId));
+      const listed = await this.#read(shard, "withLastRuns", requests);
+      return requests.map((each, at) => [each, listed[at]] as const);
     });
     const found = new Map(read.flat());
     return schedules.map((each) => found.get(each) ?? each[1]);
@@ -212,7 +216,7 @@ export class ShardedTopicReads implements TopicMonitoringReader, RemoteMonitorCa
   }
 
   watch(topicId: number, watcher: EventWatcher): () => void {
-    return startRoutedWatch(this.#parts, topicId, watcher);
+    return startCrossShardTopicWatch(this.#parts, topicId, watcher);
   }
 
   step(task: BulkTaskRow) {
@@ -238,10 +242,10 @@ export class ShardedTopicReads implements TopicMonitoringReader, RemoteMonitorCa
     const [topic] = run;
     if (topic?.homes === undefined)
       return this.#read(shardOfPartition(topic), "search", topicIdsOf(run), query);
-    const asked = shardsOfTopic(topic).map((shard) =>
+    const requests = shardsOfTopic(topic).map((shard) =>
       this.#read(shard, "searchPart", topic.id, query),
     );
-    const pages = (await Promise.all(asked)).filter((page) => page !== undefined);
+    const pages = (await Promise.all(requests)).filter((page) => page !== undefined);
     const scanned = pages.reduce((sum, page) => sum + page.scanned, 0);
     const byId = pages.flatMap(({ items, places }) => (places === undefined ? items : []));
     if (byId.length > 0) return { items: byId.slice(0, query.limit), scanned, complete: true };
@@ -283,10 +287,10 @@ export class ShardedTopicReads implements TopicMonitoringReader, RemoteMonitorCa
    */
   #each<T>(ids: TopicIds, ask: (shard: number, ids: TopicIds) => Promise<T>): Promise<T[]> {
     return this.#parts.routes.run({ topics: () => this.#find(ids) }, () => {
-      const asked = Array.from(topicsByShard(this.#find(ids)), ([shard, own]) =>
+      const requests = Array.from(topicsByShard(this.#find(ids)), ([shard, own]) =>
         ask(shard, topicIdsOf(own)),
       );
-      return Promise.all(asked.length === 0 ? [ask(META_SHARD, [])] : asked);
+      return Promise.all(requests.length === 0 ? [ask(META_SHARD, [])] : requests);
     });
   }
 }
@@ -330,15 +334,16 @@ export function mergeDeadLetterPages(
   pages: readonly DeadLetterPage[],
   query: DeadLetterSearchQuery,
 ): DeadLetterPage {
-  const placeOf = (cursor: DeadLetterCursor) => {
+  const positionOf = (cursor: DeadLetterCursor) => {
     const parts = cursor.map((each) =>
       encodeKeyU48(query.order === "oldest" ? each : KEY_U48_MAX - each),
     );
     return { cursor, rank: parts.join("") };
   };
   const ranked = pages.map(({ items, places, next }) => {
-    const end = next === undefined ? undefined : placeOf(decodePageToken(next, isDeadLetterCursor));
-    return { items, places: places.map(placeOf), end };
+    const end =
+      next === undefined ? undefined : positionOf(decodePageToken(next, isDeadLetterCursor));
+    return { items, places: places.map(positionOf), end };
   });
   const page = mergePages(ranked, { limit: query.limit, bytesOf: estimateEventResponseBytes });
   return {

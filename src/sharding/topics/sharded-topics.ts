@@ -7,126 +7,142 @@ import { decodeUnverifiedTopicPartition } from "../../models/events/groups/deliv
 import { topicRef } from "../../models/events/messages/topic-ref.ts";
 import type { TopicRef } from "../../models/events/messages/topic-ref.ts";
 import type { NamespaceEventsApi } from "../../engine/events/events-service.ts";
-import type { DiscoveredLocks } from "../keys/discovered-locks.ts";
-import type { LocalShard } from "../links/local-shard.ts";
-import type { Coordinator } from "../transactions/coordinator.ts";
+import type { RuntimeDiscoveredLocks } from "../keys/discovered-locks.ts";
+import type { LocalShardServices } from "../links/local-shard.ts";
+import type { CrossShardCoordinator } from "../transactions/coordinator.ts";
 import { DeduplicatingPublisher } from "./deduplicating-publisher.ts";
-import type { DirectEventsDependencies } from "./direct-events.ts";
-import { DividedGroups } from "./divided-groups.ts";
-import { createDirectEvents, createRoutedEvents } from "./events-on-shards.ts";
+import type { DirectEventCallDependencies } from "./direct-events.ts";
+import { GroupIdentityCoordinator } from "./divided-groups.ts";
+import { createNonMetaShardEventsApi, createMetaShardEventsApi } from "./events-on-shards.ts";
 import { TopicLocks } from "./topic-locks.ts";
-import { HostedStreams } from "./hosted-streams.ts";
+import { TopicStreamService } from "./hosted-streams.ts";
 import { OutboxSender } from "./outbox-sender.ts";
-import { serveTopicParts } from "./part-calls.ts";
-import { PreparedEvents } from "./prepared-events.ts";
-import type { PreparedEventsDependencies } from "./prepared-events.ts";
+import { serveDividedTopicShardCalls } from "./part-calls.ts";
+import { EventTransactionParticipant } from "./prepared-events.ts";
+import type { EventParticipantDependencies } from "./prepared-events.ts";
 import { PublishRouter } from "./publish-router.ts";
 import type { PublishRouterDependencies } from "./publish-router.ts";
-import { RoutedChanges } from "./routed-changes.ts";
-import type { RoutedChangesDependencies } from "./routed-changes.ts";
-import type { RoutedEventsDependencies } from "./routed-events.ts";
+import { TransactionTopicChangeRouter } from "./routed-changes.ts";
+import type { TopicChangeRouterDependencies } from "./routed-changes.ts";
+import type { EventRouterDependencies } from "./routed-events.ts";
 import { serveWebhookCalls, createRoutedWebhookStore } from "./routed-webhooks.ts";
-import { TopicLocations } from "./topic-locations.ts";
-import { serveTopicReads, ShardedTopicReads } from "./sharded-topic-reads.ts";
-import { TopicCalls } from "./topic-calls.ts";
+import { TopicLocationDirectory } from "./topic-locations.ts";
+import { serveTopicMonitorReads, ShardedTopicMonitorReader } from "./sharded-topic-reads.ts";
+import { TopicCallDispatcher } from "./topic-calls.ts";
 import { TopicCopier } from "./topic-copier.ts";
-import { TopicCounts } from "./topic-counts.ts";
-import { TopicLoads } from "./topic-loads.ts";
+import { EventStatisticsAggregator } from "./topic-counts.ts";
+import { TopicLoadCollector } from "./topic-loads.ts";
 import { TopicMover } from "./topic-mover.ts";
 import type { TopicRoutingDependencies } from "./topic-dependencies.ts";
-import { isNewTopic, locationOfTopic, shardOfPartition } from "./topic-location.ts";
+import { isUnassignedTopic, copyTopicLocation, shardOfPartition } from "./topic-location.ts";
 import { TopicPlacer } from "./topic-placer.ts";
-import type { PlacementCalls, TopicPlacerDependencies } from "./topic-placer.ts";
-import { TopicRoutes } from "./topic-routes.ts";
+import type { TopicPlacerCalls, TopicPlacerDependencies } from "./topic-placer.ts";
+import { TopicCallGate } from "./topic-routes.ts";
 
-type ShardedTopicsDependencies = PreparedEventsDependencies &
-  Pick<LocalShard, "held" | "tasks"> &
+type ShardedTopicsDependencies = EventParticipantDependencies &
+  Pick<LocalShardServices, "held" | "tasks"> &
   Pick<TopicPlacerDependencies, "owners" | "loadBalancer"> &
-  Pick<DirectEventsDependencies, "checkCurrent">;
+  Pick<DirectEventCallDependencies, "checkCurrent">;
 
-export class ShardedTopics {
+export class ShardedTopicService {
   /**
    * The routed events API. The meta shard supports all calls, and other shards only the calls of
-   * DirectEvents.
+   * DirectToShardEventCalls.
    */
   readonly events: NamespaceEventsApi;
   /** Only the meta shard has a placer. */
   readonly placer: TopicPlacer | undefined;
-  readonly places: TopicLocations;
-  readonly counts: TopicCounts["read"];
+  readonly places: TopicLocationDirectory;
+  readonly counts: EventStatisticsAggregator["read"];
   onMoved: TopicMover["onMoved"] = () => {};
   readonly #parts: TopicRoutingDependencies;
-  readonly #routes: TopicRoutes;
-  readonly #changing: RoutedChangesDependencies;
+  readonly #routes: TopicCallGate;
+  readonly #changing: TopicChangeRouterDependencies;
 
   constructor(given: ShardedTopicsDependencies) {
     const parts = { ...given, heldTopics: new TopicLocks(given.held) };
-    const routes = new TopicRoutes(parts);
-    const calls = new TopicCalls(parts);
+    const routes = new TopicCallGate(parts);
+    const calls = new TopicCallDispatcher(parts);
     const copies = new TopicCopier(parts);
-    const streams = new HostedStreams(parts);
-    const loads = new TopicLoads(parts);
-    const reads = serveTopicReads(parts);
+    const streams = new TopicStreamService(parts);
+    const loads = new TopicLoadCollector(parts);
+    const reads = serveTopicMonitorReads(parts);
     this.#parts = parts;
     this.#routes = routes;
-    this.counts = new TopicCounts({ ...parts, routes, calls }).read;
-    const places = new TopicLocations(parts, routes);
-    const topicParts = serveTopicParts(parts);
-    this.places = places;
-    const placer: RoutedEventsDependencies["placer"] = {
+    this.counts = new EventStatisticsAggregator({ ...parts, routes, calls }).read;
+    const locations = new TopicLocationDirectory(parts, routes);
+    const topicParts = serveDividedTopicShardCalls(parts);
+    this.places = locations;
+    const placer: EventRouterDependencies["placer"] = {
       gather: (topic) => this.placer?.gather(topic),
       create: async (refs, settings) => this.placer?.newTopics.create(refs, settings),
       settled: async (refs) => this.placer?.newTopics.settled(refs),
     };
-    const placement = parts.links.offer<PlacementCalls>("topic placement", {
+    const placement = parts.links.offer<TopicPlacerCalls>("topic placement", {
       gather: (_from, id) => placer.gather({ id }),
       create: (_from, refs) => placer.create(refs),
       settled: (_from, refs) => placer.settled(refs),
     });
     const create = async (refs: readonly TopicRef[]): Promise<void> => {
       await parts.links.whenUp(META_SHARD);
-      if (!places.isUpgrading) await placement.call(META_SHARD, "create", refs);
+      if (!locations.isUpgrading) await placement.call(META_SHARD, "create", refs);
     };
-    const outboxes = new OutboxSender({ ...parts, places, changesOf: this.changesOf });
-    const shared = { ...parts, routes, places, calls, streams, topicParts, placer, outboxes };
-    this.#changing = { ...shared, placement, preparedEvents: new PreparedEvents(parts) };
+    const outboxes = new OutboxSender({ ...parts, places: locations, changesOf: this.changesOf });
+    const shared = {
+      ...parts,
+      routes,
+      places: locations,
+      calls,
+      streams,
+      topicParts,
+      placer,
+      outboxes,
+    };
+    this.#changing = {
+      ...shared,
+      placement,
+      preparedEvents: new EventTransactionParticipant(parts),
+    };
     const checked = new DeduplicatingPublisher(shared);
     const checks = parts.links.offer<Pick<DeduplicatingPublisher, "publish">>("checked publishes", {
       publish: (_from, topic, request) => checked.publish(topic, request),
     });
     const check: PublishRouterDependencies["check"] = (topic, request) => {
-      return checks.call(META_SHARD, "publish", locationOfTopic(topic), request);
+      return checks.call(META_SHARD, "publish", copyTopicLocation(topic), request);
     };
     const router = new PublishRouter({ ...shared, check, create });
-    const routing = { ...shared, router, groups: new DividedGroups(shared) };
+    const routing = { ...shared, router, groups: new GroupIdentityCoordinator(shared) };
     const webhookCalls = serveWebhookCalls(parts);
     if (parts.links.own !== META_SHARD) {
-      this.events = createDirectEvents(routing, parts.events);
+      this.events = createNonMetaShardEventsApi(routing, parts.events);
       return;
     }
     const mover = new TopicMover({ ...shared, copies });
     mover.onMoved = (moved) => this.onMoved(moved);
     this.placer = new TopicPlacer({ ...shared, mover, loads });
-    this.events = streams.routed = calls.routed = createRoutedEvents(routing, parts.events);
+    this.events = streams.routed = calls.routed = createMetaShardEventsApi(routing, parts.events);
     parts.webhooks.store = createRoutedWebhookStore(routing, webhookCalls);
-    parts.monitors.useShardedReads(new ShardedTopicReads({ ...routing, reads }));
+    parts.monitors.useShardedReads(new ShardedTopicMonitorReader({ ...routing, reads }));
   }
 
   /**
    * Returns the event changes of the coordinator's transaction, and creates the collection on first
    * use.
    */
-  readonly changesOf = (coordinator: Coordinator, found?: DiscoveredLocks): RoutedChanges => {
+  readonly changesOf = (
+    coordinator: CrossShardCoordinator,
+    found?: RuntimeDiscoveredLocks,
+  ): TransactionTopicChangeRouter => {
     const { deferred } = coordinator;
-    if (deferred instanceof RoutedChanges) return deferred;
-    return new RoutedChanges(this.#changing, coordinator, found);
+    if (deferred instanceof TransactionTopicChangeRouter) return deferred;
+    return new TransactionTopicChangeRouter(this.#changing, coordinator, found);
   };
 
   /** Whether a write must go through `events`, instead of straight into this shard's model. */
   isAway(ref: TopicRef): boolean {
     const { model, links, heldTopics } = this.#parts;
     const topic = model.catalog.find(ref);
-    if (isNewTopic(topic) && this.placer?.newTopics.isOn === true) return true;
+    if (isUnassignedTopic(topic) && this.placer?.newTopics.isOn === true) return true;
     if (topic === undefined) return links.own !== META_SHARD;
     if (heldTopics?.isFree(topic.id) === false) return true;
     return !topic.isWhole || this.#routes.held(topic.id) !== undefined;

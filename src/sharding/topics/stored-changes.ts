@@ -7,7 +7,7 @@ import type { AnyEventInput } from "../../engine/events/publish-api.ts";
 import { decodeJsonRowValue } from "../../models/events/topics/rows.ts";
 import type { TopicChangeResult, ShardTopicChange } from "./topic-change.ts";
 
-export type StoredChange = ShardTopicChange & {
+export type PreparedTopicChange = ShardTopicChange & {
   readonly topicId?: number | undefined;
   /** The per-event ids of a delivery of several events. See OpenDeliveryRegistry.singleIds(). */
   readonly singleIds?: readonly string[] | undefined;
@@ -15,17 +15,17 @@ export type StoredChange = ShardTopicChange & {
   readonly tried?: TopicChangeResult | undefined;
 };
 
-export interface StoredChanges {
+export interface PreparedTopicChangeSet {
   /** The transaction's id. */
   readonly id: string;
   /** The process that waits for the results. */
   readonly replyTo: number | undefined;
-  readonly changes: readonly StoredChange[];
+  readonly changes: readonly PreparedTopicChange[];
 }
 
 type Payload = AnyEventInput["payload"];
 
-export function encodeChanges(stored: StoredChanges): Buffer {
+export function encodePreparedTopicChanges(stored: PreparedTopicChangeSet): Buffer {
   const plain = withPayloads(stored, (payload) => {
     const bytes = isBytes(payload) ? Buffer.from(payload) : Buffer.from(stringifyIfNumber(payload));
     return bytes.toString("base64");
@@ -34,15 +34,15 @@ export function encodeChanges(stored: StoredChanges): Buffer {
   return Buffer.from(JSON.stringify(plain, withBigints));
 }
 
-export function decodeChanges(bytes: Buffer): StoredChanges {
+export function decodePreparedTopicChanges(bytes: Buffer): PreparedTopicChangeSet {
   return withPayloads(decodeJsonRowValue(bytes), (payload) =>
     Buffer.from(String(payload), "base64"),
   );
 }
 
-function withPayloads(stored: StoredChanges, convert: (payload: Payload) => Payload) {
+function withPayloads(stored: PreparedTopicChangeSet, convert: (payload: Payload) => Payload) {
   const converted = (event: AnyEventInput) => ({ ...event, payload: convert(event.payload) });
-  const changes = stored.changes.map((change): StoredChange => {
+  const changes = stored.changes.map((change): PreparedTopicChange => {
     if (change.kind === "children") return { ...change, events: change.events.map(converted) };
     return "event" in change ? { ...change, event: converted(change.event) } : change;
   });

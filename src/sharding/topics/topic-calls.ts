@@ -26,19 +26,19 @@ export type TopicCallName = {
 export type TopicCallArguments<Name extends TopicCallName> = Parameters<EventsService[Name]>;
 export type TopicCallResult<Name extends TopicCallName> = Awaited<ReturnType<EventsService[Name]>>;
 
-export interface CallScope {
+export interface TopicCallTarget {
   readonly namespaceId: number;
   /** The topics to include in lists and statistics. By default all are included. */
   readonly topics?: readonly string[];
 }
 
 interface Calls {
-  call(scope: CallScope, name: TopicCallName, args: readonly unknown[]): unknown;
+  call(scope: TopicCallTarget, name: TopicCallName, args: readonly unknown[]): unknown;
   route(namespaceId: number, name: TopicCallName, args: readonly unknown[]): unknown;
   counts(): ReturnType<EventsService["counts"]>;
 }
 
-export class TopicCalls {
+export class TopicCallDispatcher {
   /** The events API that routes to all shards. Only the meta shard has it. */
   routed: NamespaceEventsApi | undefined;
   readonly #service: ShardRpcClient<Calls>;
@@ -74,11 +74,11 @@ export class TopicCalls {
   }
 
   call<Name extends TopicCallName>(
-    place: CallScope & { readonly shard: number },
+    target: TopicCallTarget & { readonly shard: number },
     name: Name,
     args: TopicCallArguments<Name>,
   ): Promise<TopicCallResult<Name>> {
-    return this.#service.call(place.shard, "call", place, name, args) as Promise<
+    return this.#service.call(target.shard, "call", target, name, args) as Promise<
       TopicCallResult<Name>
     >;
   }

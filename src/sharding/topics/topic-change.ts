@@ -20,9 +20,9 @@ import { createBatchDefinition } from "../../models/events/results/batches.ts";
 import type { BatchDefinition, NewBatchChildren } from "../../models/events/results/batches.ts";
 import type { OutboxMessage } from "../../models/events/results/outbox.ts";
 import type { Transaction } from "../../shard/transaction.ts";
-import { eventsOfPublish } from "./publish-call.ts";
+import { parsePublishCallEvents } from "./publish-call.ts";
 import type { PublishCall } from "./publish-call.ts";
-import { partitionsOn, shardOfPartition, shardsOfTopic } from "./topic-location.ts";
+import { partitionsOnShard, shardOfPartition, shardsOfTopic } from "./topic-location.ts";
 import type { TopicLocation } from "./topic-location.ts";
 
 export interface TopicChangeOptions {
@@ -47,11 +47,11 @@ export interface TopicChangeOptions {
   readonly actor?: AuditActor;
 }
 
-export type TopicChange = (Exclude<DeferredEventOperation, { kind: "batch" }> | BatchChange) &
+export type TopicChange = (Exclude<DeferredEventOperation, { kind: "batch" }> | JobBatchChange) &
   TopicChangeOptions;
 
 /** One of the steps that create a batch, or a message from a shard's outbox. */
-export type BatchChange =
+export type JobBatchChange =
   | ({ readonly kind: "children"; readonly topic: string } & NewBatchChildren)
   | { readonly kind: "join"; readonly event: AnyEventInput }
   | { readonly kind: "record"; readonly batch: BatchDefinition }
@@ -75,7 +75,7 @@ export type ShardTopicChange = TopicChange & {
  * Returns the change's topic, or undefined if it refers to a delivery id or belongs on the meta
  * shard.
  */
-export function topicNameOf(change: TopicChange): string | undefined {
+export function topicNameOfChange(change: TopicChange): string | undefined {
   if ("event" in change) return change.event.topic;
   if ("selector" in change) return change.selector.topic;
   const named = change.kind === "message" ? change.message : change;
@@ -86,7 +86,10 @@ export function topicNameOf(change: TopicChange): string | undefined {
  * Returns the ids of the events that the change affects, or undefined if it may affect any event of
  * its topic.
  */
-export function eventIdsOf(model: EventsModel, change: TopicChange): readonly string[] | undefined {
+export function eventIdsAffectedBy(
+  model: EventsModel,
+  change: TopicChange,
+): readonly string[] | undefined {
   if ("event" in change) return [change.event.id];
   if ("selector" in change) return change.selector.ids;
   if (change.kind === "children") return change.events.map(({ id }) => id);
@@ -122,7 +125,7 @@ export function splitChangeByShard(
   const homes = topic?.homes;
   if (topic === undefined || homes === undefined) return [[shardOfPartition(topic), change]];
   const on = (shard: number, own = change) => {
-    return [shard, { ...own, partitions: partitionsOn(homes, shard) }] as const;
+    return [shard, { ...own, partitions: partitionsOnShard(homes, shard) }] as const;
   };
   if (change.kind === "settle") {
     return [
@@ -136,7 +139,7 @@ export function splitChangeByShard(
     priority,
     placement: [placement = 0],
     hash1,
-  } = eventsOfPublish(call, now);
+  } = parsePublishCallEvents(call, now);
   const isPlain = priority[0] === 0 && placement === hash1[0];
   return isPlain ? [on(shardOfPartition(topic, placement % homes.length))] : undefined;
 }
@@ -151,7 +154,7 @@ function publishCallOf(change: TopicChange): PublishCall | undefined {
  * Returns the changes that create a batch: the children of each topic, the join event, and the
  * batch's record on the meta shard.
  */
-export function batchCreationChanges(
+export function changesToCreateJobBatch(
   { id, children, join, onFailure }: BatchInput,
   { namespaceId, number, now }: Record<"namespaceId" | "number" | "now", number>,
 ): TopicChange[] {

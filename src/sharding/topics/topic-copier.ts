@@ -40,7 +40,7 @@ import type { ShardIdentity } from "../../engine/layout/rows.ts";
 import type { TopicRoutingDependencies } from "./topic-dependencies.ts";
 import { RowMover } from "../moves/row-mover.ts";
 import type { CopyProgress, CopiedRowBatch } from "../moves/row-sender.ts";
-import { movingTopicRows } from "./moving-topic.ts";
+import { selectMovingTopicRows } from "./moving-topic.ts";
 import type { MovingTopic } from "./moving-topic.ts";
 
 /** How long a move waits for deliveries that it would have to revoke. */
@@ -54,7 +54,7 @@ const GROUP_IDS_FROM = 2 ** 31;
 const GROUP_IDS_PER_SHARD = 2 ** 25;
 
 /** The data with which a shard creates a topic of which it has no partition yet. */
-export interface NewTopic {
+export interface TopicCreationData {
   readonly ref: TopicRef;
   readonly row: TopicRow;
   /** The key for delivery ids, which all shards share. */
@@ -64,14 +64,14 @@ export interface NewTopic {
 /** A topic, or the partitions of a topic, that a shard should have. */
 export interface TopicAssignment extends Pick<TopicRow, "id" | "homes" | "held" | "keyless"> {
   /** The data for creating the topic, in case the shard has missed create(). */
-  readonly ifMissing?: NewTopic;
+  readonly ifMissing?: TopicCreationData;
 }
 
 type NamedGroups = ReadonlyMap<string, GroupRow>;
 
 export interface TopicCopyCalls {
   /** Opens a topic that has no rows anywhere yet. */
-  create(topic: NewTopic): void;
+  create(topic: TopicCreationData): void;
   /** Makes this shard the source of a move. */
   send(moving: MovingTopic): void;
   groups(topicId: number): NamedGroups;
@@ -86,7 +86,7 @@ export interface TopicCopyCalls {
    */
   close(topicId: number): ReadonlyMap<string, number>;
   /** Makes this shard the target of a move, and begins the copy. */
-  receive(source: number, moving: MovingTopic, topic: NewTopic | undefined): void;
+  receive(source: number, moving: MovingTopic, topic: TopicCreationData | undefined): void;
   /** Copies one piece. `isFinal` is set once the source has closed the topic. */
   pull(source: number, isFinal: boolean): CopyProgress & { readonly state: TopicRow };
   /**
@@ -110,14 +110,14 @@ export class TopicCopier {
   readonly #parts: TopicRoutingDependencies;
   readonly #rows: RowMover<MovingTopic, TopicRow>;
   /** Whether this shard is sending only some partitions of a topic. */
-  #sendsPart = false;
+  #sendsPartitions = false;
   /**
    * The id of the topic that is arriving or leaving. Its event ids are fully indexed, so reopening
    * it needs no rebuild.
    */
   #moving: number | undefined;
   /** The topic whose deliveries were stopped. */
-  #quieted: Topic | undefined;
+  #quiesced: Topic | undefined;
 
   constructor(parts: TopicRoutingDependencies) {
     const { links, shard, model } = parts;
@@ -128,7 +128,8 @@ export class TopicCopier {
     this.#rows = new RowMover<MovingTopic, TopicRow>(parts, {
       name: "topic rows",
       interrupted,
-      rowsOf: ({ topicId, part }) => movingTopicRows({ topicId: this.#topic(topicId).id, part }),
+      rowsOf: ({ topicId, part }) =>
+        selectMovingTopicRows({ topicId: this.#topic(topicId).id, part }),
       stateOf: ({ topicId }) => this.#topic(topicId).row,
       lastWrite: () => shard.tipDurable(),
       store: (tx, row) => this.#storeRow(tx, row),
@@ -146,7 +147,7 @@ export class TopicCopier {
       groups: (_from, topicId) => groupsIn(shard.tip, this.#topic(topicId).id),
       addGroups: (_from, topicId, groups) => this.#addGroups(topicId, groups),
       suspendWebhooks: (_from, topicId) => parts.webhooks.suspend(this.#topic(topicId).id),
-      quiet: (_from, topicId) => this.#quiet(topicId),
+      quiet: (_from, topicId) => this.#quiesce(topicId),
       close: (_from, topicId) => {
         const close = () => this.#close(topicId);
         const held = parts.heldTopics;
@@ -200,11 +201,11 @@ export class TopicCopier {
 
   /** Ends this shard's role as the source or target of a move, and resumes deliveries. */
   end(): void {
-    const topic = this.#quieted;
+    const topic = this.#quiesced;
     const { groups, dispatcher } = this.#parts.model;
     this.#interrupt();
     this.#parts.webhooks.resume();
-    this.#quieted = undefined;
+    this.#quiesced = undefined;
     if (topic === undefined) return;
     topic.isLeaving = false;
     for (const group of groups.of(topic).values()) dispatcher.requestPump(group);
@@ -213,7 +214,7 @@ export class TopicCopier {
   #interrupt(): void {
     this.#rows.end();
     this.#moving = undefined;
-    this.#sendsPart = false;
+    this.#sendsPartitions = false;
   }
 
   #topic(topicId: number): Topic {
@@ -224,20 +225,20 @@ export class TopicCopier {
 
   #send({ topicId, part }: MovingTopic): void {
     this.#moving = topicId;
-    this.#sendsPart = part !== undefined;
+    this.#sendsPartitions = part !== undefined;
     this.#checkDivisible(this.#topic(topicId));
   }
 
   #checkDivisible(topic: Topic): void {
     if (topic.away !== undefined) throw topicMovedError(topic.name);
-    const why = this.#sendsPart ? whyIndivisible(this.#parts, topic) : undefined;
+    const why = this.#sendsPartitions ? topicIndivisibleReason(this.#parts, topic) : undefined;
     if (why === undefined) return;
     throw new CronosError("INVALID_ARGUMENT", `Its partitions must stay together: ${why}`);
   }
 
-  async #quiet(topicId: number): Promise<boolean> {
+  async #quiesce(topicId: number): Promise<boolean> {
     const { model, clock } = this.#parts;
-    const topic = (this.#quieted = this.#topic(topicId));
+    const topic = (this.#quiesced = this.#topic(topicId));
     topic.isLeaving = true;
     const isQuiet = (): boolean => {
       const out = [...model.dispatcher.open];
@@ -255,7 +256,11 @@ export class TopicCopier {
     return model.lifecycle.closeTopic(topic, links.own);
   }
 
-  async #receive(source: number, moving: MovingTopic, topic: NewTopic | undefined): Promise<void> {
+  async #receive(
+    source: number,
+    moving: MovingTopic,
+    topic: TopicCreationData | undefined,
+  ): Promise<void> {
     this.#moving = moving.topicId;
     await this.#rows.begin(source, moving, async () => {
       await (topic === undefined ? this.#clearOthers(moving.topicId) : this.#addClosed(topic));
@@ -263,7 +268,7 @@ export class TopicCopier {
     });
   }
 
-  #create({ ref, row, key }: NewTopic): void {
+  #create({ ref, row, key }: TopicCreationData): void {
     const { model, shard } = this.#parts;
     if (model.catalog.byId(row.id) !== undefined) return;
     shard.run((tx) => {
@@ -276,7 +281,7 @@ export class TopicCopier {
     model.catalog.get(ref).hasArrived = false;
   }
 
-  async #addClosed({ ref, row, key }: NewTopic): Promise<void> {
+  async #addClosed({ ref, row, key }: TopicCreationData): Promise<void> {
     const { model, links } = this.#parts;
     const { catalog, dispatcher } = model;
     await this.#execute((tx) => {
@@ -354,7 +359,7 @@ export class TopicCopier {
  * Returns the reason why a topic cannot be divided, if any. Each feature that prevents it would
  * need round trips between its shards.
  */
-export function whyIndivisible(
+export function topicIndivisibleReason(
   { model, shard }: TopicRoutingDependencies,
   topic: Topic,
 ): string | undefined {

@@ -5,20 +5,20 @@
 import type { EventCounts } from "../../engine/events/event-counts.ts";
 import { awaitWithTimeout } from "../../ports/sleep.ts";
 import { sumFields } from "./merge-results.ts";
-import { perShardCountNames } from "./routed-events.ts";
-import type { TopicCalls } from "./topic-calls.ts";
+import { summedEventCountNames } from "./routed-events.ts";
+import type { TopicCallDispatcher } from "./topic-calls.ts";
 import type { TopicRoutingDependencies } from "./topic-dependencies.ts";
-import type { TopicRoutes } from "./topic-routes.ts";
+import type { TopicCallGate } from "./topic-routes.ts";
 
 /** The timeout after which a shard's last known counts are used. */
 const COUNTS_MS_MAX = 1_000;
 
 interface CountsDependencies extends Pick<TopicRoutingDependencies, "clock" | "events"> {
-  readonly routes: TopicRoutes;
-  readonly calls: TopicCalls;
+  readonly routes: TopicCallGate;
+  readonly calls: TopicCallDispatcher;
 }
 
-export class TopicCounts {
+export class EventStatisticsAggregator {
   readonly #parts: CountsDependencies;
   readonly #last = new Map<number, EventCounts>();
 
@@ -37,6 +37,6 @@ export class TopicCounts {
     });
     const own = events.counts();
     const others = (await Promise.all(answers)).filter((each) => each !== undefined);
-    return sumFields(own, others, perShardCountNames);
+    return sumFields(own, others, summedEventCountNames);
   };
 }

@@ -4,7 +4,7 @@ import { META_SHARD } from "../../cluster/slot-map.ts";
 import type { EngineCounter, EngineMetrics, EngineTiming } from "../../engine/common/metrics.ts";
 import type { Timer } from "../../ports/clock.ts";
 import { awaitWithTimeout } from "../../ports/sleep.ts";
-import { whyIndivisible } from "./topic-copier.ts";
+import { topicIndivisibleReason } from "./topic-copier.ts";
 import type { TopicRoutingDependencies } from "./topic-dependencies.ts";
 
 const REPORT_MS = 1_000;
@@ -55,7 +55,7 @@ interface Calls {
   };
 }
 
-export class TopicLoads {
+export class TopicLoadCollector {
   readonly #parts: TopicRoutingDependencies;
   readonly #service: ShardRpcClient<Calls>;
   /** The publish counts that all shards have reported since the last take(), by topic id. */
@@ -76,7 +76,7 @@ export class TopicLoads {
             // Do not divide a topic with partition keys: checking for duplicate ids would cost the
             // meta shard as much as dividing saves.
             const isDivisible =
-              topic?.isKeyless === true && whyIndivisible(parts, topic) === undefined;
+              topic?.isKeyless === true && topicIndivisibleReason(parts, topic) === undefined;
             return { topicId, events, isDivisible };
           }),
           kept: metrics instanceof BufferedMetrics ? metrics.take() : undefined,

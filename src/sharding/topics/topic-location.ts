@@ -9,13 +9,13 @@ export type TopicLocation = Readonly<
 >;
 
 /** Copies a topic's location into a plain object that can be sent to other processes. */
-export function locationOfTopic(topic: TopicLocation): TopicLocation {
+export function copyTopicLocation(topic: TopicLocation): TopicLocation {
   const { id, namespaceId, name, away, homes, isKeyless, awaited } = topic;
   return { id, namespaceId, name, away, homes, isKeyless, awaited };
 }
 
 /** Returns whether the topic has no shard yet. It gets one with its first event or setting. */
-export function isNewTopic(topic: TopicLocation | undefined): boolean {
+export function isUnassignedTopic(topic: TopicLocation | undefined): boolean {
   return topic === undefined || topic.awaited !== undefined;
 }
 
@@ -37,11 +37,11 @@ export function shardsOfTopic(
 }
 
 /** Returns the shard of each partition, even if the topic is not divided. */
-export function partitionShardsOf(topic: Topic): readonly number[] {
+export function shardOfEachPartition(topic: Topic): readonly number[] {
   return Array.from({ length: topic.settings.partitions }, (_, at) => shardOfPartition(topic, at));
 }
 
-export function partitionsOn(homes: readonly number[], shard: number): number[] {
+export function partitionsOnShard(homes: readonly number[], shard: number): number[] {
   return homes.flatMap((home, partition) => (home === shard ? [partition] : []));
 }
 

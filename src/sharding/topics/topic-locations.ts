@@ -16,9 +16,9 @@ import {
 import type { TopicRef } from "../../models/events/messages/topic-ref.ts";
 import { awaitWithTimeout } from "../../ports/sleep.ts";
 import type { TopicRoutingDependencies } from "./topic-dependencies.ts";
-import { locationOfTopic, shardsOfTopic } from "./topic-location.ts";
+import { copyTopicLocation, shardsOfTopic } from "./topic-location.ts";
 import type { TopicLocation } from "./topic-location.ts";
-import type { PausedCallKind, TopicRoutes } from "./topic-routes.ts";
+import type { PausedCallKind, TopicCallGate } from "./topic-routes.ts";
 
 /** How long a move waits for a process that does not reply. */
 const DRAIN_MS_MAX = 2_000;
@@ -30,9 +30,9 @@ interface Calls {
    * Replaces all topic locations. `key` is the key for delivery ids. The previous software version
    * omits it, so the receiver replies with upgraded() only if it is present.
    */
-  all(places: readonly TopicLocation[], key?: Uint8Array): void;
+  all(locations: readonly TopicLocation[], key?: Uint8Array): void;
   upgraded(): void;
-  put(place: TopicLocation): void;
+  put(location: TopicLocation): void;
   remove(topicId: number): void;
   hold(hold: Hold): void;
   drained(topicId: number): void;
@@ -43,11 +43,11 @@ interface Calls {
   announced(ref: TopicRef): void;
 }
 
-export class TopicLocations {
+export class TopicLocationDirectory {
   /** Grows whenever a topic is added, moved or removed. */
   version = 0;
   readonly #parts: TopicRoutingDependencies;
-  readonly #routes: TopicRoutes;
+  readonly #routes: TopicCallGate;
   readonly #service: ShardRpcClient<Calls>;
   /** This process's copy of the locations. The meta shard uses its catalog instead. */
   readonly #byId = new Map<number, TopicLocation>();
@@ -57,21 +57,21 @@ export class TopicLocations {
   readonly #upgraded = new Set<number>();
   #hold: Hold;
 
-  constructor(parts: TopicRoutingDependencies, routes: TopicRoutes) {
+  constructor(parts: TopicRoutingDependencies, routes: TopicCallGate) {
     const { links, model, shard } = parts;
     this.#parts = parts;
     this.#routes = routes;
     this.#service = links.offer<Calls>("topic places", {
-      all: (from, places, key) => {
+      all: (from, locations, key) => {
         this.#former.clear();
-        this.#takeAll(places);
+        this.#replaceAll(locations);
         if (key === undefined) return;
         model.dispatcher.open.key = Buffer.from(key);
         this.#upgraded.add(from);
         this.#service.notify(from, "upgraded");
       },
       upgraded: (from) => void this.#upgraded.add(from),
-      put: (_from, place) => this.#take(place),
+      put: (_from, location) => this.#setLocation(location),
       remove: (_from, topicId) => this.#forget(topicId),
       hold: (_from, hold) => (hold === undefined ? routes.release() : routes.hold(...hold)),
       drained: (_from, topicId) => routes.drained(topicId),
@@ -98,7 +98,7 @@ export class TopicLocations {
     links.onDown((other) => {
       if (other !== META_SHARD) return;
       for (const [id, place] of this.#byId) this.#former.set(id, place);
-      this.#takeAll([]);
+      this.#replaceAll([]);
       routes.release();
     });
   }
@@ -160,7 +160,7 @@ export class TopicLocations {
     this.version++;
     for (const other of this.#parts.links.others) {
       if (topic === undefined) this.#service.notify(other, "remove", topicId);
-      else this.#service.notify(other, "put", locationOfTopic(topic));
+      else this.#service.notify(other, "put", copyTopicLocation(topic));
     }
   }
 
@@ -199,31 +199,31 @@ export class TopicLocations {
     this.#service.notify(
       other,
       "all",
-      Array.from(catalog.topics(), locationOfTopic),
+      Array.from(catalog.topics(), copyTopicLocation),
       dispatcher.open.key,
     );
     this.#service.notify(other, "hold", this.#hold);
   }
 
-  #takeAll(places: readonly TopicLocation[]): void {
+  #replaceAll(locations: readonly TopicLocation[]): void {
     this.version++;
     for (const each of [this.#byId, this.#byName, this.#routes.remoteTopics]) each.clear();
-    for (const place of places) this.#take(place);
+    for (const location of locations) this.#setLocation(location);
   }
 
-  #take(place: TopicLocation): void {
-    this.#forget(place.id);
-    this.#byId.set(place.id, place);
-    this.#byName.set(`${place.namespaceId} ${place.name}`, place);
-    if (isRemoteTopic(place)) this.#routes.remoteTopics.set(place.id, place);
+  #setLocation(location: TopicLocation): void {
+    this.#forget(location.id);
+    this.#byId.set(location.id, location);
+    this.#byName.set(`${location.namespaceId} ${location.name}`, location);
+    if (isRemoteTopic(location)) this.#routes.remoteTopics.set(location.id, location);
   }
 
   #forget(topicId: number): void {
-    const place = this.#byId.get(topicId);
+    const location = this.#byId.get(topicId);
     this.version++;
-    if (place === undefined) return;
-    const name = `${place.namespaceId} ${place.name}`;
-    if (this.#byName.get(name) === place) this.#byName.delete(name);
+    if (location === undefined) return;
+    const name = `${location.namespaceId} ${location.name}`;
+    if (this.#byName.get(name) === location) this.#byName.delete(name);
     this.#byId.delete(topicId);
     this.#routes.remoteTopics.delete(topicId);
   }

@@ -7,8 +7,8 @@
 import { encodeKeyText, encodeKeyU32 } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
 import { eventsPrefix } from "../../models/events/topics/rows.ts";
-import type { RowLocks } from "../transactions/row-locks.ts";
-import { RowFootprint } from "../transactions/row-footprint.ts";
+import type { RowLockTable } from "../transactions/row-locks.ts";
+import { DocumentReadWriteSet } from "../transactions/row-footprint.ts";
 
 export function topicLockRange(topicId: number): readonly [start: Key, end: Key] {
   return [eventsPrefix + encodeKeyU32(topicId), eventsPrefix + encodeKeyU32(topicId + 1)];
@@ -27,10 +27,10 @@ export function offsetsLockName(topicId: number): Key {
 }
 
 export class TopicLocks {
-  readonly #held: RowLocks;
+  readonly #held: RowLockTable;
   #waiting = 0;
 
-  constructor(held: RowLocks) {
+  constructor(held: RowLockTable) {
     this.#held = held;
   }
 
@@ -44,7 +44,7 @@ export class TopicLocks {
 
   isFree(topicId: number): boolean {
     if (this.#held.isIdle) return true;
-    const footprint = footprintOf([topicId]);
+    const footprint = readWriteSetOf([topicId]);
     return this.#held.isFree(footprint) && !this.#held.isClaimed(footprint);
   }
 
@@ -54,7 +54,7 @@ export class TopicLocks {
    */
   requireOffsets(topicId: number): void {
     if (this.#held.isEmpty) return;
-    const footprint = new RowFootprint();
+    const footprint = new DocumentReadWriteSet();
     footprint.reads.put(offsetsLockName(topicId));
     this.#held.require(footprint);
   }
@@ -64,7 +64,7 @@ export class TopicLocks {
    * their order of arrival.
    */
   async whenFree<T>(topicIds: readonly number[], begin: () => T): Promise<T> {
-    const { granted, release } = this.#held.claim(footprintOf(topicIds));
+    const { granted, release } = this.#held.claim(readWriteSetOf(topicIds));
     this.#waiting++;
     try {
       await granted;
@@ -76,8 +76,8 @@ export class TopicLocks {
   }
 }
 
-function footprintOf(topicIds: readonly number[]): RowFootprint {
-  const footprint = new RowFootprint();
+function readWriteSetOf(topicIds: readonly number[]): DocumentReadWriteSet {
+  const footprint = new DocumentReadWriteSet();
   for (const id of new Set(topicIds)) footprint.reads.deleteRange(...topicLockRange(id));
   return footprint;
 }

@@ -15,20 +15,20 @@ import { deleteTopicRows } from "../../models/events/topics/catalog.ts";
 import type { Topic, TopicRow } from "../../models/events/topics/topic.ts";
 import { databaseId } from "../../engine/common/database-id.ts";
 import { awaitWithTimeout } from "../../ports/sleep.ts";
-import type { BackgroundTasks } from "../links/background-tasks.ts";
-import { runMove } from "../moves/run-move.ts";
+import type { RetryingTaskRunner } from "../links/background-tasks.ts";
+import { runDataMove } from "../moves/run-move.ts";
 import { isRemoteTopic } from "./topic-locations.ts";
-import type { TopicLocations } from "./topic-locations.ts";
-import type { TopicAssignment, NewTopic, TopicCopier } from "./topic-copier.ts";
+import type { TopicLocationDirectory } from "./topic-locations.ts";
+import type { TopicAssignment, TopicCreationData, TopicCopier } from "./topic-copier.ts";
 import type { TopicRoutingDependencies } from "./topic-dependencies.ts";
 import {
   topicsByShard,
-  partitionShardsOf,
-  partitionsOn,
-  locationOfTopic,
+  shardOfEachPartition,
+  partitionsOnShard,
+  copyTopicLocation,
   shardsOfTopic,
 } from "./topic-location.ts";
-import type { TopicRoutes } from "./topic-routes.ts";
+import type { TopicCallGate } from "./topic-routes.ts";
 
 /** How long an optional move and a required move wait for calls in progress. */
 const DRAIN_MS = { optional: 500, needed: 10_000 } as const;
@@ -62,9 +62,9 @@ export interface MovedTopic {
 }
 
 export interface TopicMoverDependencies extends TopicRoutingDependencies {
-  readonly tasks: BackgroundTasks;
-  readonly routes: TopicRoutes;
-  readonly places: TopicLocations;
+  readonly tasks: RetryingTaskRunner;
+  readonly routes: TopicCallGate;
+  readonly places: TopicLocationDirectory;
   readonly copies: TopicCopier;
 }
 
@@ -84,7 +84,7 @@ export class TopicMover {
     const { model, links, shard, routes, places } = parts;
     this.#parts = parts;
     for (const topic of Array.from(model.catalog.topics())) {
-      if (isRemoteTopic(topic)) routes.remoteTopics.set(topic.id, locationOfTopic(topic));
+      if (isRemoteTopic(topic)) routes.remoteTopics.set(topic.id, copyTopicLocation(topic));
       if (!topic.isWhole) void this.#tidyUp(topic.id);
     }
     links.onUp((other) => void this.#sendTopics(other));
@@ -129,7 +129,7 @@ export class TopicMover {
     const create = async (): Promise<void> => {
       await shard.tipDurable().catch(() => {});
       if (created === undefined || model.catalog.byId(topicId) !== created) return;
-      routes.remoteTopics.set(topicId, locationOfTopic(created));
+      routes.remoteTopics.set(topicId, copyTopicLocation(created));
       await copies.service.call(to, "create", this.#asNew(created)).catch(() => {
         this.#complete.delete(to);
         return this.#sendTopics(to);
@@ -142,7 +142,7 @@ export class TopicMover {
     );
   }
 
-  #asNew({ ref, row }: Topic): NewTopic {
+  #asNew({ ref, row }: Topic): TopicCreationData {
     return { ref, row, key: this.#parts.model.dispatcher.open.key };
   }
 
@@ -151,26 +151,26 @@ export class TopicMover {
     for (;;) {
       const topic = this.#parts.model.catalog.byId(move.topicId);
       if (topic === undefined) return;
-      const before = partitionShardsOf(topic);
+      const before = shardOfEachPartition(topic);
       const wanted = new Set(move.partitions ?? before.keys());
       const from = before.find((home, partition) => home !== move.to && wanted.has(partition));
       if (from === undefined) return;
       const homes = before.map((home, at) => (home === from && wanted.has(at) ? move.to : home));
-      const moving = partitionsOn(before, from).filter((partition) => wanted.has(partition));
+      const moving = partitionsOnShard(before, from).filter((partition) => wanted.has(partition));
       const joinsOthers = shardsOfTopic(topic).includes(move.to);
       await this.#moveFromSource(topic, { ...move, from, moving, homes, joinsOthers });
       if (this.#parts.links.isClosed) return;
     }
   }
 
-  #moveFromSource(topic: Topic, leg: SourceMove): Promise<void> {
-    const { topicId, from, to, moving } = leg;
-    leg.check();
+  #moveFromSource(topic: Topic, sourceMove: SourceMove): Promise<void> {
+    const { topicId, from, to, moving } = sourceMove;
+    sourceMove.check();
     this.#moving = topicId;
-    return runMove(this.#parts, {
-      begin: () => this.#begin(topic, leg),
+    return runDataMove(this.#parts, {
+      begin: () => this.#begin(topic, sourceMove),
       copy: async () => {
-        const { isScanned, isOutrun } = await this.#pull(leg, false);
+        const { isScanned, isOutrun } = await this.#pull(sourceMove, false);
         if (!isScanned) this.#parts.places.hold(isOutrun ? [topicId, "publishes"] : undefined);
         return isScanned;
       },
@@ -178,17 +178,21 @@ export class TopicMover {
         const { places, copies } = this.#parts;
         const mayPost = !places.runsEarlierRelease(from);
         if (mayPost) await copies.service.call(from, "suspendWebhooks", topicId);
-        await this.#close(leg.joinsOthers ? [from, to] : [from], leg);
-        return this.#copyRest(leg);
+        await this.#close(sourceMove.joinsOthers ? [from, to] : [from], sourceMove);
+        return this.#copyRest(sourceMove);
       },
       switchTo: async (row) => {
-        await this.#commit(leg, row);
-        this.onMoved({ topic: topic.name, ...(isWhole(leg) ? {} : { partitions: moving }), to });
+        await this.#commit(sourceMove, row);
+        this.onMoved({
+          topic: topic.name,
+          ...(isWhole(sourceMove) ? {} : { partitions: moving }),
+          to,
+        });
       },
       settle: async () => {
         this.#moving = undefined;
         await Promise.all([this.#tidyUp(topicId), this.#sendTopics(from), this.#sendTopics(to)]);
-        await this.#resume(leg);
+        await this.#resume(sourceMove);
       },
     });
   }
@@ -207,10 +211,10 @@ export class TopicMover {
     places.hold(undefined);
   }
 
-  async #begin(topic: Topic, leg: SourceMove): Promise<void> {
+  async #begin(topic: Topic, sourceMove: SourceMove): Promise<void> {
     const { service } = this.#parts.copies;
-    const { topicId, from, to, homes, moving: partitions, joinsOthers } = leg;
-    const part = isWhole(leg) ? undefined : { partitions, isLast: !homes.includes(from) };
+    const { topicId, from, to, homes, moving: partitions, joinsOthers } = sourceMove;
+    const part = isWhole(sourceMove) ? undefined : { partitions, isLast: !homes.includes(from) };
     await service.call(from, "send", { topicId, part });
     const added = this.#asNew(topic);
     await service.call(to, "receive", from, { topicId, part }, joinsOthers ? undefined : added);
@@ -222,15 +226,15 @@ export class TopicMover {
   }
 
   /** Resolves with the row of the closed topic when the target has all of it. */
-  async #copyRest(leg: SourceMove): Promise<TopicRow> {
-    const { topicId, from, to } = leg;
+  async #copyRest(sourceMove: SourceMove): Promise<TopicRow> {
+    const { topicId, from, to } = sourceMove;
     const { service } = this.#parts.copies;
-    let piece = await this.#pull(leg, true);
-    while (!piece.isLast) piece = await this.#pull(leg, true);
-    if (!isWhole(leg)) {
+    let piece = await this.#pull(sourceMove, true);
+    while (!piece.isLast) piece = await this.#pull(sourceMove, true);
+    if (!isWhole(sourceMove)) {
       await service.call(to, "addGroups", topicId, await service.call(from, "groups", topicId));
     }
-    leg.check();
+    sourceMove.check();
     return piece.state;
   }
 
@@ -271,7 +275,7 @@ export class TopicMover {
     await shard.tipDurable();
     const now = model.catalog.byId(topicId);
     if (now !== undefined && isRemoteTopic(now))
-      routes.remoteTopics.set(topicId, locationOfTopic(now));
+      routes.remoteTopics.set(topicId, copyTopicLocation(now));
     else routes.remoteTopics.delete(topicId);
     places.changed(topicId);
   }
@@ -295,29 +299,29 @@ export class TopicMover {
 
   #removed(topicId: number): void {
     const { routes, model } = this.#parts;
-    const place = routes.remoteTopics.get(topicId);
-    if (place === undefined || model.catalog.byId(topicId) !== undefined) return;
+    const location = routes.remoteTopics.get(topicId);
+    if (location === undefined || model.catalog.byId(topicId) !== undefined) return;
     routes.remoteTopics.delete(topicId);
-    for (const shard of shardsOfTopic(place)) void this.#sendTopics(shard);
+    for (const shard of shardsOfTopic(location)) void this.#sendTopics(shard);
   }
 
   /** Sends a shard its list of topics. Resolves after the first attempt; onUp sends it again. */
   async #sendTopics(shard: number): Promise<void> {
     const { links, routes, copies, model, shard: meta } = this.#parts;
-    const tell = async (): Promise<void> => {
+    const notify = async (): Promise<void> => {
       if (shard === META_SHARD || links.linkToken(shard) === undefined) return;
-      const own = (topicsByShard(routes.remoteTopics.values()).get(shard) ?? []).map((place) => {
-        const kept = keptOn({ ...place, keyless: place.isKeyless }, shard);
-        const mayLack = !this.#complete.has(shard) && place.homes === undefined;
-        const topic = mayLack ? model.catalog.byId(place.id) : undefined;
+      const own = (topicsByShard(routes.remoteTopics.values()).get(shard) ?? []).map((location) => {
+        const kept = keptOn({ ...location, keyless: location.isKeyless }, shard);
+        const mayLack = !this.#complete.has(shard) && location.homes === undefined;
+        const topic = mayLack ? model.catalog.byId(location.id) : undefined;
         return topic === undefined ? kept : { ...kept, ifMissing: this.#asNew(topic) };
       });
       const whose = { database: must(databaseId(meta.tip)), shard };
       await copies.service.call(shard, "keep", whose, own, this.#moving);
       this.#complete.add(shard);
     };
-    await tell().catch(
-      () => void this.#parts.tasks.retryUntilDone("Sending the list of topics", tell),
+    await notify().catch(
+      () => void this.#parts.tasks.retryUntilDone("Sending the list of topics", notify),
     );
   }
 }
@@ -330,7 +334,7 @@ function keptOn(
   { id, homes, keyless }: Omit<TopicAssignment, "held">,
   shard: number,
 ): TopicAssignment {
-  const held = homes && partitionsOn(homes, shard);
+  const held = homes && partitionsOnShard(homes, shard);
   return { id, homes: shard === META_SHARD ? homes : undefined, held, keyless };
 }
 

@@ -9,29 +9,29 @@ import { webhookRowKey } from "../../models/events/topics/rows.ts";
 import type { Topic } from "../../models/events/topics/topic.ts";
 import type { Timer } from "../../ports/clock.ts";
 import type { LoadBalancer } from "../placement/load-balancer.ts";
-import type { LoadUnit } from "../placement/next-move.ts";
+import type { MovableUnit } from "../placement/next-move.ts";
 import { NewTopicPlacer } from "./new-topic-placer.ts";
 import type { NewTopicPlacerDependencies } from "./new-topic-placer.ts";
-import type { TopicLocations } from "./topic-locations.ts";
-import type { TopicLoads } from "./topic-loads.ts";
+import type { TopicLocationDirectory } from "./topic-locations.ts";
+import type { TopicLoadCollector } from "./topic-loads.ts";
 import type { TopicMover } from "./topic-mover.ts";
 import type { TopicRoutingDependencies } from "./topic-dependencies.ts";
-import { partitionShardsOf, partitionsOn, shardsOfTopic } from "./topic-location.ts";
-import type { TopicRoutes } from "./topic-routes.ts";
-import { loadUnitsOfTopic } from "./topic-units.ts";
+import { shardOfEachPartition, partitionsOnShard, shardsOfTopic } from "./topic-location.ts";
+import type { TopicCallGate } from "./topic-routes.ts";
+import { movableUnitsOfTopic } from "./topic-units.ts";
 
 const POLL_MS = 1_000;
 
 /** The calls that other processes make to the topic placer. */
-export interface PlacementCalls extends Pick<NewTopicPlacer, "create" | "settled"> {
+export interface TopicPlacerCalls extends Pick<NewTopicPlacer, "create" | "settled"> {
   gather(topicId: number): void;
 }
 
 export interface TopicPlacerDependencies extends TopicRoutingDependencies {
-  readonly routes: TopicRoutes;
-  readonly places: TopicLocations;
+  readonly routes: TopicCallGate;
+  readonly places: TopicLocationDirectory;
   readonly mover: TopicMover;
-  readonly loads: TopicLoads;
+  readonly loads: TopicLoadCollector;
   readonly host: NewTopicPlacerDependencies["host"];
   readonly outboxes: { flushAll(): Promise<void> };
   readonly loadBalancer: LoadBalancer;
@@ -53,7 +53,7 @@ export class TopicPlacer {
    */
   readonly #consolidated = new Set<number>();
   /** Moves that calls wait for, by topic and target. */
-  readonly #coming = new Map<string, Promise<void>>();
+  readonly #awaitedMoves = new Map<string, Promise<void>>();
   #timer: Timer;
   #manualMoves = 0;
   /** The reason why the last manual move failed, if it did. */
@@ -73,12 +73,12 @@ export class TopicPlacer {
       countOn: (shard) => this.newTopics.countOn(shard),
     });
     model.consumers.claim = (topic, group = "") => {
-      return this.#hasWebhook(topic, group) ? undefined : this.#bind(topic);
+      return this.#hasWebhook(topic, group) ? undefined : this.#pinToMetaShard(topic);
     };
     // During a rolling upgrade, older nodes send the event changes of every transaction to the meta
     // shard. Move the affected topics to that shard.
     model.catalog.onRemote = ({ id }) => {
-      if (parts.places.isUpgrading) this.#bring(id, META_SHARD).catch(() => {});
+      if (parts.places.isUpgrading) this.#moveOnDemand(id, META_SHARD).catch(() => {});
     };
   }
 
@@ -88,9 +88,9 @@ export class TopicPlacer {
   }
 
   /** Pins the topic to the meta shard. Returns a promise if it has to move here first. */
-  #bind({ id, isWhole }: Topic): Promise<void> | undefined {
+  #pinToMetaShard({ id, isWhole }: Topic): Promise<void> | undefined {
     this.#bound.add(id);
-    return isWhole && !this.#parts.routes.held(id) ? undefined : this.#bring(id, META_SHARD);
+    return isWhole && !this.#parts.routes.held(id) ? undefined : this.#moveOnDemand(id, META_SHARD);
   }
 
   /**
@@ -106,18 +106,18 @@ export class TopicPlacer {
     // During a rolling upgrade, move the topic to the meta shard. Older software versions support
     // schedules, webhooks and transactions only there.
     if (topic?.isWhole === false && links.olderNode !== undefined)
-      return this.#bring(id, META_SHARD);
+      return this.#moveOnDemand(id, META_SHARD);
     if (topic?.homes === undefined) return undefined;
     const owners = this.#parts.owners();
     const homes = shardsOfTopic(topic).filter((shard) => owners.includes(shard));
-    return this.#bring(id, homes.find((shard) => shard !== META_SHARD) ?? META_SHARD);
+    return this.#moveOnDemand(id, homes.find((shard) => shard !== META_SHARD) ?? META_SHARD);
   }
 
   /** Starts a manual move, which continues in the background. Throws INVALID_ARGUMENT. */
   place(topic: Topic, to: number, partitions?: readonly number[]): void {
     const { mover, routes, model, warn } = this.#parts;
     const { id: topicId } = topic;
-    const homes = partitionShardsOf(topic);
+    const homes = shardOfEachPartition(topic);
     const wrong = partitions?.findLast((each) => homes[each] === undefined);
     if (wrong !== undefined) {
       const text = `Partitions of ${topic.name} must be from 0 to ${homes.length - 1}`;
@@ -159,8 +159,8 @@ export class TopicPlacer {
     )) {
       for (const shard of new Set(homes ?? [away])) {
         if (shard === META_SHARD || shards.includes(shard)) continue;
-        const to = this.#whyStays(topicId) ? META_SHARD : loadBalancer.leastLoadedOf(shards);
-        const partitions = homes && partitionsOn(homes, shard);
+        const to = this.#immovableReason(topicId) ? META_SHARD : loadBalancer.leastLoadedOf(shards);
+        const partitions = homes && partitionsOnShard(homes, shard);
         const check = (): void => this.#check(topicId, to, shards);
         await mover.move({ topicId, to, partitions, isNeeded: true, check });
       }
@@ -171,15 +171,15 @@ export class TopicPlacer {
     await this.#parts.outboxes.flushAll();
   }
 
-  #measure(seconds: number): LoadUnit[] {
+  #measure(seconds: number): MovableUnit[] {
     const { loads, model, mover } = this.#parts;
     return loads.take().flatMap(({ topicId, events, isDivisible }) => {
       const topic = model.catalog.byId(topicId);
       if (topic === undefined) return [];
-      return loadUnitsOfTopic(topic, {
+      return movableUnitsOfTopic(topic, {
         load: events / seconds,
         isDivisible: isDivisible && !this.#consolidated.has(topicId),
-        mayMove: () => this.#whyStays(topicId) === undefined,
+        mayMove: () => this.#immovableReason(topicId) === undefined,
         move: (to, partitions) => {
           const check = (): void => this.#check(topicId, to);
           return mover.move({ topicId, to, partitions, isNeeded: false, check });
@@ -201,14 +201,16 @@ export class TopicPlacer {
     this.#parts.loads.close();
   }
 
-  #bring(topicId: number, to: number): Promise<void> {
+  #moveOnDemand(topicId: number, to: number): Promise<void> {
     const { mover, links, model } = this.#parts;
     const move = async (): Promise<void> => {
       for (const shard of shardsOfTopic(model.catalog.byId(topicId))) await links.whenUp(shard);
       await mover.move({ topicId, to, isNeeded: true, check: () => this.#check(topicId, to) });
     };
     const key = `${topicId} ${to}`;
-    return getOrCreate(this.#coming, key, () => move().finally(() => this.#coming.delete(key)));
+    return getOrCreate(this.#awaitedMoves, key, () =>
+      move().finally(() => this.#awaitedMoves.delete(key)),
+    );
   }
 
   #check(topicId: number, to: number, owners = this.#parts.owners()): void {
@@ -223,12 +225,12 @@ export class TopicPlacer {
     if (this.#parts.places.runsEarlierRelease(to)) {
       throw new CronosError("UNAVAILABLE", `Shard ${to} runs an earlier release: upgrade it first`);
     }
-    const why = this.#whyStays(topicId);
+    const why = this.#immovableReason(topicId);
     if (why === undefined) return;
     throw new CronosError("INVALID_ARGUMENT", `Topic must stay on shard 0: ${why}`);
   }
 
-  #whyStays(topicId: number): string | undefined {
+  #immovableReason(topicId: number): string | undefined {
     const { model } = this.#parts;
     const topic = model.catalog.byId(topicId);
     if (topic === undefined) return undefined;

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { TopicShards } from "../../../test/support/sharded-topics.ts";
 import { must } from "../../base/assert.ts";
-import { TopicRoutes } from "./topic-routes.ts";
+import { TopicCallGate } from "./topic-routes.ts";
 
 test("a hold delays new calls on its topic in order, and can wait for running calls", async (t) => {
   const world = await TopicShards.start(t, { count: 2 });
@@ -10,7 +10,7 @@ test("a hold delays new calls on its topic in order, and can wait for running ca
   await world.create("b", 0);
   const a = world.model(0).catalog.get("a");
   const b = world.model(0).catalog.get("b");
-  const routes = new TopicRoutes(world.all.shards(0));
+  const routes = new TopicCallGate(world.all.shards(0));
   const ran: string[] = [];
   const run = (name: string, topics: (typeof a)[] | undefined, isPublish = false) => {
     void routes.run({ topics: () => topics, isPublish }, async () => ran.push(name));

@@ -32,7 +32,7 @@ export interface TopicCallScope {
   readonly isWait?: boolean;
 }
 
-export class TopicRoutes {
+export class TopicCallGate {
   /**
    * The durably stored locations of the topics that are at least partly outside of the meta shard.
    */
@@ -63,14 +63,14 @@ export class TopicRoutes {
    * Runs `work` once its topics are available, which is usually immediately, and keeps them from
    * moving until it ends.
    */
-  async run<T>(place: TopicCallScope, work: () => Promise<T>): Promise<T> {
-    let topics = place.topics();
-    for (let wait = this.#wait(place, topics); wait; wait = this.#wait(place, topics)) {
+  async run<T>(scope: TopicCallScope, work: () => Promise<T>): Promise<T> {
+    let topics = scope.topics();
+    for (let wait = this.#wait(scope, topics); wait; wait = this.#wait(scope, topics)) {
       await wait;
-      topics = place.topics();
+      topics = scope.topics();
     }
     const done = work();
-    if (place.isWait === true) return done;
+    if (scope.isWait === true) return done;
     this.#running.set(done, topics?.length === 1 ? topics[0]?.id : undefined);
     try {
       return await done;
@@ -87,8 +87,8 @@ export class TopicRoutes {
     return this.run({ topics: () => [find()] }, () => work(find()));
   }
 
-  mustWait(place: TopicCallScope): boolean {
-    return this.#wait(place, place.topics()) !== undefined;
+  mustWait(scope: TopicCallScope): boolean {
+    return this.#wait(scope, scope.topics()) !== undefined;
   }
 
   hold(topicId: number, what: PausedCallKind): void {
@@ -139,11 +139,11 @@ export class TopicRoutes {
   }
 
   #wait(
-    place: TopicCallScope,
+    scope: TopicCallScope,
     topics: ReturnType<TopicCallScope["topics"]>,
   ): Promise<void> | undefined {
     const hold = this.#hold;
-    if (hold !== undefined && (hold.isForAll || place.isPublish === true)) {
+    if (hold !== undefined && (hold.isForAll || scope.isPublish === true)) {
       if (topics?.some((topic) => topic?.id === hold.topicId) ?? true) return hold.over;
     }
     const { links } = this.#parts;

@@ -1,12 +1,12 @@
 /**
- * Describes a topic to the load balancer, as one LoadUnit for each shard that has some of its
+ * Describes a topic to the load balancer, as one MovableUnit for each shard that has some of its
  * partitions.
  */
 import type { Topic } from "../../models/events/topics/topic.ts";
-import type { LoadUnit } from "../placement/next-move.ts";
-import { partitionShardsOf, partitionsOn, shardsOfTopic } from "./topic-location.ts";
+import type { MovableUnit } from "../placement/next-move.ts";
+import { shardOfEachPartition, partitionsOnShard, shardsOfTopic } from "./topic-location.ts";
 
-export interface BusyTopic {
+export interface MovableTopicLoad {
   /** The number of events per second, which is assumed to be spread evenly over the partitions. */
   readonly load: number;
   readonly isDivisible: boolean;
@@ -14,13 +14,13 @@ export interface BusyTopic {
   readonly move: (to: number, partitions: readonly number[]) => Promise<void>;
 }
 
-export function loadUnitsOfTopic(
+export function movableUnitsOfTopic(
   topic: Topic,
-  { load, isDivisible, mayMove, move }: BusyTopic,
-): LoadUnit[] {
-  const homes = partitionShardsOf(topic);
+  { load, isDivisible, mayMove, move }: MovableTopicLoad,
+): MovableUnit[] {
+  const homes = shardOfEachPartition(topic);
   const partitionLoad = load / homes.length;
-  const unitOf = (shard: number, partitions: readonly number[]): LoadUnit => ({
+  const unitOf = (shard: number, partitions: readonly number[]): MovableUnit => ({
     id: `topic ${topic.id}`,
     shard,
     load: partitionLoad * partitions.length,
@@ -31,5 +31,5 @@ export function loadUnitsOfTopic(
       return isDivisible && count > 0 ? unitOf(shard, partitions.slice(-count)) : undefined;
     },
   });
-  return shardsOfTopic(topic).map((shard) => unitOf(shard, partitionsOn(homes, shard)));
+  return shardsOfTopic(topic).map((shard) => unitOf(shard, partitionsOnShard(homes, shard)));
 }

@@ -5,14 +5,14 @@
 import type { Key } from "../../base/key.ts";
 import type { CommitPosition } from "../../shard/interactive-host.ts";
 import type { StoredKeyRangeSet } from "../../shard/retry-priorities.ts";
-import type { LockRequest } from "./key-locks.ts";
+import type { KeyLockRequest } from "./key-locks.ts";
 
-export interface BeginRequest {
+export interface BranchBeginRequest {
   /** The transaction's id, which is the same on all shards. */
   readonly id: string;
   /** The version of the slot map that the transaction uses. */
   readonly version: number;
-  readonly lock?: LockRequest | undefined;
+  readonly lock?: KeyLockRequest | undefined;
   readonly isExclusive?: boolean;
   /**
    * Whether to lock all documents and events along with `lock`, because the transaction may use
@@ -30,7 +30,7 @@ export interface BeginRequest {
   readonly purpose?: "exec" | "move" | undefined;
 }
 
-export interface CommitRequest {
+export interface BranchCommitRequest {
   readonly token?: Key | undefined;
   /**
    * "writers" if other shards have prepared the transaction, and "readers" if this shard only
@@ -40,11 +40,11 @@ export interface CommitRequest {
   /** Whether the transaction is read-only and has a consistent snapshot of all shards. */
   readonly isAligned?: boolean;
   /** The commit stamp with the highest priority among the prepared shards. */
-  readonly stamp?: RankedCommitStamp | undefined;
+  readonly stamp?: PrioritizedCommitStamp | undefined;
 }
 
 /** A transaction's commit stamp on one shard, with its priority. See `commitStampPriorities`. */
-export interface RankedCommitStamp {
+export interface PrioritizedCommitStamp {
   readonly bytes: Uint8Array;
   readonly claim: number;
 }

@@ -15,47 +15,54 @@ import type { Timer } from "../../ports/clock.ts";
 import type { CommitPosition } from "../../shard/interactive-host.ts";
 import type { InteractiveTransaction } from "../../shard/interactive.ts";
 import type { Transaction } from "../../shard/transaction.ts";
-import { exclusiveFootprint, PRIORITIES_AWAITED_MAX } from "../../shard/retry-priorities.ts";
-import type { TransactionFootprint, StoredKeyRangeSet } from "../../shard/retry-priorities.ts";
+import { allKeysReadWriteSet, RETRY_PRIORITY_WAITS_MAX } from "../../shard/retry-priorities.ts";
+import type { ReadWriteSet, StoredKeyRangeSet } from "../../shard/retry-priorities.ts";
 import type { Session } from "../../engine/sessions/session.ts";
 import type {
-  BeginRequest,
-  RankedCommitStamp,
-  CommitRequest,
+  BranchBeginRequest,
+  PrioritizedCommitStamp,
+  BranchCommitRequest,
   CommitResult,
 } from "./branch-messages.ts";
 import { CommandAdmission } from "./command-admission.ts";
-import type { AdmissionHost, AdmissionState } from "./command-admission.ts";
-import type { CommitDecisions } from "./decisions.ts";
-import { InDoubtReads } from "./in-doubt-reads.ts";
+import type {
+  CommandAdmissionDependencies,
+  TransactionAdmissionState,
+} from "./command-admission.ts";
+import type { CommitDecisionStore } from "./decisions.ts";
+import { InDoubtReadDetector } from "./in-doubt-reads.ts";
 import type { QueuedRowLock } from "./row-locks.ts";
 import { lockCovers } from "./key-locks.ts";
-import type { KeyLock, LockRequest } from "./key-locks.ts";
-import { lockFootprintOf, commitStampPriorities } from "./lock-names.ts";
-import { reasonEnded, abortedError, withoutQuotas } from "../links/local-shard.ts";
-import type { PreparedTransactions } from "./prepared.ts";
-import { allDocumentRows, RowFootprint } from "./row-footprint.ts";
+import type { KeyLock, KeyLockRequest } from "./key-locks.ts";
+import { requiredKeyLocksOf, commitStampPriorities } from "./lock-names.ts";
+import {
+  abortReasonAlreadyEnded,
+  transactionAbortedError,
+  withoutQuotas,
+} from "../links/local-shard.ts";
+import type { PreparedTransactionStore } from "./prepared.ts";
+import { allDocumentRowsRange, DocumentReadWriteSet } from "./row-footprint.ts";
 
 /** How long a branch keeps its lock without a message from the coordinator. */
 const LOCK_MS_MAX = 10_000;
-const allKeys: LockRequest = { names: undefined, isWrite: true };
+const allKeys: KeyLockRequest = { names: undefined, isWrite: true };
 
-export interface BranchHost extends AdmissionHost {
-  readonly prepared: PreparedTransactions;
-  readonly decisions: CommitDecisions;
+export interface TransactionBranchDependencies extends CommandAdmissionDependencies {
+  readonly prepared: PreparedTransactionStore;
+  readonly decisions: CommitDecisionStore;
   /** The branches that are open, by the ids of their transactions. */
   readonly open: Map<string, TransactionBranch>;
 }
 
-interface OpenTransaction extends Omit<BeginRequest, "lock">, AdmissionState {
+interface OpenTransaction extends Omit<BranchBeginRequest, "lock">, TransactionAdmissionState {
   /**
    * The documents and events that the transaction uses. The set is complete only at prepare or
    * commit. See row-locks.ts.
    */
-  readonly rows: RowFootprint;
+  readonly rows: DocumentReadWriteSet;
   claim: QueuedRowLock | undefined;
   timer: Timer | undefined;
-  inDoubtReads: InDoubtReads | undefined;
+  inDoubtReads: InDoubtReadDetector | undefined;
   /** The transaction's commit stamp, if it was requested before the commit. */
   stamp: Uint8Array | undefined;
   isEnding: boolean;
@@ -64,7 +71,7 @@ interface OpenTransaction extends Omit<BeginRequest, "lock">, AdmissionState {
 const bySession = new WeakMap<Session, TransactionBranch>();
 
 /** Returns the branch of a session whose command was routed to this shard. */
-export function branchOf(session: Session): TransactionBranch {
+export function transactionBranchOf(session: Session): TransactionBranch {
   return must(bySession.get(session));
 }
 
@@ -80,18 +87,21 @@ export class TransactionBranch {
   holdsLocks: Promise<boolean> | undefined;
   /** Called when the client has disconnected. */
   onClose: (() => void) | undefined;
-  /** Handles BranchCalls.enlist(). It is set only on the branch in the coordinator's process. */
+  /**
+   * Handles TransactionBranchCalls.enlist(). It is set only on the branch in the coordinator's
+   * process.
+   */
   onEnlist: ((id: string, shard: number, isWrite: boolean) => void) | undefined;
-  readonly #host: BranchHost;
+  readonly #host: TransactionBranchDependencies;
   readonly #coordinator: number;
   #open: OpenTransaction | undefined;
   /**
    * The rows of the last transaction, if it had a conflict. The next transaction is then a retry
    * with priority.
    */
-  #failedRows: TransactionFootprint | undefined;
+  #failedRows: ReadWriteSet | undefined;
 
-  constructor(host: BranchHost, session: Session, coordinator: number) {
+  constructor(host: TransactionBranchDependencies, session: Session, coordinator: number) {
     this.#host = host;
     this.session = session;
     this.#coordinator = coordinator;
@@ -115,14 +125,14 @@ export class TransactionBranch {
    * Begins the transaction. For an EXEC, it returns whether a key that the session watches has
    * changed.
    */
-  async begin(request: BeginRequest): Promise<boolean> {
+  async begin(request: BranchBeginRequest): Promise<boolean> {
     const { routes, locks, shard } = this.#host;
     this.rollback();
     this.session.assumedPaths.clear();
     const open: OpenTransaction = {
       ...request,
       lock: undefined,
-      rows: new RowFootprint(request.names && { writes: request.names }),
+      rows: new DocumentReadWriteSet(request.names && { writes: request.names }),
       claim: undefined,
       timer: undefined,
       mayMiss: false,
@@ -132,8 +142,8 @@ export class TransactionBranch {
       stamp: undefined,
       isEnding: false,
     };
-    // With two branches of one transaction on this shard, CommitDecisions could abort one while the
-    // other still commits.
+    // With two branches of one transaction on this shard, CommitDecisionStore could abort one while
+    // the other still commits.
     assert(!this.#host.open.has(open.id), "A transaction must have one branch on a shard");
     this.#open = open;
     this.admission.setTransaction(open);
@@ -147,7 +157,7 @@ export class TransactionBranch {
     // Lock the documents and events now. Waiting for them later, with locks on lower-numbered
     // shards, could deadlock.
     if (open.claimsAll === true || open.isExclusive === true)
-      await this.#claim(open, exclusiveFootprint);
+      await this.#claim(open, allKeysReadWriteSet);
     else if (open.names !== undefined) await this.#claim(open, open.rows);
     routes.check(open.version);
     open.placement = routes.map;
@@ -166,7 +176,7 @@ export class TransactionBranch {
     const { routes, shard } = this.#host;
     open.mayMiss = routes.map.isMoving;
     open.awaited = this.#host.maps.awaited;
-    open.inDoubtReads = new InDoubtReads(this.#host, this.#host.prepared);
+    open.inDoubtReads = new InDoubtReadDetector(this.#host, this.#host.prepared);
     await this.session.begin(open.isExclusive);
     const { transaction } = this.session;
     if (this.#open === undefined && transaction !== undefined) this.session.rollback(transaction);
@@ -198,7 +208,7 @@ export class TransactionBranch {
     const open = this.#open;
     const { transaction } = this.session;
     if (open === undefined || transaction?.snapshot.renew() !== true) return undefined;
-    open.inDoubtReads = new InDoubtReads(this.#host, this.#host.prepared);
+    open.inDoubtReads = new InDoubtReadDetector(this.#host, this.#host.prepared);
     return transaction;
   }
 
@@ -233,7 +243,7 @@ export class TransactionBranch {
     if (open?.lock === undefined) return;
     open.timer?.cancel();
     open.timer = this.#host.clock.after(LOCK_MS_MAX, () => {
-      this.session.transaction?.end(abortedError("it held its keys for too long"));
+      this.session.transaction?.end(transactionAbortedError("it held its keys for too long"));
       if (!open.isEnding) this.#unlock(open);
     });
   }
@@ -241,7 +251,7 @@ export class TransactionBranch {
   /** Runs operations outside of the transaction, on keys that the transaction has locked. */
   whileLocked<T>(run: () => T): T {
     const lock = this.#open?.lock;
-    if (lock === undefined) throw abortedError("it held its keys for too long");
+    if (lock === undefined) throw transactionAbortedError("it held its keys for too long");
     this.keepAlive();
     return this.#host.locks.asHolder(lock, run);
   }
@@ -251,24 +261,35 @@ export class TransactionBranch {
    * Rejects with CONFLICT if validation fails. It yields to retries with priority only if it
    * `holdsNothing` on any shard, because they may need its locks.
    */
-  prepare(decider: number, holdsNothing = false): Promise<RankedCommitStamp | undefined> {
+  prepare(
+    commitPointShard: number,
+    holdsNothing = false,
+  ): Promise<PrioritizedCommitStamp | undefined> {
     let report!: (holdsLocks: boolean) => void;
     this.holdsLocks = new Promise((resolve) => (report = resolve));
-    return this.#prepare(decider, holdsNothing, () => report(true)).finally(() => report(false));
+    return this.#prepare(commitPointShard, holdsNothing, () => report(true)).finally(() =>
+      report(false),
+    );
   }
 
-  async #prepare(decider: number, holdsNothing: boolean, onLocked: () => void) {
+  async #prepare(commitPointShard: number, holdsNothing: boolean, onLocked: () => void) {
     const { open: own, transaction } = this.#ending();
-    for (let left = holdsNothing && !own.lock ? PRIORITIES_AWAITED_MAX : 0; left > 0; left--) {
-      const turn = transaction.blockingRetry;
-      if (turn === undefined) break;
-      await turn.ended;
+    for (let left = holdsNothing && !own.lock ? RETRY_PRIORITY_WAITS_MAX : 0; left > 0; left--) {
+      const blockingRetry = transaction.blockingRetry;
+      if (blockingRetry === undefined) break;
+      await blockingRetry.ended;
       this.#stillOpen(own);
     }
-    this.#noteRows();
+    this.#recordRows();
     const { place, claim } = await this.#end({}, (operation, open, lock) => {
       const { id, rows: footprint } = open;
-      const promised = { id, decider, coordinator: this.#coordinator, lock, footprint };
+      const promised = {
+        id,
+        decider: commitPointShard,
+        coordinator: this.#coordinator,
+        lock,
+        footprint,
+      };
       const durable = this.#host.prepared.add(promised, operation);
       open.lock = undefined;
       this.#unlock(open);
@@ -278,10 +299,10 @@ export class TransactionBranch {
     return place && claim > commitStampPriorities.none ? { bytes: place.stamp, claim } : undefined;
   }
 
-  async commit(request: CommitRequest): Promise<CommitResult> {
+  async commit(request: BranchCommitRequest): Promise<CommitResult> {
     const { token, among } = request;
     const { shard, locks, held, links, decisions } = this.#host;
-    this.#noteRows();
+    this.#recordRows();
     const { open, transaction } = this.#ending();
     const { results } = this;
     const isAlone = among === undefined && open.lock === undefined;
@@ -290,7 +311,7 @@ export class TransactionBranch {
       // The commit must wait for prepared transactions that hold rows which this transaction has
       // read. Nothing is ever prepared on the meta shard.
       if (transaction.hasWrites && links.own !== META_SHARD) {
-        const needed = lockFootprintOf(transaction);
+        const needed = requiredKeyLocksOf(transaction);
         transaction.checkAtCommit(() => {
           locks.require(needed);
           held.require(open.rows);
@@ -328,7 +349,7 @@ export class TransactionBranch {
 
   /** Checks the transaction under its lock, and lets `store` run the operation that applies it. */
   async #end(
-    { token, stamp: offered }: CommitRequest,
+    { token, stamp: offered }: BranchCommitRequest,
     store: (
       operation: (tx: Transaction) => void,
       open: OpenTransaction,
@@ -339,17 +360,18 @@ export class TransactionBranch {
     const { assumedPaths } = this.session;
     const { open, transaction } = this.#ending();
     try {
-      const needed = lockFootprintOf(transaction);
+      const needed = requiredKeyLocksOf(transaction);
       const lock = (open.lock ??= locks.take(needed));
-      if (!lockCovers(lock, needed)) throw abortedError("its namespace was changed meanwhile");
+      if (!lockCovers(lock, needed))
+        throw transactionAbortedError("its namespace was changed meanwhile");
       await lock.granted;
       if (!open.rows.isEmpty) await this.#claim(open, open.rows);
-      const waitsForRoom = transaction.hasWrites && !transaction.holdsWrites;
-      if (waitsForRoom) await shard.backpressure();
+      const waitsForCapacity = transaction.hasWrites && !transaction.holdsWrites;
+      if (waitsForCapacity) await shard.backpressure();
       this.#stillOpen(open);
       const claim = needed.stampClaim;
       const stamp = offered !== undefined && offered.claim > claim ? offered.bytes : open.stamp;
-      const place = await this.session.commit(transaction, token, async (operation) => {
+      const position = await this.session.commit(transaction, token, async (operation) => {
         this.#stillOpen(open);
         assert(locks.isHeld(lock), "A branch must hold its lock when it prepares or commits");
         let result: ReturnType<typeof operation> | undefined;
@@ -359,7 +381,7 @@ export class TransactionBranch {
         await (open.purpose === "move" ? withoutQuotas(shard, run) : run());
         return result as ReturnType<typeof operation>;
       });
-      return { place, claim };
+      return { place: position, claim };
     } finally {
       this.#failedRows = transaction.failed && open.rows;
       if (this.#open === open) this.rollback();
@@ -370,15 +392,16 @@ export class TransactionBranch {
    * Collects the document rows that the transaction has used. The meta shard skips this, because
    * nothing is ever prepared there.
    */
-  #noteRows(): void {
+  #recordRows(): void {
     if (this.#host.links.own === META_SHARD) return;
     const { open, transaction } = this.#ending();
     const { reading, writing } = open.rows;
     transaction.reportRows(reading, writing);
-    if (open.claimsAll === true) reading.deleteRange(allDocumentRows.start, allDocumentRows.end);
+    if (open.claimsAll === true)
+      reading.deleteRange(allDocumentRowsRange.start, allDocumentRowsRange.end);
   }
 
-  async #claim(open: OpenTransaction, footprint: TransactionFootprint): Promise<void> {
+  async #claim(open: OpenTransaction, footprint: ReadWriteSet): Promise<void> {
     this.#stillOpen(open);
     open.claim ??= this.#host.held.claim(footprint);
     await open.claim.granted;
@@ -420,5 +443,5 @@ export class TransactionBranch {
 }
 
 function ended(): Error {
-  return abortedError(reasonEnded);
+  return transactionAbortedError(abortReasonAlreadyEnded);
 }

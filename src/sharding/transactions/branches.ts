@@ -11,63 +11,67 @@ import type { SessionCallContext } from "../../engine/sessions/call-context.ts";
 import type { Session } from "../../engine/sessions/session.ts";
 import type { InteractiveTransaction } from "../../shard/interactive.ts";
 import { TransactionBranch } from "./branch.ts";
-import type { BranchHost } from "./branch.ts";
-import type { KeyAccess } from "./command-admission.ts";
+import type { TransactionBranchDependencies } from "./branch.ts";
+import type { CommandKeyUsage } from "./command-admission.ts";
 import type {
-  BeginRequest,
-  RankedCommitStamp,
-  CommitRequest,
+  BranchBeginRequest,
+  PrioritizedCommitStamp,
+  BranchCommitRequest,
   CommitResult,
 } from "./branch-messages.ts";
 import { keyOperations } from "./key-operations.ts";
-import type { KeyOperation } from "./key-operations.ts";
+import type { KeyOperationName } from "./key-operations.ts";
 import {
-  reasonNamespacesChanged,
-  reasonEnded,
-  reasonSlotsMoved,
-  abortedError,
+  abortReasonNamespacesChanged,
+  abortReasonAlreadyEnded,
+  abortReasonSlotsMoved,
+  transactionAbortedError,
 } from "../links/local-shard.ts";
 
-export interface OperationRequest extends KeyAccess {
+export interface KeyOperationRequest extends CommandKeyUsage {
   readonly namespace: string;
   readonly assumed: ExpectedNamespaceResolution | undefined;
   /** The id of the caller's transaction, if it has one. */
   readonly transaction?: string | undefined;
-  readonly name: KeyOperation;
+  readonly name: KeyOperationName;
   readonly args: readonly unknown[];
 }
 
-export interface WatchRequest extends Pick<OperationRequest, "namespace" | "version"> {
+export interface KeyWatchRequest extends Pick<KeyOperationRequest, "namespace" | "version"> {
   readonly key: Key;
 }
 
 /** Identifies a transaction's branch on any shard. */
-export interface BranchAddress {
+export interface TransactionBranchAddress {
   readonly process: number;
   readonly client: number;
   readonly id: string;
 }
 
 /** In these calls, `client` identifies a coordinator within its process. */
-export interface BranchCalls {
-  begin(client: number, request: BeginRequest): boolean;
+export interface TransactionBranchCalls {
+  begin(client: number, request: BranchBeginRequest): boolean;
   keepAlive(client: number): void;
-  operate(client: number, request: OperationRequest): unknown;
+  operate(client: number, request: KeyOperationRequest): unknown;
   /** Returns when an entry of an ordered map has changed, or the client has disconnected. */
-  watch(client: number, request: WatchRequest): void;
+  watch(client: number, request: KeyWatchRequest): void;
   /**
    * Makes the commit fail unless the namespaces have these ids after the commit-time operations
    * that were queued so far.
    */
   assume(client: number, namespaces: readonly ExpectedNamespaceResolution[]): void;
-  prepare(client: number, decider: number, holdsNothing?: boolean): RankedCommitStamp | undefined;
+  prepare(
+    client: number,
+    decider: number,
+    holdsNothing?: boolean,
+  ): PrioritizedCommitStamp | undefined;
   /** Waits until the preceding prepare() has its locks. See TransactionBranch.holdsLocks. */
   holdsLocks(client: number): boolean;
-  commit(client: number, request: CommitRequest): CommitResult;
+  commit(client: number, request: BranchCommitRequest): CommitResult;
   rollback(client: number): void;
   close(client: number): void;
   /** Asks the coordinator to add a shard whose documents the transaction needs. */
-  enlist(address: BranchAddress, shard: number, isWrite: boolean): void;
+  enlist(address: TransactionBranchAddress, shard: number, isWrite: boolean): void;
   /**
    * Notifies the coordinator that a shard has aborted the transaction because hash slots have
    * moved.
@@ -85,9 +89,9 @@ export interface BranchCalls {
   stampOf(token: Key): Uint8Array | undefined;
 }
 
-export class TransactionBranches {
-  readonly service: ShardRpcClient<BranchCalls>;
-  readonly #host: BranchHost;
+export class TransactionBranchServer {
+  readonly service: ShardRpcClient<TransactionBranchCalls>;
+  readonly #host: TransactionBranchDependencies;
   /** The branches, by process and client. */
   readonly #all: Map<number, TransactionBranch>[];
   /**
@@ -96,11 +100,11 @@ export class TransactionBranches {
    */
   readonly #clients = new WeakMap<object, readonly [process: number, client: number]>();
 
-  constructor(host: BranchHost) {
+  constructor(host: TransactionBranchDependencies) {
     this.#host = host;
     const { links, prepared, routes } = host;
     this.#all = createPerShardArray(() => new Map());
-    this.service = links.offer<BranchCalls>("branch", {
+    this.service = links.offer<TransactionBranchCalls>("branch", {
       begin: (from, client, request) => this.of(from, client).begin(request),
       keepAlive: (from, client) => this.find(from, client)?.keepAlive(),
       operate: (from, client, request) => operate(host, this.of(from, client), request),
@@ -113,11 +117,11 @@ export class TransactionBranches {
       close: (from, client) => this.#close(from, client),
       enlist: (...[, { process, client, id }, shard, isWrite]) => {
         const enlist = this.find(process, client)?.onEnlist;
-        if (enlist === undefined) throw abortedError(reasonEnded);
+        if (enlist === undefined) throw transactionAbortedError(abortReasonAlreadyEnded);
         enlist(id, shard, isWrite);
       },
       moved: (_from, id) =>
-        host.open.get(id)?.session.transaction?.end(abortedError(reasonSlotsMoved)),
+        host.open.get(id)?.session.transaction?.end(transactionAbortedError(abortReasonSlotsMoved)),
       finish: (_from, id, isCommitted) => {
         return isCommitted === undefined ? prepared.resolve(id) : prepared.finish(id, isCommitted);
       },
@@ -159,7 +163,7 @@ export class TransactionBranches {
    * Returns the address of the call's transaction, or undefined if it has no coordinator. Throws if
    * it has ended.
    */
-  addressOf(context: SessionCallContext): BranchAddress | undefined {
+  addressOf(context: SessionCallContext): TransactionBranchAddress | undefined {
     // Fail if the call's transaction has ended, because the lookup below would find the client's
     // next transaction.
     context.throwIfEnded();
@@ -169,9 +173,9 @@ export class TransactionBranches {
   }
 
   /** Returns this shard's part of a transaction. Throws CONFLICT if the transaction has ended. */
-  transactionAt({ id }: BranchAddress): InteractiveTransaction {
+  transactionAt({ id }: TransactionBranchAddress): InteractiveTransaction {
     const transaction = this.#host.open.get(id)?.session.transaction;
-    if (transaction === undefined) throw abortedError(reasonEnded);
+    if (transaction === undefined) throw transactionAbortedError(abortReasonAlreadyEnded);
     return transaction;
   }
 
@@ -190,9 +194,9 @@ export class TransactionBranches {
 }
 
 async function operate(
-  { routes }: BranchHost,
+  { routes }: TransactionBranchDependencies,
   branch: TransactionBranch,
-  request: OperationRequest,
+  request: KeyOperationRequest,
 ): Promise<unknown> {
   const { session } = branch;
   const { namespace, name, args } = request;
@@ -213,24 +217,24 @@ function assume(
   { session }: TransactionBranch,
   namespaces: readonly ExpectedNamespaceResolution[],
 ): void {
-  if (session.transaction === undefined) throw abortedError(reasonEnded);
+  if (session.transaction === undefined) throw transactionAbortedError(abortReasonAlreadyEnded);
   session.transaction.atCommit((tx) => {
     const isTrue = namespaces.every(({ name, id }) => readExpectedNamespace(tx, name).id === id);
-    if (!isTrue) throw abortedError(reasonNamespacesChanged);
+    if (!isTrue) throw transactionAbortedError(abortReasonNamespacesChanged);
   });
 }
 
 async function watch(
-  { routes, shard }: BranchHost,
+  { routes, shard }: TransactionBranchDependencies,
   branch: TransactionBranch,
-  { namespace, key, version }: WatchRequest,
+  { namespace, key, version }: KeyWatchRequest,
 ): Promise<void> {
-  const gone = new Promise<void>((resolve) => (branch.onClose = resolve));
+  const closed = new Promise<void>((resolve) => (branch.onClose = resolve));
   await routes.whenVersion(version);
   branch.session.enterNamespace(namespace);
   // Wait until earlier writes are durable, so that they are part of the watch's initial value.
   const need = { keys: [], entries: [key], isWrite: false, version };
   await branch.admission.admit(need, () => shard.tipDurable());
   const { changed, cancel } = branch.session.watchZMap(key);
-  await Promise.race([changed, gone]).finally(cancel);
+  await Promise.race([changed, closed]).finally(cancel);
 }

@@ -7,22 +7,22 @@ import { hashSlotOfKey } from "../../base/crc16.ts";
 import { keyToBytes } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
 import type { Session } from "../../engine/sessions/session.ts";
-import type { BeginRequest } from "./branch-messages.ts";
+import type { BranchBeginRequest } from "./branch-messages.ts";
 import { lockCovers } from "./key-locks.ts";
 import type { KeyLock } from "./key-locks.ts";
-import { lockStripesOf } from "./lock-names.ts";
-import type { MapEntryKeys } from "./lock-names.ts";
+import { orderedMapLockStripes } from "./lock-names.ts";
+import type { OrderedMapEntryKeys } from "./lock-names.ts";
 import {
-  reasonLocksNeeded,
+  abortReasonLocksNeeded,
   convertAbortToNotRunError,
-  reasonSlotsMoved,
-  abortedError,
+  abortReasonSlotsMoved,
+  transactionAbortedError,
 } from "../links/local-shard.ts";
-import type { LocalShard } from "../links/local-shard.ts";
+import type { LocalShardServices } from "../links/local-shard.ts";
 import type { ShardPlacement } from "../../engine/layout/placement.ts";
 
 /** The keys and ordered map entries that a command uses. */
-export interface KeyAccess {
+export interface CommandKeyUsage {
   /** The keys in the session's namespace, or undefined for all keys. */
   readonly keys: readonly Key[] | undefined;
   /** Other numbered databases in which the command uses the same keys. */
@@ -32,13 +32,13 @@ export interface KeyAccess {
    */
   readonly further?: readonly Key[];
   /** The entries of the namespace's ordered map. */
-  readonly entries?: MapEntryKeys | undefined;
+  readonly entries?: OrderedMapEntryKeys | undefined;
   readonly isWrite: boolean;
   /** The version of the slot map with which the command was routed. */
   readonly version: number;
 }
 
-export interface AdmissionHost extends LocalShard {
+export interface CommandAdmissionDependencies extends LocalShardServices {
   /**
    * Fetches keys that are still on their former shards, or returns undefined if there are none. See
    * key-mover.ts.
@@ -52,7 +52,7 @@ export interface AdmissionHost extends LocalShard {
 }
 
 /** The state of an open transaction that affects the admission of its commands. */
-export interface AdmissionState extends Pick<BeginRequest, "id" | "version"> {
+export interface TransactionAdmissionState extends Pick<BranchBeginRequest, "id" | "version"> {
   lock: KeyLock | undefined;
   /**
    * Whether hash slots were moving when the snapshot was taken, so that keys may arrive which it
@@ -68,18 +68,18 @@ export interface AdmissionState extends Pick<BeginRequest, "id" | "version"> {
 export class CommandAdmission {
   /** Called when this shard has aborted the transaction because hash slots have moved. */
   onMoved: ((id: string) => void) | undefined;
-  readonly #host: AdmissionHost;
+  readonly #host: CommandAdmissionDependencies;
   readonly #session: Session;
-  #open: Readonly<AdmissionState> | undefined;
+  #open: Readonly<TransactionAdmissionState> | undefined;
 
-  constructor(host: AdmissionHost, session: Session) {
+  constructor(host: CommandAdmissionDependencies, session: Session) {
     this.#host = host;
     this.#session = session;
     session.checkMap = (namespaceId) => this.#checkHasOrderedMap(namespaceId);
   }
 
   /** Sets the transaction to which later commands belong, or undefined when it has ended. */
-  setTransaction(open: AdmissionState | undefined): void {
+  setTransaction(open: TransactionAdmissionState | undefined): void {
     this.#open = open;
   }
 
@@ -103,7 +103,7 @@ export class CommandAdmission {
    * Runs a command once its keys are on this shard and not locked by others, which is usually
    * immediately.
    */
-  admit<T>(need: KeyAccess, run: () => T): T | Promise<Awaited<T>> {
+  admit<T>(need: CommandKeyUsage, run: () => T): T | Promise<Awaited<T>> {
     const open = this.#open;
     if (open?.lock !== undefined) {
       if (need.further !== undefined) this.#extend(open.lock, need.further, open.version);
@@ -115,11 +115,11 @@ export class CommandAdmission {
     const { keys } = need;
     const spaces = this.#spacesOf(need);
     const headers = keys && spaces.flatMap((each) => keys.map((key) => each.header(key)));
-    const names = headers?.concat(lockStripesOf(space.namespaceId, need.entries));
+    const names = headers?.concat(orderedMapLockStripes(space.namespaceId, need.entries));
     const lock = { names, isWrite: need.isWrite };
-    const ofKeys = spaces.map((each) => keys && this.#host.fetch(each.namespaceId, keys));
-    const ofMap = need.entries && this.#host.maps.fetch(space.namespaceId);
-    const coming = [...ofKeys, ofMap].filter((each) => each !== undefined);
+    const keyFetches = spaces.map((each) => keys && this.#host.fetch(each.namespaceId, keys));
+    const mapFetch = need.entries && this.#host.maps.fetch(space.namespaceId);
+    const coming = [...keyFetches, mapFetch].filter((each) => each !== undefined);
     const fetched = coming.length > 1 ? Promise.all(coming) : coming[0];
     const go = (): T => {
       this.checkSlotMap(need.version);
@@ -137,7 +137,7 @@ export class CommandAdmission {
    * RowsLockedError if a key is locked, and UNAVAILABLE if a key may still be on its former shard.
    * The `admitted` keys were already fetched.
    */
-  require(need: KeyAccess, admitted: readonly Key[]): void {
+  require(need: CommandKeyUsage, admitted: readonly Key[]): void {
     const { keys, entries, isWrite } = need;
     const spaces = this.#spacesOf(need);
     const { locks, shard } = this.#host;
@@ -149,9 +149,12 @@ export class CommandAdmission {
       return unfetched.some((each) => shard.tip.get(each.header(key)) === undefined);
     };
     if (map.isMoving && (keys?.some(mayBeRemote) ?? true))
-      throw convertAbortToNotRunError(abortedError(reasonLocksNeeded));
+      throw convertAbortToNotRunError(transactionAbortedError(abortReasonLocksNeeded));
     const headers = keys && spaces.flatMap((each) => keys.map((key) => each.header(key)));
-    locks.require({ names: headers?.concat(lockStripesOf(space.namespaceId, entries)), isWrite });
+    locks.require({
+      names: headers?.concat(orderedMapLockStripes(space.namespaceId, entries)),
+      isWrite,
+    });
   }
 
   /** Throws if the slot map has changed since the command was routed or its transaction began. */
@@ -162,7 +165,7 @@ export class CommandAdmission {
   }
 
   /** Returns the keyspaces that a command uses, with the session's keyspace first. */
-  #spacesOf({ databases = [] }: KeyAccess) {
+  #spacesOf({ databases = [] }: CommandKeyUsage) {
     const keys = this.#session.keys();
     return [...new Set([keys.space, ...databases.map((each) => keys.inDatabase(each).space)])];
   }
@@ -174,7 +177,8 @@ export class CommandAdmission {
   #extend(lock: KeyLock, names: readonly Key[], version: number): void {
     const { locks, routes } = this.#host;
     if (version === routes.map.version && locks.extend(lock, names)) return;
-    if (!lockCovers(lock, { names, isWrite: false })) throw abortedError(reasonLocksNeeded);
+    if (!lockCovers(lock, { names, isWrite: false }))
+      throw transactionAbortedError(abortReasonLocksNeeded);
   }
 
   /**
@@ -189,7 +193,9 @@ export class CommandAdmission {
     if (source !== undefined && open?.awaited.includes(source) === true) this.#abortForMove();
     const hasArrived = source === undefined || !maps.awaited.includes(source);
     if (hasArrived && placement.ownerOfMap(namespaceId) === links.own) return;
-    throw convertAbortToNotRunError(abortedError("its ordered map is on another shard now"));
+    throw convertAbortToNotRunError(
+      transactionAbortedError("its ordered map is on another shard now"),
+    );
   }
 
   /**
@@ -206,7 +212,7 @@ export class CommandAdmission {
   }
 
   #abortForMove(): never {
-    const error = abortedError(reasonSlotsMoved);
+    const error = transactionAbortedError(abortReasonSlotsMoved);
     this.#session.transaction?.end(error);
     if (this.#open !== undefined) this.onMoved?.(this.#open.id);
     throw error;

@@ -19,9 +19,9 @@ import { commitDecisionPrefix, preparedTransactionPrefix } from "../../engine/la
 import type { InteractiveTransaction } from "../../shard/interactive.ts";
 import { isInternalError } from "../../shard/operation.ts";
 import { WriteOverlay } from "../../shard/write-overlay.ts";
-import { reasonProcessDown, abortedError } from "../links/local-shard.ts";
-import type { BranchHost } from "./branch.ts";
-import { applyPreparedWrites, TrialRunner } from "./prepared-writes.ts";
+import { abortReasonProcessDown, transactionAbortedError } from "../links/local-shard.ts";
+import type { TransactionBranchDependencies } from "./branch.ts";
+import { applyPreparedWrites, DryRunExecutor } from "./prepared-writes.ts";
 
 /** How long a slow process can delay the writes of the others, in each try. */
 const DELAYS_MS = [100, 400, 1_600];
@@ -56,9 +56,12 @@ interface Part {
   readonly members: readonly InteractiveTransaction[];
 }
 
-type Host = Pick<BranchHost, "shard" | "links" | "clock" | "keys" | "open" | "prepared">;
+type Host = Pick<
+  TransactionBranchDependencies,
+  "shard" | "links" | "clock" | "keys" | "open" | "prepared"
+>;
 
-export class ConsistentSnapshots {
+export class CrossShardSnapshotService {
   /**
    * Delays the acknowledgement of writes while a round takes its snapshots. See
    * CrossShardHooks.copying().
@@ -67,7 +70,7 @@ export class ConsistentSnapshots {
   readonly #host: Host;
   readonly #service: ShardRpcClient<Calls>;
   readonly #parts = new Map<number, Part>();
-  readonly #trials = new TrialRunner();
+  readonly #trials = new DryRunExecutor();
   #resume = (): void => {};
   #lastRound = 0;
   #next: { readonly ids: string[]; readonly shards: Promise<readonly number[]> } | undefined;
@@ -140,13 +143,15 @@ export class ConsistentSnapshots {
   }
 
   async #complete(round: number, taken: Taken): Promise<readonly number[]> {
-    const byDecider = new Map<number, string[]>();
-    for (const [id, decider] of [...taken.values()].flat()) pushToMapList(byDecider, decider, id);
-    if ([...byDecider.keys()].some((decider) => !taken.has(decider))) return [];
-    const asked = Array.from(byDecider, ([decider, ids]) => {
+    const byCommitPointShard = new Map<number, string[]>();
+    for (const [id, decider] of [...taken.values()].flat())
+      pushToMapList(byCommitPointShard, decider, id);
+    if ([...byCommitPointShard.keys()].some((commitPointShard) => !taken.has(commitPointShard)))
+      return [];
+    const requests = Array.from(byCommitPointShard, ([decider, ids]) => {
       return this.#service.call(decider, "committed", round, ids);
     });
-    const committed = new Set((await allSettledOrThrow(asked)).flat());
+    const committed = new Set((await allSettledOrThrow(requests)).flat());
     const added = Array.from(taken, async ([shard, inDoubt]) => {
       const ids = inDoubt.flatMap(([id]) => (committed.has(id) ? id : []));
       if (ids.length > 0) await this.#service.call(shard, "add", round, ids);
@@ -203,7 +208,7 @@ export class ConsistentSnapshots {
 
   #partOf(round: number): Part {
     const part = this.#parts.get(round);
-    if (part === undefined) throw abortedError(reasonProcessDown);
+    if (part === undefined) throw transactionAbortedError(abortReasonProcessDown);
     return part;
   }
 

@@ -20,31 +20,35 @@ import { allSettledOrThrow } from "../../engine/common/all-settled-or-throw.ts";
 import type { ExpectedNamespaceResolution } from "../../engine/keys/expected-namespace.ts";
 import type { Session, TransactionControl } from "../../engine/sessions/session.ts";
 import type { TransactionBranch } from "./branch.ts";
-import type { BeginRequest, CommitResult } from "./branch-messages.ts";
-import type { BranchCalls, TransactionBranches } from "./branches.ts";
-import type { ConsistentSnapshots } from "./consistent-snapshots.ts";
+import type { BranchBeginRequest, CommitResult } from "./branch-messages.ts";
+import type { TransactionBranchCalls, TransactionBranchServer } from "./branches.ts";
+import type { CrossShardSnapshotService } from "./consistent-snapshots.ts";
 import { CrossShardTransaction } from "./cross-shard-transaction.ts";
-import type { BeginOptions, DeferredChanges } from "./cross-shard-transaction.ts";
-import type { LockRequest } from "./key-locks.ts";
-import type { KeyOperationArguments, KeyOperation, KeyOperationResult } from "./key-operations.ts";
-import type { MapEntryKeys } from "./lock-names.ts";
+import type { BranchBeginOptions, ChangesDeferredToCommit } from "./cross-shard-transaction.ts";
+import type { KeyLockRequest } from "./key-locks.ts";
+import type {
+  KeyOperationArguments,
+  KeyOperationName,
+  KeyOperationResult,
+} from "./key-operations.ts";
+import type { OrderedMapEntryKeys } from "./lock-names.ts";
 import {
-  reasonLocksNeeded,
+  abortReasonLocksNeeded,
   convertUnknownOutcomeToAbort,
   convertAbortToNotRunError,
-  reasonSlotsMoved,
-  abortedError,
-  reasonEnded,
+  abortReasonSlotsMoved,
+  transactionAbortedError,
+  abortReasonAlreadyEnded,
 } from "../links/local-shard.ts";
-import type { LocalShard } from "../links/local-shard.ts";
+import type { LocalShardServices } from "../links/local-shard.ts";
 import type { ShardPlacement } from "../../engine/layout/placement.ts";
-import { TrialRunner } from "./prepared-writes.ts";
+import { DryRunExecutor } from "./prepared-writes.ts";
 
-const trials = new TrialRunner();
+const trials = new DryRunExecutor();
 
-export interface CoordinatorHost extends LocalShard {
-  readonly branches: TransactionBranches;
-  readonly snapshots: ConsistentSnapshots;
+export interface CoordinatorDependencies extends LocalShardServices {
+  readonly branches: TransactionBranchServer;
+  readonly snapshots: CrossShardSnapshotService;
   /** Whether any documents are outside of the meta shard. */
   hasRemoteBuckets(): boolean;
   /** Returns an id that no process has used before. */
@@ -53,17 +57,17 @@ export interface CoordinatorHost extends LocalShard {
 }
 
 /** The shard, keys and ordered map entries that an operation uses. */
-export interface ShardKeyAccess {
+export interface ShardKeyUsage {
   readonly shard: number;
   readonly namespace: string;
   /** The keys, or undefined for all keys of the shard. */
   readonly keys: readonly Key[] | undefined;
-  readonly entries?: MapEntryKeys;
+  readonly entries?: OrderedMapEntryKeys;
   readonly further?: readonly Key[];
   readonly isWrite: boolean;
 }
 
-export interface LockOptions extends Pick<BeginRequest, "purpose"> {
+export interface LockOptions extends Pick<BranchBeginRequest, "purpose"> {
   readonly map: ShardPlacement;
   /**
    * Whether to block all other writes on the meta shard and the `claimed` shards, as BEGIN
@@ -75,17 +79,19 @@ export interface LockOptions extends Pick<BeginRequest, "purpose"> {
    * may be empty.
    */
   readonly claimed?: readonly number[];
-  /** The lock names of events and documents to wait for on each shard. See BeginRequest.names. */
+  /**
+   * The lock names of events and documents to wait for on each shard. See BranchBeginRequest.names.
+   */
   readonly names?: ReadonlyMap<number, StoredKeyRangeSet>;
 }
 
-export class Coordinator implements TransactionControl {
+export class CrossShardCoordinator implements TransactionControl {
   /** The coordinator's id within this process. */
   readonly client: number;
   /** The client's branch on the local shard. */
   readonly branch: TransactionBranch;
-  readonly #host: CoordinatorHost;
-  readonly #service: ShardRpcClient<BranchCalls>;
+  readonly #host: CoordinatorDependencies;
+  readonly #service: ShardRpcClient<TransactionBranchCalls>;
   /** The shards on which the client may have a branch. */
   readonly #reached = new Set<number>();
   #open: CrossShardTransaction | undefined;
@@ -96,14 +102,14 @@ export class Coordinator implements TransactionControl {
   readonly #conflictShards = new Set<number>();
   #isClosed = false;
 
-  constructor(host: CoordinatorHost, session: Session) {
+  constructor(host: CoordinatorDependencies, session: Session) {
     this.#host = host;
     this.#service = host.branches.service;
     this.client = host.newClient();
     this.branch = host.branches.of(host.links.own, this.client, session);
     this.#reached.add(host.links.own);
     this.branch.onEnlist = (id, shard, isWrite) => {
-      if (this.#open?.id !== id) throw abortedError(reasonEnded);
+      if (this.#open?.id !== id) throw transactionAbortedError(abortReasonAlreadyEnded);
       this.use(shard, isWrite);
     };
   }
@@ -137,12 +143,12 @@ export class Coordinator implements TransactionControl {
   }
 
   /** The changes that the open transaction sends at commit. */
-  get deferred(): DeferredChanges | undefined {
+  get deferred(): ChangesDeferredToCommit | undefined {
     return this.#open?.deferred;
   }
 
-  defer(changes: DeferredChanges): void {
-    if (this.#open === undefined) throw abortedError(reasonEnded);
+  defer(changes: ChangesDeferredToCommit): void {
+    if (this.#open === undefined) throw transactionAbortedError(abortReasonAlreadyEnded);
     this.#open.deferred = changes;
   }
 
@@ -173,7 +179,7 @@ export class Coordinator implements TransactionControl {
    * to the branch.
    */
   reach(shard: number): void {
-    if (this.#isClosed) throw abortedError(reasonEnded);
+    if (this.#isClosed) throw transactionAbortedError(abortReasonAlreadyEnded);
     this.#reached.add(shard);
   }
 
@@ -187,9 +193,9 @@ export class Coordinator implements TransactionControl {
     if (open === undefined) return;
     const { routes } = this.#host;
     if (this.failure !== undefined) throw this.failure;
-    if (!open.isIntact(shard)) this.fail(abortedError(`shard ${shard} was not running`));
+    if (!open.isIntact(shard)) this.fail(transactionAbortedError(`shard ${shard} was not running`));
     if (!open.isLocked && open.map.version !== routes.map.version)
-      this.fail(abortedError(reasonSlotsMoved));
+      this.fail(transactionAbortedError(abortReasonSlotsMoved));
     open.used.add(shard);
     open.hasWrites ||= isWrite;
     open.keepAlive();
@@ -202,8 +208,8 @@ export class Coordinator implements TransactionControl {
     throw error;
   }
 
-  async operate<Name extends KeyOperation>(
-    { shard, ...use }: ShardKeyAccess,
+  async operate<Name extends KeyOperationName>(
+    { shard, ...use }: ShardKeyUsage,
     name: Name,
     ...args: KeyOperationArguments<Name>
   ): Promise<KeyOperationResult<Name>> {
@@ -255,7 +261,7 @@ export class Coordinator implements TransactionControl {
    * fetched.
    */
   async lock(
-    locks: ReadonlyMap<number, LockRequest>,
+    locks: ReadonlyMap<number, KeyLockRequest>,
     { map, purpose, holdsMeta = false, claimed = [], names }: LockOptions,
   ): Promise<boolean> {
     const open = this.#start(map, true);
@@ -283,7 +289,7 @@ export class Coordinator implements TransactionControl {
     if (open?.isLocked !== true || open.links.has(shard)) return;
     // The transaction must not wait for a shard while it holds locks, so it restarts.
     if (links.whenUp(shard) !== undefined || open.map !== routes.map)
-      throw abortedError(reasonLocksNeeded);
+      throw transactionAbortedError(abortReasonLocksNeeded);
     await this.#beginOn(open, shard, { lock: { names: [], isWrite: open.hasWriteLocks } });
   }
 
@@ -314,7 +320,7 @@ export class Coordinator implements TransactionControl {
 
   /**
    * Makes the commit fail unless the namespaces have the ids that the transaction has used for
-   * them. See BranchCalls.assume().
+   * them. See TransactionBranchCalls.assume().
    */
   async assume(namespaces: readonly ExpectedNamespaceResolution[]): Promise<void> {
     this.use(META_SHARD, true);
@@ -355,7 +361,7 @@ export class Coordinator implements TransactionControl {
 
   async #end(token: Key | undefined): Promise<CommitResult> {
     const open = this.#open;
-    if (open === undefined) throw abortedError(reasonEnded);
+    if (open === undefined) throw transactionAbortedError(abortReasonAlreadyEnded);
     try {
       const { own } = this.#host.links;
       const { transaction } = this.branch.session;
@@ -407,7 +413,11 @@ export class Coordinator implements TransactionControl {
     return this.#open;
   }
 
-  async #beginOn(open: CrossShardTransaction, shard: number, how: BeginOptions): Promise<boolean> {
+  async #beginOn(
+    open: CrossShardTransaction,
+    shard: number,
+    how: BranchBeginOptions,
+  ): Promise<boolean> {
     this.reach(shard);
     return open.beginOn(shard, how);
   }

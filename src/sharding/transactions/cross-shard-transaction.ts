@@ -22,23 +22,33 @@ import type { ShardRpcClient } from "../../cluster/links.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import { isInternalError } from "../../shard/operation.ts";
 import { allSettledOrThrow } from "../../engine/common/all-settled-or-throw.ts";
-import type { BeginRequest, RankedCommitStamp, CommitResult } from "./branch-messages.ts";
-import type { BranchCalls, TransactionBranches } from "./branches.ts";
-import { convertUnknownOutcomeToAbort, abortedError, reasonEnded } from "../links/local-shard.ts";
-import type { LocalShard } from "../links/local-shard.ts";
+import type {
+  BranchBeginRequest,
+  PrioritizedCommitStamp,
+  CommitResult,
+} from "./branch-messages.ts";
+import type { TransactionBranchCalls, TransactionBranchServer } from "./branches.ts";
+import {
+  convertUnknownOutcomeToAbort,
+  transactionAbortedError,
+  abortReasonAlreadyEnded,
+} from "../links/local-shard.ts";
+import type { LocalShardServices } from "../links/local-shard.ts";
 import type { ShardPlacement } from "../../engine/layout/placement.ts";
 
 /** The minimum interval between keep-alive messages to the shards of an active transaction. */
 const KEEP_ALIVE_MS = 250;
 
-export type BeginOptions = Omit<BeginRequest, "id" | "version">;
+export type BranchBeginOptions = Omit<BranchBeginRequest, "id" | "version">;
 
 /** Changes that go to their shards only when the transaction commits. */
-export interface DeferredChanges {
+export interface ChangesDeferredToCommit {
   committing(commit: () => Promise<CommitResult>): Promise<CommitResult>;
 }
 
-type Host = Pick<LocalShard, "links" | "clock"> & { readonly branches: TransactionBranches };
+type Host = Pick<LocalShardServices, "links" | "clock"> & {
+  readonly branches: TransactionBranchServer;
+};
 
 interface TransactionOptions extends Pick<CrossShardTransaction, "id" | "map" | "isLocked"> {
   /** The coordinator's id within this process. */
@@ -64,9 +74,9 @@ export class CrossShardTransaction {
   failure: unknown;
   /** The callbacks to run after a successful commit. */
   readonly hooks: (() => void)[] = [];
-  deferred: DeferredChanges | undefined;
+  deferred: ChangesDeferredToCommit | undefined;
   readonly #host: Host;
-  readonly #service: ShardRpcClient<BranchCalls>;
+  readonly #service: ShardRpcClient<TransactionBranchCalls>;
   readonly #client: number;
   readonly #conflictShards: Set<number>;
   #keptAliveAt: number;
@@ -84,7 +94,7 @@ export class CrossShardTransaction {
   }
 
   /** Begins the branch on a shard. For an EXEC, it returns whether a watched key has changed. */
-  beginOn(shard: number, how: BeginOptions): Promise<boolean> {
+  beginOn(shard: number, how: BranchBeginOptions): Promise<boolean> {
     const link = this.#host.links.linkToken(shard);
     if (link === undefined) throw shardDownError(shard);
     this.links.set(shard, link);
@@ -131,41 +141,47 @@ export class CrossShardTransaction {
   commit(token: Key | undefined): Promise<CommitResult> {
     const shards = [...this.used].sort((a, b) => b - a);
     const lost = shards.find((shard) => !this.isIntact(shard));
-    if (lost !== undefined) throw abortedError(`shard ${lost} was not running`);
+    if (lost !== undefined) throw transactionAbortedError(`shard ${lost} was not running`);
     for (const shard of this.links.keys()) if (!this.used.has(shard)) this.#rollBackBranch(shard);
     return this.#commitOn(shards, token);
   }
 
   /** `shards` must be in descending order. */
   async #commitOn(shards: number[], token: Key | undefined): Promise<CommitResult> {
-    const commit = (shard: number, among?: "writers" | "readers", stamp?: RankedCommitStamp) => {
+    const commit = (
+      shard: number,
+      among?: "writers" | "readers",
+      stamp?: PrioritizedCommitStamp,
+    ) => {
       const request = { token: shard === META_SHARD ? token : undefined, among, stamp };
       return this.#endBranch(shard, this.#service.call(shard, "commit", this.#client, request));
     };
     if (!this.hasWrites && this.isAligned) return this.#endReading(shards);
-    const decider = shards.pop();
-    if (decider === undefined) return { place: undefined, results: [] };
-    if (shards.length === 0) return commit(decider);
+    const commitPointShard = shards.pop();
+    if (commitPointShard === undefined) return { place: undefined, results: [] };
+    if (shards.length === 0) return commit(commitPointShard);
     if (!this.hasWrites) {
-      const checks = [...shards, decider].map((shard) => commit(shard, "readers"));
+      const checks = [...shards, commitPointShard].map((shard) => commit(shard, "readers"));
       await Promise.all(checks).catch((error: unknown) =>
         Promise.reject(convertUnknownOutcomeToAbort(error)),
       );
       return { place: undefined, results: [] };
     }
     assert(
-      token === undefined || decider === META_SHARD,
+      token === undefined || commitPointShard === META_SHARD,
       "A token must be stored with the decision",
     );
     const finish = (isCommitted: boolean | undefined) => this.#finish(shards, isCommitted);
-    const stamp = await this.#prepare(shards, decider).catch(async (error: unknown) => {
+    const stamp = await this.#prepare(shards, commitPointShard).catch(async (error: unknown) => {
       await finish(false);
       throw convertUnknownOutcomeToAbort(error);
     });
-    const committed = await commit(decider, "writers", stamp).catch(async (error: unknown) => {
-      await finish(undefined);
-      throw error;
-    });
+    const committed = await commit(commitPointShard, "writers", stamp).catch(
+      async (error: unknown) => {
+        await finish(undefined);
+        throw error;
+      },
+    );
     await finish(true);
     return committed;
   }
@@ -200,15 +216,21 @@ export class CrossShardTransaction {
    * Prepares the shards, in order if they still have to take their locks. Returns the commit stamp
    * with the highest priority.
    */
-  async #prepare(shards: readonly number[], decider: number) {
-    const stamps: (RankedCommitStamp | undefined)[] = [];
+  async #prepare(shards: readonly number[], commitPointShard: number) {
+    const stamps: (PrioritizedCommitStamp | undefined)[] = [];
     let preparedCount = 0;
     const prepare = async (shard: number): Promise<void> => {
       // The commit-point shard locks last. Locks must be taken from the highest shard down to avoid
       // deadlocks.
-      assert(shard > decider, "The lowest shard of a transaction must decide");
+      assert(shard > commitPointShard, "The lowest shard of a transaction must decide");
       const holdsNothing = !this.isLocked && shard === shards[0];
-      const call = this.#service.call(shard, "prepare", this.#client, decider, holdsNothing);
+      const call = this.#service.call(
+        shard,
+        "prepare",
+        this.#client,
+        commitPointShard,
+        holdsNothing,
+      );
       stamps[shard] = await this.#endBranch(shard, call);
       preparedCount++;
     };
@@ -220,8 +242,9 @@ export class CrossShardTransaction {
       if (!needsNoWait && !(await this.#holdsLocks(shard, prepared))) break;
     }
     await allSettledOrThrow(prepares);
-    if (this.#isAbandoned) throw abortedError(reasonEnded);
-    if (!this.isIntact(decider)) throw abortedError(`shard ${decider} was not running`);
+    if (this.#isAbandoned) throw transactionAbortedError(abortReasonAlreadyEnded);
+    if (!this.isIntact(commitPointShard))
+      throw transactionAbortedError(`shard ${commitPointShard} was not running`);
     assert(preparedCount === shards.length, "All shards must be prepared before the decision");
     return stamps.flatMap((each) => each ?? []).sort((a, b) => b.claim - a.claim)[0];
   }
@@ -236,8 +259,8 @@ export class CrossShardTransaction {
       () => false,
     );
     if (this.#host.links.olderNode !== undefined) return isPrepared;
-    const asked = this.#service.call(shard, "holdsLocks", this.#client);
-    return (await asked.catch(() => false)) || isPrepared;
+    const reply = this.#service.call(shard, "holdsLocks", this.#client);
+    return (await reply.catch(() => false)) || isPrepared;
   }
 
   /** Awaits a call that ends the shard's branch, whether it succeeds or fails. */

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { SimulatedShards } from "../../../test/support/simulated-shards.ts";
 import { commitDecisionPrefix, rowsWithPrefix } from "../../engine/layout/rows.ts";
 
-test("CommitDecisions keeps a row until no shard has the transaction prepared", async (t) => {
+test("CommitDecisionStore keeps a row until no shard has the transaction prepared", async (t) => {
   const all = await SimulatedShards.start(t, { count: 3 });
   const [a, , c] = all.keys();
   const rows = () =>

@@ -9,7 +9,7 @@
 import { must } from "../../base/assert.ts";
 import type { ShardRpcClient } from "../../cluster/links.ts";
 import type { Transaction } from "../../shard/transaction.ts";
-import type { LocalShard } from "../links/local-shard.ts";
+import type { LocalShardServices } from "../links/local-shard.ts";
 import { commitDecisionPrefix, noBytes, rowsWithPrefix } from "../../engine/layout/rows.ts";
 
 const SWEEP_MS = 1_000;
@@ -21,19 +21,19 @@ interface Calls {
   prepared(): readonly string[];
 }
 
-export interface CommitDecisionsHost {
+export interface CommitDecisionCallbacks {
   /** Rolls back the transaction's local branch, so that it can no longer commit. */
   abort(id: string): void;
   /** Returns the ids of the transactions that are prepared on this shard. */
   prepared(): readonly string[];
 }
 
-export class CommitDecisions {
-  readonly #own: LocalShard;
+export class CommitDecisionStore {
+  readonly #own: LocalShardServices;
   readonly #service: ShardRpcClient<Calls>;
   #isSweeping = false;
 
-  constructor(own: LocalShard, host: CommitDecisionsHost) {
+  constructor(own: LocalShardServices, host: CommitDecisionCallbacks) {
     this.#own = own;
     this.#service = own.links.offer<Calls>("decisions", {
       outcome: async (_from, id) => {
@@ -57,8 +57,8 @@ export class CommitDecisions {
    * Asks the commit-point shard whether the transaction has committed. If it has not, it never
    * will.
    */
-  outcomeOf(id: string, decider: number): Promise<boolean> {
-    return this.#service.call(decider, "outcome", id);
+  outcomeOf(id: string, commitPointShard: number): Promise<boolean> {
+    return this.#service.call(commitPointShard, "outcome", id);
   }
 
   #sweepSoon(): void {
@@ -74,8 +74,8 @@ export class CommitDecisions {
     for (;;) {
       const ids = rowsWithPrefix(shard.current, commitDecisionPrefix, SWEEP_ROWS).map(([id]) => id);
       if (ids.length === 0) break;
-      const asked = routes.map.shards.map((each) => this.#service.call(each, "prepared"));
-      const needed = new Set((await Promise.all(asked)).flat());
+      const requests = routes.map.shards.map((each) => this.#service.call(each, "prepared"));
+      const needed = new Set((await Promise.all(requests)).flat());
       await shard.execute((tx) => {
         for (const id of ids) if (!needed.has(id)) tx.delete(commitDecisionPrefix + id);
       });

@@ -5,22 +5,25 @@
  * shard.
  */
 import type { InteractiveTransaction } from "../../shard/interactive.ts";
-import type { TransactionFootprint } from "../../shard/retry-priorities.ts";
-import type { LocalShard } from "../links/local-shard.ts";
-import { footprintsConflict } from "./row-locks.ts";
-import type { LockRequest } from "./key-locks.ts";
-import { lockFootprintOf } from "./lock-names.ts";
-import type { PreparedTransactions } from "./prepared.ts";
+import type { ReadWriteSet } from "../../shard/retry-priorities.ts";
+import type { LocalShardServices } from "../links/local-shard.ts";
+import { readWriteSetsConflict } from "./row-locks.ts";
+import type { KeyLockRequest } from "./key-locks.ts";
+import { requiredKeyLocksOf } from "./lock-names.ts";
+import type { PreparedTransactionStore } from "./prepared.ts";
 
 /** Records which rows are prepared. It must be created before the snapshot is taken. */
-export class InDoubtReads {
-  readonly #prepared: PreparedTransactions;
-  readonly #locks: readonly LockRequest[];
-  readonly #held: readonly TransactionFootprint[];
+export class InDoubtReadDetector {
+  readonly #prepared: PreparedTransactionStore;
+  readonly #locks: readonly KeyLockRequest[];
+  readonly #held: readonly ReadWriteSet[];
   readonly #preparedCount: number;
   readonly #index: number;
 
-  constructor({ shard, held }: Pick<LocalShard, "shard" | "held">, prepared: PreparedTransactions) {
+  constructor(
+    { shard, held }: Pick<LocalShardServices, "shard" | "held">,
+    prepared: PreparedTransactionStore,
+  ) {
     this.#held = held.footprints;
     this.#prepared = prepared;
     this.#locks = prepared.writeLocks;
@@ -29,15 +32,15 @@ export class InDoubtReads {
   }
 
   /** Returns whether the transaction may have read rows that a prepared transaction writes. */
-  affect(transaction: InteractiveTransaction, rows: TransactionFootprint): boolean {
+  affect(transaction: InteractiveTransaction, rows: ReadWriteSet): boolean {
     // Assume an in-doubt read if the transaction has moved to a newer snapshot and more
     // transactions were prepared since the locks were recorded. Its snapshot moves if it waits for
     // retry priority or runs long.
     const hasMovedOn = transaction.readVersion > this.#index;
     if (hasMovedOn && this.#prepared.count > this.#preparedCount) return true;
-    if (this.#held.some((each) => footprintsConflict(each, rows))) return true;
+    if (this.#held.some((each) => readWriteSetsConflict(each, rows))) return true;
     if (this.#locks.length === 0) return false;
-    const { names } = lockFootprintOf(transaction);
+    const { names } = requiredKeyLocksOf(transaction);
     if (names === undefined) return true;
     const read = new Set(names);
     return this.#locks.some((lock) => lock.names?.some((name) => read.has(name)) ?? read.size > 0);

@@ -1,13 +1,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { lockCovers, KeyLocks } from "./key-locks.ts";
+import { lockCovers, KeyLockTable } from "./key-locks.ts";
 
 const write = (...names: string[]) => ({ names, isWrite: true });
 const read = (...names: string[]) => ({ names, isWrite: false });
 const everything = { names: undefined, isWrite: true };
 
-test("KeyLocks grants locks in request order; readers do not wait for readers", async () => {
-  const locks = new KeyLocks();
+test("KeyLockTable grants locks in request order; readers do not wait for readers", async () => {
+  const locks = new KeyLockTable();
   const granted: number[] = [];
   const all = [read("a"), read("a", "b"), write("b"), read("b"), everything, write("c")].map(
     (request, at) => {
@@ -33,7 +33,7 @@ test("KeyLocks grants locks in request order; readers do not wait for readers", 
 });
 
 test("releasing a waiting lock does not let later locks overtake earlier ones", async () => {
-  const locks = new KeyLocks();
+  const locks = new KeyLockTable();
   const first = locks.take(write("a"));
   const second = locks.take(write("a"));
   const third = locks.take(write("a"));
@@ -52,7 +52,7 @@ test("lockCovers() requires every name, and a write lock for writes", () => {
 });
 
 test("whenReleased() waits for earlier locks, and later locks do not wait for it", async () => {
-  const locks = new KeyLocks();
+  const locks = new KeyLockTable();
   await locks.whenReleased();
   const earlier = [locks.take(write("a")), locks.take(read("a"))];
   let isReleased = false;

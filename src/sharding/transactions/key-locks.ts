@@ -10,17 +10,17 @@
 import { assert } from "../../base/assert.ts";
 import type { Key } from "../../base/key.ts";
 import { pushToMapList } from "../../base/maps.ts";
-import type { Operation } from "../../shard/operation.ts";
+import type { OperationTransaction } from "../../shard/operation.ts";
 import { RowsLockedError } from "../../shard/cross-shard-hooks.ts";
 import { LockNameCollector } from "./lock-names.ts";
 
-export interface LockRequest {
+export interface KeyLockRequest {
   /** The names to lock (see lock-names.ts), or undefined for all keys and ordered maps. */
   readonly names: readonly Key[] | undefined;
   readonly isWrite: boolean;
 }
 
-export interface KeyLock extends LockRequest {
+export interface KeyLock extends KeyLockRequest {
   /** Resolves when the lock is granted. It is undefined if that was immediate. */
   readonly granted: Promise<void> | undefined;
   /**
@@ -42,11 +42,11 @@ interface Entry extends KeyLock {
   isReleased: boolean;
 }
 
-export class KeyLocks {
+export class KeyLockTable {
   readonly #entries = new Set<Entry>();
   /** The queue of locks for each name, oldest first. */
   readonly #byName = new Map<Key, Entry[]>();
-  readonly #ofAll = new Set<Entry>();
+  readonly #allKeysLocks = new Set<Entry>();
   /** The lock that the running operation holds. */
   #own: KeyLock | undefined;
 
@@ -58,15 +58,15 @@ export class KeyLocks {
    * Returns whether no other granted lock conflicts with the request. The result is valid only in
    * this tick.
    */
-  isFree(request: LockRequest): boolean {
+  isFree(request: KeyLockRequest): boolean {
     if (this.isEmpty) return true;
-    const isInTheWay = (entry: Entry): boolean => {
+    const isBlocking = (entry: Entry): boolean => {
       return entry.before === 0 && entry !== this.#own && conflict(entry, request);
     };
     const { names } = request;
-    if (names === undefined) return ![...this.#entries].some(isInTheWay);
-    for (const entry of this.#ofAll) if (isInTheWay(entry)) return false;
-    return !names.some((name) => this.#byName.get(name)?.some(isInTheWay));
+    if (names === undefined) return ![...this.#entries].some(isBlocking);
+    for (const entry of this.#allKeysLocks) if (isBlocking(entry)) return false;
+    return !names.some((name) => this.#byName.get(name)?.some(isBlocking));
   }
 
   /** Returns whether the lock has been granted and not released. */
@@ -75,7 +75,7 @@ export class KeyLocks {
     return this.#entries.has(entry) && entry.before === 0;
   }
 
-  take({ names: given, isWrite }: LockRequest): KeyLock {
+  take({ names: given, isWrite }: KeyLockRequest): KeyLock {
     const names = given && [...new Set(given)];
     return this.#enqueue(names, isWrite, this.#earlier({ names, isWrite }));
   }
@@ -104,7 +104,7 @@ export class KeyLocks {
     if (earlier.size > 0) entry.granted = new Promise((resolve) => (entry.grant = resolve));
     for (const each of earlier) each.behind.push(entry);
     this.#entries.add(entry);
-    if (names === undefined) this.#ofAll.add(entry);
+    if (names === undefined) this.#allKeysLocks.add(entry);
     for (const name of names ?? []) {
       pushToMapList(this.#byName, name, entry);
     }
@@ -136,7 +136,7 @@ export class KeyLocks {
   }
 
   /** Waits for a lock, calls `run`, and releases the lock as soon as `run` returns. */
-  async withLock<T>(request: LockRequest, run: () => T | Promise<T>): Promise<T> {
+  async withLock<T>(request: KeyLockRequest, run: () => T | Promise<T>): Promise<T> {
     const lock = this.take(request);
     await lock.granted;
     try {
@@ -147,7 +147,7 @@ export class KeyLocks {
   }
 
   /** Throws RowsLockedError if the operation writes keys that another transaction has locked. */
-  check(operation: Operation): void {
+  check(operation: OperationTransaction): void {
     if (this.isEmpty) return;
     const written = new LockNameCollector();
     operation.peek(written);
@@ -155,14 +155,14 @@ export class KeyLocks {
   }
 
   /** Throws RowsLockedError unless the keys are free. It is for operations, which cannot wait. */
-  require(request: LockRequest): void {
+  require(request: KeyLockRequest): void {
     if (request.names?.length === 0 || this.isFree(request)) return;
     throw new RowsLockedError((run) => this.withLock(request, run));
   }
 
-  #earlier(request: LockRequest): Set<Entry> {
+  #earlier(request: KeyLockRequest): Set<Entry> {
     const { names } = request;
-    const all = names === undefined ? this.#entries : names.length > 0 ? this.#ofAll : [];
+    const all = names === undefined ? this.#entries : names.length > 0 ? this.#allKeysLocks : [];
     const earlier = new Set([...all].filter((entry) => conflict(entry, request)));
     for (const name of names ?? []) {
       const queue = this.#byName.get(name) ?? [];
@@ -177,10 +177,10 @@ export class KeyLocks {
   }
 
   #remove(first: Entry): void {
-    const gone = [first];
-    for (const entry of gone) {
+    const removed = [first];
+    for (const entry of removed) {
       if (!this.#entries.delete(entry)) continue;
-      this.#ofAll.delete(entry);
+      this.#allKeysLocks.delete(entry);
       for (const name of entry.names ?? []) {
         const queue = this.#byName.get(name) as Entry[];
         if (queue.length === 1) this.#byName.delete(name);
@@ -190,18 +190,18 @@ export class KeyLocks {
         assert(next.before > 0, "A lock must not be granted before those that it waits for end");
         if (--next.before > 0) continue;
         next.grant?.();
-        if (next.isReleased) gone.push(next);
+        if (next.isReleased) removed.push(next);
       }
     }
   }
 }
 
-function conflict(entry: LockRequest, request: LockRequest): boolean {
+function conflict(entry: KeyLockRequest, request: KeyLockRequest): boolean {
   return (entry.isWrite || request.isWrite) && entry.names?.length !== 0;
 }
 
 /** Returns whether `lock` includes all the requested names, in a sufficient mode. */
-export function lockCovers(lock: LockRequest, { names, isWrite }: LockRequest): boolean {
+export function lockCovers(lock: KeyLockRequest, { names, isWrite }: KeyLockRequest): boolean {
   if (names?.length === 0) return true;
   if (isWrite && !lock.isWrite) return false;
   if (lock.names === undefined || names === undefined) return lock.names === undefined;

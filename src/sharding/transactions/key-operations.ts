@@ -12,11 +12,11 @@ import { getStrings, setString } from "../../models/keys/strings.ts";
 import { createTransactionKeysApi } from "../../engine/keys/keys-scope.ts";
 import { createTransactionZMapApi } from "../../engine/keys/zmap-scope.ts";
 import type { Session } from "../../engine/sessions/session.ts";
-import { reasonEnded, abortedError } from "../links/local-shard.ts";
-import { readRows, writeRows } from "./key-rows.ts";
+import { abortReasonAlreadyEnded, transactionAbortedError } from "../links/local-shard.ts";
+import { readRequestedRows, applyRemoteRowWrites } from "./key-rows.ts";
 import type { RowReply, RowRequest, RowWrite } from "./key-rows.ts";
 
-export interface KeySliceRequest {
+export interface KeyListSliceRequest {
   readonly prefix: Key;
   /** The key at which the scan starts, in the shortened form that rows use. */
   readonly from: Key;
@@ -64,12 +64,12 @@ export const keyOperations = {
   readRows(session: Session, requests: readonly RowRequest[]): RowReply[] {
     const transaction = transactionOf(session);
     // Check these reads at commit even with SNAPSHOTREAD, because writes may depend on them.
-    return transaction.checked(() => readRows(transaction, requests));
+    return transaction.checked(() => readRequestedRows(transaction, requests));
   },
   writeRows(session: Session, writes: readonly RowWrite[]): void {
-    writeRows(transactionOf(session), writes, session.keys().watcher);
+    applyRemoteRowWrites(transactionOf(session), writes, session.keys().watcher);
   },
-  slice(session: Session, { prefix, from, limit }: KeySliceRequest): KeyListSlice {
+  slice(session: Session, { prefix, from, limit }: KeyListSliceRequest): KeyListSlice {
     const keys: ListedKey[] = [];
     const { space, now } = session.keys();
     const take = (key: ListedKey) => (keys.length < limit && keys.push(key) > 0 ? "taken" : "stop");
@@ -89,13 +89,13 @@ export const keyOperations = {
 } as const;
 
 function transactionOf({ transaction }: Session) {
-  if (transaction === undefined) throw abortedError(reasonEnded);
+  if (transaction === undefined) throw transactionAbortedError(abortReasonAlreadyEnded);
   return transaction;
 }
 
-export type KeyOperation = keyof typeof keyOperations;
-export type KeyOperationArguments<Name extends KeyOperation> =
+export type KeyOperationName = keyof typeof keyOperations;
+export type KeyOperationArguments<Name extends KeyOperationName> =
   Parameters<(typeof keyOperations)[Name]> extends [Session, ...infer Rest] ? Rest : never;
-export type KeyOperationResult<Name extends KeyOperation> = ReturnType<
+export type KeyOperationResult<Name extends KeyOperationName> = ReturnType<
   (typeof keyOperations)[Name]
 >;

@@ -21,7 +21,7 @@ import type { ReadView, Row } from "../../store/base-tree.ts";
  * The amount of element data that is sent with a header, so that a small key needs only one round
  * trip.
  */
-export const READ_AHEAD_BYTES = 1024;
+export const ELEMENT_READ_AHEAD_BYTES = 1024;
 /** The size limit of a reply. The caller repeats the requests that did not fit. */
 const REPLY_BYTES_MAX = 16 * 1024 * 1024;
 
@@ -62,7 +62,7 @@ export function elementsPrefixOfHeader(name: Key, header: Uint8Array): Key | und
   return elementsPrefix(new Keyspace(namespaceId), keyNameFromHeader(tail, header), header);
 }
 
-export function readRows(view: ReadView, requests: readonly RowRequest[]): RowReply[] {
+export function readRequestedRows(view: ReadView, requests: readonly RowRequest[]): RowReply[] {
   const answers: RowReply[] = [];
   let bytes = 0;
   for (const request of requests) {
@@ -89,7 +89,7 @@ function readRow(view: ReadView, row: Key): RowReply {
     value && row.startsWith(headerRowPrefix) ? elementsPrefixOfHeader(row, value) : undefined;
   if (start === undefined) return [value];
   const range = { start, end: keyAfterPrefix(start) as Key, reverse: false };
-  return [value, readSpan(view, { ...range, bytes: READ_AHEAD_BYTES, isOptional: true })];
+  return [value, readSpan(view, { ...range, bytes: ELEMENT_READ_AHEAD_BYTES, isOptional: true })];
 }
 
 function readSpan(view: ReadView, request: RowRangeRequest): FetchedRowRange {
@@ -113,7 +113,11 @@ function readSpan(view: ReadView, request: RowRangeRequest): FetchedRowRange {
  * Applies another process's row writes. It updates the key counts from the header rows, because
  * each shard counts its own keys.
  */
-export function writeRows(tx: Transaction, writes: readonly RowWrite[], watcher: KeyWatcher): void {
+export function applyRemoteRowWrites(
+  tx: Transaction,
+  writes: readonly RowWrite[],
+  watcher: KeyWatcher,
+): void {
   for (const [row, value] of writes) {
     if (typeof value === "string") {
       tx.deleteRange(row, value);

@@ -7,7 +7,7 @@ import {
 } from "../../../test/support/sharded-maps.ts";
 import { SimulatedShards } from "../../../test/support/simulated-shards.ts";
 import type { TestContext } from "node:test";
-import { lockStripesOf } from "./lock-names.ts";
+import { orderedMapLockStripes } from "./lock-names.ts";
 
 /**
  * Shard 2 has prepared commands on its map. Shard 1, the commit-point shard, is paused before it
@@ -28,9 +28,9 @@ async function inDoubt(t: TestContext, ...commands: (string | string[])[]) {
   return { all, commit, waits };
 }
 
-test("lockStripesOf() spreads keys that are alike", () => {
+test("orderedMapLockStripes() spreads keys that are alike", () => {
   const keys = Array.from({ length: 64 }, (_, n) => `user:${n}`);
-  assert.ok(new Set(lockStripesOf(1, keys)).size > 32);
+  assert.ok(new Set(orderedMapLockStripes(1, keys)).size > 32);
 });
 
 test("a prepared entry keeps ranges waiting, but not other entries", async (t) => {

@@ -21,9 +21,12 @@ const HASHED_BYTES_MAX = 256;
 const KEY_AT = new ZMapKeyspace(0).start.length;
 
 /** The keys of the ordered map entries that an operation uses, or "all". */
-export type MapEntryKeys = readonly Key[] | "all";
+export type OrderedMapEntryKeys = readonly Key[] | "all";
 
-export function lockStripesOf(namespaceId: number, entries: MapEntryKeys | undefined): Key[] {
+export function orderedMapLockStripes(
+  namespaceId: number,
+  entries: OrderedMapEntryKeys | undefined,
+): Key[] {
   if (entries === undefined) return [];
   const { start } = new ZMapKeyspace(namespaceId);
   const all = entries === "all" ? Array(2 ** STRIPE_BITS).keys() : entries.map(stripeOf);
@@ -58,9 +61,9 @@ export class LockNameCollector extends AffectedKeyCollector {
     else this.addEntries(id, "all");
   }
 
-  addEntries(namespaceId: number, entries: MapEntryKeys): void {
+  addEntries(namespaceId: number, entries: OrderedMapEntryKeys): void {
     this.hasEntries = true;
-    for (const name of lockStripesOf(namespaceId, entries)) this.names?.add(name);
+    for (const name of orderedMapLockStripes(namespaceId, entries)) this.names?.add(name);
   }
 }
 
@@ -70,13 +73,13 @@ export class LockNameCollector extends AffectedKeyCollector {
  */
 export const commitStampPriorities = { none: 0, writesMap: 1, stampsMap: 2 } as const;
 
-export interface LockFootprint {
+export interface RequiredKeyLocks {
   readonly names: readonly Key[] | undefined;
   readonly isWrite: boolean;
   readonly stampClaim: number;
 }
 
-export function lockFootprintOf(transaction: InteractiveTransaction): LockFootprint {
+export function requiredKeyLocksOf(transaction: InteractiveTransaction): RequiredKeyLocks {
   const read = new LockNameCollector();
   const written = new LockNameCollector();
   transaction.reportRows(read.reads, written);
@@ -89,8 +92,8 @@ export function lockFootprintOf(transaction: InteractiveTransaction): LockFootpr
     read.addEntries(id, "all");
   }
   const names = read.names && written.names && [...read.names, ...written.names];
-  const ofMap =
+  const mapPriority =
     stampedRows === undefined ? commitStampPriorities.writesMap : commitStampPriorities.stampsMap;
-  const stampClaim = written.hasEntries ? ofMap : commitStampPriorities.none;
-  return { names, isWrite: written.names?.size !== 0, stampClaim };
+  const stampPriority = written.hasEntries ? mapPriority : commitStampPriorities.none;
+  return { names, isWrite: written.names?.size !== 0, stampClaim: stampPriority };
 }

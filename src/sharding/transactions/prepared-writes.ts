@@ -23,11 +23,11 @@ import {
   Keyspace,
   decodeExpiryRowKey,
 } from "../../models/keys/rows.ts";
-import { Operation } from "../../shard/operation.ts";
+import { OperationTransaction } from "../../shard/operation.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
-import type { LockRequest } from "./key-locks.ts";
-import type { RowFootprint, StoredFootprint } from "./row-footprint.ts";
+import type { KeyLockRequest } from "./key-locks.ts";
+import type { DocumentReadWriteSet, StoredReadWriteSet } from "./row-footprint.ts";
 
 const LENGTH_BYTES = 4;
 
@@ -35,16 +35,16 @@ type CountChange = readonly [namespaceId: number, keys: number, timed: number];
 type StatisticsChange = readonly [bucketId: number, documents: number, bytes: number];
 type Call = readonly [kind: string, argument: Uint8Array];
 
-export interface PreparedHeader {
+export interface PreparedTransactionHeader {
   /** The commit-point shard, whose own commit decides whether the transaction is committed. */
   readonly decider: number;
-  readonly lock: LockRequest;
+  readonly lock: KeyLockRequest;
   /**
    * The changes to key counts. It is absent if all keys are locked, and the mutations then contain
    * the final counts.
    */
   readonly counts?: readonly CountChange[];
-  readonly held?: StoredFootprint;
+  readonly held?: StoredReadWriteSet;
   readonly figures?: readonly StatisticsChange[];
   /**
    * The kind and argument size of each deferred call. The arguments are stored between the head and
@@ -53,7 +53,7 @@ export interface PreparedHeader {
   readonly calls?: readonly (readonly [kind: string, bytes: number])[];
 }
 
-class TrialOperation extends Operation {
+class DryRunOperation extends OperationTransaction {
   readonly calls: Call[] = [];
 
   atFinish(kind: string, argument: Uint8Array): void {
@@ -65,8 +65,8 @@ class TrialOperation extends Operation {
 /**
  * The result of a trial run: an operation whose writes were recorded but not applied to the shard.
  */
-export interface TrialRun {
-  readonly operation: TrialOperation;
+export interface DryRunResult {
+  readonly operation: DryRunOperation;
   readonly mutations: readonly Uint8Array[];
 }
 
@@ -74,7 +74,7 @@ export interface TrialRun {
  * Runs operations without applying their writes. Successive runs share arena memory, as a shard's
  * batches do.
  */
-export class TrialRunner {
+export class DryRunExecutor {
   readonly #stamp: () => Uint8Array;
   #arena = new MutationArena();
 
@@ -82,9 +82,9 @@ export class TrialRunner {
     this.#stamp = stamp;
   }
 
-  run(now: ShardTimeMs, view: ReadView, run: (tx: Operation) => void): TrialRun {
+  run(now: ShardTimeMs, view: ReadView, run: (tx: OperationTransaction) => void): DryRunResult {
     const arena = this.#arena;
-    const operation = new TrialOperation(view, Number.POSITIVE_INFINITY, this.#stamp);
+    const operation = new DryRunOperation(view, Number.POSITIVE_INFINITY, this.#stamp);
     operation.begin(arena, now);
     try {
       run(operation);
@@ -100,9 +100,11 @@ function noStamp(): never {
   throw new RangeError("Keys have no stamps");
 }
 
-type About = Pick<PreparedHeader, "decider" | "lock"> & { readonly footprint?: RowFootprint };
+type About = Pick<PreparedTransactionHeader, "decider" | "lock"> & {
+  readonly footprint?: DocumentReadWriteSet;
+};
 
-export function encodePreparedWrites(about: About, trial: TrialRun, tip: ReadView): Buffer {
+export function encodePreparedWrites(about: About, trial: DryRunResult, tip: ReadView): Buffer {
   const {
     decider,
     lock: { names, isWrite },
@@ -121,7 +123,7 @@ export function encodePreparedWrites(about: About, trial: TrialRun, tip: ReadVie
   return Buffer.concat([length, head, ...calls.map(([, bytes]) => bytes), ...trial.mutations]);
 }
 
-function statisticsChanges(operation: Operation, tip: ReadView): StatisticsChange[] {
+function statisticsChanges(operation: OperationTransaction, tip: ReadView): StatisticsChange[] {
   const ids = new Set<number | undefined>();
   const put = (row: Key): void => void ids.add(bucketIdOfTotalsKey(row));
   operation.peek({ put, delete: () => {}, deleteRange: () => {} });
@@ -134,7 +136,7 @@ function statisticsChanges(operation: Operation, tip: ReadView): StatisticsChang
   });
 }
 
-function countChanges(operation: Operation, tip: ReadView): CountChange[] {
+function countChanges(operation: OperationTransaction, tip: ReadView): CountChange[] {
   const rows = new Set<Key>();
   const note = (row: Key): void => void (row.startsWith(keyCountPrefix) && rows.add(row));
   operation.peek({ put: note, delete: note, deleteRange: () => {} });
@@ -146,8 +148,8 @@ function countChanges(operation: Operation, tip: ReadView): CountChange[] {
   });
 }
 
-export function readPreparedHeader(row: Uint8Array): PreparedHeader {
-  return decodeJsonRowValue<PreparedHeader>(row.subarray(LENGTH_BYTES, headEnd(row)));
+export function readPreparedTransactionHeader(row: Uint8Array): PreparedTransactionHeader {
+  return decodeJsonRowValue<PreparedTransactionHeader>(row.subarray(LENGTH_BYTES, headEnd(row)));
 }
 
 /** Applies the mutations. Returns the calls of Transaction.atFinish(), in their order. */
@@ -156,7 +158,7 @@ export function applyPreparedWrites(
   row: Uint8Array,
   watcher: KeyWatcher,
 ): (readonly [kind: string, argument: Buffer])[] {
-  const { counts, figures = [], calls = [] } = readPreparedHeader(row);
+  const { counts, figures = [], calls = [] } = readPreparedTransactionHeader(row);
   const mutationsAt = calls.reduce((at, [, bytes]) => at + bytes, headEnd(row));
   decodeMutations(row.subarray(mutationsAt), {
     put: (key, value) => {

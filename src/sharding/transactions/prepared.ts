@@ -10,21 +10,21 @@
  */
 import { assert, must } from "../../base/assert.ts";
 import type { Timer } from "../../ports/clock.ts";
-import type { Operation } from "../../shard/operation.ts";
+import type { OperationTransaction } from "../../shard/operation.ts";
 import type { PreparedCommitHandlers } from "../../shard/cross-shard-hooks.ts";
 import type { Transaction } from "../../shard/transaction.ts";
-import type { CommitDecisions } from "./decisions.ts";
+import type { CommitDecisionStore } from "./decisions.ts";
 import type { RowLock } from "./row-locks.ts";
 import type { KeyLock } from "./key-locks.ts";
 import { withoutQuotas } from "../links/local-shard.ts";
-import type { LocalShard } from "../links/local-shard.ts";
+import type { LocalShardServices } from "../links/local-shard.ts";
 import {
   applyPreparedWrites,
   encodePreparedWrites,
-  readPreparedHeader,
-  TrialRunner,
+  readPreparedTransactionHeader,
+  DryRunExecutor,
 } from "./prepared-writes.ts";
-import { RowFootprint } from "./row-footprint.ts";
+import { DocumentReadWriteSet } from "./row-footprint.ts";
 import { preparedTransactionPrefix, rowsWithPrefix } from "../../engine/layout/rows.ts";
 
 const OUTCOME_TIMEOUT_MS = 5_000;
@@ -34,17 +34,17 @@ export interface PreparedTransaction {
   readonly decider: number;
   /** The process that will send the outcome. It is undefined after a restart. */
   readonly coordinator: number | undefined;
-  /** The granted key lock, which `PreparedTransactions` takes over and later releases. */
+  /** The granted key lock, which `PreparedTransactionStore` takes over and later releases. */
   readonly lock: KeyLock;
   /** The document rows to lock. No other transaction may have locked them. */
-  readonly footprint: RowFootprint;
+  readonly footprint: DocumentReadWriteSet;
 }
 
 /**
  * The callbacks with which the models complete a prepared transaction, in addition to its
  * mutations.
  */
-export interface PreparedCallbacks {
+export interface PreparedTransactionCallbacks {
   readonly finishers: PreparedCommitHandlers;
   /**
    * Called when a recovered transaction that held rows commits, in place of the hooks that were
@@ -66,26 +66,26 @@ interface Entry extends PreparedTransaction {
   finishing: Promise<void> | undefined;
 }
 
-export class PreparedTransactions {
+export class PreparedTransactionStore {
   /** The number of transactions that this process has prepared or recovered. */
   count = 0;
   readonly finishers: PreparedCommitHandlers;
-  readonly #own: LocalShard;
-  readonly #decisions: CommitDecisions;
+  readonly #own: LocalShardServices;
+  readonly #decisions: CommitDecisionStore;
   readonly #entries = new Map<string, Entry>();
-  readonly #trials = new TrialRunner(() => this.#own.shard.stamps.next());
+  readonly #dryRuns = new DryRunExecutor(() => this.#own.shard.stamps.next());
 
   constructor(
-    own: LocalShard,
-    decisions: CommitDecisions,
-    { finishers, onRecovered }: PreparedCallbacks,
+    own: LocalShardServices,
+    decisions: CommitDecisionStore,
+    { finishers, onRecovered }: PreparedTransactionCallbacks,
   ) {
     this.finishers = { ...finishers };
     this.#own = own;
     this.#decisions = decisions;
     for (const [id, row] of rowsWithPrefix(own.shard.tip, preparedTransactionPrefix)) {
-      const { decider, lock, held } = readPreparedHeader(row);
-      const locked = { lock: own.locks.take(lock), footprint: new RowFootprint(held) };
+      const { decider, lock, held } = readPreparedTransactionHeader(row);
+      const locked = { lock: own.locks.take(lock), footprint: new DocumentReadWriteSet(held) };
       this.#remember({ id, decider, coordinator: undefined, ...locked }, held ? [onRecovered] : []);
     }
     own.links.onUp((shard) =>
@@ -115,7 +115,7 @@ export class PreparedTransactions {
   add(promised: PreparedTransaction, operation: (tx: Transaction) => void): Promise<void> {
     const { shard } = this.#own;
     assert(!this.#entries.has(promised.id), "A transaction must be prepared only once");
-    const trial = this.#trials.run(shard.now, shard.tip, operation);
+    const trial = this.#dryRuns.run(shard.now, shard.tip, operation);
     trial.operation.peek(promised.footprint.writing);
     promised.footprint.reads.removeKeysOf(promised.footprint.writes);
     this.#own.held.require(promised.footprint);
@@ -138,7 +138,7 @@ export class PreparedTransactions {
    */
   async validateReadOnly(operation: (tx: Transaction) => void): Promise<void> {
     const { shard } = this.#own;
-    const trial = this.#trials.run(shard.now, shard.tip, operation).operation;
+    const trial = this.#dryRuns.run(shard.now, shard.tip, operation).operation;
     await shard.tipDurable();
     for (const hook of hooksOf(trial)) hook();
   }
@@ -229,6 +229,6 @@ export class PreparedTransactions {
   }
 }
 
-function hooksOf(operation: Operation): readonly (() => void)[] {
+function hooksOf(operation: OperationTransaction): readonly (() => void)[] {
   return [...operation.takeAppliedHooks(), ...operation.takeDurableHooks()];
 }

@@ -7,21 +7,21 @@ import {
   rowRangeOfPrefix,
 } from "../../models/documents/rows.ts";
 import { KeyRangeSet } from "../../shard/retry-priorities.ts";
-import type { TransactionFootprint, StoredKeyRangeSet } from "../../shard/retry-priorities.ts";
+import type { ReadWriteSet, StoredKeyRangeSet } from "../../shard/retry-priorities.ts";
 import type { WriteSink } from "../../shard/write-overlay.ts";
 
-export const allDocumentRows = rowRangeOfPrefix(documentModelKeyPrefix);
+export const allDocumentRowsRange = rowRangeOfPrefix(documentModelKeyPrefix);
 
-export interface StoredFootprint {
+export interface StoredReadWriteSet {
   readonly reads: StoredKeyRangeSet;
   readonly writes: StoredKeyRangeSet;
 }
 
-export class RowFootprint implements TransactionFootprint {
+export class DocumentReadWriteSet implements ReadWriteSet {
   readonly reads: KeyRangeSet;
   readonly writes: KeyRangeSet;
 
-  constructor(stored?: Partial<StoredFootprint>) {
+  constructor(stored?: Partial<StoredReadWriteSet>) {
     this.reads = new KeyRangeSet(stored?.reads);
     this.writes = new KeyRangeSet(stored?.writes);
   }
@@ -50,10 +50,10 @@ export class RowFootprint implements TransactionFootprint {
   }
 }
 
-function documentRows(area: KeyRangeSet, onFigures: (bucketId: number) => void): WriteSink {
+function documentRows(area: KeyRangeSet, onStatistics: (bucketId: number) => void): WriteSink {
   const add = (row: Key): void => {
     const bucketId = bucketIdOfTotalsKey(row);
-    if (bucketId !== undefined) onFigures(bucketId);
+    if (bucketId !== undefined) onStatistics(bucketId);
     else if (row.startsWith(documentModelKeyPrefix)) area.put(row);
   };
   const deleteRange = (start: Key, end: Key | undefined): void => {

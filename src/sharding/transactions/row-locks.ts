@@ -9,11 +9,11 @@
 import type { CronosError } from "../../base/errors.ts";
 import { notRunError } from "../../base/outcome.ts";
 import type { Clock } from "../../ports/clock.ts";
-import type { Operation } from "../../shard/operation.ts";
+import type { OperationTransaction } from "../../shard/operation.ts";
 import { RowsLockedError } from "../../shard/cross-shard-hooks.ts";
-import { exclusiveFootprint } from "../../shard/retry-priorities.ts";
-import type { TransactionFootprint } from "../../shard/retry-priorities.ts";
-import { RowFootprint } from "./row-footprint.ts";
+import { allKeysReadWriteSet } from "../../shard/retry-priorities.ts";
+import type { ReadWriteSet } from "../../shard/retry-priorities.ts";
+import { DocumentReadWriteSet } from "./row-footprint.ts";
 
 /**
  * How long an operation waits for locked rows. It equals the time that a call waits for a shard
@@ -22,7 +22,7 @@ import { RowFootprint } from "./row-footprint.ts";
 const WAIT_MS_MAX = 10_000;
 
 export interface RowLock {
-  readonly footprint: TransactionFootprint;
+  readonly footprint: ReadWriteSet;
   /** Releases the rows. Calling it again has no effect. */
   readonly release: () => void;
 }
@@ -36,12 +36,12 @@ export interface QueuedRowLock extends RowLock {
 }
 
 interface Waiter {
-  readonly footprint: TransactionFootprint;
+  readonly footprint: ReadWriteSet;
   /** Ends the wait. It is undefined once the claim is granted. */
   end: ((error?: CronosError) => void) | undefined;
 }
 
-export class RowLocks {
+export class RowLockTable {
   readonly #clock: Clock;
   readonly #holds = new Set<RowLock>();
   /** The waiting and granted claims, oldest first. */
@@ -59,24 +59,24 @@ export class RowLocks {
 
   /** Whether nothing is prepared and no claim on specific rows is granted. */
   get isIdle(): boolean {
-    return this.isEmpty && (this.#claims.size === 0 || !this.isClaimed(exclusiveFootprint));
+    return this.isEmpty && (this.#claims.size === 0 || !this.isClaimed(allKeysReadWriteSet));
   }
 
   /** Returns whether another granted claim on specific rows conflicts with `own`. */
-  isClaimed(own: TransactionFootprint): boolean {
+  isClaimed(own: ReadWriteSet): boolean {
     for (const { footprint, end } of this.#claims) {
-      const isOther = end === undefined && footprint !== own && footprint !== exclusiveFootprint;
-      if (isOther && footprintsConflict(footprint, own)) return true;
+      const isOther = end === undefined && footprint !== own && footprint !== allKeysReadWriteSet;
+      if (isOther && readWriteSetsConflict(footprint, own)) return true;
     }
     return false;
   }
 
-  get footprints(): readonly TransactionFootprint[] {
+  get footprints(): readonly ReadWriteSet[] {
     return Array.from(this.#holds, ({ footprint }) => footprint);
   }
 
   /** Locks the rows of a transaction that has just been prepared. */
-  hold(footprint: TransactionFootprint): RowLock {
+  hold(footprint: ReadWriteSet): RowLock {
     const hold = { footprint, release: () => void (this.#holds.delete(hold) && this.#grant()) };
     this.#holds.add(hold);
     return hold;
@@ -95,16 +95,17 @@ export class RowLocks {
     }
   }
 
-  isFree(footprint: TransactionFootprint): boolean {
+  isFree(footprint: ReadWriteSet): boolean {
     if (this.#isUnchecked) return true;
-    for (const hold of this.#holds) if (footprintsConflict(hold.footprint, footprint)) return false;
+    for (const hold of this.#holds)
+      if (readWriteSetsConflict(hold.footprint, footprint)) return false;
     return true;
   }
 
   /**
    * Queues a request to use the rows. While it is granted, no conflicting transaction can prepare.
    */
-  claim(footprint: TransactionFootprint): QueuedRowLock {
+  claim(footprint: ReadWriteSet): QueuedRowLock {
     const waiter: Waiter = { footprint, end: undefined };
     const release = (): void => {
       waiter.end?.(undecided());
@@ -129,20 +130,20 @@ export class RowLocks {
    * Runs a read or write outside of a transaction once its rows are free, which is usually
    * immediately.
    */
-  whenFree<T>(footprint: TransactionFootprint, run: () => T): T | Promise<Awaited<T>> {
+  whenFree<T>(footprint: ReadWriteSet, run: () => T): T | Promise<Awaited<T>> {
     return this.isFree(footprint) ? run() : this.#withClaim(footprint, run);
   }
 
   /** Throws RowsLockedError if the operation writes rows that another transaction has locked. */
-  check(operation: Operation): void {
+  check(operation: OperationTransaction): void {
     if (this.isEmpty) return;
-    const footprint = new RowFootprint();
+    const footprint = new DocumentReadWriteSet();
     operation.peek(footprint.writing);
     if (!footprint.isEmpty) this.require(footprint);
   }
 
   /** Throws RowsLockedError unless the rows are free. It is for operations, which cannot wait. */
-  require(footprint: TransactionFootprint): void {
+  require(footprint: ReadWriteSet): void {
     if (!this.isFree(footprint))
       throw new RowsLockedError((run) => this.#withClaim(footprint, run));
   }
@@ -154,7 +155,7 @@ export class RowLocks {
     this.#claims.clear();
   }
 
-  async #withClaim<T>(footprint: TransactionFootprint, run: () => T): Promise<Awaited<T>> {
+  async #withClaim<T>(footprint: ReadWriteSet, run: () => T): Promise<Awaited<T>> {
     const { granted, release } = this.claim(footprint);
     await granted;
     // Release the rows in a later tick, because `run` may only signal the end of the wait to a
@@ -166,7 +167,7 @@ export class RowLocks {
   #canGrant(waiter: Waiter): boolean {
     for (const earlier of this.#claims) {
       if (earlier === waiter) break;
-      if (footprintsConflict(earlier.footprint, waiter.footprint)) return false;
+      if (readWriteSetsConflict(earlier.footprint, waiter.footprint)) return false;
     }
     return this.isFree(waiter.footprint);
   }
@@ -176,7 +177,7 @@ export class RowLocks {
   }
 }
 
-export function footprintsConflict(a: TransactionFootprint, b: TransactionFootprint): boolean {
+export function readWriteSetsConflict(a: ReadWriteSet, b: ReadWriteSet): boolean {
   return a.writes.overlaps(b.writes) || a.writes.overlaps(b.reads) || b.writes.overlaps(a.reads);
 }
 

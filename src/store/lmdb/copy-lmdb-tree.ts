@@ -3,7 +3,7 @@ import { chmodSync, mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { logIndex } from "../../base/ids.ts";
 import type { LogIndex } from "../../base/ids.ts";
-import { openEnvironment, readMeta } from "./lmdb-environment.ts";
+import { openLmdbEnvironment, readMetadataNumber } from "./lmdb-environment.ts";
 import { lmdbError } from "./lmdb-errors.ts";
 
 /**
@@ -11,7 +11,7 @@ import { lmdbError } from "./lmdb-errors.ts";
  * contains. Throws NOT_FOUND when there is no tree.
  */
 export async function copyLmdbTree(directory: string, to: string): Promise<LogIndex> {
-  const source = openEnvironment(directory, { readOnly: true });
+  const source = openLmdbEnvironment(directory, { readOnly: true });
   try {
     mkdirSync(to, { recursive: true, mode: 0o700 });
     const file = join(to, "base.mdb");
@@ -23,9 +23,9 @@ export async function copyLmdbTree(directory: string, to: string): Promise<LogIn
   } finally {
     await source.root.close();
   }
-  const copy = openEnvironment(to, { readOnly: true });
+  const copy = openLmdbEnvironment(to, { readOnly: true });
   try {
-    return logIndex(readMeta(copy, "applied") ?? 0);
+    return logIndex(readMetadataNumber(copy, "applied") ?? 0);
   } finally {
     await copy.root.close();
   }

@@ -4,35 +4,35 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { isCronosError } from "../../base/errors.ts";
-import { openEnvironment, putMeta, readMeta } from "./lmdb-environment.ts";
+import { openLmdbEnvironment, putMetadataNumber, readMetadataNumber } from "./lmdb-environment.ts";
 
-test("openEnvironment() persists metadata and rejects an unknown format", async (context) => {
+test("openLmdbEnvironment() persists metadata and rejects an unknown format", async (context) => {
   const directory = await mkdtemp(join(tmpdir(), "cronosdb-environment-"));
   context.after(() => rm(directory, { recursive: true }));
-  let environment = openEnvironment(directory);
-  assert.equal(readMeta(environment, "format"), 2);
-  assert.equal(readMeta(environment, "applied"), undefined);
+  let environment = openLmdbEnvironment(directory);
+  assert.equal(readMetadataNumber(environment, "format"), 2);
+  assert.equal(readMetadataNumber(environment, "applied"), undefined);
   const largest = Number.MAX_SAFE_INTEGER;
-  await environment.meta.batch(() => putMeta(environment, "applied", largest));
+  await environment.meta.batch(() => putMetadataNumber(environment, "applied", largest));
   await environment.root.close();
 
-  environment = openEnvironment(directory, { readOnly: true });
-  assert.equal(readMeta(environment, "applied"), largest);
+  environment = openLmdbEnvironment(directory, { readOnly: true });
+  assert.equal(readMetadataNumber(environment, "applied"), largest);
   await environment.root.close();
 
-  environment = openEnvironment(directory);
-  await environment.meta.batch(() => putMeta(environment, "format", 1));
+  environment = openLmdbEnvironment(directory);
+  await environment.meta.batch(() => putMetadataNumber(environment, "format", 1));
   await environment.root.close();
-  environment = openEnvironment(directory, { readOnly: true });
-  assert.equal(readMeta(environment, "format"), 1);
+  environment = openLmdbEnvironment(directory, { readOnly: true });
+  assert.equal(readMetadataNumber(environment, "format"), 1);
   await environment.root.close();
-  environment = openEnvironment(directory);
-  assert.equal(readMeta(environment, "format"), 2);
+  environment = openLmdbEnvironment(directory);
+  assert.equal(readMetadataNumber(environment, "format"), 2);
 
-  await environment.meta.batch(() => putMeta(environment, "format", 3));
+  await environment.meta.batch(() => putMetadataNumber(environment, "format", 3));
   await environment.root.close();
   assert.throws(
-    () => openEnvironment(directory),
+    () => openLmdbEnvironment(directory),
     (error) => isCronosError(error, "CORRUPTION") && /format 3/.test(error.message),
   );
 });

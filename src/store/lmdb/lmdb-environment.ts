@@ -68,7 +68,7 @@ export interface LmdbEnvironment {
   readonly meta: RowDatabase;
 }
 
-export interface EnvironmentOptions {
+export interface LmdbEnvironmentOptions {
   readonly readOnly?: boolean;
   readonly nameDamage?: DamagedRowDescriber | undefined;
   /** The initial size of the memory map. The default is proportional to the file's size. */
@@ -76,9 +76,9 @@ export interface EnvironmentOptions {
 }
 
 /** Opens the environment in a directory that exists; creates the file unless `readOnly`. */
-export function openEnvironment(
+export function openLmdbEnvironment(
   directory: string,
-  options: EnvironmentOptions = {},
+  options: LmdbEnvironmentOptions = {},
 ): LmdbEnvironment {
   const file = join(directory, "base.mdb");
   const { readOnly = false } = options;
@@ -118,20 +118,27 @@ export function openEnvironment(
 }
 
 /** Returns the number that is stored under `name` in the meta database. */
-export function readMeta({ meta, codec }: LmdbEnvironment, name: string): number | undefined {
+export function readMetadataNumber(
+  { meta, codec }: LmdbEnvironment,
+  name: string,
+): number | undefined {
   const size = meta.get(name);
   if (typeof size !== "number") return undefined;
   return Number(codec.take(name, size).toString("latin1"));
 }
 
 /** Writes a number to the meta database as part of the current batch. */
-export function putMeta({ meta, codec }: LmdbEnvironment, name: string, value: number): void {
+export function putMetadataNumber(
+  { meta, codec }: LmdbEnvironment,
+  name: string,
+  value: number,
+): void {
   void meta.put(name, codec.store(name, Buffer.from(String(value), "latin1")));
 }
 
 function checkFormat(environment: LmdbEnvironment, readOnly: boolean): void {
   const { file, root } = environment;
-  const found = readMeta(environment, "format");
+  const found = readMetadataNumber(environment, "format");
   if (found === formatVersion) return;
   if (found !== undefined && found !== formatBefore) {
     void root.close();
@@ -143,5 +150,5 @@ function checkFormat(environment: LmdbEnvironment, readOnly: boolean): void {
   }
   // On a full disk, the format upgrade is postponed until the next start.
   if (readOnly || (found === formatBefore && isDiskAlmostFull(file))) return;
-  root.transactionSync(() => putMeta(environment, "format", formatVersion));
+  root.transactionSync(() => putMetadataNumber(environment, "format", formatVersion));
 }

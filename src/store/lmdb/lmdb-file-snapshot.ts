@@ -10,11 +10,11 @@ import { join } from "node:path";
 import type { Transaction } from "lmdb";
 import { CronosError } from "../../base/errors.ts";
 import type { Disk, DiskFile } from "../../ports/disk.ts";
-import { openEnvironment, readMeta } from "./lmdb-environment.ts";
+import { openLmdbEnvironment, readMetadataNumber } from "./lmdb-environment.ts";
 import type { LmdbEnvironment } from "./lmdb-environment.ts";
 import { lmdbError } from "./lmdb-errors.ts";
 import { decodeMetaPage, metaPageBytes } from "./lmdb-file.ts";
-import type { LmdbMeta } from "./lmdb-file.ts";
+import type { LmdbMetaPage } from "./lmdb-file.ts";
 
 /**
  * The maximum number of attempts to read a stable meta page. Writing one takes only microseconds.
@@ -22,7 +22,7 @@ import type { LmdbMeta } from "./lmdb-file.ts";
 const READS_MAX = 1000;
 
 interface Commit {
-  readonly meta: LmdbMeta;
+  readonly meta: LmdbMetaPage;
   /** The meta page, up to its last field. */
   readonly bytes: Buffer;
 }
@@ -56,7 +56,7 @@ export class LmdbFileSnapshot {
    * when there is no tree.
    */
   static async open(disk: Disk, directory: string): Promise<LmdbFileSnapshot> {
-    const environment = openEnvironment(directory, { readOnly: true });
+    const environment = openLmdbEnvironment(directory, { readOnly: true });
     let reader: Transaction | undefined;
     let file: DiskFile | undefined;
     try {
@@ -110,7 +110,7 @@ export class LmdbFileSnapshot {
 
 function newestApplied(environment: LmdbEnvironment): number {
   environment.rows.resetReadTxn();
-  return readMeta(environment, "applied") ?? 0;
+  return readMetadataNumber(environment, "applied") ?? 0;
 }
 
 /**

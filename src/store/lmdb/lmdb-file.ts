@@ -90,13 +90,17 @@ export async function syncLastCommit(file: string): Promise<void> {
 }
 
 /** Whether the newest commit uses pages that a file of `size` bytes does not have. */
-function isTruncated(descriptor: number, size: number, { pageBytes, roots }: LmdbMeta): boolean {
+function isTruncated(
+  descriptor: number,
+  size: number,
+  { pageBytes, roots }: LmdbMetaPage,
+): boolean {
   const file = { descriptor, pageBytes, pages: Math.floor(size / pageBytes) };
   return roots.some((root) => refersToMissingPage(file, root));
 }
 
 /** Returns the meta page of the newest commit, or undefined if either meta page is damaged. */
-function newestMeta(descriptor: number): LmdbMeta | undefined {
+function newestMeta(descriptor: number): LmdbMetaPage | undefined {
   const first = readMeta(descriptor, 0);
   const second = first === undefined ? undefined : readMeta(descriptor, first.pageBytes);
   if (first === undefined || second === undefined) return undefined;
@@ -104,21 +108,21 @@ function newestMeta(descriptor: number): LmdbMeta | undefined {
 }
 
 /** The decoded fields of a meta page. */
-export interface LmdbMeta {
+export interface LmdbMetaPage {
   readonly pageBytes: number;
   readonly lastPage: number;
   readonly transaction: bigint;
   readonly roots: readonly bigint[];
 }
 
-function readMeta(descriptor: number, position: number): LmdbMeta | undefined {
+function readMeta(descriptor: number, position: number): LmdbMetaPage | undefined {
   const bytes = Buffer.alloc(metaPageBytes);
   if (readSync(descriptor, bytes, 0, metaPageBytes, position) < metaPageBytes) return undefined;
   return decodeMetaPage(bytes);
 }
 
 /** Returns undefined if the bytes are not a valid meta page. */
-export function decodeMetaPage(bytes: Buffer): LmdbMeta | undefined {
+export function decodeMetaPage(bytes: Buffer): LmdbMetaPage | undefined {
   if (bytes.readUInt32LE(24) !== magic || bytes.readUInt32LE(28) !== dataVersion) return undefined;
   const pageBytes = bytes.readUInt32LE(48);
   if (pageBytes < pageBytesMin || pageBytes > pageBytesMax) return undefined;

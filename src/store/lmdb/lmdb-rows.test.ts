@@ -4,15 +4,15 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { keyBytesMax } from "../base-tree.ts";
-import { openEnvironment } from "./lmdb-environment.ts";
+import { openLmdbEnvironment } from "./lmdb-environment.ts";
 import type { LmdbEnvironment } from "./lmdb-environment.ts";
-import { LmdbRows } from "./lmdb-rows.ts";
+import { LmdbRowIterator } from "./lmdb-rows.ts";
 
 const longest = "m".repeat(keyBytesMax);
 
 async function withRows(run: (environment: LmdbEnvironment) => void): Promise<void> {
   const directory = await mkdtemp(join(tmpdir(), "cronosdb-rows-"));
-  const environment = openEnvironment(directory);
+  const environment = openLmdbEnvironment(directory);
   const { rows, codec } = environment;
   await rows.batch(() => {
     for (const key of ["a", "b", longest, "z"]) void rows.put(key, codec.store(key, Buffer.of(1)));
@@ -24,15 +24,18 @@ async function withRows(run: (environment: LmdbEnvironment) => void): Promise<vo
 
 function found(environment: LmdbEnvironment, start: string, end: string | undefined): string {
   const keysOf = (reverse: boolean): string[] => {
-    const rows = new LmdbRows(environment, { start, end }, { reverse });
+    const rows = new LmdbRowIterator(environment, { start, end }, { reverse });
     return Array.from(rows, ([key]) => key.slice(0, 1));
   };
   assert.deepEqual(keysOf(true).toReversed(), keysOf(false));
-  assert.equal(Array.from(LmdbRows.keys(environment, { start, end })).length, keysOf(false).length);
+  assert.equal(
+    Array.from(LmdbRowIterator.keys(environment, { start, end })).length,
+    keysOf(false).length,
+  );
   return keysOf(false).join("");
 }
 
-test("LmdbRows: bounds of any kind give the same rows in both directions", async () => {
+test("LmdbRowIterator: bounds of any kind give the same rows in both directions", async () => {
   await withRows((environment) => {
     const cases: readonly (readonly [string, string | undefined, string])[] = [
       ["", undefined, "abmz"],
@@ -50,9 +53,9 @@ test("LmdbRows: bounds of any kind give the same rows in both directions", async
   });
 });
 
-test("LmdbRows: nextStored() returns the size and leaves the value in the codec", async () => {
+test("LmdbRowIterator: nextStored() returns the size and leaves the value in the codec", async () => {
   await withRows((environment) => {
-    const rows = new LmdbRows(environment, { start: "", end: undefined }, { limit: 1 });
+    const rows = new LmdbRowIterator(environment, { start: "", end: undefined }, { limit: 1 });
     const row = rows.nextStored();
     assert.deepEqual(row, { key: "a", size: 5 });
     assert.deepEqual(environment.codec.takeIfIntact("a", 5), Buffer.of(1));

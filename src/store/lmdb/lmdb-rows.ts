@@ -6,9 +6,9 @@
 import type { RangeOptions as LmdbRange } from "lmdb";
 import type { Key } from "../../base/key.ts";
 import { keyBytesMax } from "../base-tree.ts";
-import type { RangeOptions, Row } from "../base-tree.ts";
+import type { RangeScanOptions, Row } from "../base-tree.ts";
 import { createBorrowedRow } from "../borrowed-row.ts";
-import { unreadableRow } from "../unreadable-row.ts";
+import { createUnreadableRow } from "../unreadable-row.ts";
 import type { LmdbEnvironment } from "./lmdb-environment.ts";
 import { lmdbError } from "./lmdb-errors.ts";
 import type { PinnedCommit } from "./pinned-commit.ts";
@@ -20,14 +20,14 @@ interface Span {
 }
 
 /** `pin` selects the commit to read. The default is the newest commit. */
-type ScanOptions = RangeOptions & { readonly pin?: PinnedCommit };
+type ScanOptions = RangeScanOptions & { readonly pin?: PinnedCommit };
 
 const finished: IteratorResult<Row, undefined> = { done: true, value: undefined };
 
 export const noRows: readonly Row[] = [];
 
 /** The rows of a scan. They can be iterated only once. */
-export class LmdbRows implements IterableIterator<Row> {
+export class LmdbRowIterator implements IterableIterator<Row> {
   readonly #entries: Iterator<{ readonly key: Key; readonly value: Buffer | number }>;
   readonly #codec: RowCodec;
   readonly #file: string;
@@ -62,7 +62,7 @@ export class LmdbRows implements IterableIterator<Row> {
     if (value !== undefined) {
       return { done: false, value: this.#borrows ? createBorrowedRow(key, value) : [key, value] };
     }
-    return { done: false, value: unreadableRow(key, () => codec.corruption(key)) };
+    return { done: false, value: createUnreadableRow(key, () => codec.corruption(key)) };
   }
 
   /** Returns the next row's key and stored size. The codec holds the value until the next read. */

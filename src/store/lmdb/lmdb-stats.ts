@@ -4,7 +4,7 @@ import type { BaseTreeStats } from "../base-tree.ts";
 import type { LmdbEnvironment } from "./lmdb-environment.ts";
 import type { MemoryMapUsage } from "./map-size.ts";
 
-export function readStats({ rows }: LmdbEnvironment): BaseTreeStats {
+export function readLmdbTreeStats({ rows }: LmdbEnvironment): BaseTreeStats {
   const stats: object = rows.getStats();
   const pageSize = numberOf(stats, "pageSize");
   const pagesUsed = pagesOf(stats);
@@ -19,7 +19,7 @@ export function readStats({ rows }: LmdbEnvironment): BaseTreeStats {
   };
 }
 
-export function readMapUsage({ rows }: LmdbEnvironment): MemoryMapUsage {
+export function readMemoryMapUsage({ rows }: LmdbEnvironment): MemoryMapUsage {
   const stats: object = rows.getStats();
   const usedBytes = (numberOf(stats, "lastPageNumber") + 1) * numberOf(stats, "pageSize");
   return { mapBytes: numberOf(stats, "mapSize"), usedBytes };

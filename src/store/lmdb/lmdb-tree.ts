@@ -31,18 +31,23 @@ import type {
   BaseTreeStats,
   Mutation,
   FlushBatchSizer,
-  RangeOptions,
+  RangeScanOptions,
   Row,
   TreeSnapshot,
 } from "../base-tree.ts";
 import type { RowKeyRange } from "../range-tombstones.ts";
-import { openEnvironment, pinnedCommitsMax, putMeta, readMeta } from "./lmdb-environment.ts";
-import type { EnvironmentOptions, LmdbEnvironment } from "./lmdb-environment.ts";
+import {
+  openLmdbEnvironment,
+  pinnedCommitsMax,
+  putMetadataNumber,
+  readMetadataNumber,
+} from "./lmdb-environment.ts";
+import type { LmdbEnvironmentOptions, LmdbEnvironment } from "./lmdb-environment.ts";
 import { commitFailureCause, diskFreeBytes, lmdbError } from "./lmdb-errors.ts";
 import { syncLastCommit } from "./lmdb-file.ts";
-import { readMapUsage, readStats } from "./lmdb-stats.ts";
-import { LmdbRows, noRows } from "./lmdb-rows.ts";
-import { checkMapCanGrow } from "./map-size.ts";
+import { readMemoryMapUsage, readLmdbTreeStats } from "./lmdb-stats.ts";
+import { LmdbRowIterator, noRows } from "./lmdb-rows.ts";
+import { checkMemoryMapCanGrow } from "./map-size.ts";
 import { PinnedCommit } from "./pinned-commit.ts";
 import { ReplacedPageCounter } from "./replaced-pages.ts";
 import type { PinnedPages } from "./replaced-pages.ts";
@@ -68,9 +73,9 @@ const cacheBytesMax = 128 * 1024 * 1024;
  */
 export function openLmdbTree(
   directory: string,
-  options: EnvironmentOptions & { readonly pinsMax?: number } = {},
+  options: LmdbEnvironmentOptions & { readonly pinsMax?: number } = {},
 ): LmdbTree {
-  return new LmdbTree(() => openEnvironment(directory, options), options.pinsMax);
+  return new LmdbTree(() => openLmdbEnvironment(directory, options), options.pinsMax);
 }
 
 export class LmdbTree implements BaseTree {
@@ -99,8 +104,8 @@ export class LmdbTree implements BaseTree {
     this.#open = open;
     this.#pinsMax = max;
     this.#environment = open();
-    this.#appliedIndex = logIndex(readMeta(this.#environment, "applied") ?? 0);
-    this.#stats = readStats(this.#environment);
+    this.#appliedIndex = logIndex(readMetadataNumber(this.#environment, "applied") ?? 0);
+    this.#stats = readLmdbTreeStats(this.#environment);
     this.#replaced = new ReplacedPageCounter(this.#environment);
   }
 
@@ -117,7 +122,7 @@ export class LmdbTree implements BaseTree {
     return value;
   }
 
-  range(start: Key, end: Key | undefined, options: RangeOptions = {}): Iterable<Row> {
+  range(start: Key, end: Key | undefined, options: RangeScanOptions = {}): Iterable<Row> {
     return this.#range({ start, end }, options);
   }
 
@@ -153,7 +158,7 @@ export class LmdbTree implements BaseTree {
 
   stats(): BaseTreeStats {
     const isGood = this.#lastCommit === undefined && this.#unavailable === undefined;
-    if (isGood) this.#stats = readStats(this.#environment);
+    if (isGood) this.#stats = readLmdbTreeStats(this.#environment);
     const reusable = Math.max(0, this.#stats.bytesReusable - this.#replaced.pinnedBytes);
     return { ...this.#stats, bytesReusable: reusable };
   }
@@ -183,10 +188,14 @@ export class LmdbTree implements BaseTree {
     return typeof size === "number" ? codec.take(key, size) : undefined;
   }
 
-  #range(span: RowKeyRange, options: RangeOptions, pin = this.#lastCommit): Iterable<Row> {
+  #range(span: RowKeyRange, options: RangeScanOptions, pin = this.#lastCommit): Iterable<Row> {
     this.#checkReadable();
     if (span.end !== undefined && span.end <= span.start) return noRows;
-    return new LmdbRows(this.#environment, span, pin === undefined ? options : { ...options, pin });
+    return new LmdbRowIterator(
+      this.#environment,
+      span,
+      pin === undefined ? options : { ...options, pin },
+    );
   }
 
   #checkReadable(): void {
@@ -210,7 +219,7 @@ export class LmdbTree implements BaseTree {
       const rows = sliceRows(file, pace?.() ?? 0);
       await this.#commit(() => {
         writer.putSlice(rows);
-        if (writer.isDone) putMeta(this.#environment, "applied", appliedIndex);
+        if (writer.isDone) putMetadataNumber(this.#environment, "applied", appliedIndex);
       });
     } while (!writer.isDone);
     await syncLastCommit(file).catch((error: unknown) => {
@@ -246,7 +255,7 @@ export class LmdbTree implements BaseTree {
 
   async #commit(batch: () => void): Promise<void> {
     const { rows, file } = this.#environment;
-    checkMapCanGrow(file, readMapUsage(this.#environment));
+    checkMemoryMapCanGrow(file, readMemoryMapUsage(this.#environment));
     // Pin the current state, because after a failed commit only an existing read transaction works.
     const before = this.#hold();
     try {
@@ -296,7 +305,7 @@ function sliceRows(file: string, wanted: number): number {
 /** The functions through which a snapshot uses its tree. */
 interface SnapshotReader {
   get(key: Key, pin: PinnedCommit): Uint8Array | undefined;
-  range(span: RowKeyRange, options: RangeOptions, pin: PinnedCommit): Iterable<Row>;
+  range(span: RowKeyRange, options: RangeScanOptions, pin: PinnedCommit): Iterable<Row>;
   release(pin: PinnedCommit): void;
 }
 
@@ -319,7 +328,7 @@ class LmdbSnapshot implements TreeSnapshot {
     return this.#reader.get(key, this.#held());
   }
 
-  range(start: Key, end: Key | undefined, options: RangeOptions = {}): Iterable<Row> {
+  range(start: Key, end: Key | undefined, options: RangeScanOptions = {}): Iterable<Row> {
     return this.#reader.range({ start, end }, options, this.#held());
   }
 

@@ -8,7 +8,7 @@ import { test } from "node:test";
 import { logIndex } from "../../base/ids.ts";
 import { readAddressSpace } from "../../ports/address-space.ts";
 import { openLmdbTree } from "./lmdb-tree.ts";
-import { checkMapCanGrow, initialMemoryMapBytes } from "./map-size.ts";
+import { checkMemoryMapCanGrow, initialMemoryMapBytes } from "./map-size.ts";
 
 const GIB = 2 ** 30;
 const raspberryPi = { limit: 512 * GIB, isAdjustable: false, used: 20 * GIB };
@@ -28,12 +28,12 @@ test("initialMemoryMapBytes() is proportional to the file, and throws if the add
   });
 });
 
-test("checkMapCanGrow() lets a map grow only if the larger map fits", () => {
+test("checkMemoryMapCanGrow() lets a map grow only if the larger map fits", () => {
   const full = { mapBytes: 100 * GIB, usedBytes: 100 * GIB };
-  checkMapCanGrow("f", full, () => raspberryPi);
+  checkMemoryMapCanGrow("f", full, () => raspberryPi);
   const crowded = () => ({ ...raspberryPi, used: 200 * GIB });
-  checkMapCanGrow("f", { ...full, usedBytes: 99 * GIB }, crowded);
-  assert.throws(() => checkMapCanGrow("f", full, crowded), { code: "OVERLOADED" });
+  checkMemoryMapCanGrow("f", { ...full, usedBytes: 99 * GIB }, crowded);
+  assert.throws(() => checkMemoryMapCanGrow("f", full, crowded), { code: "OVERLOADED" });
 });
 
 test("a tree outgrows its map several times while snapshots are read", async (t) => {

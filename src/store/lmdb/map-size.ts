@@ -41,7 +41,7 @@ export function initialMemoryMapBytes(file: string, space = readAddressSpace()):
  * Throws OVERLOADED if the next commit to `file` may need a map that does not fit into the address
  * space.
  */
-export function checkMapCanGrow(
+export function checkMemoryMapCanGrow(
   file: string,
   use: MemoryMapUsage,
   readSpace = readAddressSpace,

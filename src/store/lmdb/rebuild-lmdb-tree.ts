@@ -13,13 +13,13 @@ import { mkdirSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import type { Key } from "../../base/key.ts";
 import { runOnNextLoopTick } from "../../ports/machine-time.ts";
-import { openEnvironment, putMeta, readMeta } from "./lmdb-environment.ts";
+import { openLmdbEnvironment, putMetadataNumber, readMetadataNumber } from "./lmdb-environment.ts";
 import type { LmdbEnvironment } from "./lmdb-environment.ts";
 import { lmdbError } from "./lmdb-errors.ts";
 import { syncDirectory } from "./lmdb-file.ts";
-import { LmdbRows } from "./lmdb-rows.ts";
-import { readMapUsage } from "./lmdb-stats.ts";
-import { checkMapCanGrow } from "./map-size.ts";
+import { LmdbRowIterator } from "./lmdb-rows.ts";
+import { readMemoryMapUsage } from "./lmdb-stats.ts";
+import { checkMemoryMapCanGrow } from "./map-size.ts";
 import { repairRow } from "./repair-row.ts";
 import type { DamagedRow } from "./repair-row.ts";
 
@@ -31,34 +31,34 @@ const sliceBytesMax = 16 * 1024 * 1024;
  * Rewrites the tree in `directory` in key order. It must be locked by the caller, and not be open.
  */
 export async function rebuildLmdbTree(directory: string): Promise<void> {
-  const place = join(directory, "rebuilt");
+  const rebuiltDirectory = join(directory, "rebuilt");
   // Remove the leftovers of an interrupted rebuild.
-  rmSync(place, { recursive: true, force: true });
-  mkdirSync(place, 0o700);
+  rmSync(rebuiltDirectory, { recursive: true, force: true });
+  mkdirSync(rebuiltDirectory, 0o700);
   try {
-    await copyRows(directory, place);
+    await copyRows(directory, rebuiltDirectory);
     // Remove the lock file, because it lists readers of the old data file.
     rmSync(join(directory, "base.mdb-lock"), { force: true });
-    renameSync(join(place, "base.mdb"), join(directory, "base.mdb"));
+    renameSync(join(rebuiltDirectory, "base.mdb"), join(directory, "base.mdb"));
     syncDirectory(directory);
   } finally {
-    rmSync(place, { recursive: true, force: true });
+    rmSync(rebuiltDirectory, { recursive: true, force: true });
   }
 }
 
 async function copyRows(from: string, to: string): Promise<void> {
-  const source = openEnvironment(from, { readOnly: true });
+  const source = openLmdbEnvironment(from, { readOnly: true });
   try {
-    const target = openEnvironment(to);
+    const target = openLmdbEnvironment(to);
     try {
-      const rows = new LmdbRows(source, { start: "", end: undefined }, {});
+      const rows = new LmdbRowIterator(source, { start: "", end: undefined }, {});
       while (copySlice(source, target, rows)) {
-        checkMapCanGrow(target.file, readMapUsage(target));
+        checkMemoryMapCanGrow(target.file, readMemoryMapUsage(target));
         await new Promise<void>((resolve) => runOnNextLoopTick(resolve));
       }
-      const applied = readMeta(source, "applied");
+      const applied = readMetadataNumber(source, "applied");
       if (applied !== undefined) {
-        target.root.transactionSync(() => putMeta(target, "applied", applied));
+        target.root.transactionSync(() => putMetadataNumber(target, "applied", applied));
       }
     } catch (error) {
       throw lmdbError(error, "write to", target.file);
@@ -71,7 +71,11 @@ async function copyRows(from: string, to: string): Promise<void> {
 }
 
 /** Copies the next slice of rows, and returns whether there may be more. */
-function copySlice(source: LmdbEnvironment, target: LmdbEnvironment, rows: LmdbRows): boolean {
+function copySlice(
+  source: LmdbEnvironment,
+  target: LmdbEnvironment,
+  rows: LmdbRowIterator,
+): boolean {
   return target.root.transactionSync(() => {
     let bytes = 0;
     for (let count = 0; count < sliceRowsMax && bytes < sliceBytesMax; count++) {
@@ -103,10 +107,10 @@ function newestStored(source: LmdbEnvironment, key: Key): Buffer | undefined {
  * later.
  */
 function putDamaged({ rows, codec }: LmdbEnvironment, row: DamagedRow): void {
-  const mended = repairRow(row);
-  const hasOtherKey = mended !== undefined && mended.key !== row.key;
+  const repaired = repairRow(row);
+  const hasOtherKey = repaired !== undefined && repaired.key !== row.key;
   const { key, stored } = hasOtherKey
-    ? { key: mended.key, stored: codec.store(mended.key, mended.value) }
+    ? { key: repaired.key, stored: codec.store(repaired.key, repaired.value) }
     : row;
   if (rows.get(key) === undefined) void rows.put(key, stored);
 }

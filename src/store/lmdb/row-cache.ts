@@ -115,18 +115,18 @@ export class RowCache {
       sum ^= (slots[hash & buckets] as number) ^ (slots[(hash & buckets) + LAST_WORD] as number);
     }
     const cached: RowChange[] = [];
-    const places: number[] = [];
+    const positions: number[] = [];
     for (const change of changes) {
       const bucket = change.hash & buckets;
       for (let slot = bucket; slot < bucket + BUCKET_WORDS; slot += SLOT_WORDS) {
         if (slots[slot + 1] !== change.hash || slots[slot] === 0) continue;
         cached.push(change);
-        places.push(slots[slot] as number);
+        positions.push(slots[slot] as number);
         break;
       }
     }
     const mask = ring.length - 1;
-    for (const at of places) {
+    for (const at of positions) {
       sum ^= (ring[at & mask] as number) ^ (ring[(at + LINE_WORDS) & mask] as number);
     }
     prefetchSink.sum = sum & 1;

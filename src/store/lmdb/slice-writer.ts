@@ -14,7 +14,7 @@ import { packKey } from "../packed-key.ts";
 import { PREFETCH_ROWS } from "../prefetch.ts";
 import type { RowKeyRange } from "../range-tombstones.ts";
 import type { LmdbEnvironment } from "./lmdb-environment.ts";
-import { LmdbRows } from "./lmdb-rows.ts";
+import { LmdbRowIterator } from "./lmdb-rows.ts";
 import type { RowCache, RowChange } from "./row-cache.ts";
 import { rowChecksumBytes } from "./row-codec.ts";
 
@@ -96,7 +96,7 @@ export class FlushSliceWriter {
   #removeRange(range: RowKeyRange): void {
     this.#rangeLeft = undefined;
     if (range.end !== undefined && range.end <= range.start) return;
-    for (const key of LmdbRows.keys(this.#environment, range)) {
+    for (const key of LmdbRowIterator.keys(this.#environment, range)) {
       if (this.#rowsLeft <= 0) {
         this.#rangeLeft = { start: key, end: range.end };
         return;

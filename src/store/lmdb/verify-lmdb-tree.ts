@@ -9,9 +9,9 @@ import type { Key } from "../../base/key.ts";
 import type { ReadView } from "../base-tree.ts";
 import type { DamagedRowDescriber } from "../storage-damage.ts";
 import { runOnNextLoopTick } from "../../ports/machine-time.ts";
-import { openEnvironment, readMeta } from "./lmdb-environment.ts";
+import { openLmdbEnvironment, readMetadataNumber } from "./lmdb-environment.ts";
 import type { LmdbEnvironment } from "./lmdb-environment.ts";
-import { LmdbRows } from "./lmdb-rows.ts";
+import { LmdbRowIterator } from "./lmdb-rows.ts";
 import { LmdbTree } from "./lmdb-tree.ts";
 import type { DamagedRow } from "./repair-row.ts";
 import { rowChecksumBytes } from "./row-codec.ts";
@@ -23,17 +23,17 @@ const rowsPerTick = 4096;
  */
 export const faultsReportedMax = 100;
 
-export interface RowCount {
+export interface RowAndByteCount {
   rows: number;
   /** The total size of the keys and values. */
   bytes: number;
 }
 
-export interface LmdbTreeReport extends Readonly<RowCount> {
+export interface LmdbVerificationReport extends Readonly<RowAndByteCount> {
   readonly file: string;
   readonly appliedIndex: LogIndex;
   /** The counts grouped by the first byte of the key, in key order. */
-  readonly byFirstByte: ReadonlyMap<number, Readonly<RowCount>>;
+  readonly byFirstByte: ReadonlyMap<number, Readonly<RowAndByteCount>>;
   readonly faultCount: number;
   /** Descriptions of the first faultsReportedMax faults, each with its file and key. */
   readonly faults: readonly string[];
@@ -53,13 +53,13 @@ export type RowNamer = (view: ReadView, row: Key) => string;
 export async function verifyLmdbTree(
   directory: string,
   nameRow?: RowNamer,
-): Promise<LmdbTreeReport> {
+): Promise<LmdbVerificationReport> {
   const nameDamage: DamagedRowDescriber = ({ key }) => key && nameRow?.(view, key);
-  const environment = openEnvironment(directory, { readOnly: true, nameDamage });
+  const environment = openLmdbEnvironment(directory, { readOnly: true, nameDamage });
   const view: ReadView = new LmdbTree(() => environment);
   try {
     const counts = await countRows(environment);
-    const appliedIndex = logIndex(readMeta(environment, "applied") ?? 0);
+    const appliedIndex = logIndex(readMetadataNumber(environment, "applied") ?? 0);
     return { file: environment.file, appliedIndex, ...counts };
   } finally {
     await environment.root.close();
@@ -68,10 +68,10 @@ export async function verifyLmdbTree(
 
 async function countRows(
   environment: LmdbEnvironment,
-): Promise<Omit<LmdbTreeReport, "file" | "appliedIndex">> {
+): Promise<Omit<LmdbVerificationReport, "file" | "appliedIndex">> {
   const { codec } = environment;
-  const byFirstByte = new Map<number, RowCount>();
-  const total: RowCount = { rows: 0, bytes: 0 };
+  const byFirstByte = new Map<number, RowAndByteCount>();
+  const total: RowAndByteCount = { rows: 0, bytes: 0 };
   const faults: string[] = [];
   const damaged: DamagedRow[] = [];
   let faultCount = 0;
@@ -80,7 +80,7 @@ async function countRows(
   const report = (fault: CronosError): void => {
     if (faultCount++ < faultsReportedMax) faults.push(fault.message);
   };
-  const rows = new LmdbRows(environment, { start: "", end: undefined }, {});
+  const rows = new LmdbRowIterator(environment, { start: "", end: undefined }, {});
   try {
     for (let row = rows.nextStored(); row !== undefined; row = rows.nextStored()) {
       const { key, size } = row;

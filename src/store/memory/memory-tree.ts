@@ -16,7 +16,7 @@ import type {
   BaseTree,
   BaseTreeStats,
   Mutation,
-  RangeOptions,
+  RangeScanOptions,
   Row,
   TreeSnapshot,
 } from "../base-tree.ts";
@@ -79,7 +79,7 @@ export class MemoryTree implements BaseTree {
     return this.#storage.rows.get(key);
   }
 
-  range(start: Key, end: Key | undefined, options: RangeOptions = {}): Iterable<Row> {
+  range(start: Key, end: Key | undefined, options: RangeScanOptions = {}): Iterable<Row> {
     return treeRows(this.#storage.rows.capture(), { start, end, ...options });
   }
 
@@ -173,7 +173,7 @@ class MemorySnapshot implements TreeSnapshot {
     return treeGet(this.#held(), key);
   }
 
-  range(start: Key, end: Key | undefined, options: RangeOptions = {}): Iterable<Row> {
+  range(start: Key, end: Key | undefined, options: RangeScanOptions = {}): Iterable<Row> {
     return treeRows(this.#held(), { start, end, ...options });
   }
 
@@ -188,7 +188,7 @@ class MemorySnapshot implements TreeSnapshot {
   }
 }
 
-interface RowsQuery extends RangeOptions {
+interface RowsQuery extends RangeScanOptions {
   readonly start: Key;
   readonly end: Key | undefined;
 }

@@ -3,29 +3,32 @@
  * order.
  */
 import type { Mutation } from "../base-tree.ts";
-import type { MemtableImage } from "../memtable.ts";
+import type { MemtableSnapshot } from "../memtable.ts";
 import { TreeCursor } from "../ordered-tree.ts";
 import { PREFETCH_ROWS } from "../prefetch.ts";
 import type { DeletedRanges, RowKeyRange } from "../range-tombstones.ts";
 import { KeyIdRangeCursor } from "./rows-cursor.ts";
-import { DELETED } from "./versioned-rows.ts";
+import { DELETED_ROW_MARKER } from "./versioned-rows.ts";
 
 /** Returns all mutations of the image. `onMutation` is called before each mutation is yielded. */
-export function imageMutations(image: MemtableImage, onMutation?: () => void): ImageMutations {
-  return new ImageMutations({ image, onMutation }, [{ start: "", end: undefined }]);
+export function iterateSnapshotMutations(
+  image: MemtableSnapshot,
+  onMutation?: () => void,
+): SnapshotMutationIterator {
+  return new SnapshotMutationIterator({ image, onMutation }, [{ start: "", end: undefined }]);
 }
 
-interface ImageSource {
-  readonly image: MemtableImage;
+interface SnapshotSource {
+  readonly image: MemtableSnapshot;
   readonly onMutation: (() => void) | undefined;
 }
 
-export class ImageMutations implements Iterable<Mutation> {
-  readonly #source: ImageSource;
+export class SnapshotMutationIterator implements Iterable<Mutation> {
+  readonly #source: SnapshotSource;
   readonly #spans: readonly RowKeyRange[];
 
   /** `spans` are the key ranges to include. They must be in key order and must not overlap. */
-  constructor(source: ImageSource, spans: readonly RowKeyRange[]) {
+  constructor(source: SnapshotSource, spans: readonly RowKeyRange[]) {
     this.#source = source;
     this.#spans = spans;
   }
@@ -33,8 +36,8 @@ export class ImageMutations implements Iterable<Mutation> {
   /**
    * Returns only the mutations within the given key ranges. Entries between them are not visited.
    */
-  within(spans: readonly RowKeyRange[]): ImageMutations {
-    return new ImageMutations(this.#source, spans);
+  within(spans: readonly RowKeyRange[]): SnapshotMutationIterator {
+    return new SnapshotMutationIterator(this.#source, spans);
   }
 
   *[Symbol.iterator](): IterableIterator<Mutation> {
@@ -59,7 +62,7 @@ export class ImageMutations implements Iterable<Mutation> {
   }
 }
 
-function nextEntries(image: MemtableImage, cursor: KeyIdRangeCursor): Mutation[] {
+function nextEntries(image: MemtableSnapshot, cursor: KeyIdRangeCursor): Mutation[] {
   const { rows } = image;
   const ids: number[] = [];
   for (; cursor.id !== 0 && ids.length < PREFETCH_ROWS; cursor.advance()) ids.push(cursor.id);
@@ -67,9 +70,9 @@ function nextEntries(image: MemtableImage, cursor: KeyIdRangeCursor): Mutation[]
   const mutations: Mutation[] = [];
   for (const id of ids) {
     const length = rows.lengthOf(id, image);
-    if (length < DELETED) continue;
+    if (length < DELETED_ROW_MARKER) continue;
     const key = rows.keys.keyOf(id);
-    if (length === DELETED) mutations.push({ kind: "delete", key });
+    if (length === DELETED_ROW_MARKER) mutations.push({ kind: "delete", key });
     else mutations.push({ kind: "put", key, value: rows.valueFound(length) });
   }
   return mutations;

@@ -16,14 +16,14 @@ const SLOT_WORDS = 2;
  */
 const PROBES_MAX = 64;
 
-export class KeyTable {
+export class KeyHashTable {
   readonly list: GrowableInt32Array;
   count: number;
   #slots: Int32Array;
   readonly #overflow: Map<Key, number>;
 
   /** Creates an empty table, or a copy of `original`. */
-  constructor(original?: KeyTable) {
+  constructor(original?: KeyHashTable) {
     this.list = new GrowableInt32Array(original?.list);
     this.count = original?.count ?? 0;
     this.#slots = original === undefined ? new Int32Array(16) : original.#slots.slice();

@@ -1,12 +1,12 @@
 /** Cursors for scanning a memtable's rows. */
 import type { Key } from "../../base/key.ts";
 import type { ValueOrTombstone } from "../base-tree.ts";
-import type { EntrySource } from "../merged-rows.ts";
+import type { LayerEntryCursor } from "../merged-rows.ts";
 import { packKey } from "../packed-key.ts";
 import type { RowKeyRange } from "../range-tombstones.ts";
 import { SortedKeyCursor } from "./sorted-key-index.ts";
-import { UNWRITTEN } from "./versioned-rows.ts";
-import type { RowsReader, VersionedRows } from "./versioned-rows.ts";
+import { UNWRITTEN_ROW_MARKER } from "./versioned-rows.ts";
+import type { VersionedReadState, VersionedRows } from "./versioned-rows.ts";
 
 /**
  * Iterates over the ids of the keys in a key range. It may also visit keys beyond the range that
@@ -46,14 +46,14 @@ export class KeyIdRangeCursor {
 }
 
 /** Iterates over a memtable's entries as of the reader's version. */
-export class RowsCursor implements EntrySource {
+export class MemtableEntryCursor implements LayerEntryCursor {
   key: Key | undefined = undefined;
   value: ValueOrTombstone | undefined = undefined;
   readonly #rows: VersionedRows;
-  readonly #reader: RowsReader;
+  readonly #reader: VersionedReadState;
   readonly #ids: KeyIdRangeCursor;
 
-  constructor(rows: VersionedRows, reader: RowsReader, reverse: boolean) {
+  constructor(rows: VersionedRows, reader: VersionedReadState, reverse: boolean) {
     this.#rows = rows;
     this.#reader = reader;
     this.#ids = new KeyIdRangeCursor(rows, reverse);
@@ -78,7 +78,7 @@ export class RowsCursor implements EntrySource {
     const rows = this.#rows;
     for (const ids = this.#ids; ids.id !== 0; ids.advance()) {
       const length = rows.lengthOf(ids.id, this.#reader);
-      if (length === UNWRITTEN) continue;
+      if (length === UNWRITTEN_ROW_MARKER) continue;
       this.value = length < 0 ? null : rows.valueFound(length);
       this.key = rows.keys.keyOf(ids.id);
       return;

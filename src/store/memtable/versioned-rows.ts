@@ -11,7 +11,7 @@
 import type { PackedKey } from "../packed-key.ts";
 import { prefetchSink } from "../prefetch.ts";
 import { SortedKeyIndex } from "./sorted-key-index.ts";
-import { KeyTable } from "./key-table.ts";
+import { KeyHashTable } from "./key-table.ts";
 import { ValueArena } from "./value-arena.ts";
 import { GrowableInt32Array } from "./growable-int32-array.ts";
 
@@ -22,14 +22,14 @@ const LENGTH = -1;
 const STATE_WORDS = 3;
 
 /** The marker for a deleted key. */
-export const DELETED = -1;
+export const DELETED_ROW_MARKER = -1;
 /**
  * The marker for a key that a range deletion has removed. It reads like DELETED, but the flush can
  * skip the key.
  */
-export const RANGE_DELETED = -2;
+export const RANGE_DELETED_ROW_MARKER = -2;
 /** The marker for a key that had not been written yet at the version being read. */
-export const UNWRITTEN = -3;
+export const UNWRITTEN_ROW_MARKER = -3;
 
 /** A reader caches a lookup that had to follow more than this many versions. */
 const FOLLOWED_MAX = 32;
@@ -38,7 +38,7 @@ const FOLLOWED_MAX = 32;
 export const rowOverheadBytes = 64;
 
 /** A reader of the rows as of one version. */
-export interface RowsReader {
+export interface VersionedReadState {
   readonly version: number;
   /**
    * Maps the id of a frequently overwritten key to the history entry with the state that this
@@ -48,7 +48,7 @@ export interface RowsReader {
 }
 
 export class VersionedRows {
-  readonly keys: KeyTable;
+  readonly keys: KeyHashTable;
   readonly order: SortedKeyIndex;
   /** The estimated size of the rows that a flush would write. */
   rowBytes: number;
@@ -63,7 +63,7 @@ export class VersionedRows {
 
   /** Creates an empty set of rows, or a copy of `original`. */
   constructor(original?: VersionedRows) {
-    this.keys = new KeyTable(original?.keys);
+    this.keys = new KeyHashTable(original?.keys);
     this.order = new SortedKeyIndex(this.keys.list, original?.order);
     this.rowBytes = original?.rowBytes ?? 0;
     this.#history = new GrowableInt32Array(original && original.#history);
@@ -91,7 +91,7 @@ export class VersionedRows {
     const found = this.keys.find(key);
     if (found !== 0) return found;
     const id = this.keys.add(key, STATE_WORDS);
-    this.keys.list.words[id + LENGTH] = UNWRITTEN;
+    this.keys.list.words[id + LENGTH] = UNWRITTEN_ROW_MARKER;
     this.order.add(key, id);
     return id;
   }
@@ -100,7 +100,7 @@ export class VersionedRows {
     this.#write(id, value.length, this.#values.add(value));
   }
 
-  mark(id: number, marker: typeof DELETED | typeof RANGE_DELETED): void {
+  mark(id: number, marker: typeof DELETED_ROW_MARKER | typeof RANGE_DELETED_ROW_MARKER): void {
     this.#write(id, marker, 0);
   }
 
@@ -108,7 +108,7 @@ export class VersionedRows {
    * Returns the length of a key's value or a negative marker, as of the reader's version. Without a
    * reader, it uses the newest version.
    */
-  lengthOf(id: number, reader?: RowsReader): number {
+  lengthOf(id: number, reader?: VersionedReadState): number {
     let { words } = this.keys.list;
     let at = id;
     if (reader !== undefined && (words[id + VERSION] as number) > reader.version) {
@@ -151,7 +151,7 @@ export class VersionedRows {
   }
 
   /** Returns a copy that is rolled back to the reader's version. */
-  copyFor(reader: RowsReader): VersionedRows {
+  copyFor(reader: VersionedReadState): VersionedRows {
     const copy = new VersionedRows(this);
     this.eachWriteSince(reader.version, (id) => {
       const length = this.lengthOf(id, reader);
@@ -160,7 +160,7 @@ export class VersionedRows {
     return copy;
   }
 
-  #replacedAt(id: number, reader: RowsReader): number {
+  #replacedAt(id: number, reader: VersionedReadState): number {
     const { words } = this.#history;
     let at = reader.shortcuts?.get(id) ?? (this.keys.list.words[id + VERSION] as number);
     let followed = 0;
@@ -195,5 +195,5 @@ export class VersionedRows {
 }
 
 function rowSize(keyBytes: number, length: number): number {
-  return length < DELETED ? 0 : rowOverheadBytes + keyBytes + Math.max(0, length);
+  return length < DELETED_ROW_MARKER ? 0 : rowOverheadBytes + keyBytes + Math.max(0, length);
 }

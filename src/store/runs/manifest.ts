@@ -17,10 +17,10 @@ import type { LogIndex } from "../../base/ids.ts";
 import type { Key } from "../../base/key.ts";
 import { varintSize, writeVarint } from "../../base/protobuf.ts";
 import { modifyFileAndSync, readWholeFile } from "../../ports/whole-file.ts";
-import { Partitions } from "./partitions.ts";
-import type { Partition, PartitionRun } from "./partitions.ts";
-import { Run } from "./run.ts";
-import type { RunFiles } from "./run.ts";
+import { RunTreePartitionSet } from "./partitions.ts";
+import type { RunTreePartition, PartitionRun } from "./partitions.ts";
+import { SortedRunFile } from "./run.ts";
+import type { RunFileStore } from "./run.ts";
 
 const manifestName = "manifest";
 const magic = Buffer.from("CRONMANI", "latin1");
@@ -32,14 +32,14 @@ export interface Manifest {
   readonly appliedIndex: LogIndex;
   /** The next run id. Neither it nor any higher id has been used. */
   readonly nextId: number;
-  readonly partitions: Partitions;
+  readonly partitions: RunTreePartitionSet;
 }
 
 /** Caches the encoding of partitions, which are immutable and usually appear in many manifests. */
-const encodedPartitions = new WeakMap<Partition, Buffer>();
+const encodedPartitions = new WeakMap<RunTreePartition, Buffer>();
 
 /** Returns the temporary path at which a new manifest is written before it is renamed. */
-export function temporaryManifestPath({ directory }: RunFiles, attempt: number): string {
+export function temporaryManifestPath({ directory }: RunFileStore, attempt: number): string {
   return `${directory}/${manifestName}.${attempt}`;
 }
 
@@ -47,7 +47,7 @@ export function temporaryManifestPath({ directory }: RunFiles, attempt: number):
  * Replaces the manifest and resolves when that is durable. `attempt` must be unique to this call.
  */
 export async function saveManifest(
-  files: RunFiles,
+  files: RunFileStore,
   manifest: Manifest,
   attempt: number,
 ): Promise<void> {
@@ -63,13 +63,13 @@ export function isManifestName(name: string): boolean {
 }
 
 /** Reads the manifest; undefined if there is none. */
-export async function loadManifest(files: RunFiles): Promise<Manifest | undefined> {
+export async function loadManifest(files: RunFileStore): Promise<Manifest | undefined> {
   return (await readManifest(files))?.manifest;
 }
 
 /** Works like loadManifest(), but also returns the bytes of the file. */
 export async function readManifest(
-  files: RunFiles,
+  files: RunFileStore,
 ): Promise<{ readonly manifest: Manifest; readonly bytes: Buffer } | undefined> {
   const path = `${files.directory}/${manifestName}`;
   if (!(await files.disk.exists(path))) return undefined;
@@ -101,7 +101,7 @@ function encodeManifest({ appliedIndex, nextId, partitions }: Manifest): Buffer 
   return bytes;
 }
 
-function encodePartition(partition: Partition): Buffer {
+function encodePartition(partition: RunTreePartition): Buffer {
   let encoded = encodedPartitions.get(partition);
   if (encoded === undefined) {
     const { prefix, entries } = partition;
@@ -120,20 +120,20 @@ function encodePartition(partition: Partition): Buffer {
   return encoded;
 }
 
-function decodeManifest(files: RunFiles, reader: Reader): Manifest {
+function decodeManifest(files: RunFileStore, reader: Reader): Manifest {
   const appliedIndex = logIndex(reader.varint());
   const nextId = reader.varint();
-  const partitions: Partition[] = [];
+  const partitions: RunTreePartition[] = [];
   for (let left = reader.varint(); left > 0; left--) {
     const prefix = reader.text();
     const entries: PartitionRun[] = [];
     for (let runs = reader.varint(); runs > 0; runs--) entries.push(readEntry(files, reader));
     partitions.push({ prefix, entries });
   }
-  return { appliedIndex, nextId, partitions: new Partitions(partitions) };
+  return { appliedIndex, nextId, partitions: new RunTreePartitionSet(partitions) };
 }
 
-function readEntry(files: RunFiles, reader: Reader): PartitionRun {
+function readEntry(files: RunFileStore, reader: Reader): PartitionRun {
   const id = reader.varint();
   const fileBytes = reader.varint();
   const puts = reader.varint();
@@ -144,7 +144,7 @@ function readEntry(files: RunFiles, reader: Reader): PartitionRun {
   const firstKey = reader.text();
   const lastKey = reader.text();
   const info = { id, fileBytes, puts, tombstones, rangeCount, firstKey, lastKey };
-  return { run: new Run(files, info), hiddenRows, hiddenBytes };
+  return { run: new SortedRunFile(files, info), hiddenRows, hiddenBytes };
 }
 
 function varint(value: number): Buffer {

@@ -23,12 +23,12 @@ const tierFactor = 2;
 const tierBytesMin = 256 * 1024;
 
 /** The runs to merge, as the index range [from, to) of the partition's entries. */
-export interface MergePlan {
+export interface RunMergeRange {
   readonly from: number;
   readonly to: number;
 }
 
-export function pickMerge(entries: readonly PartitionRun[]): MergePlan | undefined {
+export function pickRunsToMerge(entries: readonly PartitionRun[]): RunMergeRange | undefined {
   if (hasGarbage(entries)) return { from: 0, to: entries.length };
   return pickTier(entries.map(({ run }) => Math.max(tierBytesMin, run.info.fileBytes)));
 }
@@ -50,7 +50,7 @@ function hasGarbage(entries: readonly PartitionRun[]): boolean {
   return garbageBytes * 100 >= bytes * garbagePercentMax;
 }
 
-function pickTier(sizes: readonly number[]): MergePlan | undefined {
+function pickTier(sizes: readonly number[]): RunMergeRange | undefined {
   for (let from = 0; from + tierRuns <= sizes.length; from++) {
     let to = from;
     let sum = 0;

@@ -10,10 +10,10 @@ import type { Key } from "../../base/key.ts";
 import { OrderedTree, TreeCursor, treeFloor } from "../ordered-tree.ts";
 import { addDeletedRange, isKeyInDeletedRange } from "../range-tombstones.ts";
 import type { DeletedRanges } from "../range-tombstones.ts";
-import { MergeSource } from "./merge-source.ts";
+import { RunMergeCursor } from "./merge-source.ts";
 import { deletedRangesOf } from "./partitions.ts";
 import type { PartitionRun } from "./partitions.ts";
-import type { RunFiles } from "./run.ts";
+import type { RunFileStore } from "./run.ts";
 import { RunWriter } from "./run-writer.ts";
 import type { DeletedRange, RunInfo } from "./run-writer.ts";
 import { TimeSliceCounter, yieldToEventLoop } from "./slices.ts";
@@ -34,13 +34,13 @@ export interface MergeOutputOptions {
 }
 
 interface Source {
-  readonly source: MergeSource;
+  readonly source: RunMergeCursor;
   readonly hidden: readonly DeletedRanges[];
 }
 
 /** Writes the merged run; undefined if it was cancelled. */
 export async function mergeRuns(
-  files: RunFiles,
+  files: RunFileStore,
   input: MergeInput,
   { id, isCancelled }: MergeOutputOptions,
 ): Promise<RunInfo | undefined> {
@@ -48,7 +48,7 @@ export async function mergeRuns(
   const writer = await RunWriter.open(files.disk, files.path(id), id);
   try {
     for (const [at, { run }] of input.entries.entries()) {
-      const source = await MergeSource.open(files.disk, run);
+      const source = await RunMergeCursor.open(files.disk, run);
       const newer = deletedRangesOf(input.entries.slice(0, at));
       sources.push({ source, hidden: [...input.newerHidden, ...newer] });
     }

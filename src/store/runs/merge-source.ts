@@ -5,18 +5,18 @@
 import { must } from "../../base/assert.ts";
 import type { Key } from "../../base/key.ts";
 import type { Disk, DiskFile } from "../../ports/disk.ts";
-import { decodePointer } from "./page-pointer.ts";
-import type { Run } from "./run.ts";
-import type { TreeRoot } from "./run-footer.ts";
+import { decodePagePointer } from "./page-pointer.ts";
+import type { SortedRunFile } from "./run.ts";
+import type { RootPageLocation } from "./run-footer.ts";
 import type { RunPage } from "./run-page.ts";
 
 /** The size of the read-ahead buffer. */
 const aheadBytes = 512 * 1024;
 
-type PageLocation = Pick<TreeRoot, "offset" | "pageBytes">;
+type PageLocation = Pick<RootPageLocation, "offset" | "pageBytes">;
 
-export class MergeSource {
-  readonly run: Run;
+export class RunMergeCursor {
+  readonly run: SortedRunFile;
   /** The current entry's key; undefined at the end. */
   key: Key | undefined = undefined;
   readonly #file: DiskFile;
@@ -27,8 +27,8 @@ export class MergeSource {
   #aheadAt = 0;
 
   /** Opens the run and moves to its first entry. */
-  static async open(disk: Disk, run: Run): Promise<MergeSource> {
-    const source = new MergeSource(run, await disk.open(run.path, { mode: "read" }));
+  static async open(disk: Disk, run: SortedRunFile): Promise<RunMergeCursor> {
+    const source = new RunMergeCursor(run, await disk.open(run.path, { mode: "read" }));
     try {
       await source.nextPage();
     } catch (error) {
@@ -38,7 +38,7 @@ export class MergeSource {
     return source;
   }
 
-  private constructor(run: Run, file: DiskFile) {
+  private constructor(run: SortedRunFile, file: DiskFile) {
     this.run = run;
     this.#file = file;
     this.#leaves = leavesOf(run);
@@ -87,13 +87,13 @@ export class MergeSource {
   }
 }
 
-function leavesOf(run: Run): Iterator<PageLocation> {
+function leavesOf(run: SortedRunFile): Iterator<PageLocation> {
   return run.entryCount === 0 ? [].values() : leavesBelow(run, run.root);
 }
 
 function* leavesBelow(
-  run: Run,
-  { offset, pageBytes, depth }: TreeRoot,
+  run: SortedRunFile,
+  { offset, pageBytes, depth }: RootPageLocation,
 ): IterableIterator<PageLocation> {
   if (depth === 0) {
     yield { offset, pageBytes };
@@ -101,7 +101,7 @@ function* leavesBelow(
   }
   const page = run.uncachedPage(offset, pageBytes);
   for (let entry = 0; entry < page.count; entry++) {
-    const child = decodePointer(page.bytes, page.valueStart(entry));
+    const child = decodePagePointer(page.bytes, page.valueStart(entry));
     yield* leavesBelow(run, { ...child, depth: depth - 1 });
   }
 }

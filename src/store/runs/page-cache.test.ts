@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { PageCache } from "./page-cache.ts";
-import type { PageMap } from "./page-cache.ts";
+import type { CachedPagesByOffset } from "./page-cache.ts";
 
-type Pages = PageMap<{ readonly bytes: Buffer }>;
+type Pages = CachedPagesByOffset<{ readonly bytes: Buffer }>;
 
 const page = () => ({ bytes: Buffer.alloc(1000) });
 

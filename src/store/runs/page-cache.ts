@@ -5,21 +5,21 @@
  */
 import { must } from "../../base/assert.ts";
 
-export interface Cacheable {
+export interface CacheablePage {
   readonly bytes: Buffer;
 }
 
-export interface CachedPage<P extends Cacheable> {
+export interface CachedPage<P extends CacheablePage> {
   readonly page: P;
   wasUsed: boolean;
 }
 
 /** The cached pages of a run by their offset in its file. */
-export type PageMap<P extends Cacheable> = Map<number, CachedPage<P>>;
+export type CachedPagesByOffset<P extends CacheablePage> = Map<number, CachedPage<P>>;
 
-interface Slot extends CachedPage<Cacheable> {
+interface Slot extends CachedPage<CacheablePage> {
   readonly offset: number;
-  readonly pages: PageMap<Cacheable>;
+  readonly pages: CachedPagesByOffset<CacheablePage>;
 }
 
 /** The memory overhead of a cached page. */
@@ -40,7 +40,11 @@ export class PageCache {
   }
 
   /** Adds a page to the cache. It may be evicted at once if all other pages were used recently. */
-  add<P extends Cacheable>(pages: PageMap<P>, offset: number, page: P): CachedPage<P> {
+  add<P extends CacheablePage>(
+    pages: CachedPagesByOffset<P>,
+    offset: number,
+    page: P,
+  ): CachedPage<P> {
     const cached: CachedPage<P> = { page, wasUsed: false };
     pages.set(offset, cached);
     this.#slots.push(Object.assign(cached, { offset, pages }));

@@ -9,7 +9,7 @@
  *
  * With these counts, the rows in a key range can be counted by two descents from the root.
  */
-export const pointerBytes = 22;
+export const pagePointerBytes = 22;
 
 export interface PagePointer {
   readonly offset: number;
@@ -18,8 +18,8 @@ export interface PagePointer {
   readonly tombstonesBefore: number;
 }
 
-export function encodePointer(pointer: PagePointer): Buffer {
-  const bytes = Buffer.allocUnsafe(pointerBytes);
+export function encodePagePointer(pointer: PagePointer): Buffer {
+  const bytes = Buffer.allocUnsafe(pagePointerBytes);
   let at = bytes.writeUIntLE(pointer.offset, 0, 6);
   at = bytes.writeUInt32LE(pointer.pageBytes, at);
   at = bytes.writeUIntLE(pointer.putsBefore, at, 6);
@@ -27,7 +27,7 @@ export function encodePointer(pointer: PagePointer): Buffer {
   return bytes;
 }
 
-export function decodePointer(bytes: Buffer, at: number): PagePointer {
+export function decodePagePointer(bytes: Buffer, at: number): PagePointer {
   return {
     offset: bytes.readUIntLE(at, 6),
     pageBytes: bytes.readUInt32LE(at + 6),

@@ -9,13 +9,13 @@
 import { assert } from "../../base/assert.ts";
 import { keyAfterPrefix } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
-import { MergedRows, RangeDeletionFilter } from "../merged-rows.ts";
-import type { EntrySource } from "../merged-rows.ts";
-import type { RangeOptions, Row } from "../base-tree.ts";
+import { MergedRowIterator, RangeDeletionFilter } from "../merged-rows.ts";
+import type { LayerEntryCursor } from "../merged-rows.ts";
+import type { RangeScanOptions, Row } from "../base-tree.ts";
 import { lowerBound, treeFloor } from "../ordered-tree.ts";
 import { firstUndeletedRange, isKeyInDeletedRange } from "../range-tombstones.ts";
 import type { DeletedRanges, RowKeyRange } from "../range-tombstones.ts";
-import type { Run } from "./run.ts";
+import type { SortedRunFile } from "./run.ts";
 import { RunCursor } from "./run-cursor.ts";
 import { hashKey } from "./run-filter.ts";
 
@@ -27,7 +27,7 @@ export interface PartitionRule {
 
 /** A run of a partition, with the amount of its data that deleted ranges of newer runs hide. */
 export interface PartitionRun {
-  readonly run: Run;
+  readonly run: SortedRunFile;
   /**
    * The number of rows with a value that newer range deletions cover, minus the tombstones that
    * they cover.
@@ -36,21 +36,21 @@ export interface PartitionRun {
   readonly hiddenBytes: number;
 }
 
-export interface Partition {
+export interface RunTreePartition {
   readonly prefix: Key;
   /** The runs, newest first. A stored partition has at least one. */
   readonly entries: readonly PartitionRun[];
 }
 
 /** Returns the prefix of the key's partition. Asserts that a rule matches the key. */
-export function partitionOf(rules: readonly PartitionRule[], key: Key): Key {
+export function partitionPrefixOf(rules: readonly PartitionRule[], key: Key): Key {
   for (const rule of rules) {
     if (key.startsWith(rule.prefix)) return key.slice(0, rule.bytes);
   }
   assert(false, "Key must be one that a partition rule is for");
 }
 
-export function partitionGet({ entries }: Partition, key: Key): Uint8Array | undefined {
+export function getFromPartition({ entries }: RunTreePartition, key: Key): Uint8Array | undefined {
   const hash = hashKey(key);
   for (let i = 0; i < entries.length; i++) {
     const { run } = entries[i] as PartitionRun;
@@ -62,16 +62,23 @@ export function partitionGet({ entries }: Partition, key: Key): Uint8Array | und
   return undefined;
 }
 
-export function partitionRows(
-  partition: Partition,
+export function scanPartitionRows(
+  partition: RunTreePartition,
   span: RowKeyRange,
-  options: RangeOptions,
+  options: RangeScanOptions,
 ): IterableIterator<Row> {
-  return new MergedRows(() => openSources(partition, span, options.reverse ?? false), options);
+  return new MergedRowIterator(
+    () => openSources(partition, span, options.reverse ?? false),
+    options,
+  );
 }
 
-function openSources({ entries }: Partition, span: RowKeyRange, reverse: boolean): EntrySource[] {
-  const sources: EntrySource[] = [];
+function openSources(
+  { entries }: RunTreePartition,
+  span: RowKeyRange,
+  reverse: boolean,
+): LayerEntryCursor[] {
+  const sources: LayerEntryCursor[] = [];
   let hidden: DeletedRanges[] = [];
   for (const { run } of entries) {
     const cursor = new RunCursor(run, reverse);
@@ -92,7 +99,7 @@ export function deletedRangesOf(entries: readonly PartitionRun[]): DeletedRanges
 /**
  * Returns the entry for a run, with the counts of its data that the deleted ranges in `sets` hide.
  */
-export function makePartitionRun(run: Run, sets: readonly DeletedRanges[]): PartitionRun {
+export function makePartitionRun(run: SortedRunFile, sets: readonly DeletedRanges[]): PartitionRun {
   if (sets.length === 0 || run.entryCount === 0) return { run, hiddenRows: 0, hiddenBytes: 0 };
   const { puts, tombstones, firstKey, lastKey } = run.info;
   const total = run.rank(undefined);
@@ -111,36 +118,36 @@ export function makePartitionRun(run: Run, sets: readonly DeletedRanges[]): Part
 }
 
 /** An immutable set of all partitions of a tree. */
-export class Partitions {
-  readonly #byPrefix: ReadonlyMap<Key, Partition>;
+export class RunTreePartitionSet {
+  readonly #byPrefix: ReadonlyMap<Key, RunTreePartition>;
   /** The prefixes of all partitions, in key order. */
   readonly #prefixes: readonly Key[];
 
-  constructor(partitions: Iterable<Partition>) {
+  constructor(partitions: Iterable<RunTreePartition>) {
     this.#byPrefix = new Map(Array.from(partitions, (each) => [each.prefix, each]));
     this.#prefixes = [...this.#byPrefix.keys()].sort();
   }
 
-  get(prefix: Key): Partition | undefined {
+  get(prefix: Key): RunTreePartition | undefined {
     return this.#byPrefix.get(prefix);
   }
 
-  all(): Iterable<Partition> {
+  all(): Iterable<RunTreePartition> {
     return this.#byPrefix.values();
   }
 
   /** Returns a copy with the changed partitions replaced. Partitions without runs are removed. */
-  with(changed: readonly Partition[]): Partitions {
+  with(changed: readonly RunTreePartition[]): RunTreePartitionSet {
     const partitions = new Map(this.#byPrefix);
     for (const partition of changed) {
       if (partition.entries.length > 0) partitions.set(partition.prefix, partition);
       else partitions.delete(partition.prefix);
     }
-    return new Partitions(partitions.values());
+    return new RunTreePartitionSet(partitions.values());
   }
 
   /** Yields the partitions that overlap a key range, in key order or in reverse. */
-  *within({ start, end }: RowKeyRange, reverse = false): IterableIterator<Partition> {
+  *within({ start, end }: RowKeyRange, reverse = false): IterableIterator<RunTreePartition> {
     const prefixes = this.#prefixes;
     let first = lowerBound(prefixes, start);
     const before = prefixes[first - 1];

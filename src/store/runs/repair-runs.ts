@@ -17,12 +17,12 @@ import type { Disk } from "../../ports/disk.ts";
 import { modifyFileAndSync } from "../../ports/whole-file.ts";
 import { loadManifest, temporaryManifestPath, saveManifest } from "./manifest.ts";
 import type { Manifest } from "./manifest.ts";
-import { decodePointer } from "./page-pointer.ts";
-import type { Partition, PartitionRun } from "./partitions.ts";
-import { locateFilterPage, filterPageStarts } from "./run-filter.ts";
-import { RunFiles } from "./run.ts";
-import type { Run } from "./run.ts";
-import type { TreeRoot } from "./run-footer.ts";
+import { decodePagePointer } from "./page-pointer.ts";
+import type { RunTreePartition, PartitionRun } from "./partitions.ts";
+import { locateFilterPage, firstBlocksOfFilterPages } from "./run-filter.ts";
+import { RunFileStore } from "./run.ts";
+import type { SortedRunFile } from "./run.ts";
+import type { RootPageLocation } from "./run-footer.ts";
 import { RunPage } from "./run-page.ts";
 import { yieldToEventLoop } from "./slices.ts";
 
@@ -41,10 +41,10 @@ export async function repairRuns(
 ): Promise<RunRepairReport> {
   const mender = new RunRepairer(disk, acceptLoss);
   if (!(await disk.exists(directory))) return mender;
-  const files = new RunFiles(disk, directory);
+  const files = new RunFileStore(disk, directory);
   try {
     const manifest = await loadManifest(files);
-    const changed: Partition[] = [];
+    const changed: RunTreePartition[] = [];
     for (const { prefix, entries } of manifest?.partitions.all() ?? []) {
       const left: PartitionRun[] = [];
       for (const entry of entries) if (await mender.repair(entry.run)) left.push(entry);
@@ -60,7 +60,7 @@ export async function repairRuns(
 }
 
 /** Saves a new manifest. Files that it no longer lists are removed when the tree is next opened. */
-async function replaceManifest(files: RunFiles, manifest: Manifest): Promise<void> {
+async function replaceManifest(files: RunFileStore, manifest: Manifest): Promise<void> {
   const attempt = manifest.nextId;
   const path = temporaryManifestPath(files, attempt);
   // Remove a leftover temporary file, which may be longer than the new manifest.
@@ -69,7 +69,7 @@ async function replaceManifest(files: RunFiles, manifest: Manifest): Promise<voi
 }
 
 /** Returns the reason why the file cannot be read at all, or undefined if its footer is intact. */
-function unusable(run: Run): string | undefined {
+function unusable(run: SortedRunFile): string | undefined {
   try {
     void run.footer;
     return undefined;
@@ -97,7 +97,7 @@ class RunRepairer implements RunRepairReport {
   }
 
   /** Repairs one run, and returns whether it is usable. */
-  async repair(run: Run): Promise<boolean> {
+  async repair(run: SortedRunFile): Promise<boolean> {
     const reason = unusable(run);
     if (reason !== undefined) {
       run.close();
@@ -107,33 +107,36 @@ class RunRepairer implements RunRepairReport {
     const { rows, ranges, filterOffset, filterBlocks: blocks } = run.footer;
     await this.#repairPages(run, rows);
     await this.#repairPages(run, ranges);
-    for (const block of filterPageStarts(blocks)) {
-      const place = locateFilterPage(block, { offset: filterOffset, blocks });
-      const bytes = await this.#read(run, place);
-      if (isIntact(bytes, place) || (await this.#repairByte(run, place, bytes))) continue;
-      await this.#write(run, place, bytes.fill(0xff));
-      this.repaired.push(`${run.path}: its filter at ${place.offset} lets every key pass`);
+    for (const block of firstBlocksOfFilterPages(blocks)) {
+      const location = locateFilterPage(block, { offset: filterOffset, blocks });
+      const bytes = await this.#read(run, location);
+      if (isIntact(bytes, location) || (await this.#repairByte(run, location, bytes))) continue;
+      await this.#write(run, location, bytes.fill(0xff));
+      this.repaired.push(`${run.path}: its filter at ${location.offset} lets every key pass`);
     }
     run.close();
     return true;
   }
 
-  async #repairPages(run: Run, { offset, pageBytes: length, depth }: TreeRoot): Promise<void> {
+  async #repairPages(
+    run: SortedRunFile,
+    { offset, pageBytes: length, depth }: RootPageLocation,
+  ): Promise<void> {
     if (length === 0) return;
     await yieldToEventLoop();
-    const place = { offset, length };
-    const bytes = await this.#read(run, place);
-    if (!isIntact(bytes, place) && !(await this.#repairByte(run, place, bytes))) {
+    const location = { offset, length };
+    const bytes = await this.#read(run, location);
+    if (!isIntact(bytes, location) && !(await this.#repairByte(run, location, bytes))) {
       const isLeaf = depth === 0;
       const rest = isLeaf ? "" : " and later, which cannot be read: restore them from a copy";
       this.lost.push(`Points at ${offset} of ${run.path}${rest}`);
-      if (isLeaf && this.#acceptLoss) await this.#write(run, place, bytes.fill(0));
+      if (isLeaf && this.#acceptLoss) await this.#write(run, location, bytes.fill(0));
       return;
     }
     const page = depth === 0 ? undefined : RunPage.parse(bytes, offset);
     if (page === undefined) return;
     for (let entry = 0; entry < page.count; entry++) {
-      const child = decodePointer(page.bytes, page.valueStart(entry));
+      const child = decodePagePointer(page.bytes, page.valueStart(entry));
       await this.#repairPages(run, { ...child, depth: depth - 1 });
     }
   }
@@ -141,18 +144,18 @@ class RunRepairer implements RunRepairReport {
   /**
    * Corrects the page on disk and in `bytes` if exactly one byte is wrong. Returns whether it did.
    */
-  async #repairByte(run: Run, place: PageLocation, bytes: Buffer): Promise<boolean> {
+  async #repairByte(run: SortedRunFile, location: PageLocation, bytes: Buffer): Promise<boolean> {
     const end = bytes.length - checksumBytes;
     const stored = bytes.readUInt32LE(end);
-    const wrong = findCorruptByte(bytes.subarray(0, end), stored, place.offset >>> 0);
+    const wrong = findCorruptByte(bytes.subarray(0, end), stored, location.offset >>> 0);
     if (wrong === undefined) return false;
     if (wrong !== "checksum") bytes[wrong.at] = wrong.right;
-    await this.#write(run, place, bytes);
-    this.repaired.push(`${run.path}: one wrong byte at ${place.offset} was corrected`);
+    await this.#write(run, location, bytes);
+    this.repaired.push(`${run.path}: one wrong byte at ${location.offset} was corrected`);
     return true;
   }
 
-  async #read(run: Run, { offset, length }: PageLocation): Promise<Buffer> {
+  async #read(run: SortedRunFile, { offset, length }: PageLocation): Promise<Buffer> {
     const bytes = Buffer.alloc(length);
     const file = await this.#disk.open(run.path, { mode: "read" });
     await file.read(bytes, offset).finally(() => file.close());
@@ -160,10 +163,10 @@ class RunRepairer implements RunRepairReport {
   }
 
   /** Writes the page with its checksum. */
-  async #write(run: Run, place: PageLocation, bytes: Buffer): Promise<void> {
+  async #write(run: SortedRunFile, location: PageLocation, bytes: Buffer): Promise<void> {
     const end = bytes.length - checksumBytes;
-    bytes.writeUInt32LE(crc32(bytes.subarray(0, end), place.offset >>> 0), end);
-    await modifyFileAndSync(this.#disk, run.path, (file) => file.write([bytes], place.offset));
+    bytes.writeUInt32LE(crc32(bytes.subarray(0, end), location.offset >>> 0), end);
+    await modifyFileAndSync(this.#disk, run.path, (file) => file.write([bytes], location.offset));
   }
 }
 

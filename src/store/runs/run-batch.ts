@@ -16,12 +16,17 @@ import {
   makePartitionRun,
   deletedRangesOf,
   intersectRowKeyRanges,
-  partitionOf,
+  partitionPrefixOf,
   partitionKeyRange,
 } from "./partitions.ts";
-import type { Partition, PartitionRule, Partitions, PartitionRun } from "./partitions.ts";
-import { Run } from "./run.ts";
-import type { RunFiles } from "./run.ts";
+import type {
+  RunTreePartition,
+  PartitionRule,
+  RunTreePartitionSet,
+  PartitionRun,
+} from "./partitions.ts";
+import { SortedRunFile } from "./run.ts";
+import type { RunFileStore } from "./run.ts";
 import { RunWriter } from "./run-writer.ts";
 import type { DeletedRange, RunInfo } from "./run-writer.ts";
 import { TimeSliceCounter, yieldToEventLoop } from "./slices.ts";
@@ -30,16 +35,16 @@ import { TimeSliceCounter, yieldToEventLoop } from "./slices.ts";
 const syncsMax = 4;
 
 /** The partitions that a commit replaces, and the runs that it adds and removes. */
-export interface TreeChange {
-  readonly partitions: readonly Partition[];
-  readonly added: readonly Run[];
-  readonly removed: readonly Run[];
+export interface RunTreeChange {
+  readonly partitions: readonly RunTreePartition[];
+  readonly added: readonly SortedRunFile[];
+  readonly removed: readonly SortedRunFile[];
 }
 
-export interface BatchOptions {
-  readonly files: RunFiles;
+export interface RunBatchWriterOptions {
+  readonly files: RunFileStore;
   readonly rules: readonly PartitionRule[];
-  readonly partitions: Partitions;
+  readonly partitions: RunTreePartitionSet;
   /** Returns an unused run id. */
   readonly nextId: () => number;
 }
@@ -57,14 +62,14 @@ interface PartitionPlan {
 }
 
 export class RunBatchWriter {
-  readonly #options: BatchOptions;
+  readonly #options: RunBatchWriterOptions;
   readonly #plans = new Map<Key, PartitionPlan>();
   readonly #syncs: Promise<void>[] = [];
   readonly #paths: string[] = [];
   readonly #slices = new TimeSliceCounter();
   #open: { readonly plan: PartitionPlan; readonly writer: RunWriter } | undefined = undefined;
 
-  constructor(options: BatchOptions) {
+  constructor(options: RunBatchWriterOptions) {
     this.#options = options;
   }
 
@@ -84,11 +89,11 @@ export class RunBatchWriter {
     }
   }
 
-  change(): TreeChange {
+  change(): RunTreeChange {
     const { partitions: before, files } = this.#options;
-    const changed: Partition[] = [];
-    const added: Run[] = [];
-    const removed: Run[] = [];
+    const changed: RunTreePartition[] = [];
+    const added: SortedRunFile[] = [];
+    const removed: SortedRunFile[] = [];
     for (const { prefix, entries, run: info } of this.#plans.values()) {
       const stay = new Set(entries.map(({ run }) => run));
       for (const { run } of before.get(prefix)?.entries ?? []) {
@@ -98,7 +103,7 @@ export class RunBatchWriter {
         changed.push({ prefix, entries });
         continue;
       }
-      const run = new Run(files, info);
+      const run = new SortedRunFile(files, info);
       added.push(run);
       changed.push({ prefix, entries: [{ run, hiddenRows: 0, hiddenBytes: 0 }, ...entries] });
     }
@@ -144,7 +149,7 @@ export class RunBatchWriter {
 
   async #putFirst(key: Key, value: Uint8Array | null): Promise<void> {
     await this.#finishRun();
-    const prefix = partitionOf(this.#options.rules, key);
+    const prefix = partitionPrefixOf(this.#options.rules, key);
     const plan = getOrCreate(this.#plans, prefix, () => {
       const entries = this.#options.partitions.get(prefix)?.entries ?? [];
       return { prefix, entries, ranges: [], hasNewRun: false, run: undefined };
@@ -154,7 +159,7 @@ export class RunBatchWriter {
   }
 
   #isIn({ prefix }: PartitionPlan, key: Key): boolean {
-    return key.startsWith(prefix) && partitionOf(this.#options.rules, key) === prefix;
+    return key.startsWith(prefix) && partitionPrefixOf(this.#options.rules, key) === prefix;
   }
 
   async #openRun(plan: PartitionPlan): Promise<RunWriter> {
@@ -183,7 +188,7 @@ export class RunBatchWriter {
 
   async #planRanges(ranges: DeletedRanges): Promise<void> {
     const { partitions } = this.#options;
-    const spans = new Map<Partition, RowKeyRange[]>();
+    const spans = new Map<RunTreePartition, RowKeyRange[]>();
     const cursor = new TreeCursor(ranges);
     for (cursor.seek(""); cursor.key !== undefined; cursor.next()) {
       const range = { start: cursor.key, end: cursor.value ?? undefined };
@@ -203,7 +208,7 @@ export class RunBatchWriter {
 
 /** Plans which runs of a partition survive the range deletions, and which ranges must be stored. */
 function planRanges(
-  { prefix, entries }: Partition,
+  { prefix, entries }: RunTreePartition,
   deleted: readonly RowKeyRange[],
   ranges: DeletedRanges,
 ): PartitionPlan {
@@ -241,10 +246,10 @@ function withoutCovered(
   return left.toReversed();
 }
 
-function covers({ start, end }: RowKeyRange, { info }: Run): boolean {
+function covers({ start, end }: RowKeyRange, { info }: SortedRunFile): boolean {
   return start <= info.firstKey && (end === undefined || info.lastKey < end);
 }
 
-function touches({ info, entryCount }: Run, { start, end }: RowKeyRange): boolean {
+function touches({ info, entryCount }: SortedRunFile, { start, end }: RowKeyRange): boolean {
   return entryCount > 0 && info.lastKey >= start && (end === undefined || info.firstKey < end);
 }

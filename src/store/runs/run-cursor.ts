@@ -5,18 +5,18 @@
  */
 import { must } from "../../base/assert.ts";
 import type { Key } from "../../base/key.ts";
-import type { EntrySource } from "../merged-rows.ts";
+import type { LayerEntryCursor } from "../merged-rows.ts";
 import type { RowKeyRange } from "../range-tombstones.ts";
-import { decodePointer } from "./page-pointer.ts";
-import type { Run } from "./run.ts";
+import { decodePagePointer } from "./page-pointer.ts";
+import type { SortedRunFile } from "./run.ts";
 import type { RunPage } from "./run-page.ts";
 
 /** The number of leaves that one scan adds to the cache. */
 const cachedLeaves = 2;
 
-export class RunCursor implements EntrySource {
+export class RunCursor implements LayerEntryCursor {
   key: Key | undefined = undefined;
-  readonly #run: Run;
+  readonly #run: SortedRunFile;
   readonly #reverse: boolean;
   /** The inner pages on the path to the current leaf, starting at the root. */
   readonly #pages: RunPage[] = [];
@@ -26,7 +26,7 @@ export class RunCursor implements EntrySource {
   #span: RowKeyRange = { start: "", end: "" };
   #leavesRead = 0;
 
-  constructor(run: Run, reverse: boolean) {
+  constructor(run: SortedRunFile, reverse: boolean) {
     this.#run = run;
     this.#reverse = reverse;
   }
@@ -113,7 +113,7 @@ export class RunCursor implements EntrySource {
   #child(level: number): RunPage {
     const parent = must(this.#pages[level]);
     const at = parent.valueStart(must(this.#entries[level]));
-    const { offset, pageBytes } = decodePointer(parent.bytes, at);
+    const { offset, pageBytes } = decodePagePointer(parent.bytes, at);
     if (level + 1 < this.#run.root.depth) return this.#run.page(offset, pageBytes);
     return this.#readLeaf(offset, pageBytes);
   }

@@ -6,7 +6,7 @@ import {
   BloomFilterBuilder,
   filterBlockIndex,
   locateFilterPage,
-  filterPageStarts,
+  firstBlocksOfFilterPages,
   hashKey,
   isFilterPageIntact,
 } from "./run-filter.ts";
@@ -19,7 +19,7 @@ function filterOf(keys: readonly string[]): (key: string) => boolean {
   const [bits] = [...builder.fill()];
   const file: Buffer[] = [];
   let offset = 1000;
-  for (const first of filterPageStarts(blocks)) {
+  for (const first of firstBlocksOfFilterPages(blocks)) {
     const page = encodeFilterPage(bits ?? Buffer.of(), first, offset);
     file.push(page);
     offset += page.length;

@@ -116,7 +116,7 @@ export function encodeFilterPage(bits: Uint8Array, first: number, fileOffset: nu
 }
 
 /** Returns the index of the first block of each filter page. */
-export function filterPageStarts(blocks: number): number[] {
+export function firstBlocksOfFilterPages(blocks: number): number[] {
   return Array.from({ length: Math.ceil(blocks / blocksPerPage) }, (_, n) => n * blocksPerPage);
 }
 

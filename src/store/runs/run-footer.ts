@@ -24,7 +24,7 @@ const checksumAt = 70;
 export const footerBytes = 74;
 
 /** The location of a tree's root page. `pageBytes` is 0 for an empty tree. */
-export interface TreeRoot {
+export interface RootPageLocation {
   readonly offset: number;
   readonly pageBytes: number;
   /** The number of levels of inner pages above the leaves. */
@@ -33,8 +33,8 @@ export interface TreeRoot {
 
 export interface RunFooter {
   readonly id: number;
-  readonly rows: TreeRoot;
-  readonly ranges: TreeRoot;
+  readonly rows: RootPageLocation;
+  readonly ranges: RootPageLocation;
   readonly puts: number;
   readonly tombstones: number;
   readonly rangeCount: number;
@@ -81,7 +81,7 @@ export function decodeFooter(bytes: Buffer): RunFooter | string {
   };
 }
 
-function readRoot(bytes: Buffer, at: number): TreeRoot {
+function readRoot(bytes: Buffer, at: number): RootPageLocation {
   return {
     offset: bytes.readUIntLE(at, 6),
     pageBytes: bytes.readUInt32LE(at + 6),

@@ -10,25 +10,25 @@
 import type { Key } from "../../base/key.ts";
 import { mergeRuns } from "./merge-runs.ts";
 import type { MergeInput } from "./merge-runs.ts";
-import { pickMerge } from "./merge-policy.ts";
-import type { MergePlan } from "./merge-policy.ts";
+import { pickRunsToMerge } from "./merge-policy.ts";
+import type { RunMergeRange } from "./merge-policy.ts";
 import { makePartitionRun, deletedRangesOf } from "./partitions.ts";
-import type { Partition, PartitionRun } from "./partitions.ts";
-import type { TreeChange } from "./run-batch.ts";
-import { Run } from "./run.ts";
-import type { RunFiles } from "./run.ts";
+import type { RunTreePartition, PartitionRun } from "./partitions.ts";
+import type { RunTreeChange } from "./run-batch.ts";
+import { SortedRunFile } from "./run.ts";
+import type { RunFileStore } from "./run.ts";
 import type { RunInfo } from "./run-writer.ts";
-import type { RunTreeVersions } from "./versions.ts";
+import type { RunTreeVersionTracker } from "./versions.ts";
 
 export interface RunMergerOptions {
-  readonly files: RunFiles;
-  readonly versions: RunTreeVersions;
+  readonly files: RunFileStore;
+  readonly versions: RunTreeVersionTracker;
   readonly nextId: () => number;
   /**
    * Calls `plan` between two writes and commits its change, if any. Resolves with whether it
    * committed.
    */
-  readonly commit: (plan: () => TreeChange | undefined) => Promise<boolean>;
+  readonly commit: (plan: () => RunTreeChange | undefined) => Promise<boolean>;
   readonly onError: (error: unknown) => void;
 }
 
@@ -43,9 +43,9 @@ export class RunMerger {
   }
 
   /** Schedules a merge for each of the given partitions that needs one. */
-  consider(partitions: Iterable<Partition>): void {
+  consider(partitions: Iterable<RunTreePartition>): void {
     for (const { prefix, entries } of partitions) {
-      if (entries.length > 0 && pickMerge(entries) !== undefined) this.#waiting.add(prefix);
+      if (entries.length > 0 && pickRunsToMerge(entries) !== undefined) this.#waiting.add(prefix);
     }
     this.#start();
   }
@@ -86,7 +86,7 @@ export class RunMerger {
     const version = versions.hold();
     try {
       const partition = version.partitions.get(prefix);
-      const plan = partition === undefined ? undefined : pickMerge(partition.entries);
+      const plan = partition === undefined ? undefined : pickRunsToMerge(partition.entries);
       if (partition === undefined || plan === undefined) return;
       const { entries } = partition;
       const input = {
@@ -122,12 +122,12 @@ export class RunMerger {
    * Replaces the input runs with the merged run. Returns whether the new file is now part of the
    * tree.
    */
-  async #commit(partition: Partition, plan: MergePlan, info: RunInfo): Promise<boolean> {
+  async #commit(partition: RunTreePartition, plan: RunMergeRange, info: RunInfo): Promise<boolean> {
     const { versions, files, commit } = this.#options;
     const { prefix } = partition;
     const merged = partition.entries.slice(plan.from, plan.to);
     const isEmpty = info.puts + info.tombstones + info.rangeCount === 0;
-    const run = new Run(files, info);
+    const run = new SortedRunFile(files, info);
     const isDone = await commit(() => {
       const current = versions.newest.partitions.get(prefix)?.entries ?? [];
       const at = indexOfRuns(merged, current);
@@ -149,7 +149,7 @@ export class RunMerger {
  * Removes a run file. Errors are ignored, because leftover files are removed when the tree is
  * reopened.
  */
-async function removeFile(files: RunFiles, id: number): Promise<void> {
+async function removeFile(files: RunFileStore, id: number): Promise<void> {
   await files.disk.remove(files.path(id)).catch(() => undefined);
 }
 

@@ -21,13 +21,13 @@ import type {
   BaseTree,
   BaseTreeStats,
   Mutation,
-  RangeOptions,
+  RangeScanOptions,
   Row,
   TreeSnapshot,
 } from "../base-tree.ts";
 import type { Key } from "../../base/key.ts";
 import type { Disk } from "../../ports/disk.ts";
-import { ChainedRows } from "../chained-rows.ts";
+import { ChainedRowIterator } from "../chained-rows.ts";
 import type { ScanOpener } from "../chained-rows.ts";
 import type { DamagedRowDescriber } from "../storage-damage.ts";
 import type { RowKeyRange } from "../range-tombstones.ts";
@@ -40,13 +40,18 @@ import {
 } from "./manifest.ts";
 import type { Manifest } from "./manifest.ts";
 import { missingRunError, rejectRunsWithoutManifest } from "./missing-files.ts";
-import { partitionGet, partitionOf, partitionRows, Partitions } from "./partitions.ts";
+import {
+  getFromPartition,
+  partitionPrefixOf,
+  scanPartitionRows,
+  RunTreePartitionSet,
+} from "./partitions.ts";
 import type { PartitionRule } from "./partitions.ts";
 import { RunBatchWriter } from "./run-batch.ts";
-import type { TreeChange } from "./run-batch.ts";
-import { RunFiles } from "./run.ts";
+import type { RunTreeChange } from "./run-batch.ts";
+import { RunFileStore } from "./run.ts";
 import { RunMerger } from "./run-merger.ts";
-import { RunTreeVersions } from "./versions.ts";
+import { RunTreeVersionTracker } from "./versions.ts";
 import type { RunTreeVersion } from "./versions.ts";
 
 /** If a partition has more runs than this, write() waits for merges to catch up. */
@@ -71,7 +76,7 @@ export async function openRunTree(
   options: RunTreeOptions,
 ): Promise<RunTree> {
   await disk.makeDirectory(directory);
-  const files = new RunFiles(disk, directory, options.cacheBytes);
+  const files = new RunFileStore(disk, directory, options.cacheBytes);
   files.nameDamage = options.nameDamage;
   // Sync the directory before files of the previous manifest are removed. A process that was killed
   // during a commit may have renamed the manifest without making the rename durable.
@@ -80,7 +85,7 @@ export async function openRunTree(
   let manifest = await loadManifest(files);
   if (manifest === undefined) {
     rejectRunsWithoutManifest(directory, names);
-    manifest = { appliedIndex: logIndex(0), nextId: 1, partitions: new Partitions([]) };
+    manifest = { appliedIndex: logIndex(0), nextId: 1, partitions: new RunTreePartitionSet([]) };
     await saveManifest(files, manifest, 0);
   }
   await reconcileFiles(files, names, manifest);
@@ -88,9 +93,9 @@ export async function openRunTree(
 }
 
 export class RunTree implements BaseTree {
-  readonly #files: RunFiles;
+  readonly #files: RunFileStore;
   readonly #rules: readonly PartitionRule[];
-  readonly #versions: RunTreeVersions;
+  readonly #versions: RunTreeVersionTracker;
   #appliedIndex: LogIndex;
   #nextId: number;
   readonly #merger: RunMerger;
@@ -100,10 +105,10 @@ export class RunTree implements BaseTree {
   #isWriting = false;
   #isClosed = false;
 
-  constructor(files: RunFiles, manifest: Manifest, options: RunTreeOptions) {
+  constructor(files: RunFileStore, manifest: Manifest, options: RunTreeOptions) {
     this.#files = files;
     this.#rules = options.rules;
-    this.#versions = new RunTreeVersions(files, manifest.partitions);
+    this.#versions = new RunTreeVersionTracker(files, manifest.partitions);
     this.#appliedIndex = manifest.appliedIndex;
     this.#nextId = manifest.nextId;
     this.#merger = new RunMerger({
@@ -124,10 +129,10 @@ export class RunTree implements BaseTree {
     return this.#get(this.#versions.newest, key);
   }
 
-  range(start: Key, end: Key | undefined, options: RangeOptions = {}): Iterable<Row> {
+  range(start: Key, end: Key | undefined, options: RangeScanOptions = {}): Iterable<Row> {
     assert(!this.#isClosed, "Tree must not be read after close()");
     const span = { start, end };
-    return new ChainedRows(this.#heldParts(span, options), options);
+    return new ChainedRowIterator(this.#heldParts(span, options), options);
   }
 
   async write(mutations: Iterable<Mutation>, appliedIndex: LogIndex): Promise<void> {
@@ -153,7 +158,7 @@ export class RunTree implements BaseTree {
     return new RunTreeSnapshot(this.#versions.hold(), {
       get: (version, key) => this.#get(version, key),
       range: (version, span, options) => {
-        return new ChainedRows(partsOf(version, span, options), options);
+        return new ChainedRowIterator(partsOf(version, span, options), options);
       },
       release: (version) => this.#versions.release(version),
       pinnedBytes: (version) => this.#versions.pinnedBytes(version),
@@ -192,11 +197,11 @@ export class RunTree implements BaseTree {
   #get(version: RunTreeVersion, key: Key): Uint8Array | undefined {
     assert(!this.#isClosed, "Tree must not be read after close()");
     if (key.length === 0 || key.length > keyBytesMax) return undefined;
-    const partition = version.partitions.get(partitionOf(this.#rules, key));
-    return partition === undefined ? undefined : partitionGet(partition, key);
+    const partition = version.partitions.get(partitionPrefixOf(this.#rules, key));
+    return partition === undefined ? undefined : getFromPartition(partition, key);
   }
 
-  *#heldParts(span: RowKeyRange, options: RangeOptions): IterableIterator<ScanOpener> {
+  *#heldParts(span: RowKeyRange, options: RangeScanOptions): IterableIterator<ScanOpener> {
     const version = this.#versions.hold();
     try {
       yield* partsOf(version, span, options);
@@ -205,7 +210,7 @@ export class RunTree implements BaseTree {
     }
   }
 
-  async #write(mutations: Iterable<Mutation>, appliedIndex: LogIndex): Promise<TreeChange> {
+  async #write(mutations: Iterable<Mutation>, appliedIndex: LogIndex): Promise<RunTreeChange> {
     const batch = new RunBatchWriter({
       files: this.#files,
       rules: this.#rules,
@@ -219,7 +224,7 @@ export class RunTree implements BaseTree {
   }
 
   /** Commits the change that `plan` returns, if any, and returns whether there was one. */
-  async #commitMerge(plan: () => TreeChange | undefined): Promise<boolean> {
+  async #commitMerge(plan: () => RunTreeChange | undefined): Promise<boolean> {
     const change = await this.#exclusive(async () => {
       const planned = plan();
       if (planned !== undefined) await this.#commit(planned, this.#appliedIndex);
@@ -230,7 +235,7 @@ export class RunTree implements BaseTree {
   }
 
   /** Makes the change durable and visible to readers. Call this only inside #exclusive(). */
-  async #commit(change: TreeChange, appliedIndex: LogIndex): Promise<void> {
+  async #commit(change: RunTreeChange, appliedIndex: LogIndex): Promise<void> {
     const { disk, directory } = this.#files;
     const partitions = this.#versions.newest.partitions.with(change.partitions);
     const attempt = this.#nextId++;
@@ -263,7 +268,7 @@ export class RunTree implements BaseTree {
 
 interface SnapshotReader {
   get(version: RunTreeVersion, key: Key): Uint8Array | undefined;
-  range(version: RunTreeVersion, span: RowKeyRange, options: RangeOptions): Iterable<Row>;
+  range(version: RunTreeVersion, span: RowKeyRange, options: RangeScanOptions): Iterable<Row>;
   release(version: RunTreeVersion): void;
   pinnedBytes(version: RunTreeVersion): number;
 }
@@ -285,7 +290,7 @@ class RunTreeSnapshot implements TreeSnapshot {
     return this.#reader.get(this.#held(), key);
   }
 
-  range(start: Key, end: Key | undefined, options: RangeOptions = {}): Iterable<Row> {
+  range(start: Key, end: Key | undefined, options: RangeScanOptions = {}): Iterable<Row> {
     return this.#reader.range(this.#held(), { start, end }, options);
   }
 
@@ -304,21 +309,21 @@ class RunTreeSnapshot implements TreeSnapshot {
 function* partsOf(
   version: RunTreeVersion,
   span: RowKeyRange,
-  options: RangeOptions,
+  options: RangeScanOptions,
 ): IterableIterator<ScanOpener> {
   const { reverse = false } = options;
   if (span.end !== undefined && span.end <= span.start) return;
   for (const partition of version.partitions.within(span, reverse)) {
-    yield (limit) => partitionRows(partition, span, { reverse, limit });
+    yield (limit) => scanPartitionRows(partition, span, { reverse, limit });
   }
 }
 
 /** Returns the names of the run files that the manifest in `directory` lists. */
 export async function listRunFiles(disk: Disk, directory: string): Promise<string[]> {
-  return [...((await readRunList(disk, directory))?.names ?? [])];
+  return [...((await readRunManifestListing(disk, directory))?.names ?? [])];
 }
 
-export interface RunList {
+export interface RunManifestListing {
   /** The names of the run files. */
   readonly names: ReadonlySet<string>;
   readonly appliedIndex: LogIndex;
@@ -327,8 +332,11 @@ export interface RunList {
 }
 
 /** Reads the manifest in `directory`. Returns undefined if there is none. */
-export async function readRunList(disk: Disk, directory: string): Promise<RunList | undefined> {
-  const read = await readManifest(new RunFiles(disk, directory));
+export async function readRunManifestListing(
+  disk: Disk,
+  directory: string,
+): Promise<RunManifestListing | undefined> {
+  const read = await readManifest(new RunFileStore(disk, directory));
   if (read === undefined) return undefined;
   const { manifest, bytes } = read;
   return { names: namesOf(manifest), appliedIndex: manifest.appliedIndex, bytes };
@@ -344,7 +352,7 @@ function namesOf({ partitions }: Manifest): Set<string> {
 
 /** Removes files that the manifest does not list. Throws CORRUPTION if a listed file is missing. */
 async function reconcileFiles(
-  files: RunFiles,
+  files: RunFileStore,
   names: readonly string[],
   manifest: Manifest,
 ): Promise<void> {

@@ -17,11 +17,11 @@ import { commonPrefixLength } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
 import type { Disk, DiskFile } from "../../ports/disk.ts";
 import { keyBytesMax } from "../base-tree.ts";
-import { encodePointer } from "./page-pointer.ts";
+import { encodePagePointer } from "./page-pointer.ts";
 import { yieldToEventLoop } from "./slices.ts";
-import { encodeFilterPage, BloomFilterBuilder, filterPageStarts } from "./run-filter.ts";
+import { encodeFilterPage, BloomFilterBuilder, firstBlocksOfFilterPages } from "./run-filter.ts";
 import { encodeFooter } from "./run-footer.ts";
-import type { TreeRoot } from "./run-footer.ts";
+import type { RootPageLocation } from "./run-footer.ts";
 import { PageBuilder, pageBytesTarget } from "./run-page.ts";
 
 /** The number of buffered bytes at which the buffer should be written to the file. */
@@ -146,7 +146,7 @@ class TreeWriter {
   }
 
   /** Finishes all pages, the root last. */
-  finish(): TreeRoot {
+  finish(): RootPageLocation {
     for (let depth = 0; depth < this.#levels.length; depth++) {
       const { builder } = this.#level(depth);
       if (builder.count === 0) continue;
@@ -164,7 +164,7 @@ class TreeWriter {
     if (above.builder.count === 0) {
       Object.assign(above, { separator, putsBefore, tombstonesBefore });
     }
-    above.builder.add(separator, encodePointer(pointer));
+    above.builder.add(separator, encodePagePointer(pointer));
   }
 
   #append(builder: PageBuilder): { readonly offset: number; readonly pageBytes: number } {
@@ -257,7 +257,7 @@ export class RunWriter {
     let bits: Uint8Array | undefined;
     for (bits of this.#filter.fill()) await yieldToEventLoop();
     if (bits === undefined) return offset;
-    for (const first of filterPageStarts(this.#filter.blocks)) {
+    for (const first of firstBlocksOfFilterPages(this.#filter.blocks)) {
       this.#tail.append(encodeFilterPage(bits, first, this.#tail.position));
       if (this.isFull) await this.drain();
     }

@@ -12,8 +12,8 @@ import type { DamagedRowDescriber } from "../storage-damage.ts";
 import { OrderedTree } from "../ordered-tree.ts";
 import type { DeletedRanges } from "../range-tombstones.ts";
 import { PageCache } from "./page-cache.ts";
-import type { CachedPage, PageMap } from "./page-cache.ts";
-import { decodePointer } from "./page-pointer.ts";
+import type { CachedPage, CachedPagesByOffset } from "./page-cache.ts";
+import { decodePagePointer } from "./page-pointer.ts";
 import type { PagePointer } from "./page-pointer.ts";
 import {
   filterBlockMayContain,
@@ -22,7 +22,7 @@ import {
   isFilterPageIntact,
 } from "./run-filter.ts";
 import { decodeFooter, footerBytes } from "./run-footer.ts";
-import type { RunFooter, TreeRoot } from "./run-footer.ts";
+import type { RunFooter, RootPageLocation } from "./run-footer.ts";
 import { RunPage } from "./run-page.ts";
 import { RunFileReaderCache } from "./run-readers.ts";
 import type { RunInfo } from "./run-writer.ts";
@@ -31,7 +31,7 @@ import type { RunInfo } from "./run-writer.ts";
 const cacheBytesDefault = 32 * 1024 * 1024;
 
 /** The directory, the open files and the page cache that the runs of a tree share. */
-export class RunFiles {
+export class RunFileStore {
   readonly directory: string;
   readonly disk: Disk;
   readonly readers: RunFileReaderCache;
@@ -51,22 +51,22 @@ export class RunFiles {
 }
 
 /** The position of a key in a run: the number of puts, tombstones and bytes that precede it. */
-export interface KeyRank {
+export interface KeyPositionInRun {
   readonly puts: number;
   readonly tombstones: number;
   readonly fileOffset: number;
 }
 
-export class Run {
+export class SortedRunFile {
   readonly info: RunInfo;
   readonly path: string;
-  readonly #files: RunFiles;
-  readonly #pages: PageMap<RunPage> = new Map();
-  readonly #filterPages: PageMap<{ readonly bytes: Buffer }> = new Map();
+  readonly #files: RunFileStore;
+  readonly #pages: CachedPagesByOffset<RunPage> = new Map();
+  readonly #filterPages: CachedPagesByOffset<{ readonly bytes: Buffer }> = new Map();
   #footer: RunFooter | undefined = undefined;
   #hidden: DeletedRanges | undefined = undefined;
 
-  constructor(files: RunFiles, info: RunInfo) {
+  constructor(files: RunFileStore, info: RunInfo) {
     this.#files = files;
     this.info = info;
     this.path = files.path(info.id);
@@ -80,7 +80,7 @@ export class Run {
     return this.info.puts + this.info.tombstones;
   }
 
-  get root(): TreeRoot {
+  get root(): RootPageLocation {
     return this.footer.rows;
   }
 
@@ -111,7 +111,7 @@ export class Run {
    * Returns the numbers of puts, tombstones and bytes before `key`, or the run's totals if `key` is
    * undefined.
    */
-  rank(key: Key | undefined): KeyRank {
+  rank(key: Key | undefined): KeyPositionInRun {
     const { puts, tombstones, firstKey, lastKey } = this.info;
     if (this.entryCount === 0 || (key !== undefined && key <= firstKey)) {
       return { puts: 0, tombstones: 0, fileOffset: 0 };
@@ -123,7 +123,7 @@ export class Run {
     let pointer: PagePointer = { ...rows, putsBefore: 0, tombstonesBefore: 0 };
     let page = this.page(pointer.offset, pointer.pageBytes, key);
     for (let level = rows.depth; level > 0; level--) {
-      pointer = decodePointer(page.bytes, page.valueStart(Math.max(0, page.floor(key))));
+      pointer = decodePagePointer(page.bytes, page.valueStart(Math.max(0, page.floor(key))));
       page = this.page(pointer.offset, pointer.pageBytes, key);
     }
     let deleted = 0;
@@ -191,13 +191,13 @@ export class Run {
   #mayHold(key: Key, hash: number): boolean {
     const { filterOffset: offset, filterBlocks: blocks } = this.footer;
     const block = filterBlockIndex(hash, blocks);
-    const place = locateFilterPage(block, { offset, blocks });
-    let cached = this.#filterPages.get(place.offset);
+    const location = locateFilterPage(block, { offset, blocks });
+    let cached = this.#filterPages.get(location.offset);
     if (cached === undefined) {
       const bytes = this.filterPage(block, key);
-      cached = this.#files.cache.add(this.#filterPages, place.offset, { bytes });
+      cached = this.#files.cache.add(this.#filterPages, location.offset, { bytes });
     }
-    return filterBlockMayContain(used(cached).bytes, place.blockAt, hash);
+    return filterBlockMayContain(used(cached).bytes, location.blockAt, hash);
   }
 
   #readFooter(): RunFooter {
@@ -210,11 +210,11 @@ export class Run {
 
   #readHidden(): DeletedRanges {
     const ranges = new OrderedTree<Key | null>();
-    const visit = (root: TreeRoot): void => {
+    const visit = (root: RootPageLocation): void => {
       const page = this.readPage(root.offset, root.pageBytes);
       for (let entry = 0; entry < page.count; entry++) {
         if (root.depth > 0) {
-          const child = decodePointer(page.bytes, page.valueStart(entry));
+          const child = decodePagePointer(page.bytes, page.valueStart(entry));
           visit({ ...child, depth: root.depth - 1 });
         } else {
           ranges.set(page.key(entry), page.view(entry)?.toString("latin1") ?? null);
@@ -237,13 +237,13 @@ export class Run {
     return count === length ? bytes : bytes.fill(0, count);
   }
 
-  #corruption(what: string, place: { readonly offset: number; readonly key?: Key | undefined }) {
+  #corruption(what: string, location: { readonly offset: number; readonly key?: Key | undefined }) {
     const { path: file } = this;
-    const keyHex = place.key === undefined ? undefined : keyHexOf(place.key);
-    const name = this.#files.nameDamage?.({ file, key: place.key, problem: what });
+    const keyHex = location.key === undefined ? undefined : keyHexOf(location.key);
+    const name = this.#files.nameDamage?.({ file, key: location.key, problem: what });
     const aim = keyHex === undefined ? "" : ` for ${name ?? `the row ${keyHex}`}`;
     return new CronosError("CORRUPTION", `Cannot read ${file}${aim}: ${what}`, {
-      details: { file, offset: place.offset, ...(keyHex === undefined ? {} : { keyHex }) },
+      details: { file, offset: location.offset, ...(keyHex === undefined ? {} : { keyHex }) },
     });
   }
 }

@@ -7,16 +7,16 @@ import { logIndex } from "../../base/ids.ts";
 import type { Disk } from "../../ports/disk.ts";
 import { loadManifest } from "./manifest.ts";
 import { missingRunError, rejectRunsWithoutManifest, requireManifest } from "./missing-files.ts";
-import { partitionRows, partitionKeyRange } from "./partitions.ts";
-import type { Partition } from "./partitions.ts";
-import { decodePointer } from "./page-pointer.ts";
-import { filterPageStarts } from "./run-filter.ts";
-import { RunFiles } from "./run.ts";
-import type { Run } from "./run.ts";
-import type { TreeRoot } from "./run-footer.ts";
+import { scanPartitionRows, partitionKeyRange } from "./partitions.ts";
+import type { RunTreePartition } from "./partitions.ts";
+import { decodePagePointer } from "./page-pointer.ts";
+import { firstBlocksOfFilterPages } from "./run-filter.ts";
+import { RunFileStore } from "./run.ts";
+import type { SortedRunFile } from "./run.ts";
+import type { RootPageLocation } from "./run-footer.ts";
 import { TimeSliceCounter, yieldToEventLoop } from "./slices.ts";
 
-export interface RunTreeReport {
+export interface RunTreeVerificationReport {
   readonly rows: number;
   /** The total size of the keys and values. */
   readonly bytes: number;
@@ -34,10 +34,10 @@ export async function verifyRunTree(
   disk: Disk,
   directory: string,
   appliedIndex = logIndex(0),
-): Promise<RunTreeReport> {
+): Promise<RunTreeVerificationReport> {
   const names = (await disk.exists(directory)) ? await disk.list(directory) : [];
   const check = new RunTreeCheck(directory, names);
-  const files = new RunFiles(disk, directory);
+  const files = new RunFileStore(disk, directory);
   try {
     await requireManifest(disk, directory, appliedIndex);
     const manifest = await loadManifest(files);
@@ -51,7 +51,7 @@ export async function verifyRunTree(
   return check;
 }
 
-class RunTreeCheck implements RunTreeReport {
+class RunTreeCheck implements RunTreeVerificationReport {
   rows = 0;
   bytes = 0;
   readonly byFirstByte = new Map<number, { rows: number; bytes: number }>();
@@ -71,7 +71,7 @@ class RunTreeCheck implements RunTreeReport {
     this.faults.push(fault.message);
   }
 
-  async partition(partition: Partition): Promise<void> {
+  async partition(partition: RunTreePartition): Promise<void> {
     const faultsBefore = this.faults.length;
     for (const { run } of partition.entries) await this.#run(run);
     // A partition's rows can be counted only if all of its runs are intact.
@@ -79,14 +79,14 @@ class RunTreeCheck implements RunTreeReport {
     for (const { run } of partition.entries) run.close();
   }
 
-  async #run(run: Run): Promise<void> {
+  async #run(run: SortedRunFile): Promise<void> {
     const name = `${run.id}.run`;
     if (!this.#names.has(name)) return this.report(missingRunError(this.#directory, name));
     try {
       const { rows, ranges, filterBlocks } = run.footer;
       await this.#pages(run, rows);
       await this.#pages(run, ranges);
-      for (const block of filterPageStarts(filterBlocks)) {
+      for (const block of firstBlocksOfFilterPages(filterBlocks)) {
         this.#try(() => run.filterPage(block));
         if (this.#slices.isDone(0)) await yieldToEventLoop();
       }
@@ -95,20 +95,20 @@ class RunTreeCheck implements RunTreeReport {
     }
   }
 
-  async #pages(run: Run, { offset, pageBytes, depth }: TreeRoot): Promise<void> {
+  async #pages(run: SortedRunFile, { offset, pageBytes, depth }: RootPageLocation): Promise<void> {
     if (pageBytes === 0) return;
     const page = this.#try(() => run.readPage(offset, pageBytes));
     if (this.#slices.isDone(pageBytes)) await yieldToEventLoop();
     if (page === undefined || depth === 0) return;
     for (let entry = 0; entry < page.count; entry++) {
-      const child = decodePointer(page.bytes, page.valueStart(entry));
+      const child = decodePagePointer(page.bytes, page.valueStart(entry));
       await this.#pages(run, { ...child, depth: depth - 1 });
     }
   }
 
-  async #count(partition: Partition): Promise<void> {
+  async #count(partition: RunTreePartition): Promise<void> {
     const span = partitionKeyRange(partition.prefix);
-    for (const [key, value] of partitionRows(partition, span, {})) {
+    for (const [key, value] of scanPartitionRows(partition, span, {})) {
       const first = key.charCodeAt(0);
       const count = this.byFirstByte.get(first) ?? { rows: 0, bytes: 0 };
       this.byFirstByte.set(first, count);

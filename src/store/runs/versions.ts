@@ -3,32 +3,32 @@
  * its file is kept until no reader holds a version that contains it.
  */
 import { must } from "../../base/assert.ts";
-import type { Partitions } from "./partitions.ts";
-import type { Run, RunFiles } from "./run.ts";
+import type { RunTreePartitionSet } from "./partitions.ts";
+import type { SortedRunFile, RunFileStore } from "./run.ts";
 
 /** The state of a run tree between two commits. */
 export interface RunTreeVersion {
   readonly number: number;
-  readonly partitions: Partitions;
+  readonly partitions: RunTreePartitionSet;
 }
 
 /** A run that was removed from the tree, but whose file a reader may still need. */
 interface Retired {
-  readonly run: Run;
+  readonly run: SortedRunFile;
   /** The run is part of the versions with from <= number < until. */
   readonly from: number;
   readonly until: number;
 }
 
-export class RunTreeVersions {
-  readonly #files: RunFiles;
+export class RunTreeVersionTracker {
+  readonly #files: RunFileStore;
   #newest: RunTreeVersion;
   readonly #holders = new Map<number, number>();
-  readonly #firstVersion = new WeakMap<Run, number>();
+  readonly #firstVersion = new WeakMap<SortedRunFile, number>();
   #retired: Retired[] = [];
   readonly #removals = new Set<Promise<void>>();
 
-  constructor(files: RunFiles, partitions: Partitions) {
+  constructor(files: RunFileStore, partitions: RunTreePartitionSet) {
     this.#files = files;
     this.#newest = { number: 0, partitions };
   }
@@ -57,7 +57,11 @@ export class RunTreeVersions {
    * Makes `partitions` the newest version. `added` and `removed` are the runs in which it differs
    * from the previous version.
    */
-  install(partitions: Partitions, added: readonly Run[], removed: readonly Run[]): void {
+  install(
+    partitions: RunTreePartitionSet,
+    added: readonly SortedRunFile[],
+    removed: readonly SortedRunFile[],
+  ): void {
     const number = this.#newest.number + 1;
     this.#newest = { number, partitions };
     for (const run of added) this.#firstVersion.set(run, number);
@@ -101,7 +105,7 @@ export class RunTreeVersions {
     this.#retired = kept;
   }
 
-  #remove(run: Run): void {
+  #remove(run: SortedRunFile): void {
     run.close();
     // Errors are ignored, because leftover files are removed when the tree is reopened.
     const removal = this.#files.disk.remove(run.path).catch(() => undefined);

@@ -24,16 +24,19 @@ import { listenLazily } from "../../../src/server/listen-lazily.ts";
 import { respServerOptions, listenerStarters } from "../../../src/server/listeners.ts";
 import { startGateway } from "../../../src/server/processes/gateway.ts";
 import { serveShard } from "../../../src/server/processes/serve-shard.ts";
-import type { ServedShard, ServeShardOptions } from "../../../src/server/processes/serve-shard.ts";
-import { SharedPorts } from "../../../src/server/processes/shared-ports.ts";
+import type {
+  RunningShardServices,
+  ServeShardOptions,
+} from "../../../src/server/processes/serve-shard.ts";
+import { SharedPortAcceptor } from "../../../src/server/processes/shared-ports.ts";
 import { Server } from "../../../src/server/server.ts";
 import type {
   MultiShardServices,
-  ListenContext,
+  ListenerDependencies,
   ServerLog,
-  StartListener,
+  ListenerStarter,
 } from "../../../src/server/server.ts";
-import { ShardControl } from "../../../src/sharding/shard-control.ts";
+import { ShardAdminService } from "../../../src/sharding/shard-control.ts";
 import { openMemoryTree } from "../../../src/store/memory/memory-tree.ts";
 import { ProcessClock } from "./process-clock.ts";
 import { SteppedLog } from "./stepped-log.ts";
@@ -83,7 +86,7 @@ export class SimulatedProcess {
   readonly #machine: Machine;
   readonly #shard: number;
   #engine: Engine | undefined;
-  #served: ServedShard | undefined;
+  #served: RunningShardServices | undefined;
   #acceptLink: ((channel: Channel) => void) | undefined;
   #stop: (() => Promise<void>) | undefined;
 
@@ -98,7 +101,7 @@ export class SimulatedProcess {
     return must(this.#engine);
   }
 
-  get shards(): ServedShard["shards"] {
+  get shards(): RunningShardServices["shards"] {
     return must(this.#served).shards;
   }
 
@@ -127,12 +130,12 @@ export class SimulatedProcess {
   async #startServer(): Promise<void> {
     const { shape } = this.#machine;
     const eager =
-      (name: "resp" | "mongo"): StartListener =>
+      (name: "resp" | "mongo"): ListenerStarter =>
       (address, context) => {
         return listenerStarters[name](address, { ...context, openPort: this.#opener(name) });
       };
     const lazy =
-      (name: "grpc" | "http"): StartListener =>
+      (name: "grpc" | "http"): ListenerStarter =>
       (address, context) => {
         return listenLazily(address, this.#opener(name), (openPort) => {
           return listenerStarters[name](address, { ...context, openPort });
@@ -155,12 +158,12 @@ export class SimulatedProcess {
     this.#stop = () => server.stop();
   }
 
-  async #join(context: ListenContext): Promise<MultiShardServices> {
+  async #join(context: ListenerDependencies): Promise<MultiShardServices> {
     const served = await this.#serve(respServerOptions(context));
     served.reports.sendTo(context);
     return {
       ...served,
-      control: new ShardControl({ shards: served.shards }),
+      control: new ShardAdminService({ shards: served.shards }),
       sharedPort: (name) => this.#opener(name),
       others: () => served.reports.collect(),
       drain: (closing) => this.#drain(closing),
@@ -180,7 +183,7 @@ export class SimulatedProcess {
       table: commandTable,
       openPort: this.#opener("resp"),
     });
-    const ports = Object.assign(new SharedPorts({ linksDir: "", ports: {} }, clock), {
+    const ports = Object.assign(new SharedPortAcceptor({ linksDir: "", ports: {} }, clock), {
       opener: (name: string) => (name === protocol ? this.#opener(name) : undefined),
       routeToMeta: (port: string) => ({ connect: () => this.#connectToMeta(port) }),
       isMetaAwake: async () => true,
@@ -192,7 +195,7 @@ export class SimulatedProcess {
     };
   }
 
-  async #serve(resp: ServeShardOptions["resp"]): Promise<ServedShard> {
+  async #serve(resp: ServeShardOptions["resp"]): Promise<RunningShardServices> {
     const onFault = (err: unknown): void => this.#log.error({ err }, "A link failed");
     const network = this.#network;
     const links = { own: this.#shard, network, addressOf: String, onFault, isNode: true };

@@ -3,7 +3,7 @@ import type { Key } from "../../../base/key.ts";
 import { partitionPoint } from "../../../base/partition-point.ts";
 import { toDescendingKey } from "../../../bson/ordered-key.ts";
 import { endOfOrderedKey } from "../../../bson/split-key.ts";
-import type { RangeOptions, ReadView, Row } from "../../../store/base-tree.ts";
+import type { RangeScanOptions, ReadView, Row } from "../../../store/base-tree.ts";
 import {
   documentRowPrefix,
   indexEntryPrefix,
@@ -80,7 +80,7 @@ export function* scanAccessPath(
 /** Returns the rows in one range of an access path, without applying its entry checks. */
 export function rowsInRange(
   path: AccessPath,
-  span: RowRange & Pick<RangeOptions, "where">,
+  span: RowRange & Pick<RangeScanOptions, "where">,
   { view }: BucketReadContext,
 ): Iterable<Row> {
   if (path.rules !== undefined || path.pointFields === 0) {

@@ -15,7 +15,7 @@ import { compareKeys, keyAfterPrefix, keyFromBytes } from "../../../base/key.ts"
 import type { Key } from "../../../base/key.ts";
 import type { Random } from "../../../ports/random.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
-import type { RangeOptions, ReadView, Row } from "../../../store/base-tree.ts";
+import type { RangeScanOptions, ReadView, Row } from "../../../store/base-tree.ts";
 import type { CollectionKeyHandle } from "../collection.ts";
 import {
   LONG_MEMBER_BYTES_MIN,
@@ -229,7 +229,7 @@ export class SortedSet {
       yield row.slice(this.#order.length);
   }
 
-  #rows({ start, end }: SortKeyRange, options?: RangeOptions): Iterable<Row> {
+  #rows({ start, end }: SortKeyRange, options?: RangeScanOptions): Iterable<Row> {
     return start < end ? this.#view.range(this.#order + start, this.#order + end, options) : [];
   }
 

@@ -13,7 +13,7 @@ import type { LimitEnforcer } from "../../../engine/limits/limits.ts";
 import type { QueryService } from "../../../engine/series/statements/query-service.ts";
 import type { QueryStreamManager } from "../../../engine/series/standing/series-streams.ts";
 import type { LineWriteRequest } from "../../../engine/series/results/write-service.ts";
-import type { WriteSender } from "../../../sharding/points/forwarded-writes.ts";
+import type { PointWriteCaller } from "../../../sharding/points/forwarded-writes.ts";
 import type { WriteOutcome } from "../../../models/series/lines/write-report.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { RequestCounts, ClientRequestCounter } from "./request-tracker.ts";
@@ -32,7 +32,7 @@ export interface InfluxBackend extends DroppedSampleListener {
     "verify" | "authenticate" | "authorizeQuery" | "authorizeWrite" | "queryCallerOf" | "onChange"
   >;
   readonly writes: {
-    write(request: LineWriteRequest, sender: WriteSender): Promise<WriteOutcome>;
+    write(request: LineWriteRequest, sender: PointWriteCaller): Promise<WriteOutcome>;
   };
   readonly queries: Pick<QueryService, "run" | "registry">;
   readonly requests: Pick<ClientRequestCounter, "count" | "watch">;

@@ -2,7 +2,7 @@
 import { tryOrUndefined } from "../../../base/or-undefined.ts";
 import { copyKey, moveKeyToNamespace } from "../../../models/keys/generic.ts";
 import { swapNamespaceKeys } from "../../../models/keys/swap-keys.ts";
-import { branchOf } from "../../../sharding/transactions/branch.ts";
+import { transactionBranchOf } from "../../../sharding/transactions/branch.ts";
 import type { RespClient } from "../command.ts";
 import { parseDatabaseIndexAt } from "../database-arguments.ts";
 import { ReplyError, syntaxError, TransactionAbortError } from "../reply-error.ts";
@@ -98,7 +98,10 @@ function swap(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): 
   const second = keys.inDatabase(parseDatabaseIndexAt(args, 1));
   // Reject SWAPDB while hash slots move between shards. A move copies one database after another,
   // so it would miss swapped keys.
-  if (server.engine.shards !== undefined && branchOf(session).admission.routing.map.isMoving) {
+  if (
+    server.engine.shards !== undefined &&
+    transactionBranchOf(session).admission.routing.map.isMoving
+  ) {
     throw new TransactionAbortError(
       "TRYAGAIN Cannot swap databases while slots move between shards",
     );

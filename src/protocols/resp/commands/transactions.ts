@@ -13,7 +13,7 @@ import type { Key } from "../../../base/key.ts";
 import { keyFromBytes } from "../../../base/key.ts";
 import type { Session, TransactionControl } from "../../../engine/sessions/session.ts";
 import { checkCommitToken, recordTokenCommitted } from "../../../models/commits/commit-tokens.ts";
-import { versionOfStamp } from "../../../shard/stamps.ts";
+import { versionOfCommitStamp } from "../../../shard/stamps.ts";
 import type { RespClient } from "../command.ts";
 import { MultiQueue } from "../multi-queue.ts";
 import { errorReplyText, ReplyError, syntaxError, TransactionAbortError } from "../reply-error.ts";
@@ -198,7 +198,7 @@ function writeCommitReply(
 ): void {
   if (returning === undefined) reply.ok();
   else if (returning === "COMMITTED-VERSION") {
-    reply.integer(versionstamp === undefined ? -1 : versionOfStamp(versionstamp));
+    reply.integer(versionstamp === undefined ? -1 : versionOfCommitStamp(versionstamp));
   } else if (versionstamp === undefined) reply.null();
   else reply.bulk(versionstamp);
 }

@@ -11,7 +11,7 @@
  */
 import { keyFromBytes } from "../../../base/key.ts";
 import type { Key } from "../../../base/key.ts";
-import type { MapEntryKeys } from "../../../sharding/transactions/lock-names.ts";
+import type { OrderedMapEntryKeys } from "../../../sharding/transactions/lock-names.ts";
 import { commandKeys } from "../command-keys.ts";
 import type { CommandGroup, CommandSpec, ParsedCommand } from "../command.ts";
 import { mayWriteOrPublish } from "../command-writes.ts";
@@ -99,7 +99,7 @@ export function commandKeyNames(command: ParsedCommand): Key[] {
  * Returns the ordered map entries that a command uses. A versionstamped write counts as using all
  * entries, so that its versionstamp cannot overtake that of a prepared cross-shard transaction.
  */
-export function orderedMapKeysOfCommand({ spec, args }: ParsedCommand): MapEntryKeys {
+export function orderedMapKeysOfCommand({ spec, args }: ParsedCommand): OrderedMapEntryKeys {
   if (spec.keys === undefined || spec.name === "ZGETKEY") return "all";
   const isStamped = spec.name === "ZMUTATE" && isKeyword(args[2], "SET_VERSIONSTAMPED_VALUE");
   return isStamped ? "all" : [keyArgumentAt(args, 0)];

@@ -1,6 +1,6 @@
 /** Runs a blocking command whose keys are on several shards, outside any transaction. */
 import { must } from "../../../base/assert.ts";
-import { runAcrossShards } from "../../../sharding/keys/cross-shard-key-runner.ts";
+import { runInCrossShardTransaction } from "../../../sharding/keys/cross-shard-key-runner.ts";
 import type { CrossShardKeyRunner } from "../../../sharding/keys/cross-shard-key-runner.ts";
 import type { UnblockReason } from "../../clients.ts";
 import type { ParsedCommand } from "../command.ts";
@@ -36,7 +36,7 @@ export async function runCrossShardBlockingCommand(
   const run = (work: CrossShardKeyRunner) => work.complete(commandKeyNames(command), handle);
   client.cancelWait = (why) => (ended.why = why);
   const deferred = await shards.routes
-    .runRouted(() => runAcrossShards(coordinator, { plan }, run))
+    .runRouted(() => runInCrossShardTransaction(coordinator, { plan }, run))
     .finally(() => (client.cancelWait = undefined));
   if (deferred !== undefined) {
     writer.take();

@@ -17,8 +17,8 @@ import { readExpectedNamespace } from "../../../engine/keys/expected-namespace.t
 import {
   convertUnknownOutcomeToAbort,
   convertAbortToNotRunError,
-  abortedError,
-  reasonEnded,
+  transactionAbortedError,
+  abortReasonAlreadyEnded,
 } from "../../../sharding/links/local-shard.ts";
 import { LockPlan } from "../../../sharding/keys/several-keys.ts";
 import { checkCommandAccess } from "../access.ts";
@@ -298,7 +298,7 @@ export class CrossShardMultiExecutor {
     const { client, coordinator, forwarder } = this.#routingContext;
     const [current] = predicted;
     await coordinator.assume(predicted);
-    if (!coordinator.isOpen) throw abortedError(reasonEnded);
+    if (!coordinator.isOpen) throw transactionAbortedError(abortReasonAlreadyEnded);
     client.session.enterNamespace(current.name);
     client.session.assumed = current;
     forwarder.context++;

@@ -15,15 +15,18 @@ import type { ScriptCommandExecutor } from "../../../engine/scripts/redis-librar
 import type { ScriptCallRequest } from "../../../engine/scripts/scripts.ts";
 import type { Value } from "../../../lua/runtime/values.ts";
 import { LockPlan } from "../../../sharding/keys/several-keys.ts";
-import { runAcrossShards, unwrapOutcome } from "../../../sharding/keys/cross-shard-key-runner.ts";
+import {
+  runInCrossShardTransaction,
+  unwrapOutcome,
+} from "../../../sharding/keys/cross-shard-key-runner.ts";
 import type {
   AttemptOutcome,
   CrossShardKeyRunner,
 } from "../../../sharding/keys/cross-shard-key-runner.ts";
 import {
-  reasonLocksNeeded,
+  abortReasonLocksNeeded,
   convertUnknownOutcomeToAbort,
-  abortedError,
+  transactionAbortedError,
 } from "../../../sharding/links/local-shard.ts";
 import type { CommandWithStats, SingleShardScript } from "../command.ts";
 import { TransactionAbortError } from "../reply-error.ts";
@@ -66,7 +69,7 @@ export function runCrossShardScript(
   const run = (work: CrossShardKeyRunner) =>
     new CrossShardScriptRunner(routingContext, work, call).complete(seed);
   // The script may have run SELECT, so other shards need the client's context again.
-  return runAcrossShards(coordinator, { plan, found }, run).finally(
+  return runInCrossShardTransaction(coordinator, { plan, found }, run).finally(
     () => routingContext.forwarder.context++,
   );
 }
@@ -250,7 +253,7 @@ class CrossShardScriptRunner implements ScriptCommandExecutor {
     found.usesAllKeys ||= route === "keyspace";
     found.usesMeta ||= route === "meta";
     if (id !== undefined) found.maps.add(id);
-    if (isNew && coordinator.isLocked) throw abortedError(reasonLocksNeeded);
+    if (isNew && coordinator.isLocked) throw transactionAbortedError(abortReasonLocksNeeded);
     if (route === "keyspace") {
       await this.#work.flush();
       const reply = Promise.resolve(

@@ -14,8 +14,11 @@ import { globalNamespace } from "../../../engine/common/session-namespace.ts";
 import { DuplicatePredictor } from "../../../engine/events/duplicate-prediction.ts";
 import type { DuplicatePrediction } from "../../../engine/events/duplicate-prediction.ts";
 import { hasReplaceOption } from "../../../engine/events/publish-options.ts";
-import type { PendingTopicChange, RoutedChanges } from "../../../sharding/topics/routed-changes.ts";
-import { topicNameOf } from "../../../sharding/topics/topic-change.ts";
+import type {
+  PendingTopicChange,
+  TransactionTopicChangeRouter,
+} from "../../../sharding/topics/routed-changes.ts";
+import { topicNameOfChange } from "../../../sharding/topics/topic-change.ts";
 import type { TopicChange } from "../../../sharding/topics/topic-change.ts";
 import type { RespClient, ParsedCommand } from "../command.ts";
 import {
@@ -38,7 +41,7 @@ import { captureReply } from "./run-locally.ts";
 
 export class DeferredEventCommand {
   readonly #routingContext: RoutingContext;
-  readonly #changes: RoutedChanges;
+  readonly #changes: TransactionTopicChangeRouter;
   readonly #own: readonly TopicChange[];
   readonly #bytes: number;
 
@@ -122,7 +125,7 @@ export class DeferredEventCommand {
 
   #expect(change: TopicChange, isKnown: boolean): DuplicatePrediction | undefined {
     const ids = DuplicatePredictor.of(this.#changes);
-    const topic = `${change.namespaceId} ${topicNameOf(change)}`;
+    const topic = `${change.namespaceId} ${topicNameOfChange(change)}`;
     if ("selector" in change) ids.changed({ ...change.selector, topic });
     return change.kind === "publish" ? ids.published(topic, change.event.id, isKnown) : undefined;
   }

@@ -3,27 +3,27 @@
  * other: each reserves a position in the connection's output, which its reply fills on arrival.
  */
 import { shardDownError } from "../../../cluster/links.ts";
-import type { Coordinator } from "../../../sharding/transactions/coordinator.ts";
-import type { Shards } from "../../../sharding/shards.ts";
+import type { CrossShardCoordinator } from "../../../sharding/transactions/coordinator.ts";
+import type { ShardingRuntime } from "../../../sharding/shards.ts";
 import type { ReplyPlaceholder, RespClient, ParsedCommand } from "../command.ts";
 import { CommandCompletionQueue } from "./command-order.ts";
 import type { ForwardedBatchKind } from "./proxied-session.ts";
 import type { SessionProxy, ForwardedBatchOptions, ReplyWaiter } from "./session-proxy.ts";
-import { reasonProcessDown } from "../../../sharding/links/local-shard.ts";
+import { abortReasonProcessDown } from "../../../sharding/links/local-shard.ts";
 
 /** The limits on the number and size of in-flight commands. Beyond them, the next command waits. */
 const COMMANDS_MAX = 1024;
 const BYTES_MAX = 4 * 1024 * 1024;
 
 export interface ShardForwarderDependencies {
-  readonly shards: Shards;
+  readonly shards: ShardingRuntime;
   createSessionProxy(client: RespClient, number: number, shard: number): SessionProxy;
   /** Unregisters the proxied sessions of the coordinator with this number. */
   forget(number: number): void;
 }
 
 export class ShardForwarder {
-  readonly coordinator: Coordinator;
+  readonly coordinator: CrossShardCoordinator;
   /** A version number that must be incremented whenever the client's context may have changed. */
   context = 0;
   readonly #client: RespClient;
@@ -259,5 +259,5 @@ class ForwardedCommandSequence implements ReplyWaiter {
 /**
  * The error for a command that was lost with its shard's process, and certainly changed nothing.
  */
-export const shardProcessDownMessage = `TRYAGAIN Nothing was done, send it again: ${reasonProcessDown}`;
+export const shardProcessDownMessage = `TRYAGAIN Nothing was done, send it again: ${abortReasonProcessDown}`;
 const lostReply = Buffer.from(`-${shardProcessDownMessage}\r\n`);

@@ -10,7 +10,7 @@ import { must } from "../../../base/assert.ts";
 import { Fifo } from "../../../base/fifo.ts";
 import type { ScriptCallRequest } from "../../../engine/scripts/scripts.ts";
 import type { TransactionBranch } from "../../../sharding/transactions/branch.ts";
-import type { SlotRoutes } from "../../../sharding/placement/routes.ts";
+import type { SlotRoutingTable } from "../../../sharding/placement/routes.ts";
 import type { UnblockReason } from "../../clients.ts";
 import { ConnectedClient } from "../client.ts";
 import { isSubjectToWriteBackpressure } from "../command-writes.ts";
@@ -97,7 +97,7 @@ export interface ProxiedSessionOutput {
 
 export interface ProxiedSessionDependencies {
   readonly server: RespServerState;
-  readonly routes: SlotRoutes;
+  readonly routes: SlotRoutingTable;
   readonly branch: TransactionBranch;
   readonly slab: SharedReplyBuffer;
   readonly output: ProxiedSessionOutput;

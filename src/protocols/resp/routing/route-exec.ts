@@ -4,8 +4,8 @@
  * does a queue whose scripts or events turn out to need more shards.
  */
 import { isCronosError } from "../../../base/errors.ts";
-import { DiscoveredLocks } from "../../../sharding/keys/discovered-locks.ts";
-import { reasonNamespacesChanged } from "../../../sharding/links/local-shard.ts";
+import { RuntimeDiscoveredLocks } from "../../../sharding/keys/discovered-locks.ts";
+import { abortReasonNamespacesChanged } from "../../../sharding/links/local-shard.ts";
 import type { CommandWithStats } from "../command.ts";
 import type { MultiQueue } from "../multi-queue.ts";
 import { ReplyError } from "../reply-error.ts";
@@ -89,14 +89,15 @@ async function execInSteps(
   const before = executor.existingState;
   if (before === undefined) throw connectionClosedError();
   const { parts, watches } = before;
-  const found = new DiscoveredLocks();
+  const found = new RuntimeDiscoveredLocks();
   const ownsTransaction = !parts.coordinator.isOpen;
   for (let attempt = first ?? new CrossShardMultiExecutor(parts, commands), tries = 1; ; tries++) {
     try {
       parts.found = found;
       return await attempt.run(reply, watches);
     } catch (error) {
-      const isOvertaken = isCronosError(error) && error.details["why"] === reasonNamespacesChanged;
+      const isOvertaken =
+        isCronosError(error) && error.details["why"] === abortReasonNamespacesChanged;
       const restarts = isOvertaken
         ? tries < EXEC_TRIES_MAX
         : ownsTransaction && found.restartsAfter(error);

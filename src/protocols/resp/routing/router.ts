@@ -11,8 +11,8 @@
 import { META_SHARD } from "../../../cluster/slot-map.ts";
 import type { TransactionControl } from "../../../engine/sessions/session.ts";
 import type { ScriptCallRequest } from "../../../engine/scripts/scripts.ts";
-import type { CrossShardWaits } from "../../../sharding/keys/cross-shard-waits.ts";
-import { isMapOutdated } from "../../../sharding/placement/routes.ts";
+import type { CrossShardBlockingCommands } from "../../../sharding/keys/cross-shard-waits.ts";
+import { isOutdatedSlotMapError } from "../../../sharding/placement/routes.ts";
 import type {
   CommandRouter,
   CommandWithStats,
@@ -86,7 +86,7 @@ export class ShardCommandRouter implements CommandRouter {
     return this.#dependencies.shards;
   }
 
-  get waits(): CrossShardWaits {
+  get waits(): CrossShardBlockingCommands {
     return this.#dependencies.shards.waits;
   }
 
@@ -283,7 +283,7 @@ export class ShardCommandRouter implements CommandRouter {
     const before = this.#executor.existingState;
     const { version } = routes.map;
     return this.#onShard(shard, command, reply)?.catch(async (error: unknown) => {
-      if (!isMapOutdated(error)) throw error;
+      if (!isOutdatedSlotMapError(error)) throw error;
       await routes.whenVersion(version + 1);
       if (this.#executor.existingState !== before || routes.map.version === version) throw error;
       return this.run(command, reply);

@@ -2,9 +2,9 @@
 import { hashSlotOfKey } from "../../../base/crc16.ts";
 import type { ShardLinkManager } from "../../../cluster/links.ts";
 import { META_SHARD } from "../../../cluster/slot-map.ts";
-import type { DiscoveredLocks } from "../../../sharding/keys/discovered-locks.ts";
-import type { Coordinator } from "../../../sharding/transactions/coordinator.ts";
-import type { Shards } from "../../../sharding/shards.ts";
+import type { RuntimeDiscoveredLocks } from "../../../sharding/keys/discovered-locks.ts";
+import type { CrossShardCoordinator } from "../../../sharding/transactions/coordinator.ts";
+import type { ShardingRuntime } from "../../../sharding/shards.ts";
 import type { RespClient, ParsedCommand } from "../command.ts";
 import { abortOnFatalError } from "../transaction-failure.ts";
 import { ShardForwarder } from "./forwarder.ts";
@@ -23,13 +23,13 @@ export interface RoutingDependencies extends ShardForwarderDependencies {
 
 export class RoutingContext implements LocalShardSession {
   readonly client: RespClient;
-  readonly shards: Shards;
+  readonly shards: ShardingRuntime;
   readonly links: ShardLinkManager;
   readonly shared: CrossProcessRespState;
   readonly forwarder: ShardForwarder;
-  readonly coordinator: Coordinator;
+  readonly coordinator: CrossShardCoordinator;
   /** The locks that earlier attempts of the running EXEC found to be needed. */
-  found: DiscoveredLocks | undefined;
+  found: RuntimeDiscoveredLocks | undefined;
   /** Whether the running EXEC creates, moves or removes namespaces. */
   changesTree = false;
 

@@ -6,7 +6,7 @@ import { must } from "../../../base/assert.ts";
 import type { Key } from "../../../base/key.ts";
 import type { ShardRpcClient } from "../../../cluster/links.ts";
 import { SHARDS_MAX } from "../../../cluster/slot-map.ts";
-import type { Shards } from "../../../sharding/shards.ts";
+import type { ShardingRuntime } from "../../../sharding/shards.ts";
 import type { UnblockReason } from "../../clients.ts";
 import type {
   CommandRouter,
@@ -45,7 +45,7 @@ interface Calls {
 export class RespShardRoutingService
   implements RespRoutingServices, ShardCommandRouterDependencies
 {
-  readonly shards: Shards;
+  readonly shards: ShardingRuntime;
   readonly shared: CrossProcessRespState;
   /**
    * The server for proxied sessions. It has no limits, because the client's process enforces them.
@@ -59,7 +59,7 @@ export class RespShardRoutingService
   readonly #slabs: SharedReplyBuffer[];
 
   /** Must be called before the shards are started. */
-  constructor(shards: Shards, options: RespServerOptions) {
+  constructor(shards: ShardingRuntime, options: RespServerOptions) {
     const { links } = shards;
     this.shards = shards;
     this.#server = new RespServerState({ ...options, limits: undefined, routing: undefined });

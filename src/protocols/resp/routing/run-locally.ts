@@ -4,7 +4,7 @@ import { tryOrUndefined } from "../../../base/or-undefined.ts";
 import { META_SHARD } from "../../../cluster/slot-map.ts";
 import type { ExpectedNamespaceResolution } from "../../../engine/keys/expected-namespace.ts";
 import type { TransactionBranch } from "../../../sharding/transactions/branch.ts";
-import type { KeyAccess } from "../../../sharding/transactions/command-admission.ts";
+import type { CommandKeyUsage } from "../../../sharding/transactions/command-admission.ts";
 import type { CommandWithStats, RespClient, ParsedCommand } from "../command.ts";
 import { extraDatabasesUsedByCommand } from "../database-arguments.ts";
 import { runQueuedCommand } from "../multi-queue.ts";
@@ -124,7 +124,7 @@ function checkTopics(client: RespClient, commands: readonly ParsedCommand[]): vo
     throw new ScriptNeedsOtherShardError();
 }
 
-function keyAccessOfCommands(commands: readonly ParsedCommand[], version: number): KeyAccess {
+function keyAccessOfCommands(commands: readonly ParsedCommand[], version: number): CommandKeyUsage {
   const onKeys = commands.filter(
     (each) => routeOfCommand(each) === "keys" || each.spec.name === "watch",
   );

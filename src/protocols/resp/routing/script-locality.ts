@@ -11,8 +11,8 @@ import type { Key } from "../../../base/key.ts";
 import { tryOrUndefined } from "../../../base/or-undefined.ts";
 import { META_SHARD } from "../../../cluster/slot-map.ts";
 import { RowsLockedError } from "../../../shard/cross-shard-hooks.ts";
-import { reasonLocksNeeded } from "../../../sharding/links/local-shard.ts";
-import { branchOf } from "../../../sharding/transactions/branch.ts";
+import { abortReasonLocksNeeded } from "../../../sharding/links/local-shard.ts";
+import { transactionBranchOf } from "../../../sharding/transactions/branch.ts";
 import type { RespClient, ParsedCommand } from "../command.ts";
 import { extraDatabasesUsedByCommand } from "../database-arguments.ts";
 import { TransactionAbortError } from "../reply-error.ts";
@@ -52,7 +52,7 @@ export class ScriptNeedsOtherShardError extends TransactionAbortError {
 export function isCrossShardRetryError(error: unknown): boolean {
   if (error instanceof ScriptNeedsOtherShardError || error instanceof RowsLockedError) return true;
   if (!isCronosError(error)) return false;
-  return error.details["isMoving"] === true || error.details["why"] === reasonLocksNeeded;
+  return error.details["isMoving"] === true || error.details["why"] === abortReasonLocksNeeded;
 }
 
 /**
@@ -66,7 +66,7 @@ export function checkScriptCommandIsLocal(
 ): void {
   const { session, server } = client;
   if (server.engine.shards === undefined) return;
-  const branch = branchOf(session);
+  const branch = transactionBranchOf(session);
   const { map, own } = branch.admission.routing;
   const route = routeOfCommand(command);
   const need = { isWrite: isWriteCommand(command), version: map.version };

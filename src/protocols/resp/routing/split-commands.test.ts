@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SimulatedShards } from "../../../../test/support/simulated-shards.ts";
 import { seeds } from "../../../../test/support/torture.ts";
-import { moveSlots } from "../../../sharding/placement/plan.ts";
+import { withMovedSlots } from "../../../sharding/placement/plan.ts";
 
 test("RENAME moves a hash and its expiry to another shard, with the usual notifications", async (t) => {
   const all = await SimulatedShards.start(t, { count: 3 });
@@ -81,7 +81,7 @@ for (const seed of seeds(3, 100)) {
     };
     await ask(source, ...Array.from({ length: 600 }, (_, n) => `SET {b}${n} ${n}`));
     const { balancer, routes } = all.shards(0);
-    const changed = balancer.change((plan) => moveSlots(plan, [3_300, 3_300], 1));
+    const changed = balancer.change((plan) => withMovedSlots(plan, [3_300, 3_300], 1));
     for (let steps = 0; !routes.map.isMoving; steps++) {
       assert.ok(steps < 1_000, "The move must begin");
       await all.time.advance(1);

@@ -7,8 +7,12 @@
  */
 import { keyFromBytes } from "../../../base/key.ts";
 import type { Key } from "../../../base/key.ts";
-import { runPerShard, countAcrossShards, LockPlan } from "../../../sharding/keys/several-keys.ts";
-import { runAcrossShards } from "../../../sharding/keys/cross-shard-key-runner.ts";
+import {
+  runPerShard,
+  deleteOrCountAcrossShards,
+  LockPlan,
+} from "../../../sharding/keys/several-keys.ts";
+import { runInCrossShardTransaction } from "../../../sharding/keys/cross-shard-key-runner.ts";
 import type { ParsedCommand } from "../command.ts";
 import { extraDatabasesUsedByCommand } from "../database-arguments.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
@@ -55,7 +59,7 @@ export async function runCrossShardCommand(
   const plan = () => lockPlanOfCommand(routingContext, command);
   if (split !== undefined)
     return (await plan().atomically(() => split(routingContext, command)))(reply);
-  const bytes = await runAcrossShards(coordinator, { plan, found }, (work) => {
+  const bytes = await runInCrossShardTransaction(coordinator, { plan, found }, (work) => {
     return work.complete(commandKeyNames(command), () => captureReply(client, handle) as Buffer);
   });
   return reply.raw(bytes);
@@ -114,7 +118,7 @@ async function mset(
 function counting(name: "delete" | "count"): Split {
   return async ({ coordinator, client }, command) => {
     const keys = { namespace: client.session.namespaceName, keys: commandKeyNames(command) };
-    const count = await countAcrossShards(coordinator, name, keys);
+    const count = await deleteOrCountAcrossShards(coordinator, name, keys);
     return (reply) => reply.integer(count);
   };
 }

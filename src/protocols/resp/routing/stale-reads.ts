@@ -6,7 +6,7 @@
 import { must } from "../../../base/assert.ts";
 import { hashSlotOfKey } from "../../../base/crc16.ts";
 import type { ShardRpcClient } from "../../../cluster/links.ts";
-import type { NodeReplicas } from "../../../sharding/copies/node-replicas.ts";
+import type { NodeStaleReadRouter } from "../../../sharding/copies/node-replicas.ts";
 import { ConnectedClient } from "../client.ts";
 import type {
   ClientConnection,
@@ -51,14 +51,14 @@ interface Calls {
 }
 
 export class ReplicaReadHandler implements StaleReadHandler {
-  readonly #replicas: NodeReplicas;
+  readonly #replicas: NodeStaleReadRouter;
   readonly #refresh: () => void;
   readonly #service: ShardRpcClient<Calls>;
 
   /**
    * Must be called before the replicas start. `refresh` updates this process's view of the keys.
    */
-  constructor(copies: NodeReplicas, options: RespServerOptions, refresh: () => void) {
+  constructor(copies: NodeStaleReadRouter, options: RespServerOptions, refresh: () => void) {
     const { engine, table, clock } = options;
     this.#replicas = copies;
     this.#refresh = refresh;

@@ -4,17 +4,17 @@ import { tryOrUndefined } from "../../../base/or-undefined.ts";
 import { META_SHARD } from "../../../cluster/slot-map.ts";
 import { decodeUnverifiedTopicPartition } from "../../../models/events/groups/delivery-id.ts";
 import { topicRef } from "../../../models/events/messages/topic-ref.ts";
-import type { Shards } from "../../../sharding/shards.ts";
+import type { ShardingRuntime } from "../../../sharding/shards.ts";
 import { isRemoteTopic } from "../../../sharding/topics/topic-locations.ts";
-import type { Coordinator } from "../../../sharding/transactions/coordinator.ts";
+import type { CrossShardCoordinator } from "../../../sharding/transactions/coordinator.ts";
 import type { RespClient, ParsedCommand } from "../command.ts";
 import { isKeyword } from "../commands/arguments.ts";
 
 /** The fields of the routing context (routing-context.ts) that this file uses. */
 interface TopicRoutingContext {
   readonly client: RespClient;
-  readonly shards: Shards;
-  readonly coordinator: Coordinator;
+  readonly shards: ShardingRuntime;
+  readonly coordinator: CrossShardCoordinator;
   readonly changesTree: boolean;
 }
 
@@ -75,7 +75,7 @@ export function isEventMutationCommand({ spec: { name } }: ParsedCommand): boole
 
 /** Returns the shard on which an event change could run as part of a single operation. */
 export function shardOfEventMutation(
-  topics: Shards["topics"],
+  topics: ShardingRuntime["topics"],
   { spec, args }: ParsedCommand,
   namespaceId: number | undefined,
 ): number {
