@@ -57,7 +57,7 @@ export class DirectShardRouter {
    * connection they could overtake earlier calls.
    */
   switching: Promise<void> | undefined;
-  readonly #parts: DirectShardRouterDependencies;
+  readonly #deps: DirectShardRouterDependencies;
   readonly #connections: ShardConnectionPool;
   readonly #closing = new AbortController();
   readonly #lookupTargets = new Map<string, ShardLookupTarget>();
@@ -69,9 +69,9 @@ export class DirectShardRouter {
   /** The refresh timer. It stays set during a refresh, and is cleared when the client is idle. */
   #timer: Timer | undefined;
 
-  constructor(parts: DirectShardRouterDependencies) {
-    this.#parts = parts;
-    this.#connections = new ShardConnectionPool(parts);
+  constructor(deps: DirectShardRouterDependencies) {
+    this.#deps = deps;
+    this.#connections = new ShardConnectionPool(deps);
   }
 
   get hasTable(): boolean {
@@ -127,7 +127,7 @@ export class DirectShardRouter {
       if (this.#closing.signal.aborted) return;
       this.#timer = this.#refreshAfter(backoffMs(REFRESH, this.#refreshes++));
     };
-    return this.#parts.clock.after(ms, () => void refresh());
+    return this.#deps.clock.after(ms, () => void refresh());
   }
 
   async #refresh(): Promise<void> {
@@ -135,9 +135,9 @@ export class DirectShardRouter {
     // When the map of names to locate is full, clear it, so that it refills with the names in use
     // now.
     if (wanted.length === SHARD_LOOKUP_TARGETS_MAX) this.#lookupTargets.clear();
-    const located = await this.#parts.locate(wanted, this.#closing.signal);
+    const located = await this.#deps.locate(wanted, this.#closing.signal);
     const { processes = [], owners = [], slots: ranges = [] } = located ?? {};
-    const home = this.#parts.home();
+    const home = this.#deps.home();
     const connections = this.#connections;
     const { token: homeToken } = multiplexingChannelOf(home);
     connections.keepOnly(new Set(processes.flatMap((each) => each?.token ?? [])));
@@ -171,7 +171,7 @@ export class DirectShardRouter {
   async #switchTo(table: RoutingTable): Promise<void> {
     if (this.#table !== undefined && hasSameRoutes(this.#table, table)) return;
     const settled = this.sent.settled().then(() => true);
-    this.switching = awaitWithTimeout(this.#parts.clock, SWITCH_MS_MAX, settled).then(
+    this.switching = awaitWithTimeout(this.#deps.clock, SWITCH_MS_MAX, settled).then(
       (isSettled) => {
         if (isSettled === true) this.#table = table;
       },

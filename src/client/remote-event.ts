@@ -57,7 +57,7 @@ export class RemoteEventDelivery implements InProgressDelivery {
   readonly deliveryId: string;
   readonly attempt: number;
   readonly ackTimeoutMs: number;
-  readonly #parts: RemoteDeliveryDependencies;
+  readonly #deps: RemoteDeliveryDependencies;
   readonly #receivedAt: number;
   readonly #isLastAttempt: boolean;
   #isAnswered = false;
@@ -74,7 +74,7 @@ export class RemoteEventDelivery implements InProgressDelivery {
   #controller: AbortController | undefined;
   #aborted: Error | undefined;
 
-  constructor(delivery: SingleEventDelivery, parts: RemoteDeliveryDependencies) {
+  constructor(delivery: SingleEventDelivery, deps: RemoteDeliveryDependencies) {
     const { event } = delivery;
     this.topic = event.topic;
     this.id = event.id;
@@ -90,8 +90,8 @@ export class RemoteEventDelivery implements InProgressDelivery {
     this.ackTimeoutMs = delivery.ackTimeoutMs;
     this.resumeId = delivery.resumeId;
     this.#isLastAttempt = delivery.isLastAttempt === true;
-    this.#parts = parts;
-    this.#receivedAt = parts.receivedAt;
+    this.#deps = deps;
+    this.#receivedAt = deps.receivedAt;
   }
 
   get isAnswered(): boolean {
@@ -126,7 +126,7 @@ export class RemoteEventDelivery implements InProgressDelivery {
    * still unread.
    */
   async holdsLease(): Promise<boolean> {
-    const waitedMs = this.#parts.clock.monotonic() - this.#receivedAt;
+    const waitedMs = this.#deps.clock.monotonic() - this.#receivedAt;
     if (waitedMs < Math.min(FRESH_MS, this.ackTimeoutMs / 4)) return true;
     try {
       await this.extend();
@@ -173,14 +173,14 @@ export class RemoteEventDelivery implements InProgressDelivery {
 
   async extend(ms?: number): Promise<void> {
     if (ms !== undefined) checkDelay("Extend ms", ms);
-    if (!this.#hasGroupEnded) await this.#parts.acks.send(this.deliveryId, { extendMs: ms ?? 0 });
+    if (!this.#hasGroupEnded) await this.#deps.acks.send(this.deliveryId, { extendMs: ms ?? 0 });
   }
 
   /** Extends the lease periodically, until the returned function is called. */
   hold(): () => void {
     let timer: Timer;
     const beat = (): void => {
-      timer = this.#parts.clock.after(this.ackTimeoutMs / 3, () => {
+      timer = this.#deps.clock.after(this.ackTimeoutMs / 3, () => {
         this.reportInProgress();
         beat();
       });
@@ -194,35 +194,35 @@ export class RemoteEventDelivery implements InProgressDelivery {
    * The server then expects no acknowledgement.
    */
   get #hasGroupEnded(): boolean {
-    return this.#parts.group.hasEnded;
+    return this.#deps.group.hasEnded;
   }
 
   /** Reports to the server that a handler is working on the event, by extending the lease. */
   reportInProgress(): void {
     this.extend().catch((error: unknown) => {
-      if (isCronosError(error, "NOT_FOUND")) this.#parts.onLost();
+      if (isCronosError(error, "NOT_FOUND")) this.#deps.onLost();
     });
   }
 
   /** Records that a transaction has acked or nacked the delivery. */
   markSettled(): void {
     this.#isAnswered = true;
-    this.#parts.onAnswered();
-    this.#parts.onSettled();
+    this.#deps.onAnswered();
+    this.#deps.onSettled();
   }
 
   async #answer(message: AckMessage): Promise<void> {
     this.#isAnswered = true;
-    this.#parts.onAnswered();
+    this.#deps.onAnswered();
     try {
       await this.#sendAnswer(message);
     } finally {
-      this.#parts.onSettled();
+      this.#deps.onSettled();
     }
   }
 
   async #sendAnswer(message: AckMessage): Promise<void> {
-    const { acks, clock, isReturning } = this.#parts;
+    const { acks, clock, isReturning } = this.#deps;
     const start = clock.monotonic();
     for (let retries = 0; !this.#hasGroupEnded; retries++) {
       try {

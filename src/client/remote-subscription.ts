@@ -69,7 +69,7 @@ interface RemoteSubscriptionDependencies {
 type Stream = ClientDuplexStream<Buffer, Buffer>;
 
 export class RemoteSubscription implements PullSubscription {
-  readonly #parts: RemoteSubscriptionDependencies;
+  readonly #deps: RemoteSubscriptionDependencies;
   readonly #request: SubscribeRequest;
   readonly #isPrivate: boolean;
   #stream: Stream | undefined;
@@ -111,12 +111,12 @@ export class RemoteSubscription implements PullSubscription {
   #end: { readonly error?: CronosError } | undefined;
   #leavePromise: Promise<void> | undefined;
 
-  constructor(options: SubscribeOptions, parts: RemoteSubscriptionDependencies) {
-    this.#parts = parts;
+  constructor(options: SubscribeOptions, deps: RemoteSubscriptionDependencies) {
+    this.#deps = deps;
     this.#isPrivate = options.group === undefined;
-    this.#request = subscribeRequest(options, parts.handlers);
+    this.#request = subscribeRequest(options, deps.handlers);
     // Keep the process alive even while disconnected.
-    this.#keepAliveTimer = parts.clock.keepAlive();
+    this.#keepAliveTimer = deps.clock.keepAlive();
     this.#connect();
   }
 
@@ -139,7 +139,7 @@ export class RemoteSubscription implements PullSubscription {
     if (stream === undefined) return;
     this.#sendRequest({ leaves: true, held_delivery_ids: this.#heldIds });
     this.#stream = undefined;
-    const timeout = this.#parts.clock.after(LEAVE_MS_MAX, () => stream.cancel());
+    const timeout = this.#deps.clock.after(LEAVE_MS_MAX, () => stream.cancel());
     await new Promise((resolve) => stream.once("status", resolve));
     timeout.cancel();
   }
@@ -196,7 +196,7 @@ export class RemoteSubscription implements PullSubscription {
   }
 
   #recordDequeue(): void {
-    const { clock } = this.#parts;
+    const { clock } = this.#deps;
     if (this.#firstDequeueAt !== undefined) return;
     this.#firstDequeueAt = clock.monotonic();
     clock.soon(() => {
@@ -210,7 +210,7 @@ export class RemoteSubscription implements PullSubscription {
    * the next handlers block again.
    */
   async #yieldIfBlocked(): Promise<void> {
-    const { clock } = this.#parts;
+    const { clock } = this.#deps;
     const since = this.#firstDequeueAt;
     if (since === undefined || clock.monotonic() - since < BLOCKED_MS) return;
     this.#blockedSince ??= since;
@@ -226,7 +226,7 @@ export class RemoteSubscription implements PullSubscription {
   #wakeSoon(): void {
     if (this.#isWaking || this.#waiting.length === 0) return;
     this.#isWaking = true;
-    this.#parts.clock.soon(() => {
+    this.#deps.clock.soon(() => {
       this.#isWaking = false;
       for (const resolve of this.#waiting.splice(0, this.#fetched.size)) resolve();
     });
@@ -245,15 +245,15 @@ export class RemoteSubscription implements PullSubscription {
    */
   #requestMore(): void {
     const held = this.#inProgress.size;
-    if (this.#request.max_buffer_size > 0 || held < this.#parts.handlers) return;
+    if (this.#request.max_buffer_size > 0 || held < this.#deps.handlers) return;
     if (held < this.#credits || this.#stream === undefined) return;
-    this.#credits = Math.min(2 * held + this.#parts.handlers, creditsMax);
+    this.#credits = Math.min(2 * held + this.#deps.handlers, creditsMax);
     this.#sendRequest({ max_buffer_size: this.#credits });
   }
 
   #sendRequest(more: Partial<SubscribeRequest>): void {
     const occupied = {
-      occupied_handlers: Math.min(this.#revokedInProgress.size, this.#parts.handlers),
+      occupied_handlers: Math.min(this.#revokedInProgress.size, this.#deps.handlers),
     };
     const request = { ...this.#request, ...occupied, ...more };
     this.#stream?.write(messageCodecByName("SubscribeRequest").serialize(request));
@@ -264,7 +264,7 @@ export class RemoteSubscription implements PullSubscription {
    * main connection, because switching would end it.
    */
   #currentOwner(): Client | undefined {
-    return this.#isPrivate ? undefined : this.#parts.calls.ownerOf(this.#request.topic);
+    return this.#isPrivate ? undefined : this.#deps.calls.ownerOf(this.#request.topic);
   }
 
   /**
@@ -280,17 +280,17 @@ export class RemoteSubscription implements PullSubscription {
   #connect(): Stream {
     this.#owner = this.#currentOwner();
     this.#retry = undefined;
-    const stream = this.#parts.calls.stream("EventService", "Subscribe", this.#owner);
+    const stream = this.#deps.calls.stream("EventService", "Subscribe", this.#owner);
     this.#stream = stream;
     this.#credits = 0;
     this.#isByPriority = false;
     stream.on("metadata", (metadata: Metadata) => {
       this.#isByPriority = metadata.get(priorityOrderConfirmedHeader).length > 0;
       const [warning] = metadata.get(warningHeader);
-      if (warning !== undefined && !this.#wasOpen) this.#parts.warn(warning.toString());
+      if (warning !== undefined && !this.#wasOpen) this.#deps.warn(warning.toString());
       this.#wasOpen = true;
       this.#lostAt = undefined;
-      this.#parts.connection?.connected();
+      this.#deps.connection?.connected();
       this.#retries = 0;
       // Leases may have expired while disconnected. Extending them detects that and notifies the
       // handlers.
@@ -323,7 +323,7 @@ export class RemoteSubscription implements PullSubscription {
       else this.#resumeId = delivery.resumeId;
       return;
     }
-    const { acks, clock } = this.#parts;
+    const { acks, clock } = this.#deps;
     const onAnswered = (): void => {
       this.#inProgress.delete(deliveryId);
       this.#acksInFlight.add(deliveryId);
@@ -367,13 +367,13 @@ export class RemoteSubscription implements PullSubscription {
       this.#group.hasEnded = true;
       this.#group = { hasEnded: false };
     }
-    this.#parts.connection?.failed(error);
+    this.#deps.connection?.failed(error);
     const delayMs = backoffMs(backoff, this.#retries++);
-    this.#retry = this.#parts.clock.after(delayMs, () => this.#connect());
+    this.#retry = this.#deps.clock.after(delayMs, () => this.#connect());
   }
 
   get #retryMs(): number {
-    return this.#parts.calls.retryMs;
+    return this.#deps.calls.retryMs;
   }
 
   /** Whether the subscription can resume on a new connection. */
@@ -386,7 +386,7 @@ export class RemoteSubscription implements PullSubscription {
    * Returns whether to stop reconnecting. A group member never stops, as its position is stored.
    */
   #hasRetryTimeExpired(): boolean {
-    const now = this.#parts.clock.monotonic();
+    const now = this.#deps.clock.monotonic();
     this.#lostAt ??= now;
     return this.#isPrivate && now - this.#lostAt > this.#retryMs;
   }
@@ -399,7 +399,7 @@ export class RemoteSubscription implements PullSubscription {
     this.#fetched.clear();
     this.#stream?.cancel();
     for (const resolve of this.#waiting.splice(0)) resolve();
-    this.#parts.ended(this);
+    this.#deps.ended(this);
   }
 }
 

@@ -29,15 +29,15 @@ export interface ShardConnectionPoolDependencies {
 }
 
 export class ShardConnectionPool {
-  readonly #parts: ShardConnectionPoolDependencies;
+  readonly #deps: ShardConnectionPoolDependencies;
   /** The open connections, keyed by process token. */
   readonly #clients = new Map<string, Client>();
   readonly #missedAt = new Map<string, number>();
   #connecting: AbortController | undefined;
   #isClosed = false;
 
-  constructor(parts: ShardConnectionPoolDependencies) {
-    this.#parts = parts;
+  constructor(deps: ShardConnectionPoolDependencies) {
+    this.#deps = deps;
   }
 
   get areInUse(): boolean {
@@ -56,7 +56,7 @@ export class ShardConnectionPool {
       if (tokens.has(token) && channel.isReady && channel.token === token) continue;
       this.#clients.delete(token);
       client.close();
-      this.#parts.clock.after(RETIRE_MS, () => channel.abort());
+      this.#deps.clock.after(RETIRE_MS, () => channel.abort());
     }
   }
 
@@ -65,7 +65,7 @@ export class ShardConnectionPool {
    * addresses.
    */
   async search(wanted: readonly ShardProcessEndpoint[], shardCount: number): Promise<void> {
-    const { clock, addresses } = this.#parts;
+    const { clock, addresses } = this.#deps;
     const missing = new Map<string, string | undefined>();
     for (const { token, address } of wanted) {
       const isDue =
@@ -97,9 +97,9 @@ export class ShardConnectionPool {
    * no shard responds at the address.
    */
   async #connect(address: string, missing: Map<string, unknown>): Promise<boolean> {
-    const client = this.#parts.open(address);
+    const client = this.#deps.open(address);
     const connecting = (this.#connecting = new AbortController());
-    const timeout = this.#parts.clock.after(CONNECT_MS_MAX, () => connecting.abort());
+    const timeout = this.#deps.clock.after(CONNECT_MS_MAX, () => connecting.abort());
     await multiplexingChannelOf(client).identify(connecting.signal);
     timeout.cancel();
     this.#connecting = undefined;

@@ -32,28 +32,28 @@ export interface ElectionDependencies {
 export class Election {
   /** Whether the node has acquired the lease but not yet started the takeover. */
   isElected = false;
-  readonly #parts: ElectionDependencies;
+  readonly #deps: ElectionDependencies;
   readonly #lease: LeaderLease;
   readonly #backOff: TakeoverBackOff;
   #epochSeen = 0;
   #requestsInFlight = 0;
   #isAcquiringLease = false;
 
-  constructor(parts: ElectionDependencies) {
-    this.#parts = parts;
-    this.#lease = parts.lease;
-    this.#backOff = new TakeoverBackOff(parts.clock);
+  constructor(deps: ElectionDependencies) {
+    this.#deps = deps;
+    this.#lease = deps.lease;
+    this.#backOff = new TakeoverBackOff(deps.clock);
   }
 
   /** Whether the node is elected, is taking over, or is the leader. */
   get leads(): boolean {
-    const { role } = this.#parts.node;
+    const { role } = this.#deps.node;
     return this.isElected || role === "leading" || role === "taking over";
   }
 
   /** How long the lease must have been free before this node claims it. */
   get delayMs(): number {
-    return electionDelayMs(this.#lease, this.#parts.members, this.#parts.node.index);
+    return electionDelayMs(this.#lease, this.#deps.members, this.#deps.node.index);
   }
 
   /** Records an epoch that was found in the log. The next claim will have a higher epoch. */
@@ -78,7 +78,7 @@ export class Election {
     this.#requestsInFlight++;
     try {
       if (this.leads) await this.#renew();
-      else if (this.#parts.node.role !== "stopped") await this.runForLeader();
+      else if (this.#deps.node.role !== "stopped") await this.runForLeader();
     } finally {
       this.#requestsInFlight--;
     }
@@ -94,12 +94,12 @@ export class Election {
     });
     if (!isTaken || !this.#mayLead) return;
     this.isElected = true;
-    this.#parts.interrupt();
+    this.#deps.interrupt();
   }
 
   /** Resolves when the node has record `index` and may lead. Throws UNAVAILABLE on a timeout. */
   waitUntilReady(index: number): Promise<void> {
-    const { clock, name, timeoutMs, node, isRetired } = this.#parts;
+    const { clock, name, timeoutMs, node, isRetired } = this.#deps;
     const obstacle = (): string | undefined => {
       if (this.#mayLead && node.index >= index) return undefined;
       const restS = Math.ceil(this.#backOff.leftMs / 1_000);
@@ -111,11 +111,11 @@ export class Election {
 
   async #renew(): Promise<void> {
     await this.#lease.renew();
-    if (!this.#lease.isOurs && this.leads) this.#parts.interrupt();
+    if (!this.#lease.isOurs && this.leads) this.#deps.interrupt();
   }
 
   get #mayLead(): boolean {
-    const { node, rows, isRetired } = this.#parts;
+    const { node, rows, isRetired } = this.#deps;
     const isFree = node.role === "following" && !isRetired() && !this.isElected;
     return isFree && rows.isChecked && this.#backOff.leftMs === 0;
   }

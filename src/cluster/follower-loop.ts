@@ -26,19 +26,19 @@ export class FollowerLoop {
   /** The follower that applies the records. It is set only while run() is running. */
   follower: FollowerLogApplier | undefined;
   readonly #options: ClusterNodeOptions;
-  readonly #parts: FollowerLoopDependencies;
+  readonly #deps: FollowerLoopDependencies;
   #source: StreamFollower | undefined;
   #flushError: string | undefined;
 
-  constructor(options: ClusterNodeOptions, parts: FollowerLoopDependencies) {
+  constructor(options: ClusterNodeOptions, deps: FollowerLoopDependencies) {
     this.#options = options;
-    this.#parts = parts;
+    this.#deps = deps;
   }
 
   /** Resolves after stop(), or when the rows must be copied. Throws if they have diverged. */
   async run(): Promise<void> {
     const { clock, log: stream } = this.#options;
-    const { rows, servers, gate, onChecked, onEpoch } = this.#parts;
+    const { rows, servers, gate, onChecked, onEpoch } = this.#deps;
     assert(this.follower === undefined, "Only one follower may apply records at a time");
     assert(!rows.mustCopy, "Records must not be applied to discarded rows");
     const { replica, history } = rows;
@@ -86,7 +86,7 @@ export class FollowerLoop {
 
   stop(): void {
     this.#source?.close();
-    this.#parts.gate.open();
+    this.#deps.gate.open();
   }
 
   /** Reports a flush error only once, although the flush is retried every second. */

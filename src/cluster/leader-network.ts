@@ -35,22 +35,22 @@ export interface ShardLeaderNetworkDependencies {
 }
 
 export class ShardLeaderNetwork implements Network {
-  readonly #parts: ShardLeaderNetworkDependencies;
+  readonly #deps: ShardLeaderNetworkDependencies;
   readonly #streams: InterNodeMultiplexer;
   /** The open streams, each with the shard and epoch of its remote end. */
   readonly #open = new Map<InterNodeStream, Leadership>();
   #accept: ((channel: Channel) => void) | undefined;
 
-  constructor(parts: ShardLeaderNetworkDependencies) {
-    this.#parts = parts;
+  constructor(deps: ShardLeaderNetworkDependencies) {
+    this.#deps = deps;
     const onStream = (port: string, stream: InterNodeStream): boolean =>
       this.#acceptStream(port, stream);
     this.#streams = new InterNodeMultiplexer({
-      ...parts,
-      node: replicaPeerName(parts.own()),
+      ...deps,
+      node: replicaPeerName(deps.own()),
       onStream,
     });
-    parts.roster.onHeartbeat(({ shard, epoch }) => {
+    deps.roster.onHeartbeat(({ shard, epoch }) => {
       for (const [stream, other] of this.#open) {
         if (other.shard === shard && other.epoch < epoch) stream.destroy();
       }
@@ -63,7 +63,7 @@ export class ShardLeaderNetwork implements Network {
   }
 
   async connect(address: string): Promise<Channel> {
-    const { roster, own, holdsLease, clock } = this.#parts;
+    const { roster, own, holdsLease, clock } = this.#deps;
     const leader = findShardLeader(roster.replicas, Number(address));
     if (leader === undefined || !holdsLease()) throw noLeader(address);
     const port = ["link", LINK_PROTOCOL_VERSION, own().shard, own().epoch, leader.epoch].join(" ");
@@ -80,7 +80,7 @@ export class ShardLeaderNetwork implements Network {
 
   #acceptStream(port: string, stream: InterNodeStream): boolean {
     const [, version, shard = 0, epoch = 0, asked] = port.split(" ").map(Number);
-    const { own, holdsLease } = this.#parts;
+    const { own, holdsLease } = this.#deps;
     const isForUs = version === LINK_PROTOCOL_VERSION && asked === own().epoch && holdsLease();
     if (this.#accept === undefined || !isForUs || this.#isReplaced({ shard, epoch })) return false;
     stream.accept();
@@ -89,7 +89,7 @@ export class ShardLeaderNetwork implements Network {
   }
 
   #isReplaced({ shard, epoch }: Leadership): boolean {
-    return this.#parts.roster.epochOf(shard) > epoch;
+    return this.#deps.roster.epochOf(shard) > epoch;
   }
 
   #channelOf(stream: InterNodeStream, other: Leadership): Channel {
@@ -106,7 +106,7 @@ export class ShardLeaderNetwork implements Network {
   }
 
   #read(stream: InterNodeStream, reader: ChannelReader): void {
-    const { clock, holdsLease } = this.#parts;
+    const { clock, holdsLease } = this.#deps;
     stream.on("data", (bytes: Buffer) => {
       if (holdsLease()) return reader.data(bytes);
       stream.pause().unshift(bytes);

@@ -47,21 +47,21 @@ export class LeaderTerm {
   log: JetstreamBackedLog | undefined;
   leader: LeaderServices | undefined;
   readonly #options: ClusterNodeOptions;
-  readonly #parts: LeaderTermDependencies;
+  readonly #deps: LeaderTermDependencies;
   readonly #lease: LeaderLease;
   /** The node that the leader is handing over to. */
   #successor: string | undefined;
   #handOverNotBefore = 0;
 
-  constructor(options: ClusterNodeOptions, parts: LeaderTermDependencies) {
+  constructor(options: ClusterNodeOptions, deps: LeaderTermDependencies) {
     this.#options = options;
-    this.#parts = parts;
-    this.#lease = parts.lease;
+    this.#deps = deps;
+    this.#lease = deps.lease;
   }
 
   /** Whether the leader has been asked to step down gracefully. */
   get isEnding(): boolean {
-    return this.#parts.isRetired() || this.#successor !== undefined;
+    return this.#deps.isRetired() || this.#successor !== undefined;
   }
 
   /**
@@ -70,7 +70,7 @@ export class LeaderTerm {
    */
   async begin(epoch: Epoch, stream: ShardStream): Promise<boolean> {
     const { clock, random } = this.#options;
-    const { rows, holds, members, interrupt: onEnd } = this.#parts;
+    const { rows, holds, members, interrupt: onEnd } = this.#deps;
     const { replica, history } = rows;
     const log = await openJetstreamLog({ stream, clock, random, epoch, onEnd, history });
     this.log = log;
@@ -88,19 +88,19 @@ export class LeaderTerm {
 
   /** Starts a handover, and resolves with the successor's name once that node is ready. */
   async handOver(to: string | undefined): Promise<string> {
-    const { isServing } = this.#parts;
+    const { isServing } = this.#deps;
     if (isServing() && to === this.#options.name) return to;
     const next = isServing() ? await this.#findSuccessor(to) : "";
     // Check again, because this node may have lost leadership while it waited for a successor.
     if (!isServing()) throw new CronosError("UNAVAILABLE", "This node is not the leader");
     this.#successor = next;
-    this.#parts.interrupt();
+    this.#deps.interrupt();
     return next;
   }
 
   /** Hands over to a node with free disk space, if there is one. Attempts are rate-limited. */
   async handOverFromFullDisk(): Promise<void> {
-    const { members, isServing } = this.#parts;
+    const { members, isServing } = this.#deps;
     const now = this.#options.clock.monotonic();
     if (!isServing() || now < this.#handOverNotBefore) return;
     if (!members.live.some(({ isFull, isJoining }) => !isFull && !isJoining)) return;
@@ -113,7 +113,7 @@ export class LeaderTerm {
     if (this.log === undefined) return;
     this.#lease.end();
     this.log.abandon();
-    this.#parts.interrupt();
+    this.#deps.interrupt();
   }
 
   /** Closes the database and the log, and releases the lease. */
@@ -133,7 +133,7 @@ export class LeaderTerm {
     } catch (error) {
       // Stop the node for good. The leader that failed to close may still be using the replica, so
       // only a new process can safely continue.
-      this.#parts.stop();
+      this.#deps.stop();
       throw error;
     } finally {
       giveUp.cancel();
@@ -145,7 +145,7 @@ export class LeaderTerm {
 
   #findSuccessor(to?: string): Promise<string> {
     const { clock, peers } = this.#options;
-    const { members, index, timeoutMs } = this.#parts;
+    const { members, index, timeoutMs } = this.#deps;
     return chooseNextLeader({ clock, peers, members, leader: this.leader, index, timeoutMs }, to);
   }
 
@@ -155,12 +155,12 @@ export class LeaderTerm {
     this.#successor = undefined;
     // If the lease has expired and is unreachable, end it only locally. Trying to release it would
     // delay the start of the follower.
-    if (this.#parts.isLeaseUnreachable() && !this.#lease.isHeld) return this.#lease.end();
+    if (this.#deps.isLeaseUnreachable() && !this.#lease.isHeld) return this.#lease.end();
     const wasOurs = this.#lease.isOurs;
     await this.#lease.release(next);
     if (next === undefined || !wasOurs) return;
     // Notify the successor, which would otherwise notice only at its next tick.
     const taking = sendNodeRequest(peers, next, { kind: "lead" });
-    await awaitWithTimeout(clock, this.#parts.timeoutMs, taking).catch(() => undefined);
+    await awaitWithTimeout(clock, this.#deps.timeoutMs, taking).catch(() => undefined);
   }
 }

@@ -98,7 +98,7 @@ export class ShardLinkManager {
   /** Converts an error before it is sent to a remote caller. See ShardLinkDependencies. */
   describe: (error: unknown) => CronosError = toCronosError;
   handshake: LinkHandshake | undefined;
-  readonly #parts: ShardLinkManagerDependencies;
+  readonly #deps: ShardLinkManagerDependencies;
   readonly #links: (ShardLink | undefined)[] = [];
   /** The links whose handshake is not complete. */
   readonly #waiting = new Set<ShardLink>();
@@ -113,9 +113,9 @@ export class ShardLinkManager {
   #listening: NetworkListener | undefined;
   #isClosed = false;
 
-  constructor(parts: ShardLinkManagerDependencies) {
-    this.#parts = parts;
-    this.own = parts.own;
+  constructor(deps: ShardLinkManagerDependencies) {
+    this.#deps = deps;
+    this.own = deps.own;
   }
 
   get isClosed(): boolean {
@@ -132,7 +132,7 @@ export class ShardLinkManager {
    * become the leader of any shard, so nothing may be stored that it would misread.
    */
   get olderNode(): string | undefined {
-    return this.#parts.olderNode?.();
+    return this.#deps.olderNode?.();
   }
 
   /** Throws during a rolling upgrade. `action` completes "Cannot …". */
@@ -166,7 +166,7 @@ export class ShardLinkManager {
       call: (shard, name, ...args) => this.#call(shard, must(names.get(name)), args) as never,
       notify: (shard, name, ...args) => {
         const full = must(names.get(name));
-        if (this.#parts.refusal?.(full, args) !== undefined) return;
+        if (this.#deps.refusal?.(full, args) !== undefined) return;
         if (shard === this.own) this.#serve(shard, full, args);
         else this.#links[shard]?.notify(full, args);
       },
@@ -214,18 +214,18 @@ export class ShardLinkManager {
   /** Resolves when the other processes have received all earlier messages, or do not respond. */
   async awaitDelivery(): Promise<void> {
     const pings = this.others.map((shard) => this.#call(shard, "ping", []));
-    await awaitWithTimeout(this.#parts.clock, DELIVERY_MS_MAX, Promise.allSettled(pings));
+    await awaitWithTimeout(this.#deps.clock, DELIVERY_MS_MAX, Promise.allSettled(pings));
   }
 
   async listen(): Promise<void> {
-    const { network, addressOf } = this.#parts;
+    const { network, addressOf } = this.#deps;
     this.#listening = await network.listen(addressOf(this.own), (channel) => this.#open(channel));
     if (this.#isClosed) this.#listening.close();
   }
 
   /** Connects to a process with a lower shard number, and reconnects whenever the link closes. */
   dial(shard: number, failures = 0): void {
-    const { network, addressOf } = this.#parts;
+    const { network, addressOf } = this.#deps;
     network.connect(addressOf(shard)).then(
       (channel) => this.#open(channel, shard),
       () => this.#dialLater(shard, failures + 1),
@@ -246,7 +246,7 @@ export class ShardLinkManager {
   }
 
   async #call(shard: number, name: string, args: readonly unknown[]): Promise<unknown> {
-    const refusal = this.#parts.refusal?.(name, args);
+    const refusal = this.#deps.refusal?.(name, args);
     if (refusal !== undefined) throw refusal;
     if (shard === this.own) return this.#serve(shard, name, args);
     const link = this.#links[shard];
@@ -269,9 +269,9 @@ export class ShardLinkManager {
       link.notify("hello", [this.own, this.handshake?.greeting(shard), this.#services]);
     };
     const link: ShardLink = new ShardLink(channel, {
-      ...this.#parts,
+      ...this.#deps,
       describe: (error) => withShard(this.describe(error), this.own),
-      failed: this.#parts.onFault,
+      failed: this.#deps.onFault,
       serve: (name, args) => {
         if (this.#links[shard] === link) return this.#serve(shard, name, args);
         shard = args[0] as number;
@@ -312,7 +312,7 @@ export class ShardLinkManager {
 
   #dialLater(shard: number, failures = 0): void {
     if (this.#isClosed) return;
-    const { clock, mayBeAbsent = false } = this.#parts;
+    const { clock, mayBeAbsent = false } = this.#deps;
     const isFast = failures > 0 && failures < FAST_REDIAL.failures;
     const usualMs = isFast ? FAST_REDIAL.ms : REDIAL_MS;
     const ms = mayBeAbsent && failures >= SLOW_REDIAL.failures ? SLOW_REDIAL.ms : usualMs;
@@ -321,7 +321,7 @@ export class ShardLinkManager {
 
   #beginOutage(shard: number): void {
     const gap: Outage = { over: undefined, end: () => {} };
-    const timer = this.#parts.clock.after(SHARD_RESTART_WAIT_MS_MAX, () => gap.end());
+    const timer = this.#deps.clock.after(SHARD_RESTART_WAIT_MS_MAX, () => gap.end());
     gap.over = new Promise((resolve) => {
       gap.end = () => {
         timer.cancel();

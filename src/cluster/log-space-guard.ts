@@ -52,7 +52,7 @@ export interface LogSpaceGuardDependencies {
 }
 
 export class LogSpaceGuard {
-  readonly #parts: LogSpaceGuardDependencies;
+  readonly #deps: LogSpaceGuardDependencies;
   /**
    * The combined size of all shards' logs when the NATS servers first rejected a message for lack
    * of space.
@@ -76,9 +76,9 @@ export class LogSpaceGuard {
   #isBusy = false;
   #hasWarned = false;
 
-  constructor(parts: LogSpaceGuardDependencies) {
-    this.#parts = parts;
-    parts.brokerSpace?.onFull((logsBytes) => this.#onFullReport(logsBytes));
+  constructor(deps: LogSpaceGuardDependencies) {
+    this.#deps = deps;
+    deps.brokerSpace?.onFull((logsBytes) => this.#onFullReport(logsBytes));
   }
 
   /** Wraps a stream in order to count sent bytes, enforce the reserve and observe rejections. */
@@ -125,21 +125,21 @@ export class LogSpaceGuard {
     if (this.#isBusy || (this.#refusedBy === undefined && !this.#isDue)) return;
     this.#isBusy = true;
     this.#sentBytes = 0;
-    this.#dueAtMs = this.#parts.clock.monotonic() + MEASURE_MS;
+    this.#dueAtMs = this.#deps.clock.monotonic() + MEASURE_MS;
     // Ignore a failure: the next rejected message or scheduled measurement causes another attempt.
     const ended = (): void => void (this.#isBusy = false);
     this.#freeSpace().then(ended, ended);
   }
 
   get #isDue(): boolean {
-    const { brokerSpace, clock, log } = this.#parts;
+    const { brokerSpace, clock, log } = this.#deps;
     const mayHaveLimit = brokerSpace !== undefined || this.#fullAtBytes !== undefined;
     if (!mayHaveLimit || log() === undefined) return false;
     return this.#sentBytes > this.#sentBytesMax || clock.monotonic() >= this.#dueAtMs;
   }
 
   #refused(by: "servers" | "here"): void {
-    const now = this.#parts.clock.monotonic();
+    const now = this.#deps.clock.monotonic();
     const { first, last } = this.#refusals;
     this.#refusals = { first: now - last > URGENT_AFTER_MS / 2 ? now : first, last: now };
     if (this.#refusedBy !== "servers") this.#refusedBy = by;
@@ -147,7 +147,7 @@ export class LogSpaceGuard {
   }
 
   async #freeSpace(): Promise<void> {
-    const { stream, applied, held } = this.#parts;
+    const { stream, applied, held } = this.#deps;
     const isRefused = this.#refusedBy !== undefined;
     const isFull = this.#refusedBy === "servers";
     this.#refusedBy = undefined;
@@ -169,7 +169,7 @@ export class LogSpaceGuard {
     // Assume that the stream's reported size includes only the messages that are answered by now.
     // It may lack those in flight or sent during the request.
     const countedBytes = this.#sentBytes - this.#unansweredBytes;
-    const { bytes } = await this.#parts.stream.state();
+    const { bytes } = await this.#deps.stream.state();
     const freeBytes = await this.#freeBytes(bytes);
     const reserveBytes = Math.min((bytes + freeBytes) / 8, RESERVE_BYTES_MAX);
     this.#allowedBytes = freeBytes - reserveBytes - (this.#sentBytes - countedBytes);
@@ -181,7 +181,7 @@ export class LogSpaceGuard {
 
   async #freeBytes(bytes: number): Promise<number> {
     if (bytes < BYTES_MIN) return Infinity;
-    const known = (await this.#parts.brokerSpace?.freeBytes()) ?? Infinity;
+    const known = (await this.#deps.brokerSpace?.freeBytes()) ?? Infinity;
     if (this.#fullAtBytes === undefined) return known;
     return Math.min(known, this.#fullAtBytes - (await this.#logsBytes(bytes)));
   }
@@ -192,7 +192,7 @@ export class LogSpaceGuard {
     this.#fullAtBytes ??= logsBytes;
     // Notify the other shards. One of their logs may occupy the space without noticing, because its
     // small lease claims still fit.
-    this.#parts.brokerSpace?.reportFull(logsBytes);
+    this.#deps.brokerSpace?.reportFull(logsBytes);
     this.#warn(`are full, with ${inMb(logsBytes)} in the logs`);
   }
 
@@ -203,19 +203,19 @@ export class LogSpaceGuard {
   }
 
   async #logsBytes(ownBytes: number): Promise<number> {
-    return ownBytes + ((await this.#parts.brokerSpace?.otherLogsBytes()) ?? 0);
+    return ownBytes + ((await this.#deps.brokerSpace?.otherLogsBytes()) ?? 0);
   }
 
   #warn(state: string): void {
     if (this.#hasWarned) return;
     this.#hasWarned = true;
     const effect = "Logs are now trimmed early, so nodes that are down will have to copy the rows";
-    this.#parts.onError?.(new CronosError("DISK_FULL", `The NATS servers ${state}. ${effect}`));
+    this.#deps.onError?.(new CronosError("DISK_FULL", `The NATS servers ${state}. ${effect}`));
   }
 
   async #trim(before: number): Promise<void> {
-    const { stream, clock } = this.#parts;
-    const log = this.#parts.log();
+    const { stream, clock } = this.#deps;
+    const log = this.#deps.log();
     if (log !== undefined) return log.trim(logIndex(before));
     // Full servers reject lease claims, so there may be no leader. Purge the stream directly.
     const tail = await readStreamTail(stream, clock);

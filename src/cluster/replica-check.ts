@@ -59,7 +59,7 @@ export interface ReplicaCheckerDependencies {
 
 export class ReplicaConsistencyChecker {
   readonly gate: FollowerApplyPauser;
-  readonly #parts: ReplicaCheckerDependencies;
+  readonly #deps: ReplicaCheckerDependencies;
   #differing = new Set<string>();
   /**
    * The state of the background pass: its next key, and the nodes that have matched in all ranges
@@ -69,13 +69,13 @@ export class ReplicaConsistencyChecker {
   #rangeAt: number;
   #last: Promise<unknown> = Promise.resolve();
 
-  constructor(parts: ReplicaCheckerDependencies) {
-    this.#parts = parts;
+  constructor(deps: ReplicaCheckerDependencies) {
+    this.#deps = deps;
     // A follower is paused for up to two timeouts: one for pausing all followers, and one for the
     // hashes.
-    const { clock, timeoutMs, followed } = parts;
+    const { clock, timeoutMs, followed } = deps;
     this.gate = new FollowerApplyPauser(clock, 2 * timeoutMs, () => followed()?.index ?? -1);
-    this.#rangeAt = parts.clock.monotonic() + RANGE_EVERY_MS;
+    this.#rangeAt = deps.clock.monotonic() + RANGE_EVERY_MS;
   }
 
   get differing(): readonly string[] {
@@ -87,7 +87,7 @@ export class ReplicaConsistencyChecker {
    * findings instead, so that they survive a takeover.
    */
   tick(): void {
-    const { clock, members, rows } = this.#parts;
+    const { clock, members, rows } = this.#deps;
     if (rows() === undefined) {
       const found = members.live.find(({ role }) => role === "leading")?.differing;
       if (found !== undefined) this.#differing = new Set(found);
@@ -103,8 +103,8 @@ export class ReplicaConsistencyChecker {
    * Asks the leader to compare the range that starts at `start`. Throws UNAVAILABLE if it cannot.
    */
   async compare(start: Key): Promise<RangeComparison> {
-    const { name, peers } = this.#parts;
-    const leader = this.#parts.leader();
+    const { name, peers } = this.#deps;
+    const leader = this.#deps.leader();
     if (leader === undefined) throw new CronosError("UNAVAILABLE", "There is currently no leader");
     if (leader === name) return this.#queueComparison(start);
     const answer = stripResponsePrefix(
@@ -124,7 +124,7 @@ export class ReplicaConsistencyChecker {
     }
     if (request.kind !== "hash") return undefined;
     const hash = (): string => {
-      const { index, view } = must(this.#parts.followed());
+      const { index, view } = must(this.#deps.followed());
       // The follower must be at the requested record, or its hash would falsely report differing
       // rows.
       assert(index === request.index, "The gate must hold the follower at the compared record");
@@ -134,7 +134,7 @@ export class ReplicaConsistencyChecker {
   }
 
   #hold(): number {
-    if (this.#parts.followed() !== undefined) return this.gate.hold();
+    if (this.#deps.followed() !== undefined) return this.gate.hold();
     throw new CronosError("UNAVAILABLE", "This node is not a follower");
   }
 
@@ -154,12 +154,12 @@ export class ReplicaConsistencyChecker {
       this.#pass = found.next === undefined ? { next: "" } : { next: found.next, equal };
       if (found.next === undefined) for (const node of equal) this.#differing.delete(node);
     } catch (error) {
-      if (isCronosError(error, "CORRUPTION")) this.#parts.onError?.(error);
+      if (isCronosError(error, "CORRUPTION")) this.#deps.onError?.(error);
     }
   }
 
   async #compare(start: Key): Promise<RangeComparison> {
-    const { name, clock, members, timeoutMs } = this.#parts;
+    const { name, clock, members, timeoutMs } = this.#deps;
     const followers = members.live.filter(({ role }) => role === "following");
     const held = await this.#askAll(
       followers.map(({ node }) => node),
@@ -182,14 +182,14 @@ export class ReplicaConsistencyChecker {
   }
 
   #rows(): DurableReadView {
-    const rows = this.#parts.rows();
+    const rows = this.#deps.rows();
     if (rows === undefined) throw new CronosError("UNAVAILABLE", "This node is not the leader");
     return rows;
   }
 
   /** Sends a request to the nodes, and returns the responses that arrive in time. */
   async #askAll(nodes: readonly string[], request: NodeRequest): Promise<Map<string, string>> {
-    const { clock, peers, timeoutMs } = this.#parts;
+    const { clock, peers, timeoutMs } = this.#deps;
     const requests = nodes.map(async (node) => {
       const asking = awaitWithTimeout(clock, timeoutMs, sendNodeRequest(peers, node, request));
       const answer = stripResponsePrefix(await asking.catch(() => undefined));
@@ -205,7 +205,7 @@ export class ReplicaConsistencyChecker {
     const keyHex = Buffer.from(start, "latin1").toString("hex");
     const state = `At record ${index}, node ${node} has different rows from ${equal.join(" and ")}`;
     const text = `${state}; see Emergencies in docs/operations/cluster.md`;
-    this.#parts.onError?.(new CronosError("CORRUPTION", text, { details: { node, keyHex } }));
+    this.#deps.onError?.(new CronosError("CORRUPTION", text, { details: { node, keyHex } }));
   }
 }
 

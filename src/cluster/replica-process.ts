@@ -85,22 +85,22 @@ export interface ReplicaPeerEndpointDependencies {
 export class ReplicaPeerEndpoint {
   readonly roster: ReplicaRoster;
   readonly network: ShardLeaderNetwork;
-  readonly #parts: ReplicaPeerEndpointDependencies;
+  readonly #deps: ReplicaPeerEndpointDependencies;
   readonly #holds = new Map<string, Hold>();
   readonly #progress: ReplicaLagTracker;
   /** The newest replica assignment that a leader of the meta shard has announced. */
   #announced: Pick<ShardReplica, "epoch" | "index" | "assignment"> = { epoch: 0, index: 0 };
   #isStopping = false;
 
-  constructor(parts: ReplicaPeerEndpointDependencies) {
-    const { node, peers, clock } = parts;
+  constructor(deps: ReplicaPeerEndpointDependencies) {
+    const { node, peers, clock } = deps;
     const own = (): ShardReplica => this.#localState();
-    this.#parts = parts;
+    this.#deps = deps;
     this.#progress = new ReplicaLagTracker(clock, () => node.index);
     this.roster = new ReplicaRoster(peers, clock, own);
     this.roster.onHeartbeat((replica) => this.#onHeartbeat(replica));
     const holdsLease = (): boolean => node.holdsLease;
-    this.network = new ShardLeaderNetwork({ ...parts, roster: this.roster, own, holdsLease });
+    this.network = new ShardLeaderNetwork({ ...deps, roster: this.roster, own, holdsLease });
     peers.onRequest(async (question) => {
       const { bytes, ...answer } = await this.#answer(question).catch(
         (error: unknown): ReplicaResponse => {
@@ -115,7 +115,7 @@ export class ReplicaPeerEndpoint {
 
   /** The dependencies that this shard's Links need while this process is the leader. */
   get linkParts(): Pick<ShardLinkManagerDependencies, "network" | "addressOf" | "olderNode"> {
-    const olderNode = (): string | undefined => this.#parts.node.olderNode;
+    const olderNode = (): string | undefined => this.#deps.node.olderNode;
     return { network: this.network, addressOf: String, olderNode };
   }
 
@@ -127,7 +127,7 @@ export class ReplicaPeerEndpoint {
       return { name, role, index, addresses, isFull, recordsBehind: 0, lagMs: 0 };
     });
     const { node: leader, epoch = 0 } = findShardLeader(replicas, META_SHARD) ?? {};
-    return { node: this.#parts.name, leader, epoch, leaseAgeMs: 0, nodes };
+    return { node: this.#deps.name, leader, epoch, leaseAgeMs: 0, nodes };
   }
 
   /** The replica assignment, or undefined until a leader of the meta shard has announced it. */
@@ -137,7 +137,7 @@ export class ReplicaPeerEndpoint {
 
   /** Announces the assignment of the durable plan. Only the leader of the meta shard calls this. */
   announce({ replicas, holders }: ReplicaAssignment): void {
-    const { epoch, index, holdsLease } = this.#parts.node;
+    const { epoch, index, holdsLease } = this.#deps.node;
     if (holdsLease) this.#announced = { epoch, index, assignment: { replicas, holders } };
   }
 
@@ -154,7 +154,7 @@ export class ReplicaPeerEndpoint {
    * preferably a follower.
    */
   sourceOf(shard: number): string {
-    const { name } = this.#parts;
+    const { name } = this.#deps;
     const all = this.roster.replicas.filter((each) => {
       return each.shard === shard && !roleHasNoServableData(each.role);
     });
@@ -178,9 +178,9 @@ export class ReplicaPeerEndpoint {
   async holdLog(
     shard: number,
     after?: number,
-    node = this.#parts.name,
+    node = this.#deps.name,
   ): Promise<Omit<LogRetentionHandle, "stream">> {
-    const { name, clock, random } = this.#parts;
+    const { name, clock, random } = this.#deps;
     const id = Buffer.from(random.bytes(9)).toString("base64");
     const ask = (kind: "hold" | "release") => this.#ask({ shard, node }, { kind, id, after });
     const { held = { wholeFrom: 0, newest: 0 } } = await ask("hold");
@@ -215,11 +215,11 @@ export class ReplicaPeerEndpoint {
     this.roster.close();
     this.network.close();
     for (const id of this.#holds.keys()) this.#release(id);
-    this.#parts.peers.close();
+    this.#deps.peers.close();
   }
 
   #localState(): ShardReplica {
-    const { shard, name, node, zone, mongo } = this.#parts;
+    const { shard, name, node, zone, mongo } = this.#deps;
     const {
       epoch,
       index,
@@ -242,7 +242,7 @@ export class ReplicaPeerEndpoint {
    * condition prevents two replicas from each leaving because the other exists.
    */
   get #isCurrent(): boolean {
-    const { shard, name, node } = this.#parts;
+    const { shard, name, node } = this.#deps;
     const { assignment } = this;
     if (this.#isStopping || !assignment || !nodeStoresShard(assignment, shard, name)) return false;
     if (node.check.differing.includes(name)) return false;
@@ -250,7 +250,7 @@ export class ReplicaPeerEndpoint {
   }
 
   #onHeartbeat(other: ShardReplica): void {
-    const { shard, node, onSurplus } = this.#parts;
+    const { shard, node, onSurplus } = this.#deps;
     const leads = other.shard === shard && other.role === "leading" && other.epoch >= node.epoch;
     if (leads) this.#progress.leaderIsAt(other.index);
     const { epoch, index } = this.#announced;
@@ -269,7 +269,7 @@ export class ReplicaPeerEndpoint {
    * the remaining holders may have failed since.
    */
   #isSurplus(holders: readonly string[], wanted: number): boolean {
-    const { shard, name, node } = this.#parts;
+    const { shard, name, node } = this.#deps;
     if (this.#isStopping || holders.includes(name) || this.#holds.size > 0) return false;
     // Keep a follower's rows until they have been compared with the log, because they may include
     // records that the log has lost.
@@ -294,7 +294,7 @@ export class ReplicaPeerEndpoint {
   }
 
   async #readStore(id: string, piece: number): Promise<ReplicaResponse> {
-    const { shard, name, readStore } = this.#parts;
+    const { shard, name, readStore } = this.#deps;
     const hold = this.#holds.get(id);
     // Serve only the expected next piece, because reading would start over at the first file after
     // a restart or after the backup's hold on the log has expired.
@@ -307,7 +307,7 @@ export class ReplicaPeerEndpoint {
   }
 
   async #ask(whom: Peer, question: ReplicaRequest): Promise<ReplicaResponse> {
-    const bytes = await this.#parts.peers.request(
+    const bytes = await this.#deps.peers.request(
       replicaPeerName(whom),
       Buffer.from(JSON.stringify(question)),
     );
@@ -320,7 +320,7 @@ export class ReplicaPeerEndpoint {
   }
 
   async #answer(bytes: Buffer): Promise<ReplicaResponse> {
-    const { node, clock } = this.#parts;
+    const { node, clock } = this.#deps;
     const question = JSON.parse(bytes.toString()) as ReplicaRequest;
     if (question.kind === "transfer") await node.transfer(question.to, false);
     if (question.kind === "compare") return { compared: await node.check.compare(question.start) };

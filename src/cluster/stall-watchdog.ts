@@ -45,12 +45,12 @@ export interface StallWatchdogDependencies {
 }
 
 export class StallWatchdog {
-  readonly #parts: StallWatchdogDependencies;
+  readonly #deps: StallWatchdogDependencies;
   #beat: Beat | undefined;
   #timer: Timer | undefined;
 
-  constructor(parts: StallWatchdogDependencies) {
-    this.#parts = parts;
+  constructor(deps: StallWatchdogDependencies) {
+    this.#deps = deps;
   }
 
   /**
@@ -58,7 +58,7 @@ export class StallWatchdog {
    * lease.
    */
   beat(held: LeaseRenewal | undefined): void {
-    const { clock, processorMs } = this.#parts;
+    const { clock, processorMs } = this.#deps;
     this.#timer?.cancel();
     const beat = held && { held, at: clock.monotonic(), processorMs: processorMs() };
     this.#beat = beat;
@@ -72,7 +72,7 @@ export class StallWatchdog {
   }
 
   async #renewWhileBlocked(beat: Beat): Promise<void> {
-    const { clock, processorMs, connect } = this.#parts;
+    const { clock, processorMs, connect } = this.#deps;
     let connection: LeaseRenewerConnection | undefined;
     let last = beat;
     try {
@@ -92,7 +92,7 @@ export class StallWatchdog {
   }
 
   async #renew(connection: LeaseRenewerConnection, beat: Beat): Promise<void> {
-    const { clock, onRenewed } = this.#parts;
+    const { clock, onRenewed } = this.#deps;
     const { leases } = connection;
     const { held } = beat;
     const { lastSequence } = await leases.state();

@@ -31,14 +31,14 @@ export interface StreamReconcilerDependencies {
 }
 
 /** Checks and repairs the streams periodically, until `isClosed` returns true. */
-export async function reconcileStreams(parts: StreamReconcilerDependencies): Promise<void> {
-  const { clock, replaceAfterMs, isClosed } = parts;
+export async function reconcileStreams(deps: StreamReconcilerDependencies): Promise<void> {
+  const { clock, replaceAfterMs, isClosed } = deps;
   const checkIntervalMs = Math.min(replaceAfterMs / 4, CHECK_INTERVAL_MS_MAX);
   /** The monotonic time since which each server has been down, by server name. */
   const downSince = new Map<string, number>();
   for (; !isClosed(); await sleep(clock, checkIntervalMs)) {
-    const replicas = parts.replicas();
-    const facts = replicas === undefined ? undefined : await parts.report().catch(() => undefined);
+    const replicas = deps.replicas();
+    const facts = replicas === undefined ? undefined : await deps.report().catch(() => undefined);
     if (replicas === undefined || facts === undefined) continue;
     const up = facts.servers.flatMap(({ says, isCutOff }) => (says && !isCutOff ? says.name : []));
     const copies = facts.streams.flatMap((stream) => stream.copies);
@@ -52,8 +52,8 @@ export async function reconcileStreams(parts: StreamReconcilerDependencies): Pro
     };
     for (const stream of facts.streams) {
       if (isClosed()) return;
-      await repair(stream, { replicas, up, isLost }, parts).catch((error: unknown) => {
-        parts.warn(`Stream ${stream.stream} gets no new copy: ${toCronosError(error).message}`);
+      await repair(stream, { replicas, up, isLost }, deps).catch((error: unknown) => {
+        deps.warn(`Stream ${stream.stream} gets no new copy: ${toCronosError(error).message}`);
       });
     }
   }

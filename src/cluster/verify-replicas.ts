@@ -51,10 +51,10 @@ export function nodesExpectedToHoldShard(
  * be compared.
  */
 export async function verifyReplicas(
-  parts: VerifyReplicasDependencies,
+  deps: VerifyReplicasDependencies,
   after = "0:",
 ): Promise<ReplicaVerification> {
-  const { clock, shardCount, nodesOf, compare } = parts;
+  const { clock, shardCount, nodesOf, compare } = deps;
   const until = clock.monotonic() + STEP_MS;
   const differing = new Set<string>();
   const notCompared = new Set<string>();

@@ -15,7 +15,7 @@ function newParts(settings: Parameters<typeof resolveEngineSettings>[0] = {}) {
   const told: string[] = [];
   const log = new MemoryLog();
   const clock = new SimulatedClock();
-  const parts: EngineDependencies = {
+  const deps: EngineDependencies = {
     log,
     clock,
     base: openMemoryTree(),
@@ -29,7 +29,7 @@ function newParts(settings: Parameters<typeof resolveEngineSettings>[0] = {}) {
     release: async () => void told.push("released"),
     freeBytes: async () => 0,
   };
-  return { parts, told, log, clock };
+  return { parts: deps, told, log, clock };
 }
 
 const event = { topic: "t", id: "a", at: 1, payload: "p" };

@@ -117,21 +117,21 @@ export class Engine implements EmbeddedDatabase, StatsSource {
   readonly #services: EngineServices;
   readonly #transactor: SyncTransactionRunner;
   readonly #transactions: AsyncTransactionRunner;
-  readonly #parts: EngineDependencies;
+  readonly #deps: EngineDependencies;
   readonly #shard: Shard;
   readonly #model: EventsModel;
   /** The keys API of the global namespace, cached because every call asks for it. */
   #globalKeys: KeysApi | undefined;
   #closing: Promise<void> | undefined;
 
-  private constructor(parts: EngineDependencies, running: StartedShard) {
-    this.#parts = parts;
+  private constructor(deps: EngineDependencies, running: StartedShard) {
+    this.#deps = deps;
     this.#shard = running.shard;
     this.#model = running.model;
-    this.commandItemsMax = parts.settings.commandItemsMax;
-    this.clock = new SystemDatabaseClock(parts.clock);
-    this.#transactions = new AsyncTransactionRunner(parts.clock, this);
-    const services = new EngineServices(parts, running, this);
+    this.commandItemsMax = deps.settings.commandItemsMax;
+    this.clock = new SystemDatabaseClock(deps.clock);
+    this.#transactions = new AsyncTransactionRunner(deps.clock, this);
+    const services = new EngineServices(deps, running, this);
     this.#services = services;
     this.#transactor = services.transactor;
     this.admin = services.admin;
@@ -156,8 +156,8 @@ export class Engine implements EmbeddedDatabase, StatsSource {
   }
 
   /** Opens the shard and everything built on it. If that fails, `parts` are closed. */
-  static start(parts: EngineDependencies): Promise<Engine> {
-    return startShard(parts, (running) => new Engine(parts, running));
+  static start(deps: EngineDependencies): Promise<Engine> {
+    return startShard(deps, (running) => new Engine(deps, running));
   }
 
   /** Opens a follower's data read-only. Call refresh() to see records replicated since. */
@@ -289,7 +289,7 @@ export class Engine implements EmbeddedDatabase, StatsSource {
 
   /** Throws INVALID_ARGUMENT unless the event can be published. */
   checkEvent(event: AnyEventInput): void {
-    encodeAndCheckEvent(this.#model, event, this.#parts.clock.now());
+    encodeAndCheckEvent(this.#model, event, this.#deps.clock.now());
   }
 
   /** Returns true if publishing this id now would be a duplicate. */
@@ -354,7 +354,7 @@ export class Engine implements EmbeddedDatabase, StatsSource {
 
   /** The internals that sharding/ needs to run this engine as one of several shards. */
   get shardParts() {
-    const { random, warn, log, metrics, clock, queryClock = clock } = this.#parts;
+    const { random, warn, log, metrics, clock, queryClock = clock } = this.#deps;
     const own = { zmapWatches: this.#services.zmapWatches, openSession: () => this.openSession() };
     const { seriesModels: models, seriesWrites: writes, seriesWork, monitors } = this;
     const rights = { users: this.users, access: this.seriesAccess };
@@ -381,7 +381,7 @@ export class Engine implements EmbeddedDatabase, StatsSource {
   }
 
   async stats(): Promise<EngineStats> {
-    const own = await collectShardStatistics(this.#shard, this.#parts);
+    const own = await collectShardStatistics(this.#shard, this.#deps);
     const events = (await this.shards?.topics.counts()) ?? this.#services.events.counts();
     const models = { ...events, ...(await this.documents.countsOfAllShards()) };
     return { ...models, ...own, ...this.seriesWork.statistics() };

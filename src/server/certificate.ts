@@ -29,7 +29,7 @@ export interface CertificateReloaderDependencies {
 export class CertificateReloader implements ListenerTlsSettings {
   readonly isOnly: boolean;
   #files: TlsFiles;
-  readonly #parts: CertificateReloaderDependencies;
+  readonly #deps: CertificateReloaderDependencies;
   readonly #refusals: WarningThrottle;
   #current: ValidatedTlsCredentials;
   /** The content of the files when they were last read, used to detect changes. */
@@ -39,14 +39,14 @@ export class CertificateReloader implements ListenerTlsSettings {
   #timer: Timer | undefined;
 
   /** Loads the certificate. Throws INVALID_ARGUMENT, naming the setting and the file. */
-  constructor(files: TlsSettings, parts: CertificateReloaderDependencies) {
+  constructor(files: TlsSettings, deps: CertificateReloaderDependencies) {
     this.#files = files;
-    this.#parts = parts;
-    const { clock, log } = parts;
+    this.#deps = deps;
+    const { clock, log } = deps;
     this.#refusals = new WarningThrottle({ clock, warn: (message) => log.warn({}, message) });
     this.isOnly = files.isOnly;
     this.#seen = tlsFilesSnapshot(files);
-    this.#current = parts.checked ?? readTlsCredentials(files);
+    this.#current = deps.checked ?? readTlsCredentials(files);
     this.#warn();
     this.#schedulePoll();
   }
@@ -76,7 +76,7 @@ export class CertificateReloader implements ListenerTlsSettings {
       const text = "Cannot read the new tls-cert, tls-key and tls-ca: expected regular files";
       throw new CronosError("INVALID_ARGUMENT", text);
     }
-    this.#parts.log.info({}, "The certificate is not in files: it is read only at startup");
+    this.#deps.log.info({}, "The certificate is not in files: it is read only at startup");
   }
 
   refused(client: string, reason: string): void {
@@ -88,7 +88,7 @@ export class CertificateReloader implements ListenerTlsSettings {
   }
 
   #schedulePoll(): void {
-    this.#timer = this.#parts.clock.after(pollMs, () => {
+    this.#timer = this.#deps.clock.after(pollMs, () => {
       this.#poll();
       this.#warn();
       this.#schedulePoll();
@@ -102,7 +102,7 @@ export class CertificateReloader implements ListenerTlsSettings {
     try {
       this.#use(this.#files, seen);
     } catch (error) {
-      this.#parts.log.warn({}, `The old certificate stays in use: ${toCronosError(error).message}`);
+      this.#deps.log.warn({}, `The old certificate stays in use: ${toCronosError(error).message}`);
     }
   }
 
@@ -111,15 +111,15 @@ export class CertificateReloader implements ListenerTlsSettings {
     this.#files = files;
     this.#seen = seen;
     const details = { tlsCert: files.cert, validTo: isoTime(this.validTo) };
-    this.#parts.log.info(details, "The certificate was reloaded: new connections use it");
+    this.#deps.log.info(details, "The certificate was reloaded: new connections use it");
     this.#warn();
   }
 
   /** Logs once that clients reject the certificate, or will soon. */
   #warn(): void {
-    const warning = warningOf(this.#current, this.#parts.clock.now());
+    const warning = warningOf(this.#current, this.#deps.clock.now());
     if (warning !== "" && warning !== this.#warning) {
-      this.#parts.log.warn({}, `tls-cert ${this.#files.cert} ${warning}`);
+      this.#deps.log.warn({}, `tls-cert ${this.#files.cert} ${warning}`);
     }
     this.#warning = warning;
   }

@@ -18,8 +18,8 @@ import type { ServerDependencies } from "./server.ts";
 type Dependencies = Pick<ServerDependencies, "clock" | "log">;
 
 /** Converts a cluster node's data directory so that it can be opened standalone. */
-export async function detachFromCluster(config: ServerConfig, parts: Dependencies): Promise<void> {
-  const { connect, ...options } = optionsOf(config, parts);
+export async function detachFromCluster(config: ServerConfig, deps: Dependencies): Promise<void> {
+  const { connect, ...options } = optionsOf(config, deps);
   const { dataDir } = config;
   if ((await listNonMetaShards(options.disk, dataDir)).length > 0) {
     return detachShardsFromCluster(dataDir, { ...options, connect });
@@ -32,9 +32,9 @@ export async function detachFromCluster(config: ServerConfig, parts: Dependencie
  */
 export async function alignShardsAtShutdown(
   config: ServerConfig,
-  parts: Dependencies,
+  deps: Dependencies,
 ): Promise<void> {
-  const { connect, ...options } = optionsOf(config, parts);
+  const { connect, ...options } = optionsOf(config, deps);
   await withStoppedShards(config.dataDir, options, async (shards) => {
     // Do nothing if a shard still has a local log, as it was stopped before it joined the cluster.
     if (connect === undefined || shards.some(({ isAlone }) => isAlone)) return;

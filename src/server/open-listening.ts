@@ -46,7 +46,7 @@ export async function openWithListeners(
   };
   const { metrics, warn } = resolveMetricsAndWarn(options);
   let opened: Engine | undefined;
-  const parts: ServerDependencies = {
+  const deps: ServerDependencies = {
     clock: new RealClock(),
     log: logTo(warn),
     listeners: listenerStarters,
@@ -57,7 +57,7 @@ export async function openWithListeners(
       return opened;
     },
   };
-  const server = await detachFromTrace(() => Server.start(config, parts))().catch(
+  const server = await detachFromTrace(() => Server.start(config, deps))().catch(
     (error: unknown) => {
       throw libraryError(error);
     },

@@ -10,11 +10,11 @@ export interface RefusedLoginDependencies {
   readonly warn: (message: string) => void;
 }
 
-export function reportRefusedLogins(users: UserStore, parts: RefusedLoginDependencies): void {
-  const warnings = new WarningThrottle(parts);
+export function reportRefusedLogins(users: UserStore, deps: RefusedLoginDependencies): void {
+  const warnings = new WarningThrottle(deps);
   users.denials.onEntry(({ reason, user, client }) => {
     if (reason !== "auth") return;
-    parts.metrics.count("loginsRefused");
+    deps.metrics.count("loginsRefused");
     warnings.warn("login", `Login from ${client} refused: ${reasonOf(users, user)}`);
   });
 }

@@ -119,7 +119,7 @@ interface RunningServer {
 
 async function start(
   values: SettingValues,
-  parts: ServerDependencies & {
+  deps: ServerDependencies & {
     readonly tls: CertificateReloader | undefined;
     readonly probes: HealthProbePort;
   },
@@ -129,25 +129,25 @@ async function start(
   const { cluster, isDetached, processes, dataDir } = config;
   if (isDetached) {
     const { detachFromCluster: detach } = await import("./detach.ts");
-    await detach(config, parts);
+    await detach(config, deps);
   }
   const disk = new RealDisk();
   const isSharded =
     (await listNonMetaShards(disk, dataDir)).length > 0 || (await isShardedNode(disk, dataDir));
   if (isSharded || (processes !== "last" && processes !== 1)) {
     const { Supervisor } = await import("./processes/supervisor.ts");
-    await parts.probes.release();
-    const own = { ...parts, values: settingsAfterDetach(values), certificate: parts.tls };
+    await deps.probes.release();
+    const own = { ...deps, values: settingsAfterDetach(values), certificate: deps.tls };
     const supervisor = new Supervisor(buildServerConfig(own.values), own);
     onReady(await supervisor.start());
     return supervisor;
   }
   if (cluster !== undefined && !isDetached) {
-    if (typeof cluster.replicas === "number") parts.log.warn({}, replicasIgnored);
+    if (typeof cluster.replicas === "number") deps.log.warn({}, replicasIgnored);
     const { ClusterServer } = await import("./cluster-server.ts");
-    return ClusterServer.start({ config, cluster, parts, onReady });
+    return ClusterServer.start({ config, cluster, parts: deps, onReady });
   }
-  const server = await Server.start(config, parts);
+  const server = await Server.start(config, deps);
   onReady(server.readyLine);
   return server;
 }

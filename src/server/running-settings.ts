@@ -33,15 +33,15 @@ export interface ReloadableSettingsDependencies {
 const tlsNames: readonly SettingName[] = ["tls-cert", "tls-key", "tls-ca"];
 
 export class ReloadableSettings {
-  readonly #parts: ReloadableSettingsDependencies;
+  readonly #deps: ReloadableSettingsDependencies;
   readonly #defaults = readSettings({ flags: {}, environment: {} }).values;
   readonly #listeners = new Set<(config: ServerConfig) => void>();
   #values: SettingValues;
   #config: ServerConfig;
 
   /** Throws INVALID_ARGUMENT for conflicting settings. */
-  constructor(values: SettingValues, parts: ReloadableSettingsDependencies) {
-    this.#parts = parts;
+  constructor(values: SettingValues, deps: ReloadableSettingsDependencies) {
+    this.#deps = deps;
     this.#values = values;
     this.#config = buildServerConfig(values);
   }
@@ -71,7 +71,7 @@ export class ReloadableSettings {
    * Reloads the settings and logs the result. If it throws INVALID_ARGUMENT, nothing has changed.
    */
   reload(): ReloadResult {
-    const { log } = this.#parts;
+    const { log } = this.#deps;
     const before = this.#values;
     const needRestart = this.#applyNewValues();
     const changed = differing(before, this.#values).map((setting) => {
@@ -85,14 +85,14 @@ export class ReloadableSettings {
       log.warn({}, `These settings change only with a restart: ${needRestart.join(", ")}`);
     }
     if (changed.length > 0) for (const listener of this.#listeners) listener(this.#config);
-    this.#parts.onReloaded?.(this.#values);
+    this.#deps.onReloaded?.(this.#values);
     return { changed, needRestart };
   }
 
   /** Reads and applies the new values. Returns the changed settings that need a restart. */
   #applyNewValues(): SettingName[] {
     try {
-      const wanted = this.#parts.read();
+      const wanted = this.#deps.read();
       // Reject settings that would fail the next start now, while an operator is watching.
       buildServerConfig(wanted);
       const left = differing(this.#values, wanted).filter((name) => !this.#mayChange(name, wanted));
@@ -102,14 +102,14 @@ export class ReloadableSettings {
       const directory = config.backups?.directory;
       const isMoved = directory !== undefined && directory !== this.#config.backups?.directory;
       if (isMoved) checkBackupDirectory(directory);
-      if (config.tls !== undefined) this.#parts.reloadTls?.(config.tls);
+      if (config.tls !== undefined) this.#deps.reloadTls?.(config.tls);
       this.#values = values;
       this.#config = config;
       return left;
     } catch (thrown) {
       const { code, message, details } = toCronosError(thrown);
       const error = new CronosError(code, `No setting was changed: ${message}`, { details });
-      this.#parts.log.warn({}, error.message);
+      this.#deps.log.warn({}, error.message);
       throw error;
     }
   }

@@ -62,15 +62,15 @@ const ID_WAIT_MS = 1000;
 
 export class BackupScheduler {
   #schedule: BackupSchedule;
-  readonly #parts: BackupSchedulerDependencies;
+  readonly #deps: BackupSchedulerDependencies;
   #counts: BackupStatistics = { lastSuccess: undefined, lastBytes: 0, errors: 0 };
   #timer: Timer | undefined;
   #running: Promise<void> | undefined;
   #isStopped = false;
 
-  constructor(schedule: BackupSchedule, parts: BackupSchedulerDependencies) {
+  constructor(schedule: BackupSchedule, deps: BackupSchedulerDependencies) {
     this.#schedule = schedule;
-    this.#parts = parts;
+    this.#deps = deps;
   }
 
   get counts(): BackupStatistics {
@@ -107,7 +107,7 @@ export class BackupScheduler {
 
   async #plan(): Promise<void> {
     const { directory, intervalMs } = this.#schedule;
-    const { clock, log, databaseId } = this.#parts;
+    const { clock, log, databaseId } = this.#deps;
     try {
       const id = databaseId();
       if (id === undefined) return this.#wait(clock.now() + ID_WAIT_MS, () => this.#plan());
@@ -129,14 +129,14 @@ export class BackupScheduler {
 
   #wait(until: number, next: () => Promise<void>): void {
     if (this.#isStopped) return;
-    this.#timer = this.#parts.clock.at(until, () => {
+    this.#timer = this.#deps.clock.at(until, () => {
       this.#running = next();
     });
   }
 
   async #make(id: string): Promise<void> {
     const { directory, intervalMs, keep } = this.#schedule;
-    const { disk, clock, log, create } = this.#parts;
+    const { disk, clock, log, create } = this.#deps;
     const time = clock.now();
     const name = formatBackupFileName(time, id);
     try {
@@ -159,7 +159,7 @@ export class BackupScheduler {
 
   async #verifyRows(): Promise<boolean> {
     try {
-      return await this.#parts.readAllRows(() => !this.#isStopped);
+      return await this.#deps.readAllRows(() => !this.#isStopped);
     } catch (error) {
       if (!isCronosError(error, "CORRUPTION")) throw error;
       this.#reportFailure(
@@ -171,12 +171,12 @@ export class BackupScheduler {
 
   #failed(error: unknown, again: () => Promise<void>): void {
     this.#reportFailure(toCronosError(error).message);
-    this.#wait(this.#parts.clock.now() + Math.min(RETRY_MS, this.#schedule.intervalMs), again);
+    this.#wait(this.#deps.clock.now() + Math.min(RETRY_MS, this.#schedule.intervalMs), again);
   }
 
   #reportFailure(failure: string): void {
     this.#counts = { ...this.#counts, errors: this.#counts.errors + 1, failure };
-    this.#parts.log.error({ directory: this.#schedule.directory }, `Backup failed: ${failure}`);
+    this.#deps.log.error({ directory: this.#schedule.directory }, `Backup failed: ${failure}`);
   }
 
   async *#untilStopped(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array, void> {
@@ -189,7 +189,7 @@ export class BackupScheduler {
   /** Lists the backup files, oldest first. Creates the directory if it is missing. */
   async #files(): Promise<BackupFile[]> {
     const { directory } = this.#schedule;
-    const { disk } = this.#parts;
+    const { disk } = this.#deps;
     await explainDirectoryErrors(directory, disk.makeDirectory(directory));
     return parseBackupFileNames(await disk.list(directory));
   }
@@ -197,8 +197,8 @@ export class BackupScheduler {
   async #remove(files: readonly BackupFile[], text: string): Promise<void> {
     for (const { name } of files) {
       const file = `${this.#schedule.directory}/${name}`;
-      await this.#parts.disk.remove(file);
-      this.#parts.log.info({ file }, text);
+      await this.#deps.disk.remove(file);
+      this.#deps.log.info({ file }, text);
     }
   }
 }

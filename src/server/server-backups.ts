@@ -27,7 +27,7 @@ type Database = Pick<BackupSchedulerDependencies, "databaseId" | "readAllRows">;
 
 export class ServerBackupService {
   readonly #dataDir: string;
-  readonly #parts: Omit<BackupSchedulerDependencies, "create" | keyof Database>;
+  readonly #deps: Omit<BackupSchedulerDependencies, "create" | keyof Database>;
   readonly #node: Node | undefined;
   #schedule: BackupSchedule | undefined;
   #scheduled: BackupScheduler | undefined;
@@ -37,7 +37,7 @@ export class ServerBackupService {
   /** `node` is given only if the server is part of a cluster. */
   constructor(dataDir: string, { clock, log }: Dependencies, node?: Node) {
     this.#dataDir = dataDir;
-    this.#parts = { disk: new RealDisk(), clock, log };
+    this.#deps = { disk: new RealDisk(), clock, log };
     this.#node = node;
   }
 
@@ -47,9 +47,9 @@ export class ServerBackupService {
 
   readonly create = async (since?: BackupEndPosition): Promise<AsyncIterable<Uint8Array>> => {
     const dataDir = this.#dataDir;
-    const parts = this.#parts;
+    const deps = this.#deps;
     if (this.#node === undefined) {
-      return throttleChunks(await createBackup(dataDir, parts, since), parts.clock);
+      return throttleChunks(await createBackup(dataDir, deps, since), deps.clock);
     }
     const { createNodeBackup } = await import("../engine/backup/node-backup.ts");
     const { holdLog, holdLogOf, countShards } = await this.#node;
@@ -59,8 +59,8 @@ export class ServerBackupService {
         .map((shard) => ({ shard, holdLog: holdLogOf(shard) }));
     };
     return throttleChunks(
-      createNodeBackup(dataDir, { ...parts, holdLog, further }, since),
-      parts.clock,
+      createNodeBackup(dataDir, { ...deps, holdLog, further }, since),
+      deps.clock,
     );
   };
 
@@ -75,12 +75,12 @@ export class ServerBackupService {
     this.#schedule = schedule;
     if (schedule !== undefined && isInsideDirectory(schedule.directory, this.#dataDir)) {
       const text = "backup-dir is in data-dir: the backups would be lost with the database";
-      this.#parts.log.warn({ directory: schedule.directory }, text);
+      this.#deps.log.warn({ directory: schedule.directory }, text);
     }
     if (this.#scheduled !== undefined) return this.#scheduled.change(schedule);
     if (schedule === undefined) return;
     this.#scheduled = new BackupScheduler(schedule, {
-      ...this.#parts,
+      ...this.#deps,
       create: this.create,
       databaseId: () => this.#database.databaseId(),
       readAllRows: (shouldContinue) => this.#database.readAllRows(shouldContinue),

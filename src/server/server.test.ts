@@ -95,14 +95,14 @@ function fixture(changes: Partial<ServerDependencies> = {}) {
   const engine = new FakeEngine(done);
   const logged: string[] = [];
   const log = (_details: object, text: string) => void logged.push(text);
-  const parts: ServerDependencies = {
+  const deps: ServerDependencies = {
     clock: new RealClock(),
     log: { info: log, warn: log, error: log },
     listeners: listenerStarters,
     openEngine: async () => engine,
     ...changes,
   };
-  return { done, engine, logged, parts };
+  return { done, engine, logged, parts: deps };
 }
 
 function fakeListener(done: string[], close: () => Promise<void> = async () => {}) {

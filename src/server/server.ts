@@ -235,7 +235,7 @@ interface OpenedParts {
 }
 
 export class Server {
-  readonly #parts: ServerDependencies;
+  readonly #deps: ServerDependencies;
   readonly #engine: ServerEngine;
   readonly #metrics: ServerMetrics;
   readonly #listeners = new Map<ListenerName, RunningListener>();
@@ -249,52 +249,52 @@ export class Server {
   #shards: MultiShardServices | undefined;
   #ignoreReloads: (() => void) | undefined;
 
-  private constructor(config: ServerConfig, parts: ServerDependencies, opened: OpenedParts) {
+  private constructor(config: ServerConfig, deps: ServerDependencies, opened: OpenedParts) {
     this.#config = config;
-    this.#parts = parts;
+    this.#deps = deps;
     this.#engine = opened.engine;
     this.#metrics = opened.metrics;
     this.#protection = opened.protection;
-    this.#delay = new EventLoopDelayMonitor(parts.clock);
-    this.#logSyncs = new RecentDurationHistogram(parts.clock);
+    this.#delay = new EventLoopDelayMonitor(deps.clock);
+    this.#logSyncs = new RecentDurationHistogram(deps.clock);
     this.#metrics.onLogSync((durationMs) => this.#logSyncs.add(durationMs));
-    this.#backups = parts.node?.backups ?? new ServerBackupService(config.dataDir, parts);
+    this.#backups = deps.node?.backups ?? new ServerBackupService(config.dataDir, deps);
     this.#metrics.observeBackups(() => this.#backups.counts);
   }
 
   /** Opens the database and all enabled listeners. Rejects with a CronosError. */
-  static async start(given: ServerConfig, parts: ServerDependencies): Promise<Server> {
-    const metrics = new ServerMetrics({ observesProcess: parts.isEmbedded !== true });
-    const warn = (message: string): void => parts.log.warn({}, message);
+  static async start(given: ServerConfig, deps: ServerDependencies): Promise<Server> {
+    const metrics = new ServerMetrics({ observesProcess: deps.isEmbedded !== true });
+    const warn = (message: string): void => deps.log.warn({}, message);
     // Hold back startup messages, so that a failed start prints only its error.
     const started: string[] = [];
     const info = (message: string): void => void started.push(message);
-    const engine = await parts.openEngine(given, { metrics, warn, info });
+    const engine = await deps.openEngine(given, { metrics, warn, info });
     // Prefer the reloaded settings, because a cluster node starts a new Server after each role
     // change.
-    const config = parts.settings?.config ?? given;
+    const config = deps.settings?.config ?? given;
     if (config !== given) engine.changeSettings(config.engine);
     let protection: PasswordProtection;
     try {
-      if (parts.node?.leader === undefined)
+      if (deps.node?.leader === undefined)
         protection = await applyPasswordSettings(engine.users, config, warn);
       else protection = applyFollowerPasswordSettings(engine.users, config);
     } catch (error) {
       await engine.close();
       throw error;
     }
-    reportRefusedLogins(engine.users, { metrics, clock: parts.clock, warn });
-    if (parts.node?.leader === undefined) engine.limits?.start();
+    reportRefusedLogins(engine.users, { metrics, clock: deps.clock, warn });
+    if (deps.node?.leader === undefined) engine.limits?.start();
     metrics.observeLimits(() => engine.limits?.statistics() ?? []);
     if (config.requiresAuth) engine.seriesAccess?.requireCredentials();
-    const server = new Server(config, parts, { engine, metrics, protection });
+    const server = new Server(config, deps, { engine, metrics, protection });
     try {
       await server.#listen(config);
     } catch (error) {
       await server.stop();
       throw error;
     }
-    for (const message of started) parts.log.info({}, message);
+    for (const message of started) deps.log.info({}, message);
     server.#becomeReady();
     return server;
   }
@@ -322,14 +322,14 @@ export class Server {
   }
 
   async #listen(config: ServerConfig): Promise<void> {
-    const { clock, log, listeners, tls } = this.#parts;
-    const cluster = this.#parts.node?.cluster;
+    const { clock, log, listeners, tls } = this.#deps;
+    const cluster = this.#deps.node?.cluster;
     if (cluster !== undefined) this.#metrics.observeCluster(cluster);
     if (tls !== undefined) this.#metrics.observeCertificate(() => tls.validTo);
     const context: ListenerDependencies = {
       config,
       configNow: () => this.#config,
-      consoleFolder: this.#parts.consoleFolder,
+      consoleFolder: this.#deps.consoleFolder,
       control: this.#control(),
       engine: this.#engine,
       metrics: this.#metrics,
@@ -341,13 +341,13 @@ export class Server {
       backup: this.#backups.create,
       notReady: () => this.#notReady(),
     };
-    const shards = (this.#shards = await this.#parts.join?.(context));
+    const shards = (this.#shards = await this.#deps.join?.(context));
     for (const name of listenerNames) {
       const address = config[name];
-      const { node } = this.#parts;
+      const { node } = this.#deps;
       // UDP cannot report errors to the sender, so only the leader listens.
       if (address === undefined || (name === "udp" && node?.leader !== undefined)) continue;
-      const probes = name === "http" ? this.#parts.probes : undefined;
+      const probes = name === "http" ? this.#deps.probes : undefined;
       const ports = {
         openPort: node?.openPort(name) ?? shards?.sharedPort(name) ?? (await probes?.handOver()),
         routing: shards?.routing,
@@ -373,7 +373,7 @@ export class Server {
   }
 
   #becomeReady(): void {
-    const { settings } = this.#parts;
+    const { settings } = this.#deps;
     this.#state = "ready";
     this.#startBackups();
     this.#recordRates();
@@ -397,13 +397,13 @@ export class Server {
   }
 
   #startWebhooks(): void {
-    const { node, clock } = this.#parts;
+    const { node, clock } = this.#deps;
     if (node?.leader !== undefined) return;
     this.#engine.webhooks?.start(createWebhookSender(this.#config.webhookHosts, clock));
   }
 
   #control(): ServerControl {
-    const { clock, settings } = this.#parts;
+    const { clock, settings } = this.#deps;
     return {
       status: async () => {
         const config = this.#config;
@@ -424,12 +424,12 @@ export class Server {
   }
 
   #recordRates(): void {
-    if (this.#parts.node?.leader !== undefined) return;
+    if (this.#deps.node?.leader !== undefined) return;
     this.#engine.monitors?.recordRates(this.#config.ratesIntervalMs);
   }
 
   #startBackups(): void {
-    const isJoining = this.#parts.node?.leader?.("http").hasRows === false;
+    const isJoining = this.#deps.node?.leader?.("http").hasRows === false;
     if (isJoining) return;
     const { admin } = this.#engine;
     const isReady = (): boolean => this.#state === "ready";
@@ -446,7 +446,7 @@ export class Server {
 
   #notReady(): string | undefined {
     if (this.#state !== "ready") return `The server is ${this.#state}`;
-    const { node } = this.#parts;
+    const { node } = this.#deps;
     if (node?.leader !== undefined) {
       return node.cluster().leader === undefined ? "The database has no leader" : node.notReady?.();
     }
@@ -463,7 +463,7 @@ export class Server {
     this.#state = "stopping";
     this.#ignoreReloads?.();
     this.#delay.stop();
-    const isOwn = this.#parts.node?.backups === undefined;
+    const isOwn = this.#deps.node?.backups === undefined;
     const closed = this.#closeListeners();
     await Promise.all([this.#shards?.drain(closed) ?? closed, isOwn && this.#backups.stop()]);
   }
@@ -471,7 +471,7 @@ export class Server {
   async #closeListeners(): Promise<void> {
     const closing = [...this.#listeners].map(async ([name, listener]) => {
       await listener.close().catch((error: unknown) => {
-        this.#parts.log.error({ err: error, listener: name }, "Closing a listener failed");
+        this.#deps.log.error({ err: error, listener: name }, "Closing a listener failed");
       });
     });
     await Promise.all(closing);

@@ -82,10 +82,10 @@ interface SpaceDependencies {
  * use up the remaining space, and LMDB does not survive repeated failed flushes.
  */
 export async function hasDiskSpaceForRows(
-  parts: SpaceDependencies,
+  deps: SpaceDependencies,
   rowBytes: number,
 ): Promise<boolean> {
-  return (await missingForRows(parts, rowBytes)) <= 0;
+  return (await missingForRows(deps, rowBytes)) <= 0;
 }
 
 async function missingForRows(

@@ -32,7 +32,7 @@ export interface ReplicaReconcilerDependencies {
 }
 
 export class ReplicaReconciler {
-  readonly #parts: ReplicaReconcilerDependencies;
+  readonly #deps: ReplicaReconcilerDependencies;
   /**
    * The monotonic time in ms since which each replica has been down, by peer name. It is not
    * stored, because a new leader may itself have been disconnected.
@@ -42,22 +42,22 @@ export class ReplicaReconciler {
   #failure: string | undefined;
 
   /** Starts a background loop that runs until `shards` is closed. */
-  constructor(parts: ReplicaReconcilerDependencies) {
-    this.#parts = parts;
+  constructor(deps: ReplicaReconcilerDependencies) {
+    this.#deps = deps;
     void this.#run();
   }
 
   get isMoving(): boolean {
-    const { plan } = this.#parts.shards.balancer;
+    const { plan } = this.#deps.shards.balancer;
     return this.problem !== undefined || this.#next(plan) !== undefined;
   }
 
   /** The reason why the replicas do not match the plan yet, if any. */
   get problem(): string | undefined {
-    const { plan } = this.#parts.shards.balancer;
+    const { plan } = this.#deps.shards.balancer;
     if (plan.replicas === undefined) return undefined;
     if (this.#failure !== undefined) return this.#failure;
-    const running = this.#parts.process.roster.replicas;
+    const running = this.#deps.process.roster.replicas;
     const nodes = new Set(running.map(({ node }) => node));
     const current = new Set(running.filter(({ isCurrent }) => isCurrent).map(replicaPeerName));
     const held = replicasIn(plan);
@@ -71,10 +71,10 @@ export class ReplicaReconciler {
   }
 
   async #run(): Promise<void> {
-    const { shards, clock } = this.#parts;
+    const { shards, clock } = this.#deps;
     for (; !shards.links.isClosed; await sleep(clock, POLL_MS)) {
       const { plan } = shards.balancer;
-      this.#parts.process.announce(plan);
+      this.#deps.process.announce(plan);
       this.#recordDownReplicas(plan);
       this.#reportDown(plan);
       try {
@@ -87,8 +87,8 @@ export class ReplicaReconciler {
   }
 
   #recordDownReplicas(plan: ShardPlan): void {
-    const { clock } = this.#parts;
-    const running = new Set(this.#parts.process.roster.replicas.map(replicaPeerName));
+    const { clock } = this.#deps;
+    const running = new Set(this.#deps.process.roster.replicas.map(replicaPeerName));
     const down = replicasIn(plan)
       .map(replicaPeerName)
       .filter((name) => !running.has(name));
@@ -97,7 +97,7 @@ export class ReplicaReconciler {
   }
 
   #reportDown(plan: ShardPlan): void {
-    const { clock, replaceAfterMs, warn } = this.#parts;
+    const { clock, replaceAfterMs, warn } = this.#deps;
     const before = clock.monotonic() - Math.min(REPORT_AFTER_MS, replaceAfterMs);
     const down = replicasIn(plan).filter((each) => {
       return (this.#downSince.get(replicaPeerName(each)) ?? Infinity) <= before;
@@ -111,7 +111,7 @@ export class ReplicaReconciler {
   }
 
   async #step(before: ShardPlan): Promise<void> {
-    const { shards, info } = this.#parts;
+    const { shards, info } = this.#deps;
     let holders = this.#next(before);
     if (holders === undefined) return;
     await shards.balancer.change((plan) => {
@@ -128,7 +128,7 @@ export class ReplicaReconciler {
 
   /** Returns the next assignment of shards to nodes, or undefined if it is unchanged. */
   #next(plan: ShardPlan): NodesByShard | undefined {
-    const { shards, leaders, clock, replaceAfterMs } = this.#parts;
+    const { shards, leaders, clock, replaceAfterMs } = this.#deps;
     const { replicas, holders = [], map, kept } = plan;
     if (replicas === undefined) return undefined;
     const stored = shards.routes.map.shards.length;
@@ -139,7 +139,7 @@ export class ReplicaReconciler {
     };
     const isHandingOver = leaders.isMoving && leaders.problem === undefined;
     const wishes = { ...plan, replicas, holders, count, stored, isLost, isHandingOver };
-    const next = planReplicaAssignment(this.#parts.process.roster.replicas, wishes);
+    const next = planReplicaAssignment(this.#deps.process.roster.replicas, wishes);
     return isDeepStrictEqual(next, holders) ? undefined : next;
   }
 }

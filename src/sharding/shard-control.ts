@@ -78,19 +78,19 @@ export interface ShardAdminDependencies {
 }
 
 export class ShardAdminService {
-  readonly #parts: ShardAdminDependencies;
+  readonly #deps: ShardAdminDependencies;
   /**
    * Whether the last change was a bucket move. This selects the problem that status() reports,
    * which the caller reads as the result of that change.
    */
   #wasBucketMove = false;
 
-  constructor(parts: ShardAdminDependencies) {
-    this.#parts = parts;
+  constructor(deps: ShardAdminDependencies) {
+    this.#deps = deps;
   }
 
   async status(): Promise<ShardingStatus> {
-    const { shards: all, leaders, replicas: keeper } = this.#parts;
+    const { shards: all, leaders, replicas: keeper } = this.#deps;
     const {
       balancer,
       topics: { placer },
@@ -137,7 +137,7 @@ export class ShardAdminService {
    * INVALID_ARGUMENT.
    */
   async change(wanted: ShardPlanChange | TopicMoveRequest | BucketMoveRequest): Promise<void> {
-    const { shards, leaders, change = (each) => shards.balancer.change(each) } = this.#parts;
+    const { shards, leaders, change = (each) => shards.balancer.change(each) } = this.#deps;
     this.#wasBucketMove = wanted.kind === "move bucket";
     if (wanted.kind === "move bucket") return shards.documents.move(wanted);
     if (wanted.kind === "move topic") return shards.moveTopic(wanted);
@@ -170,7 +170,7 @@ export class ShardAdminService {
   }
 
   #setReplicas(plan: ShardPlan, count: ReplicaCount): ShardPlan {
-    const { leaders, shards } = this.#parts;
+    const { leaders, shards } = this.#deps;
     if (leaders === undefined) throw refused("The server is not part of a cluster");
     if (count !== "all") shards.links.requireUpgraded(`set ${count} replicas`);
     return withReplicaCount(plan, count);
@@ -202,11 +202,11 @@ export class ShardAdminService {
   }
 
   #nodes(): string[] {
-    return [...new Set(this.#parts.leaders?.replicas.map(({ node }) => node))].sort();
+    return [...new Set(this.#deps.leaders?.replicas.map(({ node }) => node))].sort();
   }
 
   #checkNode(node: string, known: readonly string[]): void {
-    if (this.#parts.leaders === undefined) throw refused("The server is not part of a cluster");
+    if (this.#deps.leaders === undefined) throw refused("The server is not part of a cluster");
     if (known.includes(node)) return;
     const names = [...new Set(known)].join(", ");
     throw refused(`Node must be one of ${names}: got ${JSON.stringify(node.slice(0, 100))}`);

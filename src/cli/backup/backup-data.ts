@@ -44,25 +44,25 @@ const MANIFESTS_MAX = 1000;
  */
 export async function backupDataDirectory(
   { dataDir, to }: { readonly dataDir: string; readonly to: string },
-  parts: BackupDependencies,
+  deps: BackupDependencies,
 ): Promise<number> {
-  const { disk } = parts;
+  const { disk } = deps;
   const directory = await findLogDirectory(disk, dataDir);
   if (directory === undefined && !(await disk.exists(`${dataDir}/node`))) {
     throw new CronosError("NOT_FOUND", `No database in ${dataDir}`, { details: { dataDir } });
   }
   await beginDirectoryCopy(disk, to);
   try {
-    const copyRows = () => copyStore({ dataDir, to }, parts);
+    const copyRows = () => copyStore({ dataDir, to }, deps);
     const last = await (directory === undefined
-      ? backupClusterNode({ dataDir, to }, { ...parts, copyRows })
-      : copyData({ dataDir, directory, to }, parts));
+      ? backupClusterNode({ dataDir, to }, { ...deps, copyRows })
+      : copyData({ dataDir, directory, to }, deps));
     await finishDirectoryCopy(disk, to);
     return last;
   } catch (error) {
     // Remove the partial backup; the target was empty before. Ignore a cleanup error, so that the
     // original error is reported.
-    await parts.empty?.(to).catch(() => {});
+    await deps.empty?.(to).catch(() => {});
     throw error;
   }
 }
@@ -76,13 +76,13 @@ interface CopyPaths {
 
 async function copyData(
   { dataDir, directory, to }: CopyPaths,
-  parts: BackupDependencies,
+  deps: BackupDependencies,
 ): Promise<number> {
-  const { disk, clock } = parts;
+  const { disk, clock } = deps;
   const log = new LiveLogCopier({ disk, clock, directory });
   try {
     await log.follow();
-    const applied = await copyStore({ dataDir, to }, parts);
+    const applied = await copyStore({ dataDir, to }, deps);
     const last = await log.copy(unfinishedLogPath(to), applied);
     await disk.syncDirectory(unfinishedLogPath(to));
     return last;

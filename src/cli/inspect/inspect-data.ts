@@ -44,9 +44,9 @@ export interface InspectDependencies {
  */
 export async function inspectDataDirectory(
   dataDir: string,
-  parts: InspectDependencies,
+  deps: InspectDependencies,
 ): Promise<InspectionReport> {
-  const { disk } = parts;
+  const { disk } = deps;
   await refuseUnfinishedCopy(disk, dataDir);
   const found = await findLogDirectory(disk, dataDir);
   const directory = found ?? `${dataDir}/records`;
@@ -57,7 +57,7 @@ export async function inspectDataDirectory(
   const unlock = await lockIfWritable(disk, dataDir);
   try {
     const log = await inspectLog(disk, directory);
-    const store = await inspectStore(`${dataDir}/store`, parts);
+    const store = await inspectStore(`${dataDir}/store`, deps);
     const faults = [
       ...log.faults,
       ...(store?.faults ?? []),
@@ -66,7 +66,7 @@ export async function inspectDataDirectory(
     ];
     // Skip the consistency check on damaged data, where it would only report follow-up errors.
     const contradictions =
-      faults.length > 0 ? [] : await inspectRows({ dataDir, directory, store }, parts);
+      faults.length > 0 ? [] : await inspectRows({ dataDir, directory, store }, deps);
     return {
       dataDir,
       log,

@@ -62,10 +62,10 @@ export interface RepairOptions {
  */
 export async function repairDatabaseFiles(
   dataDir: string,
-  parts: RepairDependencies,
+  deps: RepairDependencies,
   options: RepairOptions = {},
 ): Promise<RepairReport> {
-  const { disk } = parts;
+  const { disk } = deps;
   await refuseUnfinishedCopy(disk, dataDir);
   const hasStore = await disk.exists(`${dataDir}/store/base.mdb`);
   if (!hasStore && (await findLogDirectory(disk, dataDir)) === undefined) {
@@ -73,7 +73,7 @@ export async function repairDatabaseFiles(
   }
   const unlock = await disk.lockDirectory(dataDir);
   try {
-    const { repaired, lost } = await new DataRepair(dataDir, parts, options).run();
+    const { repaired, lost } = await new DataRepair(dataDir, deps, options).run();
     return { repaired, lost };
   } finally {
     await unlock();
@@ -84,30 +84,26 @@ class DataRepair implements RepairReport {
   readonly repaired: string[] = [];
   readonly lost: string[] = [];
   readonly #dataDir: string;
-  readonly #parts: RepairDependencies;
+  readonly #deps: RepairDependencies;
   readonly #acceptLoss: boolean;
   readonly #amend: RepairOptions["amend"];
 
   constructor(
     dataDir: string,
-    parts: RepairDependencies,
+    deps: RepairDependencies,
     { acceptLoss = false, amend }: RepairOptions,
   ) {
     this.#dataDir = dataDir;
-    this.#parts = parts;
+    this.#deps = deps;
     this.#acceptLoss = acceptLoss;
     this.#amend = amend;
   }
 
   async run(): Promise<RepairReport> {
     const store = await this.#verifyStore();
-    const directory = await openLogDirectory(this.#parts.disk, this.#dataDir);
+    const directory = await openLogDirectory(this.#deps.disk, this.#dataDir);
     if (!(await this.#repairLog(directory, store?.appliedIndex ?? 0))) return this;
-    const runs = await repairRuns(
-      this.#parts.disk,
-      `${this.#dataDir}/store/runs`,
-      this.#acceptLoss,
-    );
+    const runs = await repairRuns(this.#deps.disk, `${this.#dataDir}/store/runs`, this.#acceptLoss);
     this.repaired.push(...runs.repaired);
     this.lost.push(...runs.lost);
     const isRunCut = runs.lost.length > 0;
@@ -116,7 +112,7 @@ class DataRepair implements RepairReport {
     // Replay the whole log, which has the correct values of rows written while the store was
     // damaged.
     const isRewound = isRunCut || isRebuilt;
-    await withOfflineShard(this.#dataDir, { ...this.#parts, isRewound }, async (shard, log) => {
+    await withOfflineShard(this.#dataDir, { ...this.#deps, isRewound }, async (shard, log) => {
       const rows = await recoverRowValues(store?.damaged ?? [], log);
       if (await this.#repairRows(shard, rows)) await this.#repairKeys(shard);
       if (this.#amend !== undefined) await shard.execute(this.#amend);
@@ -128,7 +124,7 @@ class DataRepair implements RepairReport {
 
   async #verifyStore(): Promise<LmdbVerificationReport | undefined> {
     try {
-      return await this.#parts.verifyStore(`${this.#dataDir}/store`);
+      return await this.#deps.verifyStore(`${this.#dataDir}/store`);
     } catch (error) {
       if (isCronosError(error, "NOT_FOUND")) return undefined;
       throw error;
@@ -138,14 +134,14 @@ class DataRepair implements RepairReport {
   /** Rebuilds the store if rows are out of order. Returns true if it did. */
   async #rebuildStore(store: LmdbVerificationReport | undefined): Promise<boolean> {
     if (store?.misplaced === undefined) return false;
-    await this.#parts.rebuildStore(`${this.#dataDir}/store`);
+    await this.#deps.rebuildStore(`${this.#dataDir}/store`);
     this.repaired.push(`Rows of the store: ${store.misplaced} were out of order`);
     return true;
   }
 
   /** Truncates a damaged log. Returns whether the log can be opened afterwards. */
   async #repairLog(directory: string, appliedIndex: number): Promise<boolean> {
-    const { disk, random } = this.#parts;
+    const { disk, random } = this.#deps;
     const found = await planLogTruncation(disk, directory, appliedIndex);
     const node = nodeStateFile(disk, this.#dataDir);
     const hasLog = (await findLogDirectory(disk, this.#dataDir)) !== undefined;
@@ -205,7 +201,7 @@ class DataRepair implements RepairReport {
     const losses = faults.filter(({ isLoss }) => isLoss === true);
     for (const { problem } of losses) this.lost.push(problem);
     if (losses.length > 0 && !this.#acceptLoss) return;
-    const newId = createCollectionIdGenerator(this.#parts.clock, this.#parts.random);
+    const newId = createCollectionIdGenerator(this.#deps.clock, this.#deps.random);
     // Apply the repairs one at a time. After an interruption, the finished repairs remain and the
     // next run finds the rest.
     for (const { problem, steps, isLoss } of faults) {

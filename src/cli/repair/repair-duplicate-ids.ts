@@ -36,21 +36,21 @@ const BATCH_DOCUMENTS = 32;
  */
 export async function repairDuplicateIds(
   dataDir: string,
-  parts: RepairDependencies,
+  deps: RepairDependencies,
 ): Promise<string[]> {
-  if ((await listNonMetaShards(parts.disk, dataDir)).length === 0) return [];
-  return new DuplicatesRepair(dataDir, parts).run();
+  if ((await listNonMetaShards(deps.disk, dataDir)).length === 0) return [];
+  return new DuplicatesRepair(dataDir, deps).run();
 }
 
 class DuplicatesRepair {
   readonly #dataDir: string;
-  readonly #parts: RepairDependencies;
+  readonly #deps: RepairDependencies;
   readonly #shards = new Map<number, Shard>();
   readonly #catalog = new BucketCatalog();
 
-  constructor(dataDir: string, parts: RepairDependencies) {
+  constructor(dataDir: string, deps: RepairDependencies) {
     this.#dataDir = dataDir;
-    this.#parts = parts;
+    this.#deps = deps;
   }
 
   run(): Promise<string[]> {
@@ -58,7 +58,7 @@ class DuplicatesRepair {
       const { tip } = this.#shard(META_SHARD);
       const used = bucketsDividedByNonIdKey(tip).flatMap((bucket) => placementOf(bucket).shards);
       if (used.length === 0) return [];
-      await checkShardsExist(this.#parts.disk, this.#dataDir, storedShardCount(tip));
+      await checkShardsExist(this.#deps.disk, this.#dataDir, storedShardCount(tip));
       const others = [...new Set(used)].filter((shard) => shard !== META_SHARD);
       return this.#withShards(others, () => this.#quarantineAll()).catch(withAdvice);
     });
@@ -67,8 +67,8 @@ class DuplicatesRepair {
   async #withShards<T>([first, ...rest]: readonly number[], work: () => Promise<T>): Promise<T> {
     if (first === undefined) return work();
     const path = shardDirectory(this.#dataDir, first);
-    const unlock = await this.#parts.disk.lockDirectory(path);
-    return withOfflineShard(path, this.#parts, (shard) => {
+    const unlock = await this.#deps.disk.lockDirectory(path);
+    return withOfflineShard(path, this.#deps, (shard) => {
       this.#shards.set(first, shard);
       return this.#withShards(rest, work);
     }).finally(unlock);
@@ -114,7 +114,7 @@ class DuplicatesRepair {
       const name = duplicatesBucketName(original, number);
       const bucket =
         this.#catalog.find(tx, namespaceId, name) ??
-        this.#catalog.create(tx, { namespaceId, name, uuid: newUuid(this.#parts.random) });
+        this.#catalog.create(tx, { namespaceId, name, uuid: newUuid(this.#deps.random) });
       if (!canKeepCopies(bucket)) continue;
       const present = readDocumentByIdKey(tx, bucket.id, documentIdKey(document));
       if (present?.equals(document) === true) return name;

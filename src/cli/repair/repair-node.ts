@@ -37,18 +37,18 @@ const loss =
  */
 export async function repairNodeAsStandalone(
   dataDir: string,
-  parts: RepairDependencies,
+  deps: RepairDependencies,
   { acceptLoss = false }: Pick<RepairOptions, "acceptLoss"> = {},
 ): Promise<RepairReport> {
   const reports: RepairReport[] = [{ repaired: [], lost: [loss] }];
-  const unlock = await parts.disk.lockDirectory(dataDir);
+  const unlock = await deps.disk.lockDirectory(dataDir);
   try {
-    await refusePartial(dataDir, parts);
-    reports.push(...(await (acceptLoss ? repairOtherShards : previewLoss)(dataDir, parts)));
+    await refusePartial(dataDir, deps);
+    reports.push(...(await (acceptLoss ? repairOtherShards : previewLoss)(dataDir, deps)));
   } finally {
     await unlock();
   }
-  if (acceptLoss) reports.push(await repairShard({ dataDir, shard: META_SHARD }, parts));
+  if (acceptLoss) reports.push(await repairShard({ dataDir, shard: META_SHARD }, deps));
   const repaired = reports.flatMap((report) => report.repaired);
   return { repaired, lost: reports.flatMap(({ lost }) => lost) };
 }
@@ -57,10 +57,10 @@ export async function repairNodeAsStandalone(
  * Throws if a shard is stored only on other nodes, so that it is not silently replaced by an empty
  * shard.
  */
-async function refusePartial(dataDir: string, parts: RepairDependencies): Promise<void> {
+async function refusePartial(dataDir: string, deps: RepairDependencies): Promise<void> {
   const read = (base: BaseTree) => ({ plan: readShardPlan(base), count: storedShardCount(base) });
-  const { plan, count } = await readStore(dataDir, parts, read);
-  const present = await listNonMetaShards(parts.disk, dataDir);
+  const { plan, count } = await readStore(dataDir, deps, read);
+  const present = await listNonMetaShards(deps.disk, dataDir);
   const missing = shardNumbers(count).flatMap((shard) => {
     const holders = nodesStoringShard(plan, shard);
     return holders && !present.includes(shard) ? [`shards/${shard} (${holders.join(", ")})`] : [];
@@ -72,11 +72,11 @@ async function refusePartial(dataDir: string, parts: RepairDependencies): Promis
   throw new CronosError("INVALID_ARGUMENT", text, { details: { dataDir } });
 }
 
-async function previewLoss(dataDir: string, parts: RepairDependencies): Promise<RepairReport[]> {
-  const meta = await readStore(dataDir, parts, metaIn);
+async function previewLoss(dataDir: string, deps: RepairDependencies): Promise<RepairReport[]> {
+  const meta = await readStore(dataDir, deps, metaIn);
   const lost = [`Shard 0: ${describeLossAfter(meta.index)}`];
-  for (const shard of await listNonMetaShards(parts.disk, dataDir)) {
-    const text = await readLocked(shardDirectory(dataDir, shard), parts, (base) => {
+  for (const shard of await listNonMetaShards(deps.disk, dataDir)) {
+    const text = await readLocked(shardDirectory(dataDir, shard), deps, (base) => {
       return isUnknownToMetaShard(meta, shard, base)
         ? unknownShardLoss
         : describeLossAfter(base.appliedIndex);
@@ -109,46 +109,46 @@ function isUnknownToMetaShard(
 
 async function repairOtherShards(
   dataDir: string,
-  parts: RepairDependencies,
+  deps: RepairDependencies,
 ): Promise<RepairReport[]> {
-  const { disk, clock } = parts;
-  const meta = await readStore(dataDir, parts, metaIn);
+  const { disk, clock } = deps;
+  const meta = await readStore(dataDir, deps, metaIn);
   const reports: RepairReport[] = [];
   const highest = Math.max(meta.count - 1, ...(await listNonMetaShards(disk, dataDir)));
   for (let shard = META_SHARD + 1; shard <= highest; shard++) {
     const path = shardDirectory(dataDir, shard);
     await disk.makeDirectory(path);
-    if (await readLocked(path, parts, (view) => isUnknownToMetaShard(meta, shard, view))) {
+    if (await readLocked(path, deps, (view) => isUnknownToMetaShard(meta, shard, view))) {
       const aside = `${dataDir}/shard-${shard}-lost-${Math.floor(clock.now())}`;
       await disk.rename(path, aside);
       const text = `All of shard ${shard}: shard 0 is older than this shard. Its files are in ${aside}`;
       reports.push({ repaired: [], lost: [text] });
       await disk.makeDirectory(path);
-      await readLocked(path, parts, () => {});
+      await readLocked(path, deps, () => {});
       for (const parent of [dataDir, `${dataDir}/shards`]) await disk.syncDirectory(parent);
     }
     const amend = (tx: Transaction): void => {
       if (meta.database === undefined || readShardIdentity(tx) !== undefined) return;
       tx.put(shardIdentityKey, encodeJsonRowValue({ database: meta.database, shard }));
     };
-    reports.push(await repairShard({ dataDir, shard, amend }, parts));
+    reports.push(await repairShard({ dataDir, shard, amend }, deps));
   }
   return reports;
 }
 
 async function repairShard(
   { dataDir, shard, amend }: Pick<RepairOptions, "amend"> & { dataDir: string; shard: number },
-  parts: RepairDependencies,
+  deps: RepairDependencies,
 ): Promise<RepairReport> {
   const path = shardDirectory(dataDir, shard);
-  const { repaired, lost } = await repairDatabaseFiles(path, parts, { acceptLoss: true, amend });
+  const { repaired, lost } = await repairDatabaseFiles(path, deps, { acceptLoss: true, amend });
   const named = (text: string): string => `Shard ${shard}: ${text}`;
   return { repaired: repaired.map(named), lost: lost.map(named) };
 }
 
 /** Opens the store, creating it if necessary, and returns the result of `read`. */
-async function readStore<T>(path: string, parts: RepairDependencies, read: (base: BaseTree) => T) {
-  const base = await parts.openStore(`${path}/store`);
+async function readStore<T>(path: string, deps: RepairDependencies, read: (base: BaseTree) => T) {
+  const base = await deps.openStore(`${path}/store`);
   try {
     return read(base);
   } finally {
@@ -156,7 +156,7 @@ async function readStore<T>(path: string, parts: RepairDependencies, read: (base
   }
 }
 
-async function readLocked<T>(path: string, parts: RepairDependencies, read: (base: BaseTree) => T) {
-  const unlock = await parts.disk.lockDirectory(path);
-  return readStore(path, parts, read).finally(unlock);
+async function readLocked<T>(path: string, deps: RepairDependencies, read: (base: BaseTree) => T) {
+  const unlock = await deps.disk.lockDirectory(path);
+  return readStore(path, deps, read).finally(unlock);
 }

@@ -223,12 +223,9 @@ async function reportUncopiedQueueLimits(
 /**
  * Publishes the queue's jobs as events. Returns the next run of each scheduler, by scheduler key.
  */
-async function copyJobs(
-  source: Source,
-  parts: Dependencies,
-): Promise<ReadonlyMap<string, NextRun>> {
+async function copyJobs(source: Source, deps: Dependencies): Promise<ReadonlyMap<string, NextRun>> {
   const { topic, keys } = source;
-  const { from, to, tally } = parts;
+  const { from, to, tally } = deps;
   const active = (await from.request(["LRANGE", `${keys}active`, 0, -1])) as readonly Buffer[];
   for (const id of active) tally.refuse(`Job ${id} of ${topic}`, "it is active in a worker");
   for (const state of ["completed", "failed"]) {

@@ -115,10 +115,10 @@ interface Dependencies {
 }
 
 function senderTo(
-  parts: Dependencies,
+  deps: Dependencies,
   collection: MongoCollection,
 ): CollectionCopyDestination["sender"] {
-  const { db, link, tally } = parts;
+  const { db, link, tally } = deps;
   const { name: bucket, database: namespace, options } = collection;
   const target = { bucket, namespace, isDryRun: false };
   const asJson: CollectionCopyDestination["sender"] = (documents) => {

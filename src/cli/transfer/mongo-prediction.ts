@@ -35,12 +35,12 @@ interface Dependencies {
 }
 
 export async function createDryRunTarget(
-  parts: Dependencies,
+  deps: Dependencies,
   collection: MongoCollection,
 ): Promise<CollectionCopyDestination> {
-  const { db, stored, tally } = parts;
+  const { db, stored, tally } = deps;
   const { database, name } = collection;
-  const existing = await mirror(parts, collection);
+  const existing = await mirror(deps, collection);
   const { options = new Map(), indexes = [] } = existing ?? {};
   const names = new Set(indexes.map((index) => index.get("name")));
   const rules = new DocumentConstraintChecker({

@@ -50,16 +50,16 @@ export function runTransfer(
 export async function runImport(
   about: ImportInvocation & Transfer,
   run: Run,
-  parts: CheckpointDependencies & { readonly tell: Print } = defaultParts(),
+  deps: CheckpointDependencies & { readonly tell: Print } = defaultParts(),
 ): Promise<number> {
   const { what, source, given } = about;
-  const { tell } = parts;
+  const { tell } = deps;
   if (given.resume === true && isPipe(source)) {
     tell("cronosdb: --resume needs a file or a server: a pipe may differ\n");
     return exitCodes.settings;
   }
   if (given.dryRun === true || isPipe(source)) return runTransfer(about, run, tell);
-  const checkpoint = new CheckpointFile(about, parts);
+  const checkpoint = new CheckpointFile(about, deps);
   const tally = new TransferProgressTracker(what, terminalProgress(), checkpoint);
   checkpoint.hasRefused = () => tally.refused > 0;
   if (given.resume === true) {

@@ -18,23 +18,23 @@ export interface AdminDependencies {
 }
 
 export class AdminService implements AdminApi {
-  readonly #parts: AdminDependencies;
+  readonly #deps: AdminDependencies;
 
-  constructor(parts: AdminDependencies) {
-    this.#parts = parts;
+  constructor(deps: AdminDependencies) {
+    this.#deps = deps;
   }
 
   get nodeId(): string {
-    return this.#parts.settings.nodeId;
+    return this.#deps.settings.nodeId;
   }
 
   get wheel(): AdminApi["wheel"] {
-    const { tickMs, wheelSize } = this.#parts.settings;
+    const { tickMs, wheelSize } = this.#deps.settings;
     return { tickMs, slots: wheelSize };
   }
 
   databaseId(): string | undefined {
-    const { shard } = this.#parts;
+    const { shard } = this.#deps;
     if (shard instanceof FollowerShard) shard.refresh();
     return databaseId(shard.tip);
   }
@@ -44,7 +44,7 @@ export class AdminService implements AdminApi {
    * false if `shouldContinue` returned false, which stops the scan early.
    */
   readAllRows(shouldContinue: () => boolean): Promise<boolean> {
-    const { shard } = this.#parts;
+    const { shard } = this.#deps;
     return verifyAllRowsReadable(() => {
       if (!shouldContinue()) return undefined;
       if (shard instanceof FollowerShard) shard.refresh();
@@ -53,7 +53,7 @@ export class AdminService implements AdminApi {
   }
 
   async logStatus(): Promise<LogStatus> {
-    const { log, freeBytes } = this.#parts;
+    const { log, freeBytes } = this.#deps;
     const stats = await log.stats();
     const isEmpty = log.first > log.head;
     return {
@@ -69,9 +69,9 @@ export class AdminService implements AdminApi {
   }
 
   async compact(): Promise<CompactResult> {
-    const before = await this.#parts.log.stats();
-    await this.#parts.flush();
-    const after = await this.#parts.log.stats();
+    const before = await this.#deps.log.stats();
+    await this.#deps.flush();
+    const after = await this.#deps.log.stats();
     const removedSegments = before.segments.filter((segment) => !after.segments.includes(segment));
     return {
       segmentsRemoved: removedSegments.length,
@@ -80,7 +80,7 @@ export class AdminService implements AdminApi {
   }
 
   async #oldestAt(): Promise<number> {
-    const { log } = this.#parts;
+    const { log } = this.#deps;
     for await (const record of log.read(log.first)) return record.time;
     return 0;
   }

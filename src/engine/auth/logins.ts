@@ -56,17 +56,17 @@ export interface LoginStoreDependencies {
 }
 
 export class LoginSessionStore {
-  readonly #parts: LoginStoreDependencies;
+  readonly #deps: LoginStoreDependencies;
   /** Changes that have not been written to the log. An undefined value marks a revoked login. */
   readonly #unstored = new Map<Key, LoginRow | undefined>();
 
-  constructor(parts: LoginStoreDependencies) {
-    this.#parts = parts;
+  constructor(deps: LoginStoreDependencies) {
+    this.#deps = deps;
   }
 
   /** Creates a login. The caller must have verified the user's password. */
   async begin(user: string, origin: string | undefined): Promise<LoginSession> {
-    const { random, clock, passwordsOf } = this.#parts;
+    const { random, clock, passwordsOf } = this.#deps;
     const parts = [Buffer.from(user, "latin1"), Buffer.from(random.bytes(SECRET_BYTES))];
     const token = parts.map((bytes) => bytes.toString("base64url")).join(".");
     const fingerprint = passwordFingerprint(token, passwordsOf(user) ?? "");
@@ -78,7 +78,7 @@ export class LoginSessionStore {
 
   /** Returns the token's login, or undefined if it is unknown, expired or revoked. */
   find(token: string): LoginSession | undefined {
-    const { shard, clock, passwordsOf } = this.#parts;
+    const { shard, clock, passwordsOf } = this.#deps;
     const key = keyOf(token);
     const stored = this.#unstored.has(key) ? undefined : shard.tip.get(key);
     const row =
@@ -105,7 +105,7 @@ export class LoginSessionStore {
    * Returns the keys of logins that have expired or must be evicted before `user` logs in again.
    */
   #keysToEvict(user: string): readonly Key[] {
-    const now = this.#parts.clock.now();
+    const now = this.#deps.clock.now();
     const newestFirst = this.#all().sort(([, a], [, b]) => b.expiresAt - a.expiresAt);
     let own = 1;
     let all = 1;
@@ -118,7 +118,7 @@ export class LoginSessionStore {
 
   #all(): (readonly [Key, LoginRow])[] {
     const all = new Map<Key, LoginRow | undefined>();
-    for (const [key, value] of this.#parts.shard.tip.range(loginSessionKeyPrefix, loginsEnd)) {
+    for (const [key, value] of this.#deps.shard.tip.range(loginSessionKeyPrefix, loginsEnd)) {
       all.set(key, decodeJsonRowValue<LoginRow>(value));
     }
     return [...new Map([...all, ...this.#unstored])].flatMap(([key, row]) => {
@@ -132,7 +132,7 @@ export class LoginSessionStore {
    */
   async #write(changes: readonly (readonly [Key, LoginRow | undefined])[]): Promise<void> {
     if (changes.length === 0) return;
-    const { shard } = this.#parts;
+    const { shard } = this.#deps;
     for (const [key, row] of changes) this.#unstored.set(key, row);
     const write = (tx: Transaction): void => {
       tx.useReserve(RESERVE_BYTES);

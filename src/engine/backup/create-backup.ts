@@ -32,34 +32,34 @@ export type { BackupDependencies };
  */
 export async function createBackup(
   dataDir: string,
-  parts: BackupDependencies,
+  deps: BackupDependencies,
   since?: BackupEndPosition,
 ): Promise<AsyncGenerator<Uint8Array, void>> {
   const [, whole] = /^(.*)\/shards\/[1-9]\d?$/.exec(resolve(dataDir)) ?? [];
-  if (whole !== undefined && (await findLogDirectory(parts.disk, whole)) !== undefined) {
+  if (whole !== undefined && (await findLogDirectory(deps.disk, whole)) !== undefined) {
     const text = `${dataDir} is only one shard of a database: name ${whole}, for all of them`;
     throw new CronosError("INVALID_ARGUMENT", text, { details: { dataDir } });
   }
-  const further = await listNonMetaShards(parts.disk, dataDir);
-  const directory = await findLogDirectory(parts.disk, dataDir);
-  if (further.length > 0 || (await isShardedNode(parts.disk, dataDir))) {
-    if (directory === undefined && (await parts.disk.exists(`${dataDir}/node`))) {
+  const further = await listNonMetaShards(deps.disk, dataDir);
+  const directory = await findLogDirectory(deps.disk, dataDir);
+  if (further.length > 0 || (await isShardedNode(deps.disk, dataDir))) {
+    if (directory === undefined && (await deps.disk.exists(`${dataDir}/node`))) {
       if (since !== undefined) throw withoutLog(dataDir);
-      return encodeBackup(await stoppedShardBackupBlocks(dataDir, parts.disk), "shards");
+      return encodeBackup(await stoppedShardBackupBlocks(dataDir, deps.disk), "shards");
     }
     checkSameShards(further, since);
-    return encodeBackup(localShardBackupBlocks({ dataDir, further, since }, parts), "shards");
+    return encodeBackup(localShardBackupBlocks({ dataDir, further, since }, deps), "shards");
   }
   if (directory !== undefined) {
     checkSameShards(further, since);
-    return encodeBackup(databaseBlocks({ dataDir, directory }, parts, since));
+    return encodeBackup(databaseBlocks({ dataDir, directory }, deps, since));
   }
-  if (!(await parts.disk.exists(`${dataDir}/node`))) {
+  if (!(await deps.disk.exists(`${dataDir}/node`))) {
     throw new CronosError("NOT_FOUND", `No database in ${dataDir}`, { details: { dataDir } });
   }
-  await readShutdownPosition(parts.disk, dataDir);
+  await readShutdownPosition(deps.disk, dataDir);
   if (since !== undefined) throw withoutLog(dataDir);
-  return encodeBackup(nodeBlocks(dataDir, parts));
+  return encodeBackup(nodeBlocks(dataDir, deps));
 }
 
 function withoutLog(dataDir: string): CronosError {
@@ -70,20 +70,20 @@ function withoutLog(dataDir: string): CronosError {
 
 async function* databaseBlocks(
   { dataDir, directory }: { readonly dataDir: string; readonly directory: string },
-  parts: BackupDependencies,
+  deps: BackupDependencies,
   since: BackupEndPosition | undefined,
 ): AsyncGenerator<BackupBlock, void> {
-  const segments = new PinnedSegments({ ...parts, directory });
+  const segments = new PinnedSegments({ ...deps, directory });
   try {
     await segments.follow();
     if (since === undefined) {
-      const { min, max } = yield* readStoreFileChunks(dataDir, parts.disk);
-      return yield* logBlocks(segments, parts, { after: min, needed: max });
+      const { min, max } = yield* readStoreFileChunks(dataDir, deps.disk);
+      return yield* logBlocks(segments, deps, { after: min, needed: max });
     }
     const [first = 0] = segments.indexes;
     // Pass `needed: 0`, so that a log which ends before `since` is reported as a different log
     // rather than a damaged one.
-    const blocks = logBlocks(segments, parts, { after: since.index, needed: 0 });
+    const blocks = logBlocks(segments, deps, { after: since.index, needed: 0 });
     yield* incrementalBackupBlocks(blocks, { first, since });
   } finally {
     await segments.close();
@@ -96,13 +96,13 @@ async function* databaseBlocks(
  */
 async function* nodeBlocks(
   dataDir: string,
-  parts: BackupDependencies,
+  deps: BackupDependencies,
 ): AsyncGenerator<BackupBlock, void> {
-  const { position } = await readShutdownPosition(parts.disk, dataDir);
-  const { min, max } = yield* readStoreFileChunks(dataDir, parts.disk);
+  const { position } = await readShutdownPosition(deps.disk, dataDir);
+  const { min, max } = yield* readStoreFileChunks(dataDir, deps.disk);
   // Read the shutdown position again, to detect a node that was started while its files were
   // copied.
-  const after = await readShutdownPosition(parts.disk, dataDir);
+  const after = await readShutdownPosition(deps.disk, dataDir);
   if (min !== position.index || max !== position.index || after.position.index !== min) {
     throw new CronosError("CONFLICT", `The node in ${dataDir} was started meanwhile`);
   }

@@ -27,22 +27,22 @@ export type { NodeBackupDependencies };
  */
 export async function* createNodeBackup(
   dataDir: string,
-  parts: NodeBackupDependencies,
+  deps: NodeBackupDependencies,
   since?: BackupEndPosition,
 ): AsyncGenerator<Uint8Array, void> {
   let further: readonly ShardLogRetainer[];
   try {
-    further = (await parts.further?.()) ?? [];
+    further = (await deps.further?.()) ?? [];
   } catch (error) {
     return yield* encodeFailedBackup(error);
   }
   if (further.length > 0) {
     return yield* encodeBackup(
-      clusterShardBackupBlocks({ dataDir, further, since }, parts),
+      clusterShardBackupBlocks({ dataDir, further, since }, deps),
       "shards",
     );
   }
-  yield* encodeBackup(since === undefined ? allBlocks(dataDir, parts) : newerBlocks(parts, since));
+  yield* encodeBackup(since === undefined ? allBlocks(dataDir, deps) : newerBlocks(deps, since));
 }
 
 async function* allBlocks(

@@ -46,27 +46,27 @@ interface Hold {
 
 export async function* clusterShardBackupBlocks(
   backup: Omit<ShardedBackupOptions, "further"> & { readonly further: readonly ShardLogRetainer[] },
-  parts: NodeBackupDependencies,
+  deps: NodeBackupDependencies,
 ): AsyncGenerator<BackupBlock, void> {
   const isFull = backup.since === undefined;
   const logs: ShardLogSource<Hold> = {
     async hold(shard, after) {
-      const { holdLog } = backup.further.find((each) => each.shard === shard) ?? parts;
+      const { holdLog } = backup.further.find((each) => each.shard === shard) ?? deps;
       const again = async (): Promise<LogRetentionHandle> => holdLog(after);
       return { held: await again(), again };
     },
     release: ({ held }) => held.release(),
     remoteStore: ({ held }) => held.readStore?.(),
     async cut(all) {
-      const time = parts.clock.now();
-      const streams = all.map((each) => new RetainedStreamLog(each, parts.clock, isFull));
-      const cut = await findCausalCut(streams, parts.clock);
+      const time = deps.clock.now();
+      const streams = all.map((each) => new RetainedStreamLog(each, deps.clock, isFull));
+      const cut = await findCausalCut(streams, deps.clock);
       return streams.map((log, at) => () => log.upTo(must(cut[at]), time));
     },
-    further: async () => numbersOf((await parts.further?.()) ?? []),
+    further: async () => numbersOf((await deps.further?.()) ?? []),
   };
   try {
-    yield* shardedBackupBlocks({ ...backup, further: numbersOf(backup.further) }, logs, parts.disk);
+    yield* shardedBackupBlocks({ ...backup, further: numbersOf(backup.further) }, logs, deps.disk);
   } catch (error) {
     throw isFull ? explainTrimmedLogError(error) : error;
   }

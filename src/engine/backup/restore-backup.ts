@@ -44,11 +44,11 @@ export interface RestoreOptions {
 export async function restoreBackup(
   backups: readonly NamedBackup[],
   { to, at }: RestoreOptions,
-  parts: RestoreDependencies,
+  deps: RestoreDependencies,
 ): Promise<BackupSummary> {
-  const { disk } = parts;
+  const { disk } = deps;
   await beginDirectoryCopy(disk, to);
-  const directory = new RestoreDirectoryWriter({ to, at }, parts);
+  const directory = new RestoreDirectoryWriter({ to, at }, deps);
   try {
     const summary = await readBackups(backups, directory);
     if (at !== undefined) checkRestorableTime(at, summary);
@@ -58,7 +58,7 @@ export async function restoreBackup(
     await directory.close().catch(() => {});
     // Delete the partial restore, which is safe because the directory started empty. A cleanup
     // error is ignored, so that the original error is reported.
-    await parts.empty?.(to).catch(() => {});
+    await deps.empty?.(to).catch(() => {});
     throw error;
   }
 }
@@ -96,7 +96,7 @@ export function formatIsoTime(ms: number): string {
 
 class RestoreDirectoryWriter implements BackupReceiver {
   readonly #to: string;
-  readonly #parts: RestoreDependencies;
+  readonly #deps: RestoreDependencies;
   #file: SequentialFileWriter | undefined;
   /** The path of the current file, and the checksum of the bytes written to it. */
   #path = "";
@@ -105,14 +105,14 @@ class RestoreDirectoryWriter implements BackupReceiver {
   #log: LogCopyWriter | undefined;
   readonly #shards = new Map<number, RestoreDirectoryWriter>();
 
-  constructor({ to, at = Number.POSITIVE_INFINITY }: RestoreOptions, parts: RestoreDependencies) {
+  constructor({ to, at = Number.POSITIVE_INFINITY }: RestoreOptions, deps: RestoreDependencies) {
     this.#to = to;
     this.#at = at;
-    this.#parts = parts;
+    this.#deps = deps;
   }
 
   async file(path: string): Promise<void> {
-    const { disk } = this.#parts;
+    const { disk } = this.#deps;
     await this.#endFile();
     await disk.makeDirectory(`${this.#to}/store/runs`);
     this.#path = `${this.#to}/${path}`;
@@ -128,11 +128,11 @@ class RestoreDirectoryWriter implements BackupReceiver {
   async log(before: LogPosition): Promise<void> {
     // An incremental backup appends to the log that is already open.
     if (this.#log !== undefined) return;
-    const { disk } = this.#parts;
+    const { disk } = this.#deps;
     await this.#endFile();
     await disk.makeDirectory(`${this.#to}/store/runs`);
     const directory = unfinishedLogPath(this.#to);
-    this.#log = await LogCopyWriter.begin({ ...this.#parts, directory }, before);
+    this.#log = await LogCopyWriter.begin({ ...this.#deps, directory }, before);
   }
 
   async record(record: DecodedRecord): Promise<void> {
@@ -144,15 +144,15 @@ class RestoreDirectoryWriter implements BackupReceiver {
     const known = this.#shards.get(shard);
     if (known !== undefined) return known;
     const to = shardDirectory(this.#to, shard);
-    await beginDirectoryCopy(this.#parts.disk, to);
-    const directory = new RestoreDirectoryWriter({ to, at: this.#at }, this.#parts);
+    await beginDirectoryCopy(this.#deps.disk, to);
+    const directory = new RestoreDirectoryWriter({ to, at: this.#at }, this.#deps);
     this.#shards.set(shard, directory);
     return directory;
   }
 
   /** Completes the restore after all data has been received. Returns the last record's position. */
   async finish(): Promise<LogPosition> {
-    const { disk } = this.#parts;
+    const { disk } = this.#deps;
     for (const shard of this.#shards.values()) await shard.finish();
     if (this.#shards.size > 0) await disk.syncDirectory(`${this.#to}/shards`);
     const log = must(this.#log);
@@ -183,7 +183,7 @@ class RestoreDirectoryWriter implements BackupReceiver {
 
   /** Deletes run files that a merge made obsolete during the backup. */
   async #removeOldRuns(): Promise<void> {
-    const { disk } = this.#parts;
+    const { disk } = this.#deps;
     const directory = `${this.#to}/store/runs`;
     const list = await readRunManifestListing(disk, directory);
     for (const name of await disk.list(directory)) {

@@ -24,21 +24,21 @@ import type { BackupDependencies } from "./record-blocks.ts";
 
 export function localShardBackupBlocks(
   backup: ShardedBackupOptions,
-  parts: BackupDependencies,
+  deps: BackupDependencies,
 ): AsyncGenerator<BackupBlock, void> {
   const logs: ShardLogSource<PinnedSegments> = {
-    hold: (shard) => holdSegments(shardDirectory(backup.dataDir, shard), parts),
+    hold: (shard) => holdSegments(shardDirectory(backup.dataDir, shard), deps),
     release: (segments) => segments.close(),
-    cut: (all) => cutNow(all, parts),
-    further: () => listNonMetaShards(parts.disk, backup.dataDir),
+    cut: (all) => cutNow(all, deps),
+    further: () => listNonMetaShards(deps.disk, backup.dataDir),
   };
-  return shardedBackupBlocks(backup, logs, parts.disk);
+  return shardedBackupBlocks(backup, logs, deps.disk);
 }
 
-async function holdSegments(path: string, parts: BackupDependencies): Promise<PinnedSegments> {
-  const directory = await findLogDirectory(parts.disk, path);
+async function holdSegments(path: string, deps: BackupDependencies): Promise<PinnedSegments> {
+  const directory = await findLogDirectory(deps.disk, path);
   if (directory === undefined) throw missingFileError(`Shard in ${path} has no log`, path);
-  const segments = new PinnedSegments({ ...parts, directory });
+  const segments = new PinnedSegments({ ...deps, directory });
   await segments.follow().catch(async (error: unknown) => {
     await segments.close();
     throw error;
@@ -48,17 +48,17 @@ async function holdSegments(path: string, parts: BackupDependencies): Promise<Pi
 
 async function cutNow(
   all: readonly RetainedShardLog<PinnedSegments>[],
-  parts: BackupDependencies,
+  deps: BackupDependencies,
 ): Promise<BackupLogOpener[]> {
   const ranges = [];
   for (const each of all) {
-    const known = (await readLogEndIndex(parts.disk, each.log.directory)) ?? 0;
+    const known = (await readLogEndIndex(deps.disk, each.log.directory)) ?? 0;
     ranges.push({ ...each, target: Math.max(each.needed, known) });
   }
-  const time = await waitUntilNowHasPassed(parts);
+  const time = await waitUntilNowHasPassed(deps);
   return ranges.map(({ log, ...range }) => {
     async function* blocks(): AsyncGenerator<BackupBlock, void> {
-      const last = yield* logRecordBackupBlocks(log, parts.clock, { ...range, untilTime: time });
+      const last = yield* logRecordBackupBlocks(log, deps.clock, { ...range, untilTime: time });
       if (last.time > time) throw clockBehind(last.time - time);
       yield { kind: "end", last, time };
     }

@@ -32,22 +32,22 @@ export interface SpillDependencies {
 
 export class SpillFileManager {
   readonly #path: string;
-  readonly #parts: SpillDependencies;
+  readonly #deps: SpillDependencies;
   readonly #open = new Set<SpillFile>();
   readonly #removals = new Set<Promise<void>>();
   #number = 0;
   /** The number of bytes that may be written before the free space is checked again. */
   #allowedBytes = 0;
 
-  private constructor(path: string, parts: SpillDependencies) {
+  private constructor(path: string, deps: SpillDependencies) {
     this.#path = path;
-    this.#parts = parts;
+    this.#deps = deps;
   }
 
   /** Deletes leftover spill files. The caller must hold the directory's lock. */
-  static async open(path: string, parts: SpillDependencies): Promise<SpillFileManager> {
-    const files = new SpillFileManager(path, parts);
-    for (const name of await parts.disk.list(path)) {
+  static async open(path: string, deps: SpillDependencies): Promise<SpillFileManager> {
+    const files = new SpillFileManager(path, deps);
+    for (const name of await deps.disk.list(path)) {
       if (fileName.test(name)) await files.#remove(`${path}/${name}`);
     }
     return files;
@@ -56,7 +56,7 @@ export class SpillFileManager {
   create(): SpillFile {
     this.#allowedBytes = 0;
     const path = `${this.#path}/spill-${++this.#number}.tmp`;
-    const writer = withCronosErrors(() => this.#parts.disk.openWriter(path));
+    const writer = withCronosErrors(() => this.#deps.disk.openWriter(path));
     let size = 0;
     const file: SpillFile = {
       append: (block) => {
@@ -90,7 +90,7 @@ export class SpillFileManager {
    */
   #checkFreeSpace(bytes: number): void {
     if (bytes > this.#allowedBytes) {
-      const { disk, settings } = this.#parts;
+      const { disk, settings } = this.#deps;
       const { freeBytes, totalBytes } = disk.spaceSync(this.#path);
       const wanted = 2 * settings.diskReserveBytes + MEMTABLE_FACTOR * settings.memtableBytes;
       const keptBytes = Math.min(wanted, totalBytes * KEPT_PART_MAX);
@@ -102,9 +102,9 @@ export class SpillFileManager {
 
   async #remove(path: string): Promise<void> {
     try {
-      await this.#parts.disk.remove(path);
+      await this.#deps.disk.remove(path);
     } catch (error) {
-      this.#parts.warn(`Cannot remove the temporary file ${path}: ${toCronosError(error).message}`);
+      this.#deps.warn(`Cannot remove the temporary file ${path}: ${toCronosError(error).message}`);
     }
   }
 

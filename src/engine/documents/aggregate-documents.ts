@@ -81,21 +81,21 @@ export function distinctValuesOfPipeline(
 
 /** Scans a bucket on behalf of a stage such as $lookup whose pipeline runs on another shard. */
 export function scanDocuments(
-  parts: DocumentReadDependencies,
+  deps: DocumentReadDependencies,
   context: SessionCallContext,
   request: ScanRequest,
 ): DocumentCursor {
-  const known = parts.buckets.find(context.view(), context, request.bucket);
+  const known = deps.buckets.find(context.view(), context, request.bucket);
   const open = (view: ReadView): PausableIterable<Buffer> => {
-    const bucket = known && parts.buckets.catalog.reload(view, known);
+    const bucket = known && deps.buckets.catalog.reload(view, known);
     if (bucket === undefined) return [];
-    const environment = createQueryContext(parts, bucket, request);
+    const environment = createQueryContext(deps, bucket, request);
     return matchesIn(view, bucket, {
       filter: compileFilterNode(request.node, environment),
       environment,
     });
   };
-  return new TimeSlicedCursor(new TimeSlicedReader<Buffer>({ ...parts, context, open }));
+  return new TimeSlicedCursor(new TimeSlicedReader<Buffer>({ ...deps, context, open }));
 }
 
 function matchesIn(
@@ -120,11 +120,11 @@ export interface CompiledAggregate {
 }
 
 export function compileAggregate(
-  parts: DocumentReadDependencies,
+  deps: DocumentReadDependencies,
   context: SessionCallContext,
   request: AggregateRequest,
 ): CompiledAggregate {
-  const { buckets } = parts;
+  const { buckets } = deps;
   const { bucket: name } = request;
   const namespace = name === "" ? undefined : buckets.namespaceOf(context);
   const source = namespace && resolveViews(buckets, context.view(), { namespace, name });
@@ -133,7 +133,7 @@ export function compileAggregate(
     const found = namespace && resolveViews(buckets, context.view(), { namespace, name: other });
     return found?.pipeline === undefined ? indexesOf(found?.bucket) : undefined;
   };
-  const own = createQueryContext(parts, source?.bucket, spec);
+  const own = createQueryContext(deps, source?.bucket, spec);
   const environment = { ...own, searchIndexesOf, scriptMs: undefined };
   const pipeline = compilePipeline(spec.pipeline, environment);
   return { asked: spec, bucket: source?.bucket, environment, pipeline };
@@ -163,13 +163,13 @@ interface RunOptions extends Omit<CompiledAggregate, "asked"> {
 }
 
 class PipelineRun {
-  readonly #parts: VectorSearchDependencies;
+  readonly #deps: VectorSearchDependencies;
   readonly #context: SessionCallContext;
   readonly #options: RunOptions;
   #bucket: Bucket | undefined;
 
-  constructor(parts: VectorSearchDependencies, context: SessionCallContext, options: RunOptions) {
-    this.#parts = parts;
+  constructor(deps: VectorSearchDependencies, context: SessionCallContext, options: RunOptions) {
+    this.#deps = deps;
     this.#context = context;
     this.#options = options;
     this.#bucket = options.bucket;
@@ -180,7 +180,7 @@ class PipelineRun {
     // Reload the bucket's definition, because its indexes may have changed since the pipeline was
     // compiled.
     if (bucket !== undefined) {
-      const { catalog } = this.#parts.buckets;
+      const { catalog } = this.#deps.buckets;
       this.#bucket = catalog.reload(view, bucket);
     }
     for (const document of pipeline.run(this.#input(view), this.#sources(view, 0))) {
@@ -194,7 +194,7 @@ class PipelineRun {
     if (start.kind === "none") return [];
     if (start.kind === "special") return this.#statsStage(view, start.stage, start.argument);
     if (start.kind === "vectors") {
-      const current = { images: this.#parts.images, context: this.#context };
+      const current = { images: this.#deps.images, context: this.#context };
       return runVectorSearchStage(view, start.query, {
         bucket: this.#bucket,
         environment,
@@ -244,7 +244,7 @@ class PipelineRun {
    * routing and the first read.
    */
   #localSource(view: ReadView, namespace: SessionNamespace, name: string): ResolvedBucket {
-    const { buckets } = this.#parts;
+    const { buckets } = this.#deps;
     const source = resolveViews(buckets, view, { namespace, name });
     if (source.bucket && !isOnlyOnShard(source.bucket, buckets.shard)) throw bucketMovedError(name);
     return source;
@@ -269,9 +269,9 @@ class PipelineRun {
   }
 
   #namespaceOf(view: ReadView, database: string | undefined): SessionNamespace | undefined {
-    const own = this.#parts.buckets.namespaceOf(this.#context);
+    const own = this.#deps.buckets.namespaceOf(this.#context);
     if (database === undefined || database === own?.name) return own;
-    return this.#parts.buckets.namespaceNamed(view, this.#context, database);
+    return this.#deps.buckets.namespaceNamed(view, this.#context, database);
   }
 
   /** Runs $collStats or $indexStats, which describe the bucket instead of reading its documents. */

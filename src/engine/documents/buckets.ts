@@ -63,14 +63,14 @@ export class BucketManager {
   readonly catalog: BucketCatalog;
   readonly locks: DocumentLocks;
   readonly uncommitted = new UncommittedChangeTracker();
-  readonly #parts: BucketManagerDependencies;
+  readonly #deps: BucketManagerDependencies;
   readonly #ids: ObjectIdGenerator;
 
-  constructor(parts: BucketManagerDependencies) {
-    this.#parts = parts;
-    this.catalog = new BucketCatalog(parts.onChanged);
-    this.locks = new DocumentLocks(parts.clock);
-    this.#ids = new ObjectIdGenerator(parts);
+  constructor(deps: BucketManagerDependencies) {
+    this.#deps = deps;
+    this.catalog = new BucketCatalog(deps.onChanged);
+    this.locks = new DocumentLocks(deps.clock);
+    this.#ids = new ObjectIdGenerator(deps);
   }
 
   /** Returns the call's namespace, or undefined if it does not exist. */
@@ -159,7 +159,7 @@ export class BucketManager {
     { name, settings }: { readonly name: string; readonly settings?: Bucket["settings"] },
   ): Bucket {
     if (this.shard !== 0) throw bucketNotFoundError(`${namespace.name}.${name}`);
-    const uuid = newUuid(this.#parts.random);
+    const uuid = newUuid(this.#deps.random);
     const bucket = this.catalog.create(tx, { namespaceId: namespace.id, name, uuid }, settings);
     this.recordDefinitionChange(tx, { namespace, bucket }, { kind: "create", is: {} });
     return bucket;
@@ -209,7 +209,7 @@ export class BucketManager {
 
   /** Records a bucket-level change in the change log. Only the meta shard records these changes. */
   recordChange(tx: Transaction, change: StoredChange): void {
-    if (this.shard === 0) withConflictChecks(tx, () => this.#parts.changes.note(tx, change));
+    if (this.shard === 0) withConflictChecks(tx, () => this.#deps.changes.note(tx, change));
   }
 
   /** Runs `work` with a writer for one bucket, and then records the changes for change feeds. */
@@ -222,7 +222,7 @@ export class BucketManager {
     { namespace, bucket, skipsValidator, keyChange, isMove = false }: BucketWriteTarget,
     work: (writer: BucketWriter) => T,
   ): T {
-    const { changes } = this.#parts;
+    const { changes } = this.#deps;
     const kept: WrittenDocument[] = [];
     const isScattered = isDividedByNonIdKey(bucket);
     const deleted: Key[] = [];
@@ -262,9 +262,9 @@ export class BucketManager {
       tx.atCommit((own) => this.#addAtCommit(own, location, unwatched), 0);
     tx.onDurable(() => {
       if (!isMove) this.#count(writer.counts);
-      this.#parts.onWritten?.();
+      this.#deps.onWritten?.();
     });
-    if (vectors.length > 0) tx.onDurable(() => this.#parts.images.changed(vectors));
+    if (vectors.length > 0) tx.onDurable(() => this.#deps.images.changed(vectors));
     return result;
   }
 
@@ -293,7 +293,7 @@ export class BucketManager {
     changed: readonly WrittenDocument[],
   ): void {
     if (changed.length === 0) return;
-    const { changes } = this.#parts;
+    const { changes } = this.#deps;
     const location = changeLocationOf(target);
     const remaining = this.uncommitted.add(tx, target.bucket, changed);
     const stored = changes.storesChangesOf(tx, location)
@@ -319,7 +319,7 @@ export class BucketManager {
    * the commit.
    */
   #addAtCommit(tx: Transaction, location: ChangedBucket, writes: UnwatchedWriteCollector): void {
-    const { changes } = this.#parts;
+    const { changes } = this.#deps;
     if (!changes.storesChangesOf(tx, location)) return changes.addUnwatched(tx, location, writes);
     changes.add(tx, this.#storedChanges(location, writes.written));
   }
@@ -332,7 +332,7 @@ export class BucketManager {
     const change = { ...location, ...changeOf(written) };
     // Omit the deleted document from the change if `isBrief` is set, or if the disk is full, where
     // storing it would use the space that the delete frees.
-    const isShort = change.kind === "delete" && (written.isBrief || this.#parts.isDiskFull());
+    const isShort = change.kind === "delete" && (written.isBrief || this.#deps.isDiskFull());
     return isShort ? { ...change, before: undefined } : change;
   }
 
@@ -351,7 +351,7 @@ export class BucketManager {
   }
 
   #count({ inserted, updated, deleted }: BucketWriter["counts"]): void {
-    const { metrics } = this.#parts.use;
+    const { metrics } = this.#deps.use;
     if (inserted > 0) metrics.count("documentsInserted", inserted);
     if (updated > 0) metrics.count("documentsUpdated", updated);
     if (deleted > 0) metrics.count("documentsDeleted", deleted);

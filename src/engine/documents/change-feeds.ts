@@ -97,7 +97,7 @@ export function watchedScopeOf(context: SessionCallContext, request: WatchReques
 }
 
 export class BucketChangeFeed implements ChangeFeed {
-  readonly #parts: ChangeFeedDependencies & { readonly signal: ChangeFeedNotifier };
+  readonly #deps: ChangeFeedDependencies & { readonly signal: ChangeFeedNotifier };
   readonly #context: SessionCallContext;
   readonly #request: WatchRequest;
   readonly #namespace: string;
@@ -118,24 +118,24 @@ export class BucketChangeFeed implements ChangeFeed {
   #isClosed = false;
 
   constructor(
-    parts: ChangeFeedDependencies & { readonly signal: ChangeFeedNotifier },
+    deps: ChangeFeedDependencies & { readonly signal: ChangeFeedNotifier },
     context: SessionCallContext,
     request: WatchRequest & { readonly first?: number | undefined },
   ) {
-    this.#parts = parts;
+    this.#deps = deps;
     this.#context = context;
     this.#request = request;
     this.#namespace = context.namespaceName;
     this.#scope = watchedScopeOf(context, request);
     const { after, first, includesPending = false } = request;
-    const pending = includesPending && first === undefined ? parts.changes.pendingSince : undefined;
+    const pending = includesPending && first === undefined ? deps.changes.pendingSince : undefined;
     const resumed = after === undefined ? undefined : numberOf(after) + 1;
-    this.#renewedAt = parts.clock.monotonic();
+    this.#renewedAt = deps.clock.monotonic();
     // Retain changes even if the start position is rejected below, so that the client's next
     // attempt finds them.
     this.#renewRetention();
-    const { tip } = parts.shard;
-    const kept = must(parts.changes.retainedHistory(this.#scope));
+    const { tip } = deps.shard;
+    const kept = must(deps.changes.retainedHistory(this.#scope));
     const isPendingKept = pending !== undefined && pending >= kept.from;
     const from = request.from ?? (isPendingKept ? pending : undefined);
     const newest = nextChangeNumber(tip);
@@ -150,7 +150,7 @@ export class BucketChangeFeed implements ChangeFeed {
         : resumed < Math.max(kept.since, oldestChangeNumber(tip)) || resumed > newest;
     if (isLost) throw historyLost();
     this.#token = after ?? tokenOf(this.#next - 1);
-    parts.use.watches.add(this);
+    deps.use.watches.add(this);
   }
 
   get token(): string {
@@ -167,10 +167,10 @@ export class BucketChangeFeed implements ChangeFeed {
   }
 
   async next(count: number, waitMs: number): Promise<readonly DocumentChange[]> {
-    const { clock } = this.#parts;
+    const { clock } = this.#deps;
     const deadline = clock.monotonic() + waitMs;
     for (;;) {
-      if (this.#isClosed || this.#parts.signal.isClosed) {
+      if (this.#isClosed || this.#deps.signal.isClosed) {
         throw new CronosError("CLOSED", "The change feed was closed");
       }
       if (clock.monotonic() - this.#renewedAt >= RENEW_MS) this.#renewRetention();
@@ -184,20 +184,20 @@ export class BucketChangeFeed implements ChangeFeed {
   }
 
   close(): void {
-    this.#parts.use.watches.delete(this);
+    this.#deps.use.watches.delete(this);
     this.#isClosed = true;
     this.#stopWaiting?.();
   }
 
   #renewRetention(): void {
-    const { changes, clock, isDiskFull } = this.#parts;
+    const { changes, clock, isDiskFull } = this.#deps;
     this.#renewedAt = clock.monotonic();
     const options = { storesRecent: !isDiskFull() };
     this.#context.writeApart((tx) => changes.watch(tx, this.#scope, options));
   }
 
   #hasMore(): boolean {
-    return this.#next < nextChangeNumber(this.#parts.shard.current);
+    return this.#next < nextChangeNumber(this.#deps.shard.current);
   }
 
   #read(count: number): readonly DocumentChange[] {
@@ -209,9 +209,9 @@ export class BucketChangeFeed implements ChangeFeed {
       this.#isEnded = true;
       return found;
     }
-    const view = this.#parts.shard.current;
+    const view = this.#deps.shard.current;
     const since =
-      this.#parts.changes.retainedHistory(this.#scope)?.since ?? Number.POSITIVE_INFINITY;
+      this.#deps.changes.retainedHistory(this.#scope)?.since ?? Number.POSITIVE_INFINITY;
     if (since > this.#since || this.#next < oldestChangeNumber(view)) throw historyLost();
     let steps = 0;
     let bytes = 0;
@@ -262,7 +262,7 @@ export class BucketChangeFeed implements ChangeFeed {
 
   #wait(ms: number): Promise<void> {
     return new Promise((resolve) => {
-      const { signal, clock } = this.#parts;
+      const { signal, clock } = this.#deps;
       const end = (): void => {
         stop();
         timer.cancel();

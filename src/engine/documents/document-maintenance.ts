@@ -48,7 +48,7 @@ interface Expiring {
 }
 
 export class DocumentMaintenance {
-  readonly #parts: DocumentMaintenanceDependencies;
+  readonly #deps: DocumentMaintenanceDependencies;
   #expiring: readonly Expiring[] | undefined;
   #timer: Timer | undefined;
   #running: Promise<void> = Promise.resolve();
@@ -58,8 +58,8 @@ export class DocumentMaintenance {
   #isClosed = false;
   #warned: string | undefined;
 
-  constructor(parts: DocumentMaintenanceDependencies) {
-    this.#parts = parts;
+  constructor(deps: DocumentMaintenanceDependencies) {
+    this.#deps = deps;
   }
 
   /**
@@ -90,7 +90,7 @@ export class DocumentMaintenance {
 
   #arm(delayMs = CHECK_MS): void {
     if (this.#isClosed || !this.#isStarted) return;
-    const { clock } = this.#parts;
+    const { clock } = this.#deps;
     const check = (): void => {
       this.#timer = undefined;
       this.#isIdle = false;
@@ -106,7 +106,7 @@ export class DocumentMaintenance {
 
   /** Returns a duration, at least `CHECK_MS`, within which no stored document expires. */
   #idleMs(): number {
-    const now = this.#parts.clock.now();
+    const now = this.#deps.clock.now();
     const expiresWithin = (ms: number): boolean => {
       return this.#findExpiring().some(({ index }) => {
         return index.state !== "ready" || this.#expiredAt(index, now + ms) !== undefined;
@@ -118,14 +118,14 @@ export class DocumentMaintenance {
   }
 
   async #check(): Promise<void> {
-    const { changes, receipts, warn, isDiskFull } = this.#parts;
+    const { changes, receipts, warn, isDiskFull } = this.#deps;
     let idleMs = CHECK_MS;
     try {
       for (const each of this.#findExpiring()) while (await this.#expire(each));
       const checks = this.#checks++;
       // Prune the change log only on shard 0. The other shards delete their changes once shard 0
       // has collected them.
-      const prunes = changes.hasWatchedScopes && this.#parts.buckets.shard === 0;
+      const prunes = changes.hasWatchedScopes && this.#deps.buckets.shard === 0;
       if (prunes && isDiskFull()) await this.#pruneRead();
       if (prunes && checks % PRUNE_CHECKS === 0) await this.#prune();
       if (receipts.isKeeping && checks % RECEIPT_CHECKS === 0) {
@@ -148,7 +148,7 @@ export class DocumentMaintenance {
 
   #findExpiring(): readonly Expiring[] {
     if (this.#expiring !== undefined) return this.#expiring;
-    const { buckets, shard } = this.#parts;
+    const { buckets, shard } = this.#deps;
     const found: Expiring[] = [];
     for (const bucket of buckets.catalog.list(shard.tip)) {
       if (bucket.isRemoved || isBlockedByMove(bucket)) continue;
@@ -174,14 +174,14 @@ export class DocumentMaintenance {
     const head = indexEntryPrefix(index.id);
     const start = head + range.start;
     const end = head + range.end;
-    const [some] = this.#parts.shard.tip.range(start, end, { limit: 1 });
+    const [some] = this.#deps.shard.tip.range(start, end, { limit: 1 });
     return some && { start, end };
   }
 
   /** Deletes one batch of expired documents. Returns true if there may be more. */
   async #expire({ bucket, index }: Expiring): Promise<boolean> {
     if (this.#isClosed || index.state !== "ready") return false;
-    const { shard, clock, buckets, namespaceName, use } = this.#parts;
+    const { shard, clock, buckets, namespaceName, use } = this.#deps;
     const expired = this.#expiredAt(index, clock.now());
     if (expired === undefined) return false;
     const { start, end } = expired;
@@ -219,13 +219,13 @@ export class DocumentMaintenance {
 
   /** Frees space on a full disk by deleting the changes that all open feeds have already read. */
   async #pruneRead(): Promise<void> {
-    const { shard, changes, use } = this.#parts;
+    const { shard, changes, use } = this.#deps;
     const end = Math.min(...Array.from(use.watches, ({ nextNumber }) => nextNumber), Infinity);
     await shard.execute((tx) => changes.prune(tx, end));
   }
 
   async #prune(): Promise<void> {
-    const { shard, changes } = this.#parts;
+    const { shard, changes } = this.#deps;
     while (!this.#isClosed && (await shard.execute((tx) => changes.prune(tx))));
   }
 }

@@ -20,14 +20,14 @@ import { DocumentQueryExecutor } from "./selection.ts";
 import { TimeSlicedReader } from "./time-sliced-reader.ts";
 
 export function explainDocumentQuery(
-  parts: DocumentReadDependencies,
+  deps: DocumentReadDependencies,
   context: SessionCallContext,
   request: ExplainRequest,
 ): MaybePromise<ExplainResult> {
-  const memory = parts.use?.memoryOfCursor(request.allowDiskUse) ?? parts.memory;
+  const memory = deps.use?.memoryOfCursor(request.allowDiskUse) ?? deps.memory;
   // Omit the shared usage tracker (`use`), so that this query counts its examined keys and
   // documents separately from other queries.
-  const query = queryOf({ ...parts, memory, use: undefined }, context, request);
+  const query = queryOf({ ...deps, memory, use: undefined }, context, request);
   const { selection, isCount } = query;
   const { distinctPath } = request;
   const { vectors } = query;
@@ -36,7 +36,7 @@ export function explainDocumentQuery(
     (isCount ? countPlans : findPlans)(query, context.view());
   const plans = vectors === undefined ? chosen : vectorPlans(vectors, chosen);
   if (request.isRun !== true) return plans;
-  const { clock } = parts;
+  const { clock } = deps;
   const began = clock.monotonic();
   let documentsReturned = 0;
   const open = (view: ReadView): PausableIterable<unknown> => {
@@ -44,7 +44,7 @@ export function explainDocumentQuery(
     if (distinctPath !== undefined) return selection.withDistinct(view, distinctPath);
     return isCount ? selection.matches(view) : selection.documents(view);
   };
-  const reader = new TimeSlicedReader<Buffer>({ ...parts, context, open });
+  const reader = new TimeSlicedReader<Buffer>({ ...deps, context, open });
   const reading = reader.read({
     take: () => {
       documentsReturned++;
@@ -75,19 +75,19 @@ interface Query {
 }
 
 function queryOf(
-  parts: VectorSearchDependencies,
+  deps: VectorSearchDependencies,
   context: SessionCallContext,
   request: ExplainRequest,
 ): Query {
   if (!("pipeline" in request)) {
-    const { selection } = compileFindQuery(parts, context, request);
+    const { selection } = compileFindQuery(deps, context, request);
     return { selection, asked: request, isCount: request.isCount === true };
   }
-  const { bucket, environment, pipeline } = compileAggregate(parts, context, request);
+  const { bucket, environment, pipeline } = compileAggregate(deps, context, request);
   if (pipeline.start.kind === "vectors") {
     const { query } = pipeline.start;
     const selection = new DocumentQueryExecutor(bucket, { filter: query.filter }, environment);
-    const current = { images: parts.images, context };
+    const current = { images: deps.images, context };
     const vectors = {
       query,
       bucket,

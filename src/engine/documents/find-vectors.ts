@@ -36,12 +36,12 @@ export type VectorSearchDependencies = DocumentReadDependencies & {
 const RESULT_BYTES_MAX = 256 * 1024 * 1024;
 
 export function findNearestDocuments(
-  parts: VectorSearchDependencies,
+  deps: VectorSearchDependencies,
   context: SessionCallContext,
   request: VectorSearchRequest,
 ): MaybePromise<readonly VectorMatch[]> {
-  const bucket = parts.buckets.get(context.view(), context, request.bucket);
-  const environment = createQueryContext(parts, bucket, request);
+  const bucket = deps.buckets.get(context.view(), context, request.bucket);
+  const environment = createQueryContext(deps, bucket, request);
   const { field, index } = request;
   const chosen =
     index === undefined
@@ -56,10 +56,10 @@ export function findNearestDocuments(
   let found: VectorMatch[] = [];
   let bytes = 0;
   const reader = new TimeSlicedReader<VectorMatch>({
-    ...parts,
+    ...deps,
     context,
     open: (view) =>
-      searchVectors(view, withCachedVectors(search, { images: parts.images, context })),
+      searchVectors(view, withCachedVectors(search, { images: deps.images, context })),
     maxTimeMs: request.maxTimeMs,
   });
   const reading = reader.read({

@@ -84,7 +84,7 @@ interface BuildTarget {
 }
 
 export class IndexBuilder {
-  readonly #parts: IndexBuilderDependencies;
+  readonly #deps: IndexBuilderDependencies;
   readonly #builds = new Map<number, Build>();
   /** The batches in progress, by index id. */
   readonly #fills = new Map<number, IndexBackfillBatch>();
@@ -93,8 +93,8 @@ export class IndexBuilder {
   #warned: string | undefined;
   #isClosed = false;
 
-  constructor(parts: IndexBuilderDependencies) {
-    this.#parts = parts;
+  constructor(deps: IndexBuilderDependencies) {
+    this.#deps = deps;
   }
 
   /** The number of indexes that are being built. */
@@ -104,7 +104,7 @@ export class IndexBuilder {
 
   /** Resumes the unfinished builds of new indexes. */
   resume(): void {
-    const { buckets, shard } = this.#parts;
+    const { buckets, shard } = this.#deps;
     for (const { indexes } of buckets.catalog.list(shard.tip)) {
       for (const { id, state, isRebuilding } of indexes) {
         if (state === "building" && isRebuilding !== true) this.build(id);
@@ -157,10 +157,10 @@ export class IndexBuilder {
   }
 
   async #build(indexId: number, known: BucketName | undefined): Promise<void> {
-    const { shard } = this.#parts;
-    const pace = new WriteThrottle(this.#parts);
+    const { shard } = this.#deps;
+    const pace = new WriteThrottle(this.#deps);
     let name = known;
-    let isBuiltElsewhere = this.#parts.buckets.shard !== 0;
+    let isBuiltElsewhere = this.#deps.buckets.shard !== 0;
     const locked: RowsLockedError[] = [];
     for (;;) {
       try {
@@ -203,7 +203,7 @@ export class IndexBuilder {
    * shard 0 represents the whole bucket.
    */
   #buildOnOtherShards(indexId: number, name: BucketName | undefined): Promise<void> | undefined {
-    const { shard, buckets } = this.#parts;
+    const { shard, buckets } = this.#deps;
     const bucket = this.#find(shard.tip, indexId, name)?.bucket;
     if (bucket === undefined || isOnlyOnShard(bucket, 0)) return undefined;
     if (buckets.router !== undefined) return buckets.router.build(bucket, indexId);
@@ -212,7 +212,7 @@ export class IndexBuilder {
 
   /** Logs why the build cannot write, and waits before the next attempt. */
   async #pause({ message }: CronosError): Promise<void> {
-    const { clock, warn } = this.#parts;
+    const { clock, warn } = this.#deps;
     if (message !== this.#warned) warn(`Index cannot be built now: ${message}`);
     this.#warned = message;
     if (this.#isClosed) return;
@@ -229,7 +229,7 @@ export class IndexBuilder {
 
   /** Finds an index by id. `known` is only a hint, because the bucket may have been renamed. */
   #find(view: ReadView, indexId: number, known: BucketName | undefined): BuildTarget | undefined {
-    const { catalog } = this.#parts.buckets;
+    const { catalog } = this.#deps.buckets;
     const bucket = known && catalog.find(view, known.namespaceId, known.name);
     for (const each of bucket === undefined ? catalog.list(view) : [bucket]) {
       const index = each.indexes.find(({ id }) => id === indexId);
@@ -243,7 +243,7 @@ export class IndexBuilder {
     const { bucket, index } = buildTarget;
     if (index.state !== "building" && !rebuildFoundDuplicateKeys(index)) return true;
     if (index.hasStaleEntries === true) {
-      dropStaleIndexEntries(tx, this.#parts.buckets.catalog, bucket);
+      dropStaleIndexEntries(tx, this.#deps.buckets.catalog, bucket);
       return false;
     }
     const namespace = this.#namespaceOf(bucket);
@@ -260,9 +260,9 @@ export class IndexBuilder {
       if (!isDuplicate || !wasInUse(index)) throw error;
       duplicate = error.message.slice(0, ERROR_LENGTH_MAX);
       const warning = `Unique index ${this.#nameOf(buildTarget)} ${HAS_DUPLICATES}: ${duplicate}`;
-      tx.onDurable(() => this.#parts.warn(warning));
+      tx.onDurable(() => this.#deps.warn(warning));
     }
-    finishIndexBuild(this.#parts, tx, { namespace, bucket, index, duplicate });
+    finishIndexBuild(this.#deps, tx, { namespace, bucket, index, duplicate });
     return true;
   }
 
@@ -272,7 +272,7 @@ export class IndexBuilder {
    */
   #advance(tx: Transaction, buildTarget: BuildTarget): string | undefined {
     const { bucket, index } = buildTarget;
-    const { clock, buckets } = this.#parts;
+    const { clock, buckets } = this.#deps;
     const deadline = clock.monotonic() + QUERY_TIME_SLICE_MS;
     const isOver = (): boolean => clock.monotonic() > deadline;
     const head = documentRowPrefix(bucket.id);
@@ -318,7 +318,7 @@ export class IndexBuilder {
   }
 
   #namespaceOf({ namespaceId: id }: Bucket): SessionNamespace {
-    return { id, name: this.#parts.namespaceName(id) ?? "" };
+    return { id, name: this.#deps.namespaceName(id) ?? "" };
   }
 
   #nameOf({ bucket, index }: BuildTarget): string {
@@ -327,11 +327,11 @@ export class IndexBuilder {
 
   async #fail(indexId: number, error: string): Promise<void> {
     const isAwaited = (this.#builds.get(indexId)?.waiters.length ?? 0) > 0;
-    const kept = await this.#parts.shard.execute((tx) => {
+    const kept = await this.#deps.shard.execute((tx) => {
       const buildTarget = this.#find(tx, indexId, undefined);
       if (buildTarget === undefined) return undefined;
       const { bucket, index } = buildTarget;
-      const { catalog } = this.#parts.buckets;
+      const { catalog } = this.#deps.buckets;
       dropIndexEntries(tx, index.id);
       const isKept = !isAwaited || wasInUse(index);
       const failed = withIndexBuildOutcome(index, "failed", error);
@@ -341,7 +341,7 @@ export class IndexBuilder {
     if (kept === undefined) return;
     const isRebuild = wasInUse(kept.index);
     const what = isRebuild ? `${this.#nameOf(kept)} could not be rebuilt` : "could not be built";
-    this.#parts.warn(`Index ${what}: ${error}`);
+    this.#deps.warn(`Index ${what}: ${error}`);
   }
 }
 

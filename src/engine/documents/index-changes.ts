@@ -34,15 +34,15 @@ interface IndexInBucket {
 }
 
 export class IndexOptionUpdater {
-  readonly #parts: DocumentWriteDependencies;
+  readonly #deps: DocumentWriteDependencies;
   /**
    * The ids of the indexes that are being scanned for duplicates. They must keep rejecting new
    * duplicates until the scan ends.
    */
   readonly #searched = new Set<number>();
 
-  constructor(parts: DocumentWriteDependencies) {
-    this.#parts = parts;
+  constructor(deps: DocumentWriteDependencies) {
+    this.#deps = deps;
   }
 
   change(
@@ -63,7 +63,7 @@ export class IndexOptionUpdater {
           throw mqlError("IndexNotFound", "The index was dropped while it was made unique");
         }
         const now = changed(index, change);
-        const { buckets } = this.#parts;
+        const { buckets } = this.#deps;
         buckets.catalog.save(tx, withIndex(bucket, now));
         const modification = { kind: "modify", was: { index }, is: { index: now } } as const;
         buckets.recordDefinitionChange(tx, { namespace: context.namespace, bucket }, modification);
@@ -83,7 +83,7 @@ export class IndexOptionUpdater {
     context: SessionCallContext,
     { name, change }: { readonly name: string; readonly change: IndexOptionsUpdate },
   ): IndexInBucket {
-    const bucket = this.#parts.buckets.get(tx, context, name);
+    const bucket = this.#deps.buckets.get(tx, context, name);
     return { bucket, index: requireIndex(bucket, change.index) };
   }
 
@@ -110,7 +110,7 @@ export class IndexOptionUpdater {
       groups = [];
       bytes = 0;
     };
-    await new TimeSlicedReader<DuplicateKeyDocument>({ ...this.#parts, context, open }).read({
+    await new TimeSlicedReader<DuplicateKeyDocument>({ ...this.#deps, context, open }).read({
       take,
       clear,
     });

@@ -68,14 +68,14 @@ export interface CreateIndexesResult {
  * are dropped.
  */
 export function createIndexes(
-  parts: IndexDependencies,
+  deps: IndexDependencies,
   context: SessionCallContext,
   { bucket, indexes, maxTimeMs }: CreateIndexesRequest,
 ): MaybePromise<CreateIndexesResult> {
-  const { ids, added, ...created } = addIndexes(parts, context, { bucket, indexes });
+  const { ids, added, ...created } = addIndexes(deps, context, { bucket, indexes });
   if (ids.length === 0) return created;
   const run = context.transaction === undefined ? build : buildInTransaction;
-  return run(parts, context, { bucket, ids, added, maxTimeMs }).then(() => created);
+  return run(deps, context, { bucket, ids, added, maxTimeMs }).then(() => created);
 }
 
 /**
@@ -83,18 +83,18 @@ export function createIndexes(
  * index is kept in the state "failed".
  */
 export function startIndexBuilds(
-  parts: IndexDependencies,
+  deps: IndexDependencies,
   context: SessionCallContext,
   { bucket, indexes }: CreateIndexesRequest,
 ): MaybePromise<void> {
-  const { ids, added } = addIndexes(parts, context, { bucket, indexes, keepsFailed: true });
+  const { ids, added } = addIndexes(deps, context, { bucket, indexes, keepsFailed: true });
   if (ids.length > 0 && context.transaction !== undefined) {
-    return buildInTransaction(parts, context, { bucket, ids, added, keepsFailed: true });
+    return buildInTransaction(deps, context, { bucket, ids, added, keepsFailed: true });
   }
-  const builds = ids.map((id) => parts.builder.build(id));
+  const builds = ids.map((id) => deps.builder.build(id));
   if (builds.length === 0) return undefined;
-  if (isOnlyOnShard(parts.buckets.get(context.view(), context, bucket), 0)) return undefined;
-  return awaitWithTimeout(parts.clock, SMALL_BUILD_MS, Promise.allSettled(builds)).then(() => {});
+  if (isOnlyOnShard(deps.buckets.get(context.view(), context, bucket), 0)) return undefined;
+  return awaitWithTimeout(deps.clock, SMALL_BUILD_MS, Promise.allSettled(builds)).then(() => {});
 }
 
 /**
@@ -110,7 +110,7 @@ interface Builds extends Pick<CreateIndexesRequest, "bucket" | "maxTimeMs" | "ke
 }
 
 async function build(
-  parts: IndexDependencies,
+  deps: IndexDependencies,
   context: SessionCallContext,
   builds: Builds,
 ): Promise<void> {
@@ -119,18 +119,18 @@ async function build(
   let timer: Timer | undefined;
   const expired = new Promise<never>((_, reject) => {
     const late = (): Error => mqlError("MaxTimeMSExpired", "operation exceeded time limit");
-    if (maxTimeMs) timer = parts.clock.after(maxTimeMs, () => reject(late()));
+    if (maxTimeMs) timer = deps.clock.after(maxTimeMs, () => reject(late()));
   });
   try {
-    await Promise.race([expired, Promise.all(ids.map((id) => parts.builder.buildForRequest(id)))]);
+    await Promise.race([expired, Promise.all(ids.map((id) => deps.builder.buildForRequest(id)))]);
   } catch (error) {
     // Drop the new indexes only after a timeout, a full disk or a document error. After other
     // errors, such as a shutdown, the builds resume later.
     const isAtLimit = isCronosError(error, "TIMEOUT") || isCronosError(error, "DISK_FULL");
     if (!isPerDocumentError(error) && !isAtLimit) throw error;
-    const left = parts.buckets.find(parts.shard.tip, context, bucket)?.indexes ?? [];
+    const left = deps.buckets.find(deps.shard.tip, context, bucket)?.indexes ?? [];
     for (const { id, name } of left) {
-      if (added.includes(id)) dropIndexes(parts, context, { bucket, index: name });
+      if (added.includes(id)) dropIndexes(deps, context, { bucket, index: name });
     }
     throw error;
   } finally {
@@ -140,11 +140,11 @@ async function build(
 
 /** Builds the indexes of a small bucket on its shards, within the call's transaction. */
 async function buildInTransaction(
-  parts: IndexDependencies,
+  deps: IndexDependencies,
   context: SessionCallContext,
   builds: Builds,
 ): Promise<void> {
-  const { buckets } = parts;
+  const { buckets } = deps;
   const { bucket: name, ids, keepsFailed = false } = builds;
   const namespace = context.namespace;
   const transaction = must(context.transaction);
@@ -166,17 +166,17 @@ async function buildInTransaction(
     throw error;
   }
   transaction.savepoint(() => {
-    for (const index of added) finishIndexBuild(parts, transaction, { namespace, bucket, index });
+    for (const index of added) finishIndexBuild(deps, transaction, { namespace, bucket, index });
   });
 }
 
 /** Performs one shard's part of buildInTransaction(). */
 export function backfillIndexesOnShard(
-  parts: DocumentWriteDependencies,
+  deps: DocumentWriteDependencies,
   context: SessionCallContext,
   request: BackfillIndexesRequest,
 ): void {
-  const { buckets } = parts;
+  const { buckets } = deps;
   const { bucket: name, definition } = request;
   const { namespace } = context;
   writeChecked(context, (tx) => {
@@ -184,9 +184,9 @@ export function backfillIndexesOnShard(
       const bucket = buckets.get(tx, context, name);
       if (!hasFewDocuments(tx, bucket)) throw tooLargeForTransaction(name);
       buckets.catalog.save(tx, withIndex(bucket, index));
-      addAllEntries(parts, tx, { namespace, name, index });
+      addAllEntries(deps, tx, { namespace, name, index });
       // Shard 0 marks the index as ready only after all shards have succeeded.
-      if (buckets.shard !== 0) finishIndexBuild(parts, tx, { namespace, bucket, index });
+      if (buckets.shard !== 0) finishIndexBuild(deps, tx, { namespace, bucket, index });
     }
   });
 }
@@ -208,11 +208,11 @@ export interface CreateIndexesRequest {
  * the indexes that remain to be built.
  */
 function addIndexes(
-  parts: IndexDependencies,
+  deps: IndexDependencies,
   context: SessionCallContext,
   { bucket: name, indexes, keepsFailed = false }: CreateIndexesRequest,
 ): CreateIndexesResult & Pick<Builds, "ids" | "added"> {
-  const { buckets } = parts;
+  const { buckets } = deps;
   const namespace = buckets.namespaceToWrite(context);
   return writeChecked(context, (tx) => {
     const before = buckets.findIn(tx, namespace, name);
@@ -241,8 +241,8 @@ function addIndexes(
       if (searchIndexNameOf(index) === undefined) added.push(index.id);
       const target = { namespace, name, index };
       if (!isSmall && readsDocuments(index)) ids.push(index.id);
-      else if (keepsFailed) buildOrFail(parts, tx, target);
-      else buildSynchronously(parts, tx, target);
+      else if (keepsFailed) buildOrFail(deps, tx, target);
+      else buildSynchronously(deps, tx, target);
       now = buckets.findIn(tx, namespace, name) as Bucket;
     }
     const count = (each: Bucket): number => partsOf(each, undefined).length + 1;
@@ -299,23 +299,23 @@ interface NewIndex {
   readonly index: Index;
 }
 
-function buildOrFail(parts: IndexDependencies, tx: Transaction, target: NewIndex): void {
+function buildOrFail(deps: IndexDependencies, tx: Transaction, target: NewIndex): void {
   try {
-    tx.savepoint(() => buildSynchronously(parts, tx, target));
+    tx.savepoint(() => buildSynchronously(deps, tx, target));
   } catch (error) {
     if (!isPerDocumentError(error)) throw error;
-    const { buckets } = parts;
+    const { buckets } = deps;
     const bucket = buckets.findIn(tx, target.namespace, target.name) as Bucket;
     const failed = { ...target.index, state: "failed", error: error.message } as const;
     buckets.catalog.save(tx, withIndex(bucket, failed));
   }
 }
 
-function buildSynchronously(parts: IndexDependencies, tx: Transaction, target: NewIndex): void {
+function buildSynchronously(deps: IndexDependencies, tx: Transaction, target: NewIndex): void {
   const { namespace, name, index } = target;
-  const bucket = parts.buckets.findIn(tx, namespace, name) as Bucket;
-  if (readsDocuments(index)) addAllEntries(parts, tx, target);
-  finishIndexBuild(parts, tx, { namespace, bucket, index });
+  const bucket = deps.buckets.findIn(tx, namespace, name) as Bucket;
+  if (readsDocuments(index)) addAllEntries(deps, tx, target);
+  finishIndexBuild(deps, tx, { namespace, bucket, index });
 }
 
 function addAllEntries(
@@ -334,16 +334,16 @@ function addAllEntries(
 }
 
 export function listIndexes(
-  parts: IndexDependencies,
+  deps: IndexDependencies,
   context: SessionCallContext,
   name: string,
 ): readonly IndexInfo[] {
   const view = context.view();
-  const bucket = parts.buckets.get(view, context, name);
+  const bucket = deps.buckets.get(view, context, name);
   const known = listed.get(bucket);
   if (known !== undefined) return known;
   const overallProgress = (index: Index): number => {
-    const elsewhere = parts.buckets.router?.progressOf(index.id) ?? 0;
+    const elsewhere = deps.buckets.router?.progressOf(index.id) ?? 0;
     const { shards } = placementOf(bucket);
     return Math.min(1, (indexBuildProgress(view, bucket, index) + elsewhere) / shards.length);
   };
@@ -405,11 +405,11 @@ function fractionBetweenKeys(first: string, last: string, at: string): number {
 
 /** Returns the previous number of indexes, including the index on _id. */
 export function dropIndexes(
-  parts: IndexDependencies,
+  deps: IndexDependencies,
   context: SessionCallContext,
   { bucket: name, index }: { readonly bucket: string; readonly index: string | BsonDocument },
 ): number {
-  const { buckets } = parts;
+  const { buckets } = deps;
   const namespace = buckets.namespaceOf(context);
   return writeChecked(context, (tx) => {
     const bucket = namespace && buckets.findIn(tx, namespace, name);

@@ -41,21 +41,21 @@ export interface RebuildWaitOptions {
 }
 
 export class IndexRebuildScheduler {
-  readonly #parts: IndexBuilderDependencies;
+  readonly #deps: IndexBuilderDependencies;
   readonly #builder: IndexBuilder;
   /** The number of running rebuild loops. It is usually 0, and then writes skip all checks. */
   #running = 0;
   #waiting = 0;
   #isClosed = false;
 
-  constructor(parts: IndexBuilderDependencies, builder: IndexBuilder) {
-    this.#parts = parts;
+  constructor(deps: IndexBuilderDependencies, builder: IndexBuilder) {
+    this.#deps = deps;
     this.#builder = builder;
   }
 
   /** Starts the rebuilds. Must be called only on a leader, before its first write. */
   start(): void {
-    const { buckets, shard, warn } = this.#parts;
+    const { buckets, shard, warn } = this.#deps;
     const targets: RebuildTarget[] = [];
     for (const bucket of Array.from(buckets.catalog.list(shard.tip))) {
       if (bucket.indexes.some((index) => index.hasStaleEntries)) this.#dropStale(bucket);
@@ -112,7 +112,7 @@ export class IndexRebuildScheduler {
     const {
       buckets: { catalog },
       shard,
-    } = this.#parts;
+    } = this.#deps;
     const dropped = shard.execute((tx) => {
       const bucket = catalog.find(tx, namespaceId, name);
       if (bucket !== undefined) dropStaleIndexEntries(tx, catalog, bucket);
@@ -134,14 +134,14 @@ export class IndexRebuildScheduler {
         // already logged.
         if (this.#isClosed || isPerDocumentError(error) || isCronosError(error, "CLOSED")) return;
         const { message } = toCronosError(error);
-        this.#parts.warn(`Rebuild of index '${index.name}' of ${bucket.name} stopped: ${message}`);
+        this.#deps.warn(`Rebuild of index '${index.name}' of ${bucket.name} stopped: ${message}`);
       });
     }
     this.#running--;
   }
 
   #incomplete(context: SessionCallContext, name: string): readonly RebuildTarget[] {
-    const { buckets, shard } = this.#parts;
+    const { buckets, shard } = this.#deps;
     const namespace = buckets.namespaceOf(context);
     const bucket = namespace && buckets.catalog.find(shard.tip, namespace.id, name);
     if (bucket === undefined) return [];
@@ -161,7 +161,7 @@ export class IndexRebuildScheduler {
     this.#waiting++;
     const filled = targets.map(({ bucket, index }) => this.#builder.whenFilled(index.id, bucket));
     const all = Promise.all(filled);
-    await (maxTimeMs > 0 ? awaitWithTimeout(this.#parts.clock, maxTimeMs, all) : all);
+    await (maxTimeMs > 0 ? awaitWithTimeout(this.#deps.clock, maxTimeMs, all) : all);
     this.#waiting--;
     if (this.#isClosed) throw new CronosError("CLOSED", "Database is closed");
   }

@@ -47,14 +47,14 @@ export interface DocumentWriteDependencies {
 }
 
 export function insertDocuments(
-  parts: DocumentWriteDependencies,
+  deps: DocumentWriteDependencies,
   context: SessionCallContext,
   request: InsertRequest,
 ): MaybePromise<InsertResult> {
-  const insert = new InsertExecution(parts, context, request);
+  const insert = new InsertExecution(deps, context, request);
   return andThen(insert.validate(), () => {
     if (request.isAtomic === true) {
-      return parts.buckets.locks.retrying(() => insert.all(), insert.deadline);
+      return deps.buckets.locks.retrying(() => insert.all(), insert.deadline);
     }
     return insert.inSlices();
   });
@@ -70,7 +70,7 @@ export function isPerDocumentError(error: unknown): error is CronosError {
 class InsertExecution {
   /** The monotonic time at which validation and waiting for locks time out. */
   readonly deadline: number | undefined;
-  readonly #parts: DocumentWriteDependencies;
+  readonly #deps: DocumentWriteDependencies;
   readonly #context: SessionCallContext;
   readonly #request: InsertRequest;
   readonly #namespace: SessionNamespace;
@@ -90,16 +90,16 @@ class InsertExecution {
   #locked: DocumentLockedError | undefined;
 
   constructor(
-    parts: DocumentWriteDependencies,
+    deps: DocumentWriteDependencies,
     context: SessionCallContext,
     request: InsertRequest,
   ) {
-    this.#parts = parts;
+    this.#deps = deps;
     this.#context = context;
     this.#request = request;
-    this.deadline = parts.buckets.locks.deadlineOf(request.maxTimeMs);
-    this.#namespace = parts.buckets.namespaceToWrite(context);
-    this.#done = parts.receipts.inserted(context, request);
+    this.deadline = deps.buckets.locks.deadlineOf(request.maxTimeMs);
+    this.#namespace = deps.buckets.namespaceToWrite(context);
+    this.#done = deps.receipts.inserted(context, request);
   }
 
   get result(): InsertResult {
@@ -116,12 +116,12 @@ class InsertExecution {
     const context = this.#context;
     if (context.isAtomic) return undefined;
     const { bucket: name, bypassValidation } = this.#request;
-    const { buckets, shard } = this.#parts;
+    const { buckets, shard } = this.#deps;
     const bucket = buckets.catalog.find(context.transaction ?? shard.tip, this.#namespace.id, name);
     const validator = validatorOf(bucket, bypassValidation);
     const { deadline } = this;
     const validating = validator && this.#validating(validator, buckets.localIdGenerator(bucket));
-    return validating && runSyncOrInTimeSlices(validating, this.#parts, { context, deadline });
+    return validating && runSyncOrInTimeSlices(validating, this.#deps, { context, deadline });
   }
 
   *#validating(validator: DocumentValidator, newId: () => BsonValue): Pausable<void> {
@@ -150,13 +150,13 @@ class InsertExecution {
     } catch (error) {
       throw this.#inserted > 0 && this.#context.isAutocommit ? partlyAppliedError(error) : error;
     }
-    const rest = this.#parts.shard.longWrites.run(() => this.#runRemaining());
+    const rest = this.#deps.shard.longWrites.run(() => this.#runRemaining());
     return awaitMultiCommitWrite(this.#context, rest, () => this.#inserted > 0);
   }
 
   /** Inserts for one time slice. Returns true when all documents have been processed. */
   #run(): boolean {
-    const { clock } = this.#parts;
+    const { clock } = this.#deps;
     const deadline = clock.monotonic() + QUERY_TIME_SLICE_MS;
     const isLate = (): boolean => !this.#context.isAtomic && clock.monotonic() > deadline;
     while (this.#at < this.#request.documents.length) {
@@ -173,10 +173,10 @@ class InsertExecution {
   }
 
   async #runRemaining(): Promise<InsertResult> {
-    const pace = new WriteThrottle(this.#parts);
+    const pace = new WriteThrottle(this.#deps);
     do {
       await pace.next();
-      if (this.#locked) await this.#parts.buckets.locks.whenReleased(this.#locked, this.deadline);
+      if (this.#locked) await this.#deps.buckets.locks.whenReleased(this.#locked, this.deadline);
       this.#locked = undefined;
       await this.#context.room();
     } while (!this.#run());
@@ -252,7 +252,7 @@ class InsertExecution {
   #write(start: number, end: number): void {
     const { bucket: name, documents, bypassValidation: skipsValidator, once } = this.#request;
     const { newIds } = this.#request;
-    const { buckets, receipts } = this.#parts;
+    const { buckets, receipts } = this.#deps;
     const namespace = this.#namespace;
     const ids = buckets.locks.write(this.#context, (tx) => {
       const bucket = buckets.findOrCreate(tx, namespace, name);

@@ -35,42 +35,42 @@ const SAMPLE_ENTRIES = 100;
 type LocalCallDependencies = VectorSearchDependencies & UpdateDependencies;
 
 export function createLocalDocumentOperations(
-  parts: LocalCallDependencies,
+  deps: LocalCallDependencies,
   rebuilds: IndexRebuildScheduler,
 ): RoutableDocumentOperations {
-  const indexChanges = new IndexOptionUpdater(parts);
-  const update = withSlowExpressionRetry(parts, updateDocuments);
-  const modify = withSlowExpressionRetry(parts, findAndModify);
+  const indexChanges = new IndexOptionUpdater(deps);
+  const update = withSlowExpressionRetry(deps, updateDocuments);
+  const modify = withSlowExpressionRetry(deps, findAndModify);
   return {
-    stats: (context, { bucket }) => statsOf(parts, context, bucket),
+    stats: (context, { bucket }) => statsOf(deps, context, bucket),
     check: (context, { bucket, maxTimeMs }) => {
-      return checkBucketConsistency(parts, context, { bucket, maxTimeMs });
+      return checkBucketConsistency(deps, context, { bucket, maxTimeMs });
     },
     insert: (context, request) => {
       const write = { bucket: request.bucket, isWhole: request.isAtomic === true };
-      return rebuilds.guard(context, write, () => insertDocuments(parts, context, request));
+      return rebuilds.guard(context, write, () => insertDocuments(deps, context, request));
     },
-    find: withSlowExpressionRetry(parts, findDocuments),
-    scan: (context, request) => scanDocuments(parts, context, request),
-    aggregate: withSlowExpressionRetry(parts, runAggregation),
-    count: (context, request) => countDocuments(parts, context, request),
-    distinct: (context, request) => distinctValues(parts, context, request),
-    distinctResults: withSlowExpressionRetry(parts, distinctValuesOfPipeline),
+    find: withSlowExpressionRetry(deps, findDocuments),
+    scan: (context, request) => scanDocuments(deps, context, request),
+    aggregate: withSlowExpressionRetry(deps, runAggregation),
+    count: (context, request) => countDocuments(deps, context, request),
+    distinct: (context, request) => distinctValues(deps, context, request),
+    distinctResults: withSlowExpressionRetry(deps, distinctValuesOfPipeline),
     update: (context, request) => {
       const { bucket, maxTimeMs, isMulti } = request;
       const write = { bucket, maxTimeMs, isWhole: !isMulti };
       return rebuilds.guard(context, write, () => update(context, request));
     },
-    delete: withSlowExpressionRetry(parts, deleteDocuments),
+    delete: withSlowExpressionRetry(deps, deleteDocuments),
     findAndModify: (context, request) => {
       const { bucket, maxTimeMs } = request;
       const single = { ...request, isMulti: false };
       const write = { bucket, maxTimeMs, isWhole: true };
       return rebuilds.guard(context, write, () => modify(context, single));
     },
-    explain: (context, request) => explainDocumentQuery(parts, context, request),
-    searchVectors: (context, request) => findNearestDocuments(parts, context, request),
-    fillIndexes: (context, request) => backfillIndexesOnShard(parts, context, request),
+    explain: (context, request) => explainDocumentQuery(deps, context, request),
+    searchVectors: (context, request) => findNearestDocuments(deps, context, request),
+    fillIndexes: (context, request) => backfillIndexesOnShard(deps, context, request),
     changeIndex: (context, request) => indexChanges.change(context, request.bucket, request),
   };
 }
@@ -82,9 +82,9 @@ type Pausable = FindRequest & Partial<Pick<UpdateOrDeleteRequest, "isUpsert" | "
  * and the call restarts. See slow-values.ts.
  */
 function withSlowExpressionRetry<Request extends Pausable, T>(
-  parts: LocalCallDependencies,
+  deps: LocalCallDependencies,
   run: (
-    parts: LocalCallDependencies,
+    deps: LocalCallDependencies,
     context: SessionCallContext,
     request: Request,
   ) => MaybePromise<T>,
@@ -93,10 +93,10 @@ function withSlowExpressionRetry<Request extends Pausable, T>(
     const { isUpsert = false, isMulti, projection } = request;
     const isProjectedWrite = isMulti !== undefined && projection !== undefined;
     const hasAny = request.let !== undefined || isUpsert || isProjectedWrite;
-    if (!hasAny || context.isAtomic) return run(parts, context, request);
-    const slowValues = new SlowExpressionCache(parts);
-    const deadline = parts.buckets.locks.deadlineOf(request.maxTimeMs);
-    return slowValues.run(context, () => run({ ...parts, slowValues }, context, request), deadline);
+    if (!hasAny || context.isAtomic) return run(deps, context, request);
+    const slowValues = new SlowExpressionCache(deps);
+    const deadline = deps.buckets.locks.deadlineOf(request.maxTimeMs);
+    return slowValues.run(context, () => run({ ...deps, slowValues }, context, request), deadline);
   };
 }
 

@@ -95,38 +95,35 @@ function isRecordTooLarge(error: unknown): boolean {
 
 /** Returns how many documents the filter found. */
 export function modifyDocuments(
-  parts: DocumentWriteDependencies,
+  deps: DocumentWriteDependencies,
   context: SessionCallContext,
   modification: UpdateOrDeleteTask,
 ): MaybePromise<number> {
   const { listed } = modification;
   if (listed !== undefined) {
     return context.interruptions.during((checkInterrupt) => {
-      const long = new TimeSlicedUpdateOrDelete(parts, context, {
-        ...modification,
-        checkInterrupt,
-      });
-      return parts.shard.longWrites.run(() => long.modifyListed(listed));
+      const long = new TimeSlicedUpdateOrDelete(deps, context, { ...modification, checkInterrupt });
+      return deps.shard.longWrites.run(() => long.modifyListed(listed));
     });
   }
-  const { locks } = parts.buckets;
+  const { locks } = deps.buckets;
   const deadline = locks.deadlineOf(modification.maxTimeMs);
-  return locks.retrying(() => modifyUnlocked(parts, context, modification), deadline);
+  return locks.retrying(() => modifyUnlocked(deps, context, modification), deadline);
 }
 
 /** Makes one attempt. If it throws `DocumentLockedError`, nothing has been changed. */
 function modifyUnlocked(
-  parts: DocumentWriteDependencies,
+  deps: DocumentWriteDependencies,
   context: SessionCallContext,
   modification: UpdateOrDeleteTask,
 ): MaybePromise<number> {
   const isInTransaction = !context.isAutocommit;
   try {
-    return writeOrForget(parts, { context, modification }, (tx) => {
-      const bucket = parts.buckets.findIn(tx, modification.namespace, modification.bucket);
+    return writeOrForget(deps, { context, modification }, (tx) => {
+      const bucket = deps.buckets.findIn(tx, modification.namespace, modification.bucket);
       if (bucket === undefined) return 0;
       const prepared = modification.prepare(bucket);
-      const { clock } = parts;
+      const { clock } = deps;
       // An atomic call cannot yield, so it runs until it is done or reaches maxTimeMs.
       const { maxTimeMs = 0 } = modification;
       const timeoutMs = maxTimeMs > 0 ? maxTimeMs : Number.POSITIVE_INFINITY;
@@ -140,8 +137,8 @@ function modifyUnlocked(
       };
       const matches = context.isAtomic
         ? find().map((document) => ({ document }))
-        : withYieldingEnabled(parts.memory, () => quickMatches(prepared, find()));
-      return change(parts, tx, { modification, bucket, prepared, matches });
+        : withYieldingEnabled(deps.memory, () => quickMatches(prepared, find()));
+      return change(deps, tx, { modification, bucket, prepared, matches });
     });
   } catch (error) {
     const isTooLarge = !isInTransaction && modification.isMulti && isRecordTooLarge(error);
@@ -149,10 +146,10 @@ function modifyUnlocked(
     if (context.isAtomic) throw mqlError("MaxTimeMSExpired", "operation exceeded time limit");
   }
   return context.interruptions.during((checkInterrupt) => {
-    const later = new TimeSlicedUpdateOrDelete(parts, context, { ...modification, checkInterrupt });
+    const later = new TimeSlicedUpdateOrDelete(deps, context, { ...modification, checkInterrupt });
     return isInTransaction
       ? later.inTransaction()
-      : parts.shard.longWrites.run(() => later.inParts());
+      : deps.shard.longWrites.run(() => later.inParts());
   });
 }
 
@@ -252,7 +249,7 @@ type Interruptible = UpdateOrDeleteTask & { readonly checkInterrupt: () => void 
 
 /** Runs a modification that needs more than one time slice. */
 class TimeSlicedUpdateOrDelete {
-  readonly #parts: DocumentWriteDependencies;
+  readonly #deps: DocumentWriteDependencies;
   readonly #context: SessionCallContext;
   readonly #modification: Interruptible;
   readonly #deadline: number | undefined;
@@ -266,17 +263,17 @@ class TimeSlicedUpdateOrDelete {
   #locked: DocumentLockedError | undefined;
 
   constructor(
-    parts: DocumentWriteDependencies,
+    deps: DocumentWriteDependencies,
     context: SessionCallContext,
     modification: Interruptible,
   ) {
-    this.#parts = parts;
+    this.#deps = deps;
     this.#context = context;
     this.#modification = modification;
-    this.#deadline = parts.buckets.locks.deadlineOf(modification.maxTimeMs);
-    this.#evaluator = new PausableEvaluator(parts, this.#deadline);
+    this.#deadline = deps.buckets.locks.deadlineOf(modification.maxTimeMs);
+    this.#evaluator = new PausableEvaluator(deps, this.#deadline);
     this.#check = () => {
-      parts.shard.longWrites.checkTime();
+      deps.shard.longWrites.checkTime();
       modification.checkInterrupt();
     };
   }
@@ -321,7 +318,7 @@ class TimeSlicedUpdateOrDelete {
   #hadCandidates = false;
 
   async #once(): Promise<void> {
-    const pace = new WriteThrottle(this.#parts);
+    const pace = new WriteThrottle(this.#deps);
     // Wait until the session's earlier writes are durable, so that the reader's snapshot includes
     // them.
     await this.#context.settled();
@@ -342,7 +339,7 @@ class TimeSlicedUpdateOrDelete {
   async modifyListed({ ids, missingIds }: PreselectedIds): Promise<number> {
     const keys = ids.map((id) => truncateKeyWithHash(encodeOrderedKey(id), ID_KEY_BYTES_MAX));
     const missing = (this.#missing = new Set());
-    const steps = this.#writeAll(keys, new WriteThrottle(this.#parts));
+    const steps = this.#writeAll(keys, new WriteThrottle(this.#deps));
     await awaitMultiCommitWrite(this.#context, steps, () => this.#found > 0);
     missingIds.push(...ids.filter((_, at) => missing.has(keys[at] as Key)));
     return this.#found;
@@ -351,7 +348,7 @@ class TimeSlicedUpdateOrDelete {
   async #writeAll(keys: readonly Key[], pace: WriteThrottle): Promise<void> {
     for (let at = 0; at < keys.length;) {
       await pace.next();
-      if (this.#locked) await this.#parts.buckets.locks.whenReleased(this.#locked, this.#deadline);
+      if (this.#locked) await this.#deps.buckets.locks.whenReleased(this.#locked, this.#deadline);
       this.#locked = undefined;
       at = this.#writeFrom(keys, at);
       if (this.#evaluator.isWaiting) await this.#evaluator.finish(this.#check);
@@ -359,7 +356,7 @@ class TimeSlicedUpdateOrDelete {
   }
 
   #nextTick(): Promise<void> {
-    return new Promise((resolve) => this.#parts.clock.soon(resolve));
+    return new Promise((resolve) => this.#deps.clock.soon(resolve));
   }
 
   /**
@@ -371,7 +368,7 @@ class TimeSlicedUpdateOrDelete {
     const { namespace, bucket: name, prepare, maxTimeMs, isDeletion } = this.#modification;
     let isInOrder = false;
     const open = (view: ReadView): PausableIterable<Buffer> => {
-      const bucket = this.#parts.buckets.findIn(view, namespace, name);
+      const bucket = this.#deps.buckets.findIn(view, namespace, name);
       if (bucket === undefined) return [];
       const { selection } = prepare(bucket);
       const read = selection.plan()?.read;
@@ -380,7 +377,7 @@ class TimeSlicedUpdateOrDelete {
     };
     const mayMoveOn = (): boolean => isDeletion === true || isInOrder;
     const how = { open, maxTimeMs, mayMoveOn, isOfWrite: true };
-    return new TimeSlicedReader({ ...this.#parts, context: this.#context, ...how });
+    return new TimeSlicedReader({ ...this.#deps, context: this.#context, ...how });
   }
 
   #keyCollector(keys: Key[], max: number) {
@@ -398,7 +395,7 @@ class TimeSlicedUpdateOrDelete {
   /** Changes documents for one time slice. Returns the position of the first unprocessed key. */
   #writeFrom(keys: readonly Key[], from: number): number {
     this.#modification.checkInterrupt();
-    const { clock } = this.#parts;
+    const { clock } = this.#deps;
     const deadline = clock.monotonic() + QUERY_TIME_SLICE_MS;
     let count = 16;
     let at = from;
@@ -431,9 +428,9 @@ class TimeSlicedUpdateOrDelete {
     const modification = this.#modification;
     const { namespace } = modification;
     let done = 0;
-    this.#found += writeOrForget(this.#parts, { context: this.#context, modification }, (tx) => {
+    this.#found += writeOrForget(this.#deps, { context: this.#context, modification }, (tx) => {
       done = keys.length;
-      const bucket = this.#parts.buckets.findIn(tx, namespace, modification.bucket);
+      const bucket = this.#deps.buckets.findIn(tx, namespace, modification.bucket);
       if (bucket === undefined) return 0;
       const prepared = modification.prepare(bucket);
       const judge = (document: Buffer): MatchedDocument | undefined => {
@@ -461,7 +458,7 @@ class TimeSlicedUpdateOrDelete {
         bytes += document.length;
         matches.push(match);
       }
-      return change(this.#parts, tx, { modification, bucket, prepared, matches });
+      return change(this.#deps, tx, { modification, bucket, prepared, matches });
     });
     return done;
   }

@@ -58,14 +58,14 @@ export function precomputeUpdate(
 type Evaluate<T> = (document: Buffer) => T;
 
 export class PausableEvaluator<T> {
-  readonly #parts: TimeSlicingDependencies;
+  readonly #deps: TimeSlicingDependencies;
   readonly #deadline: number;
   #slow: { readonly document: Buffer; readonly judge: Evaluate<T> } | undefined;
   #known: { readonly document: Buffer; readonly verdict: T } | undefined;
   #tries = 0;
 
-  constructor(parts: TimeSlicingDependencies, deadline = Number.POSITIVE_INFINITY) {
-    this.#parts = parts;
+  constructor(deps: TimeSlicingDependencies, deadline = Number.POSITIVE_INFINITY) {
+    this.#deps = deps;
     this.#deadline = deadline;
   }
 
@@ -86,7 +86,7 @@ export class PausableEvaluator<T> {
     }
     const workMax =
       this.#tries < UNCONTENDED_TRIES ? UNYIELDING_WORK_UNITS_MAX : CONTENDED_SYNC_WORK_UNITS_MAX;
-    const verdict = withYieldingEnabled(this.#parts.memory, () =>
+    const verdict = withYieldingEnabled(this.#deps.memory, () =>
       tryWithoutYielding(judge, document, workMax),
     );
     if (verdict === workBudgetExceeded) this.#slow = { document, judge };
@@ -104,7 +104,7 @@ export class PausableEvaluator<T> {
     this.#slow = undefined;
     this.#tries++;
     const limits = { check, deadline: this.#deadline };
-    const verdict = await runInTimeSlices(computeInSlices(judge, document), this.#parts, limits);
+    const verdict = await runInTimeSlices(computeInSlices(judge, document), this.#deps, limits);
     this.#known = { document, verdict };
   }
 }

@@ -46,14 +46,14 @@ export interface CompiledFindQuery {
 }
 
 export function compileFindQuery(
-  parts: DocumentReadDependencies,
+  deps: DocumentReadDependencies,
   context: SessionCallContext,
   request: FindRequest,
 ): CompiledFindQuery {
-  const bucket = parts.buckets.find(context.view(), context, request.bucket);
-  const environment = createQueryContext(parts, bucket, request);
+  const bucket = deps.buckets.find(context.view(), context, request.bucket);
+  const environment = createQueryContext(deps, bucket, request);
   const selection = new DocumentQueryExecutor(bucket, request, environment);
-  return { bucket, environment, selection, isOfNow: unchangedSince(parts.shard, context) };
+  return { bucket, environment, selection, isOfNow: unchangedSince(deps.shard, context) };
 }
 
 /** Returns a function that is true as long as the session's view is certainly unchanged. */
@@ -68,25 +68,25 @@ function unchangedSince(shard: Shard, context: SessionCallContext): () => boolea
  * bucket's definition, and so possibly its indexes, differs in that view.
  */
 function selections(
-  parts: DocumentReadDependencies,
+  deps: DocumentReadDependencies,
   request: FindRequest,
   { bucket, selection, isOfNow }: CompiledFindQuery,
 ): (view: ReadView) => DocumentQueryExecutor {
   return (view) => {
     if (isOfNow() || bucket === undefined) return selection;
-    const now = parts.buckets.catalog.reload(view, bucket);
+    const now = deps.buckets.catalog.reload(view, bucket);
     return now === bucket
       ? selection
-      : new DocumentQueryExecutor(now, request, createQueryContext(parts, now, request));
+      : new DocumentQueryExecutor(now, request, createQueryContext(deps, now, request));
   };
 }
 
 export function findDocuments(
-  parts: DocumentReadDependencies,
+  deps: DocumentReadDependencies,
   context: SessionCallContext,
   request: FindRequest,
 ): DocumentCursor {
-  return findDirectly(parts, context, request) ?? findWithFilter(parts, context, request);
+  return findDirectly(deps, context, request) ?? findWithFilter(deps, context, request);
 }
 
 function findWithFilter(
@@ -97,10 +97,10 @@ function findWithFilter(
   // Track the cursor's memory only for a sorted query, because no other query keeps memory between
   // two batches.
   const memory = request.sort && given.use?.memoryOfCursor(request.allowDiskUse);
-  const parts = memory === undefined ? given : { ...given, memory };
-  const compiled = compileFindQuery(parts, context, request);
+  const deps = memory === undefined ? given : { ...given, memory };
+  const compiled = compileFindQuery(deps, context, request);
   const { environment, selection } = compiled;
-  const selectionIn = selections(parts, request, compiled);
+  const selectionIn = selections(deps, request, compiled);
   const { projection: spec, maxTimeMs, limit } = request;
   const hasProjection = spec !== undefined && spec.size > 0;
   const projection = hasProjection
@@ -108,15 +108,15 @@ function findWithFilter(
     : undefined;
   const few = projection?.hasExpressions === true ? undefined : findFew(context, request, compiled);
   if (few !== undefined) {
-    parts.use?.recordReturned(few.length);
+    deps.use?.recordReturned(few.length);
     return new InMemoryCursor(projection ? few.map((document) => projection.apply(document)) : few);
   }
   const open = (view: ReadView): PausableIterable<Buffer> => {
     const documents = selectionIn(view).documents(view);
     return projection === undefined ? documents : projected(documents, projection);
   };
-  const { use } = parts;
-  const reader = new TimeSlicedReader<Buffer>({ ...parts, context, open, maxTimeMs });
+  const { use } = deps;
+  const reader = new TimeSlicedReader<Buffer>({ ...deps, context, open, maxTimeMs });
   return new TimeSlicedCursor(reader, { limit, use, memory });
 }
 
@@ -141,20 +141,20 @@ function findFew(
  * returns undefined.
  */
 function findDirectly(
-  parts: DocumentReadDependencies,
+  deps: DocumentReadDependencies,
   context: SessionCallContext,
   request: FindRequest,
 ): DocumentCursor | undefined {
   const { skip, maxTimeMs, collation, projection: spec, limit } = request;
   if (skip || maxTimeMs || collation !== undefined) return undefined;
-  const bucket = parts.buckets.find(context.view(), context, request.bucket);
+  const bucket = deps.buckets.find(context.view(), context, request.bucket);
   const plan = bucket && trySingleRangePlan(bucket, request);
   if (bucket === undefined || plan === undefined) return undefined;
-  const projection = spec && spec.size > 0 ? projectionOf(parts, bucket, request) : undefined;
+  const projection = spec && spec.size > 0 ? projectionOf(deps, bucket, request) : undefined;
   // Use the general cursor if the projection has expressions, because `SingleRangeCursor` cannot
   // yield to the event loop while it evaluates them.
   if (projection?.hasExpressions === true) return undefined;
-  const { shard, clock, use } = parts;
+  const { shard, clock, use } = deps;
   const isUnchanged = unchangedSince(shard, context);
   return new SingleRangeCursor({
     shard,
@@ -168,18 +168,18 @@ function findDirectly(
     change: projection && ((document) => projection.apply(document)),
     isOfNow: () => {
       if (isUnchanged()) return true;
-      return bucket === parts.buckets.catalog.reload(context.view(), bucket);
+      return bucket === deps.buckets.catalog.reload(context.view(), bucket);
     },
-    findAgain: () => findWithFilter(parts, context, request),
+    findAgain: () => findWithFilter(deps, context, request),
   });
 }
 
 function projectionOf(
-  parts: DocumentReadDependencies,
+  deps: DocumentReadDependencies,
   bucket: Bucket,
   { projection = new Map(), filter = new Map(), ...request }: FindRequest,
 ): Projection | undefined {
-  const environment = createQueryContext(parts, bucket, request);
+  const environment = createQueryContext(deps, bucket, request);
   return compileProjection(projection, {
     ...environment,
     filter: compileFilter(filter, environment),
@@ -194,14 +194,14 @@ function projected(
 }
 
 export function countDocuments(
-  parts: DocumentReadDependencies,
+  deps: DocumentReadDependencies,
   context: SessionCallContext,
   request: FindRequest,
 ): MaybePromise<number> {
-  const selectionIn = selections(parts, request, compileFindQuery(parts, context, request));
+  const selectionIn = selections(deps, request, compileFindQuery(deps, context, request));
   let count = 0;
   return reduce<number, number>(
-    { ...parts, context, maxTimeMs: request.maxTimeMs },
+    { ...deps, context, maxTimeMs: request.maxTimeMs },
     {
       open: (view) => selectionIn(view).count(view),
       add: (each) => (count = each),
@@ -212,27 +212,27 @@ export function countDocuments(
 }
 
 export function distinctValues(
-  parts: DocumentReadDependencies,
+  deps: DocumentReadDependencies,
   context: SessionCallContext,
   request: FindRequest & { readonly path: string },
 ): MaybePromise<BsonArray> {
-  const compiled = compileFindQuery(parts, context, request);
-  const selectionIn = selections(parts, request, compiled);
+  const compiled = compileFindQuery(deps, context, request);
+  const selectionIn = selections(deps, request, compiled);
   const { path, maxTimeMs } = request;
   const open = (view: ReadView): PausableIterable<Buffer> =>
     selectionIn(view).withDistinct(view, path);
   const { collation } = compiled.environment;
-  return collectDistinctValues({ ...parts, context, maxTimeMs }, open, { path, collation });
+  return collectDistinctValues({ ...deps, context, maxTimeMs }, open, { path, collation });
 }
 
 /** Returns the distinct values at a path in any source of documents. */
 export function collectDistinctValues(
-  parts: ReduceDependencies,
+  deps: ReduceDependencies,
   open: (view: ReadView) => PausableIterable<Buffer>,
   { path, collation }: { readonly path: string; readonly collation: Collation | undefined },
 ): MaybePromise<BsonArray> {
   const values = new DistinctValueCollector(path, collation);
-  return reduce<ValueWithDedupKey, BsonArray>(parts, {
+  return reduce<ValueWithDedupKey, BsonArray>(deps, {
     open: (view) => values.entriesOf(open(view)),
     add: (entry) => values.addEntry(entry),
     clear: () => values.clear(),
@@ -242,16 +242,16 @@ export function collectDistinctValues(
 
 /** Checks that a bucket's indexes and statistics agree with its documents. */
 export function checkBucketConsistency(
-  parts: DocumentReadDependencies,
+  deps: DocumentReadDependencies,
   context: SessionCallContext,
   { bucket: name, maxTimeMs }: { readonly bucket: string; readonly maxTimeMs: number | undefined },
 ): MaybePromise<BucketCheckResult> {
-  parts.buckets.get(context.view(), context, name);
+  deps.buckets.get(context.view(), context, name);
   let result: BucketCheckResult | undefined;
   return reduce<BucketCheckResult, BucketCheckResult>(
-    { ...parts, context, maxTimeMs },
+    { ...deps, context, maxTimeMs },
     {
-      open: (view) => checkBucketIntegrity(view, parts.buckets.get(view, context, name)),
+      open: (view) => checkBucketIntegrity(view, deps.buckets.get(view, context, name)),
       add: (check) => (result = check),
       clear: () => (result = undefined),
       result: () => must(result),
@@ -306,10 +306,10 @@ interface Reduction<T, R> {
 
 /** Reads everything and returns one result. */
 function reduce<T, R>(
-  parts: ReduceDependencies,
+  deps: ReduceDependencies,
   { open, add, clear, result }: Reduction<T, R>,
 ): MaybePromise<R> {
-  const reader = new TimeSlicedReader<T>({ ...parts, open });
+  const reader = new TimeSlicedReader<T>({ ...deps, open });
   const take = (item: T): "more" => {
     add(item);
     return "more";

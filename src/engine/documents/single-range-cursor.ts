@@ -50,7 +50,7 @@ interface OpenBatch {
 
 export class SingleRangeCursor implements DocumentCursor, IdleCursor {
   readonly heldBytes = 0;
-  readonly #parts: SingleRangeCursorDependencies;
+  readonly #deps: SingleRangeCursorDependencies;
   readonly #documents: Key;
   #left: number;
   /** The fallback cursor, which handles all reads once it is set. */
@@ -67,9 +67,9 @@ export class SingleRangeCursor implements DocumentCursor, IdleCursor {
    */
   #reason: Error | undefined;
 
-  constructor(parts: SingleRangeCursorDependencies) {
-    const { bucketId, limit = Number.POSITIVE_INFINITY } = parts;
-    this.#parts = parts;
+  constructor(deps: SingleRangeCursorDependencies) {
+    const { bucketId, limit = Number.POSITIVE_INFINITY } = deps;
+    this.#deps = deps;
     this.#documents = documentRowPrefix(bucketId);
     this.#left = limit;
   }
@@ -82,7 +82,7 @@ export class SingleRangeCursor implements DocumentCursor, IdleCursor {
     if (this.#reason !== undefined) throw this.#reason;
     if (this.isExhausted || count <= 0) return [];
     if (this.#fallback !== undefined) return this.#fallback.next(count, bytesMax);
-    const { context, shard, isOfNow, isInside } = this.#parts;
+    const { context, shard, isOfNow, isInside } = this.#deps;
     if (this.#last === undefined && !isOfNow()) return this.#findAgain(count, bytesMax);
     const openBatch: OpenBatch = {
       batch: [],
@@ -106,12 +106,12 @@ export class SingleRangeCursor implements DocumentCursor, IdleCursor {
   }
 
   #findAgain(count: number, bytesMax: number): MaybePromise<readonly Buffer[]> {
-    this.#fallback = this.#parts.findAgain();
+    this.#fallback = this.#deps.findAgain();
     return this.#fallback.next(count, bytesMax);
   }
 
   async #readRemaining(openBatch: OpenBatch): Promise<readonly Buffer[]> {
-    const { clock, context } = this.#parts;
+    const { clock, context } = this.#deps;
     try {
       do await new Promise<void>((resolve) => clock.soon(resolve));
       while (!this.#isDone && !this.#read(this.#snapshot ?? context.view(), openBatch));
@@ -125,7 +125,7 @@ export class SingleRangeCursor implements DocumentCursor, IdleCursor {
   #end({ batch }: OpenBatch): readonly Buffer[] {
     this.#left -= batch.length;
     if (this.#left <= 0) this.close();
-    const { change, use, plan } = this.#parts;
+    const { change, use, plan } = this.#deps;
     if (use !== undefined) {
       use.examined.documents += batch.length;
       if (plan.index !== undefined) use.examined.keys += batch.length;
@@ -138,7 +138,7 @@ export class SingleRangeCursor implements DocumentCursor, IdleCursor {
   /** Reads up to `SLICE_ROWS` rows. Returns true if the batch is full or no rows are left. */
   #read(view: ReadView, openBatch: OpenBatch): boolean {
     const { batch, count, bytesMax } = openBatch;
-    const { index, start, end, isReversed, isOne } = this.#parts.plan;
+    const { index, start, end, isReversed, isOne } = this.#deps.plan;
     if (isOne === true) {
       const value = view.get(start);
       if (value !== undefined) batch.push(asBuffer(value));
@@ -173,7 +173,7 @@ export class SingleRangeCursor implements DocumentCursor, IdleCursor {
   }
 
   close(): void {
-    if (this.#isIdle) this.#parts.use?.removeIdle(this);
+    if (this.#isIdle) this.#deps.use?.removeIdle(this);
     this.#isDone = true;
     this.#fallback?.close();
     this.#snapshot?.release();

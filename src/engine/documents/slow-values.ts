@@ -53,12 +53,12 @@ class SlowExpressionInterrupt extends Error {
 }
 
 export class SlowExpressionCache {
-  readonly #parts: TimeSlicingDependencies;
+  readonly #deps: TimeSlicingDependencies;
   readonly #known = new Map<string, CachedValue>();
   #runs = 0;
 
-  constructor(parts: TimeSlicingDependencies) {
-    this.#parts = parts;
+  constructor(deps: TimeSlicingDependencies) {
+    this.#deps = deps;
   }
 
   /**
@@ -73,9 +73,8 @@ export class SlowExpressionCache {
     const workMax =
       this.#runs > UNCONTENDED_RUNS ? CONTENDED_SYNC_WORK_UNITS_MAX : UNYIELDING_WORK_UNITS_MAX;
     if (
-      withYieldingEnabled(this.#parts.memory, () =>
-        tryWithoutYielding(keep, undefined, workMax),
-      ) === workBudgetExceeded
+      withYieldingEnabled(this.#deps.memory, () => tryWithoutYielding(keep, undefined, workMax)) ===
+      workBudgetExceeded
     ) {
       throw new SlowExpressionInterrupt(computeInSlices(keep, undefined));
     }
@@ -94,7 +93,7 @@ export class SlowExpressionCache {
     const again = async (error: unknown): Promise<T> => {
       if (!(error instanceof SlowExpressionInterrupt)) throw error;
       await context.interruptions.during((check) => {
-        return runInTimeSlices(error.steps, this.#parts, { check, deadline });
+        return runInTimeSlices(error.steps, this.#deps, { check, deadline });
       });
       return this.run(context, request, deadline);
     };
@@ -115,23 +114,23 @@ export class SlowExpressionCache {
  */
 export function runSyncOrInTimeSlices<T>(
   steps: Pausable<T>,
-  parts: TimeSlicingDependencies,
+  deps: TimeSlicingDependencies,
   {
     context,
     deadline,
   }: { readonly context: SessionCallContext; readonly deadline: number | undefined },
 ): MaybePromise<T> {
-  const until = parts.clock.monotonic() + QUERY_TIME_SLICE_MS;
+  const until = deps.clock.monotonic() + QUERY_TIME_SLICE_MS;
   do {
-    const step = withYieldingEnabled(parts.memory, () => steps.next());
+    const step = withYieldingEnabled(deps.memory, () => steps.next());
     if (step.done === true) return step.value;
-  } while (parts.clock.monotonic() < until);
+  } while (deps.clock.monotonic() < until);
   return context.interruptions.during((checkInterrupt) => {
     const check = (): void => {
       checkInterrupt();
       context.throwIfEnded();
     };
-    return runInTimeSlices(steps, parts, { check, deadline });
+    return runInTimeSlices(steps, deps, { check, deadline });
   });
 }
 

@@ -66,7 +66,7 @@ export interface PendingRemoteReads {
 }
 
 export class TimeSlicedReader<T> {
-  readonly #parts: TimeSlicedReaderDependencies;
+  readonly #deps: TimeSlicedReaderDependencies;
   readonly #deadline: number;
   #view: SwitchableView;
   /**
@@ -82,15 +82,14 @@ export class TimeSlicedReader<T> {
   #seesTip = false;
   #isDone = false;
 
-  constructor(parts: TimeSlicedReaderDependencies) {
-    const { context, clock, maxTimeMs } = parts;
-    this.#parts = parts;
+  constructor(deps: TimeSlicedReaderDependencies) {
+    const { context, clock, maxTimeMs } = deps;
+    this.#deps = deps;
     const hasLimit = maxTimeMs !== undefined && maxTimeMs > 0;
     this.#deadline = hasLimit ? clock.monotonic() + maxTimeMs : Number.POSITIVE_INFINITY;
     this.#view = new SwitchableView(context.view(), this.#renewSnapshot);
     this.#isInTransaction = !context.isAutocommit;
-    this.#hasStableView =
-      this.#isInTransaction || context.hasSnapshot || parts.inputs !== undefined;
+    this.#hasStableView = this.#isInTransaction || context.hasSnapshot || deps.inputs !== undefined;
   }
 
   get isDone(): boolean {
@@ -100,7 +99,7 @@ export class TimeSlicedReader<T> {
   /** Passes items to `taker` until it asks to stop or the query ends. */
   read(taker: ItemConsumer<T>): MaybePromise<void> {
     if (this.#isDone) return undefined;
-    const { context } = this.#parts;
+    const { context } = this.#deps;
     try {
       // Switch to the session's current view on the first read, and on every read in a transaction,
       // whose latest writes must be visible.
@@ -118,7 +117,7 @@ export class TimeSlicedReader<T> {
   }
 
   async #readRemaining(taker: ItemConsumer<T>, checkInterrupt: () => void): Promise<void> {
-    const { context, shard, isOfWrite = false } = this.#parts;
+    const { context, shard, isOfWrite = false } = this.#deps;
     try {
       if (this.#seesTip) await this.#beginAgain(taker);
       else await this.#pause();
@@ -136,21 +135,21 @@ export class TimeSlicedReader<T> {
   }
 
   #pause(): Promise<void> {
-    const { inputs, clock } = this.#parts;
+    const { inputs, clock } = this.#deps;
     if (inputs?.awaited !== undefined)
       return awaitWithTimeout(clock, AWAITED_MS_MAX, inputs.awaited);
     return new Promise((resolve) => clock.soon(resolve));
   }
 
   async #beginAgain(taker: ItemConsumer<T>): Promise<void> {
-    await this.#parts.context.settled();
+    await this.#deps.context.settled();
     // Stop if the reader was closed while it waited, because a new snapshot would never be
     // released.
     if (this.#isDone) return;
     this.#steps?.return?.();
     this.#view.close();
     taker.clear();
-    this.#snapshot = this.#parts.shard.snapshot();
+    this.#snapshot = this.#deps.shard.snapshot();
     this.#view = new SwitchableView(this.#snapshot, this.#renewSnapshot);
     this.#steps = this.#open();
     this.#hasStableView = true;
@@ -158,13 +157,13 @@ export class TimeSlicedReader<T> {
   }
 
   #holdState(): void {
-    this.#snapshot = this.#parts.shard.snapshot();
+    this.#snapshot = this.#deps.shard.snapshot();
     this.#view.moveTo(this.#snapshot);
     this.#hasStableView = true;
   }
 
   readonly #renewSnapshot = (): ReadView | undefined => {
-    const { shard, mayMoveOn } = this.#parts;
+    const { shard, mayMoveOn } = this.#deps;
     if (this.#snapshot === undefined || mayMoveOn?.() !== true) return undefined;
     this.#snapshot.release();
     return (this.#snapshot = shard.snapshot());
@@ -173,11 +172,11 @@ export class TimeSlicedReader<T> {
   /** Reads for one time slice. Returns true if this read() is complete. */
   #slice(taker: ItemConsumer<T>, isEndless: boolean): boolean {
     if (isEndless) return this.#take(taker, true);
-    return withYieldingEnabled(this.#parts.memory, () => this.#take(taker, false));
+    return withYieldingEnabled(this.#deps.memory, () => this.#take(taker, false));
   }
 
   #take(taker: ItemConsumer<T>, isEndless: boolean): boolean {
-    const { clock } = this.#parts;
+    const { clock } = this.#deps;
     const steps = (this.#steps ??= this.#open());
     const began = clock.monotonic();
     for (let taken = 0; ;) {
@@ -198,12 +197,12 @@ export class TimeSlicedReader<T> {
         throw mqlError("MaxTimeMSExpired", "operation exceeded time limit");
       }
       if (!isEndless && now - began > QUERY_TIME_SLICE_MS) return false;
-      if (this.#parts.inputs?.awaited !== undefined) return false;
+      if (this.#deps.inputs?.awaited !== undefined) return false;
     }
   }
 
   #open(): Iterator<unknown> {
-    return this.#parts.open(this.#view)[Symbol.iterator]();
+    return this.#deps.open(this.#view)[Symbol.iterator]();
   }
 
   /** Ends the query and releases its snapshot. */
@@ -213,7 +212,7 @@ export class TimeSlicedReader<T> {
     this.#view.close();
     this.#snapshot?.release();
     this.#snapshot = undefined;
-    this.#parts.inputs?.close();
+    this.#deps.inputs?.close();
   }
 }
 

@@ -41,14 +41,14 @@ export type UpdateDependencies = DocumentWriteDependencies & QueryDependencies;
 const UPSERT_TRIES = 5;
 
 export function updateDocuments(
-  parts: UpdateDependencies,
+  deps: UpdateDependencies,
   context: SessionCallContext,
   request: UpdateRequest,
 ): MaybePromise<UpdateResult> {
   rejectMultiReplacement(request);
-  const receipt = parts.receipts.find(context, "update", request.once);
+  const receipt = deps.receipts.find(context, "update", request.once);
   if (receipt !== undefined) return repeatedUpdate(receipt);
-  const modify = new UpdateOrDeleteExecution(parts, context, request);
+  const modify = new UpdateOrDeleteExecution(deps, context, request);
   const { changedIds } = modify;
   const matched = modify.run((writer, document, changed) => {
     if (changed === undefined) return nothing;
@@ -85,13 +85,13 @@ export function rejectMultiReplacement({
 }
 
 export function deleteDocuments(
-  parts: UpdateDependencies,
+  deps: UpdateDependencies,
   context: SessionCallContext,
   request: DeleteRequest,
 ): MaybePromise<DeleteResult> {
-  const receipt = parts.receipts.find(context, "delete", request.once);
+  const receipt = deps.receipts.find(context, "delete", request.once);
   if (receipt !== undefined) return { deletedIds: [receipt.id as BsonValue], isRepeated: true };
-  const modify = new UpdateOrDeleteExecution(parts, context, request);
+  const modify = new UpdateOrDeleteExecution(deps, context, request);
   const deletedIds = modify.changedIds;
   const deleted = modify.run((writer, document) => {
     writer.delete(document);
@@ -105,14 +105,14 @@ export function deleteDocuments(
 }
 
 export function findAndModify(
-  parts: UpdateDependencies,
+  deps: UpdateDependencies,
   context: SessionCallContext,
   request: FindAndModifyRequest,
 ): MaybePromise<FindAndModifyResult> {
-  const receipt = parts.receipts.find(context, "findAndModify", request.once);
+  const receipt = deps.receipts.find(context, "findAndModify", request.once);
   if (receipt !== undefined) return repeatedFindAndModify(receipt);
   const { returnsNew = false, projection } = request;
-  const modify = new UpdateOrDeleteExecution(parts, context, { ...request, isMulti: false });
+  const modify = new UpdateOrDeleteExecution(deps, context, { ...request, isMulti: false });
   modify.answerOf = (document) => {
     if (returnsNew) modify.answer = modify.project(document, projection);
     return modify.answer ?? null;
@@ -162,18 +162,18 @@ class UpdateOrDeleteExecution {
   written: WriteReceiptInput | undefined;
   /** Computes the reply's document after an upsert. Only findAndModify sets it. */
   answerOf: ((upserted: Buffer) => Buffer | null) | undefined;
-  readonly #parts: UpdateDependencies;
+  readonly #deps: UpdateDependencies;
   readonly #context: SessionCallContext;
   readonly #request: UpdateOrDeleteRequest;
   readonly #listed: PreselectedIds | undefined;
   #prepared: { readonly bucket: Bucket | undefined; readonly compiled: Compiled } | undefined;
 
   constructor(
-    parts: UpdateDependencies,
+    deps: UpdateDependencies,
     context: SessionCallContext,
     request: UpdateOrDeleteRequest,
   ) {
-    this.#parts = parts;
+    this.#deps = deps;
     this.#context = context;
     this.#request = request;
     this.#listed = request.isListed ? { ids: request.ids ?? [], missingIds: [] } : undefined;
@@ -185,7 +185,7 @@ class UpdateOrDeleteExecution {
 
   /** Returns how many documents matched. */
   run(change: Change, isUpsert = this.#request.isUpsert === true): MaybePromise<number> {
-    const { buckets } = this.#parts;
+    const { buckets } = this.#deps;
     const { bucket, isMulti, maxTimeMs, once } = this.#request;
     const context = this.#context;
     const namespace = isUpsert ? buckets.namespaceToWrite(context) : buckets.namespaceOf(context);
@@ -194,7 +194,7 @@ class UpdateOrDeleteExecution {
     const { selection: selected } = this.#compile(known);
     if (isUpsert) checkUpsertFilter(selected.filter.node);
     if (namespace === undefined) return 0;
-    const found = modifyDocuments(this.#parts, context, {
+    const found = modifyDocuments(this.#deps, context, {
       namespace,
       bucket,
       isMulti,
@@ -238,7 +238,7 @@ class UpdateOrDeleteExecution {
     } catch (error) {
       forget();
       if (!(error instanceof DocumentLockedError)) throw error;
-      const { locks } = this.#parts.buckets;
+      const { locks } = this.#deps.buckets;
       const released = locks.whenReleased(error, locks.deadlineOf(this.#request.maxTimeMs));
       return released.then(() => this.run(change));
     }
@@ -259,7 +259,7 @@ class UpdateOrDeleteExecution {
   }
 
   #upsert(): void {
-    const { buckets } = this.#parts;
+    const { buckets } = this.#deps;
     const { bucket: name, bypassValidation: skipsValidator, once } = this.#request;
     const namespace = buckets.namespaceToWrite(this.#context);
     this.upserted = buckets.locks.write(this.#context, (tx) => {
@@ -268,7 +268,7 @@ class UpdateOrDeleteExecution {
       const { document, isGenerated } = (compiled.inserted ??= this.#newDocument(bucket));
       const validator = validatorOf(bucket, skipsValidator);
       if (validator)
-        this.#parts.slowValues?.getOrCompute("validator", () => validator.prepare(document));
+        this.#deps.slowValues?.getOrCompute("validator", () => validator.prepare(document));
       buckets.write(tx, { namespace, bucket, skipsValidator }, (writer) => writer.insert(document));
       this.#request.newIds?.check(document, isGenerated);
       this.written = { kind: "upsert", of: document, answer: this.answerOf?.(document) };
@@ -280,15 +280,15 @@ class UpdateOrDeleteExecution {
   #newDocument(bucket: Bucket): NewDocument {
     const { update } = this.#compile(bucket);
     let generated: BsonValue | undefined;
-    const newId = (): BsonValue => (generated = this.#parts.buckets.localIdGenerator(bucket)());
+    const newId = (): BsonValue => (generated = this.#deps.buckets.localIdGenerator(bucket)());
     const compute = (): Buffer => withIdFirst((update as CompiledUpdate).insert(newId), newId);
-    const document = this.#parts.slowValues?.getOrCompute("upsert", compute) ?? compute();
+    const document = this.#deps.slowValues?.getOrCompute("upsert", compute) ?? compute();
     const isGenerated = generated !== undefined && areEqual(documentIdOf(document), generated);
     return { document, isGenerated };
   }
 
   #putReceipt(tx: Transaction, once: RetryableWriteAttempt): void {
-    if (this.written !== undefined) this.#parts.receipts.putWritten(tx, once, this.written);
+    if (this.written !== undefined) this.#deps.receipts.putWritten(tx, once, this.written);
   }
 
   project(document: Buffer, projection: BsonDocument | undefined): Buffer {
@@ -296,12 +296,12 @@ class UpdateOrDeleteExecution {
     const { environment, selection } = this.#compile(this.#prepared?.bucket);
     const apply = compileProjection(projection, { ...environment, filter: selection.filter });
     const compute = (): Buffer => apply?.apply(document) ?? document;
-    return this.#parts.slowValues?.getOrCompute("projection", compute, document) ?? compute();
+    return this.#deps.slowValues?.getOrCompute("projection", compute, document) ?? compute();
   }
 
   #compile(bucket: Bucket | undefined): Compiled {
     if (this.#prepared === undefined || this.#prepared.bucket !== bucket) {
-      this.#prepared = { bucket, compiled: compile(this.#parts, bucket, this.#request) };
+      this.#prepared = { bucket, compiled: compile(this.#deps, bucket, this.#request) };
     }
     return this.#prepared.compiled;
   }
@@ -324,11 +324,11 @@ interface Compiled {
 }
 
 function compile(
-  parts: UpdateDependencies,
+  deps: UpdateDependencies,
   bucket: Bucket | undefined,
   request: UpdateOrDeleteRequest,
 ): Compiled {
-  const environment = createQueryContext(parts, bucket, request);
+  const environment = createQueryContext(deps, bucket, request);
   const { isMulti, ids, isListed, update } = request;
   const limit = isMulti ? undefined : 1;
   const filter =

@@ -46,14 +46,14 @@ export interface VectorIndexCacheDependencies {
 export class VectorIndexCache {
   /** The index of the newest log record whose changes the cache may contain. */
   changedAt = 0;
-  readonly #parts: VectorIndexCacheDependencies;
+  readonly #deps: VectorIndexCacheDependencies;
   readonly #entries = new Map<number, Entry>();
   readonly #loads = new Set<Promise<void>>();
   #timer: Timer | undefined;
   #isOn = false;
 
-  constructor(parts: VectorIndexCacheDependencies) {
-    this.#parts = parts;
+  constructor(deps: VectorIndexCacheDependencies) {
+    this.#deps = deps;
   }
 
   /** Enables the cache. From then on, changed() must be called for every write. */
@@ -79,14 +79,14 @@ export class VectorIndexCache {
    */
   blocksOf(indexId: number, dimensions: number): readonly VectorBlock[] | undefined {
     if (!this.#isOn) return undefined;
-    const usedAt = this.#parts.clock.monotonic();
+    const usedAt = this.#deps.clock.monotonic();
     const entry = this.#entries.get(indexId);
     if (entry === undefined) {
       const fresh: Entry = { image: new InMemoryVectors(dimensions), changes: [], usedAt };
       this.#entries.set(indexId, fresh);
       const load = this.#load(indexId, fresh).finally(() => this.#loads.delete(load));
       this.#loads.add(load);
-      this.#timer ??= this.#parts.clock.after(IDLE_MS_MAX, () => this.#sweep());
+      this.#timer ??= this.#deps.clock.after(IDLE_MS_MAX, () => this.#sweep());
       return undefined;
     }
     entry.usedAt = usedAt;
@@ -95,7 +95,7 @@ export class VectorIndexCache {
 
   /** Applies changes to the cache. Must be called in commit order, when the changes are durable. */
   changed(changes: readonly VectorChange[]): void {
-    this.changedAt = this.#parts.shard.lastIndex;
+    this.changedAt = this.#deps.shard.lastIndex;
     for (const change of changes) {
       const entry = this.#entries.get(change.indexId);
       if (entry?.changes !== undefined) entry.changes.push(change);
@@ -116,7 +116,7 @@ export class VectorIndexCache {
   }
 
   async #load(indexId: number, entry: Entry): Promise<void> {
-    const { shard, clock } = this.#parts;
+    const { shard, clock } = this.#deps;
     const snapshot = shard.snapshot();
     try {
       const { start, end } = rowRangeOfPrefix(vectorRowPrefix(indexId));
@@ -143,9 +143,9 @@ export class VectorIndexCache {
   }
 
   #sweep(): void {
-    const before = this.#parts.clock.monotonic() - IDLE_MS_MAX;
+    const before = this.#deps.clock.monotonic() - IDLE_MS_MAX;
     for (const [id, { usedAt }] of this.#entries) if (usedAt <= before) this.#entries.delete(id);
     const isNeeded = this.#entries.size > 0;
-    this.#timer = isNeeded ? this.#parts.clock.after(IDLE_MS_MAX, () => this.#sweep()) : undefined;
+    this.#timer = isNeeded ? this.#deps.clock.after(IDLE_MS_MAX, () => this.#sweep()) : undefined;
   }
 }

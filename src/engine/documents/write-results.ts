@@ -58,7 +58,7 @@ const noDocuments: DocumentCursor = { isExhausted: true, next: () => [], close: 
  * a synchronous transaction cannot await a rejection.
  */
 export function writePipelineOutput(
-  parts: UpdateDependencies,
+  deps: UpdateDependencies,
   context: SessionCallContext,
   { reader, end, environment, skipsValidator, deadline, newIds }: PipelineOutput,
 ): Promise<DocumentCursor> {
@@ -69,13 +69,21 @@ export function writePipelineOutput(
       `${end.stage} cannot be used in a transaction`,
     );
   }
-  return parts.shard.longWrites.run(async () => {
-    const namespace = parts.buckets.namespaceToWrite(context, end.into.database);
-    const target = { parts, context, namespace, environment, skipsValidator, deadline, newIds };
+  return deps.shard.longWrites.run(async () => {
+    const namespace = deps.buckets.namespaceToWrite(context, end.into.database);
+    const target = {
+      parts: deps,
+      context,
+      namespace,
+      environment,
+      skipsValidator,
+      deadline,
+      newIds,
+    };
     const writer: ResultWriter =
       end.stage === "$out" ? new OutWriter(target, end) : new MergeWriter(target, end);
     try {
-      const steps = writeAll(parts, reader, writer);
+      const steps = writeAll(deps, reader, writer);
       await awaitMultiCommitWrite(context, steps, () => writer.hasCommitted === true);
     } catch (error) {
       writer.abort();

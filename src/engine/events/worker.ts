@@ -47,7 +47,7 @@ export class Worker implements EventWorker {
   readonly done: Promise<void>;
   readonly #options: WorkOptions;
   readonly #handler: WorkHandler;
-  readonly #parts: WorkerDependencies;
+  readonly #deps: WorkerDependencies;
   readonly #concurrency: number;
   readonly #running = new Set<InProgressDelivery>();
   readonly #settlements = new Set<Promise<void>>();
@@ -62,10 +62,10 @@ export class Worker implements EventWorker {
    */
   readonly #warnings = { failure: noWarnings(), deadLetter: noWarnings() };
 
-  constructor(options: WorkOptions, handler: WorkHandler, parts: WorkerDependencies) {
+  constructor(options: WorkOptions, handler: WorkHandler, deps: WorkerDependencies) {
     this.#options = options;
     this.#handler = handler;
-    this.#parts = parts;
+    this.#deps = deps;
     this.#concurrency = checkOptions(options, handler);
     // The worker outlives the caller's trace span, so it must not inherit it.
     this.#source = detachFromTrace(() => this.#subscribe())();
@@ -84,7 +84,7 @@ export class Worker implements EventWorker {
     this.#wakeUp();
     let closeTimer: Timer | undefined;
     if (timeoutMs !== undefined) {
-      closeTimer = this.#parts.clock.after(timeoutMs, () => this.#giveBackAll());
+      closeTimer = this.#deps.clock.after(timeoutMs, () => this.#giveBackAll());
     }
     await this.#source.close();
     await this.done.catch(() => undefined);
@@ -98,7 +98,7 @@ export class Worker implements EventWorker {
   async #work(): Promise<void> {
     // Keep the process alive even while resubscribing, or while a handler outlasts the
     // subscription.
-    const alive = this.#parts.clock.keepAlive();
+    const alive = this.#deps.clock.keepAlive();
     const givenUp = new Promise<void>((resolve) => {
       this.#giveUp = resolve;
     });
@@ -109,7 +109,7 @@ export class Worker implements EventWorker {
     } finally {
       await this.#source.close();
       alive.cancel();
-      this.#parts.onClosed(this);
+      this.#deps.onClosed(this);
     }
   }
 
@@ -138,7 +138,7 @@ export class Worker implements EventWorker {
 
   #subscribe(): PullSubscription {
     const { topic, group = WORKER_GROUP_NAME_DEFAULT, partition, from } = this.#options;
-    return this.#parts.subscribe({
+    return this.#deps.subscribe({
       topic,
       group,
       ...(partition === undefined ? {} : { partition }),
@@ -148,7 +148,7 @@ export class Worker implements EventWorker {
 
   #pause(): Promise<void> {
     return new Promise((resolve) => {
-      const timer = this.#parts.clock.after(RESUBSCRIBE_MS, resolve);
+      const timer = this.#deps.clock.after(RESUBSCRIBE_MS, resolve);
       this.#wakeUp = () => {
         timer.cancel();
         resolve();
@@ -222,7 +222,7 @@ export class Worker implements EventWorker {
   #callHandler(event: InProgressDelivery): unknown {
     const { timeoutMs } = this.#options;
     // The event doubles as the context, so its signal is created only if the handler reads it.
-    const work = this.#parts.clock.handle(() => this.#handler(event, event));
+    const work = this.#deps.clock.handle(() => this.#handler(event, event));
     return timeoutMs === undefined ? work : this.#withTimeout(timeoutMs, event, work);
   }
 
@@ -233,7 +233,7 @@ export class Worker implements EventWorker {
   ): Promise<unknown> {
     let timer: Timer | undefined;
     const expired = new Promise<never>((_, reject) => {
-      timer = this.#parts.clock.after(timeoutMs, () => {
+      timer = this.#deps.clock.after(timeoutMs, () => {
         const error = new CronosError("TIMEOUT", `Handler took longer than ${timeoutMs} ms`);
         // Reject before aborting, so that a handler that returns on abort does not count as a
         // success.
@@ -283,7 +283,7 @@ export class Worker implements EventWorker {
 
   /** Logs at most one warning per second, because a failure may repeat thousands of times. */
   #warn(message: string, kind = this.#warnings.failure): void {
-    const now = this.#parts.clock.monotonic();
+    const now = this.#deps.clock.monotonic();
     if (now - kind.warnedAt < WARN_INTERVAL_MS) {
       kind.unsaid++;
       return;
@@ -291,7 +291,7 @@ export class Worker implements EventWorker {
     const more = kind.unsaid === 0 ? "" : ` (and ${kind.unsaid} warnings before)`;
     kind.warnedAt = now;
     kind.unsaid = 0;
-    this.#parts.warn(message + more);
+    this.#deps.warn(message + more);
   }
 
   /**

@@ -22,18 +22,16 @@ export interface DeferredEventsDependencies {
   atCommit(change: DeferredEventOperation, heldBytes: number): void;
 }
 
-export function createDeferredEventsApi(
-  parts: DeferredEventsDependencies,
-): RemoteTransactionEvents {
+export function createDeferredEventsApi(deps: DeferredEventsDependencies): RemoteTransactionEvents {
   const defer = async (change: DeferredEventOperation, bytes = 0): Promise<void> => {
-    parts.atCommit(change, EVENT_ROWS_BYTES + bytes);
+    deps.atCommit(change, EVENT_ROWS_BYTES + bytes);
   };
   const settle = (delivery: DeliveryRef, outcome: DeliveryOutcome): Promise<void> => {
     const deliveryId = typeof delivery === "string" ? delivery : delivery.deliveryId;
     return defer({ kind: "settle", deliveryId, outcome }, outcome.ok ? outcome.result?.length : 0);
   };
   const checkedCopy = (event: AnyEventInput): AnyEventInput => {
-    parts.checkEvent(event);
+    deps.checkEvent(event);
     const payload = isBytes(event.payload) ? Buffer.from(event.payload) : event.payload;
     return { ...event, payload, meta: { ...event.meta } };
   };

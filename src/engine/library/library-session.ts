@@ -59,29 +59,29 @@ export interface LibrarySessionDependencies {
 }
 
 export class LibrarySession {
-  readonly #parts: LibrarySessionDependencies;
+  readonly #deps: LibrarySessionDependencies;
   readonly #transactions: TransactionControl;
 
-  constructor(parts: LibrarySessionDependencies) {
-    this.#parts = parts;
-    this.#transactions = parts.spread?.transactions ?? parts.session;
+  constructor(deps: LibrarySessionDependencies) {
+    this.#deps = deps;
+    this.#transactions = deps.spread?.transactions ?? deps.session;
   }
 
   /** The transaction that the caller has begun and not ended, even if it has been aborted since. */
   get transaction(): InteractiveTransaction | undefined {
-    return this.#parts.session.transaction;
+    return this.#deps.session.transaction;
   }
 
   /** Sets the owner's name for log messages. */
   setOwner(owner: string): void {
-    this.#parts.session.owner = owner;
+    this.#deps.session.owner = owner;
   }
 
   /**
    * Begins a transaction. An exclusive transaction blocks all other writes; see Session.begin().
    */
   async begin(isExclusive = false): Promise<void> {
-    const { session } = this.#parts;
+    const { session } = this.#deps;
     if (session.transaction !== undefined) this.#transactions.rollback(session.transaction);
     await this.#transactions.begin(isExclusive);
   }
@@ -103,19 +103,19 @@ export class LibrarySession {
   }
 
   async rollback(): Promise<void> {
-    const { session } = this.#parts;
+    const { session } = this.#deps;
     if (session.transaction !== undefined) this.#transactions.rollback(session.transaction);
     await session.settled();
   }
 
   /** Closes the session and rolls back any open transaction. */
   close(): void {
-    this.#parts.spread?.close();
-    this.#parts.session.close();
+    this.#deps.spread?.close();
+    this.#deps.session.close();
   }
 
   namespace(name: string): { readonly keys: KeysApi; readonly zmap: ZMapApi } {
-    const { keys, zmap, spread } = this.#parts;
+    const { keys, zmap, spread } = this.#deps;
     if (spread !== undefined) {
       this.#checkBegun();
       return { keys: spread.keysOf(name), zmap: spread.zmapOf(name) };
@@ -137,14 +137,14 @@ export class LibrarySession {
   /** Returns a namespace's documents, bound to the currently open transaction. */
   documentsIn(name: string): BucketCallExecutor {
     const { context } = this.#sessionIn(name);
-    const { documents } = this.#parts;
+    const { documents } = this.#deps;
     const use = new BucketCallGuard();
     return new LocalBucketCallExecutor({ documents, context, use, writes: isDocumentWriteCall });
   }
 
   /** Returns a namespace's event operations. Each call must resolve before the commit. */
   eventsIn(name: string): RemoteTransactionEvents {
-    const { checkEvent, eventsIn, spread } = this.#parts;
+    const { checkEvent, eventsIn, spread } = this.#deps;
     return createDeferredEventsApi({
       checkEvent,
       atCommit: (change, heldBytes) => {
@@ -161,7 +161,7 @@ export class LibrarySession {
 
   /** Writes points at commit. Throws NOT_FOUND for an unknown database or policy. */
   writeSeries(request: LineWriteRequest): void {
-    const { session, spread, series } = this.#parts;
+    const { session, spread, series } = this.#deps;
     this.#checkBegun();
     spread?.useOwn();
     writeSeriesAtCommit(session, series, request);
@@ -173,7 +173,7 @@ export class LibrarySession {
   }
 
   #sessionIn(namespace: string): Session {
-    const { session, spread } = this.#parts;
+    const { session, spread } = this.#deps;
     this.#checkBegun();
     spread?.useOwn();
     // Selecting the namespace makes the session recheck it at commit and name it in conflicts.

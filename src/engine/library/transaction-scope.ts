@@ -22,9 +22,9 @@ export interface SyncTransactionApiDependencies {
 
 export function createSyncTransactionApi(
   tx: Transaction,
-  parts: SyncTransactionApiDependencies,
+  deps: SyncTransactionApiDependencies,
 ): SyncTransactionWithoutJobs {
-  const { keys, model, buckets, series } = parts;
+  const { keys, model, buckets, series } = deps;
   const idOf = (namespace: string): number => keys.namespaces.find(tx, namespace).id;
   return {
     now: keys.clock.now(),

@@ -83,7 +83,7 @@ const newline = 10;
 export class LimitEnforcer {
   /** True if at least one limit is set. */
   isOn: boolean;
-  readonly #parts: LimitEnforcerDependencies;
+  readonly #deps: LimitEnforcerDependencies;
   readonly #subjects: LimitSubjectStore;
   readonly #quotas: QuotaEnforcer;
   readonly #listeners = new Set<() => void>();
@@ -92,16 +92,16 @@ export class LimitEnforcer {
   /** Refusal counts by subject kind and limit. They are kept when a subject is removed. */
   readonly #refusals = new Map<string, number>();
 
-  constructor(parts: LimitEnforcerDependencies) {
-    this.#parts = parts;
+  constructor(deps: LimitEnforcerDependencies) {
+    this.#deps = deps;
     this.#subjects = new LimitSubjectStore({
-      ...parts,
+      ...deps,
       onChange: () => this.#changed(),
       onRefused: (kind, limit, count) => {
         this.#refusals.set(kind + limit, (this.#refusals.get(kind + limit) ?? 0) + count);
       },
     });
-    this.#quotas = new QuotaEnforcer(parts, this.#subjects);
+    this.#quotas = new QuotaEnforcer(deps, this.#subjects);
     this.isOn = this.#subjects.size > 0;
   }
 
@@ -116,7 +116,7 @@ export class LimitEnforcer {
 
   /** Reloads the limits after another process has changed their rows. */
   reload(): void {
-    this.#subjects.reload(this.#parts.shard.tip);
+    this.#subjects.reload(this.#deps.shard.tip);
   }
 
   /** All subjects that have limits, in no particular order. */
@@ -151,7 +151,7 @@ export class LimitEnforcer {
     const full = slot?.firstFullSubject(subjects);
     if (full !== undefined) throw full.refuse("connections");
     slot?.move(subjects);
-    const now = this.#parts.clock.monotonic();
+    const now = this.#deps.clock.monotonic();
     const uses = this.#usesOf(request.batch);
     let longest: { subject: LimitSubject; limit: LimitName; waitMs: number } | undefined;
     for (const subject of subjects) {
@@ -170,7 +170,7 @@ export class LimitEnforcer {
    * before sending more.
    */
   charge(scope: RequestSenderAndTarget, amounts: RequestUsage): number {
-    const now = this.#parts.clock.monotonic();
+    const now = this.#deps.clock.monotonic();
     const subjects = this.#subjectsOf(scope);
     consumeRateLimits(subjects, amounts, { now });
     const used = subjects.flatMap(({ rates }) => rates.filter(({ amount }) => amounts[amount]));
@@ -241,7 +241,7 @@ export class LimitEnforcer {
 
   /** Returns the subject name of an API key, in the form "database/key". */
   nameOfKey({ databaseId, name }: VerifiedApiKey): string {
-    return `${this.#parts.series.catalog.databaseById(databaseId)?.name ?? ""}/${name}`;
+    return `${this.#deps.series.catalog.databaseById(databaseId)?.name ?? ""}/${name}`;
   }
 
   #changed(): void {
@@ -281,7 +281,7 @@ export class LimitEnforcer {
   }
 
   #exists({ kind, name }: LimitSubjectName): boolean {
-    const { users, shard, series } = this.#parts;
+    const { users, shard, series } = this.#deps;
     if (kind === "users") return users.find(toBinaryString(name)) !== undefined;
     if (kind === "namespaces") return namespaceExistsInView(shard.tip, name);
     if (kind === "databases") return series.catalog.database(name) !== undefined;
@@ -304,7 +304,7 @@ export class LimitEnforcer {
   #used(subject: LimitSubject, limit: LimitName): number {
     if (limit === "connections") return subject.connectionCount;
     const { rate } = subject.rates.find((each) => each.limit === limit) ?? {};
-    return rate?.used(this.#parts.clock.monotonic()) ?? this.#quotas.used(subject, limit);
+    return rate?.used(this.#deps.clock.monotonic()) ?? this.#quotas.used(subject, limit);
   }
 }
 

@@ -25,7 +25,7 @@ export interface PointStorageMeterDependencies {
 }
 
 export class PointStorageMeter {
-  readonly #parts: PointStorageMeterDependencies;
+  readonly #deps: PointStorageMeterDependencies;
   /** The measured bytes, keyed by retention policy id. */
   #bytes: ReadonlyMap<number, number> = new Map();
   #steps: Iterator<void> | undefined;
@@ -33,12 +33,12 @@ export class PointStorageMeter {
   #written = -1;
   #endedAt = -Infinity;
 
-  constructor(parts: PointStorageMeterDependencies) {
-    this.#parts = parts;
+  constructor(deps: PointStorageMeterDependencies) {
+    this.#deps = deps;
   }
 
   get isDue(): boolean {
-    const { shard, clock } = this.#parts;
+    const { shard, clock } = this.#deps;
     if (this.#steps !== undefined) return true;
     return shard.written !== this.#written && clock.monotonic() - this.#endedAt >= INTERVAL_MS;
   }
@@ -68,7 +68,7 @@ export class PointStorageMeter {
    * block meanwhile are missed once rather than counted twice.
    */
   *#measure(): Generator<void, void> {
-    const { shard, clock } = this.#parts;
+    const { shard, clock } = this.#deps;
     const { written } = shard;
     const bytes = new Map<number, number>();
     const add = (policyId: number, more: number): void => {
@@ -89,7 +89,7 @@ export class PointStorageMeter {
   *#read(prefix: Key, take: (key: Key, value: Uint8Array) => void): Generator<void, void> {
     const { end } = prefixKeyRange(prefix);
     for (let start: Key | undefined = prefix; start !== undefined;) {
-      const rows = this.#parts.shard.tip.range(start, end);
+      const rows = this.#deps.shard.tip.range(start, end);
       let count = 0;
       let bytes = 0;
       start = undefined;

@@ -67,7 +67,7 @@ const FAILURE_PAUSE_MS = 60_000;
 const START_STEPS_MAX = 250;
 
 export class QuotaEnforcer {
-  readonly #parts: QuotaEnforcerDependencies;
+  readonly #deps: QuotaEnforcerDependencies;
   readonly #subjects: LimitSubjectStore;
   readonly #points: readonly [PointStorageMeter, RemotePointStorageMeter];
   #uses = new Map<LimitSubject, NamespaceUse>();
@@ -79,14 +79,14 @@ export class QuotaEnforcer {
   #timer: Timer | undefined;
   #isRunning = false;
 
-  constructor(parts: QuotaEnforcerDependencies, subjects: LimitSubjectStore) {
-    this.#parts = parts;
+  constructor(deps: QuotaEnforcerDependencies, subjects: LimitSubjectStore) {
+    this.#deps = deps;
     this.#subjects = subjects;
     this.#points = [
-      new PointStorageMeter(parts),
-      new RemotePointStorageMeter(parts.series.spread, parts.clock),
+      new PointStorageMeter(deps),
+      new RemotePointStorageMeter(deps.series.spread, deps.clock),
     ];
-    this.#namespacesVersion = parts.namespaces.version;
+    this.#namespacesVersion = deps.namespaces.version;
   }
 
   /** Measures usage before it returns, because overdue background work writes at once. */
@@ -94,7 +94,7 @@ export class QuotaEnforcer {
     if (this.#isRunning) return;
     this.#isRunning = true;
     const databases = this.#subjects.of("databases");
-    this.#parts.seriesWrites.limitSeries({
+    this.#deps.seriesWrites.limitSeries({
       seriesMax: ({ name }) => databases.get(name)?.max.series ?? Infinity,
       refused: ({ name }) => databases.get(name)?.countRefusal("series"),
     });
@@ -110,7 +110,7 @@ export class QuotaEnforcer {
   /** Updates the hooks and measurements after limits were set or removed. */
   changed(): void {
     if (!this.#isRunning) return;
-    const { shard, model } = this.#parts;
+    const { shard, model } = this.#deps;
     const namespaces = [...this.#subjects.of("namespaces").values()].filter(({ max }) => {
       return max.storageBytes !== undefined || max.pendingEvents !== undefined;
     });
@@ -171,15 +171,15 @@ export class QuotaEnforcer {
   }
 
   #useOf(subject: LimitSubject): NamespaceUse {
-    const { shard } = this.#parts;
+    const { shard } = this.#deps;
     const known = this.#uses.get(subject);
-    const topics = known?.topics ?? new TopicUsageMeter(this.#parts, subject.name);
+    const topics = known?.topics ?? new TopicUsageMeter(this.#deps, subject.name);
     if (subject.max.storageBytes === undefined) return { subject, topics, rows: undefined };
     return { subject, topics, rows: known?.rows ?? new RowStorageMeter(shard, subject.name) };
   }
 
   #newOwners(): QuotaOwnerCache<NamespaceUse> {
-    return new QuotaOwnerCache(this.#parts, (path) => this.#usesAt(path));
+    return new QuotaOwnerCache(this.#deps, (path) => this.#usesAt(path));
   }
 
   #usesAt(path: string): NamespaceUse[] {
@@ -190,7 +190,7 @@ export class QuotaEnforcer {
    * Discards the cached usage after a namespace was moved or removed, or writes were rolled back.
    */
   #followNamespaces(): void {
-    const { version } = this.#parts.namespaces;
+    const { version } = this.#deps.namespaces;
     if (version === this.#namespacesVersion) return;
     this.#namespacesVersion = version;
     this.measureAgain();
@@ -200,7 +200,7 @@ export class QuotaEnforcer {
   #checkRows(operation: OperationTransaction): void {
     this.#followNamespaces();
     if (this.#owners === undefined) return;
-    const changes = computeStorageUsageDeltas(operation, this.#parts.shard.tip, this.#owners);
+    const changes = computeStorageUsageDeltas(operation, this.#deps.shard.tip, this.#owners);
     for (const [use, { adds, bytes }] of changes) if (adds) this.#checkStorage(use, bytes);
     for (const [{ rows }, change] of changes) rows?.add(change);
   }
@@ -209,7 +209,7 @@ export class QuotaEnforcer {
     this.#followNamespaces();
     // If the running operation has created or moved a namespace, resolve the path in its view
     // instead of the cache.
-    const tree = this.#parts.namespaces.isChangedIn(view) ? view : undefined;
+    const tree = this.#deps.namespaces.isChangedIn(view) ? view : undefined;
     const path = tree && namespacePathFromId(namespaceId, (id) => namespacePathsById(tree).get(id));
     const known = (): readonly NamespaceUse[] => this.#owners?.ofNamespace(namespaceId) ?? [];
     const uses = path === undefined ? known() : this.#usesAt(path);
@@ -232,7 +232,7 @@ export class QuotaEnforcer {
   }
 
   #usedOfDatabase(name: string, limit: LimitName): number {
-    const { catalog, index } = this.#parts.series;
+    const { catalog, index } = this.#deps.series;
     const database = catalog.database(name);
     if (database === undefined) return 0;
     const [own, others] = this.#points;
@@ -244,12 +244,12 @@ export class QuotaEnforcer {
 
   #wait(ms: number): void {
     this.#timer?.cancel();
-    if (this.#measures.length > 0) this.#timer = this.#parts.clock.after(ms, () => this.#step());
+    if (this.#measures.length > 0) this.#timer = this.#deps.clock.after(ms, () => this.#step());
   }
 
   /** Runs one measurement step and schedules the next. Returns false if nothing was measured. */
   #step(): boolean {
-    const { clock, warnings } = this.#parts;
+    const { clock, warnings } = this.#deps;
     const began = clock.monotonic();
     try {
       this.#followNamespaces();

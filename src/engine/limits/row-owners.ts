@@ -72,15 +72,15 @@ export interface QuotaOwnerCacheDependencies {
  * namespace is moved or removed, or when quotas change.
  */
 export class QuotaOwnerCache<Owner> {
-  readonly #parts: QuotaOwnerCacheDependencies;
+  readonly #deps: QuotaOwnerCacheDependencies;
   readonly #ownersAt: (path: string) => readonly Owner[];
   readonly #namespaces = new Map<number, { path?: string; owners: readonly Owner[] }>();
   /** Maps bucket and index ids to namespace ids. It is loaded on the first document write. */
   #buckets: Map<number, number> | undefined;
   #idsMax = 0;
 
-  constructor(parts: QuotaOwnerCacheDependencies, ownersAt: (path: string) => readonly Owner[]) {
-    this.#parts = parts;
+  constructor(deps: QuotaOwnerCacheDependencies, ownersAt: (path: string) => readonly Owner[]) {
+    this.#deps = deps;
     this.#ownersAt = ownersAt;
   }
 
@@ -123,7 +123,7 @@ export class QuotaOwnerCache<Owner> {
   #namespace(id: number): { path?: string; owners: readonly Owner[] } {
     let known = this.#namespaces.get(id);
     if (known === undefined) {
-      const path = this.#parts.namespaces.pathOf(id);
+      const path = this.#deps.namespaces.pathOf(id);
       known = path === undefined ? { owners: [] } : { path, owners: this.#ownersAt(path) };
       this.#namespaces.set(id, known);
     }
@@ -134,7 +134,7 @@ export class QuotaOwnerCache<Owner> {
     if (this.#buckets !== undefined) return this.#buckets;
     const buckets = new Map<number, number>();
     const { start, end } = bucketDefinitionRange();
-    for (const [key, value] of this.#parts.shard.tip.range(start, end)) {
+    for (const [key, value] of this.#deps.shard.tip.range(start, end)) {
       for (const id of bucketAndIndexIds(key, value)) buckets.set(id, readKeyU32(key, 2));
     }
     this.#idsMax = 2 * buckets.size + SPARE_IDS;

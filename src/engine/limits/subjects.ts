@@ -32,7 +32,7 @@ export interface LimitSubjectStoreDependencies {
 }
 
 export class LimitSubjectStore {
-  readonly #parts: LimitSubjectStoreDependencies;
+  readonly #deps: LimitSubjectStoreDependencies;
   /** All subjects, keyed by row key. */
   readonly #all = new Map<Key, LimitSubject>();
   /** The subjects by kind and name. User names are binary strings here, as in engine/auth. */
@@ -40,14 +40,14 @@ export class LimitSubjectStore {
     limitSubjectKindNames.map((kind) => [kind, new Map<string, LimitSubject>()]),
   );
 
-  constructor(parts: LimitSubjectStoreDependencies) {
-    this.#parts = parts;
-    this.#load(parts.shard.tip);
-    parts.shard.attach({ rebuild: (view) => this.reload(view) });
+  constructor(deps: LimitSubjectStoreDependencies) {
+    this.#deps = deps;
+    this.#load(deps.shard.tip);
+    deps.shard.attach({ rebuild: (view) => this.reload(view) });
   }
 
   reload(view: ReadView): void {
-    if (this.#load(view)) this.#parts.onChange();
+    if (this.#load(view)) this.#deps.onChange();
   }
 
   get size(): number {
@@ -85,7 +85,7 @@ export class LimitSubjectStore {
   async put(name: LimitSubjectName, max: LimitValues): Promise<LimitSubject> {
     const key = rowKey(name);
     const value = Buffer.from(JSON.stringify(max));
-    await this.#parts.shard.execute((tx) => {
+    await this.#deps.shard.execute((tx) => {
       if (tx.get(key) === undefined && this.size >= LIMIT_SUBJECTS_MAX) {
         throw new CronosError(
           "TOO_LARGE",
@@ -97,20 +97,20 @@ export class LimitSubjectStore {
       tx.put(key, value);
     });
     const subject = this.#set(name, max);
-    this.#parts.onChange();
+    this.#deps.onChange();
     return subject;
   }
 
   /** Removes a subject's limits. Once that is durable, resolves to true if it had any. */
   async delete(name: LimitSubjectName): Promise<boolean> {
     const key = rowKey(name);
-    const wasThere = await this.#parts.shard.execute((tx) => {
+    const wasThere = await this.#deps.shard.execute((tx) => {
       if (tx.get(key) === undefined) return false;
       tx.delete(key);
       return true;
     });
     this.#forget(key);
-    this.#parts.onChange();
+    this.#deps.onChange();
     return wasThere;
   }
 
@@ -133,7 +133,7 @@ export class LimitSubjectStore {
   }
 
   #set(name: LimitSubjectName, max: LimitValues): LimitSubject {
-    const { clock, onRefused } = this.#parts;
+    const { clock, onRefused } = this.#deps;
     const key = rowKey(name);
     const refused = (limit: LimitName, count: number): void => onRefused(name.kind, limit, count);
     const subject = this.#all.get(key) ?? new LimitSubject(name, refused);

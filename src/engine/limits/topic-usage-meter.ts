@@ -30,18 +30,18 @@ export interface TopicUsageMeterDependencies {
 export class TopicUsageMeter {
   pending = 0;
   bytes = 0;
-  readonly #parts: TopicUsageMeterDependencies;
+  readonly #deps: TopicUsageMeterDependencies;
   readonly #path: string;
   #countedAt = -Infinity;
   #cooldownMs = 0;
 
-  constructor(parts: TopicUsageMeterDependencies, path: string) {
-    this.#parts = parts;
+  constructor(deps: TopicUsageMeterDependencies, path: string) {
+    this.#deps = deps;
     this.#path = path;
   }
 
   get isStale(): boolean {
-    return this.#parts.clock.monotonic() - this.#countedAt >= STALE_MS;
+    return this.#deps.clock.monotonic() - this.#countedAt >= STALE_MS;
   }
 
   add(pending: number, bytes: number): void {
@@ -50,8 +50,8 @@ export class TopicUsageMeter {
   }
 
   /** Recounts the totals, unless an expensive recount ran very recently. */
-  count(tree: ReadView = this.#parts.shard.tip): void {
-    const { clock, model } = this.#parts;
+  count(tree: ReadView = this.#deps.shard.tip): void {
+    const { clock, model } = this.#deps;
     const now = clock.monotonic();
     if (now - this.#countedAt < this.#cooldownMs) return;
     let pending = 0;

@@ -24,14 +24,14 @@ export interface MonitorDependencies {
 }
 
 export class TimeBudget {
-  readonly #parts: MonitorDependencies;
+  readonly #deps: MonitorDependencies;
   readonly #endsAt: number;
   #yieldAt: number;
   #slices = 0;
 
-  constructor(parts: MonitorDependencies, ms = REQUEST_MS) {
-    const now = parts.clock.monotonic();
-    this.#parts = parts;
+  constructor(deps: MonitorDependencies, ms = REQUEST_MS) {
+    const now = deps.clock.monotonic();
+    this.#deps = deps;
     this.#endsAt = now + ms;
     this.#yieldAt = now + TICK_MS;
   }
@@ -41,7 +41,7 @@ export class TimeBudget {
    * with CLOSED on shutdown.
    */
   async mayContinue(): Promise<boolean> {
-    const { clock, model } = this.#parts;
+    const { clock, model } = this.#deps;
     const now = clock.monotonic();
     if (now >= this.#endsAt) return false;
     if (now < this.#yieldAt && ++this.#slices < TICK_SLICES_MAX) return true;
@@ -58,7 +58,7 @@ export class TimeBudget {
   async complete(tallies: Iterable<IncrementalRowCounter>): Promise<boolean> {
     for (const tally of tallies) {
       while (!tally.isComplete) {
-        tally.readNextSlice(this.#parts.shard.tip);
+        tally.readNextSlice(this.#deps.shard.tip);
         if (!(await this.mayContinue()) && !tally.isComplete) return false;
       }
     }
@@ -71,11 +71,11 @@ export class TimeBudget {
  * request runs out of time.
  */
 export class IncrementalCountRunner {
-  readonly #parts: MonitorDependencies;
+  readonly #deps: MonitorDependencies;
   readonly #waiting = new Set<IncrementalRowCounter>();
 
-  constructor(parts: MonitorDependencies) {
-    this.#parts = parts;
+  constructor(deps: MonitorDependencies) {
+    this.#deps = deps;
   }
 
   /** Continues counting within the time budget. Returns true if all tallies are now complete. */
@@ -89,7 +89,7 @@ export class IncrementalCountRunner {
 
   async #readAll(): Promise<void> {
     // Errors are ignored here, because the next request hits the same damaged row and reports it.
-    await new TimeBudget(this.#parts, Infinity).complete(this.#waiting).catch(() => false);
+    await new TimeBudget(this.#deps, Infinity).complete(this.#waiting).catch(() => false);
     this.#waiting.clear();
   }
 }

@@ -31,7 +31,7 @@ export interface BulkTaskRunnerDependencies extends BulkTaskStepDependencies {
 }
 
 export class BulkTaskRunner {
-  readonly #parts: BulkTaskRunnerDependencies;
+  readonly #deps: BulkTaskRunnerDependencies;
   /** All tasks by id, oldest first. */
   #rows = new Map<number, BulkTaskRow>();
   /** A promise per active task, which resolves when the task ends, pauses or starts waiting. */
@@ -40,9 +40,9 @@ export class BulkTaskRunner {
   #lastId = 0;
   #isStarted = false;
 
-  constructor(parts: BulkTaskRunnerDependencies) {
-    this.#parts = parts;
-    this.rebuild(parts.shard.tip);
+  constructor(deps: BulkTaskRunnerDependencies) {
+    this.#deps = deps;
+    this.rebuild(deps.shard.tip);
   }
 
   /** Resumes the tasks that were running. */
@@ -85,7 +85,7 @@ export class BulkTaskRunner {
     request: BulkTaskRequest,
     user: string,
   ): Promise<number> {
-    const { shard } = this.#parts;
+    const { shard } = this.#deps;
     const alike = this.all.filter(({ dryRun }) => (dryRun === true) === (request.dryRun === true));
     if (alike.filter((task) => !isTaskFinished(task)).length >= OPEN_TASKS_MAX) {
       const text = `Task cannot start: ${OPEN_TASKS_MAX} are running or paused, stop one first`;
@@ -108,17 +108,17 @@ export class BulkTaskRunner {
     id: number,
     state: Extract<BulkTaskState, "running" | "paused" | "stopped">,
   ): Promise<void> {
-    await this.#parts.shard.backpressure();
+    await this.#deps.shard.backpressure();
     const row = this.#rows.get(id);
     if (row === undefined || isTaskFinished(row) || row.state === state) return;
-    const endedAt = state === "stopped" ? this.#parts.clock.now() : undefined;
+    const endedAt = state === "stopped" ? this.#deps.clock.now() : undefined;
     await this.#save({ ...row, state, endedAt });
     this.#wake(id);
   }
 
   /** Resolves when the task ends, pauses or starts waiting, or after `ms` at the latest. */
   async waitUntilIdle(id: number, ms: number): Promise<void> {
-    await awaitWithTimeout(this.#parts.clock, ms, Promise.resolve(this.#working.get(id)));
+    await awaitWithTimeout(this.#deps.clock, ms, Promise.resolve(this.#working.get(id)));
   }
 
   /**
@@ -126,7 +126,7 @@ export class BulkTaskRunner {
    * durable.
    */
   #save(row: BulkTaskRow, also?: (tx: Transaction) => void): Promise<void> {
-    const { shard } = this.#parts;
+    const { shard } = this.#deps;
     if (row.dryRun !== true) {
       shard.run((tx) => {
         const value = encodeJsonRowValue(row);
@@ -145,7 +145,7 @@ export class BulkTaskRunner {
     this.#timers.get(id)?.cancel();
     this.#timers.set(
       id,
-      this.#parts.clock.at(time, () => this.#wake(id)),
+      this.#deps.clock.at(time, () => this.#wake(id)),
     );
   }
 
@@ -167,7 +167,7 @@ export class BulkTaskRunner {
 
   /** Runs steps until the task has to wait, and resolves to the time at which it continues. */
   async #work(id: number): Promise<number> {
-    const { shard, clock, model } = this.#parts;
+    const { shard, clock, model } = this.#deps;
     try {
       for (;;) {
         await shard.backpressure();
@@ -189,13 +189,13 @@ export class BulkTaskRunner {
   }
 
   async #step(task: BulkTaskRow): Promise<number> {
-    const parts = this.#parts;
-    const all = task.topicId === undefined ? parts.allKeys?.() : undefined;
+    const deps = this.#deps;
+    const all = task.topicId === undefined ? deps.allKeys?.() : undefined;
     const remoteStep =
-      all === undefined ? parts.awayStep?.(task) : runCrossShardDeleteStep(parts, task, all);
+      all === undefined ? deps.awayStep?.(task) : runCrossShardDeleteStep(deps, task, all);
     const step =
       remoteStep === undefined
-        ? planNextTaskStep(parts, task)
+        ? planNextTaskStep(deps, task)
         : { change() {}, ...(await remoteStep) };
     const { count, change } = step;
     const now = this.#rows.get(task.id);
@@ -207,18 +207,18 @@ export class BulkTaskRunner {
     if (count === 0 && !isTaskFinished(row)) this.#rows.set(row.id, row);
     else await this.#save(row, change);
     const isCancelling = task.action === "cancel" && task.dryRun !== true;
-    if (isCancelling && count > 0) this.#parts.metrics.count("eventsCancelled", count);
+    if (isCancelling && count > 0) this.#deps.metrics.count("eventsCancelled", count);
     return count;
   }
 
   async #failed(id: number, error: CronosError): Promise<void> {
     const row = this.#rows.get(id);
     if (row === undefined || isTaskFinished(row) || !this.#isStarted) return;
-    const isPassing = error.kind === "retry" || this.#parts.shard.cause !== undefined;
+    const isPassing = error.kind === "retry" || this.#deps.shard.cause !== undefined;
     // Retry after a temporary error, but fail the task on a quota error: a whole step may never fit
     // the quota, and the task would wait without explanation.
     if (isPassing && error.code !== "NOT_FOUND" && error.code !== "LIMIT_EXCEEDED") return;
-    const endedAt = this.#parts.clock.now();
+    const endedAt = this.#deps.clock.now();
     await this.#save({ ...row, state: "failed", error: error.message, endedAt });
   }
 }

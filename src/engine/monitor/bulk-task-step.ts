@@ -55,22 +55,19 @@ export interface BulkTaskStep {
 }
 
 /** Plans the task's next step. Throws NOT_FOUND if its namespace, topic or group was deleted. */
-export function planNextTaskStep(
-  parts: BulkTaskStepDependencies,
-  known: BulkTaskRow,
-): BulkTaskStep {
-  const task = withStoredProgress(parts.shard.tip, known);
+export function planNextTaskStep(deps: BulkTaskStepDependencies, known: BulkTaskRow): BulkTaskStep {
+  const task = withStoredProgress(deps.shard.tip, known);
   const batch = new StepBatch(task);
-  return stepTo(parts, { task, batch }, stepOf(parts, { task, batch }));
+  return stepTo(deps, { task, batch }, stepOf(deps, { task, batch }));
 }
 
 /** Runs one step of a key deletion across shards. The keys are already deleted when it resolves. */
 export async function runCrossShardDeleteStep(
-  parts: BulkTaskStepDependencies,
+  deps: BulkTaskStepDependencies,
   task: BulkTaskRow,
   all: CrossShardKeysApi,
 ): Promise<BulkTaskStep> {
-  const namespace = parts.namespaceName(task.namespaceId);
+  const namespace = deps.namespaceName(task.namespaceId);
   if (namespace === undefined) throw namespaceRemoved();
   const batch = new StepBatch(task);
   const found: Key[] = [];
@@ -79,11 +76,11 @@ export async function runCrossShardDeleteStep(
   const { scanned, next } = await all.slice(scope, { from: task.keys ?? "", take });
   if (task.dryRun !== true && found.length > 0) await all.delete(namespace, found);
   const stepped = { scanned, isOver: next === undefined, cursor: { keys: next }, change: () => {} };
-  return stepTo(parts, { task, batch }, stepped);
+  return stepTo(deps, { task, batch }, stepped);
 }
 
 function stepTo(
-  parts: BulkTaskStepDependencies,
+  deps: BulkTaskStepDependencies,
   { task, batch }: StepInput,
   stepped: StepResult,
 ): BulkTaskStep {
@@ -93,7 +90,7 @@ function stepTo(
   const row: BulkTaskRow = {
     ...task,
     ...cursor,
-    ...(isDone && { state: "done", endedAt: parts.clock.now() }),
+    ...(isDone && { state: "done", endedAt: deps.clock.now() }),
     scanned: task.scanned + scanned,
     matched,
     sample: batch.sample,
@@ -148,15 +145,15 @@ interface StepResult extends Pick<BulkTaskStep, "change"> {
   readonly cursor: Pick<BulkTaskRow, "events" | "letters" | "keys">;
 }
 
-function stepOf(parts: BulkTaskStepDependencies, stepping: StepInput): StepResult {
+function stepOf(deps: BulkTaskStepDependencies, stepping: StepInput): StepResult {
   const { task } = stepping;
-  if (task.topicId === undefined) return keysStep(parts, stepping);
-  const topic = parts.model.catalog.byId(task.topicId);
+  if (task.topicId === undefined) return keysStep(deps, stepping);
+  const topic = deps.model.catalog.byId(task.topicId);
   if (topic === undefined) {
     throw new CronosError("NOT_FOUND", `Topic ${task.filter.topic} was deleted`);
   }
   if (topic.away !== undefined) throw topicMovedError(topic.name);
-  return (isDeadLetterTask(task) ? lettersStep : eventsStep)(parts, topic, stepping);
+  return (isDeadLetterTask(task) ? lettersStep : eventsStep)(deps, topic, stepping);
 }
 
 function keysStep(
@@ -232,11 +229,11 @@ function eventsStep(
 }
 
 function lettersStep(
-  parts: MonitorDependencies,
+  deps: MonitorDependencies,
   topic: Topic,
   { task, batch }: StepInput,
 ): StepResult {
-  const { shard, model, clock } = parts;
+  const { shard, model, clock } = deps;
   const { action, filter, letters: cursor } = task;
   const groups = matchingGroups(model, [topic], filter);
   requireDeadLettersIndexed(groups);

@@ -49,7 +49,7 @@ export interface KeysPage {
 }
 
 export async function listKeys(
-  parts: MonitorDependencies,
+  deps: MonitorDependencies,
   viewer: MonitorAccessFilter,
   query: KeysQuery,
 ): Promise<KeysPage> {
@@ -60,14 +60,14 @@ export async function listKeys(
   const prefix = toBinaryString(query.prefix ?? "");
   const scan: KeyPrefixScanOptions = {
     space: new Keyspace(viewer.namespaceId),
-    now: parts.clock.now(),
+    now: deps.clock.now(),
     prefix,
   };
   const isWanted = (key: Key): boolean => viewer.access?.mayShow(key, request) !== false;
   const page = new KeysPageBuilder({ ...query, prefix }, isWanted);
   const starts = readableStarts(viewer);
-  const budget = new TimeBudget(parts);
-  const all = parts.allKeys?.();
+  const budget = new TimeBudget(deps);
+  const all = deps.allKeys?.();
   const location = { namespace: viewer.namespace, prefix };
   const first =
     query.after === undefined
@@ -76,7 +76,7 @@ export async function listKeys(
   for (let from = readableFrom(first, starts); from !== undefined;) {
     const taking = { from, take: (key: ListedKey) => page.take(key) };
     const slice =
-      all?.slice(location, taking) ?? scanKeyBatchByPrefix(parts.shard.tip, scan, taking);
+      all?.slice(location, taking) ?? scanKeyBatchByPrefix(deps.shard.tip, scan, taking);
     const { next }: KeyScanProgress = await slice;
     from = next === undefined ? undefined : readableFrom(next, starts);
     if (from !== undefined && (page.isFull || !(await budget.mayContinue()))) {
@@ -90,7 +90,7 @@ export async function listKeys(
       key.length < SHORTENED_NAME_BYTES && isText(key) && isWanted(key);
     const searchOptions = { reverse, isWanted: isShown };
     return all === undefined
-      ? findKeyNearestToPrefix(parts.shard.tip, scan, searchOptions)
+      ? findKeyNearestToPrefix(deps.shard.tip, scan, searchOptions)
       : all.neighbour(location, searchOptions);
   };
   const [before, behind] = await Promise.all([neighbour(true), neighbour(false)]);

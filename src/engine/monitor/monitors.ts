@@ -23,20 +23,20 @@ export interface MonitorServiceDependencies
 export class MonitorService {
   /** Reads the topics of the local shard. */
   readonly local: LocalTopicMonitoringReader;
-  readonly #parts: MonitorServiceDependencies;
+  readonly #deps: MonitorServiceDependencies;
   readonly #shared: SharedMonitorState;
   #sharded: (TopicMonitoringReader & RemoteMonitorCalls) | undefined;
 
-  constructor(parts: MonitorServiceDependencies) {
-    const tasks = new BulkTaskRunner({ ...parts, awayStep: (task) => this.#sharded?.step(task) });
+  constructor(deps: MonitorServiceDependencies) {
+    const tasks = new BulkTaskRunner({ ...deps, awayStep: (task) => this.#sharded?.step(task) });
     const rates = new EventRateRecorder({
-      ...parts,
+      ...deps,
       awayPoints: (time) => this.#sharded?.points(time),
     });
-    this.local = new LocalTopicMonitoringReader(parts, rates);
-    parts.shard.attach(tasks);
-    this.#parts = parts;
-    this.#shared = { ...parts, tasks, rates, reads: () => this.#sharded ?? this.local };
+    this.local = new LocalTopicMonitoringReader(deps, rates);
+    deps.shard.attach(tasks);
+    this.#deps = deps;
+    this.#shared = { ...deps, tasks, rates, reads: () => this.#sharded ?? this.local };
   }
 
   /** Routes all further reads through `reads`, because topics may now be on other shards. */
@@ -56,8 +56,8 @@ export class MonitorService {
 
   /** Returns a monitor for a namespace, restricted to the account's permissions. */
   of(namespace: string, account?: Account): MonitoringSession {
-    const namespaceId = (): number => this.#parts.namespaceId(namespace);
-    const { model } = this.#parts;
+    const namespaceId = (): number => this.#deps.namespaceId(namespace);
+    const { model } = this.#deps;
     return new MonitoringSession(
       this.#shared,
       new MonitorAccessFilter({ model, namespace, namespaceId, account }),

@@ -48,19 +48,19 @@ export interface StatisticsPoint {
 export class EventRateRecorder {
   /** The recording interval, or 0 if recording is off. */
   intervalMs = 0;
-  readonly #parts: EventRateRecorderDependencies;
+  readonly #deps: EventRateRecorderDependencies;
   /** The cumulative totals at the start of the current interval. */
   readonly #totals = new WeakMap<Topic | Group, Totals>();
   #timer: Timer | undefined;
   #writing: Promise<void> | undefined;
   #lastTime = 0;
 
-  constructor(parts: EventRateRecorderDependencies) {
-    this.#parts = parts;
+  constructor(deps: EventRateRecorderDependencies) {
+    this.#deps = deps;
   }
 
   record(intervalMs: number): void {
-    const { model } = this.#parts;
+    const { model } = this.#deps;
     this.#timer?.cancel();
     this.intervalMs = intervalMs;
     if (intervalMs === 0) return;
@@ -78,14 +78,14 @@ export class EventRateRecorder {
   }
 
   #wait(): void {
-    const { clock, warnings } = this.#parts;
+    const { clock, warnings } = this.#deps;
     const { intervalMs } = this;
     this.#timer = clock.after(intervalMs - (clock.now() % intervalMs), () => {
       const time = (Math.round(clock.now() / intervalMs) - 1) * intervalMs;
       this.#writing = this.#write(time)
         .catch((thrown: unknown) => {
           // Do not warn if the database is closed, or unwritable, which has already been logged.
-          if (this.#parts.shard.cause !== undefined || isCronosError(thrown, "CLOSED")) return;
+          if (this.#deps.shard.cause !== undefined || isCronosError(thrown, "CLOSED")) return;
           warnings.warn("rates", `Rates could not be recorded: ${toCronosError(thrown).message}`);
         })
         .then(() => {
@@ -99,10 +99,10 @@ export class EventRateRecorder {
    * Returns the local topics' points for the interval that started at `time` and has just ended.
    */
   async pointsAt(time: number): Promise<StatisticsPoint[]> {
-    const budget = new TimeBudget(this.#parts, Infinity);
+    const budget = new TimeBudget(this.#deps, Infinity);
     const points: StatisticsPoint[] = [];
     const rests = new Map<string, StatisticsPoint>();
-    for (const topic of Array.from(this.#parts.model.catalog.topics())) {
+    for (const topic of Array.from(this.#deps.model.catalog.topics())) {
       const own = this.#pointsOf(topic, time);
       if (points.length < RATE_POINTS_PER_INTERVAL_MAX) points.push(...own);
       else for (const each of own) add(rests, toNamespacePoint(each));
@@ -118,11 +118,11 @@ export class EventRateRecorder {
     const own = await this.pointsAt(time);
     // Sum the points with equal tags, because each shard reports its own part of a divided topic.
     const sums = new Map<string, StatisticsPoint>();
-    const others = (await this.#parts.awayPoints?.(time)) ?? [];
+    const others = (await this.#deps.awayPoints?.(time)) ?? [];
     for (const point of [...own, ...others]) add(sums, point);
     const points: Point[] = [...sums.values()];
     if (points.length === 0) return;
-    const database = this.#parts.series(serverStatsDatabaseName);
+    const database = this.#deps.series(serverStatsDatabaseName);
     await database.write(points).catch(async (error: unknown) => {
       if (!isCronosError(error, "NOT_FOUND")) throw error;
       await database.query(
@@ -133,7 +133,7 @@ export class EventRateRecorder {
   }
 
   #pointsOf(topic: Topic, time: number): StatisticsPoint[] {
-    const { model, clock, namespaceName } = this.#parts;
+    const { model, clock, namespaceName } = this.#deps;
     const tags = {
       namespace: namespaceName(topic.namespaceId) ?? "",
       topic: toTagValue(topic.name),
@@ -144,7 +144,7 @@ export class EventRateRecorder {
     if (isOld && !this.#totals.has(topic)) this.#totals.set(topic, totalsOf(topic));
     const own = { ...this.#growth(topic, totalsOf(topic)), pending: topic.pending };
     const groups = nonPrivateGroupsOfTopic(model, topic).map((group) => {
-      const { waiting, retrying, out, dead, oldestDueAt, totals } = groupStatus(this.#parts, group);
+      const { waiting, retrying, out, dead, oldestDueAt, totals } = groupStatus(this.#deps, group);
       const age = Math.max(0, clock.now() - (oldestDueAt ?? Infinity)) / 1000;
       const fields = { ...this.#growth(group, totals), waiting, retrying, out, dead, age };
       return { measurement: "lag", tags: { ...tags, group: toTagValue(group.name) }, fields, time };

@@ -63,28 +63,25 @@ export interface ScheduleRunsQuery extends SchedulesQuery {
 type Position = readonly [topic: string, name: string];
 
 export function listSchedules(
-  parts: MonitorDependencies,
+  deps: MonitorDependencies,
   topics: readonly Topic[],
   query: SchedulesQuery,
 ): Promise<SchedulesPage<ListedSchedule>> {
   const byteBudget = new PageByteBudget();
-  return pageOf(parts, { topics, query }, (schedule, key) => {
+  return pageOf(deps, { topics, query }, (schedule, key) => {
     const fits = byteBudget.take(estimateEventResponseBytes({ ...schedule, id: schedule.name }));
-    return fits ? withLastRun(parts.shard.tip, schedule, key) : undefined;
+    return fits ? withLastRun(deps.shard.tip, schedule, key) : undefined;
   });
 }
 
 export function listScheduleRuns(
-  parts: MonitorDependencies,
+  deps: MonitorDependencies,
   topics: readonly Topic[],
   { limit = SCHEDULES_PER_RUNS_PAGE_MAX, ...span }: ScheduleRunsQuery,
 ): Promise<SchedulesPage<ScheduleRuns>> {
   const query = { ...span, limit: Math.min(limit, SCHEDULES_PER_RUNS_PAGE_MAX) };
-  return pageOf(parts, { topics, query }, (schedule, key) => {
-    const past = runsBefore(
-      readPastRuns(parts.shard.tip, { ...schedule, key }, span.to),
-      span.from,
-    );
+  return pageOf(deps, { topics, query }, (schedule, key) => {
+    const past = runsBefore(readPastRuns(deps.shard.tip, { ...schedule, key }, span.to), span.from);
     const planned = plannedRuns(schedule, span);
     const runs = [...past.runs, ...planned.runs].sort((a, b) => a.at - b.at);
     return { topic: schedule.topic, name: schedule.name, runs, isCut: past.isCut || planned.isCut };
@@ -150,18 +147,18 @@ interface Search {
 
 /** Builds a page. It ends at the limit, when `itemOf` returns undefined, or when time runs out. */
 async function pageOf<Item>(
-  parts: MonitorDependencies,
+  deps: MonitorDependencies,
   search: Search,
   itemOf: (schedule: Schedule, key: Key) => Item | undefined,
 ): Promise<SchedulesPage<Item>> {
   const limit = resolvePageLimit(search.query.limit);
-  const { found, total } = await firstNames(parts, search, limit + 1);
-  const budget = new TimeBudget(parts);
+  const { found, total } = await firstNames(deps, search, limit + 1);
+  const budget = new TimeBudget(deps);
   const schedules: Item[] = [];
   let taken = 0;
   for (const { topic, name } of found.slice(0, limit)) {
     const key = scheduleKey(topic.id, name);
-    const schedule = readSchedule(parts.shard.tip, key);
+    const schedule = readSchedule(deps.shard.tip, key);
     const item = schedule && itemOf(schedule, key);
     if (schedule !== undefined && item === undefined) break;
     if (item !== undefined) schedules.push(item);
@@ -185,18 +182,18 @@ interface Named {
  * Finds the first `count` matches. It scans the in-memory names (at most 100,000) rather than the
  * rows, which contain payloads.
  */
-async function firstNames(parts: MonitorDependencies, { topics, query }: Search, count: number) {
+async function firstNames(deps: MonitorDependencies, { topics, query }: Search, count: number) {
   const after = query.after === undefined ? undefined : decodePageToken(query.after, isPosition);
   const text = query.search?.toLowerCase() ?? "";
   const has = (name: string): boolean => text === "" || name.toLowerCase().includes(text);
   const byId = new Map(topics.map((topic) => [topic.id, { topic, hasText: has(topic.name) }]));
-  const budget = new TimeBudget(parts, Infinity);
+  const budget = new TimeBudget(deps, Infinity);
   let found: Named[] = [];
   /** The largest of the current candidates. Names after it can be skipped. */
   let edge: Named | undefined;
   let total = 0;
   let looked = 0;
-  for (const key of parts.model.schedules.keys) {
+  for (const key of deps.model.schedules.keys) {
     if (++looked % SLICE_NAMES === 0) await budget.mayContinue();
     const { topic, hasText } = byId.get(topicIdFromScheduleKey(key)) ?? {};
     if (topic === undefined) continue;

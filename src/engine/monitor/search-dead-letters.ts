@@ -42,7 +42,7 @@ export interface DeadLetterPage extends SearchPage<WithPayloadSize<DeadLetter>> 
 }
 
 export async function searchDeadLetters(
-  parts: MonitorDependencies,
+  deps: MonitorDependencies,
   groups: readonly Group[],
   query: DeadLetterSearchQuery,
 ): Promise<DeadLetterPage> {
@@ -56,12 +56,12 @@ export async function searchDeadLetters(
     if (!page.add(deadLetterOf(found), textBytes)) return false;
     return cursors.push([failed.deadAt, group.id, partition, offset]) > 0;
   };
-  const budget = new TimeBudget(parts);
+  const budget = new TimeBudget(deps);
   let cursor =
     query.after === undefined ? undefined : decodePageToken(query.after, isDeadLetterCursor);
   let scanned = 0;
   for (;;) {
-    const slice = scanDeadLetterSlice(parts.shard.tip, scan, { cursor, take });
+    const slice = scanDeadLetterSlice(deps.shard.tip, scan, { cursor, take });
     scanned += slice.scanned;
     cursor = slice.next;
     if (slice.isOver) return { items: page.items, places: cursors, scanned, complete: true };

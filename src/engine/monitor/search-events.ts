@@ -93,15 +93,15 @@ type Position = readonly [topic: string, ...cursor: ScanCursor];
 
 /** Searches `topics` one at a time. They must be sorted by name. */
 export async function searchEvents(
-  parts: MonitorDependencies,
+  deps: MonitorDependencies,
   topics: readonly Topic[],
   query: SearchQuery & { readonly onFound?: (nextCursor: ScanCursor) => unknown },
 ): Promise<SearchPage<FoundEvent>> {
-  const { shard, model } = parts;
+  const { shard, model } = deps;
   const page = new SearchPageBuilder<EventWithState>(query);
   const [firstTopic, ...firstCursor] =
     query.after === undefined ? (["", 0] as const) : decodePageToken(query.after, isPosition);
-  const budget = new TimeBudget(parts);
+  const budget = new TimeBudget(deps);
   const take = (found: EventScanMatch, nextCursor: ScanCursor): boolean => {
     const isTaken = page.add(foundEvent(found));
     if (isTaken) query.onFound?.(nextCursor);
@@ -119,7 +119,7 @@ export async function searchEvents(
         return { items: page.items, next, scanned, complete: page.isFull || page.hasLimit };
       }
       const known: EventScanProgress | false =
-        cursor.length === 1 && cursor[0] === 0 && findByIndex(parts, scan, { id: query.id, page });
+        cursor.length === 1 && cursor[0] === 0 && findByIndex(deps, scan, { id: query.id, page });
       const slice: EventScanProgress =
         known || scanEventSlice(shard.tip, scan, { open: model.dispatcher.open, cursor, take });
       scanned += slice.scanned;
@@ -145,14 +145,14 @@ export interface ShardSearchPage extends SearchPage<FoundEvent> {
 }
 
 export async function searchLocalPartitions(
-  parts: MonitorDependencies,
+  deps: MonitorDependencies,
   topic: Topic,
   query: SearchQuery,
 ): Promise<ShardSearchPage> {
   const cursors: ScanCursor[] = [];
   const onFound = (cursor: ScanCursor): number => cursors.push(cursor);
-  const page = await searchEvents(parts, [topic], { ...query, onFound });
-  const scan = buildEventScan(parts.model, topic, { ...query, order: query.order ?? "oldest" });
+  const page = await searchEvents(deps, [topic], { ...query, onFound });
+  const scan = buildEventScan(deps.model, topic, { ...query, order: query.order ?? "oldest" });
   const ranked = (cursor: ScanCursor): CrossShardSearchPosition => {
     const rank = scan === undefined ? "" : cursorSortKey(scan, cursor);
     return { rank, token: encodePageToken([topic.name, ...cursor]) };

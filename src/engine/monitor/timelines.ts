@@ -23,12 +23,12 @@ export interface TopicTimelinesResult {
 }
 
 export class TimelineReader {
-  readonly #parts: MonitorDependencies;
+  readonly #deps: MonitorDependencies;
   readonly #tallies: IncrementalCountRunner;
   #firedTimes = new WeakMap<Partition, FiredSequenceCache>();
 
-  constructor(parts: MonitorDependencies, tallies: IncrementalCountRunner) {
-    this.#parts = parts;
+  constructor(deps: MonitorDependencies, tallies: IncrementalCountRunner) {
+    this.#deps = deps;
     this.#tallies = tallies;
   }
 
@@ -41,11 +41,11 @@ export class TimelineReader {
    * Reads the timelines of as many topics as the budget allows. `at` overrides the axis's "now".
    */
   async read(topics: readonly Topic[], axis: TimeAxis, at?: number): Promise<TopicTimelinesResult> {
-    const { shard, clock, model } = this.#parts;
-    const budget = new TimeBudget(this.#parts, REQUEST_MS_MAX);
+    const { shard, clock, model } = this.#deps;
+    const budget = new TimeBudget(this.#deps, REQUEST_MS_MAX);
     const groups = topics.flatMap((topic) => nonPrivateGroupsOfTopic(model, topic));
     const tallies = [...topics.flatMap(pendingEventCounters), ...groups.map(deadLetterCounter)];
-    const isCounted = await this.#tallies.read(tallies, new TimeBudget(this.#parts));
+    const isCounted = await this.#tallies.read(tallies, new TimeBudget(this.#deps));
     const now = at ?? clock.now();
     const edges = binEdges(axis, now);
     const read: TopicTimelinesResult["topics"][number][] = [];

@@ -99,31 +99,31 @@ export interface RemoteMonitorCalls {
 }
 
 export class LocalTopicMonitoringReader implements TopicMonitoringReader {
-  readonly #parts: BulkTaskStepDependencies;
+  readonly #deps: BulkTaskStepDependencies;
   readonly #rates: EventRateRecorder;
   readonly #tallies: IncrementalCountRunner;
   readonly #timelines: TimelineReader;
 
-  constructor(parts: BulkTaskStepDependencies, rates: EventRateRecorder) {
-    this.#parts = parts;
+  constructor(deps: BulkTaskStepDependencies, rates: EventRateRecorder) {
+    this.#deps = deps;
     this.#rates = rates;
-    this.#tallies = new IncrementalCountRunner(parts);
-    this.#timelines = new TimelineReader(parts, this.#tallies);
-    parts.shard.attach(this.#timelines);
+    this.#tallies = new IncrementalCountRunner(deps);
+    this.#timelines = new TimelineReader(deps, this.#tallies);
+    deps.shard.attach(this.#timelines);
   }
 
   topics(ids: TopicIds) {
-    return mapInTimeSlices(this.#parts, ids, (id) => {
+    return mapInTimeSlices(this.#deps, ids, (id) => {
       const [topic] = this.#find([id]);
-      return topic && topicStatus(this.#parts, topic);
+      return topic && topicStatus(this.#deps, topic);
     });
   }
 
   groups(groupRefs: readonly GroupRef[]) {
-    return mapInTimeSlices(this.#parts, groupRefs, ({ topicId, group: name }) => {
+    return mapInTimeSlices(this.#deps, groupRefs, ({ topicId, group: name }) => {
       const [topic] = this.#find([topicId]);
-      const group = topic && this.#parts.model.groups.of(topic).get(name);
-      return group && groupStatus(this.#parts, group);
+      const group = topic && this.#deps.model.groups.of(topic).get(name);
+      return group && groupStatus(this.#deps, group);
     });
   }
 
@@ -133,18 +133,18 @@ export class LocalTopicMonitoringReader implements TopicMonitoringReader {
 
   async search(ids: TopicIds, query: SearchQuery) {
     await this.checkGroup(ids, query);
-    return searchEvents(this.#parts, this.#find(ids), query);
+    return searchEvents(this.#deps, this.#find(ids), query);
   }
 
   /** Searches the local partitions of a divided topic. */
   async searchPart(topicId: number, query: SearchQuery): Promise<ShardSearchPage | undefined> {
     await this.checkGroup([topicId], query);
     const [topic] = this.#find([topicId]);
-    return topic && searchLocalPartitions(this.#parts, topic, query);
+    return topic && searchLocalPartitions(this.#deps, topic, query);
   }
 
   async life(topicId: number, id: string) {
-    const { shard, model, clock } = this.#parts;
+    const { shard, model, clock } = this.#deps;
     const [topic] = this.#find([topicId]);
     if (topic === undefined) return undefined;
     const stored = await model.changes.find(topic.ref, id);
@@ -164,49 +164,49 @@ export class LocalTopicMonitoringReader implements TopicMonitoringReader {
   }
 
   async deadLetters(ids: TopicIds, query: DeadLetterSearchQuery) {
-    const groups = matchingGroups(this.#parts.model, this.#find(ids), query);
-    return searchDeadLetters(this.#parts, groups, query);
+    const groups = matchingGroups(this.#deps.model, this.#find(ids), query);
+    return searchDeadLetters(this.#deps, groups, query);
   }
 
   async deadErrors(ids: TopicIds, filter: GroupFilter) {
-    const groups = matchingGroups(this.#parts.model, this.#find(ids), filter);
+    const groups = matchingGroups(this.#deps.model, this.#find(ids), filter);
     const dying = groups.filter(({ deadLetters }) => deadLetters > 0);
     const isCounted = await this.#tallies.read(
       dying.map(deadLetterCounter),
-      new TimeBudget(this.#parts),
+      new TimeBudget(this.#deps),
     );
     const complete = isCounted && dying.every(({ isIndexed }) => isIndexed);
     return { errors: summarizeDeadLetterErrors(dying), complete };
   }
 
   schedules(ids: TopicIds, query: SchedulesQuery) {
-    return listSchedules(this.#parts, this.#find(ids), query);
+    return listSchedules(this.#deps, this.#find(ids), query);
   }
 
   runs(ids: TopicIds, query: ScheduleRunsQuery) {
-    return listScheduleRuns(this.#parts, this.#find(ids), query);
+    return listScheduleRuns(this.#deps, this.#find(ids), query);
   }
 
   withLastRuns(schedules: readonly TopicSchedule[]) {
-    return mapInTimeSlices(this.#parts, schedules, ([topicId, schedule]) => {
-      return withLastRun(this.#parts.shard.tip, schedule, scheduleKey(topicId, schedule.name));
+    return mapInTimeSlices(this.#deps, schedules, ([topicId, schedule]) => {
+      return withLastRun(this.#deps.shard.tip, schedule, scheduleKey(topicId, schedule.name));
     });
   }
 
   async checkGroup(ids: TopicIds, filter: GroupFilter): Promise<void> {
-    if (filter.topic !== undefined) matchingGroups(this.#parts.model, this.#find(ids), filter);
+    if (filter.topic !== undefined) matchingGroups(this.#deps.model, this.#find(ids), filter);
   }
 
   watch(topicId: number, watcher: EventWatcher): () => void {
     const [topic] = this.#find([topicId]);
-    return topic === undefined ? () => {} : this.#parts.model.history.watchers.add(topic, watcher);
+    return topic === undefined ? () => {} : this.#deps.model.history.watchers.add(topic, watcher);
   }
 
   /** Runs one step of a task that is stored on another shard. */
   async step(task: BulkTaskRow): Promise<Omit<BulkTaskStep, "change">> {
-    const { shard } = this.#parts;
+    const { shard } = this.#deps;
     await shard.backpressure();
-    const { row, count, change } = planNextTaskStep(this.#parts, task);
+    const { row, count, change } = planNextTaskStep(this.#deps, task);
     if (count === 0 || task.dryRun === true) return { row, count };
     shard.run((tx) => {
       change(tx);
@@ -221,17 +221,17 @@ export class LocalTopicMonitoringReader implements TopicMonitoringReader {
   }
 
   #find(ids: TopicIds): Topic[] {
-    return ids.flatMap((id) => this.#parts.model.catalog.byId(id) ?? []);
+    return ids.flatMap((id) => this.#deps.model.catalog.byId(id) ?? []);
   }
 }
 
 /** Maps `read` over the items, yielding to the event loop between time slices. */
 export async function mapInTimeSlices<Item, Result>(
-  parts: Pick<BulkTaskStepDependencies, "shard" | "clock" | "model">,
+  deps: Pick<BulkTaskStepDependencies, "shard" | "clock" | "model">,
   items: readonly Item[],
   read: (item: Item) => Result,
 ): Promise<Result[]> {
-  const budget = new TimeBudget(parts, Infinity);
+  const budget = new TimeBudget(deps, Infinity);
   const results: Result[] = [];
   for (const item of items) {
     results.push(read(item));

@@ -81,13 +81,13 @@ export function groupStatus({ shard: { tip } }: MonitorDependencies, group: Grou
   };
 }
 
-export function topicStatus(parts: MonitorDependencies, topic: Topic): TopicStatus {
+export function topicStatus(deps: MonitorDependencies, topic: Topic): TopicStatus {
   const { partitions } = topic;
-  const groups = nonPrivateGroupsOfTopic(parts.model, topic).map((group) =>
-    groupStatus(parts, group),
+  const groups = nonPrivateGroupsOfTopic(deps.model, topic).map((group) =>
+    groupStatus(deps, group),
   );
   const all: readonly Backlog[] =
-    groups.length > 0 ? groups : [backlogWithoutGroups(parts.shard.tip, partitions)];
+    groups.length > 0 ? groups : [backlogWithoutGroups(deps.shard.tip, partitions)];
   const most = (name: "waiting" | "retrying" | "out"): number => {
     return all.reduce((max, each) => Math.max(max, each[name]), 0);
   };
@@ -98,7 +98,7 @@ export function topicStatus(parts: MonitorDependencies, topic: Topic): TopicStat
     out: most("out"),
     dead: all.reduce((sum, { dead }) => sum + dead, 0),
     oldestDueAt: earliestTime(all.map(({ oldestDueAt }) => oldestDueAt)),
-    nextDueAt: earliestTime(partitions.map((each) => readNextDueTime(parts.shard.tip, each))),
+    nextDueAt: earliestTime(partitions.map((each) => readNextDueTime(deps.shard.tip, each))),
     published: partitions.reduce((sum, { nextOffset }) => sum + nextOffset, 0),
     fired: partitions.reduce((sum, { nextSequence }) => sum + nextSequence, 0),
     groups: groups.length,

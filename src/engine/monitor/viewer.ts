@@ -39,27 +39,27 @@ function argumentsOf(name: keyof EventsApi, topic: string | undefined): unknown[
 }
 
 export class MonitorAccessFilter {
-  readonly #parts: MonitorAccessFilterDependencies;
+  readonly #deps: MonitorAccessFilterDependencies;
 
-  constructor(parts: MonitorAccessFilterDependencies) {
-    this.#parts = parts;
+  constructor(deps: MonitorAccessFilterDependencies) {
+    this.#deps = deps;
   }
 
   get namespace(): string {
-    return this.#parts.namespace;
+    return this.#deps.namespace;
   }
 
   get namespaceId(): number {
-    return this.#parts.namespaceId();
+    return this.#deps.namespaceId();
   }
 
   get userName(): string {
-    return Buffer.from(this.#parts.account?.name ?? "", "latin1").toString("utf8");
+    return Buffer.from(this.#deps.account?.name ?? "", "latin1").toString("utf8");
   }
 
   /** The user's permissions, or undefined for unrestricted access. */
   get access(): UserPermissions | undefined {
-    return this.#parts.account?.access;
+    return this.#deps.account?.access;
   }
 
   allows(request: AccessRequest): boolean {
@@ -68,18 +68,18 @@ export class MonitorAccessFilter {
 
   /** Throws PERMISSION_DENIED unless the request is allowed. */
   requireAccess(request: AccessRequest): void {
-    if (this.#parts.account !== undefined) requireAccess(this.#parts.account, request);
+    if (this.#deps.account !== undefined) requireAccess(this.#deps.account, request);
   }
 
   /** Throws PERMISSION_DENIED unless the operation is allowed, on the topic if one is named. */
   require(name: keyof EventsApi, topic?: string): void {
-    const { account, namespace } = this.#parts;
+    const { account, namespace } = this.#deps;
     authorizeOperation({ account, namespace }, eventOperations[name], argumentsOf(name, topic));
   }
 
   /** Whether the operation is allowed on the topic. */
   may(name: keyof EventsApi, topic: string): boolean {
-    const { account, namespace } = this.#parts;
+    const { account, namespace } = this.#deps;
     if (account === undefined) return true;
     const needs = eventOperations[name].needs(argumentsOf(name, topic), { namespace });
     return firstDenial(account, needs) === undefined;
@@ -87,7 +87,7 @@ export class MonitorAccessFilter {
 
   /** Returns true if the topic may appear in the results of this listing operation. */
   sees(name: keyof EventsApi, topic: string): boolean {
-    const { account } = this.#parts;
+    const { account } = this.#deps;
     const { rule } = eventOperations[name];
     return account === undefined || account.access.mayShow(toBinaryString(topic), rule);
   }
@@ -98,18 +98,18 @@ export class MonitorAccessFilter {
   }
 
   find(name: string): Topic | undefined {
-    return this.#parts.model.catalog.find(topicRef(this.namespaceId, name));
+    return this.#deps.model.catalog.find(topicRef(this.namespaceId, name));
   }
 
   /** Returns the topic with this name, or throws NOT_FOUND. */
   topic(name: string): Topic {
-    return this.#parts.model.catalog.get(topicRef(this.namespaceId, name));
+    return this.#deps.model.catalog.get(topicRef(this.namespaceId, name));
   }
 
   /** Returns the named topic or, without a name, all visible topics sorted by name. */
   topics(operation: keyof EventsApi, name: string | undefined): Topic[] {
     if (name !== undefined) return [this.topic(name)];
-    return Array.from(this.#parts.model.catalog.topicsIn(this.namespaceId))
+    return Array.from(this.#deps.model.catalog.topicsIn(this.namespaceId))
       .filter((topic) => topic.awaited === undefined && this.sees(operation, topic.name))
       .sort((a, b) => (a.name < b.name ? -1 : 1));
   }

@@ -19,9 +19,9 @@ export interface DivergedRowsDependencies {
 /** Copies the rows and resolves to the new directory. After a crash, the same copy is resumed. */
 export async function saveDivergedRows(
   path: string,
-  parts: DivergedRowsDependencies,
+  deps: DivergedRowsDependencies,
 ): Promise<string> {
-  const { disk, base, openStore } = parts;
+  const { disk, base, openStore } = deps;
   // Put the log's checksum in the directory name, since two diverged logs can end at the same
   // index.
   const crc = ((await newestRecordFile(disk, path).read())?.crc ?? 0).toString(16).padStart(8, "0");

@@ -181,11 +181,11 @@ export interface ApplyLogDependencies extends Pick<
 export async function applyClusterLogUpTo(
   path: string,
   to: number,
-  parts: ApplyLogDependencies,
+  deps: ApplyLogDependencies,
 ): Promise<ShutdownPosition> {
-  const { base, stream, clock, memtableBytesMax, inTime = (answer) => answer } = parts;
+  const { base, stream, clock, memtableBytesMax, inTime = (answer) => answer } = deps;
   const replica = openReplica(base, memtableBytesMax);
-  const history = await NewestRecordTracker.open(newestRecordFile(parts.disk, path), stream.name);
+  const history = await NewestRecordTracker.open(newestRecordFile(deps.disk, path), stream.name);
   const follower = new FollowerLogApplier({ replica, clock, history });
   const source = new StreamFollower({ stream, clock, history, from: logIndex(replica.index + 1) });
   try {

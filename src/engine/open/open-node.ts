@@ -320,7 +320,7 @@ function processOf(
 /** Returns the callbacks that open the engine as a leader and as a follower. */
 function databases(
   { clock, settings, lead, follow }: OpenNodeOptions,
-  parts: Pick<EngineDependencies, "base" | "random" | "spillFiles"> & {
+  deps: Pick<EngineDependencies, "base" | "random" | "spillFiles"> & {
     readonly disk: DiskSpaceProbe;
   },
 ): Pick<ClusterNodeOptions, "lead" | "follow"> {
@@ -329,17 +329,17 @@ function databases(
   const logKeptBytes = Math.max(settings.logKeptBytes, settings.memtableBytes);
   const leadingSettings = { ...settings, logKeptBytes };
   const release = async (): Promise<void> => {};
-  const freeBytes = async (): Promise<number> => (await parts.disk.measure()).freeBytes;
+  const freeBytes = async (): Promise<number> => (await deps.disk.measure()).freeBytes;
   return {
     lead: (log, leading) =>
       startLeaderServices(lead, (reports) => {
-        const given = { ...reports, ...parts, log, leading, clock, settings: leadingSettings };
+        const given = { ...reports, ...deps, log, leading, clock, settings: leadingSettings };
         return Engine.start({ ...given, release, freeBytes });
       }),
     ...(follow && {
       follow: (rows: FollowerSnapshotSource) =>
         follow((reports) => {
-          return Engine.follow({ ...reports, ...parts, rows, clock, settings });
+          return Engine.follow({ ...reports, ...deps, rows, clock, settings });
         }, rows),
     }),
   };

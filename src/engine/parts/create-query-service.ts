@@ -43,8 +43,8 @@ interface QueryDependencies extends EngineDependencies {
   readonly onPolicies: () => void;
 }
 
-export function createQueryService(engine: Services, parts: QueryDependencies): QueryService {
-  const { shard, memory, random, queryClock: clock = parts.clock } = parts;
+export function createQueryService(engine: Services, deps: QueryDependencies): QueryService {
+  const { shard, memory, random, queryClock: clock = deps.clock } = deps;
   const queries: QueryService = new QueryService({
     shard,
     clock,
@@ -56,7 +56,7 @@ export function createQueryService(engine: Services, parts: QueryDependencies): 
       return engine.seriesWrites.write(request);
     },
     access: { users: engine.seriesUsers, keys: engine.seriesKeys, changes: engine.users.changes },
-    limits: queryLimits(parts.settings),
+    limits: queryLimits(deps.settings),
     memory,
     stats: () => seriesStatistics(engine.seriesModels, queries.registry),
     diagnostics: () => serverDiagnostics(clock),
@@ -67,7 +67,7 @@ export function createQueryService(engine: Services, parts: QueryDependencies): 
     runContinuous: (statement) => engine.seriesWork.runContinuous(statement),
     onDefined: (kind) => {
       engine.seriesWork.definitionsChanged();
-      if (changesPolicies.has(kind) || kind === "alter measurement") parts.onPolicies();
+      if (changesPolicies.has(kind) || kind === "alter measurement") deps.onPolicies();
     },
   });
   return queries;

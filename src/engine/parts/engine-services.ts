@@ -88,7 +88,7 @@ export class EngineServices {
   readonly events: EventsService;
   readonly #keys: SharedKeyspaceServices;
   readonly transactor: SyncTransactionRunner;
-  readonly #parts: EngineDependencies;
+  readonly #deps: EngineDependencies;
   readonly #shard: Shard;
   /**
    * The shard view for reading keys. On a leader it is #shard; on a follower it is a separate view
@@ -99,31 +99,31 @@ export class EngineServices {
   readonly #warnings: WarningThrottle;
   readonly queryMemory: QueryMemoryBudget;
 
-  constructor(parts: EngineDependencies, running: StartedShard, host: EngineMembers) {
-    this.#parts = parts;
-    this.#warnings = new WarningThrottle(parts);
+  constructor(deps: EngineDependencies, running: StartedShard, host: EngineMembers) {
+    this.#deps = deps;
+    this.#warnings = new WarningThrottle(deps);
     this.#shard = running.shard;
     this.keysShard = running.keysShard ?? running.shard;
     this.#model = running.model;
     this.namespaces = this.#openNamespaces();
-    this.queryMemory = new QueryMemoryBudget(parts.settings.queryMemoryBytes);
+    this.queryMemory = new QueryMemoryBudget(deps.settings.queryMemoryBytes);
     this.documents = new DocumentService({
-      ...parts,
+      ...deps,
       memory: this.queryMemory,
       shard: this.keysShard,
       namespaceName: (id) => this.namespaces.pathOf(id),
     });
     this.zmapWatches = new ZMapWatchRegistry(this.keysShard);
-    this.users = new UserStore(this.keysShard, parts.random, parts.queryClock ?? parts.clock);
-    this.scripts = new LuaScriptService(this.keysShard, parts);
+    this.users = new UserStore(this.keysShard, deps.random, deps.queryClock ?? deps.clock);
+    this.scripts = new LuaScriptService(this.keysShard, deps);
     this.#keys = new SharedKeyspaceServices({
-      ...parts,
+      ...deps,
       shard: this.keysShard,
       events: this.keyspaceEvents,
       current: (namespace) => this.namespaces.current(namespace),
     });
     this.events = EventsService.start({
-      ...parts,
+      ...deps,
       ...running,
       namespaceName: (id) => this.namespaces.pathOf(id),
       bindings: {
@@ -137,22 +137,22 @@ export class EngineServices {
       const series = this.seriesWrites;
       return createSyncTransactionApi(tx, { keys: this.keyParts, model, buckets, series });
     };
-    this.transactor = new SyncTransactionRunner({ ...parts, shard: running.shard, scopeOf });
+    this.transactor = new SyncTransactionRunner({ ...deps, shard: running.shard, scopeOf });
     this.buckets = new BucketApiFactory({
       documents: this.documents,
       openSession: () => this.openSession(),
       checkOutside: () => this.transactor.checkOutside(),
       writes: isDocumentWriteCall,
     });
-    const { clock } = parts;
-    this.seriesModels = createSeriesModels(running.shard, parts);
+    const { clock } = deps;
+    this.seriesModels = createSeriesModels(running.shard, deps);
     const models = this.seriesModels;
-    const max = seriesCardinalityLimits(parts.settings);
+    const max = seriesCardinalityLimits(deps.settings);
     this.seriesWrites = new SeriesWriteService({ shard: running.shard, clock, models, max });
     const { catalog: series } = this.seriesModels;
     this.seriesUsers = new SeriesUserManager(this.users, series);
     this.seriesKeys = new SeriesApiKeyStore({
-      ...parts,
+      ...deps,
       shard: this.#shard,
       models: this.seriesModels,
     });
@@ -162,7 +162,7 @@ export class EngineServices {
     const { shard } = running;
     const onPolicies = (): void => this.#retention?.changed();
     this.queries = createQueryService(this, {
-      ...parts,
+      ...deps,
       shard,
       memory: this.queryMemory,
       onPolicies,
@@ -171,12 +171,12 @@ export class EngineServices {
     this.monitors = new MonitorService(this.#eventDependencies(running, host));
     this.webhooks = new WebhookManager(this.#eventDependencies(running, host));
     this.limits = this.#openLimits();
-    this.admin = new AdminService({ ...parts, shard: this.keysShard, flush: () => shard.flush() });
+    this.admin = new AdminService({ ...deps, shard: this.keysShard, flush: () => shard.flush() });
   }
 
   /** Starts the services. From now on they may call back into the Engine. */
   start(): void {
-    const { clock, warn } = this.#parts;
+    const { clock, warn } = this.#deps;
     const shard = this.#shard;
     if (!(shard instanceof FollowerShard)) this.#startBackgroundWork();
     this.#retention = new RetentionEnforcer({ shard, clock, models: this.seriesModels, warn });
@@ -186,7 +186,7 @@ export class EngineServices {
   #startBackgroundWork(): void {
     // Limits start first, so that quotas apply to work that became due while the database was
     // closed.
-    if (this.#parts.ignoresQuotas !== true) this.limits.start();
+    if (this.#deps.ignoresQuotas !== true) this.limits.start();
     this.seriesWork.start();
     blockDocumentWritesForRecovery(this.keysShard);
     this.documents.start();
@@ -199,7 +199,7 @@ export class EngineServices {
     host: EngineMembers,
   ): MonitorServiceDependencies & WebhookManagerDependencies {
     return {
-      ...this.#parts,
+      ...this.#deps,
       ...running,
       users: this.users,
       warnings: this.#warnings,
@@ -212,14 +212,14 @@ export class EngineServices {
         const name = this.namespaces.pathOf(id);
         if (name === undefined) return undefined;
         const space = this.#keys.spaceOf({ id, name });
-        return { space, now: this.#parts.clock.now(), watcher: this.#keys };
+        return { space, now: this.#deps.clock.now(), watcher: this.#keys };
       },
     };
   }
 
   #openLimits(): LimitEnforcer {
     const { users, seriesModels: series, seriesWrites } = this;
-    const { queryClock: clock = this.#parts.clock } = this.#parts;
+    const { queryClock: clock = this.#deps.clock } = this.#deps;
     const own = { shard: this.keysShard, model: this.#model, namespaces: this.namespaces };
     return new LimitEnforcer({
       ...own,
@@ -246,21 +246,21 @@ export class EngineServices {
   ): SeriesTaskManager {
     const { seriesModels: models, users } = this;
     return new SeriesTaskManager({
-      ...this.#parts,
+      ...this.#deps,
       queryMemory,
       shard,
       models,
       writes: this.seriesWrites,
       checkRoom: (database) => this.limits.checkStorageQuota(database),
       events: model,
-      sendPoints: this.#parts.sendPoints,
+      sendPoints: this.#deps.sendPoints,
       rights: new SeriesTaskAuthorizer(users, models.catalog),
     });
   }
 
   #openBindings(running: StartedShard): TopicToBucketBindingManager {
     return new TopicToBucketBindingManager({
-      ...this.#parts,
+      ...this.#deps,
       ...running,
       users: this.users,
       refusal: (user, resources) =>
@@ -272,7 +272,7 @@ export class EngineServices {
   }
 
   openSession(): Session {
-    const { clock, metrics } = this.#parts;
+    const { clock, metrics } = this.#deps;
     return new Session({
       shard: this.keysShard,
       clock,
@@ -288,7 +288,7 @@ export class EngineServices {
     const shard = this.keysShard;
     const keys = this.#keys;
     const namespaces = this.namespaces;
-    return { shard, keys, namespaces, clock: this.#parts.clock };
+    return { shard, keys, namespaces, clock: this.#deps.clock };
   }
 
   changeSettings(settings: EngineSettings): void {
@@ -323,6 +323,6 @@ export class EngineServices {
     await this.seriesModels.storage.close();
     if (this.keysShard !== this.#shard) await this.keysShard.close();
     await this.#shard.close();
-    await closeEngineDependencies(this.#parts);
+    await closeEngineDependencies(this.#deps);
   }
 }

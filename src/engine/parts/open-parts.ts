@@ -19,23 +19,23 @@ import { topicDefaults } from "../common/settings.ts";
  */
 const UNREACHED_BYTES_MAX = 8 * 1024 * 1024;
 
-export async function closeEngineDependencies(parts: EngineDependencies): Promise<void> {
-  const { log, base, leading, isBaseLent = leading !== undefined, marks, release } = parts;
+export async function closeEngineDependencies(deps: EngineDependencies): Promise<void> {
+  const { log, base, leading, isBaseLent = leading !== undefined, marks, release } = deps;
   marks?.close();
   await allSettledOrThrow([log.close(), isBaseLent ? undefined : base.close()]).finally(release);
 }
 
-export function buildShardOptions(parts: EngineDependencies): ShardOptions {
-  const { log, base, clock, disk, settings, metrics, warn } = parts;
+export function buildShardOptions(deps: EngineDependencies): ShardOptions {
+  const { log, base, clock, disk, settings, metrics, warn } = deps;
   let flushError: string | undefined;
-  const rare = new WarningThrottle(parts);
+  const rare = new WarningThrottle(deps);
   return {
     log,
     base,
     clock,
     disk,
     epoch: epoch(log.headEpoch),
-    ...parts.leading,
+    ...deps.leading,
     groupCommit: settings.fsyncMode !== "every_event",
     memtableBytesMax: settings.memtableBytes,
     logKeptBytes: settings.logKeptBytes,
@@ -64,15 +64,15 @@ export function buildShardOptions(parts: EngineDependencies): ShardOptions {
 
 export function createEventsModel(
   shard: Shard,
-  parts: EngineDependencies,
+  deps: EngineDependencies,
   fireLag: DeliveryLagStats,
 ): EventsModel {
-  const { settings, clock, random, marks, leading } = parts;
+  const { settings, clock, random, marks, leading } = deps;
   return new EventsModel({
     shard,
     clock,
     random,
-    listener: createEventsModelListener(parts, fireLag),
+    listener: createEventsModelListener(deps, fireLag),
     topicDefaults: topicDefaults(settings),
     tickMs: settings.tickMs,
     wheelSize: settings.wheelSize,

@@ -2,9 +2,9 @@
 import type { Shard } from "../../shard/shard.ts";
 import type { EngineDependencies } from "./engine-dependencies.ts";
 
-export async function collectShardStatistics(shard: Shard, parts: EngineDependencies) {
-  const log = await parts.log.stats();
-  const store = parts.base.stats();
+export async function collectShardStatistics(shard: Shard, deps: EngineDependencies) {
+  const log = await deps.log.stats();
+  const store = deps.base.stats();
   const { memtableBytes, transactions, ...ages } = shard.stats;
   return {
     logBytes: log.bytes,
@@ -20,6 +20,6 @@ export async function collectShardStatistics(shard: Shard, parts: EngineDependen
     storeBytesUsed: store.bytesUsed,
     storeRows: store.rows,
     readOnly: shard.cause === undefined ? 0 : 1,
-    clockBehindMs: shard.now - parts.clock.now(),
+    clockBehindMs: shard.now - deps.clock.now(),
   };
 }

@@ -22,31 +22,31 @@ export interface StartedShard {
  * synchronous; see StartupLeaseOverride. If any step fails, `parts` are closed.
  */
 export async function startShard<T>(
-  parts: EngineDependencies,
+  deps: EngineDependencies,
   build: (running: StartedShard) => T,
 ): Promise<T> {
   try {
-    return await recoverAndBuild(parts, build);
+    return await recoverAndBuild(deps, build);
   } catch (error) {
-    await closeEngineDependencies(parts);
+    await closeEngineDependencies(deps);
     throw error;
   }
 }
 
 async function recoverAndBuild<T>(
-  parts: EngineDependencies,
+  deps: EngineDependencies,
   build: (running: StartedShard) => T,
 ): Promise<T> {
-  const { metrics, clock, leading } = parts;
-  warnIfClockBehind(parts);
+  const { metrics, clock, leading } = deps;
+  warnIfClockBehind(deps);
   const started = clock.monotonic();
   const leadership = leading && new StartupLeaseOverride(leading.leadership);
-  const shard = await Shard.open({ ...buildShardOptions(parts), leadership });
+  const shard = await Shard.open({ ...buildShardOptions(deps), leadership });
   metrics.observe("recovery", clock.monotonic() - started);
   const start = (): T => {
-    parts.log.onSync((durationMs) => metrics.observe("logSync", durationMs));
+    deps.log.onSync((durationMs) => metrics.observe("logSync", durationMs));
     const fireLag = new DeliveryLagStats();
-    const model = createEventsModel(shard, parts, fireLag);
+    const model = createEventsModel(shard, deps, fireLag);
     model.start();
     return build({ shard, model, fireLag });
   };

@@ -29,15 +29,15 @@ interface Compiled {
 }
 
 export class LuaFunctionService {
-  readonly #parts: LuaFunctionServiceDependencies;
+  readonly #deps: LuaFunctionServiceDependencies;
   /**
    * Compiled libraries are keyed by SHA-1, so an entry never goes stale on a change or rollback.
    */
   readonly #cache = new Map<string, Compiled>();
   #cachedBytes = 0;
 
-  constructor(parts: LuaFunctionServiceDependencies) {
-    this.#parts = parts;
+  constructor(deps: LuaFunctionServiceDependencies) {
+    this.#deps = deps;
   }
 
   /** Stores the libraries atomically and returns their names. It must run on the meta shard. */
@@ -46,22 +46,22 @@ export class LuaFunctionService {
       "bytes",
       sources.reduce((sum, source) => sum + source.length, 0),
     );
-    const libraries = this.#parts.limited(() => sources.map(parseLibrary));
+    const libraries = this.#deps.limited(() => sources.map(parseLibrary));
     session.writeApart((tx) => storeLibraries(tx, libraries, policy));
     return libraries.map(({ name }) => name);
   }
 
   list(session: Session): LibraryRow[] {
-    return listLibraries(this.#parts.rows(session));
+    return listLibraries(this.#deps.rows(session));
   }
 
   /** Returns the source of a library, which must exist. */
   source(session: Session, library: string): string {
-    return readLibrarySource(this.#parts.rows(session), library);
+    return readLibrarySource(this.#deps.rows(session), library);
   }
 
   find(session: Session, name: string): CompiledLuaScript | undefined {
-    const rows = this.#parts.rows(session);
+    const rows = this.#deps.rows(session);
     const row = findFunction(rows, name);
     if (row === undefined) return undefined;
     const { sha, flags, name: functionName } = row;
@@ -71,7 +71,7 @@ export class LuaFunctionService {
 
   #compile(rows: ReadView, { library, sha }: FunctionRow): Compiled {
     const source = readLibrarySource(rows, library);
-    const compiled = { source, topLevel: this.#parts.limited(() => compileLibrary(source)) };
+    const compiled = { source, topLevel: this.#deps.limited(() => compileLibrary(source)) };
     this.#cachedBytes += source.length;
     // Clear the cache when it overflows. All stored libraries fit in it, so it must contain deleted
     // ones.

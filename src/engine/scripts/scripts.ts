@@ -98,13 +98,13 @@ export class LuaScriptService {
   /** The most recently compiled script, kept to avoid hashing its source twice for one EVAL. */
   #lastCompiled: CompiledLuaScript | undefined;
 
-  constructor(shard: Shard, parts: LuaScriptServiceDependencies) {
-    const warnings = new WarningThrottle(parts);
+  constructor(shard: Shard, deps: LuaScriptServiceDependencies) {
+    const warnings = new WarningThrottle(deps);
     this.#warnings = warnings;
     this.#shard = shard;
-    this.#random = parts.random;
-    this.#limits = limitsOf(parts.settings);
-    this.#gauges = { monotonicMs: () => parts.clock.monotonic(), heapBytes };
+    this.#random = deps.random;
+    this.#limits = limitsOf(deps.settings);
+    this.#gauges = { monotonicMs: () => deps.clock.monotonic(), heapBytes };
     this.#warn = (message) => warnings.warn("log", `A script logged ${JSON.stringify(message)}`);
   }
 

@@ -40,14 +40,14 @@ interface OwningSession {
 }
 
 export class SessionTransactionManager {
-  readonly #parts: SessionTransactionsDependencies;
+  readonly #deps: SessionTransactionsDependencies;
   readonly #session: OwningSession;
   readonly #state: SessionState;
   /** The read and write sets of the last transaction, if it failed with a conflict. */
   #conflictedReadWriteSet: ReadWriteSet | undefined;
 
-  constructor(parts: SessionTransactionsDependencies, session: OwningSession, state: SessionState) {
-    this.#parts = parts;
+  constructor(deps: SessionTransactionsDependencies, session: OwningSession, state: SessionState) {
+    this.#deps = deps;
     this.#session = session;
     this.#state = state;
   }
@@ -62,41 +62,38 @@ export class SessionTransactionManager {
     const failed = isExclusive ? allKeysReadWriteSet : this.#conflictedReadWriteSet;
     this.#conflictedReadWriteSet = undefined;
     const priority =
-      failed === undefined ? undefined : this.#parts.shard.retryPriorities.take(failed);
+      failed === undefined ? undefined : this.#deps.shard.retryPriorities.take(failed);
     if (isExclusive && priority !== undefined) priority.onOverdue = (ms) => this.#heldTooLong(ms);
     if (priority !== undefined) return this.#beginWithPriority(priority);
     if (isExclusive) {
       throw new CronosError("OVERLOADED", "Transaction cannot be exclusive: too many are waiting");
     }
-    this.#session.useTransaction(this.#parts.shard.begin({ onTimeout: this.#reportTimeout }));
+    this.#session.useTransaction(this.#deps.shard.begin({ onTimeout: this.#reportTimeout }));
     return undefined;
   }
 
   readonly #reportTimeout = (timeoutMs: number): void => {
-    this.#parts.metrics.count("transactionTimeouts");
+    this.#deps.metrics.count("transactionTimeouts");
     const time = `${timeoutMs / 1_000} s`;
-    this.#parts.warnings.warn("timeout", `Transaction was rolled back: it was idle for ${time}`);
+    this.#deps.warnings.warn("timeout", `Transaction was rolled back: it was idle for ${time}`);
   };
 
   #heldTooLong(ms: number): void {
     const what = `${this.#session.owner} blocked all other writes for ${(ms / 1000).toFixed(1)} s`;
-    this.#parts.warnings.warn(
-      "exclusive",
-      `Exclusive transaction exceeded its time limit: ${what}`,
-    );
+    this.#deps.warnings.warn("exclusive", `Exclusive transaction exceeded its time limit: ${what}`);
   }
 
   async #beginWithPriority(priority: RetryPriority): Promise<void> {
     const { context } = this.#session;
     await priority.begun;
     // Yield to the event loop, so that writers that were delayed by backpressure run first.
-    await new Promise<void>((resolve) => this.#parts.clock.soon(resolve));
+    await new Promise<void>((resolve) => this.#deps.clock.soon(resolve));
     try {
       // Do not begin if the client has disconnected meanwhile, or its transaction would stay open.
       if (context.isAbandoned) priority.end();
       else
         this.#session.useTransaction(
-          this.#parts.shard.begin({ turn: priority, onTimeout: this.#reportTimeout }),
+          this.#deps.shard.begin({ turn: priority, onTimeout: this.#reportTimeout }),
         );
     } catch (error) {
       priority.end();
@@ -123,7 +120,7 @@ export class SessionTransactionManager {
     } catch (error) {
       transaction.rollback();
       if (!isCronosError(error, "CONFLICT")) throw error;
-      this.#parts.metrics.count("transactionConflicts");
+      this.#deps.metrics.count("transactionConflicts");
       this.#conflictedReadWriteSet = transaction.failed;
       this.#state.visibility.reveal();
       const { key } = error.details;
@@ -131,7 +128,7 @@ export class SessionTransactionManager {
       const { namespaceNames } = this.#state;
       const name = describeRow(
         key,
-        (id) => namespaceNames.get(id) ?? this.#parts.namespaces.pathOf(id),
+        (id) => namespaceNames.get(id) ?? this.#deps.namespaces.pathOf(id),
       );
       throw new CronosError("CONFLICT", `Modified by another transaction: ${name}`, {
         cause: error,
@@ -145,7 +142,7 @@ export class SessionTransactionManager {
    * for good, even if its COMMIT is still in flight.
    */
   async outcomeOf(token: Key): Promise<CommitOutcome> {
-    const { shard } = this.#parts;
+    const { shard } = this.#deps;
     // Try a read first, which also works while the database is read-only.
     const known = findCommitOutcome(shard.current, token, shard.now);
     return known ?? (await shard.execute((tx) => findOutcomeOrAbortToken(tx, token)));

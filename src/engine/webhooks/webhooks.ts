@@ -104,7 +104,7 @@ export class WebhookManager {
    * The store in use. With several shards, it is replaced by one that routes to each topic's shard.
    */
   store = this.localStore;
-  readonly #parts: WebhookManagerDependencies;
+  readonly #deps: WebhookManagerDependencies;
   /**
    * The running workers, keyed by group id and definition, so that a change restarts the worker.
    */
@@ -118,11 +118,11 @@ export class WebhookManager {
   /** The id of the topic that is about to move to another shard. */
   #movingTopicId: number | undefined;
 
-  constructor(parts: WebhookManagerDependencies) {
-    this.#parts = parts;
-    parts.users.onChange(() => this.#reconcileSoon());
-    parts.model.consumers.onGroupEnded = () => this.#reconcileSoon();
-    parts.shard.attach({ rebuild: () => this.#reconcileSoon() });
+  constructor(deps: WebhookManagerDependencies) {
+    this.#deps = deps;
+    deps.users.onChange(() => this.#reconcileSoon());
+    deps.model.consumers.onGroupEnded = () => this.#reconcileSoon();
+    deps.shard.attach({ rebuild: () => this.#reconcileSoon() });
   }
 
   /**
@@ -185,7 +185,7 @@ export class WebhookManager {
     if (refusal !== undefined) throw new CronosError("PERMISSION_DENIED", `Webhook: ${refusal}`);
     if (request.secret !== undefined) checkWebhookSecretFormat(request.secret);
     const headers = request.headers && normalizeCustomHeaders(request.headers);
-    await this.#parts.eventsOf(namespace).createGroup(name.group, name.topic);
+    await this.#deps.eventsOf(namespace).createGroup(name.group, name.topic);
     const checked = { ...request, headers, user: bindingRunAsUser(account) };
     return this.store.put({ ...name, namespaceId: viewer.namespaceId }, checked);
   }
@@ -197,7 +197,7 @@ export class WebhookManager {
   }
 
   #put(webhookRef: WebhookRef, request: CheckedRequest): Promise<WebhookInfo> {
-    const { shard, model, clock, random, namespaceName } = this.#parts;
+    const { shard, model, clock, random, namespaceName } = this.#deps;
     const ref = topicRef(webhookRef.namespaceId, webhookRef.topic);
     const namespace = namespaceName(webhookRef.namespaceId) ?? "";
     return shard.execute((tx) => {
@@ -227,7 +227,7 @@ export class WebhookManager {
   }
 
   #delete(webhookRef: WebhookRef): Promise<boolean> {
-    const { shard, model } = this.#parts;
+    const { shard, model } = this.#deps;
     return shard.execute((tx) => {
       const topic = model.catalog.findOpen(topicRef(webhookRef.namespaceId, webhookRef.topic));
       const key = topic && webhookRowKey(topic.id, webhookRef.group);
@@ -246,7 +246,7 @@ export class WebhookManager {
   }
 
   #viewerOf(caller: WebhookApiCaller): MonitorAccessFilter {
-    const { model, namespaceId } = this.#parts;
+    const { model, namespaceId } = this.#deps;
     return new MonitorAccessFilter({
       ...caller,
       model,
@@ -255,7 +255,7 @@ export class WebhookManager {
   }
 
   #stored(): Stored[] {
-    const { shard, model, namespaceName } = this.#parts;
+    const { shard, model, namespaceName } = this.#deps;
     const rows = Array.from(shard.tip.range(webhookPrefix, prefixUpperBound(webhookPrefix)));
     return rows.flatMap(([key, value]) => {
       const { topicId, name } = decodeWebhookRowKey(key);
@@ -288,7 +288,7 @@ export class WebhookManager {
     const needs = consumerAccessRequests(group.topic.name, namespace);
     return (
       this.#hostRefusal(new URL(row.url)) ??
-      backgroundWorkDenialReason(this.#parts.users, row.user, needs)
+      backgroundWorkDenialReason(this.#deps.users, row.user, needs)
     );
   }
 
@@ -300,7 +300,7 @@ export class WebhookManager {
   #reconcileSoon(): void {
     if (this.#isReconcileScheduled || this.#outbound === undefined) return;
     this.#isReconcileScheduled = true;
-    this.#parts.clock.soon(() => this.#reconcile());
+    this.#deps.clock.soon(() => this.#reconcile());
   }
 
   /** Starts and stops workers to match the stored webhooks that are currently allowed to run. */
@@ -317,7 +317,7 @@ export class WebhookManager {
       if (refusal === undefined) wanted.set(JSON.stringify([group.id, namespace, row]), stored);
       else stopped.add(`${titleOf(group)} in namespace ${namespace} is stopped: ${refusal}`);
     }
-    for (const text of stopped) if (!this.#loggedStopped.has(text)) this.#parts.warn(text);
+    for (const text of stopped) if (!this.#loggedStopped.has(text)) this.#deps.warn(text);
     this.#loggedStopped = stopped;
     for (const key of this.#running.keys()) if (!wanted.has(key)) this.#end(key);
     for (const [key, stored] of wanted) {
@@ -326,7 +326,7 @@ export class WebhookManager {
   }
 
   #work({ group, namespace, row }: Stored, outbound: WebhookSender): EventWorker {
-    const { clock, eventsOf } = this.#parts;
+    const { clock, eventsOf } = this.#deps;
     const onFailure = (error: string): void => this.#warn(group, `failed: ${error}`);
     const posting: WebhookDeliveryContext = {
       namespace,
@@ -347,7 +347,7 @@ export class WebhookManager {
 
   async #markGone(group: Group, row: WebhookRow): Promise<void> {
     const key = webhookRowKey(group.topic.id, group.name);
-    await this.#parts.shard.execute((tx) => {
+    await this.#deps.shard.execute((tx) => {
       const stored = tx.get(key);
       // Ignore the 410 Gone response if the webhook was changed or deleted after the request was
       // sent.
@@ -366,7 +366,7 @@ export class WebhookManager {
   }
 
   #warn(group: Group, what: string): void {
-    this.#parts.warnings.warn("webhooks", `${titleOf(group)} ${what}`);
+    this.#deps.warnings.warn("webhooks", `${titleOf(group)} ${what}`);
   }
 }
 

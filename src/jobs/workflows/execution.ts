@@ -50,7 +50,7 @@ interface PendingStep {
 }
 
 export class WorkflowExecution {
-  readonly #parts: WorkflowExecutionDependencies;
+  readonly #deps: WorkflowExecutionDependencies;
   readonly #history: RunHistory;
   readonly #runner: StepRunner;
   readonly #names = new Set<string>();
@@ -63,16 +63,16 @@ export class WorkflowExecution {
   #isSuspended = false;
   #wake = (): void => {};
 
-  constructor(parts: WorkflowExecutionDependencies) {
-    this.#parts = parts;
-    this.#history = parts.history;
-    this.#runner = new StepRunner({ ...parts, now: this.#now, onChange: this.#changed });
+  constructor(deps: WorkflowExecutionDependencies) {
+    this.#deps = deps;
+    this.#history = deps.history;
+    this.#runner = new StepRunner({ ...deps, now: this.#now, onChange: this.#changed });
   }
 
   /**
    * Returns the time, but no earlier than the event's due time: this clock may lag the server's.
    */
-  readonly #now = (): number => Math.max(this.#parts.store.clock.now(), this.#parts.event.at);
+  readonly #now = (): number => Math.max(this.#deps.store.clock.now(), this.#deps.event.at);
 
   readonly #changed = (): void => {
     this.#hasChanged = true;
@@ -83,7 +83,7 @@ export class WorkflowExecution {
   async run(
     call: (flow: Flow) => Promise<string | undefined>,
   ): Promise<WorkflowRunOutcome | undefined> {
-    const { signal } = this.#parts.event;
+    const { signal } = this.#deps.event;
     const request: FlowDependencies["request"] = (planOf) => this.#request(planOf);
     call(createFlowApi(this.#history.run, { now: this.#now, request })).then(
       (result) => this.#end({ result }),
@@ -103,13 +103,13 @@ export class WorkflowExecution {
     for (;;) {
       await new Promise<void>((resolve) => runAfterMicrotasks(resolve));
       this.#hasChanged = false;
-      this.#parts.event.signal.throwIfAborted();
+      this.#deps.event.signal.throwIfAborted();
       const outcome = this.#outcome;
       if (outcome === undefined && this.#settleNext()) continue;
       if (await runner.collect()) continue;
       // After a step fails, let parallel steps finish, so that a retry does not repeat them.
       if (outcome !== undefined && !(runner.isActive && isStepFailure(outcome))) return outcome;
-      const mayAdvance = outcome === undefined && !this.#parts.isClosing();
+      const mayAdvance = outcome === undefined && !this.#deps.isClosing();
       if (mayAdvance && (await runner.advance())) continue;
       if (runner.isActive || this.#requested.size === 0) {
         await this.#wait(startedAt, mayAdvance);
@@ -194,7 +194,7 @@ export class WorkflowExecution {
     const pollMs = Math.max(POLL_MS_MIN, Math.floor((now - startedAt) * POLL_SHARE));
     const nextMs = mayAdvance ? Math.max(0, this.#runner.nextAt - now) : pollMs;
     const woken = new Promise<void>((resolve) => (this.#wake = resolve));
-    const timer = this.#parts.after(Math.min(pollMs, nextMs), this.#wake);
+    const timer = this.#deps.after(Math.min(pollMs, nextMs), this.#wake);
     await woken;
     timer.cancel();
     if (this.#hasChanged) return;
@@ -208,7 +208,7 @@ export class WorkflowExecution {
    * transaction, so a signal is either seen here or finds the run waiting.
    */
   async #suspend(mayAdvance: boolean): Promise<boolean> {
-    const { store, history, event } = this.#parts;
+    const { store, history, event } = this.#deps;
     const runner = this.#runner;
     const suspend = (tx: JobTransaction): Awaitable<boolean> => {
       this.#isSuspended = !(runner.hasEndedWaits && mayAdvance);

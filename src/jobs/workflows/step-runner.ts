@@ -44,15 +44,15 @@ export class StepRunner {
   readonly #active = new Set<number>();
   /** One function per finished attempt, which records the attempt's outcome in the history. */
   readonly #ended: (() => void)[] = [];
-  readonly #parts: StepRunnerDependencies;
+  readonly #deps: StepRunnerDependencies;
   readonly #history: RunHistory;
   readonly #aborter = new AbortController();
   /** The name of the `transact` step whose function is running. */
   inTransaction: string | undefined;
 
-  constructor(parts: StepRunnerDependencies) {
-    this.#parts = parts;
-    this.#history = parts.history;
+  constructor(deps: StepRunnerDependencies) {
+    this.#deps = deps;
+    this.#history = deps.history;
   }
 
   get isActive(): boolean {
@@ -108,14 +108,14 @@ export class StepRunner {
   }
 
   #due<Kind extends StepRequest["kind"]>(kind: Kind): [number, PlanOf<Kind>][] {
-    const now = this.#parts.now();
+    const now = this.#deps.now();
     return [...this.#plans].filter((entry): entry is [number, PlanOf<Kind>] => {
       return entry[1].kind === kind && !this.#active.has(entry[0]) && this.#dueAt(entry[0]) <= now;
     });
   }
 
   async #endWaits(): Promise<boolean> {
-    const now = this.#parts.now();
+    const now = this.#deps.now();
     const hasTimeout = this.#due("sleep").length + this.#due("signal").length > 0;
     // Read new signals before ending any timer, so that a timeout cannot beat a signal that arrived
     // in time.
@@ -150,7 +150,7 @@ export class StepRunner {
   }
 
   async #attempt(index: number, { name, run, retry }: PlanOf<"step">): Promise<void> {
-    const { store, event, onChange } = this.#parts;
+    const { store, event, onChange } = this.#deps;
     const step = this.#history.at(index);
     const attempt = step.failures + 1;
     if (step.state === "waiting") this.#history.put(index, { ...step, state: "running" });
@@ -181,9 +181,9 @@ export class StepRunner {
     const before = history.at(index);
     try {
       this.inTransaction = name;
-      await this.#parts.store.transact(async (writer, tx) => {
+      await this.#deps.store.transact(async (writer, tx) => {
         history.put(index, before);
-        history.end(index, resultOf(name, await run(tx)), this.#parts.now());
+        history.end(index, resultOf(name, await run(tx)), this.#deps.now());
         await history.write(writer);
       });
       history.committed();
@@ -200,7 +200,7 @@ export class StepRunner {
   }
 
   async #startChildren(children: readonly [number, PlanOf<"child">][]): Promise<void> {
-    const { store, history } = this.#parts;
+    const { store, history } = this.#deps;
     for (const [index] of children) history.put(index, { ...history.at(index), state: "waiting" });
     const start = (tx: JobTransaction, child: NewWorkflowRun): Promise<void> => {
       const own = child.retentionMs ?? RUN_RETENTION_MS_DEFAULT;
@@ -218,7 +218,7 @@ export class StepRunner {
 
   #end(index: number, endOf: () => StepOutcome): void {
     try {
-      this.#history.end(index, endOf(), this.#parts.now());
+      this.#history.end(index, endOf(), this.#deps.now());
       this.#plans.delete(index);
     } catch (error) {
       this.#fail(index, error, { attempts: 1 });
@@ -226,7 +226,7 @@ export class StepRunner {
   }
 
   #fail(index: number, error: unknown, retry: Retry): void {
-    const now = this.#parts.now();
+    const now = this.#deps.now();
     const step = this.#history.at(index);
     const failures = step.failures + 1;
     if (isPermanentError(error) || failures >= (retry.attempts ?? ATTEMPTS_DEFAULT)) {

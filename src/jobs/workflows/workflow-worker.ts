@@ -110,13 +110,13 @@ async function retryChildren(store: JobStore, { steps, retrySteps }: RunRecord):
   }
 }
 
-async function execute(parts: WorkflowExecutionDependencies, workflow: AnyWorkflow) {
-  const { input, claims } = parts.history.record;
+async function execute(deps: WorkflowExecutionDependencies, workflow: AnyWorkflow) {
+  const { input, claims } = deps.history.record;
   if (claims > CLAIMS_MAX) {
     const cause = "its worker crashed or could not write to the database";
     return { error: new Error(`The run was interrupted ${CLAIMS_MAX} times in a row: ${cause}`) };
   }
-  return new WorkflowExecution(parts).run(async (flow) => {
+  return new WorkflowExecution(deps).run(async (flow) => {
     const result = await workflow.run(
       flow as never,
       await parseHandlerInput(input, workflowInputFieldAndSchema(workflow)),

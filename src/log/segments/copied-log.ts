@@ -32,7 +32,7 @@ interface LogCopyDependencies {
 }
 
 export class LogCopyWriter {
-  readonly #parts: LogCopyDependencies;
+  readonly #deps: LogCopyDependencies;
   readonly #end: LogEndFile;
   #writer: SegmentWriter;
   /** The position of the last record that was written to the file. */
@@ -42,10 +42,10 @@ export class LogCopyWriter {
   #waitingBytes = 0;
 
   private constructor(
-    parts: LogCopyDependencies,
+    deps: LogCopyDependencies,
     { end, writer }: { readonly end: LogEndFile; readonly writer: SegmentWriter },
   ) {
-    this.#parts = parts;
+    this.#deps = deps;
     this.#end = end;
     this.#writer = writer;
     this.#written = writer.header.before;
@@ -53,10 +53,10 @@ export class LogCopyWriter {
   }
 
   /** Begins a log whose first record follows `before`. */
-  static async begin(parts: LogCopyDependencies, before: LogPosition): Promise<LogCopyWriter> {
-    const end = await LogEndFile.open(parts.disk, parts.directory);
-    const writer = await beginSegment(parts, before, end);
-    return new LogCopyWriter(parts, { end, writer });
+  static async begin(deps: LogCopyDependencies, before: LogPosition): Promise<LogCopyWriter> {
+    const end = await LogEndFile.open(deps.disk, deps.directory);
+    const writer = await beginSegment(deps, before, end);
+    return new LogCopyWriter(deps, { end, writer });
   }
 
   /** The position of the last appended record. */
@@ -102,7 +102,7 @@ export class LogCopyWriter {
     if (isFull && offset > segmentHeaderBytes) {
       await this.#writer.sync();
       await this.#writer.complete();
-      this.#writer = await beginSegment(this.#parts, this.#written, this.#end);
+      this.#writer = await beginSegment(this.#deps, this.#written, this.#end);
     }
     await this.#writeMarked(this.#writer.header.before.index);
     this.#written = this.#head;

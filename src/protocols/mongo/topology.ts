@@ -37,7 +37,7 @@ export interface TopologyTrackerDependencies {
 }
 
 export class TopologyTracker {
-  readonly #parts: TopologyTrackerDependencies;
+  readonly #deps: TopologyTrackerDependencies;
   /**
    * The id of this listener. A node starts a new listener, with a new counter, whenever its role
    * changes.
@@ -52,9 +52,9 @@ export class TopologyTracker {
   readonly #waiting = new Map<() => void, bigint>();
   #isWatching = false;
 
-  constructor(parts: TopologyTrackerDependencies) {
-    this.#parts = parts;
-    const id = Buffer.from(parts.random.bytes(OBJECT_ID_BYTES));
+  constructor(deps: TopologyTrackerDependencies) {
+    this.#deps = deps;
+    const id = Buffer.from(deps.random.bytes(OBJECT_ID_BYTES));
     this.#processId = new ObjectId(id.toString("hex"));
   }
 
@@ -63,7 +63,7 @@ export class TopologyTracker {
    * not select it.
    */
   get state(): "primary" | "secondary" | "other" {
-    const { cluster, isFollower, isFront = false, isClosing } = this.#parts;
+    const { cluster, isFollower, isFront = false, isClosing } = this.#deps;
     const { node, nodes, leader } = cluster();
     if (isClosing()) return "other";
     const isSecondary = isFront ? leader !== node : isFollower;
@@ -73,7 +73,7 @@ export class TopologyTracker {
   }
 
   get version(): TopologyVersion {
-    const view = this.#parts.cluster();
+    const view = this.#deps.cluster();
     const hosts = view.nodes.map(({ addresses }) => addresses.mongo);
     const description = [this.state, leaderOf(view)?.name, view.epoch, ...hosts].join();
     if (description !== this.#description) this.#counter++;
@@ -93,7 +93,7 @@ export class TopologyTracker {
       if (this.#waiting.delete(end)) done();
     };
     const ms = isCurrent ? Math.max(POLL_MS, Math.min(waitMs, WAIT_MS_MAX)) : 0;
-    const timer = this.#parts.clock.after(ms, end);
+    const timer = this.#deps.clock.after(ms, end);
     this.#waiting.set(end, counter);
     this.#watch();
     return end;
@@ -102,7 +102,7 @@ export class TopologyTracker {
   #watch(): void {
     if (this.#isWatching || this.#waiting.size === 0) return;
     this.#isWatching = true;
-    this.#parts.clock.after(POLL_MS, () => {
+    this.#deps.clock.after(POLL_MS, () => {
       this.#isWatching = false;
       const { counter } = this.version;
       for (const [end, known] of this.#waiting) if (known !== counter) end();

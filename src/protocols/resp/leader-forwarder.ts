@@ -29,16 +29,16 @@ export class LeaderForwarder {
   /** Whether the whole connection is being forwarded, so that this server must not close it. */
   ownsConnection = false;
   readonly #relay: LeaderRelay;
-  readonly #parts: LeaderForwarderDependencies;
+  readonly #deps: LeaderForwarderDependencies;
 
-  constructor(leader: LeaderConnector, parts: LeaderForwarderDependencies) {
+  constructor(leader: LeaderConnector, deps: LeaderForwarderDependencies) {
     this.#relay = new LeaderRelay(leader);
-    this.#parts = parts;
+    this.#deps = deps;
   }
 
   /** Forwards or redirects a request that needs the leader. Returns false if it runs locally. */
   intercept(request: RespRequest): boolean {
-    const { client, wait } = this.#parts;
+    const { client, wait } = this.#deps;
     try {
       const isAlone = this.#relay.isForwardedAlone(request.spec, client);
       if (!isAlone && this.#relay.runsLocally(request.spec, request.args, client)) return false;
@@ -59,7 +59,7 @@ export class LeaderForwarder {
     before: number,
     errors: number,
   ): Promise<void> | undefined {
-    const { reply } = this.#parts;
+    const { reply } = this.#deps;
     if (reply.errors === errors) {
       this.#relay.recordSuccess(request.spec, request.args);
       return undefined;
@@ -70,7 +70,7 @@ export class LeaderForwarder {
   }
 
   async #forwardRequest({ name, args }: RespRequest): Promise<void> {
-    const { socket, reply, onReply } = this.#parts;
+    const { socket, reply, onReply } = this.#deps;
     try {
       const bytes = await this.#relay.ask(socket, encodeRequest([name, ...args]));
       const before = reply.length;
@@ -86,7 +86,7 @@ export class LeaderForwarder {
    * forwarding failed, after the error has been written as the reply.
    */
   async #forwardConnection({ name, spec, args }: RespRequest): Promise<void> {
-    const { client, socket, served, parser, isClosed } = this.#parts;
+    const { client, socket, served, parser, isClosed } = this.#deps;
     this.ownsConnection = true;
     try {
       const connection = await this.#relay.connect(socket);
@@ -110,7 +110,7 @@ export class LeaderForwarder {
   }
 
   #replyWithError(error: unknown): void {
-    const { reply, onReply } = this.#parts;
+    const { reply, onReply } = this.#deps;
     const before = reply.length;
     reply.error(errorReplyText(error));
     onReply(before);

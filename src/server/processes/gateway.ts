@@ -32,26 +32,26 @@ interface GatewayListener {
 }
 
 /** Starts the listeners, and resolves with a function that closes them. */
-export async function startGateway(parts: GatewayDependencies): Promise<() => Promise<unknown>> {
-  const { config, reports } = parts;
-  const grpc = config.grpc && (await startGrpc(config.grpc, parts));
-  const http = config.http && (await startHttp(config.http, parts));
-  const openPort = parts.ports.opener("mongo");
-  const mongo = openPort && (await listenForMongo(must(config.mongo), { ...parts, openPort }));
+export async function startGateway(deps: GatewayDependencies): Promise<() => Promise<unknown>> {
+  const { config, reports } = deps;
+  const grpc = config.grpc && (await startGrpc(config.grpc, deps));
+  const http = config.http && (await startHttp(config.http, deps));
+  const openPort = deps.ports.opener("mongo");
+  const mongo = openPort && (await listenForMongo(must(config.mongo), { ...deps, openPort }));
   reports.connections = () => ({
-    mongo: parts.clients.countOf("mongo"),
-    grpc: (grpc?.connections() ?? 0) - parts.ports.proxiedCount("grpc"),
-    http: (http?.connections() ?? 0) - parts.ports.proxiedCount("http"),
+    mongo: deps.clients.countOf("mongo"),
+    grpc: (grpc?.connections() ?? 0) - deps.ports.proxiedCount("grpc"),
+    http: (http?.connections() ?? 0) - deps.ports.proxiedCount("http"),
   });
   return () => Promise.all([grpc?.close(), http?.close(), mongo?.close()]);
 }
 
 async function startGrpc(
   address: ListenAddress,
-  parts: GatewayDependencies,
+  deps: GatewayDependencies,
 ): Promise<GatewayListener> {
   const { listenGrpc } = await import("../../protocols/grpc/listen.ts");
-  const { engine, clock, clients, tls, ports, reports, log } = parts;
+  const { engine, clock, clients, tls, ports, reports, log } = deps;
   const listener = await listenGrpc({
     engine,
     clock,
@@ -71,7 +71,7 @@ function throwNotForwarded(): never {
 
 async function startHttp(
   address: ListenAddress,
-  parts: GatewayDependencies,
+  deps: GatewayDependencies,
 ): Promise<GatewayListener> {
   const [
     { listenHttp },
@@ -86,9 +86,9 @@ async function startHttp(
     import("../../protocols/http/routes/operation-routes.ts"),
     import("../../protocols/http/influx/write-routes.ts"),
   ]);
-  const { engine, clock, clients, tls, ports, reports, log, shards, configNow } = parts;
+  const { engine, clock, clients, tls, ports, reports, log, shards, configNow } = deps;
   const { events, encoded, users, limits, queries, seriesAccess: access } = engine;
-  if (parts.config.requiresAuth) access.requireCredentials();
+  if (deps.config.requiresAuth) access.requireCredentials();
   const requests = {
     count: (_: string, sender: string) => reports.pointsFrom(sender),
     watch: throwNotForwarded,

@@ -45,14 +45,14 @@ export interface ProcessPlannerDependencies {
 export class ProcessPlanner {
   /** Whether this start brings a restored or standalone database into a cluster. */
   isJoiningCluster = false;
-  readonly #parts: ProcessPlannerDependencies;
+  readonly #deps: ProcessPlannerDependencies;
   #lastReported = "";
   /** The plan changes that wait until the supervisor has acknowledged all reported plans. */
   readonly #waiting: (() => void)[] = [];
   #unacknowledged = 0;
 
-  constructor(parts: ProcessPlannerDependencies) {
-    this.#parts = parts;
+  constructor(deps: ProcessPlannerDependencies) {
+    this.#deps = deps;
   }
 
   /**
@@ -60,7 +60,7 @@ export class ProcessPlanner {
    * leader.
    */
   async lead(engine: Engine, { balancer }: ShardingRuntime): Promise<void> {
-    const { log } = this.#parts;
+    const { log } = this.#deps;
     const changes = [this.#wanted(engine), this.#wantedReplicas(engine)];
     this.isJoiningCluster = false;
     if (changes.some((change) => change !== undefined)) {
@@ -87,7 +87,7 @@ export class ProcessPlanner {
    * assignment takes precedence, because the local copy of the plan may be outdated.
    */
   follow(engine: Engine, announced: () => ReplicaAssignment | undefined): () => void {
-    const { clock } = this.#parts;
+    const { clock } = this.#deps;
     const poll = (): void => {
       engine.refresh("keys");
       this.#report(engine, false, announced());
@@ -122,7 +122,7 @@ export class ProcessPlanner {
    * different settings, so only the node that creates the plan applies its setting.
    */
   #wanted({ shardParts: { shard } }: Engine): ((plan: ShardPlan) => ShardPlan) | undefined {
-    const { processes, isNode, log } = this.#parts;
+    const { processes, isNode, log } = this.#deps;
     const count = processes === "auto" ? Math.min(availableParallelism(), SHARDS_MAX) : processes;
     const stored = readShardPlan(shard.tip);
     const hasLeft = !isNode && withoutClusterSettings(stored) !== stored;
@@ -138,9 +138,9 @@ export class ProcessPlanner {
   }
 
   #wantedReplicas({ shardParts: { shard } }: Engine): ((plan: ShardPlan) => ShardPlan) | undefined {
-    const { isNode, log } = this.#parts;
+    const { isNode, log } = this.#deps;
     const stored = readShardPlan(shard.tip).replicas ?? "all";
-    const { replicas = stored } = this.#parts;
+    const { replicas = stored } = this.#deps;
     if (!isNode || (stored === "all" && replicas === "all")) return undefined;
     if (this.isJoiningCluster || shard.tip.get(shardPlanKey) === undefined) {
       // Clear the node assignments, because a plan restored from a backup names another cluster's
@@ -164,13 +164,13 @@ export class ProcessPlanner {
       },
       seriesModels,
     } = engine;
-    const assignment = this.#parts.isNode ? (announced ?? readShardPlan(tip)) : {};
+    const assignment = this.#deps.isNode ? (announced ?? readShardPlan(tip)) : {};
     const stored = storedShardCount(tip);
     const count = countAllKeys(tip) + seriesModels.catalog.databases.length;
     const planned: ProcessPlanMessage = {
       kind: "planned",
       count: requiredShardProcessCount(tip),
-      held: shardsStoredBy(assignment, this.#parts.nodeId, requiredShardProcessCount(tip)),
+      held: shardsStoredBy(assignment, this.#deps.nodeId, requiredShardProcessCount(tip)),
       stored,
       wanted: readShardPlan(tip).map.shards.length,
       isReached,
@@ -179,6 +179,6 @@ export class ProcessPlanner {
     if (JSON.stringify(planned) === this.#lastReported) return;
     this.#lastReported = JSON.stringify(planned);
     this.#unacknowledged++;
-    this.#parts.tell(planned);
+    this.#deps.tell(planned);
   }
 }

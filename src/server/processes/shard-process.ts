@@ -75,7 +75,7 @@ export function withPreviousAddresses(
 export class ShardProcess {
   readonly #processInfo: ShardProcessInfo;
   readonly #config: ServerConfig;
-  readonly #parts: ShardProcessDependencies;
+  readonly #deps: ShardProcessDependencies;
   readonly #planner: ProcessPlanner;
   readonly #commands = new Map<SupervisorCommand, Deferred>();
   readonly #ports: SharedPortAcceptor;
@@ -87,16 +87,12 @@ export class ShardProcess {
    */
   #retire: (() => Promise<boolean>) | undefined;
 
-  constructor(
-    processInfo: ShardProcessInfo,
-    config: ServerConfig,
-    parts: ShardProcessDependencies,
-  ) {
+  constructor(processInfo: ShardProcessInfo, config: ServerConfig, deps: ShardProcessDependencies) {
     this.#processInfo = processInfo;
     this.#config = config;
-    this.#parts = parts;
-    this.#ports = new SharedPortAcceptor(processInfo, parts.clock);
-    this.#serveReplica = createStaleReadServerFactory(processInfo, config, parts);
+    this.#deps = deps;
+    this.#ports = new SharedPortAcceptor(processInfo, deps.clock);
+    this.#serveReplica = createStaleReadServerFactory(processInfo, config, deps);
     this.#shardPort = processInfo.before?.shardPort;
     const isNode = config.cluster !== undefined;
     // A restarted process must not reapply --processes, because the plan may have changed since.
@@ -107,7 +103,7 @@ export class ShardProcess {
       replicas: config.cluster?.replicas,
     };
     this.#planner = new ProcessPlanner({
-      ...parts,
+      ...deps,
       ...nodeOptions,
       processes,
       tell: (it) => void sendToSupervisor(it),
@@ -159,7 +155,7 @@ export class ShardProcess {
   async #startMeta(): Promise<Stop> {
     let engine: Engine | undefined;
     const server = await Server.start(this.#config, {
-      ...this.#parts,
+      ...this.#deps,
       openEngine: async (_, reports) => (engine = await this.#open({ ...reports, sendPoints })),
       join: (context) => this.#join(must(engine), context),
     });
@@ -168,7 +164,7 @@ export class ShardProcess {
   }
 
   async #startOther(): Promise<Stop> {
-    const { log } = this.#parts;
+    const { log } = this.#deps;
     const warn = (message: string): void => log.warn({}, message);
     const info = (message: string): void => log.info({}, message);
     const engine = await this.#open({ warn, info, metrics: new BufferedMetrics() });
@@ -185,7 +181,7 @@ export class ShardProcess {
     const server = await ClusterServer.start({
       config: this.#config,
       cluster,
-      parts: this.#parts,
+      parts: this.#deps,
       onReady: (line) => void this.#ready(line),
       shards: {
         sharedPort: this.#ports.opener,
@@ -202,7 +198,7 @@ export class ShardProcess {
   #watchUpgrade(server: { readonly isUpgrading: boolean }, wasOn: boolean): void {
     const isOn = server.isUpgrading;
     if (isOn !== wasOn) void sendToSupervisor({ kind: "upgrading", isOn });
-    this.#parts.clock.after(UPGRADE_POLL_MS, () => this.#watchUpgrade(server, isOn));
+    this.#deps.clock.after(UPGRADE_POLL_MS, () => this.#watchUpgrade(server, isOn));
   }
 
   async #startOtherOfNode(cluster: ClusterConfig): Promise<Stop> {
@@ -212,7 +208,7 @@ export class ShardProcess {
     const config = this.#config;
     const serve = (engine: Engine, node: RunningClusterNode) => this.#serveClients(engine, node);
     const serveCopy = this.#serveReplica;
-    const node = await openShardNode({ ...this.#parts, shard, config, cluster, serve, serveCopy });
+    const node = await openShardNode({ ...this.#deps, shard, config, cluster, serve, serveCopy });
     this.#ports.keepsClients = () => node.mayResumeClients;
     this.#retire = async () => {
       this.#ports.keepsClients = () => false;
@@ -257,7 +253,7 @@ export class ShardProcess {
 
   /** Starts the links and listeners of a shard other than the meta shard. */
   async #serveClients(engine: Engine, node?: RunningClusterNode): Promise<Stop> {
-    const { clock, log, tls, settings } = this.#parts;
+    const { clock, log, tls, settings } = this.#deps;
     const config = this.#config;
     const configNow = () => settings?.config ?? this.#config;
     engine.changeSettings(configNow().engine);
@@ -291,7 +287,7 @@ export class ShardProcess {
    * Starts webhooks. They apply reloads of the allowed hosts until the returned function is called.
    */
   #startWebhooks({ webhooks }: Engine): (() => void) | undefined {
-    const { clock, settings } = this.#parts;
+    const { clock, settings } = this.#deps;
     let hosts = (settings?.config ?? this.#config).webhookHosts;
     webhooks.start(createWebhookSender(hosts, clock));
     return settings?.onChange(({ webhookHosts }) => {
@@ -308,7 +304,7 @@ export class ShardProcess {
   ): Promise<RunningShardServices> {
     const { shard: own, linksDir } = this.#processInfo;
     const { cluster } = this.#config;
-    const onFault = (err: unknown): void => this.#parts.log.error({ err }, "A link failed");
+    const onFault = (err: unknown): void => this.#deps.log.error({ err }, "A link failed");
     const addressOf = (shard: number): string => `${linksDir}/${shard}`;
     const transport = node?.process?.linkParts ?? { network: new RealNetwork(), addressOf };
     const address = this.#shardAddress;
@@ -346,7 +342,7 @@ export class ShardProcess {
   }
 
   #ready(line?: ServerReadyAnnouncement): Promise<void> {
-    this.#parts.onStarted();
+    this.#deps.onStarted();
     return sendToSupervisor({ kind: "ready", line, shardPort: this.#shardPort });
   }
 

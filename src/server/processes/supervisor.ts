@@ -58,7 +58,7 @@ export interface SupervisorDependencies extends Pick<
 
 export class Supervisor {
   readonly #config: ServerConfig;
-  readonly #parts: SupervisorDependencies;
+  readonly #deps: SupervisorDependencies;
   readonly #linksDir = createPrivateTempDirectory();
   /** The shard processes, keyed by shard number. */
   readonly #children = new Map<number, ShardChildProcess>();
@@ -73,10 +73,10 @@ export class Supervisor {
   #planQueue = Promise.resolve();
   #isStarted: () => void = () => {};
 
-  constructor(config: ServerConfig, parts: SupervisorDependencies) {
+  constructor(config: ServerConfig, deps: SupervisorDependencies) {
     this.#config = config;
-    this.#parts = parts;
-    this.#values = parts.values;
+    this.#deps = deps;
+    this.#values = deps.values;
     process.once("exit", () => {
       for (const child of this.#children.values()) child.kill();
       removeDirectory(this.#linksDir);
@@ -89,7 +89,7 @@ export class Supervisor {
       const found = await this.#findShards();
       const { mongo: _, ...withoutMongo } = this.#config;
       const shared = sharesMongoPort(this.#config) ? this.#config : withoutMongo;
-      await this.#ports.listen(shared, this.#parts.probes);
+      await this.#ports.listen(shared, this.#deps.probes);
       this.#planQueue = new Promise((resolve) => (this.#isStarted = resolve));
       const meta = this.#fork(META_SHARD);
       const { held, stored, isEmpty } = await meta.waitForMessage("planned");
@@ -111,7 +111,7 @@ export class Supervisor {
       this.#state = "ready";
       this.#isStarted();
       this.#ports.assignWaiting();
-      startShardProcessWatchdog(this.#children, this.#parts);
+      startShardProcessWatchdog(this.#children, this.#deps);
       return meta.lastMessage("ready")?.line as ServerReadyAnnouncement;
     } catch (error) {
       await this.#stopAll([...this.#children.values()], "now");
@@ -154,7 +154,7 @@ export class Supervisor {
     const hasHandedOver = children.some(
       (child) => child.lastMessage("retired")?.hasHandedOver === true,
     );
-    if (hasHandedOver) await sleep(this.#parts.clock, HANDOVER_GRACE_MS);
+    if (hasHandedOver) await sleep(this.#deps.clock, HANDOVER_GRACE_MS);
   }
 
   /**
@@ -164,11 +164,11 @@ export class Supervisor {
   async #align(): Promise<void> {
     try {
       const { alignShardsAtShutdown: alignAtStop } = await import("../detach.ts");
-      await alignAtStop(this.#config, this.#parts);
+      await alignAtStop(this.#config, this.#deps);
     } catch (error) {
       const state =
         "The shards stopped at different points in time, so --detach will need --cluster";
-      this.#parts.log.warn({}, `${state}: ${toCronosError(error).message}`);
+      this.#deps.log.warn({}, `${state}: ${toCronosError(error).message}`);
     }
   }
 
@@ -209,7 +209,7 @@ export class Supervisor {
     const start = {
       place: processInfo,
       values: this.#values,
-      tls: this.#parts.certificate?.checked,
+      tls: this.#deps.certificate?.checked,
     };
     const child: ShardChildProcess = new ShardChildProcess(start, (message, socket) => {
       if (message.kind === "offered") this.#ports.offered(child, message.isTaken);
@@ -223,9 +223,9 @@ export class Supervisor {
       if (child.lastMessage("surplus") !== undefined) return;
       const failures = child.lastMessage("ready") === undefined ? failedStarts + 1 : 0;
       const afterMs = backoffMs(RESTART_BACKOFF, failures);
-      this.#parts.log.error({ shard, afterMs }, `${message}. Restarting it`);
-      const alive = this.#parts.clock.keepAlive();
-      const timer = this.#parts.clock.after(afterMs, () => {
+      this.#deps.log.error({ shard, afterMs }, `${message}. Restarting it`);
+      const alive = this.#deps.clock.keepAlive();
+      const timer = this.#deps.clock.after(afterMs, () => {
         alive.cancel();
         this.#fork(shard, failures);
       });
@@ -238,7 +238,7 @@ export class Supervisor {
     if (message.kind === "ready") {
       this.#addresses.set(shard, message);
       const about = { shard, process: this.#children.get(shard)?.pid, port: message.shardPort };
-      this.#parts.log.info(about, "A shard is ready");
+      this.#deps.log.info(about, "A shard is ready");
       this.#ports.assignWaiting();
     } else if (message.kind === "planned") this.#enqueuePlan(message);
     else if (message.kind === "surplus") this.#enqueueRemoval(shard);
@@ -251,9 +251,9 @@ export class Supervisor {
     for (const [shard, child] of this.#children) if (shard !== META_SHARD) child.order(values);
     try {
       const { tls } = buildServerConfig(values);
-      if (tls !== undefined) this.#parts.certificate?.reload(tls);
+      if (tls !== undefined) this.#deps.certificate?.reload(tls);
     } catch (err) {
-      this.#parts.log.warn({ err }, "Restarted processes will use the old certificate");
+      this.#deps.log.warn({ err }, "Restarted processes will use the old certificate");
     }
   }
 
@@ -267,7 +267,7 @@ export class Supervisor {
       if (plan.held.length < plan.count) await this.#removeReplicas([]);
       if (isFinal) {
         await this.#retire(plan.count).catch((err: unknown) => {
-          this.#parts.log.error({ err }, "The directory of a drained shard could not be removed");
+          this.#deps.log.error({ err }, "The directory of a drained shard could not be removed");
         });
       }
       meta?.order("followed");
@@ -282,10 +282,10 @@ export class Supervisor {
       await child?.ended;
       this.#children.delete(shard);
       this.#addresses.delete(shard);
-      this.#parts.log.info({ shard }, `Shard ${shard} has moved to other nodes: removing it here`);
+      this.#deps.log.info({ shard }, `Shard ${shard} has moved to other nodes: removing it here`);
       await this.#removeReplicas([shard]);
       // After a delay, start any missing shards, in case this one was assigned to this node again.
-      this.#parts.clock.after(PLAN_DELAY_MS, () => {
+      this.#deps.clock.after(PLAN_DELAY_MS, () => {
         this.#planQueue = this.#planQueue.then(() => this.#forkHeld());
       });
     });
@@ -297,7 +297,7 @@ export class Supervisor {
 
   async #removeReplicas(shards: readonly number[]): Promise<void> {
     await removeReplicas(new RealDisk(), this.#config.dataDir, shards).catch((err: unknown) => {
-      this.#parts.log.error({ err }, "The directory of a moved shard could not be removed");
+      this.#deps.log.error({ err }, "The directory of a moved shard could not be removed");
     });
   }
 

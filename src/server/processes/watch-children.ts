@@ -17,9 +17,9 @@ export function startShardProcessWatchdog(
     number,
     Pick<ShardChildProcess, "isReady" | "unanswered" | "ping" | "kill">
   >,
-  parts: Pick<ServerDependencies, "clock" | "log">,
+  deps: Pick<ServerDependencies, "clock" | "log">,
 ): void {
-  const { clock, log } = parts;
+  const { clock, log } = deps;
   for (const [shard, child] of children) {
     if (!child.isReady) continue;
     const silent = `The process of shard ${shard} has not answered for ${child.unanswered} s`;
@@ -30,5 +30,5 @@ export function startShardProcessWatchdog(
     }
     child.ping();
   }
-  clock.after(PING_MS, () => startShardProcessWatchdog(children, parts));
+  clock.after(PING_MS, () => startShardProcessWatchdog(children, deps));
 }

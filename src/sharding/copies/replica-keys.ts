@@ -34,14 +34,14 @@ interface Calls {
 }
 
 export class ReplicaKeyReader implements CrossShardKeyClient {
-  readonly #parts: LocalShardDependencies & { readonly links: ShardLinkManager };
+  readonly #deps: LocalShardDependencies & { readonly links: ShardLinkManager };
   readonly #service: ShardRpcClient<Calls>;
   #known = { row: noBytes as Uint8Array, map: decodePlacement(undefined) };
 
-  constructor(parts: LocalShardDependencies & { readonly links: ShardLinkManager }) {
-    this.#parts = parts;
-    const session = parts.openSession();
-    this.#service = parts.links.offer<Calls>("copied keys", {
+  constructor(deps: LocalShardDependencies & { readonly links: ShardLinkManager }) {
+    this.#deps = deps;
+    const session = deps.openSession();
+    this.#service = deps.links.offer<Calls>("copied keys", {
       operate: (...[, version, namespace, name, args]) => {
         return this.readLocal(session, version, (): unknown => {
           session.enterNamespace(namespace);
@@ -53,7 +53,7 @@ export class ReplicaKeyReader implements CrossShardKeyClient {
 
   /** The slot map that is stored in this process's replica. */
   get map(): ShardPlacement {
-    const row = this.#parts.shard.durable.get(slotMapKey);
+    const row = this.#deps.shard.durable.get(slotMapKey);
     if (row !== undefined && Buffer.compare(row, this.#known.row) !== 0) {
       this.#known = { row: Buffer.from(row), map: decodePlacement(row) };
     }
@@ -65,7 +65,7 @@ export class ReplicaKeyReader implements CrossShardKeyClient {
   }
 
   ownerOfMap(namespace: string): number {
-    const { namespaces, shard } = this.#parts;
+    const { namespaces, shard } = this.#deps;
     return this.map.ownerOfMap(namespaces.find(shard.tip, namespace).id);
   }
 
@@ -88,7 +88,7 @@ export class ReplicaKeyReader implements CrossShardKeyClient {
    * if the caller routed the read with another `version` of the slot map.
    */
   readLocal<T>(session: Session, version: number, read: () => T): T {
-    const { shard } = this.#parts;
+    const { shard } = this.#deps;
     if (this.map.version !== version || this.map.isMoving) throw slotsMovingError();
     let result: T | undefined;
     trials.run(shard.now, shard.durable, (tx) => void (result = session.within(tx, read)));

@@ -75,7 +75,7 @@ interface Dependencies {
 }
 
 export class UniqueIdEnforcer {
-  readonly #parts: Dependencies;
+  readonly #deps: Dependencies;
 
   constructor(host: DocumentShardDependencies, lookups: DuplicateIdLookupService) {
     const service = host.links.offer<Calls>(SERVICE, {
@@ -83,12 +83,12 @@ export class UniqueIdEnforcer {
       findInTransaction: (from, lookup) =>
         lookups.findInTransaction(from, lookup).then(encodeWireValue),
     });
-    this.#parts = { host, lookups, service };
+    this.#deps = { host, lookups, service };
   }
 
   /** Returns false during a rolling upgrade, while a shard of the bucket runs version 0.2.0. */
   isSupported(bucket: Bucket): boolean {
-    const { links } = this.#parts.host;
+    const { links } = this.#deps.host;
     return !placementOf(bucket).shards.some((shard) => links.lacksService(shard, SERVICE));
   }
 
@@ -100,7 +100,7 @@ export class UniqueIdEnforcer {
     call: InsertContext,
     run: (ids: IdUniquenessCheck) => MaybePromise<T>,
   ): MaybePromise<T> {
-    const check = new IdCheck(this.#parts, call);
+    const check = new IdCheck(this.#deps, call);
     let result: MaybePromise<T> | undefined;
     try {
       result = run(check);
@@ -113,17 +113,17 @@ export class UniqueIdEnforcer {
 
 class IdCheck implements IdUniquenessCheck {
   readonly reservation: IdReservation;
-  readonly #parts: Dependencies;
+  readonly #deps: Dependencies;
   readonly #call: InsertContext;
   readonly #generated: IdReservation | undefined;
 
-  constructor(parts: Dependencies, call: InsertContext) {
+  constructor(deps: Dependencies, call: InsertContext) {
     const { transaction } = call.context;
     assert(!transaction === !call.address, "A transaction on a part must have a coordinator");
-    this.#parts = parts;
+    this.#deps = deps;
     this.#call = call;
-    this.#generated = transaction && parts.lookups.generatedFor(transaction);
-    this.reservation = parts.lookups.reservationsOf(transaction).open();
+    this.#generated = transaction && deps.lookups.generatedFor(transaction);
+    this.reservation = deps.lookups.reservationsOf(transaction).open();
   }
 
   expect(documents: readonly Buffer[]): MaybePromise<void> {
@@ -168,13 +168,13 @@ class IdCheck implements IdUniquenessCheck {
    * already prepared would not revoke the reservation.
    */
   #askWhenFree(rows: readonly Key[]): Promise<void> {
-    const { held } = this.#parts.host;
+    const { held } = this.#deps.host;
     if (held.isEmpty || this.#call.address !== undefined) return this.#ask(rows);
     return held.whenFree(readWriteSetOfRows(rows, "writes"), () => this.#ask(rows));
   }
 
   async #ask(rows: readonly Key[]): Promise<void> {
-    const { links } = this.#parts.host;
+    const { links } = this.#deps.host;
     const { bucket, address } = this.#call;
     const others = placementOf(bucket).shards.filter((shard) => shard !== links.own);
     this.reservation.ask(rows);
@@ -192,7 +192,7 @@ class IdCheck implements IdUniquenessCheck {
   }
 
   async #find(shard: number, rows: readonly Key[]): Promise<readonly Key[]> {
-    const { host, service } = this.#parts;
+    const { host, service } = this.#deps;
     for (let tries = 0; tries < TRIES_MAX; tries++) {
       // Wait only if the link is down. A leader that is handing over its shard waits for this
       // write, and still replies until then.
@@ -208,7 +208,7 @@ class IdCheck implements IdUniquenessCheck {
   }
 
   async #findInTransaction(shard: number, lookup: TransactionalIdLookup): Promise<readonly Key[]> {
-    const { host, service, lookups } = this.#parts;
+    const { host, service, lookups } = this.#deps;
     const { context, bucket } = this.#call;
     const { address } = lookup;
     try {

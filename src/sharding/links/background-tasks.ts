@@ -27,16 +27,16 @@ export interface RetryingTaskRunnerDependencies {
 }
 
 export class RetryingTaskRunner {
-  readonly #parts: RetryingTaskRunnerDependencies;
+  readonly #deps: RetryingTaskRunnerDependencies;
   readonly #warnings: WarningThrottle;
   /** The last error of each task that is failing. */
   readonly #problems = new Map<symbol, string>();
   readonly #suspended: (() => void)[] = [];
 
-  constructor(parts: RetryingTaskRunnerDependencies) {
-    this.#parts = parts;
-    this.#warnings = new WarningThrottle(parts);
-    parts.links.onUp(() => this.resume());
+  constructor(deps: RetryingTaskRunnerDependencies) {
+    this.#deps = deps;
+    this.#warnings = new WarningThrottle(deps);
+    deps.links.onUp(() => this.resume());
   }
 
   /** One message for each distinct failure that has not been resolved. */
@@ -50,12 +50,12 @@ export class RetryingTaskRunner {
    */
   async retryUntilDone(name: string, work: () => Promise<unknown>): Promise<void> {
     const task = Symbol(name);
-    while (!this.#parts.links.isClosed) {
+    while (!this.#deps.links.isClosed) {
       try {
         await work();
         break;
       } catch (error) {
-        if (!this.#parts.links.isClosed) await this.#afterFailure(task, name, error);
+        if (!this.#deps.links.isClosed) await this.#afterFailure(task, name, error);
       }
     }
     this.#problems.delete(task);
@@ -67,7 +67,7 @@ export class RetryingTaskRunner {
   }
 
   #afterFailure(task: symbol, name: string, error: unknown): Promise<void> {
-    const { clock, warn, onFault } = this.#parts;
+    const { clock, warn, onFault } = this.#deps;
     const { code, message } = toCronosError(error);
     if (code === "INTERNAL" || code === "CORRUPTION") {
       const problem = `${name} is suspended until a process restarts: ${message}`;

@@ -92,17 +92,17 @@ export class MetaRowReplicator {
    */
   outdatedError: CronosError | undefined;
   readonly #own: LocalShardServices;
-  readonly #parts: MetaRowReplicatorDependencies;
+  readonly #deps: MetaRowReplicatorDependencies;
   readonly #service: ShardRpcClient<Calls>;
   /** The rows that the meta shard has sent to the other shards. */
   readonly #rows = new Map<Key, Uint8Array>();
   #settle: (error?: unknown) => void = () => {};
 
-  constructor(own: LocalShardServices, parts: MetaRowReplicatorDependencies) {
+  constructor(own: LocalShardServices, deps: MetaRowReplicatorDependencies) {
     this.#own = own;
-    this.#parts = parts;
+    this.#deps = deps;
     const { links, shard } = own;
-    const { users } = parts;
+    const { users } = deps;
     this.ready = new Promise((resolve, reject) => {
       this.#settle = (error) => (error === undefined ? resolve() : reject(error));
     });
@@ -144,7 +144,7 @@ export class MetaRowReplicator {
 
   #lead(): void {
     const { links, shard } = this.#own;
-    const { users } = this.#parts;
+    const { users } = this.#deps;
     for (const [key, value] of rowsIn(shard.tip)) this.#rows.set(key, Buffer.from(value));
     links.onUp((other) => {
       const database = must(databaseId(shard.tip));
@@ -191,7 +191,7 @@ export class MetaRowReplicator {
       else if (key !== slotMapKey && Buffer.compare(wanted, value) === 0) changes.delete(key);
     }
     if (known === undefined) changes.set(shardIdentityKey, encodeJsonRowValue(identity));
-    this.#parts.users.follow(given);
+    this.#deps.users.follow(given);
     this.outdatedError = undefined;
     this.#receive([...changes]);
     this.#purgeSoon();
@@ -221,8 +221,8 @@ export class MetaRowReplicator {
       return this.#fallBehind(error);
     }
     const of = (prefix: Key): Change[] => changes.filter(([key]) => key.startsWith(prefix));
-    if (of(usersPrefix).length > 0) this.#parts.users.reload(shard.tip);
-    if (of(limitsPrefix).length > 0) this.#parts.limits.reload();
+    if (of(usersPrefix).length > 0) this.#deps.users.reload(shard.tip);
+    if (of(limitsPrefix).length > 0) this.#deps.limits.reload();
     for (const [, value] of of(slotMapKey)) routes.adopt(decodePlacement(value));
     if (isReplaced) namespaces.reload();
     if (of(namespaceRowPrefix).some(([, value]) => value === undefined)) this.#purgeSoon();

@@ -45,18 +45,18 @@ export async function dropOrderedMaps(
 }
 
 /** Deletes the ordered maps of purged namespaces. Namespace ids are never reused. */
-export async function dropPurgedOrderedMaps(parts: Dependencies): Promise<void> {
-  const { tip } = parts.shard;
+export async function dropPurgedOrderedMaps(deps: Dependencies): Promise<void> {
+  const { tip } = deps.shard;
   if (firstNamespaceWithOrderedMap(tip) === undefined) return;
   const known = new Set(
     rowsWithPrefix(tip, namespaceRowPrefix).map(([, row]) => decodeNamespace(row).id),
   );
   const nextId = nextNamespaceId(tip);
   // Wait until the namespaces' purge is durable, because it could still be rolled back.
-  await parts.shard.tipDurable();
+  await deps.shard.tipDurable();
   const isPurged = (id: number): boolean =>
     id !== globalNamespaceId && id < nextId && !known.has(id);
-  await dropOrderedMaps(parts, (id) => isPurged(baseNamespaceId(id)));
+  await dropOrderedMaps(deps, (id) => isPurged(baseNamespaceId(id)));
 }
 
 /** Returns the id of the first namespace whose ordered map has a row on this shard. */

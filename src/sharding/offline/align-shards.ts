@@ -55,19 +55,19 @@ type Connected = StoppedShard & DetachConnection;
  */
 export async function alignShardsToConsistentCut(
   shards: readonly StoppedShard[],
-  parts: AlignShardsDependencies,
+  deps: AlignShardsDependencies,
 ): Promise<ShutdownPosition[]> {
-  const { disk, clock, connect } = parts;
+  const { disk, clock, connect } = deps;
   for (const { path } of shards) {
     if ((await createRowCopyProgressFile(disk, path).read()) !== undefined)
       throw incompleteCopyError(path);
   }
-  const inTime = deadline(parts);
+  const inTime = deadline(deps);
   const connecting = shards.map(async (each, shard) => ({ ...(await connect(shard)), ...each }));
   try {
     const connected = await inTime(Promise.all(connecting));
-    const cut = await inTime(findCut(connected, parts));
-    return await reachCut(connected, cut, { ...parts, inTime });
+    const cut = await inTime(findCut(connected, deps));
+    return await reachCut(connected, cut, { ...deps, inTime });
   } finally {
     const closing = connecting.map(async (each) => (await each).close());
     await awaitWithTimeout(clock, CLOSE_MS_MAX, Promise.allSettled(closing));
@@ -101,16 +101,16 @@ async function findCut(
 async function reachCut(
   shards: readonly Connected[],
   cut: readonly number[],
-  parts: AlignShardsDependencies & { readonly inTime: InTime },
+  deps: AlignShardsDependencies & { readonly inTime: InTime },
 ): Promise<ShutdownPosition[]> {
-  const { disk } = parts;
+  const { disk } = deps;
   const meta = must(shards[META_SHARD]);
   // Erase the previously recorded log positions first. An interrupted flush leaves a store that
   // reports its old position but has newer run files.
   await nodeStateFile(disk, meta.path).write({ log: meta.logMadeAt });
   const reaching = shards.map(async ({ path, base, log, logMadeAt }, shard) => {
     const stopped = await applyClusterLogUpTo(path, must(cut[shard]), {
-      ...parts,
+      ...deps,
       base,
       stream: log,
     });

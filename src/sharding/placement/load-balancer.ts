@@ -39,7 +39,7 @@ export interface LoadBalancerDependencies {
 export class LoadBalancer {
   /** Returns the configured mode, which a configuration reload can change. */
   mode: () => BalancerMode = () => "on";
-  readonly #parts: LoadBalancerDependencies;
+  readonly #deps: LoadBalancerDependencies;
   readonly #kinds: MovableUnitProvider[] = [];
   /** The load of each shard in the last round. */
   #loads: ReadonlyMap<number, number> = new Map();
@@ -51,9 +51,9 @@ export class LoadBalancer {
   #measuredAt: number;
   #timer: Timer | undefined;
 
-  constructor(parts: LoadBalancerDependencies) {
-    this.#parts = parts;
-    this.#measuredAt = parts.clock.monotonic();
+  constructor(deps: LoadBalancerDependencies) {
+    this.#deps = deps;
+    this.#measuredAt = deps.clock.monotonic();
   }
 
   register(kind: MovableUnitProvider): void {
@@ -89,20 +89,20 @@ export class LoadBalancer {
   }
 
   get #modeInForce(): BalancerMode {
-    return this.#parts.links.olderNode === undefined ? this.mode() : "off";
+    return this.#deps.links.olderNode === undefined ? this.mode() : "off";
   }
 
   get #targets(): readonly number[] {
-    const { owners, links } = this.#parts;
+    const { owners, links } = this.#deps;
     return owners().filter((shard) => links.linkToken(shard) !== undefined);
   }
 
   #nextRound(): Timer {
-    return this.#parts.clock.after(BALANCER_ROUND_MS, () => void this.#round());
+    return this.#deps.clock.after(BALANCER_ROUND_MS, () => void this.#round());
   }
 
   async #round(): Promise<void> {
-    const { links } = this.#parts;
+    const { links } = this.#deps;
     // A shard that does not answer would look idle, so the round is skipped.
     const units = await this.#measure().catch(() => undefined);
     if (units !== undefined && !links.isClosed) {
@@ -113,7 +113,7 @@ export class LoadBalancer {
   }
 
   async #measure(): Promise<MovableUnit[]> {
-    const now = this.#parts.clock.monotonic();
+    const now = this.#deps.clock.monotonic();
     const seconds = (now - this.#measuredAt) / 1_000;
     this.#measuredAt = now;
     return (await Promise.all(this.#kinds.map(async (kind) => kind.measure(seconds)))).flat();

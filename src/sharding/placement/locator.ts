@@ -24,8 +24,8 @@ export interface LocatorDependencies
   readonly topics: ShardedTopicService;
 }
 
-export function createShardLocator(parts: LocatorDependencies): ShardLocator {
-  const { links, routes, self, checkCurrent } = parts;
+export function createShardLocator(deps: LocatorDependencies): ShardLocator {
+  const { links, routes, self, checkCurrent } = deps;
   const processes = new Map([[links.own, self]]);
   const service = links.offer<{ process(): ShardProcessEndpoint }>("locator", {
     process: () => self,
@@ -43,19 +43,19 @@ export function createShardLocator(parts: LocatorDependencies): ShardLocator {
     locate: (wanted) => ({
       processes: routes.map.shards.map((shard) => processes.get(shard)),
       slots: routes.map.ranges,
-      owners: wanted.map((each) => (each === undefined ? NO_OWNING_SHARD : ownerOf(parts, each))),
-      layouts: wanted.map((each) => each && layoutOf(parts, each)),
+      owners: wanted.map((each) => (each === undefined ? NO_OWNING_SHARD : ownerOf(deps, each))),
+      layouts: wanted.map((each) => each && layoutOf(deps, each)),
     }),
   };
 }
 
-function ownerOf(parts: LocatorDependencies, [kind, namespace, name]: ShardLookupTarget): number {
-  const { namespaces, shard, routes, topics } = parts;
+function ownerOf(deps: LocatorDependencies, [kind, namespace, name]: ShardLookupTarget): number {
+  const { namespaces, shard, routes, topics } = deps;
   const id = tryOrUndefined(() => namespaces.find(shard.tip, namespace).id);
   if (id === undefined) return NO_OWNING_SHARD;
   if (kind === "map") return routes.map.ownerOfMap(id);
   if (kind === "bucket") {
-    const { catalog } = parts.documents.shardParts.parts.buckets;
+    const { catalog } = deps.documents.shardParts.parts.buckets;
     const [first = META_SHARD, other] = placementOf(catalog.find(shard.tip, id, name) ?? {}).shards;
     return other === undefined ? first : NO_OWNING_SHARD;
   }
@@ -66,14 +66,14 @@ function ownerOf(parts: LocatorDependencies, [kind, namespace, name]: ShardLooku
 }
 
 function layoutOf(
-  parts: LocatorDependencies,
+  deps: LocatorDependencies,
   [kind, namespace, name]: ShardLookupTarget,
 ): DividedBucketLayout | undefined {
   const {
     namespaces,
     shard: { tip },
     documents,
-  } = parts;
+  } = deps;
   const id =
     kind === "bucket" ? tryOrUndefined(() => namespaces.find(tip, namespace).id) : undefined;
   if (id === undefined) return undefined;

@@ -18,13 +18,13 @@ export interface SeriesLinkDependencies extends Pick<
 }
 
 export function connectSeriesServices(
-  parts: PointServiceDependencies & SeriesLinkDependencies,
+  deps: PointServiceDependencies & SeriesLinkDependencies,
 ): PointWriteForwarder {
-  const { links, writes, models } = parts;
+  const { links, writes, models } = deps;
   const { spread } = models;
-  const service = servePointShardCalls(parts);
+  const service = servePointShardCalls(deps);
   const direct = new LineProtocolDistributor({
-    ...parts,
+    ...deps,
     points: service,
     spread,
     writer: writes.writer,
@@ -33,5 +33,5 @@ export function connectSeriesServices(
     spread.link({ links, service });
     writes.offload = (source, writeHere) => direct.write(source, writeHere);
   }
-  return new PointWriteForwarder({ ...parts, direct });
+  return new PointWriteForwarder({ ...deps, direct });
 }

@@ -75,7 +75,7 @@ export interface LineDistributorDependencies {
 }
 
 export class LineProtocolDistributor {
-  readonly #parts: LineDistributorDependencies;
+  readonly #deps: LineDistributorDependencies;
   readonly #service: ShardRpcClient<Calls>;
   /**
    * The ids of the databases whose last locally parsed body had no new series and no unusual lines.
@@ -86,10 +86,10 @@ export class LineProtocolDistributor {
   readonly #held = new Map<number, Uint8Array>();
   #lastHeld = 0;
 
-  constructor(parts: LineDistributorDependencies) {
-    const reader = new BodyReader(parts);
-    this.#parts = parts;
-    this.#service = parts.links.offer<Calls>("lines", {
+  constructor(deps: LineDistributorDependencies) {
+    const reader = new BodyReader(deps);
+    this.#deps = deps;
+    this.#service = deps.links.offer<Calls>("lines", {
       read: (_from, body, heldId) => {
         if (heldId === undefined) return reader.read(body);
         const bytes = normalizeEncodingAndNewlines(must(this.#held.get(heldId)));
@@ -134,7 +134,7 @@ export class LineProtocolDistributor {
   }
 
   #mayBypass({ policy }: LineIngestInput): boolean {
-    const { spread, bypass, links, shard } = this.#parts;
+    const { spread, bypass, links, shard } = this.#deps;
     if (!spread.allowsDirectWrites) return false;
     const areUp = spread.map.shards.every((each) => {
       // A shard that is being handed over still has its link, so check whenUp() too.
@@ -144,7 +144,7 @@ export class LineProtocolDistributor {
   }
 
   async #writeElsewhere(source: LineIngestInput, held?: RemoteWriteBodyRef): Promise<boolean> {
-    const { spread, writer } = this.#parts;
+    const { spread, writer } = this.#deps;
     const { generation } = writer;
     // Drain the outbox first, so that points that were acknowledged earlier cannot overwrite these
     // points.
@@ -167,13 +167,13 @@ export class LineProtocolDistributor {
   #leastBusy(): number {
     const loadOf = (process: number): number => this.#load[process] ?? 0;
     // The meta shard wins ties, because sending the body to another process costs a copy.
-    return this.#parts.spread.map.shards.reduce((best, each) => {
+    return this.#deps.spread.map.shards.reduce((best, each) => {
       return loadOf(each) < loadOf(best) ? each : best;
     }, META_SHARD);
   }
 
   async #broadcastSeries(source: LineIngestInput): Promise<void> {
-    const { writer, shard, spread } = this.#parts;
+    const { writer, shard, spread } = this.#deps;
     const lesson = writer.exportMetadata(source);
     const { generation } = writer;
     // Wait until the series ids are durable before sending them to other processes, because a crash
@@ -189,14 +189,14 @@ export class LineProtocolDistributor {
  * one.
  */
 class BodyReader {
-  readonly #parts: LineDistributorDependencies;
+  readonly #deps: LineDistributorDependencies;
   readonly #batch = new WriteBatchBuilder();
   #known: { readonly generation: string; readonly lines: CachedLineParser } | undefined;
   #map = new SlotMap();
 
-  constructor(parts: LineDistributorDependencies) {
-    this.#parts = parts;
-    parts.links.onDown((shard) => {
+  constructor(deps: LineDistributorDependencies) {
+    this.#deps = deps;
+    deps.links.onDown((shard) => {
       // A restarted meta shard reuses generation numbers, so the cache must be cleared.
       if (shard === META_SHARD) this.#known = undefined;
     });
@@ -210,7 +210,7 @@ class BodyReader {
   }
 
   async read(body: Body): Promise<ReturnType<Calls["read"]>> {
-    const { clock, points, links } = this.#parts;
+    const { clock, points, links } = this.#deps;
     const link = links.linkToken(META_SHARD);
     if (body.isForeign === true) return undefined;
     const lines = this.knownIn(body.generation);

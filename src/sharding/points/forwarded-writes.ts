@@ -56,13 +56,13 @@ interface PointWriteForwarderDependencies {
 const noLines = new Uint8Array(0);
 
 export class PointWriteForwarder {
-  readonly #parts: PointWriteForwarderDependencies;
+  readonly #deps: PointWriteForwarderDependencies;
   readonly #service: ShardRpcClient<Calls>;
   readonly #running = new Set<Promise<unknown>>();
 
-  constructor(parts: PointWriteForwarderDependencies) {
-    const { links, writes, direct } = parts;
-    this.#parts = parts;
+  constructor(deps: PointWriteForwarderDependencies) {
+    const { links, writes, direct } = deps;
+    this.#deps = deps;
     this.#service = links.offer<Calls>("passed writes", {
       write: async (_from, sender, request) => {
         this.#authorize(sender, request);
@@ -81,7 +81,7 @@ export class PointWriteForwarder {
 
   /** Works like SeriesWriteService.write(), for users without an API key or limits. */
   async write(request: LineWriteRequest, { caller, client }: PointWriteCaller): Promise<Written> {
-    const { links } = this.#parts;
+    const { links } = this.#deps;
     const sender = { user: caller === "nobody" ? undefined : caller.account?.name, client };
     await links.whenUp(META_SHARD);
     const written = this.#write(sender, request);
@@ -99,12 +99,12 @@ export class PointWriteForwarder {
       return this.#service.call(META_SHARD, "offer", sender, { ...request, lines: noLines }, id);
     };
     const isLarge = request.lines.length >= OFFLOADED_BODY_BYTES_MIN;
-    const written = isLarge ? await this.#parts.direct.holding(request.lines, offer) : undefined;
+    const written = isLarge ? await this.#deps.direct.holding(request.lines, offer) : undefined;
     return written ?? this.#service.call(META_SHARD, "write", sender, request);
   }
 
   #authorize({ user, client }: Sender, { database, lines }: LineWriteRequest): SeriesCaller {
-    const { users, access } = this.#parts.rights;
+    const { users, access } = this.#deps.rights;
     const account = user === undefined ? undefined : users.find(user);
     const caller = user === undefined ? "nobody" : account && access.principalOf(account);
     if (caller === undefined) throw new CronosError("UNAUTHENTICATED", "authorization failed");

@@ -58,12 +58,12 @@ interface OpenView {
 }
 
 export function servePointShardCalls(
-  parts: PointServiceDependencies,
+  deps: PointServiceDependencies,
 ): ShardRpcClient<PointShardRpcMethods> {
-  const { links, shard, models } = parts;
+  const { links, shard, models } = deps;
   const { own } = models;
-  const views = new OpenViews(parts);
-  const bytes = new PointStorageMeter(parts);
+  const views = new OpenViews(deps);
+  const bytes = new PointStorageMeter(deps);
   const durably = async <T>(answer: T | Promise<T>): Promise<T> => {
     await shard.tipDurable();
     return answer;
@@ -74,11 +74,11 @@ export function servePointShardCalls(
   const cleanings = new SerialQueue();
   return links.offer<PointShardRpcMethods>("points", {
     apply: async (_from, deliveries, end) => {
-      await Promise.all(await changes.run(() => apply(deliveries, end, parts)));
+      await Promise.all(await changes.run(() => apply(deliveries, end, deps)));
       return shard.cause?.message;
     },
     store: async (_from, batches) => {
-      await Promise.all(await changes.run(() => store(batches, parts)));
+      await Promise.all(await changes.run(() => store(batches, deps)));
     },
     delete: async (_from, what) => {
       await Promise.all(await changes.run(() => [own.delete(what)]));
@@ -88,8 +88,8 @@ export function servePointShardCalls(
     seriesIn: (_from, at) => own.seriesIn(at),
     empty: (_from, what) => durably(own.findEmptySeries(what)),
     export: (_from, request) => exported(request, models),
-    keepOnly: (_from, map) => cleanings.run(() => keepOnly(new SlotMap(map), parts)),
-    bytes: () => bytes.measure(createPacingContext(parts.clock).pause),
+    keepOnly: (_from, map) => cleanings.run(() => keepOnly(new SlotMap(map), deps)),
+    bytes: () => bytes.measure(createPacingContext(deps.clock).pause),
     open: (_from, view) => views.open(view),
     ask: (...[, view, name, asked]) => views.ask(view, name, asked),
     release: (_from, view) => views.release(view),
@@ -103,9 +103,9 @@ export function servePointShardCalls(
 async function apply(
   deliveries: readonly KeyedOutboxEntry[],
   end: Key,
-  parts: PointServiceDependencies,
+  deps: PointServiceDependencies,
 ) {
-  const { shard, models } = parts;
+  const { shard, models } = deps;
   const applied = (): Key => {
     const key = keyFromBytes(shard.tip.get(lastAppliedOutboxEntryKey) ?? new Uint8Array());
     // Ignore a stored position at or beyond `end`. It means that a repair has truncated the meta
@@ -125,18 +125,18 @@ async function apply(
       // would free space.
       tx.useReserve();
       tx.put(lastAppliedOutboxEntryKey, keyToBytes(key));
-      if (entry.kind === "points") write(tx, entry.batch, parts);
+      if (entry.kind === "points") write(tx, entry.batch, deps);
       if (entry.kind === "drop") models.own.drop(tx, entry.dropped);
     };
-    durable.push((await run(operation, parts)).durable);
+    durable.push((await run(operation, deps)).durable);
     before = key;
   }
   return durable;
 }
 
-async function store(batches: readonly WriteBatch[], parts: PointServiceDependencies) {
+async function store(batches: readonly WriteBatch[], deps: PointServiceDependencies) {
   const written = [];
-  for (const batch of batches) written.push(await run((tx) => write(tx, batch, parts), parts));
+  for (const batch of batches) written.push(await run((tx) => write(tx, batch, deps), deps));
   return written.map(({ durable }) => durable);
 }
 
@@ -204,19 +204,19 @@ function pointsOf(removals: readonly PointRemoval[]): PointsBySeriesAndTime {
 
 /** The storage views that the meta shard has opened on this shard for its queries. */
 class OpenViews {
-  readonly #parts: PointServiceDependencies;
+  readonly #deps: PointServiceDependencies;
   readonly #open = new Map<number, OpenView>();
 
-  constructor(parts: PointServiceDependencies) {
-    this.#parts = parts;
-    parts.links.onDown((shard) => {
+  constructor(deps: PointServiceDependencies) {
+    this.#deps = deps;
+    deps.links.onDown((shard) => {
       if (shard === META_SHARD) for (const view of this.#open.keys()) this.release(view);
     });
   }
 
   open(number: number): void {
     this.#open.set(number, {
-      view: this.#parts.models.storage.view(this.#parts.isCopy),
+      view: this.#deps.models.storage.view(this.#deps.isCopy),
       abort: new AbortController(),
     });
   }
@@ -224,8 +224,8 @@ class OpenViews {
   async ask(number: number, name: PointReadMethod, requested: unknown): Promise<unknown> {
     const open = this.#open.get(number);
     if (open === undefined) throw this.#ended();
-    const pacer = new EventLoopPacer(createPacingContext(this.#parts.clock, open.abort.signal));
-    const memory = new ScopedMemoryAccount(this.#parts.memory);
+    const pacer = new EventLoopPacer(createPacingContext(this.#deps.clock, open.abort.signal));
+    const memory = new ScopedMemoryAccount(this.#deps.memory);
     return handlePointReadRequest(name, requested, { view: open.view, pacer, memory }).finally(() =>
       memory.end(),
     );
@@ -239,7 +239,7 @@ class OpenViews {
   }
 
   #ended(): CronosError {
-    const text = `Shard ${this.#parts.links.own} restarted during the query: send it again`;
+    const text = `Shard ${this.#deps.links.own} restarted during the query: send it again`;
     return new CronosError("UNAVAILABLE", text);
   }
 }

@@ -26,7 +26,7 @@ import type { TopicRoutingDependencies } from "./topic-dependencies.ts";
 type Dependencies = TopicRoutingDependencies & { readonly host: Pick<LocalShardServices, "held"> };
 
 export class CommittedChangeApplier {
-  readonly #parts: Dependencies;
+  readonly #deps: Dependencies;
   /** The ids of the transactions whose changes are being applied one by one. */
   readonly #inSteps = new Set<string>();
   /**
@@ -35,10 +35,10 @@ export class CommittedChangeApplier {
    */
   readonly #changing = new Set<number | undefined>();
 
-  constructor(parts: Dependencies) {
-    this.#parts = parts;
-    parts.model.onPublishing = ({ id }) => {
-      if (!this.#changing.has(id)) parts.heldTopics?.requireOffsets(id);
+  constructor(deps: Dependencies) {
+    this.#deps = deps;
+    deps.model.onPublishing = ({ id }) => {
+      if (!this.#changing.has(id)) deps.heldTopics?.requireOffsets(id);
     };
   }
 
@@ -60,14 +60,14 @@ export class CommittedChangeApplier {
       if (isCronosError(error, "TOO_LARGE")) {
         this.#inSteps.add(id);
         const end = (): void => void this.#inSteps.delete(id);
-        this.#parts.clock.soon(() => void this.#applyInSteps(stored).then(end, end));
+        this.#deps.clock.soon(() => void this.#applyInSteps(stored).then(end, end));
       }
       throw error;
     }
   }
 
   async #applyInSteps({ id, changes }: PreparedTopicChangeSet): Promise<void> {
-    const { shard, model, host } = this.#parts;
+    const { shard, model, host } = this.#deps;
     for (const [at, change] of changes.entries()) {
       if (shard.tip.get(stepKey(id, at)) !== undefined) continue;
       const selected = await this.#changeSelection(change);
@@ -85,7 +85,7 @@ export class CommittedChangeApplier {
    * restart.
    */
   async #changeSelection(change: PreparedTopicChange): Promise<TopicChangeResult | undefined> {
-    const { model, shard } = this.#parts;
+    const { model, shard } = this.#deps;
     const topic = model.catalog.byId(change.topicId ?? 0);
     if (!("selector" in change) || !topic || change.tried?.error) return undefined;
     const how = change.kind === "cancel" ? change : createRescheduleChange(change.at, shard.now);
@@ -99,7 +99,7 @@ export class CommittedChangeApplier {
   }
 
   #apply(tx: Transaction, change: PreparedTopicChange): TopicChangeResult {
-    const { model } = this.#parts;
+    const { model } = this.#deps;
     const { onStored } = model;
     if (change.tried?.error !== undefined) return change.tried;
     if (!model.catalog.byId(change.topicId ?? 0)) return this.#withoutTopic(tx, change);
@@ -115,7 +115,7 @@ export class CommittedChangeApplier {
       // topic. It indicates a bug, since the arguments were accepted when the transaction was
       // prepared.
       if (!isCronosError(error, "INVALID_ARGUMENT")) throw error;
-      this.#parts.warn(`A committed transaction could not ${change.kind}: ${error.message}`);
+      this.#deps.warn(`A committed transaction could not ${change.kind}: ${error.message}`);
       return { error: { code: error.code, message: error.message } };
     } finally {
       model.onStored = onStored;
@@ -123,7 +123,7 @@ export class CommittedChangeApplier {
   }
 
   #settle(tx: Transaction, change: PreparedTopicChange & { kind: "settle" }): TopicChangeResult {
-    const { model, shard: views } = this.#parts;
+    const { model, shard: views } = this.#deps;
     const { singleIds, outcome } = change;
     const isOut = model.dispatcher.open.find(change.deliveryId)?.isSettling === false;
     if (isOut) return applyTopicChange(tx, model, change);
@@ -138,7 +138,7 @@ export class CommittedChangeApplier {
    * transaction.
    */
   #withoutTopic(tx: Transaction, change: PreparedTopicChange): TopicChangeResult {
-    const { outbox } = this.#parts.model.results;
+    const { outbox } = this.#deps.model.results;
     if (change.kind === "children") outbox.send(tx, { kind: "recheck", number: change.number });
     if (change.kind === "message") outbox.send(tx, change.message);
     return change.tried ?? {};

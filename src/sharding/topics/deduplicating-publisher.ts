@@ -77,16 +77,16 @@ type Step =
   | { readonly receipt: Promise<AnyPublishReceipt> };
 
 export class DeduplicatingPublisher {
-  readonly #parts: DeduplicatingPublisherDependencies;
+  readonly #deps: DeduplicatingPublisherDependencies;
   readonly #queues = new Map<number, PublishQueue>();
 
-  constructor(parts: DeduplicatingPublisherDependencies) {
-    this.#parts = parts;
+  constructor(deps: DeduplicatingPublisherDependencies) {
+    this.#deps = deps;
   }
 
   /** Publishes a request whose valid events must all belong to `topic`. */
   async publish(topic: TopicLocation, request: PublishCall): Promise<AnyPublishReceipt> {
-    const events = parsePublishCallEvents(request, this.#parts.clock.now());
+    const events = parsePublishCallEvents(request, this.#deps.clock.now());
     const items = itemsOf(events);
     const none = Promise.resolve();
     const needsWhole = events.replace || items.some(({ at }) => events.priority[at] !== 0);
@@ -111,7 +111,7 @@ export class DeduplicatingPublisher {
   }
 
   async #admit(job: Job): Promise<{ readonly receipt: Promise<AnyPublishReceipt> }> {
-    const { routes, model } = this.#parts;
+    const { routes, model } = this.#deps;
     const find = () => model.catalog.find(topicRef(job.topic.namespaceId, job.topic.name));
     for (;;) {
       const step = await new Promise<Step>((resolve, reject) => {
@@ -130,7 +130,7 @@ export class DeduplicatingPublisher {
   #step(topic: Topic | undefined, job: Job): Step {
     const { lane, items } = job;
     if (topic?.homes !== undefined) {
-      if (job.needsWhole) return { before: async () => this.#parts.placer.gather(topic) };
+      if (job.needsWhole) return { before: async () => this.#deps.placer.gather(topic) };
       if (topic.isKeyless) return { before: () => this.#endKeyless(topic) };
       const same = items.find(({ hash }) => lane.busy.has(hash));
       if (same !== undefined) return { before: async () => lane.busy.get(same.hash) };
@@ -151,7 +151,7 @@ export class DeduplicatingPublisher {
    * directly, without the meta shard's check for duplicate ids.
    */
   async #endKeyless(topic: Topic): Promise<void> {
-    const { shard, model, places } = this.#parts;
+    const { shard, model, places } = this.#deps;
     await shard.execute((tx) => {
       const now = model.catalog.byId(topic.id);
       if (now?.isKeyless === true) model.catalog.setKeyed(tx, now);
@@ -174,7 +174,7 @@ export class DeduplicatingPublisher {
     const answers = shardsOfTopic(topic).map(async (shard) => {
       const lookup = items.filter((item) => homeOf(item) !== shard);
       const ids = packEventIds(lookup.map(({ id }) => id));
-      const known = await this.#parts.topicParts.call(shard, "known", topic.id, ids);
+      const known = await this.#deps.topicParts.call(shard, "known", topic.id, ids);
       for (const at of known ?? []) shards.set((lookup[at] as Item).at, shard);
       return known;
     });
@@ -194,7 +194,7 @@ export class DeduplicatingPublisher {
     const ids = packEventIds(items.map(({ id }) => id));
     const oldest = new Map<number, EventCreationOrder>();
     const answers = shardsOfTopic(topic).map(async (shard) => {
-      const lookup = this.#parts.topicParts.call(shard, "origins", topic.id, ids);
+      const lookup = this.#deps.topicParts.call(shard, "origins", topic.id, ids);
       // Ignore a failure, because older software versions lack this call. Any shard that knows the
       // id still refuses the duplicate.
       const origins = await lookup.catch(() => []);
@@ -209,7 +209,7 @@ export class DeduplicatingPublisher {
   }
 
   #send({ topic, request }: Job, shards: ReadonlyMap<number, number> | number) {
-    const { calls, clock } = this.#parts;
+    const { calls, clock } = this.#deps;
     const send = (shard: number, { call, args }: PublishCall): Promise<AnyPublishReceipt> => {
       return calls.call({ shard, namespaceId: topic.namespaceId }, call, args);
     };

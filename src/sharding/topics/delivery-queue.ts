@@ -59,7 +59,7 @@ interface Queued {
 export class DeliveryQueue {
   /** The resume id that follows everything the subscriber has received. */
   passedId: string | undefined;
-  readonly #parts: DeliveryQueueDependencies;
+  readonly #deps: DeliveryQueueDependencies;
   readonly #queue = new Fifo<Queued>();
   /** The entries of `#queue`, by delivery id. */
   readonly #queued = new Map<string, Queued>();
@@ -80,9 +80,9 @@ export class DeliveryQueue {
   #hasGivenBack = false;
   #isClosed = false;
 
-  constructor(parts: DeliveryQueueDependencies) {
-    this.#parts = parts;
-    this.#occupied = parts.options.occupied ?? 0;
+  constructor(deps: DeliveryQueueDependencies) {
+    this.#deps = deps;
+    this.#occupied = deps.options.occupied ?? 0;
   }
 
   /** Records the position at which a newly opened per-shard subscription starts. */
@@ -118,7 +118,7 @@ export class DeliveryQueue {
   }
 
   shareHandlers(): void {
-    for (const shardSubscription of this.#parts.legs.values()) {
+    for (const shardSubscription of this.#deps.legs.values()) {
       const occupied = this.occupiedFor(shardSubscription.shard);
       if (shardSubscription.isOpen && occupied !== shardSubscription.occupied)
         shardSubscription.send(["occupied", (shardSubscription.occupied = occupied)]);
@@ -131,7 +131,7 @@ export class DeliveryQueue {
    * ids in delivery order.
    */
   rearrange(heldIds: readonly string[], homeOf?: (id: string) => number): readonly string[] {
-    const { group, credits, handlers = 1 } = this.#parts.options;
+    const { group, credits, handlers = 1 } = this.#deps.options;
     const held = new Set(heldIds);
     const ordered = [...new Set([...(this.#window?.ids ?? []), ...held])].filter((id) =>
       held.has(id),
@@ -163,7 +163,7 @@ export class DeliveryQueue {
   }
 
   #add(from: ShardSubscription, delivery: EncodedDelivery, resumeId: string | undefined): void {
-    const since = this.#parts.clock.monotonic();
+    const since = this.#deps.clock.monotonic();
     const queued = { delivery, resumeId, from, since, isRevoked: false };
     this.#queue.push(queued);
     this.#queued.set(delivery.deliveryId, queued);
@@ -180,7 +180,7 @@ export class DeliveryQueue {
     if (queued !== undefined) queued.isRevoked = true;
     else {
       const delivery = { deliveryId, attempt: 0, ackTimeoutMs: 0, events: [] };
-      this.#parts.subscriber.revoked?.(delivery, reason);
+      this.#deps.subscriber.revoked?.(delivery, reason);
     }
   }
 
@@ -191,13 +191,13 @@ export class DeliveryQueue {
       this.#queue.shift();
       this.#queued.delete(delivery.deliveryId);
       this.#passed(resumeId);
-      if (!isRevoked) this.#isBlocked = !this.#parts.subscriber.deliver(delivery);
+      if (!isRevoked) this.#isBlocked = !this.#deps.subscriber.deliver(delivery);
       from.unreadBytes += deliveryBytes(delivery);
       if (from.unreadBytes >= READ_BYTES) reportBytesRead(from);
     }
     if (this.#hasGivenBack && this.#window?.isFull !== true) {
       this.#hasGivenBack = false;
-      for (const shardSubscription of this.#parts.legs.values()) reportBytesRead(shardSubscription);
+      for (const shardSubscription of this.#deps.legs.values()) reportBytesRead(shardSubscription);
     }
     if (this.#window !== undefined) this.#scheduleCheck();
   }
@@ -209,18 +209,18 @@ export class DeliveryQueue {
   #passed(resumeId: string | undefined): void {
     if (resumeId === undefined) return;
     const before = this.passedId;
-    const { key } = this.#parts.model.dispatcher.open;
+    const { key } = this.#deps.model.dispatcher.open;
     const isJoined = before !== undefined && this.#hadWindow;
     this.passedId = isJoined ? mergeResumeIds(key, before, resumeId) : resumeId;
   }
 
   #scheduleCheck(): void {
-    this.#timer ??= this.#parts.clock.after(SHARE_MS, () => {
+    this.#timer ??= this.#deps.clock.after(SHARE_MS, () => {
       this.#timer = undefined;
       this.shareHandlers();
       const first = this.#queue.peek();
       if (first === undefined || this.#isBlocked || this.#window === undefined) return;
-      if (first.since + CREDITS_MS_MAX <= this.#parts.clock.monotonic()) this.#giveBack();
+      if (first.since + CREDITS_MS_MAX <= this.#deps.clock.monotonic()) this.#giveBack();
       else this.#scheduleCheck();
     });
   }
@@ -228,8 +228,8 @@ export class DeliveryQueue {
   #giveBack(): void {
     const waiting = [...this.#queued].filter(([, { isRevoked }]) => !isRevoked);
     const ids = waiting.map(([id]) => id);
-    if (this.#parts.isJoining()) return this.#scheduleCheck();
-    for (const shardSubscription of this.#parts.legs.values())
+    if (this.#deps.isJoining()) return this.#scheduleCheck();
+    for (const shardSubscription of this.#deps.legs.values())
       shardSubscription.send(["giveBack", ids]);
     for (const [id, queued] of waiting) {
       queued.isRevoked = true;

@@ -39,10 +39,10 @@ export interface DirectEventCallDependencies extends Omit<TopicStreamDependencie
 export class DirectToShardEventCalls {
   /** The local shard's events service for the same namespace. */
   readonly local: EventsService;
-  readonly #parts: DirectEventCallDependencies;
+  readonly #deps: DirectEventCallDependencies;
 
-  constructor(parts: DirectEventCallDependencies, local: EventsService) {
-    this.#parts = parts;
+  constructor(deps: DirectEventCallDependencies, local: EventsService) {
+    this.#deps = deps;
     this.local = local;
   }
 
@@ -73,11 +73,11 @@ export class DirectToShardEventCalls {
    * routed.
    */
   async cancel(...args: TopicCallArguments<"cancel">) {
-    return this.#parts.calls.route(this.scope.namespaceId(), "cancel", args);
+    return this.#deps.calls.route(this.scope.namespaceId(), "cancel", args);
   }
 
   async reschedule(...args: TopicCallArguments<"reschedule">) {
-    return this.#parts.calls.route(this.scope.namespaceId(), "reschedule", args);
+    return this.#deps.calls.route(this.scope.namespaceId(), "reschedule", args);
   }
 
   settleEncoded(...args: TopicCallArguments<"settleEncoded">) {
@@ -97,7 +97,7 @@ export class DirectToShardEventCalls {
     subscriber: EncodedEventSubscriber,
   ): Promise<EncodedEventSubscription> {
     const { isVisible } = this.scope;
-    this.#parts.checkCurrent();
+    this.#deps.checkCurrent();
     // The warning about a mistyped topic suggests another topic. It is omitted for restricted
     // users, because only the meta shard can filter the suggestion by permissions.
     const wanted = { options, subscriber, events: this, isWarned: isVisible === undefined };
@@ -114,8 +114,8 @@ export class DirectToShardEventCalls {
   }
 
   topicOfDelivery(deliveryId: string): DeliveryTopic | undefined {
-    if (this.#parts.links.own === META_SHARD) return this.local.topicOfDelivery(deliveryId);
-    const topic = this.#parts.places.lastKnown(
+    if (this.#deps.links.own === META_SHARD) return this.local.topicOfDelivery(deliveryId);
+    const topic = this.#deps.places.lastKnown(
       decodeUnverifiedTopicPartition(deliveryId)?.topicId ?? 0,
     );
     if (topic === undefined) return this.local.topicOfDelivery(deliveryId);
@@ -132,7 +132,7 @@ export class DirectToShardEventCalls {
   }
 
   protected get streamParts(): TopicStreamDependencies {
-    return { ...this.#parts, namespaceId: this.scope.namespaceId() };
+    return { ...this.#deps, namespaceId: this.scope.namespaceId() };
   }
 
   protected async on<Name extends TopicCallName>(
@@ -140,24 +140,24 @@ export class DirectToShardEventCalls {
     name: Name,
     args: TopicCallArguments<Name>,
   ): Promise<TopicCallResult<Name>> {
-    const { links, calls } = this.#parts;
+    const { links, calls } = this.#deps;
     if (shard === links.own)
       return calls.runLocally(this.local, name, args) as TopicCallResult<Name>;
     return calls.call({ shard, namespaceId: this.scope.namespaceId() }, name, args);
   }
 
   #publish<Kind extends AnyPublishReceipt>(request: PublishCall): Promise<Kind> {
-    this.#parts.checkCurrent();
+    this.#deps.checkCurrent();
     const send = (shard: number, { call, args }: PublishCall) => this.on(shard, call, args);
     const sender = { namespaceId: this.scope.namespaceId(), send };
-    return this.#parts.router.publish(request, sender) as Promise<Kind>;
+    return this.#deps.router.publish(request, sender) as Promise<Kind>;
   }
 
   async #callDeliveryShard<Name extends "settleEncoded" | "extendEncoded" | "reportProgress">(
     name: Name,
     args: TopicCallArguments<Name>,
   ): Promise<TopicCallResult<Name>> {
-    const { routes, places, links, checkCurrent } = this.#parts;
+    const { routes, places, links, checkCurrent } = this.#deps;
     checkCurrent();
     const { topicId = 0, partition } = decodeUnverifiedTopicPartition(args[0]) ?? {};
     if (links.own !== META_SHARD && places.byId(topicId) === undefined)
@@ -173,7 +173,7 @@ export class DirectToShardEventCalls {
    * user's permissions were checked.
    */
   async #awaitTopic(topicId: number): Promise<void> {
-    const { places, links } = this.#parts;
+    const { places, links } = this.#deps;
     const checked = places.lastKnown(topicId);
     await links.whenUp(META_SHARD);
     await places.catchUp();

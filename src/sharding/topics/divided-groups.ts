@@ -36,16 +36,16 @@ interface Calls {
 
 /** Callers must keep the topic from moving while they use these methods. */
 export class GroupIdentityCoordinator {
-  readonly #parts: GroupIdentityDependencies;
+  readonly #deps: GroupIdentityDependencies;
   readonly #service: ShardRpcClient<Calls>;
   /** Names of the groups that all shards are known to have. */
   readonly #agreed = new WeakMap<Topic, Set<string>>();
   /** The tail of each topic's queue of group changes. It never rejects. */
   readonly #last = new WeakMap<Topic, Promise<unknown>>();
 
-  constructor(parts: GroupIdentityDependencies) {
-    const { links, model } = parts;
-    this.#parts = parts;
+  constructor(deps: GroupIdentityDependencies) {
+    const { links, model } = deps;
+    this.#deps = deps;
     this.#service = links.offer<Calls>("topic groups", {
       admit: (_from, namespaceId, options) => {
         const topic = model.catalog.find(topicRef(namespaceId, options.topic));
@@ -85,7 +85,7 @@ export class GroupIdentityCoordinator {
       const id = found[0]?.id ?? (await this.#newId());
       const group = { id, moves: Math.max(0, ...found.map(({ moves }) => moves)) };
       const put = shardsOfTopic(topic).map((shard) => {
-        return this.#parts.topicParts.call(shard, "putGroup", topic.id, name, group);
+        return this.#deps.topicParts.call(shard, "putGroup", topic.id, name, group);
       });
       await awaitAllWrites(put);
       this.#agreed.set(topic, (this.#agreed.get(topic) ?? new Set()).add(name));
@@ -116,7 +116,7 @@ export class GroupIdentityCoordinator {
     };
     if (replay || (group === undefined && options.resumeId === undefined)) await check();
     if (group !== undefined) return this.ensure(topic, group, check).then(() => ({}));
-    const name = randomName(this.#parts.random, "ephemeral");
+    const name = randomName(this.#deps.random, "ephemeral");
     return { privateGroup: { name, id: await this.#newId() } };
   }
 
@@ -124,7 +124,7 @@ export class GroupIdentityCoordinator {
   async checkReached(topic: Topic, offset: number): Promise<void> {
     const { name, namespaceId } = topic;
     const requests = shardsOfTopic(topic).map((shard) => {
-      return this.#parts.calls.call({ shard, namespaceId }, "listPartitions", [name]);
+      return this.#deps.calls.call({ shard, namespaceId }, "listPartitions", [name]);
     });
     const ends = (await Promise.all(requests)).flat().map(({ partition, highWatermark }) => {
       return { topic, number: partition, nextOffset: highWatermark };
@@ -133,7 +133,7 @@ export class GroupIdentityCoordinator {
   }
 
   async #find(topic: Topic, name: string): Promise<GroupIdentity[]> {
-    const { topicParts } = this.#parts;
+    const { topicParts } = this.#deps;
     const requests = shardsOfTopic(topic).map((shard) =>
       topicParts.call(shard, "groups", topic.id),
     );
@@ -141,7 +141,7 @@ export class GroupIdentityCoordinator {
   }
 
   #newId(): Promise<number> {
-    const { shard, model } = this.#parts;
+    const { shard, model } = this.#deps;
     return shard.execute((tx) => {
       tx.useReserve();
       return model.catalog.nextGroupId(tx);

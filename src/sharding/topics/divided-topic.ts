@@ -61,11 +61,11 @@ export interface DividedTopicDependencies {
 /** An instance serves one call, during which the topic must not move. */
 export class DividedTopicFanOut {
   readonly #topic: Topic;
-  readonly #parts: DividedTopicDependencies;
+  readonly #deps: DividedTopicDependencies;
 
-  constructor(topic: Topic, parts: DividedTopicDependencies) {
+  constructor(topic: Topic, deps: DividedTopicDependencies) {
     this.#topic = topic;
-    this.#parts = parts;
+    this.#deps = deps;
   }
 
   /**
@@ -81,24 +81,24 @@ export class DividedTopicFanOut {
   }
 
   cancelEvents(...[selector]: TopicCallArguments<"cancelEvents">) {
-    return this.#change(selector, (shard, own) => this.#parts.on(shard, "cancelEvents", [own]));
+    return this.#change(selector, (shard, own) => this.#deps.on(shard, "cancelEvents", [own]));
   }
 
   rescheduleEvents(...[selector, at]: TopicCallArguments<"rescheduleEvents">) {
-    const { on } = this.#parts;
+    const { on } = this.#deps;
     return this.#change(selector, (shard, own) => on(shard, "rescheduleEvents", [own, at]));
   }
 
   async eventState(...args: TopicCallArguments<"eventState">) {
-    return this.#parts.on(await this.#shardOfEvent(args), "eventState", args);
+    return this.#deps.on(await this.#shardOfEvent(args), "eventState", args);
   }
 
   async get(...args: TopicCallArguments<"get">) {
-    return this.#parts.on(await this.#shardOfEvent(args), "get", args);
+    return this.#deps.on(await this.#shardOfEvent(args), "get", args);
   }
 
   async result(...[topic, id]: TopicCallArguments<"result">) {
-    return this.#parts.on(await this.#shardOfEvent([topic, id]), "result", [topic, id]);
+    return this.#deps.on(await this.#shardOfEvent([topic, id]), "result", [topic, id]);
   }
 
   async listPending(...args: TopicCallArguments<"listPending">) {
@@ -112,7 +112,7 @@ export class DividedTopicFanOut {
   async listDeadLetters(...args: TopicCallArguments<"listDeadLetters">) {
     const { id } = this.#topic;
     const pages = await this.#all("listDeadLetters", args);
-    const groups = await this.#parts.topicParts.call(shardOfPartition(this.#topic), "groups", id);
+    const groups = await this.#deps.topicParts.call(shardOfPartition(this.#topic), "groups", id);
     return merged(pages, {
       limit: args[0].limit,
       bytesOf: deadLetterResponseBytes,
@@ -128,23 +128,23 @@ export class DividedTopicFanOut {
    * group limits, so no key is blocked.
    */
   listBlockedKeys(...args: TopicCallArguments<"listBlockedKeys">) {
-    return this.#parts.on(shardOfPartition(this.#topic), "listBlockedKeys", args);
+    return this.#deps.on(shardOfPartition(this.#topic), "listBlockedKeys", args);
   }
 
   async createGroup(...args: TopicCallArguments<"createGroup">) {
     checkGroupJoinable(args[0], this.#topic.ref);
-    await this.#parts.groups.ensure(this.#topic, args[0]);
+    await this.#deps.groups.ensure(this.#topic, args[0]);
     return (await this.#all("createGroup", args).catch(throwPartlyApplied)).reduce(mergeGroupInfo);
   }
 
   async deleteGroup(...args: TopicCallArguments<"deleteGroup">) {
     const removeAll = () => this.#all("deleteGroup", args);
-    return (await this.#parts.groups.remove(this.#topic, args[0], removeAll)).includes(true);
+    return (await this.#deps.groups.remove(this.#topic, args[0], removeAll)).includes(true);
   }
 
   async seekGroup(...args: TopicCallArguments<"seekGroup">): Promise<GroupInfo> {
     const [name, , { partition, position }] = args;
-    const { groups, topicParts } = this.#parts;
+    const { groups, topicParts } = this.#deps;
     const offset: unknown = Reflect.get(Object(position), "offset");
     if (partition === undefined && Number.isSafeInteger(offset)) {
       const known = await topicParts.call(shardOfPartition(this.#topic), "groups", this.#topic.id);
@@ -185,7 +185,7 @@ export class DividedTopicFanOut {
     partition?: number,
   ) {
     const requests = shardsOfTopic(this.#topic, partition).map((each) =>
-      this.#parts.on(each, name, args),
+      this.#deps.on(each, name, args),
     );
     return eventOperationByName(name).writes(args)
       ? awaitAllWrites(requests)
@@ -194,7 +194,7 @@ export class DividedTopicFanOut {
 
   #ensureGroup(name: string): Promise<void> {
     const topic = this.#topic;
-    const { groups, topicParts } = this.#parts;
+    const { groups, topicParts } = this.#deps;
     return groups.ensure(topic, name, () => {
       return topicParts.call(shardOfPartition(topic), "refuseMistyped", topic.id, name);
     });
@@ -209,7 +209,7 @@ export class DividedTopicFanOut {
     const distinct = isByIds && ids.length <= SELECTED_IDS_MAX ? [...new Set(ids)] : undefined;
     const locations = distinct && (await this.#locate(distinct));
     const repeats = [...(locations?.values() ?? [])].flat().length - (distinct?.length ?? 0);
-    const mustAsk = repeats > 0 && this.#parts.links.olderNode === undefined;
+    const mustAsk = repeats > 0 && this.#deps.links.olderNode === undefined;
     const unknown = locations && mustAsk ? await this.#countUnknown(locations) : undefined;
     const requests = [...(locations?.keys() ?? shardsOfTopic(this.#topic))].map((shard) => {
       const own = locations?.get(shard);
@@ -230,7 +230,7 @@ export class DividedTopicFanOut {
   async #countUnknown(locations: ReadonlyMap<number, readonly string[]>): Promise<number> {
     const unknown = new Set([...locations.values()].flat());
     const requests = Array.from(locations, async ([shard, ids]) => {
-      const absent = await this.#parts.topicParts.call(shard, "unknownIds", this.#topic.id, ids);
+      const absent = await this.#deps.topicParts.call(shard, "unknownIds", this.#topic.id, ids);
       const isAbsent = new Set(absent);
       for (const id of ids) if (!isAbsent.has(id)) unknown.delete(id);
     });
@@ -243,7 +243,7 @@ export class DividedTopicFanOut {
    * is preferred.
    */
   async #shardOfEvent(args: TopicCallArguments<"get">): Promise<number> {
-    const { on } = this.#parts;
+    const { on } = this.#deps;
     const shards = isText(args[1]) ? [...(await this.#locate([args[1]])).keys()] : [];
     if (shards.length <= 1) return shards[0] ?? shardOfPartition(this.#topic);
     const found = shards.map(async (shard) => {
@@ -270,12 +270,7 @@ export class DividedTopicFanOut {
       return topic.isKeyless ? [shardOfPartition(topic, partition)] : [];
     });
     const requests = (topic.isKeyless ? [] : shardsOfTopic(topic)).map(async (shard) => {
-      const known = await this.#parts.topicParts.call(
-        shard,
-        "known",
-        topic.id,
-        packEventIds(bytes),
-      );
+      const known = await this.#deps.topicParts.call(shard, "known", topic.id, packEventIds(bytes));
       for (const at of known ?? []) shards[at]?.push(shard);
     });
     await Promise.all(requests);

@@ -46,20 +46,20 @@ const onOthers = createApiFromOperations<NamespaceEventsApi, DirectToShardEventC
 
 /** Returns the meta shard's events API, which routes every operation to its topic. */
 export function createMetaShardEventsApi(
-  parts: EventRouterDependencies,
+  deps: EventRouterDependencies,
   local: EventsService,
 ): NamespaceEventsApi {
-  const router = new MetaShardEventRouter(parts, local);
-  return scoped(onMeta(router), router, (other) => createMetaShardEventsApi(parts, other));
+  const router = new MetaShardEventRouter(deps, local);
+  return scoped(onMeta(router), router, (other) => createMetaShardEventsApi(deps, other));
 }
 
 /** Returns the events API of the other shards, which can publish, subscribe and acknowledge. */
 export function createNonMetaShardEventsApi(
-  parts: DirectEventCallDependencies,
+  deps: DirectEventCallDependencies,
   local: EventsService,
 ): NamespaceEventsApi {
-  const router = new DirectToShardEventCalls(parts, local);
-  return scoped(onOthers(router), router, (other) => createNonMetaShardEventsApi(parts, other));
+  const router = new DirectToShardEventCalls(deps, local);
+  return scoped(onOthers(router), router, (other) => createNonMetaShardEventsApi(deps, other));
 }
 
 /** Adds the members that are not operations. */

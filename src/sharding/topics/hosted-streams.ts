@@ -103,12 +103,12 @@ export class TopicStreamService {
     { shard: number; hear: (message?: TopicStreamMessage) => void }
   >();
   readonly #hosted = new Map<number, Hosted>();
-  readonly #parts: TopicRoutingDependencies;
+  readonly #deps: TopicRoutingDependencies;
   #lastId = 0;
 
-  constructor(parts: TopicRoutingDependencies) {
-    const { links } = parts;
-    this.#parts = parts;
+  constructor(deps: TopicRoutingDependencies) {
+    const { links } = deps;
+    this.#deps = deps;
     this.service = links.offer<TopicStreamCalls>("topic streams", {
       subscribe: (from, address, options) => this.#subscribe(from, address, options),
       order: (_from, id, order) => this.#hosted.get(id)?.order?.(order),
@@ -127,7 +127,7 @@ export class TopicStreamService {
   }
 
   newId(): number {
-    return ++this.#lastId * SHARDS_MAX + this.#parts.links.own;
+    return ++this.#lastId * SHARDS_MAX + this.#deps.links.own;
   }
 
   /**
@@ -149,8 +149,8 @@ export class TopicStreamService {
   }
 
   #eventsOf({ namespaceId }: TopicStreamAddress, topic: string): EventsService {
-    this.#parts.model.catalog.findOpen(topicRef(namespaceId, topic));
-    return this.#parts.events.inNamespace(() => namespaceId);
+    this.#deps.model.catalog.findOpen(topicRef(namespaceId, topic));
+    return this.#deps.events.inNamespace(() => namespaceId);
   }
 
   async #subscribe(from: number, ...[place, options]: Parameters<TopicStreamCalls["subscribe"]>) {
@@ -199,7 +199,7 @@ export class TopicStreamService {
   }
 
   async #take(address: TopicStreamAddress, options: EventPollOptions) {
-    const { catalog } = this.#parts.model;
+    const { catalog } = this.#deps.model;
     const ref = topicRef(address.namespaceId, options.topic);
     const take = this.#eventsOf(address, options.topic).takeEncoded(options);
     const isClosed = (): boolean => catalog.find(ref)?.away !== undefined;
@@ -231,7 +231,7 @@ export class TopicStreamService {
   }
 
   #watch(id: number, topicId: number): void {
-    const { catalog, history } = this.#parts.model;
+    const { catalog, history } = this.#deps.model;
     const topic = catalog.byId(topicId);
     const ended = (): void => this.#send(id, "ended", "");
     if (topic === undefined || topic.away !== undefined) return ended();

@@ -58,7 +58,7 @@ export interface NewTopicPlacerDependencies extends Pick<
 }
 
 export class NewTopicPlacer {
-  readonly #parts: NewTopicPlacerDependencies;
+  readonly #deps: NewTopicPlacerDependencies;
   /** The number of failed moves of each new topic that is still on the meta shard, by topic id. */
   readonly #waiting = new Map<number, number>();
   /** The queued moves of new topics, by topic id. Their promises never reject. */
@@ -66,8 +66,8 @@ export class NewTopicPlacer {
   readonly #counts = new Map<number, number>();
   #last: Promise<unknown> = Promise.resolve();
 
-  constructor(parts: NewTopicPlacerDependencies) {
-    const { model, clock } = (this.#parts = parts);
+  constructor(deps: NewTopicPlacerDependencies) {
+    const { model, clock } = (this.#deps = deps);
     for (const { id, awaited } of model.catalog.topics()) if (awaited) this.#waiting.set(id, 0);
     model.onTopicCreated.add(({ id }) => {
       this.#waiting.set(id, 0);
@@ -80,7 +80,7 @@ export class NewTopicPlacer {
    * software version cannot create topics on other shards.
    */
   get isOn(): boolean {
-    return this.#parts.loadBalancer.mode() !== "off" && !this.#parts.places.isUpgrading;
+    return this.#deps.loadBalancer.mode() !== "off" && !this.#deps.places.isUpgrading;
   }
 
   /** Returns the number of topics on a shard, counting new topics at their destinations. */
@@ -88,7 +88,7 @@ export class NewTopicPlacer {
     const {
       model: { catalog },
       countOn,
-    } = this.#parts;
+    } = this.#deps;
     if (catalog.size <= COUNTED_TOPICS_MAX) this.#counts.clear();
     return getOrCreate(this.#counts, shard, () => {
       const leaving = [...this.#waiting.keys()].filter((id) => isPlaceable(catalog.byId(id)));
@@ -102,7 +102,7 @@ export class NewTopicPlacer {
    * settled()).
    */
   async create(refs: readonly TopicRef[], settings: Partial<TopicSettings> = {}): Promise<void> {
-    const { shard, model, host } = this.#parts;
+    const { shard, model, host } = this.#deps;
     await shard.backpressure();
     for (const ref of this.isOn ? refs : []) {
       const isRemoved = host.namespaces.pathOf(topicRefNamespaceId(ref)) === undefined;
@@ -118,7 +118,7 @@ export class NewTopicPlacer {
    * knows their locations.
    */
   async settled(refs: readonly TopicRef[]): Promise<void> {
-    const { model, routes, clock } = this.#parts;
+    const { model, routes, clock } = this.#deps;
     const ids = refs.flatMap((ref) => model.catalog.find(ref)?.id ?? []);
     const moves = ids.flatMap((id) => this.#place(id) ?? []);
     await Promise.all(ids.flatMap((id) => routes.creating.get(id) ?? []));
@@ -129,7 +129,7 @@ export class NewTopicPlacer {
    * Stops the automatic placement of a topic, for example because an operator has chosen its shard.
    */
   forget(topicId: number): void {
-    if (this.#waiting.delete(topicId)) this.#parts.places.changed(topicId);
+    if (this.#waiting.delete(topicId)) this.#deps.places.changed(topicId);
   }
 
   /** Retries the moves that have failed. It must be called periodically. */
@@ -139,7 +139,7 @@ export class NewTopicPlacer {
   }
 
   #create(ref: TopicRef, settings: Partial<TopicSettings>): void {
-    const { shard, model, mover } = this.#parts;
+    const { shard, model, mover } = this.#deps;
     const to = model.catalog.find(ref) === undefined ? this.#chooseShard() : undefined;
     const { id } = shard.run((tx) => {
       const topic = model.catalog.configure(tx, ref, settings);
@@ -152,7 +152,7 @@ export class NewTopicPlacer {
   }
 
   #chooseShard(): number {
-    const shard = this.isOn ? this.#parts.loadBalancer.leastLoadedShard() : META_SHARD;
+    const shard = this.isOn ? this.#deps.loadBalancer.leastLoadedShard() : META_SHARD;
     const count = this.#counts.get(shard);
     if (count !== undefined) this.#counts.set(shard, count + 1);
     return shard;
@@ -163,7 +163,7 @@ export class NewTopicPlacer {
       model: { catalog },
       clock,
       links,
-    } = this.#parts;
+    } = this.#deps;
     if (!this.#waiting.has(id) || this.#moves.has(id)) return this.#moves.get(id)?.over;
     if (links.isClosed || catalog.byId(id)?.awaited !== undefined) return undefined;
     const to = isPlaceable(catalog.byId(id)) ? this.#chooseShard() : META_SHARD;
@@ -176,10 +176,10 @@ export class NewTopicPlacer {
   }
 
   async #move(topicId: number, to: number): Promise<void> {
-    const { mover, links } = this.#parts;
+    const { mover, links } = this.#deps;
     const check = (): void => {
       if (!this.#waiting.has(topicId)) throw new Error("The topic was placed manually");
-      this.#parts.check(topicId, to);
+      this.#deps.check(topicId, to);
     };
     try {
       if (!links.isClosed) await mover.move({ topicId, to, isNeeded: false, check });

@@ -48,7 +48,7 @@ export interface OutboxSenderDependencies extends TopicRoutingDependencies {
 }
 
 export class OutboxSender {
-  readonly #parts: OutboxSenderDependencies;
+  readonly #deps: OutboxSenderDependencies;
   readonly #service: ShardRpcClient<Calls>;
   #round: Promise<void> | undefined;
   #isAwake = false;
@@ -58,8 +58,8 @@ export class OutboxSender {
    */
   #limit: number = ROUND.messages;
 
-  constructor(parts: OutboxSenderDependencies) {
-    const { links, model } = (this.#parts = parts);
+  constructor(deps: OutboxSenderDependencies) {
+    const { links, model } = (this.#deps = deps);
     this.#service = links.offer<Calls>("outbox", { flush: () => this.#flush() });
     model.results.outbox.onAdded = () => this.#wake();
     this.#wake();
@@ -67,7 +67,7 @@ export class OutboxSender {
 
   /** Resolves when all shards have delivered their current messages. Runs on the meta shard. */
   async flushAll(): Promise<void> {
-    const { host, links } = this.#parts;
+    const { host, links } = this.#deps;
     const others = host.routes.map.shards.filter((shard) => shard !== META_SHARD);
     for (const shard of others) await links.whenUp(shard);
     await this.#flushOn(others);
@@ -77,7 +77,7 @@ export class OutboxSender {
    * Like flushAll(), but skips shards that are down, ignores errors, and gives up after a timeout.
    */
   async catchUp(): Promise<void> {
-    const { clock, links } = this.#parts;
+    const { clock, links } = this.#deps;
     await awaitWithTimeout(
       clock,
       CATCH_UP_MS_MAX,
@@ -86,18 +86,18 @@ export class OutboxSender {
   }
 
   async #flushOn(shards: readonly number[]): Promise<void> {
-    const upgraded = shards.filter((shard) => !this.#parts.places.runsEarlierRelease(shard));
+    const upgraded = shards.filter((shard) => !this.#deps.places.runsEarlierRelease(shard));
     await allSettledOrThrow(upgraded.map((shard) => this.#service.call(shard, "flush")));
     // Flush the local outbox last, because the other shards' messages can add to it.
     await this.#flush();
   }
 
   #wake(): void {
-    const { shard, clock, links } = this.#parts;
+    const { shard, clock, links } = this.#deps;
     if (this.#isAwake || links.isClosed || lastOutboxKey(shard.tip) === undefined) return;
     this.#isAwake = true;
     const send = async (): Promise<void> => {
-      await this.#parts.host.tasks.retryUntilDone("Sending events to other shards", () =>
+      await this.#deps.host.tasks.retryUntilDone("Sending events to other shards", () =>
         this.#flush(),
       );
       this.#isAwake = false;
@@ -107,7 +107,7 @@ export class OutboxSender {
   }
 
   async #flush(): Promise<void> {
-    const { shard, host } = this.#parts;
+    const { shard, host } = this.#deps;
     const last = lastOutboxKey(shard.tip);
     if (last === undefined) return;
     while (shard.tip.get(last) !== undefined) {
@@ -119,7 +119,7 @@ export class OutboxSender {
   }
 
   async #send(): Promise<void> {
-    const { host, links } = this.#parts;
+    const { host, links } = this.#deps;
     const coordinator = new CrossShardCoordinator(host, host.openSession());
     const found = new RuntimeDiscoveredLocks();
     const names = new Map([[links.own, { keys: [outboxName], ranges: [] }]]);
@@ -146,7 +146,7 @@ export class OutboxSender {
   }
 
   #take(coordinator: CrossShardCoordinator, found: RuntimeDiscoveredLocks): void {
-    const { shard, host, changesOf } = this.#parts;
+    const { shard, host, changesOf } = this.#deps;
     const tx = must(coordinator.branch.session.transaction);
     const changes = changesOf(coordinator, found);
     const rows = shard.tip.range(outboxPrefix, prefixUpperBound(outboxPrefix), {

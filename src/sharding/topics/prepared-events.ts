@@ -83,12 +83,12 @@ export class EventTransactionParticipant {
   readonly service: ShardRpcClient<EventChangeCalls>;
   /** The callbacks in this process that are waiting for results, by shard and transaction id. */
   readonly listeners = new Map<string, (results: readonly TopicChangeResult[]) => void>();
-  readonly #parts: EventParticipantDependencies;
+  readonly #deps: EventParticipantDependencies;
   readonly #trials = new DryRunExecutor();
 
-  constructor(parts: EventParticipantDependencies) {
-    const { links, model, prepared, audit } = (this.#parts = parts);
-    const finisher = new CommittedChangeApplier(parts);
+  constructor(deps: EventParticipantDependencies) {
+    const { links, model, prepared, audit } = (this.#deps = deps);
+    const finisher = new CommittedChangeApplier(deps);
     prepared.finishers[FINISHER] = (tx, bytes) => {
       const stored = decodePreparedTopicChanges(bytes);
       this.#report(tx, stored, finisher.finish(tx, stored));
@@ -108,7 +108,7 @@ export class EventTransactionParticipant {
     try {
       // Lock the events, except on the meta shard, which always commits directly instead of
       // preparing.
-      const isMeta = this.#parts.links.own === META_SHARD;
+      const isMeta = this.#deps.links.own === META_SHARD;
       if (!isMeta) for (const change of request.changes) this.#hold(branch, change);
       transaction.atCommit((tx) => this.#commit(tx, { id, replyTo, changes: request.changes }));
       return { id, busy: request.isLocked ? branch.tryClaim() : undefined };
@@ -120,7 +120,7 @@ export class EventTransactionParticipant {
 
   #preview(from: number, request: EventChangeRequest): EventChangeReply {
     const { branch, id } = this.#branchOf(from, request);
-    const { shard } = this.#parts;
+    const { shard } = this.#deps;
     this.#hold(branch, { ...must(request.changes.at(-1)), foreseen: {} });
     const busy = branch.tryClaim();
     if (busy !== undefined) return { id, busy };
@@ -130,7 +130,7 @@ export class EventTransactionParticipant {
   }
 
   #branchOf(from: number, { client }: EventChangeRequest) {
-    const branch = this.#parts.host.branches.find(from, client);
+    const branch = this.#deps.host.branches.find(from, client);
     const transaction = branch?.session.transaction;
     const id = branch?.transactionId;
     if (!branch || !transaction || id === undefined)
@@ -142,7 +142,7 @@ export class EventTransactionParticipant {
     const topic = this.#topicOf(change);
     if (topic === undefined) return;
     const hasOffset = change.foreseen !== undefined && change.kind === "publish";
-    const ids = hasOffset ? undefined : eventIdsAffectedBy(this.#parts.model, change);
+    const ids = hasOffset ? undefined : eventIdsAffectedBy(this.#deps.model, change);
     if (hasOffset) branch.hold(offsetsLockName(topic.id));
     if (ids === undefined) branch.hold(...topicLockRange(topic.id));
     for (const id of ids ?? []) branch.hold(eventLockName(topic.id, String(id)));
@@ -153,7 +153,7 @@ export class EventTransactionParticipant {
     const {
       model: { catalog },
       links,
-    } = this.#parts;
+    } = this.#deps;
     const name = topicNameOfChange(change);
     const named = name === undefined ? undefined : catalog.find(topicRef(change.namespaceId, name));
     const origin =
@@ -172,7 +172,7 @@ export class EventTransactionParticipant {
         all.changes.map((change) => this.#apply(tx, change)),
       );
     }
-    const { open } = this.#parts.model.dispatcher;
+    const { open } = this.#deps.model.dispatcher;
     const results = this.#try(tx, all);
     const changes = all.changes.map((change, at): PreparedTopicChange => {
       const isBatchDelivery =
@@ -205,7 +205,7 @@ export class EventTransactionParticipant {
    */
   #apply(tx: Transaction, change: ShardTopicChange): TopicChangeResult {
     const { namespaceId: id, namespace: name, expected, foreseen } = change;
-    if (name !== undefined) this.#parts.host.namespaces.check(tx, { id, name });
+    if (name !== undefined) this.#deps.host.namespaces.check(tx, { id, name });
     this.#topicOf(change);
     const result = this.#resultOf(tx, change);
     if (foreseen !== undefined && comparableResult(foreseen) !== comparableResult(result))
@@ -218,7 +218,7 @@ export class EventTransactionParticipant {
 
   #resultOf(tx: Transaction, change: ShardTopicChange): TopicChangeResult {
     try {
-      return applyTopicChange(tx, this.#parts.model, change);
+      return applyTopicChange(tx, this.#deps.model, change);
     } catch (error) {
       if (change.mayFail !== true || !isCronosError(error, "INVALID_ARGUMENT")) throw error;
       return { error: { code: error.code, message: error.message } };
@@ -237,7 +237,7 @@ export class EventTransactionParticipant {
         if (change.actor === undefined || !("selector" in change)) continue;
         const entry = eventsAuditEntry({ ...change, count: results[at]?.count ?? 0 }, change.actor);
         if (entry === false) continue;
-        const namespace = this.#parts.host.namespaces.pathOf(change.namespaceId);
+        const namespace = this.#deps.host.namespaces.pathOf(change.namespaceId);
         this.service.notify(META_SHARD, "audit", change.actor, { ...entry, namespace });
       }
     });

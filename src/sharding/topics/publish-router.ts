@@ -39,7 +39,7 @@ export interface PublishSender {
 }
 
 export class PublishRouter {
-  readonly #parts: PublishRouterDependencies;
+  readonly #deps: PublishRouterDependencies;
   /**
    * The number of requests that the meta shard is checking, by topic id. Later requests must not
    * overtake them.
@@ -51,12 +51,12 @@ export class PublishRouter {
    */
   readonly #waiting = new Map<string, Promise<unknown>>();
 
-  constructor(parts: PublishRouterDependencies) {
-    this.#parts = parts;
+  constructor(deps: PublishRouterDependencies) {
+    this.#deps = deps;
   }
 
   async publish(request: PublishCall, sender: PublishSender): Promise<AnyPublishReceipt> {
-    const { places } = this.#parts;
+    const { places } = this.#deps;
     const { namespaceId } = sender;
     const names = topicsOfPublishCall(request);
     const hasNew = names.some((name) => isUnassignedTopic(places.find(namespaceId, name)));
@@ -76,7 +76,7 @@ export class PublishRouter {
 
   /** Creates the missing topics of the request's valid events. */
   async #create(request: PublishCall, namespaceId: number): Promise<void> {
-    const { clock, create } = this.#parts;
+    const { clock, create } = this.#deps;
     const { bytes, count, error, topicStart, topicEnd } = parsePublishCallEvents(
       request,
       clock.now(),
@@ -94,7 +94,7 @@ export class PublishRouter {
     sender: PublishSender,
     names: readonly unknown[],
   ): Promise<AnyPublishReceipt> {
-    const { routes, places } = this.#parts;
+    const { routes, places } = this.#deps;
     const { namespaceId, send } = sender;
     const topics = () => names.map((name) => places.find(namespaceId, name));
     let receipt: Promise<AnyPublishReceipt> | undefined;
@@ -118,7 +118,7 @@ export class PublishRouter {
     const wholes = new Set(topics.map((topic) => this.#targetOf(topic)));
     const [only] = wholes.size === 0 ? [META_SHARD] : wholes;
     if (only !== undefined && wholes.size <= 1) return [{ target: only, positions: [], request }];
-    const events = parsePublishCallEvents(request, this.#parts.clock.now());
+    const events = parsePublishCallEvents(request, this.#deps.clock.now());
     const own = topicsOfEvents(events, topics);
     const checked = new Set<TopicLocation>();
     for (const [at, topic] of own.entries()) {
@@ -149,7 +149,7 @@ export class PublishRouter {
     };
     count(1);
     try {
-      return await this.#parts.check(topic, request);
+      return await this.#deps.check(topic, request);
     } finally {
       count(-1);
     }

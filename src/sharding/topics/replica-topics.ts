@@ -48,12 +48,12 @@ export class ReplicaTopicReader {
    * readAll() is called.
    */
   shares: Shares = new Map();
-  readonly #parts: TopicRoutingDependencies & ReturnType<typeof offer>;
+  readonly #deps: TopicRoutingDependencies & ReturnType<typeof offer>;
   readonly #service: ShardRpcClient<Pick<ReplicaTopicReader, "has">>;
 
-  constructor(parts: TopicRoutingDependencies) {
-    this.#parts = { ...parts, ...offer(parts) };
-    this.#service = parts.links.offer("copied topics", {
+  constructor(deps: TopicRoutingDependencies) {
+    this.#deps = { ...deps, ...offer(deps) };
+    this.#service = deps.links.offer("copied topics", {
       has: (_from, shares) => this.has(shares),
     });
   }
@@ -64,7 +64,7 @@ export class ReplicaTopicReader {
    */
   has(shares: readonly TopicPartitions[]): boolean {
     return shares.every(([id, partitions]) => {
-      const topic = this.#parts.model.catalog.byId(id);
+      const topic = this.#deps.model.catalog.byId(id);
       if (topic === undefined || topic.away !== undefined) return false;
       return String(topic.held) === String(partitions);
     });
@@ -77,31 +77,31 @@ export class ReplicaTopicReader {
     readonly events: NamespaceEventsApi;
     readonly counts: EventStatisticsAggregator["read"];
   } {
-    const parts = this.#parts;
-    const routes = new CheckedRoutes(parts, (topics) => this.#checkOf(topics));
+    const deps = this.#deps;
+    const routes = new CheckedRoutes(deps, (topics) => this.#checkOf(topics));
     const refuse = (): never => {
       throw leaderOnlyError();
     };
     const others = {
-      places: new TopicLocationDirectory(parts, routes),
-      topicParts: serveDividedTopicShardCalls(parts),
+      places: new TopicLocationDirectory(deps, routes),
+      topicParts: serveDividedTopicShardCalls(deps),
     };
     const nothing = async (): Promise<void> => {};
     const placer = { gather: refuse, create: nothing, settled: nothing };
-    const shared = { ...parts, ...others, routes, placer, checkCurrent: refuse };
+    const shared = { ...deps, ...others, routes, placer, checkCurrent: refuse };
     const router = new PublishRouter({ ...shared, check: refuse, create: nothing });
     const outboxes = { catchUp: nothing };
     const routing = { ...shared, router, outboxes, groups: new GroupIdentityCoordinator(shared) };
-    parts.webhooks.store = createRoutedWebhookStore(routing, parts.webhookCalls);
-    parts.monitors.useShardedReads(new ShardedTopicMonitorReader(routing));
-    parts.shard.attach({ rebuild: () => this.#findLocations(routes) });
+    deps.webhooks.store = createRoutedWebhookStore(routing, deps.webhookCalls);
+    deps.monitors.useShardedReads(new ShardedTopicMonitorReader(routing));
+    deps.shard.attach({ rebuild: () => this.#findLocations(routes) });
     this.#findLocations(routes);
-    const events = createMetaShardEventsApi(routing, parts.events);
+    const events = createMetaShardEventsApi(routing, deps.events);
     return { events, counts: new EventStatisticsAggregator(shared).read };
   }
 
   #findLocations({ remoteTopics: placed }: TopicCallGate): void {
-    const parted = Array.from(this.#parts.model.catalog.topics()).filter((each) => !each.isWhole);
+    const parted = Array.from(this.#deps.model.catalog.topics()).filter((each) => !each.isWhole);
     placed.clear();
     for (const topic of parted.filter(isRemoteTopic))
       placed.set(topic.id, copyTopicLocation(topic));
@@ -132,8 +132,8 @@ type Topics = ReturnType<TopicCallScope["topics"]>;
 class CheckedRoutes extends TopicCallGate {
   readonly #checkOf: (topics: Topics) => () => Promise<void>;
 
-  constructor(parts: TopicRoutingDependencies, checkOf: (topics: Topics) => () => Promise<void>) {
-    super(parts);
+  constructor(deps: TopicRoutingDependencies, checkOf: (topics: Topics) => () => Promise<void>) {
+    super(deps);
     this.#checkOf = checkOf;
   }
 
@@ -162,11 +162,11 @@ function sharesOf(topics: readonly TopicLocation[]): Shares {
   return new Map(shares);
 }
 
-function offer(parts: TopicRoutingDependencies) {
+function offer(deps: TopicRoutingDependencies) {
   return {
-    calls: new TopicCallDispatcher(parts),
-    streams: new TopicStreamService(parts),
-    webhookCalls: serveWebhookCalls(parts),
-    reads: serveTopicMonitorReads(parts),
+    calls: new TopicCallDispatcher(deps),
+    streams: new TopicStreamService(deps),
+    webhookCalls: serveWebhookCalls(deps),
+    reads: serveTopicMonitorReads(deps),
   };
 }

@@ -70,7 +70,7 @@ export interface PendingTopicChange {
 type Shares = Map<number, (readonly [PendingTopicChange, ShardTopicChange])[]>;
 
 export class TransactionTopicChangeRouter implements ChangesDeferredToCommit {
-  readonly #parts: TopicChangeRouterDependencies;
+  readonly #deps: TopicChangeRouterDependencies;
   readonly #coordinator: CrossShardCoordinator;
   readonly #isLocked: boolean;
   readonly #isUpgrading: boolean;
@@ -84,14 +84,14 @@ export class TransactionTopicChangeRouter implements ChangesDeferredToCommit {
   #bytes = 0;
 
   constructor(
-    parts: TopicChangeRouterDependencies,
+    deps: TopicChangeRouterDependencies,
     coordinator: CrossShardCoordinator,
     found?: RuntimeDiscoveredLocks,
   ) {
-    this.#parts = parts;
+    this.#deps = deps;
     this.#coordinator = coordinator;
     this.#isLocked = coordinator.isLocked;
-    this.#isUpgrading = parts.places.isUpgrading;
+    this.#isUpgrading = deps.places.isUpgrading;
     this.#names = found?.topics?.names ?? new Map();
     if (found !== undefined) found.topics = { names: this.#names, ready: () => this.#ready() };
     coordinator.defer(this);
@@ -112,7 +112,7 @@ export class TransactionTopicChangeRouter implements ChangesDeferredToCommit {
     const {
       shard: { tip, now },
       model,
-    } = this.#parts;
+    } = this.#deps;
     checkIdFormat("Batch id", batch.id);
     const name = batchRowKeys.name(namespaceId, batch.id);
     if (this.#batches.has(name) || tip.get(name) !== undefined) return;
@@ -133,7 +133,7 @@ export class TransactionTopicChangeRouter implements ChangesDeferredToCommit {
       places,
       routes,
       preparedEvents: { service },
-    } = this.#parts;
+    } = this.#deps;
     const find = () => places.find(namespaceId, topic);
     const ref = topicRef(namespaceId, topic);
     const ask = (target: TopicLocation | undefined) => {
@@ -170,7 +170,7 @@ export class TransactionTopicChangeRouter implements ChangesDeferredToCommit {
   }
 
   async committing(commit: () => Promise<CommitResult>): Promise<CommitResult> {
-    const { preparedEvents, placement, shard } = this.#parts;
+    const { preparedEvents, placement, shard } = this.#deps;
     const created = this.#newTopics();
     try {
       const committed = await this.#route(commit);
@@ -189,7 +189,7 @@ export class TransactionTopicChangeRouter implements ChangesDeferredToCommit {
   }
 
   async #route(commit: () => Promise<CommitResult>): Promise<CommitResult> {
-    const { routes } = this.#parts;
+    const { routes } = this.#deps;
     const target = { topics: this.#topics };
     const work = async (): Promise<CommitResult | undefined> => {
       const shares = this.#shares(this.#added);
@@ -208,7 +208,7 @@ export class TransactionTopicChangeRouter implements ChangesDeferredToCommit {
   }
 
   async #send(shares: Shares): Promise<void> {
-    const { links, preparedEvents } = this.#parts;
+    const { links, preparedEvents } = this.#deps;
     const sent = Array.from(shares, async ([shard, own]) => {
       if (this.#isLocked) await this.#coordinator.join(shard);
       const answer = this.#call(shard, "atCommit", own);
@@ -241,7 +241,7 @@ export class TransactionTopicChangeRouter implements ChangesDeferredToCommit {
       isLocked: this.#isLocked,
       wantsResults: own.some(([{ wantsResult }]) => wantsResult),
     };
-    return this.#parts.preparedEvents.service.call(shard, name, request).then(
+    return this.#deps.preparedEvents.service.call(shard, name, request).then(
       (answer) => {
         if (answer.busy === undefined) return answer;
         this.#names.set(shard, answer.busy);
@@ -256,7 +256,7 @@ export class TransactionTopicChangeRouter implements ChangesDeferredToCommit {
    * so they can be lost if its process stops.
    */
   async #results(): Promise<void> {
-    const { clock, links } = this.#parts;
+    const { clock, links } = this.#deps;
     for (const { shard, link, heard } of this.#awaited) {
       if (
         await awaitWithTimeout(
@@ -295,11 +295,11 @@ export class TransactionTopicChangeRouter implements ChangesDeferredToCommit {
     // software version cannot apply prepared event changes.
     if (this.#isUpgrading && topic !== undefined && isRemoteTopic(topic)) return undefined;
     if (change.avoidsMeta === true && shardsOfTopic(topic).includes(META_SHARD)) return undefined;
-    return splitChangeByShard(change, topic, this.#parts.clock.now());
+    return splitChangeByShard(change, topic, this.#deps.clock.now());
   }
 
   async #ready(): Promise<void> {
-    const { routes, placement, links } = this.#parts;
+    const { routes, placement, links } = this.#deps;
     const divided = this.#all.filter((change) => this.#partsOf(change) === undefined);
     const ids = new Set(divided.flatMap((change) => this.#topicOf(change)?.id ?? []));
     const created = this.#newTopics();
@@ -331,7 +331,7 @@ export class TransactionTopicChangeRouter implements ChangesDeferredToCommit {
   readonly #topics = () => [...new Set(this.#all.map((change) => this.#topicOf(change)))];
 
   #topicOf(change: TopicChange): TopicLocation | undefined {
-    const { places } = this.#parts;
+    const { places } = this.#deps;
     if (change.kind !== "settle") return places.find(change.namespaceId, topicNameOfChange(change));
     return places.byId(decodeUnverifiedTopicPartition(change.deliveryId)?.topicId ?? 0);
   }

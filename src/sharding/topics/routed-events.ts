@@ -48,11 +48,11 @@ type Listing = "listTopics" | "listGroups" | "getGroup" | "listPartitions";
 
 /** Has a method for each operation that the operation table marks with `at: "custom"`. */
 export class MetaShardEventRouter extends DirectToShardEventCalls {
-  readonly #parts: EventRouterDependencies;
+  readonly #deps: EventRouterDependencies;
 
-  constructor(parts: EventRouterDependencies, local: EventsService) {
-    super(parts, local);
-    this.#parts = parts;
+  constructor(deps: EventRouterDependencies, local: EventsService) {
+    super(deps, local);
+    this.#deps = deps;
   }
 
   override async cancel(...args: TopicCallArguments<"cancelEvents">) {
@@ -66,11 +66,11 @@ export class MetaShardEventRouter extends DirectToShardEventCalls {
   async deleteTopic(name: string) {
     const isElsewhere = this.#find(name)?.isWhole === false;
     // Deliver the outboxes first, so that finished children of batches are not counted as deleted.
-    if (isElsewhere) await this.#parts.outboxes.catchUp();
+    if (isElsewhere) await this.#deps.outboxes.catchUp();
     const wasThere = await this.local.deleteTopic(name);
     // Wait until all processes know of the deletion, so that none routes a new topic of this name
     // to the old shards.
-    if (isElsewhere) await this.#parts.links.awaitDelivery();
+    if (isElsewhere) await this.#deps.links.awaitDelivery();
     return wasThere;
   }
 
@@ -79,13 +79,13 @@ export class MetaShardEventRouter extends DirectToShardEventCalls {
     // Consolidate a divided topic on one shard before setting group limits, because they apply
     // across all partitions.
     const isLimited = Object.keys(args[2] ?? {}).length > 0;
-    if (topic?.homes !== undefined && isLimited) await this.#parts.placer.gather(topic);
+    if (topic?.homes !== undefined && isLimited) await this.#deps.placer.gather(topic);
     return this.at(args[1], "limitGroup", args);
   }
 
   async schedule(...args: TopicCallArguments<"schedule">) {
     const topic = this.#find(args[0].topic);
-    if (topic !== undefined) await this.#parts.placer.gather(topic);
+    if (topic !== undefined) await this.#deps.placer.gather(topic);
     return this.at(args[0].topic, "schedule", args);
   }
 
@@ -100,19 +100,19 @@ export class MetaShardEventRouter extends DirectToShardEventCalls {
     const target = policy.deadLetterTopic;
     // During a rolling upgrade, bring the topic and its dead letter topic to the same shard. The
     // older software version has no outbox for sending dead letters between shards.
-    for (const each of target && this.#parts.places.isUpgrading ? [name, target] : []) {
+    for (const each of target && this.#deps.places.isUpgrading ? [name, target] : []) {
       const topic = this.#find(each);
-      if (topic !== undefined) await this.#parts.placer.gather(topic);
+      if (topic !== undefined) await this.#deps.placer.gather(topic);
     }
     await this.at(name, "setFailurePolicy", [name, policy]);
     if (target === undefined) return;
     if (isUnassignedTopic(this.#find(target))) await this.configureTopic(target, {});
-    else await this.#parts.placer.settled([topicRef(this.#namespaceId, target)]);
+    else await this.#deps.placer.settled([topicRef(this.#namespaceId, target)]);
   }
 
   async configureTopic(...[name, settings]: TopicCallArguments<"configureTopic">) {
     const ref = topicRef(this.#namespaceId, name);
-    if (isUnassignedTopic(this.#find(name))) await this.#parts.placer.create([ref], settings);
+    if (isUnassignedTopic(this.#find(name))) await this.#deps.placer.create([ref], settings);
     return this.at(name, "configureTopic", [name, settings]);
   }
 
@@ -121,13 +121,13 @@ export class MetaShardEventRouter extends DirectToShardEventCalls {
    * the batch.
    */
   async getBatch(...args: TopicCallArguments<"getBatch">) {
-    await this.#parts.outboxes.catchUp();
+    await this.#deps.outboxes.catchUp();
     return this.local.getBatch(...args);
   }
 
   async listBatchChildren(...args: TopicCallArguments<"listBatchChildren">) {
     const batch = await this.local.getBatch(args[0].id);
-    if (batch !== undefined && !allChildrenEnded(batch)) await this.#parts.outboxes.catchUp();
+    if (batch !== undefined && !allChildrenEnded(batch)) await this.#deps.outboxes.catchUp();
     return this.local.listBatchChildren(...args);
   }
 
@@ -154,11 +154,11 @@ export class MetaShardEventRouter extends DirectToShardEventCalls {
     options: EncodedSubscribeOptions,
     subscriber: EncodedEventSubscriber,
   ) {
-    const parts = this.streamParts;
+    const deps = this.streamParts;
     const { parts: own, isVisible } = this.scope;
-    const warning = own.topics.typoWarning(topicRef(parts.namespaceId, options.topic), isVisible);
+    const warning = own.topics.typoWarning(topicRef(deps.namespaceId, options.topic), isVisible);
     const wanted = { options, subscriber, events: this, isWarned: false };
-    const opened = await CrossShardSubscription.open(parts, wanted);
+    const opened = await CrossShardSubscription.open(deps, wanted);
     if (warning !== undefined) opened.warning = warning;
     return opened;
   }
@@ -216,7 +216,7 @@ export class MetaShardEventRouter extends DirectToShardEventCalls {
    */
   #find(name: unknown): Topic | undefined {
     if (typeof name !== "string") return undefined;
-    return this.#parts.model.catalog.find(topicRef(this.#namespaceId, name));
+    return this.#deps.model.catalog.find(topicRef(this.#namespaceId, name));
   }
 
   at<Name extends TopicCallName>(
@@ -226,14 +226,14 @@ export class MetaShardEventRouter extends DirectToShardEventCalls {
   ) {
     const work = async (found: Topic | undefined): Promise<TopicCallResult<Name>> => {
       if (found?.homes === undefined) return this.on(shardOfPartition(found), name, args);
-      const divided = new DividedTopicFanOut(found, { ...this.#parts, on: this.on.bind(this) });
+      const divided = new DividedTopicFanOut(found, { ...this.#deps, on: this.on.bind(this) });
       return divided.run(name, args) as Promise<TopicCallResult<Name>>;
     };
     const isNew = typeof topic === "string" && isUnassignedTopic(this.#find(topic));
-    const done = this.#parts.routes.at(() => this.#find(topic), work);
+    const done = this.#deps.routes.at(() => this.#find(topic), work);
     if (!isNew) return done;
     const ref = topicRef(this.#namespaceId, topic);
-    return done.finally(() => this.#parts.placer.settled([ref]));
+    return done.finally(() => this.#deps.placer.settled([ref]));
   }
 
   /**
@@ -258,7 +258,7 @@ export class MetaShardEventRouter extends DirectToShardEventCalls {
    * namespace.
    */
   #everywhere<Name extends TopicCallName>(name: Name, args: TopicCallArguments<Name>) {
-    const { routes, model, calls, links } = this.#parts;
+    const { routes, model, calls, links } = this.#deps;
     return routes.run({ topics: () => undefined }, async () => {
       const namespaceId = this.#namespaceId;
       const remote = [...routes.remoteTopics.keys()].flatMap((id) => model.catalog.byId(id) ?? []);
@@ -290,7 +290,7 @@ export class MetaShardEventRouter extends DirectToShardEventCalls {
     const theirs = (others as readonly (readonly Item[])[]).flat();
     if (theirs.length === 0) return own;
     const isClosed = (topic: string): boolean => this.#find(topic)?.away !== undefined;
-    const topics = this.#parts.model.catalog.topicsIn(this.#namespaceId);
+    const topics = this.#deps.model.catalog.topicsIn(this.#namespaceId);
     const positions = new Map(Array.from(topics, (topic, at) => [topic.name, at]));
     const positionOf = ({ topic }: Item): number => positions.get(topic) ?? 0;
     const ours = (own as readonly Item[]).filter(({ topic }) => !isClosed(topic));

@@ -22,7 +22,7 @@ interface Source {
 }
 
 export class CrossShardTopicReplay<Event> implements AsyncIterator<Event, undefined> {
-  readonly #parts: TopicStreamDependencies;
+  readonly #deps: TopicStreamDependencies;
   readonly #options: ReplayOptions;
   readonly #convert: (event: EncodedEvent) => Event;
   readonly #id: number;
@@ -36,14 +36,14 @@ export class CrossShardTopicReplay<Event> implements AsyncIterator<Event, undefi
   #isOver = false;
 
   constructor(
-    parts: TopicStreamDependencies,
+    deps: TopicStreamDependencies,
     options: ReplayOptions,
     convert: (each: EncodedEvent) => Event,
   ) {
-    this.#parts = parts;
+    this.#deps = deps;
     this.#options = options;
     this.#convert = convert;
-    this.#id = parts.streams.newId();
+    this.#id = deps.streams.newId();
     this.#left = options.count ?? Infinity;
   }
 
@@ -69,7 +69,7 @@ export class CrossShardTopicReplay<Event> implements AsyncIterator<Event, undefi
 
   async return(): Promise<IteratorResult<Event, undefined>> {
     const begun = this.#begun;
-    const { routes, streams } = this.#parts;
+    const { routes, streams } = this.#deps;
     this.#isOver = true;
     this.#begun = undefined;
     this.#wakeUp?.();
@@ -87,7 +87,7 @@ export class CrossShardTopicReplay<Event> implements AsyncIterator<Event, undefi
   }
 
   #begin(): Promise<void> {
-    const { routes, model, namespaceId } = this.#parts;
+    const { routes, model, namespaceId } = this.#deps;
     const ref = topicRef(namespaceId, this.#options.topic);
     return routes.run({ topics: () => [model.catalog.find(ref)], isWait: true }, async () => {
       if (this.#isOver) return;
@@ -102,7 +102,7 @@ export class CrossShardTopicReplay<Event> implements AsyncIterator<Event, undefi
   }
 
   async #read(source: Source, options?: ReplayOptions): Promise<void> {
-    const { streams, model, namespaceId, isCopy } = this.#parts;
+    const { streams, model, namespaceId, isCopy } = this.#deps;
     const address = { id: this.#id, namespaceId };
     source.page = await streams.service.call(source.shard, "replay", address, options);
     source.at = 0;
@@ -128,7 +128,7 @@ export class CrossShardTopicReplay<Event> implements AsyncIterator<Event, undefi
   }
 
   async #waitFor(time: number): Promise<void> {
-    const { clock } = this.#parts;
+    const { clock } = this.#deps;
     const start = (this.#start ??= { monotonic: clock.monotonic(), time });
     const at = start.monotonic + (time - start.time) / (this.#options.speed ?? 1);
     if (at <= clock.monotonic() || this.#isOver) return;

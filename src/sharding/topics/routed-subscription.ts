@@ -56,7 +56,7 @@ interface SubscriptionRequest {
 export class CrossShardSubscription implements EncodedEventSubscription {
   subscriptionId: string;
   warning?: string;
-  readonly #parts: TopicStreamDependencies;
+  readonly #deps: TopicStreamDependencies;
   readonly #request: SubscriptionRequest;
   /** The per-shard subscriptions, by shard. */
   readonly #byShard = new Map<number, ShardSubscription>();
@@ -68,24 +68,24 @@ export class CrossShardSubscription implements EncodedEventSubscription {
   #isOver = false;
   #credits: number | undefined;
 
-  private constructor(parts: TopicStreamDependencies, wanted: SubscriptionRequest) {
-    this.#parts = parts;
+  private constructor(deps: TopicStreamDependencies, wanted: SubscriptionRequest) {
+    this.#deps = deps;
     this.#request = wanted;
     this.subscriptionId = wanted.options.subscriptionId ?? "";
     const isJoining = (): boolean => this.#joining !== undefined;
-    this.#queue = new DeliveryQueue({ ...parts, ...wanted, legs: this.#byShard, isJoining });
+    this.#queue = new DeliveryQueue({ ...deps, ...wanted, legs: this.#byShard, isJoining });
   }
 
   static async open(
-    parts: TopicStreamDependencies,
+    deps: TopicStreamDependencies,
     wanted: SubscriptionRequest,
   ): Promise<CrossShardSubscription> {
-    const subscription = new CrossShardSubscription(parts, wanted);
+    const subscription = new CrossShardSubscription(deps, wanted);
     await subscription.#join(wanted.options).catch((error: unknown) => {
       subscription.#stop();
       throw error;
     });
-    parts.clock.soon(() => subscription.resume());
+    deps.clock.soon(() => subscription.resume());
     return subscription;
   }
 
@@ -132,16 +132,16 @@ export class CrossShardSubscription implements EncodedEventSubscription {
    * software version must route the subscription itself.
    */
   get #isDirect(): boolean {
-    return !this.#parts.places.runsEarlierRelease(META_SHARD);
+    return !this.#deps.places.runsEarlierRelease(META_SHARD);
   }
 
   readonly #topic = (): TopicLocation | undefined => {
-    const { places, namespaceId } = this.#parts;
+    const { places, namespaceId } = this.#deps;
     return this.#isDirect ? places.find(namespaceId, this.#request.options.topic) : undefined;
   };
 
   async #join(options: EncodedSubscribeOptions): Promise<void> {
-    const { places, namespaceId } = this.#parts;
+    const { places, namespaceId } = this.#deps;
     const isUnknown = this.#topic() === undefined;
     await this.#joinOnce(options).catch(async (error: unknown) => {
       const ref = topicRef(namespaceId, options.topic);
@@ -152,7 +152,7 @@ export class CrossShardSubscription implements EncodedEventSubscription {
   }
 
   #joinOnce(options: EncodedSubscribeOptions): Promise<void> {
-    const { routes, groups, namespaceId } = this.#parts;
+    const { routes, groups, namespaceId } = this.#deps;
     return routes.run({ topics: () => [this.#topic()], isWait: !this.#isDirect }, async () => {
       const topic = this.#topic();
       if (topic?.homes === undefined) return this.#subscribeOnShards(options);
@@ -167,13 +167,13 @@ export class CrossShardSubscription implements EncodedEventSubscription {
     const topic = this.#topic();
     const { moved } = options;
     // Without a link to the meta shard, this process knows no topics.
-    if (!this.#parts.links.linkToken(META_SHARD)) throw shardDownError(META_SHARD);
+    if (!this.#deps.links.linkToken(META_SHARD)) throw shardDownError(META_SHARD);
     if (this.#isDirect && this.#topicId !== undefined && topic?.id !== this.#topicId) {
       return this.#end(`Topic ${options.topic} was deleted`);
     }
     const shards = shardsOfTopic(topic, options.partition);
     const isShared = shards.length > 1;
-    if (isShared) this.subscriptionId ||= randomName(this.#parts.random, "subscription");
+    if (isShared) this.subscriptionId ||= randomName(this.#deps.random, "subscription");
     const homeOf = (id: string): number =>
       shardOfPartition(topic, decodeUnverifiedTopicPartition(id)?.partition);
     const heldIds = this.#queue.rearrange(moved?.heldIds ?? [], isShared ? homeOf : undefined);
@@ -193,7 +193,7 @@ export class CrossShardSubscription implements EncodedEventSubscription {
     given: EncodedSubscribeOptions,
     isShared: boolean,
   ): Promise<void> {
-    const { streams, namespaceId } = this.#parts;
+    const { streams, namespaceId } = this.#deps;
     const id = streams.newId();
     const shardSubscription: ShardSubscription = {
       id,
@@ -244,7 +244,7 @@ export class CrossShardSubscription implements EncodedEventSubscription {
    */
   #hasMoved(shardSubscription: ShardSubscription, member: MemberStateForTopicMove): void {
     const before = this.#moved;
-    const { routes, links } = this.#parts;
+    const { routes, links } = this.#deps;
     shardSubscription.forget();
     this.#byShard.delete(shardSubscription.shard);
     this.#queue.receive(shardSubscription, ["holds", member.heldIds]);
@@ -271,7 +271,7 @@ export class CrossShardSubscription implements EncodedEventSubscription {
     // End the subscription if the consumer passed `heldIds` or `resumeId`. Such a consumer
     // reconnects by itself, and knows best which events its handlers have received.
     const comesBack = heldIds !== undefined || resumeId !== undefined;
-    if (comesBack || this.#isOver || this.#parts.links.isClosed) {
+    if (comesBack || this.#isOver || this.#deps.links.isClosed) {
       return this.#end(`The process of shard ${shard} has ended`, { isPassing: true });
     }
     // Forget the topic's id, which may change: a restart of the meta shard loses a topic that has
@@ -286,7 +286,7 @@ export class CrossShardSubscription implements EncodedEventSubscription {
     if (this.#isOver) return;
     this.#isOver = true;
     this.#queue.close();
-    const { service } = this.#parts.streams;
+    const { service } = this.#deps.streams;
     // If the topic is moving, the subscription must also be closed on the new shard.
     for (const left = new Set<ShardSubscription>(); ;) {
       while (this.#joining !== undefined) await this.#joining;
@@ -317,7 +317,7 @@ export class CrossShardSubscription implements EncodedEventSubscription {
   #unsubscribeAll(): void {
     for (const { id, shard, forget } of this.#byShard.values()) {
       forget();
-      this.#parts.streams.service.notify(shard, "end", id);
+      this.#deps.streams.service.notify(shard, "end", id);
     }
     this.#byShard.clear();
     this.#moved = undefined;

@@ -18,15 +18,15 @@ const notNow = { ok: false, error: "", delayMs: 0, isPostponed: true } as const;
 type Taken = readonly EncodedDelivery[] | undefined;
 
 export function startCrossShardEventPoll(
-  parts: TopicStreamDependencies,
+  deps: TopicStreamDependencies,
   options: EventPollOptions,
 ): EventPollHandle {
-  return new CrossShardEventPoll(parts, options);
+  return new CrossShardEventPoll(deps, options);
 }
 
 class CrossShardEventPoll implements EventPollHandle {
   readonly taken: Promise<readonly EncodedDelivery[]>;
-  readonly #parts: TopicStreamDependencies;
+  readonly #deps: TopicStreamDependencies;
   readonly #options: EventPollOptions;
   readonly #id: number;
   readonly #until: number;
@@ -34,11 +34,11 @@ class CrossShardEventPoll implements EventPollHandle {
   readonly #shards = new Set<number>();
   #isCancelled = false;
 
-  constructor(parts: TopicStreamDependencies, options: EventPollOptions) {
-    this.#parts = parts;
+  constructor(deps: TopicStreamDependencies, options: EventPollOptions) {
+    this.#deps = deps;
     this.#options = options;
-    this.#id = parts.streams.newId();
-    this.#until = parts.clock.monotonic() + options.waitMs;
+    this.#id = deps.streams.newId();
+    this.#until = deps.clock.monotonic() + options.waitMs;
     this.taken = this.#poll();
   }
 
@@ -48,11 +48,11 @@ class CrossShardEventPoll implements EventPollHandle {
   }
 
   get #waitMs(): number {
-    return Math.max(0, Math.ceil(this.#until - this.#parts.clock.monotonic()));
+    return Math.max(0, Math.ceil(this.#until - this.#deps.clock.monotonic()));
   }
 
   async #poll(): Promise<readonly EncodedDelivery[]> {
-    const { routes, places, namespaceId } = this.#parts;
+    const { routes, places, namespaceId } = this.#deps;
     const find = () => places.find(namespaceId, this.#options.topic);
     for (;;) {
       const ready = find()?.homes && (await routes.at(find, (topic) => this.#collect(topic)));
@@ -76,8 +76,8 @@ class CrossShardEventPoll implements EventPollHandle {
     const { count, group } = this.#options;
     const shards = shardsOfTopic(topic);
     const taken: EncodedDelivery[] = [];
-    await this.#parts.groups.admit(topic.namespaceId, { topic: topic.name, group });
-    const first = this.#parts.random.below(shards.length);
+    await this.#deps.groups.admit(topic.namespaceId, { topic: topic.name, group });
+    const first = this.#deps.random.below(shards.length);
     for (const shard of [...shards.slice(first), ...shards.slice(0, first)]) {
       const more = await this.#from(shard, count - taken.length, 0).catch((error: unknown) => {
         if (taken.length === 0) throw error;
@@ -94,7 +94,7 @@ class CrossShardEventPoll implements EventPollHandle {
    * events are handed back to their shards.
    */
   async #first(topic: TopicLocation): Promise<Taken> {
-    const { calls, namespaceId } = this.#parts;
+    const { calls, namespaceId } = this.#deps;
     const shards = shardsOfTopic(topic);
     const requests = shards.map((shard) => this.#from(shard, 1).finally(() => this.#endWaits()));
     const taken: EncodedDelivery[] = [];
@@ -114,7 +114,7 @@ class CrossShardEventPoll implements EventPollHandle {
 
   async #from(shard: number, count: number, waitMs = this.#waitMs): Promise<Taken> {
     if (this.#isCancelled) return [];
-    const { streams, namespaceId, places, routes } = this.#parts;
+    const { streams, namespaceId, places, routes } = this.#deps;
     const { version } = places;
     const options = { ...this.#options, count, waitMs };
     this.#shards.add(shard);
@@ -136,6 +136,6 @@ class CrossShardEventPoll implements EventPollHandle {
   }
 
   #endWaits(): void {
-    for (const shard of this.#shards) this.#parts.streams.service.notify(shard, "end", this.#id);
+    for (const shard of this.#shards) this.#deps.streams.service.notify(shard, "end", this.#id);
   }
 }

@@ -27,10 +27,10 @@ export function serveWebhookCalls({
  * topic.
  */
 export function createRoutedWebhookStore(
-  parts: EventRouterDependencies,
+  deps: EventRouterDependencies,
   service: ShardRpcClient<WebhookStore>,
 ): WebhookStore {
-  const { routes, places, placer, links } = parts;
+  const { routes, places, placer, links } = deps;
   const finder = (webhookRef: WebhookRef) => () =>
     places.find(webhookRef.namespaceId, webhookRef.topic);
   return {

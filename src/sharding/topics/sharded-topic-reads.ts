@@ -76,10 +76,10 @@ export function serveTopicMonitorReads({
 }
 
 export class ShardedTopicMonitorReader implements TopicMonitoringReader, RemoteMonitorCalls {
-  readonly #parts: Omit<TopicStreamDependencies, "namespaceId"> & { readonly reads: Reads };
+  readonly #deps: Omit<TopicStreamDependencies, "namespaceId"> & { readonly reads: Reads };
 
-  constructor(parts: Omit<TopicStreamDependencies, "namespaceId"> & { readonly reads: Reads }) {
-    this.#parts = parts;
+  constructor(deps: Omit<TopicStreamDependencies, "namespaceId"> & { readonly reads: Reads }) {
+    this.#deps = deps;
   }
 
   async topics(ids: TopicIds) {
@@ -110,7 +110,7 @@ export class ShardedTopicMonitorReader implements TopicMonitoringReader, RemoteM
 
   async timeline(ids: TopicIds, { from, to, bins, scale }: TimeAxis) {
     const axis = { from, to, bins, scale };
-    const now = this.#parts.clock.now();
+    const now = this.#deps.clock.now();
     // The ids of the topics that a shard did not read before its time ran out.
     const unread = new Set<number>();
     const read = await this.#each(ids, async (shard, own) => {
@@ -130,7 +130,7 @@ export class ShardedTopicMonitorReader implements TopicMonitoringReader, RemoteM
   }
 
   search(ids: TopicIds, query: SearchQuery): Promise<SearchPage<FoundEvent>> {
-    const { routes, clock } = this.#parts;
+    const { routes, clock } = this.#deps;
     return routes.run({ topics: () => this.#find(ids) }, async () => {
       const limit = resolvePageLimit(query.limit);
       const until = clock.monotonic() + SEARCH_MS;
@@ -216,11 +216,11 @@ export class ShardedTopicMonitorReader implements TopicMonitoringReader, RemoteM
   }
 
   watch(topicId: number, watcher: EventWatcher): () => void {
-    return startCrossShardTopicWatch(this.#parts, topicId, watcher);
+    return startCrossShardTopicWatch(this.#deps, topicId, watcher);
   }
 
   step(task: BulkTaskRow) {
-    const { routes, model } = this.#parts;
+    const { routes, model } = this.#deps;
     const find = () => model.catalog.byId(task.topicId ?? 0);
     if (find()?.isWhole !== false && task.parts === undefined) return undefined;
     return routes.at(find, (topic) => {
@@ -229,7 +229,7 @@ export class ShardedTopicMonitorReader implements TopicMonitoringReader, RemoteM
   }
 
   async points(time: number) {
-    const { routes, clock } = this.#parts;
+    const { routes, clock } = this.#deps;
     const read = routes.others.map((shard) => {
       return awaitWithTimeout(clock, POINTS_MS_MAX, this.#read(shard, "points", time)).catch(
         () => undefined,
@@ -265,12 +265,12 @@ export class ShardedTopicMonitorReader implements TopicMonitoringReader, RemoteM
   #scheduled(ids: TopicIds): TopicIds {
     const whole = this.#find(ids).filter(({ homes }) => homes === undefined);
     return topicIdsOf(
-      whole.filter((topic) => !this.#parts.places.runsEarlierRelease(shardOfPartition(topic))),
+      whole.filter((topic) => !this.#deps.places.runsEarlierRelease(shardOfPartition(topic))),
     );
   }
 
   #find(ids: TopicIds): Topic[] {
-    return ids.flatMap((id) => this.#parts.model.catalog.byId(id) ?? []);
+    return ids.flatMap((id) => this.#deps.model.catalog.byId(id) ?? []);
   }
 
   #read<Read extends Name>(
@@ -278,7 +278,7 @@ export class ShardedTopicMonitorReader implements TopicMonitoringReader, RemoteM
     name: Read,
     ...args: Parameters<LocalTopicMonitoringReader[Read]>
   ) {
-    return this.#parts.reads.call(shard, "read", name, args) as Promise<Result<Read>>;
+    return this.#deps.reads.call(shard, "read", name, args) as Promise<Result<Read>>;
   }
 
   /**
@@ -286,7 +286,7 @@ export class ShardedTopicMonitorReader implements TopicMonitoringReader, RemoteM
    * topics exist.
    */
   #each<T>(ids: TopicIds, ask: (shard: number, ids: TopicIds) => Promise<T>): Promise<T[]> {
-    return this.#parts.routes.run({ topics: () => this.#find(ids) }, () => {
+    return this.#deps.routes.run({ topics: () => this.#find(ids) }, () => {
       const requests = Array.from(topicsByShard(this.#find(ids)), ([shard, own]) =>
         ask(shard, topicIdsOf(own)),
       );

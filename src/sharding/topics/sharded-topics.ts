@@ -55,7 +55,7 @@ export class ShardedTopicService {
   readonly places: TopicLocationDirectory;
   readonly counts: EventStatisticsAggregator["read"];
   onMoved: TopicMover["onMoved"] = () => {};
-  readonly #parts: TopicRoutingDependencies;
+  readonly #deps: TopicRoutingDependencies;
   readonly #routes: TopicCallGate;
   readonly #changing: TopicChangeRouterDependencies;
 
@@ -67,7 +67,7 @@ export class ShardedTopicService {
     const streams = new TopicStreamService(parts);
     const loads = new TopicLoadCollector(parts);
     const reads = serveTopicMonitorReads(parts);
-    this.#parts = parts;
+    this.#deps = parts;
     this.#routes = routes;
     this.counts = new EventStatisticsAggregator({ ...parts, routes, calls }).read;
     const locations = new TopicLocationDirectory(parts, routes);
@@ -140,7 +140,7 @@ export class ShardedTopicService {
 
   /** Whether a write must go through `events`, instead of straight into this shard's model. */
   isAway(ref: TopicRef): boolean {
-    const { model, links, heldTopics } = this.#parts;
+    const { model, links, heldTopics } = this.#deps;
     const topic = model.catalog.find(ref);
     if (isUnassignedTopic(topic) && this.placer?.newTopics.isOn === true) return true;
     if (topic === undefined) return links.own !== META_SHARD;
@@ -151,7 +151,7 @@ export class ShardedTopicService {
   /** Applies isAway() to the topic of a delivery. */
   isDeliveryRemote(deliveryId: string): boolean {
     const topic = this.places.byId(decodeUnverifiedTopicPartition(deliveryId)?.topicId ?? 0);
-    if (topic === undefined) return this.#parts.links.own !== META_SHARD;
+    if (topic === undefined) return this.#deps.links.own !== META_SHARD;
     return this.isAway(topicRef(topic.namespaceId, topic.name));
   }
 
@@ -169,7 +169,7 @@ export class ShardedTopicService {
 
   /** Starts moving a topic (see TopicPlacer.place()). Throws NOT_FOUND if it does not exist. */
   place(ref: TopicRef, shard: number, partitions?: readonly number[]): void {
-    this.placer?.place(this.#parts.model.catalog.get(ref), shard, partitions);
+    this.placer?.place(this.#deps.model.catalog.get(ref), shard, partitions);
   }
 
   /** Returns the number of topics on a shard. Runs on the meta shard. */

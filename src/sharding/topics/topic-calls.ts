@@ -42,10 +42,10 @@ export class TopicCallDispatcher {
   /** The events API that routes to all shards. Only the meta shard has it. */
   routed: NamespaceEventsApi | undefined;
   readonly #service: ShardRpcClient<Calls>;
-  readonly #parts: TopicRoutingDependencies;
+  readonly #deps: TopicRoutingDependencies;
 
-  constructor(parts: TopicRoutingDependencies) {
-    const { links, events } = (this.#parts = parts);
+  constructor(deps: TopicRoutingDependencies) {
+    const { links, events } = (this.#deps = deps);
     // Check that the namespace still exists. The caller may not know yet that it was removed, and a
     // publish would create a topic in it.
     const stillThere = (id: number): number => {
@@ -88,7 +88,7 @@ export class TopicCallDispatcher {
    * finished.
    */
   runLocally(events: EventsService, name: TopicCallName, args: readonly unknown[]): unknown {
-    const { heldTopics, model } = this.#parts;
+    const { heldTopics, model } = this.#deps;
     const call = (): unknown => Reflect.apply(events[name], events, args);
     // Rerun a publish that finds the topic's offsets locked by a transaction. See
     // TopicLocks.requireOffsets().

@@ -107,7 +107,7 @@ export interface TopicCopyCalls {
 
 export class TopicCopier {
   readonly service: ShardRpcClient<TopicCopyCalls>;
-  readonly #parts: TopicRoutingDependencies;
+  readonly #deps: TopicRoutingDependencies;
   readonly #rows: RowMover<MovingTopic, TopicRow>;
   /** Whether this shard is sending only some partitions of a topic. */
   #sendsPartitions = false;
@@ -119,13 +119,13 @@ export class TopicCopier {
   /** The topic whose deliveries were stopped. */
   #quiesced: Topic | undefined;
 
-  constructor(parts: TopicRoutingDependencies) {
-    const { links, shard, model } = parts;
-    this.#parts = parts;
+  constructor(deps: TopicRoutingDependencies) {
+    const { links, shard, model } = deps;
+    this.#deps = deps;
     if (links.own !== META_SHARD) {
       model.catalog.firstGroupId = GROUP_IDS_FROM + links.own * GROUP_IDS_PER_SHARD;
     }
-    this.#rows = new RowMover<MovingTopic, TopicRow>(parts, {
+    this.#rows = new RowMover<MovingTopic, TopicRow>(deps, {
       name: "topic rows",
       interrupted,
       rowsOf: ({ topicId, part }) =>
@@ -146,11 +146,11 @@ export class TopicCopier {
       send: (_from, moving) => this.#send(moving),
       groups: (_from, topicId) => groupsIn(shard.tip, this.#topic(topicId).id),
       addGroups: (_from, topicId, groups) => this.#addGroups(topicId, groups),
-      suspendWebhooks: (_from, topicId) => parts.webhooks.suspend(this.#topic(topicId).id),
+      suspendWebhooks: (_from, topicId) => deps.webhooks.suspend(this.#topic(topicId).id),
       quiet: (_from, topicId) => this.#quiesce(topicId),
       close: (_from, topicId) => {
         const close = () => this.#close(topicId);
-        const held = parts.heldTopics;
+        const held = deps.heldTopics;
         return held?.isIdle === false ? held.whenFree([topicId], close) : close();
       },
       receive: (...[, source, moving, topic]) => this.#receive(source, moving, topic),
@@ -171,7 +171,7 @@ export class TopicCopier {
 
   /** Keeps the given partitions of a topic whose rows are here, and removes the others. */
   settle(topic: Topic, kept: TopicAssignment, row: TopicRow = topic.row): void {
-    const { model, shard, links } = this.#parts;
+    const { model, shard, links } = this.#deps;
     const { homes, held } = kept;
     if (topic.away === undefined && String(topic.held) === String(held)) {
       if (held === undefined) return;
@@ -187,7 +187,7 @@ export class TopicCopier {
   }
 
   #open(topic: Topic, row: TopicRow): void {
-    const { model, shard } = this.#parts;
+    const { model, shard } = this.#deps;
     const { catalog, groups } = model;
     model.lifecycle.openTopic(topic.ref, row, this.#moving === topic.id);
     // Some groups may have been created by an earlier shard with this number, so skip past their
@@ -202,9 +202,9 @@ export class TopicCopier {
   /** Ends this shard's role as the source or target of a move, and resumes deliveries. */
   end(): void {
     const topic = this.#quiesced;
-    const { groups, dispatcher } = this.#parts.model;
+    const { groups, dispatcher } = this.#deps.model;
     this.#interrupt();
-    this.#parts.webhooks.resume();
+    this.#deps.webhooks.resume();
     this.#quiesced = undefined;
     if (topic === undefined) return;
     topic.isLeaving = false;
@@ -218,7 +218,7 @@ export class TopicCopier {
   }
 
   #topic(topicId: number): Topic {
-    const topic = this.#parts.model.catalog.byId(topicId);
+    const topic = this.#deps.model.catalog.byId(topicId);
     if (topic === undefined || this.#moving !== topicId) throw interrupted();
     return topic;
   }
@@ -231,13 +231,13 @@ export class TopicCopier {
 
   #checkDivisible(topic: Topic): void {
     if (topic.away !== undefined) throw topicMovedError(topic.name);
-    const why = this.#sendsPartitions ? topicIndivisibleReason(this.#parts, topic) : undefined;
+    const why = this.#sendsPartitions ? topicIndivisibleReason(this.#deps, topic) : undefined;
     if (why === undefined) return;
     throw new CronosError("INVALID_ARGUMENT", `Its partitions must stay together: ${why}`);
   }
 
   async #quiesce(topicId: number): Promise<boolean> {
-    const { model, clock } = this.#parts;
+    const { model, clock } = this.#deps;
     const topic = (this.#quiesced = this.#topic(topicId));
     topic.isLeaving = true;
     const isQuiet = (): boolean => {
@@ -250,7 +250,7 @@ export class TopicCopier {
   }
 
   #close(topicId: number): ReadonlyMap<string, number> {
-    const { model, links } = this.#parts;
+    const { model, links } = this.#deps;
     const topic = this.#topic(topicId);
     this.#checkDivisible(topic);
     return model.lifecycle.closeTopic(topic, links.own);
@@ -264,12 +264,12 @@ export class TopicCopier {
     this.#moving = moving.topicId;
     await this.#rows.begin(source, moving, async () => {
       await (topic === undefined ? this.#clearOthers(moving.topicId) : this.#addClosed(topic));
-      await this.#parts.links.whenUp(source);
+      await this.#deps.links.whenUp(source);
     });
   }
 
   #create({ ref, row, key }: TopicCreationData): void {
-    const { model, shard } = this.#parts;
+    const { model, shard } = this.#deps;
     if (model.catalog.byId(row.id) !== undefined) return;
     shard.run((tx) => {
       tx.useReserve();
@@ -282,7 +282,7 @@ export class TopicCopier {
   }
 
   async #addClosed({ ref, row, key }: TopicCreationData): Promise<void> {
-    const { model, links } = this.#parts;
+    const { model, links } = this.#deps;
     const { catalog, dispatcher } = model;
     await this.#execute((tx) => {
       deleteTopicRows(tx, row.id);
@@ -313,14 +313,14 @@ export class TopicCopier {
   }
 
   #storeRow(tx: Transaction, row: TopicRow): void {
-    const { model, links } = this.#parts;
+    const { model, links } = this.#deps;
     const { ref, held } = this.#topic(row.id);
     if (links.own === META_SHARD || held !== undefined) return;
     model.catalog.replace(tx, ref, { ...row, homes: undefined, held: undefined, away: links.own });
   }
 
   #indexIds({ rows }: CopiedRowBatch, row: TopicRow): void {
-    const { model, shard } = this.#parts;
+    const { model, shard } = this.#deps;
     const whole = { ...row, homes: undefined, held: undefined, away: undefined };
     const copy = new Topic(this.#topic(row.id).ref, whole);
     const blocks = allBlocksPrefix + encodeKeyU32(row.id);
@@ -333,13 +333,13 @@ export class TopicCopier {
   }
 
   async #execute(operation: (tx: Transaction) => void): Promise<void> {
-    await this.#parts.shard.backpressure();
-    await this.#parts.shard.execute(operation);
+    await this.#deps.shard.backpressure();
+    await this.#deps.shard.execute(operation);
   }
 
   /** Opens the topics synchronously, because calls for them may directly follow on the link. */
   #keep(topics: readonly TopicAssignment[], moving: number | undefined): Promise<void> {
-    const { model, shard } = this.#parts;
+    const { model, shard } = this.#deps;
     const byId = new Map(topics.map((each) => [each.id, each]));
     for (const topic of Array.from(model.catalog.topics())) {
       if (topic.id === moving) continue;

@@ -19,15 +19,15 @@ interface CountsDependencies extends Pick<TopicRoutingDependencies, "clock" | "e
 }
 
 export class EventStatisticsAggregator {
-  readonly #parts: CountsDependencies;
+  readonly #deps: CountsDependencies;
   readonly #last = new Map<number, EventCounts>();
 
-  constructor(parts: CountsDependencies) {
-    this.#parts = parts;
+  constructor(deps: CountsDependencies) {
+    this.#deps = deps;
   }
 
   readonly read = async (): Promise<EventCounts> => {
-    const { clock, events, routes, calls } = this.#parts;
+    const { clock, events, routes, calls } = this.#deps;
     const answers = routes.others.map(async (shard) => {
       const counts = await awaitWithTimeout(clock, COUNTS_MS_MAX, calls.counts(shard)).catch(
         () => {},

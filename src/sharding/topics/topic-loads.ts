@@ -56,15 +56,15 @@ interface Calls {
 }
 
 export class TopicLoadCollector {
-  readonly #parts: TopicRoutingDependencies;
+  readonly #deps: TopicRoutingDependencies;
   readonly #service: ShardRpcClient<Calls>;
   /** The publish counts that all shards have reported since the last take(), by topic id. */
   readonly #published = new Map<number, TopicPublishCount>();
   #timer: Timer | undefined;
 
-  constructor(parts: TopicRoutingDependencies) {
-    const { model, links, metrics } = parts;
-    this.#parts = parts;
+  constructor(deps: TopicRoutingDependencies) {
+    const { model, links, metrics } = deps;
+    this.#deps = deps;
     if (links.own === META_SHARD) this.#collectLater();
     let published = new Map<number, number>();
     model.onPublished = (topicId, events) => add(published, topicId, events);
@@ -76,7 +76,7 @@ export class TopicLoadCollector {
             // Do not divide a topic with partition keys: checking for duplicate ids would cost the
             // meta shard as much as dividing saves.
             const isDivisible =
-              topic?.isKeyless === true && topicIndivisibleReason(parts, topic) === undefined;
+              topic?.isKeyless === true && topicIndivisibleReason(deps, topic) === undefined;
             return { topicId, events, isDivisible };
           }),
           kept: metrics instanceof BufferedMetrics ? metrics.take() : undefined,
@@ -99,7 +99,7 @@ export class TopicLoadCollector {
   }
 
   #collectLater(): void {
-    const { clock, links } = this.#parts;
+    const { clock, links } = this.#deps;
     const collect = async (): Promise<void> => {
       const reports = [META_SHARD, ...links.others].map((shard) => this.#collect(shard));
       await awaitWithTimeout(clock, REPLY_MS_MAX, Promise.allSettled(reports));
@@ -110,7 +110,7 @@ export class TopicLoadCollector {
 
   /** Fetches a shard's report, and adds its metrics to the meta shard's metrics. */
   async #collect(shard: number): Promise<void> {
-    const { metrics, events } = this.#parts;
+    const { metrics, events } = this.#deps;
     const { published, kept } = await this.#service.call(shard, "report");
     for (const [counter, by] of kept?.counts ?? []) metrics.count(counter, by);
     for (const [lagMs, count] of kept?.lags ?? []) {

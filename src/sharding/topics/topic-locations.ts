@@ -46,7 +46,7 @@ interface Calls {
 export class TopicLocationDirectory {
   /** Grows whenever a topic is added, moved or removed. */
   version = 0;
-  readonly #parts: TopicRoutingDependencies;
+  readonly #deps: TopicRoutingDependencies;
   readonly #routes: TopicCallGate;
   readonly #service: ShardRpcClient<Calls>;
   /** This process's copy of the locations. The meta shard uses its catalog instead. */
@@ -57,9 +57,9 @@ export class TopicLocationDirectory {
   readonly #upgraded = new Set<number>();
   #hold: Hold;
 
-  constructor(parts: TopicRoutingDependencies, routes: TopicCallGate) {
-    const { links, model, shard } = parts;
-    this.#parts = parts;
+  constructor(deps: TopicRoutingDependencies, routes: TopicCallGate) {
+    const { links, model, shard } = deps;
+    this.#deps = deps;
     this.#routes = routes;
     this.#service = links.offer<Calls>("topic places", {
       all: (from, locations, key) => {
@@ -105,13 +105,13 @@ export class TopicLocationDirectory {
 
   find(namespaceId: number, name: unknown): TopicLocation | undefined {
     if (typeof name !== "string") return undefined;
-    const { links, model } = this.#parts;
+    const { links, model } = this.#deps;
     if (links.own === META_SHARD) return model.catalog.find(topicRef(namespaceId, name));
     return this.#byName.get(`${namespaceId} ${name}`);
   }
 
   byId(topicId: number): TopicLocation | undefined {
-    const { links, model } = this.#parts;
+    const { links, model } = this.#deps;
     return links.own === META_SHARD ? model.catalog.byId(topicId) : this.#byId.get(topicId);
   }
 
@@ -125,7 +125,7 @@ export class TopicLocationDirectory {
    * must be the meta shard.
    */
   runsEarlierRelease(shard: number): boolean {
-    const { links, isCopy } = this.#parts;
+    const { links, isCopy } = this.#deps;
     if (shard === links.own || isCopy === true) return false;
     return links.linkToken(shard) !== undefined && !this.#upgraded.has(shard);
   }
@@ -135,7 +135,7 @@ export class TopicLocationDirectory {
    * any shard.
    */
   get isUpgrading(): boolean {
-    return this.#parts.links.olderNode !== undefined || this.runsEarlierRelease(META_SHARD);
+    return this.#deps.links.olderNode !== undefined || this.runsEarlierRelease(META_SHARD);
   }
 
   /** Resolves when this process has received everything that the meta shard has sent so far. */
@@ -158,7 +158,7 @@ export class TopicLocationDirectory {
   changed(topicId: number): void {
     const topic = this.byId(topicId);
     this.version++;
-    for (const other of this.#parts.links.others) {
+    for (const other of this.#deps.links.others) {
       if (topic === undefined) this.#service.notify(other, "remove", topicId);
       else this.#service.notify(other, "put", copyTopicLocation(topic));
     }
@@ -171,13 +171,13 @@ export class TopicLocationDirectory {
   hold(hold: Hold): void {
     if (String(hold) === String(this.#hold)) return;
     this.#hold = hold;
-    for (const each of [META_SHARD, ...this.#parts.links.others])
+    for (const each of [META_SHARD, ...this.#deps.links.others])
       this.#service.notify(each, "hold", hold);
   }
 
   /** Resolves when the calls that are now running on the topic have finished in all processes. */
   async drained(topicId: number): Promise<void> {
-    const { links, clock } = this.#parts;
+    const { links, clock } = this.#deps;
     const others = links.others.map((other) => this.#service.call(other, "drained", topicId));
     const own = this.#routes.drained(topicId);
     await Promise.all([own, awaitWithTimeout(clock, DRAIN_MS_MAX, Promise.allSettled(others))]);
@@ -188,14 +188,14 @@ export class TopicLocationDirectory {
    * location.
    */
   async rejoined(shards: readonly number[]): Promise<void> {
-    const { links, clock } = this.#parts;
+    const { links, clock } = this.#deps;
     const others = links.others.map((other) => this.#service.call(other, "rejoin", shards));
     const own = this.#routes.runAhead();
     await Promise.all([own, awaitWithTimeout(clock, DRAIN_MS_MAX, Promise.allSettled(others))]);
   }
 
   #sendAll(other: number): void {
-    const { catalog, dispatcher } = this.#parts.model;
+    const { catalog, dispatcher } = this.#deps.model;
     this.#service.notify(
       other,
       "all",

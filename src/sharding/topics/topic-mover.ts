@@ -70,7 +70,7 @@ export interface TopicMoverDependencies extends TopicRoutingDependencies {
 
 export class TopicMover {
   onMoved: (moved: MovedTopic) => void = () => {};
-  readonly #parts: TopicMoverDependencies;
+  readonly #deps: TopicMoverDependencies;
   #last: Promise<unknown> = Promise.resolve();
   #moving: number | undefined;
   /** The time left for each delivery, once the topic is closed. */
@@ -80,9 +80,9 @@ export class TopicMover {
   /** The number of required moves that are queued or running. */
   #needed = 0;
 
-  constructor(parts: TopicMoverDependencies) {
-    const { model, links, shard, routes, places } = parts;
-    this.#parts = parts;
+  constructor(deps: TopicMoverDependencies) {
+    const { model, links, shard, routes, places } = deps;
+    this.#deps = deps;
     for (const topic of Array.from(model.catalog.topics())) {
       if (isRemoteTopic(topic)) routes.remoteTopics.set(topic.id, copyTopicLocation(topic));
       if (!topic.isWhole) void this.#tidyUp(topic.id);
@@ -92,7 +92,7 @@ export class TopicMover {
     model.onTopicRemoved = ({ id }) => {
       places.changed(id);
       if (!routes.remoteTopics.has(id)) return;
-      void parts.tasks
+      void deps.tasks
         .retryUntilDone("Removing a topic", () => shard.tipDurable())
         .then(() => this.#removed(id));
     };
@@ -116,7 +116,7 @@ export class TopicMover {
 
   /** Resolves when all moves that have been requested so far have finished. */
   async idle(): Promise<void> {
-    await Promise.all([this.#last, ...this.#parts.routes.creating.values()]);
+    await Promise.all([this.#last, ...this.#deps.routes.creating.values()]);
   }
 
   /**
@@ -124,7 +124,7 @@ export class TopicMover {
    * topic in keep().
    */
   createOn(to: number, topicId: number): void {
-    const { model, shard, routes, places, copies } = this.#parts;
+    const { model, shard, routes, places, copies } = this.#deps;
     const created = model.catalog.byId(topicId);
     const create = async (): Promise<void> => {
       await shard.tipDurable().catch(() => {});
@@ -143,13 +143,13 @@ export class TopicMover {
   }
 
   #asNew({ ref, row }: Topic): TopicCreationData {
-    return { ref, row, key: this.#parts.model.dispatcher.open.key };
+    return { ref, row, key: this.#deps.model.dispatcher.open.key };
   }
 
   async #move(move: TopicMoveTask): Promise<void> {
-    await this.#parts.routes.creating.get(move.topicId);
+    await this.#deps.routes.creating.get(move.topicId);
     for (;;) {
-      const topic = this.#parts.model.catalog.byId(move.topicId);
+      const topic = this.#deps.model.catalog.byId(move.topicId);
       if (topic === undefined) return;
       const before = shardOfEachPartition(topic);
       const wanted = new Set(move.partitions ?? before.keys());
@@ -159,7 +159,7 @@ export class TopicMover {
       const moving = partitionsOnShard(before, from).filter((partition) => wanted.has(partition));
       const joinsOthers = shardsOfTopic(topic).includes(move.to);
       await this.#moveFromSource(topic, { ...move, from, moving, homes, joinsOthers });
-      if (this.#parts.links.isClosed) return;
+      if (this.#deps.links.isClosed) return;
     }
   }
 
@@ -167,15 +167,15 @@ export class TopicMover {
     const { topicId, from, to, moving } = sourceMove;
     sourceMove.check();
     this.#moving = topicId;
-    return runDataMove(this.#parts, {
+    return runDataMove(this.#deps, {
       begin: () => this.#begin(topic, sourceMove),
       copy: async () => {
         const { isScanned, isOutrun } = await this.#pull(sourceMove, false);
-        if (!isScanned) this.#parts.places.hold(isOutrun ? [topicId, "publishes"] : undefined);
+        if (!isScanned) this.#deps.places.hold(isOutrun ? [topicId, "publishes"] : undefined);
         return isScanned;
       },
       hold: async () => {
-        const { places, copies } = this.#parts;
+        const { places, copies } = this.#deps;
         const mayPost = !places.runsEarlierRelease(from);
         if (mayPost) await copies.service.call(from, "suspendWebhooks", topicId);
         await this.#close(sourceMove.joinsOthers ? [from, to] : [from], sourceMove);
@@ -202,7 +202,7 @@ export class TopicMover {
    * find their deliveries.
    */
   async #resume({ from, to }: SourceMove): Promise<void> {
-    const { clock, places, copies } = this.#parts;
+    const { clock, places, copies } = this.#deps;
     const times = new Map(this.#times);
     this.#times.clear();
     await awaitWithTimeout(clock, DRAIN_MS.needed, places.rejoined([from, to]));
@@ -212,7 +212,7 @@ export class TopicMover {
   }
 
   async #begin(topic: Topic, sourceMove: SourceMove): Promise<void> {
-    const { service } = this.#parts.copies;
+    const { service } = this.#deps.copies;
     const { topicId, from, to, homes, moving: partitions, joinsOthers } = sourceMove;
     const part = isWhole(sourceMove) ? undefined : { partitions, isLast: !homes.includes(from) };
     await service.call(from, "send", { topicId, part });
@@ -222,13 +222,13 @@ export class TopicMover {
 
   #pull({ from, to, check }: SourceMove, isFinal: boolean) {
     check();
-    return this.#parts.copies.service.call(to, "pull", from, isFinal);
+    return this.#deps.copies.service.call(to, "pull", from, isFinal);
   }
 
   /** Resolves with the row of the closed topic when the target has all of it. */
   async #copyRest(sourceMove: SourceMove): Promise<TopicRow> {
     const { topicId, from, to } = sourceMove;
-    const { service } = this.#parts.copies;
+    const { service } = this.#deps.copies;
     let piece = await this.#pull(sourceMove, true);
     while (!piece.isLast) piece = await this.#pull(sourceMove, true);
     if (!isWhole(sourceMove)) {
@@ -239,7 +239,7 @@ export class TopicMover {
   }
 
   async #close(shards: readonly number[], { topicId, isNeeded, check }: SourceMove): Promise<void> {
-    const { clock, routes, places, copies } = this.#parts;
+    const { clock, routes, places, copies } = this.#deps;
     places.hold([topicId, "publishes"]);
     const quiet = await Promise.all(shards.map((at) => copies.service.call(at, "quiet", topicId)));
     if (!isNeeded && (quiet.includes(false) || routes.readers.has(topicId))) throw inUse();
@@ -255,7 +255,7 @@ export class TopicMover {
   }
 
   async #commit({ topicId, homes: all }: SourceMove, given: TopicRow): Promise<void> {
-    const { model, shard, routes, places, copies } = this.#parts;
+    const { model, shard, routes, places, copies } = this.#deps;
     const topic = model.catalog.byId(topicId);
     if (topic === undefined) return;
     // For a divided topic, keep the meta shard's flag, because only it knows whether any event had
@@ -282,7 +282,7 @@ export class TopicMover {
 
   /** Removes the leftovers of an uncommitted move from the meta shard. */
   async #tidyUp(topicId: number): Promise<void> {
-    const { model, shard, copies } = this.#parts;
+    const { model, shard, copies } = this.#deps;
     const tidy = async (): Promise<void> => {
       const topic = this.#moving === topicId ? undefined : model.catalog.byId(topicId);
       if (topic === undefined) return;
@@ -291,14 +291,14 @@ export class TopicMover {
       else shard.run((tx) => deleteTopicRows(tx, topicId));
     };
     const tidied = tidy().catch(
-      () => void this.#parts.tasks.retryUntilDone("Cleaning up after a move", tidy),
+      () => void this.#deps.tasks.retryUntilDone("Cleaning up after a move", tidy),
     );
     copies.end();
     await tidied;
   }
 
   #removed(topicId: number): void {
-    const { routes, model } = this.#parts;
+    const { routes, model } = this.#deps;
     const location = routes.remoteTopics.get(topicId);
     if (location === undefined || model.catalog.byId(topicId) !== undefined) return;
     routes.remoteTopics.delete(topicId);
@@ -307,7 +307,7 @@ export class TopicMover {
 
   /** Sends a shard its list of topics. Resolves after the first attempt; onUp sends it again. */
   async #sendTopics(shard: number): Promise<void> {
-    const { links, routes, copies, model, shard: meta } = this.#parts;
+    const { links, routes, copies, model, shard: meta } = this.#deps;
     const notify = async (): Promise<void> => {
       if (shard === META_SHARD || links.linkToken(shard) === undefined) return;
       const own = (topicsByShard(routes.remoteTopics.values()).get(shard) ?? []).map((location) => {
@@ -321,7 +321,7 @@ export class TopicMover {
       this.#complete.add(shard);
     };
     await notify().catch(
-      () => void this.#parts.tasks.retryUntilDone("Sending the list of topics", notify),
+      () => void this.#deps.tasks.retryUntilDone("Sending the list of topics", notify),
     );
   }
 }

@@ -41,7 +41,7 @@ export interface TopicPlacerDependencies extends TopicRoutingDependencies {
 
 export class TopicPlacer {
   readonly newTopics: NewTopicPlacer;
-  readonly #parts: TopicPlacerDependencies;
+  readonly #deps: TopicPlacerDependencies;
   /**
    * The ids of the topics that have bindings. They are remembered because a binding can leave its
    * group temporarily.
@@ -59,16 +59,16 @@ export class TopicPlacer {
   /** The reason why the last manual move failed, if it did. */
   problem: string | undefined;
 
-  constructor(parts: TopicPlacerDependencies) {
-    const { model, clock } = parts;
-    this.#parts = parts;
+  constructor(deps: TopicPlacerDependencies) {
+    const { model, clock } = deps;
+    this.#deps = deps;
     this.#timer = clock.after(POLL_MS, () => this.#poll());
     this.newTopics = new NewTopicPlacer({
-      ...parts,
+      ...deps,
       check: (id, to) => this.#check(id, to),
       countOn: (shard) => this.countOn(shard),
     });
-    parts.loadBalancer.register({
+    deps.loadBalancer.register({
       measure: (seconds) => this.#measure(seconds),
       countOn: (shard) => this.newTopics.countOn(shard),
     });
@@ -78,7 +78,7 @@ export class TopicPlacer {
     // During a rolling upgrade, older nodes send the event changes of every transaction to the meta
     // shard. Move the affected topics to that shard.
     model.catalog.onRemote = ({ id }) => {
-      if (parts.places.isUpgrading) this.#moveOnDemand(id, META_SHARD).catch(() => {});
+      if (deps.places.isUpgrading) this.#moveOnDemand(id, META_SHARD).catch(() => {});
     };
   }
 
@@ -90,7 +90,7 @@ export class TopicPlacer {
   /** Pins the topic to the meta shard. Returns a promise if it has to move here first. */
   #pinToMetaShard({ id, isWhole }: Topic): Promise<void> | undefined {
     this.#bound.add(id);
-    return isWhole && !this.#parts.routes.held(id) ? undefined : this.#moveOnDemand(id, META_SHARD);
+    return isWhole && !this.#deps.routes.held(id) ? undefined : this.#moveOnDemand(id, META_SHARD);
   }
 
   /**
@@ -98,7 +98,7 @@ export class TopicPlacer {
    * promise if it has to move.
    */
   gather({ id }: Pick<Topic, "id">): Promise<void> | undefined {
-    const { model, links, routes } = this.#parts;
+    const { model, links, routes } = this.#deps;
     const topic = model.catalog.byId(id);
     const held = routes.held(id);
     this.#consolidated.add(id);
@@ -108,14 +108,14 @@ export class TopicPlacer {
     if (topic?.isWhole === false && links.olderNode !== undefined)
       return this.#moveOnDemand(id, META_SHARD);
     if (topic?.homes === undefined) return undefined;
-    const owners = this.#parts.owners();
+    const owners = this.#deps.owners();
     const homes = shardsOfTopic(topic).filter((shard) => owners.includes(shard));
     return this.#moveOnDemand(id, homes.find((shard) => shard !== META_SHARD) ?? META_SHARD);
   }
 
   /** Starts a manual move, which continues in the background. Throws INVALID_ARGUMENT. */
   place(topic: Topic, to: number, partitions?: readonly number[]): void {
-    const { mover, routes, model, warn } = this.#parts;
+    const { mover, routes, model, warn } = this.#deps;
     const { id: topicId } = topic;
     const homes = shardOfEachPartition(topic);
     const wrong = partitions?.findLast((each) => homes[each] === undefined);
@@ -123,7 +123,7 @@ export class TopicPlacer {
       const text = `Partitions of ${topic.name} must be from 0 to ${homes.length - 1}`;
       throw new CronosError("INVALID_ARGUMENT", `${text}: got ${wrong}`);
     }
-    if (to !== META_SHARD) this.#parts.links.requireUpgraded(`move topic ${topic.name}`);
+    if (to !== META_SHARD) this.#deps.links.requireUpgraded(`move topic ${topic.name}`);
     this.#bound.delete(topicId);
     const check = (): void => this.#check(topicId, to);
     check();
@@ -151,7 +151,7 @@ export class TopicPlacer {
    * that is not possible now.
    */
   async evacuateTo(shards: readonly number[]): Promise<void> {
-    const { routes, mover, loadBalancer } = this.#parts;
+    const { routes, mover, loadBalancer } = this.#deps;
     // Wait for the moves in progress, because one may have a drained shard as its target.
     await mover.idle();
     for (const { id: topicId, homes, away = META_SHARD } of Array.from(
@@ -168,11 +168,11 @@ export class TopicPlacer {
     // Check again, because another move may have run in between and put a topic on a drained shard.
     const isLeft = routes.others.some((shard) => !shards.includes(shard));
     if (isLeft) throw new CronosError("UNAVAILABLE", "Topics are still moving");
-    await this.#parts.outboxes.flushAll();
+    await this.#deps.outboxes.flushAll();
   }
 
   #measure(seconds: number): MovableUnit[] {
-    const { loads, model, mover } = this.#parts;
+    const { loads, model, mover } = this.#deps;
     return loads.take().flatMap(({ topicId, events, isDivisible }) => {
       const topic = model.catalog.byId(topicId);
       if (topic === undefined) return [];
@@ -190,7 +190,7 @@ export class TopicPlacer {
 
   countOn(shard: number): number {
     let count = 0;
-    for (const { homes, away = META_SHARD, awaited } of this.#parts.model.catalog.topics()) {
+    for (const { homes, away = META_SHARD, awaited } of this.#deps.model.catalog.topics()) {
       if (awaited === undefined && (homes?.includes(shard) ?? away === shard)) count++;
     }
     return count;
@@ -198,11 +198,11 @@ export class TopicPlacer {
 
   close(): void {
     this.#timer.cancel();
-    this.#parts.loads.close();
+    this.#deps.loads.close();
   }
 
   #moveOnDemand(topicId: number, to: number): Promise<void> {
-    const { mover, links, model } = this.#parts;
+    const { mover, links, model } = this.#deps;
     const move = async (): Promise<void> => {
       for (const shard of shardsOfTopic(model.catalog.byId(topicId))) await links.whenUp(shard);
       await mover.move({ topicId, to, isNeeded: true, check: () => this.#check(topicId, to) });
@@ -213,7 +213,7 @@ export class TopicPlacer {
     );
   }
 
-  #check(topicId: number, to: number, owners = this.#parts.owners()): void {
+  #check(topicId: number, to: number, owners = this.#deps.owners()): void {
     if (to === META_SHARD) return;
     if (!owners.includes(to)) {
       const all = [...new Set([META_SHARD, ...owners])].join(", ");
@@ -222,7 +222,7 @@ export class TopicPlacer {
         `Shard must be 0 or have slots: one of ${all}, got ${to}`,
       );
     }
-    if (this.#parts.places.runsEarlierRelease(to)) {
+    if (this.#deps.places.runsEarlierRelease(to)) {
       throw new CronosError("UNAVAILABLE", `Shard ${to} runs an earlier release: upgrade it first`);
     }
     const why = this.#immovableReason(topicId);
@@ -231,7 +231,7 @@ export class TopicPlacer {
   }
 
   #immovableReason(topicId: number): string | undefined {
-    const { model } = this.#parts;
+    const { model } = this.#deps;
     const topic = model.catalog.byId(topicId);
     if (topic === undefined) return undefined;
     if (topic.awaited !== undefined) return "it has no events or settings yet";
@@ -243,11 +243,11 @@ export class TopicPlacer {
   }
 
   #hasWebhook({ id }: Topic, group: string): boolean {
-    return this.#parts.shard.tip.get(webhookRowKey(id, group)) !== undefined;
+    return this.#deps.shard.tip.get(webhookRowKey(id, group)) !== undefined;
   }
 
   #poll(): void {
-    const { clock, model } = this.#parts;
+    const { clock, model } = this.#deps;
     this.newTopics.retryMoves();
     for (const ids of [this.#bound, this.#consolidated]) {
       for (const id of ids) if (!model.catalog.byId(id)) ids.delete(id);

@@ -43,13 +43,13 @@ export class TopicCallGate {
   readonly creating = new Map<number, Promise<void>>();
   /** The number of open replays, by topic id. */
   readonly readers = new Map<number, number>();
-  readonly #parts: Pick<TopicRoutingDependencies, "links">;
+  readonly #deps: Pick<TopicRoutingDependencies, "links">;
   /** The running calls, each with its topic's id if it uses exactly one topic. */
   readonly #running = new Map<Promise<unknown>, number | undefined>();
   #hold: Hold | undefined;
 
-  constructor(parts: Pick<TopicRoutingDependencies, "links">) {
-    this.#parts = parts;
+  constructor(deps: Pick<TopicRoutingDependencies, "links">) {
+    this.#deps = deps;
   }
 
   /** The shards other than the meta shard that have topics. */
@@ -146,7 +146,7 @@ export class TopicCallGate {
     if (hold !== undefined && (hold.isForAll || scope.isPublish === true)) {
       if (topics?.some((topic) => topic?.id === hold.topicId) ?? true) return hold.over;
     }
-    const { links } = this.#parts;
+    const { links } = this.#deps;
     let starting = links.whenUp(META_SHARD);
     for (const topic of topics ?? []) {
       if (topic !== undefined) starting ??= this.creating.get(topic.id);

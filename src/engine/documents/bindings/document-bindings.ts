@@ -87,7 +87,7 @@ export interface BindingManagerDependencies {
 }
 
 export class TopicToBucketBindingManager {
-  readonly #parts: BindingManagerDependencies;
+  readonly #deps: BindingManagerDependencies;
   /** The running consumers, one for each pair of binding and topic. */
   readonly #runner = new BindingRunner<TopicToBucketWriter>();
   /** The stopped bindings that were already logged, with their reasons. */
@@ -96,13 +96,13 @@ export class TopicToBucketBindingManager {
   #isReconcileScheduled = false;
   #unwatchPermissions: (() => void) | undefined;
 
-  constructor(parts: BindingManagerDependencies) {
-    this.#parts = parts;
+  constructor(deps: BindingManagerDependencies) {
+    this.#deps = deps;
   }
 
   /** Starts the bindings. Must not be called on a follower. */
   start(): void {
-    const { shard, users, model } = this.#parts;
+    const { shard, users, model } = this.#deps;
     this.#isStarted = true;
     this.#unwatchPermissions = users.onChange(() => this.#reconcileSoon());
     model.onTopicCreated.add(this.#reconcileSoon);
@@ -152,7 +152,7 @@ export class TopicToBucketBindingManager {
 
   /** Returns true if the namespace has a binding with this name. */
   has(namespaceId: number, name: string): boolean {
-    return findTopicBinding(this.#parts.shard.tip, namespaceId, name) !== undefined;
+    return findTopicBinding(this.#deps.shard.tip, namespaceId, name) !== undefined;
   }
 
   #infoOf(binding: TopicBucketBinding): TopicToBucketBindingInfo {
@@ -162,7 +162,7 @@ export class TopicToBucketBindingManager {
       name,
       ...(isPattern ? { pattern: topic } : { topic }),
       bucket: target.bucket,
-      namespace: this.#parts.namespaceName(target.namespaceId),
+      namespace: this.#deps.namespaceName(target.namespaceId),
       ...update,
       user: user && fromBinaryString(user),
       status: refusal === undefined ? "running" : `stopped: ${refusal}`,
@@ -175,7 +175,7 @@ export class TopicToBucketBindingManager {
     target,
     update,
   }: TopicBucketBinding): BindingTopicAndBucket | undefined {
-    const { namespaceName } = this.#parts;
+    const { namespaceName } = this.#deps;
     const own = namespaceName(namespaceId);
     const other = namespaceName(target.namespaceId);
     if (own === undefined || other === undefined) return undefined;
@@ -189,13 +189,13 @@ export class TopicToBucketBindingManager {
   #refusalOf(binding: TopicBucketBinding): string | undefined {
     const resources = this.#resourcesOf(binding);
     if (resources === undefined) return "its namespace was removed";
-    return this.#parts.refusal(binding.user, resources);
+    return this.#deps.refusal(binding.user, resources);
   }
 
   readonly #reconcileSoon = (): void => {
     if (this.#isReconcileScheduled || !this.#isStarted) return;
     this.#isReconcileScheduled = true;
-    this.#parts.clock.soon(() => this.#reconcile());
+    this.#deps.clock.soon(() => this.#reconcile());
   };
 
   /** Runs exactly the bindings that are defined and allowed. */
@@ -204,7 +204,7 @@ export class TopicToBucketBindingManager {
     if (!this.#isStarted) return;
     const wanted = new Map<string, () => TopicToBucketWriter>();
     const stopped = new Map<string, string>();
-    for (const binding of listTopicBindings(this.#parts.shard.tip)) {
+    for (const binding of listTopicBindings(this.#deps.shard.tip)) {
       const refusal = this.#refusalOf(binding);
       const title = `"${binding.name}" of bucket "${binding.target.bucket}"`;
       if (refusal !== undefined) stopped.set(title, refusal);
@@ -229,14 +229,14 @@ export class TopicToBucketBindingManager {
 
   #topicsOf({ namespaceId, topic, isPattern }: TopicBucketBinding): readonly TopicRef[] {
     if (!isPattern) return [topicRef(namespaceId, topic)];
-    const topics = [...this.#parts.model.catalog.topicsIn(namespaceId)];
+    const topics = [...this.#deps.model.catalog.topicsIn(namespaceId)];
     return topics.filter(({ name }) => globMatches(topic, name)).map(({ ref }) => ref);
   }
 
   #open(binding: TopicBucketBinding, topic: TopicRef, key: string): TopicToBucketWriter {
-    const { documents, openSession, namespaceName, warn } = this.#parts;
+    const { documents, openSession, namespaceName, warn } = this.#deps;
     return new TopicToBucketWriter({
-      ...this.#parts,
+      ...this.#deps,
       topic,
       group: documentBindingGroupName(binding.name),
       session: openSession(),
@@ -248,7 +248,7 @@ export class TopicToBucketBindingManager {
 
   /** Logs a warning for each binding that has stopped or resumed. */
   #logChanges(stopped: ReadonlyMap<string, string>): void {
-    const { warn } = this.#parts;
+    const { warn } = this.#deps;
     for (const [title, refusal] of stopped) {
       if (!this.#stopped.has(title)) warn(`Stopped binding ${title}: ${refusal}`);
     }

@@ -22,18 +22,18 @@ export interface BucketApiFactoryDependencies extends Pick<LocalBucketCallDepend
 const SESSIONS_MAX = 1_000;
 
 export class BucketApiFactory {
-  readonly #parts: BucketApiFactoryDependencies;
+  readonly #deps: BucketApiFactoryDependencies;
   /** One session for each namespace, so that a program reads its own writes. */
   readonly #contexts = new Map<string, SessionCallContext>();
   readonly #guard: BucketCallGuard;
 
-  constructor(parts: BucketApiFactoryDependencies) {
-    this.#parts = parts;
-    this.#guard = new BucketCallGuard(parts.checkOutside);
+  constructor(deps: BucketApiFactoryDependencies) {
+    this.#deps = deps;
+    this.#guard = new BucketCallGuard(deps.checkOutside);
   }
 
   bucket<T extends object>(namespace: string, name: string): BucketApi<T> {
-    this.#parts.checkOutside();
+    this.#deps.checkOutside();
     const context = getOrCreate(this.#contexts, namespace, () => {
       if (this.#contexts.size >= SESSIONS_MAX) this.#contexts.clear();
       return this.#contextIn(namespace);
@@ -56,7 +56,7 @@ export class BucketApiFactory {
     const context = this.#contextIn(namespace);
     context.within(tx, () => void context.namespace);
     return createTransactionBucketApi<T>(
-      new TransactionBucketCallExecutor({ ...this.#parts, context }, tx),
+      new TransactionBucketCallExecutor({ ...this.#deps, context }, tx),
       name,
     );
   }
@@ -66,11 +66,11 @@ export class BucketApiFactory {
   }
 
   #contextIn(namespace: string): SessionCallContext {
-    return this.#parts.openSession().context.inNamespace(namespace);
+    return this.#deps.openSession().context.inNamespace(namespace);
   }
 
   #sourceOf(context: SessionCallContext): BucketCallExecutor {
-    const { documents, writes } = this.#parts;
+    const { documents, writes } = this.#deps;
     return new LocalBucketCallExecutor({ documents, writes, context, use: this.#guard });
   }
 }

@@ -32,21 +32,21 @@ export interface LocalBucketCallDependencies extends BucketCallContext {
 }
 
 export class LocalBucketCallExecutor implements BucketCallExecutor {
-  readonly #parts: LocalBucketCallDependencies;
+  readonly #deps: LocalBucketCallDependencies;
 
-  constructor(parts: LocalBucketCallDependencies) {
-    this.#parts = parts;
+  constructor(deps: LocalBucketCallDependencies) {
+    this.#deps = deps;
   }
 
   async call(call: BucketCall<BucketCallName>): Promise<Buffer | undefined> {
-    const { context, use } = this.#parts;
+    const { context, use } = this.#deps;
     const refused = use.refusal();
     if (refused !== undefined) return refused;
-    const backpressure = this.#parts.writes(call) ? context.room() : undefined;
+    const backpressure = this.#deps.writes(call) ? context.room() : undefined;
     if (backpressure !== undefined) await backpressure;
-    checkNamespace(this.#parts);
+    checkNamespace(this.#deps);
     try {
-      const answer = await runBucketCall(this.#parts, call);
+      const answer = await runBucketCall(this.#deps, call);
       await context.settled();
       return answer;
     } catch (error) {
@@ -56,13 +56,13 @@ export class LocalBucketCallExecutor implements BucketCallExecutor {
   }
 
   async *read(call: BucketCursorCall): AsyncGenerator<DocumentBatch, undefined> {
-    const { context, use } = this.#parts;
+    const { context, use } = this.#deps;
     await use.refusal();
-    if (this.#parts.writes(call)) await context.room();
-    checkNamespace(this.#parts);
+    if (this.#deps.writes(call)) await context.room();
+    checkNamespace(this.#deps);
     let cursor: DocumentCursor | undefined;
     try {
-      cursor = this.#parts.documents.yieldingCursor(context, await openCursor(this.#parts, call));
+      cursor = this.#deps.documents.yieldingCursor(context, await openCursor(this.#deps, call));
       while (!cursor.isExhausted) {
         const documents = await cursor.next(BATCH_DOCUMENTS, BATCH_BYTES);
         await context.settled();
@@ -78,17 +78,17 @@ export class LocalBucketCallExecutor implements BucketCallExecutor {
   }
 
   watch(bucket: string, after: string | undefined): AsyncIterator<ChangeBatch, undefined> {
-    return new ChangeReader(this.#parts, { bucket, after });
+    return new ChangeReader(this.#deps, { bucket, after });
   }
 }
 
 class ChangeReader implements AsyncIterator<ChangeBatch, undefined> {
-  readonly #parts: LocalBucketCallDependencies;
+  readonly #deps: LocalBucketCallDependencies;
   readonly #request: WatchRequest;
   #feed: ChangeFeed | undefined;
 
-  constructor(parts: LocalBucketCallDependencies, request: WatchRequest) {
-    this.#parts = parts;
+  constructor(deps: LocalBucketCallDependencies, request: WatchRequest) {
+    this.#deps = deps;
     this.#request = request;
   }
 
@@ -118,11 +118,11 @@ class ChangeReader implements AsyncIterator<ChangeBatch, undefined> {
   }
 
   async #open(): Promise<IteratorResult<ChangeBatch, undefined>> {
-    const { context, use } = this.#parts;
+    const { context, use } = this.#deps;
     const refused = use.refusal();
     if (refused !== undefined) return refused;
-    checkNamespace(this.#parts);
-    const feed = this.#parts.documents.watch(context, this.#request);
+    checkNamespace(this.#deps);
+    const feed = this.#deps.documents.watch(context, this.#request);
     this.#feed = feed;
     use.add(feed);
     const { token } = feed;
@@ -135,11 +135,11 @@ class ChangeReader implements AsyncIterator<ChangeBatch, undefined> {
    * database closes.
    */
   get #isOpen(): boolean {
-    return this.#feed !== undefined && this.#parts.use.has(this.#feed);
+    return this.#feed !== undefined && this.#deps.use.has(this.#feed);
   }
 
   #close(): void {
-    if (this.#feed !== undefined) this.#parts.use.end(this.#feed);
+    if (this.#feed !== undefined) this.#deps.use.end(this.#feed);
   }
 }
 

@@ -35,8 +35,8 @@ export interface ShowDependencies extends ShowTasksDependencies {
 }
 
 /** Returns the result of a SHOW statement. Throws for an unsupported statement. */
-export function executeShow(statement: Statement, parts: ShowDependencies): LazyShowResult {
-  const { state, registry, asker } = parts;
+export function executeShow(statement: Statement, deps: ShowDependencies): LazyShowResult {
+  const { state, registry, asker } = deps;
   switch (statement.kind) {
     case "show databases":
       return showDatabases(state, asker);
@@ -55,13 +55,13 @@ export function executeShow(statement: Statement, parts: ShowDependencies): Lazy
     case "show cardinality":
       return showCardinality(statement, state);
     case "show continuous queries":
-      return showContinuousQueries(parts);
+      return showContinuousQueries(deps);
     case "show subscriptions":
-      return showSubscriptions(parts);
+      return showSubscriptions(deps);
     case "show bindings":
-      return showBindings(statement, parts);
+      return showBindings(statement, deps);
     case "show standing queries":
-      return showStandingQueries(parts.work?.reports?.() ?? []);
+      return showStandingQueries(deps.work?.reports?.() ?? []);
     case "show queries":
       return showQueries(registry, asker);
     case "show shards":
@@ -69,9 +69,9 @@ export function executeShow(statement: Statement, parts: ShowDependencies): Lazy
     case "show shard groups":
       return showWithWindows(showShardGroups, state);
     case "show stats":
-      return showModuleStatistics(parts.stats(), statement.module);
+      return showModuleStatistics(deps.stats(), statement.module);
     case "show diagnostics":
-      return showModuleStatistics(parts.diagnostics(), statement.module);
+      return showModuleStatistics(deps.diagnostics(), statement.module);
     default:
       throw seriesError("INVALID_ARGUMENT", `${statement.kind.toUpperCase()} is not supported`);
   }

@@ -73,7 +73,7 @@ export interface ContinuousRunState {
 /** Plans a stored CREATE CONTINUOUS QUERY statement. Throws if the query cannot currently run. */
 export function planContinuousQuery(
   text: string,
-  parts: ContinuousQueryDependencies,
+  deps: ContinuousQueryDependencies,
 ): ContinuousQueryPlan {
   const [statement] = parseQuery(text);
   if (statement?.kind !== "create continuous query") {
@@ -81,19 +81,19 @@ export function planContinuousQuery(
   }
   const { select, backfill } = statement;
   const defaults = { database: statement.database, policy: "" };
-  const interval = requireGroupByInterval(select, parts.now());
+  const interval = requireGroupByInterval(select, deps.now());
   let isCircle: boolean | undefined;
-  const comesBackToIt = (): boolean => (isCircle ??= readsOwnResults(select, parts.queries()));
+  const comesBackToIt = (): boolean => (isCircle ??= readsOwnResults(select, deps.queries()));
   /** Returns the start of the first window that may be written. */
   const firstWhole = (known: bigint): bigint => {
     const kept = sourcesRetentionCutoff(select, defaults, {
-      catalog: parts.catalog,
-      now: parts.now(),
+      catalog: deps.catalog,
+      now: deps.now(),
     });
     return minBigInt(firstCompleteWindowStart(select, interval, kept), known);
   };
   const run: ContinuousQueryPlan["run"] = async (wanted, { known, removals }) => {
-    const span = alignToQueryWindows(interval, wanted, parts.now());
+    const span = alignToQueryWindows(interval, wanted, deps.now());
     if (span === undefined) return undefined;
     const first = firstWhole(known);
     const from = first === POINT_TIME_NS_MIN ? first : windowContaining(interval, first - 1n).end;
@@ -111,19 +111,19 @@ export function planContinuousQuery(
     const message = await computeContinuousWindows(select, request, {
       place: defaults,
       interval,
-      parts,
+      parts: deps,
     });
     if (message === undefined) return undefined;
     const rejection = parseIntoWriteRejection(message, select.into);
     return { ...rejection, canPass: rejection.canPass && !comesBackToIt() };
   };
   const firstPast = async (): Promise<bigint | undefined> => {
-    if (backfill === "all") return oldestSourceTime(select, defaults, parts);
-    return backfill === undefined ? undefined : parts.now() - backfill;
+    if (backfill === "all") return oldestSourceTime(select, defaults, deps);
+    return backfill === undefined ? undefined : deps.now() - backfill;
   };
   return {
     intervals: continuousIntervals(statement, interval),
-    readsPoint: createPointPredicate(select, defaults, { catalog: parts.catalog, comesBackToIt }),
+    readsPoint: createPointPredicate(select, defaults, { catalog: deps.catalog, comesBackToIt }),
     wholePart: (span, known) => windowsStartingFrom(interval, span, firstWhole(known)),
     firstPast,
     run,
@@ -235,15 +235,15 @@ function firstCompleteWindowStart(
 export async function oldestSourceTime(
   select: SelectStatement,
   defaults: DefaultDatabaseAndPolicy,
-  parts: ContinuousQueryDependencies,
+  deps: ContinuousQueryDependencies,
 ): Promise<bigint> {
   const oldest = {
     ...buildSelectAll(measurementsInSources(select.sources)),
     dimensions: [],
     limit: 1,
   };
-  let first = parts.now();
-  for await (const { rows } of parts.runner.stored(oldest, defaults)) {
+  let first = deps.now();
+  for await (const { rows } of deps.runner.stored(oldest, defaults)) {
     for (const [time] of rows) if (typeof time === "bigint" && time < first) first = time;
   }
   return first;

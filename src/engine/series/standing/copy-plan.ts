@@ -24,7 +24,7 @@ const PAST_SPAN_NS = 7n * 86_400_000_000_000n;
 /** Plans a stored CREATE CONTINUOUS QUERY statement. Throws if the query cannot currently run. */
 export function planPointCopyQuery(
   text: string,
-  parts: ContinuousQueryDependencies,
+  deps: ContinuousQueryDependencies,
 ): PointCopyQueryPlan {
   const [statement] = parseQuery(text);
   if (statement?.kind !== "create continuous query") {
@@ -32,7 +32,7 @@ export function planPointCopyQuery(
   }
   const { select, backfill } = statement;
   const defaults = { database: statement.database, policy: "" };
-  const reads = createReadsMeasurementPredicate(select, defaults, parts.catalog);
+  const reads = createReadsMeasurementPredicate(select, defaults, deps.catalog);
   const withHint = (message: string | undefined): string | undefined => {
     return message === undefined
       ? undefined
@@ -43,18 +43,18 @@ export function planPointCopyQuery(
     copy: async ({ batches, removals }) => {
       const read = removals.filter(({ policyId, measurementId }) => reads(policyId, measurementId));
       return withHint(
-        await copyWrites(select, { batches, removals: read }, { place: defaults, parts }),
+        await copyWrites(select, { batches, removals: read }, { place: defaults, parts: deps }),
       );
     },
     copySpan: async (span) => {
-      const rows = parts.runner.stored(restrictToTimeSpan(select, span), defaults);
-      return withHint((await writeSelectInto(rows, select, parts.write)).message);
+      const rows = deps.runner.stored(restrictToTimeSpan(select, span), defaults);
+      return withHint((await writeSelectInto(rows, select, deps.write)).message);
     },
     async *past() {
       if (backfill === undefined) return;
-      const now = parts.now();
+      const now = deps.now();
       const first =
-        backfill === "all" ? await oldestSourceTime(select, defaults, parts) : now - backfill;
+        backfill === "all" ? await oldestSourceTime(select, defaults, deps) : now - backfill;
       yield* spansFrom(first, now);
     },
   };

@@ -31,17 +31,17 @@ export interface WriteFeedBypassDependencies {
 }
 
 export class WriteFeedBypassSwitch {
-  readonly #parts: WriteFeedBypassDependencies;
+  readonly #deps: WriteFeedBypassDependencies;
   /**
    * The monotonic time before which bypassing is not allowed, because streams of the previous
    * process may still resume.
    */
   readonly #notBefore: number;
 
-  constructor(parts: WriteFeedBypassDependencies) {
-    const hadStreams = rowIn(parts.shard.tip)?.until !== undefined;
-    this.#parts = parts;
-    this.#notBefore = parts.clock.monotonic() + (hadStreams ? STREAM_RESUME_PERIOD_MS : 0);
+  constructor(deps: WriteFeedBypassDependencies) {
+    const hadStreams = rowIn(deps.shard.tip)?.until !== undefined;
+    this.#deps = deps;
+    this.#notBefore = deps.clock.monotonic() + (hadStreams ? STREAM_RESUME_PERIOD_MS : 0);
   }
 
   /**
@@ -49,7 +49,7 @@ export class WriteFeedBypassSwitch {
    * records this is durable.
    */
   allows(policyId: number): boolean {
-    const { shard, clock, isRead } = this.#parts;
+    const { shard, clock, isRead } = this.#deps;
     if (isRead(policyId) || clock.monotonic() < this.#notBefore) return false;
     if (isOn(rowIn(shard.tip))) return isOn(rowIn(shard.durable));
     this.#store({});
@@ -58,7 +58,7 @@ export class WriteFeedBypassSwitch {
 
   /** Ends bypassing for a new stream. Returns the record after which the feed has all points. */
   streamOpens(): number {
-    const { shard, isSpread } = this.#parts;
+    const { shard, isSpread } = this.#deps;
     const row = rowIn(shard.tip);
     if (row?.until !== undefined || (row === undefined && !isSpread())) return row?.until ?? 0;
     const until = row === undefined ? 0 : shard.durableIndex;
@@ -68,7 +68,7 @@ export class WriteFeedBypassSwitch {
 
   #store(row: BypassRow): void {
     try {
-      this.#parts.shard.run((tx) => tx.put(seriesFeedBypassKey, encodeJsonBytes(row)));
+      this.#deps.shard.run((tx) => tx.put(seriesFeedBypassKey, encodeJsonBytes(row)));
     } catch {
       // Ignore the failure, which is safe: either points keep going through the feed, or streams
       // report a gap.

@@ -17,12 +17,12 @@ interface TargetPointDependencies {
 /** Returns the given points that exist. */
 export async function findIntoTargetPoints(
   points: IntoTargetPointSelector,
-  parts: TargetPointDependencies,
+  deps: TargetPointDependencies,
 ): Promise<SeriesTimestamps[]> {
-  const { series, ...asked } = idsOf(points, parts);
+  const { series, ...asked } = idsOf(points, deps);
   if (series.size === 0) return [];
   const stored = await findStoredPoints(
-    await parts.models.points.views(createPacingContext(parts.clock)),
+    await deps.models.points.views(createPacingContext(deps.clock)),
     asked,
   );
   return [...series].flatMap(([id, { tags }]) => {
@@ -37,10 +37,10 @@ export async function findIntoTargetPoints(
  */
 export async function deleteIntoTargetPoints(
   points: IntoTargetPointSelector,
-  parts: TargetPointDependencies,
+  deps: TargetPointDependencies,
 ): Promise<void> {
-  const { series, ...asked } = idsOf(points, parts);
-  if (series.size > 0) await parts.models.points.retract(asked);
+  const { series, ...asked } = idsOf(points, deps);
+  if (series.size > 0) await deps.models.points.retract(asked);
 }
 
 interface StoredSeries extends PointsBySeriesAndTime {
@@ -50,9 +50,9 @@ interface StoredSeries extends PointsBySeriesAndTime {
 
 function idsOf(
   { target, name, series }: IntoTargetPointSelector,
-  parts: TargetPointDependencies,
+  deps: TargetPointDependencies,
 ): StoredSeries {
-  const { catalog, index } = parts.models;
+  const { catalog, index } = deps.models;
   const database = catalog.requireDatabase(target.database);
   const { id: policyId } = catalog.requirePolicy(database, target.policy);
   const measurementId = catalog.measurement(database, name)?.id;
@@ -62,7 +62,7 @@ function idsOf(
     const stored = present.map(
       ([key, value]) => [toBinaryString(key), toBinaryString(value)] as const,
     );
-    const id = index.lookUp(parts.shard.tip, measurementId ?? 0, stored);
+    const id = index.lookUp(deps.shard.tip, measurementId ?? 0, stored);
     if (typeof id === "number") found.set(id, each);
   }
   const times = new Map(Array.from(found, ([id, each]) => [id, each.times]));

@@ -145,9 +145,9 @@ function sharesColumns(other: SelectStatement, select: SelectStatement): boolean
 function windowsAround(
   select: SelectStatement,
   span: TimeSpan,
-  parts: ContinuousQueryDependencies,
+  deps: ContinuousQueryDependencies,
 ): TimeSpan {
-  const interval = compileGroupByInterval(select, parts.now());
+  const interval = compileGroupByInterval(select, deps.now());
   if (interval === undefined) return span;
   return {
     from: windowContaining(interval, span.from).start,

@@ -37,11 +37,11 @@ export function openLocalDataSource({
 
 /** Opens snapshots of all shards. With a single shard, the result is returned synchronously. */
 export function openSelectSnapshot(
-  parts: SelectSnapshotDependencies,
+  deps: SelectSnapshotDependencies,
   pace: PacingContext,
 ): SelectSnapshot | Promise<SelectSnapshot> {
-  const { points } = parts.models;
-  const data = openLocalDataSource(parts);
+  const { points } = deps.models;
+  const data = openLocalDataSource(deps);
   if (!points.isSpread) return { data, shards: undefined, release: () => data.release() };
   return points.views(pace).then(
     (views) => {

@@ -31,12 +31,12 @@ export interface WindowToDrop {
 /** Drops a window whose points are all sealed into blocks. Resolves when that is durable. */
 export async function dropStorageWindow(
   window: WindowToDrop,
-  parts: DropWindowDependencies,
+  deps: DropWindowDependencies,
 ): Promise<void> {
-  const { shard, models } = parts;
+  const { shard, models } = deps;
   const { at } = window;
   const ids = await models.points.seriesIn(at);
-  const doomed = { at, isStill: () => shouldStillDrop(window, parts) };
+  const doomed = { at, isStill: () => shouldStillDrop(window, deps) };
   const removedIds: number[][] = [];
   for (const measurement of models.catalog.measurements(window.database)) {
     const seriesIds = intersectIds(models.index.seriesOf(shard.tip, measurement.id), ids);
@@ -44,10 +44,10 @@ export async function dropStorageWindow(
   }
   await models.points.withWindows(at.policyId, (tx, windows) => {
     tx.useReserve();
-    const policy = retentionPolicyOfWindow(window, parts);
+    const policy = retentionPolicyOfWindow(window, deps);
     if (policy === undefined) return;
     const policyIds = [at.policyId];
-    if (shouldStillDrop(window, parts)) {
+    if (shouldStillDrop(window, deps)) {
       models.points.drop(tx, { policyIds, startHour: at.startHour });
       const left = windows.filter(({ startHour }) => startHour !== at.startHour);
       models.catalog.removeEmptyGroups(tx, policy, { gone: at, left });
@@ -59,8 +59,8 @@ export async function dropStorageWindow(
 }
 
 /** Executes DROP SHARD, which drops the window that SHOW SHARDS lists under this id. */
-export async function executeDropShard(id: bigint, parts: DropWindowDependencies): Promise<void> {
-  const { models } = parts;
+export async function executeDropShard(id: bigint, deps: DropWindowDependencies): Promise<void> {
+  const { models } = deps;
   const shards = windowsAsInfluxShards(models, await models.points.windows());
   const found = shards.find((each) => BigInt(each.id) === id);
   if (found === undefined) return;
@@ -69,19 +69,19 @@ export async function executeDropShard(id: bigint, parts: DropWindowDependencies
   // blocks.
   await models.points.seal();
   const { policyId, startHour } = found;
-  await dropStorageWindow({ at: { policyId, startHour }, database, isDoomed: () => true }, parts);
+  await dropStorageWindow({ at: { policyId, startHour }, database, isDoomed: () => true }, deps);
 }
 
-function shouldStillDrop(window: WindowToDrop, parts: DropWindowDependencies): boolean {
-  const policy = retentionPolicyOfWindow(window, parts);
+function shouldStillDrop(window: WindowToDrop, deps: DropWindowDependencies): boolean {
+  const policy = retentionPolicyOfWindow(window, deps);
   return policy !== undefined && window.isDoomed(policy);
 }
 
 /** Returns the window's current policy, or undefined if the policy was dropped. */
 export function retentionPolicyOfWindow(
   { at, database }: WindowToDrop,
-  parts: DropWindowDependencies,
+  deps: DropWindowDependencies,
 ): RetentionPolicy | undefined {
-  const now = parts.models.catalog.database(database.name);
+  const now = deps.models.catalog.database(database.name);
   return now?.id === database.id ? now.policies.find(({ id }) => id === at.policyId) : undefined;
 }

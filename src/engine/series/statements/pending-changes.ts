@@ -73,10 +73,10 @@ const running = new WeakMap<Measurement, Promise<void>>();
  */
 export function finishMeasurementRewrite(
   measurement: Measurement,
-  parts: MeasurementRewriteDependencies,
+  deps: MeasurementRewriteDependencies,
 ): Promise<void> {
   return getOrCreate(running, measurement, () => {
-    return new MeasurementRewriter(measurement, parts)
+    return new MeasurementRewriter(measurement, deps)
       .run()
       .finally(() => running.delete(measurement));
   });
@@ -84,15 +84,15 @@ export function finishMeasurementRewrite(
 
 class MeasurementRewriter {
   readonly #measurement: Measurement;
-  readonly #parts: MeasurementRewriteDependencies;
+  readonly #deps: MeasurementRewriteDependencies;
 
-  constructor(measurement: Measurement, parts: MeasurementRewriteDependencies) {
+  constructor(measurement: Measurement, deps: MeasurementRewriteDependencies) {
     this.#measurement = measurement;
-    this.#parts = parts;
+    this.#deps = deps;
   }
 
   async run(): Promise<void> {
-    const { shard, models } = this.#parts;
+    const { shard, models } = this.#deps;
     const measurement = this.#measurement;
     const { pending } = measurement;
     if (pending === undefined) return;
@@ -111,18 +111,18 @@ class MeasurementRewriter {
    * any step.
    */
   #measurementExists(): boolean {
-    const now = this.#parts.models.catalog.measurementById(this.#id);
+    const now = this.#deps.models.catalog.measurementById(this.#id);
     if (now === undefined || now === this.#measurement) return now !== undefined;
     throw new CronosError("UNAVAILABLE", "The change was interrupted, and is continued later");
   }
 
   get #policies(): readonly RetentionPolicy[] {
     if (!this.#measurementExists()) return [];
-    return this.#parts.models.catalog.databaseById(this.#measurement.databaseId)?.policies ?? [];
+    return this.#deps.models.catalog.databaseById(this.#measurement.databaseId)?.policies ?? [];
   }
 
   #execute(operation: (tx: Transaction) => void): Promise<void> {
-    return this.#parts.shard.execute((tx) => {
+    return this.#deps.shard.execute((tx) => {
       if (this.#measurementExists()) operation(tx);
     });
   }
@@ -132,7 +132,7 @@ class MeasurementRewriter {
   }
 
   async #dropValues(fieldIds: readonly number[]): Promise<void> {
-    const { shard, models } = this.#parts;
+    const { shard, models } = this.#deps;
     const seriesIds = models.index.seriesOf(shard.tip, this.#id);
     for (const { id: policyId } of this.#policies) {
       await models.points.delete({
@@ -147,7 +147,7 @@ class MeasurementRewriter {
   }
 
   async #renameValue(names: TagValueRename): Promise<void> {
-    const { shard, models } = this.#parts;
+    const { shard, models } = this.#deps;
     const old = { key: names.tag, value: names.from };
     const all = models.index.seriesWithTag(shard.tip, this.#id, old);
     for (let at = 0; at < all.length; at += SERIES_PER_ROUND) {
@@ -165,7 +165,7 @@ class MeasurementRewriter {
     policy: RetentionPolicy,
     names: TagValueRename,
   ): Promise<void> {
-    const { shard, models, clock } = this.#parts;
+    const { shard, models, clock } = this.#deps;
     const isKept = (): boolean => this.#policies.some(({ id }) => id === policy.id);
     let left = seriesIds;
     let from = POINT_TIME_NS_MIN;
@@ -194,7 +194,7 @@ class MeasurementRewriter {
 
   /** Writes the points to the series with the new value. */
   #store(tx: Transaction, batch: WriteBatch, names: TagValueRename): void {
-    const { index, points } = this.#parts.models;
+    const { index, points } = this.#deps.models;
     const targets = new Map<number, number>();
     for (const id of new Set(batch.seriesIds.subarray(0, batch.rows))) {
       const tags = index.binaryTagsOf(tx, this.#id, id);

@@ -35,17 +35,17 @@ export interface CrashRecoveryDependencies {
  * Call this before any event is delivered.
  */
 export function recoverDeliveriesAfterCrash(
-  dependencies: CrashRecoveryDependencies,
+  deps: CrashRecoveryDependencies,
   left: LeftoverCrashMarkers,
   view: ReadView,
 ): void {
-  const { settler } = dependencies;
+  const { settler } = deps;
   const stored: Promise<unknown>[] = [];
   for (const mark of left.acknowledged) {
-    const delivery = dequeueMarkedEvent(dependencies, mark, view);
+    const delivery = dequeueMarkedEvent(deps, mark, view);
     if (delivery !== undefined) stored.push(settler.settle(delivery, { ok: true }));
   }
-  const failed = left.failed.map((mark) => dequeueMarkedEvent(dependencies, mark, view));
+  const failed = left.failed.map((mark) => dequeueMarkedEvent(deps, mark, view));
   const deliveries = failed.filter((delivery) => delivery !== undefined);
   for (const [index, delivery] of deliveries.entries()) {
     // It is unknown which event crashed the process. Stagger the retries, so that the innocent
@@ -62,15 +62,15 @@ export function recoverDeliveriesAfterCrash(
  * stale.
  */
 function dequeueMarkedEvent(
-  dependencies: CrashRecoveryDependencies,
+  deps: CrashRecoveryDependencies,
   mark: CrashMarker,
   view: ReadView,
 ): Delivery | undefined {
-  const group = groupOfDelivery(dependencies, mark);
+  const group = groupOfDelivery(deps, mark);
   const at = group?.partitions.get(mark.partition);
   if (group === undefined || at === undefined || !isMarkCurrent(view, at, mark)) return undefined;
   const taken = dequeueWaitingEvent({ tip: view, durable: view }, at, mark);
-  return taken && dependencies.dispatcher.createUnassigned(group, taken);
+  return taken && deps.dispatcher.createUnassigned(group, taken);
 }
 
 /**

@@ -50,15 +50,15 @@ export function groupOfDelivery(
  * without a member if the event is queued, or else the single-event delivery that currently has it.
  */
 export function findOrRecreateDelivery(
-  dependencies: DeliveryLookupDependencies,
+  deps: DeliveryLookupDependencies,
   group: Group,
   idFields: DeliveryIdFields,
 ): Delivery | undefined {
   const at = group.partitions.get(idFields.partition);
   if (at === undefined) return undefined;
-  const taken = dequeueWaitingEvent(dependencies.views, at, idFields);
-  if (taken !== undefined) return dependencies.unclaimed(group, taken);
-  const holder = findOpenDelivery(dependencies.open, group, idFields);
+  const taken = dequeueWaitingEvent(deps.views, at, idFields);
+  if (taken !== undefined) return deps.unclaimed(group, taken);
+  const holder = findOpenDelivery(deps.open, group, idFields);
   return holder?.events.length === 1 ? holder : undefined;
 }
 

@@ -35,7 +35,7 @@ export interface DeliveryResponseDependencies {
 }
 
 export class DeliveryResponseHandler {
-  readonly #parts: DeliveryResponseDependencies;
+  readonly #deps: DeliveryResponseDependencies;
   readonly #dispatcher: DeliveryDispatcher;
   readonly #outcomeWriter: DeliveryOutcomeWriter;
   /** The last error that settleIn() threw, which strictly() rethrows. */
@@ -43,10 +43,10 @@ export class DeliveryResponseHandler {
   /** Whether the callback of a transaction is running. */
   isInTransaction = false;
 
-  constructor(parts: DeliveryResponseDependencies) {
-    this.#parts = parts;
-    this.#dispatcher = parts.dispatcher;
-    this.#outcomeWriter = parts.settler;
+  constructor(deps: DeliveryResponseDependencies) {
+    this.#deps = deps;
+    this.#dispatcher = deps.dispatcher;
+    this.#outcomeWriter = deps.settler;
   }
 
   /**
@@ -57,7 +57,7 @@ export class DeliveryResponseHandler {
   settle(delivery: Delivery | string, outcome: DeliveryOutcome): Promise<number> {
     // This call is not allowed inside a transaction's callback. execute() produces the error for
     // that.
-    if (this.isInTransaction) return this.#parts.shard.execute(() => 0);
+    if (this.isInTransaction) return this.#deps.shard.execute(() => 0);
     const known = typeof delivery === "string" ? this.#dispatcher.open.find(delivery) : delivery;
     if (known?.isOpen === true) return this.#answered(known, outcome);
     this.#dispatcher.cancelledWork.end(delivery);
@@ -121,7 +121,7 @@ export class DeliveryResponseHandler {
       throw unknownDeliveryError();
     for (const { partition, offset } of delivery.events) {
       const location = { partition: delivery.group.topic.partition(partition), offset };
-      this.#parts.results.progressed(tx, location, progress);
+      this.#deps.results.progressed(tx, location, progress);
     }
   }
 
@@ -140,7 +140,7 @@ export class DeliveryResponseHandler {
     const known = open.find(id);
     if (known !== undefined) return known.group.topic;
     const topicId = topicIdOfDeliveryId(open.key, id);
-    return topicId === undefined ? undefined : this.#parts.catalog.byId(topicId);
+    return topicId === undefined ? undefined : this.#deps.catalog.byId(topicId);
   }
 
   /** Returns the delivery that now has this id's event, taking the event out of its queue. */
@@ -181,7 +181,7 @@ export class DeliveryResponseHandler {
    */
   #isWatched(id: string): boolean {
     const location = this.#dispatcher.open.decodeId(id);
-    const members = location && groupOfDelivery(this.#parts, location)?.members.values();
+    const members = location && groupOfDelivery(this.#deps, location)?.members.values();
     return Array.from(members ?? []).some(({ isWatching }) => isWatching);
   }
 
@@ -189,7 +189,7 @@ export class DeliveryResponseHandler {
     if (member === undefined) return;
     member.doneStartedAt = startedAt ?? sentAt;
     member.donePriority = priority;
-    const now = this.#parts.clock.monotonic();
+    const now = this.#deps.clock.monotonic();
     const workMs = now - (startedAt ?? sentAt);
     member.pace.acknowledged(events.length, { now, workMs, isFull: member.credits <= 0 });
   }
@@ -212,7 +212,7 @@ export class DeliveryResponseHandler {
     }
     // If timeouts made the event a dead letter, delete the dead letter, because its handler has
     // succeeded after all.
-    const { shard, results } = this.#parts;
+    const { shard, results } = this.#deps;
     const isDead = await shard.execute((tx) => {
       if (!deleteDeadLetterOnLateAck(tx, group, place)) return false;
       const at = { partition: group.topic.partition(partition), offset: place.offset };
@@ -231,19 +231,19 @@ export class DeliveryResponseHandler {
    * valid.
    */
   #recall(id: string) {
-    const { catalog, groups, shard } = this.#parts;
+    const { catalog, groups, shard } = this.#deps;
     const { open } = this.#dispatcher;
     const location = open.decodeId(id);
     const group = location && groupOfDelivery({ catalog, groups }, location);
     if (location === undefined || group === undefined) return undefined;
-    const parts: DeliveryLookupDependencies = {
+    const deps: DeliveryLookupDependencies = {
       catalog,
       groups,
       open,
       views: { tip: shard.tip, durable: shard.durable },
       unclaimed: this.#dispatcher.createUnassigned.bind(this.#dispatcher),
     };
-    return { group, place: location, delivery: findOrRecreateDelivery(parts, group, location) };
+    return { group, place: location, delivery: findOrRecreateDelivery(deps, group, location) };
   }
 
   /** Applies a late rejection, unless that attempt has already failed by timing out. */
@@ -260,7 +260,7 @@ export class DeliveryResponseHandler {
     if (delivery !== undefined && delivery.member === undefined) {
       if (delivery.startedAt === undefined) this.#dispatcher.giveBack(delivery);
     }
-    await this.#parts.shard.tipDurable();
+    await this.#deps.shard.tipDurable();
     throw unknownDeliveryError({ isSettled: true });
   }
 }

@@ -23,16 +23,16 @@ export interface DeadLetterIndexerDependencies {
 
 /** Works in the background until all of the groups are indexed, or the database is closed. */
 export async function indexDeadLetters(
-  dependencies: DeadLetterIndexerDependencies,
+  deps: DeadLetterIndexerDependencies,
   groups: readonly Group[],
 ): Promise<void> {
-  const { shard, clock } = dependencies;
+  const { shard, clock } = deps;
   for (const group of groups) {
     let after: Key | undefined;
     do {
       const start = after;
       try {
-        after = await shard.execute((tx) => indexBatch(tx, dependencies, { group, after: start }));
+        after = await shard.execute((tx) => indexBatch(tx, deps, { group, after: start }));
       } catch (error) {
         if (!isCronosError(error)) throw error;
         if (error.code === "CLOSED") return;

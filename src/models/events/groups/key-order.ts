@@ -56,21 +56,21 @@ export interface PerKeyOrderDependencies {
 
 export class PerKeyEventOrderIndex implements EventRowWatcher {
   readonly limiter: GroupDeliveryLimiter;
-  readonly #parts: PerKeyOrderDependencies;
+  readonly #deps: PerKeyOrderDependencies;
   readonly #entries = new Map<Key, Entry>();
   readonly #queues = new Map<string, KeyQueue>();
   /** The parked events that may be able to start, by partition. nextParked() verifies them. */
   readonly #candidates = new Map<number, EventOrderHeap<Entry>>();
   #isStale = true;
 
-  constructor(parts: PerKeyOrderDependencies) {
-    this.#parts = parts;
-    this.limiter = parts.limiter;
+  constructor(deps: PerKeyOrderDependencies) {
+    this.#deps = deps;
+    this.limiter = deps.limiter;
   }
 
   added(row: Key, kind: EventRowKind): void {
     if (this.#isStale) return;
-    this.#add(row, kind, this.#parts.shard.tip.get(row));
+    this.#add(row, kind, this.#deps.shard.tip.get(row));
     this.returned(row);
   }
 
@@ -97,7 +97,7 @@ export class PerKeyEventOrderIndex implements EventRowWatcher {
     this.#entries.clear();
     this.#queues.clear();
     this.#candidates.clear();
-    this.#parts.onWork();
+    this.#deps.onWork();
   }
 
   /** Reconsiders the key's first event, because the key's limits may allow a start again. */
@@ -153,7 +153,7 @@ export class PerKeyEventOrderIndex implements EventRowWatcher {
 
   #propose(entry: Entry | undefined): void {
     if (entry?.kind !== "parked" || !this.#isFirst(entry)) return;
-    this.#parts.onWork();
+    this.#deps.onWork();
     if (entry.isCandidate) return;
     entry.isCandidate = true;
     const candidates = this.#candidates.get(entry.partition) ?? new EventOrderHeap<Entry>();
@@ -178,7 +178,7 @@ export class PerKeyEventOrderIndex implements EventRowWatcher {
 
   #refresh(): void {
     if (!this.#isStale) return;
-    const { topicId, groupId, shard } = this.#parts;
+    const { topicId, groupId, shard } = this.#deps;
     const rowsOf = (prefixOf: typeof blockingDeadLettersPrefix) => {
       const prefix = prefixOf(topicId, groupId);
       return shard.tip.range(prefix, prefixUpperBound(prefix));

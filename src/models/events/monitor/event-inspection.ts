@@ -48,15 +48,15 @@ export interface EventInspectionDependencies {
 export function inspectStoredEvent(
   tip: ReadView,
   location: EventLocation,
-  dependencies: EventInspectionDependencies,
+  deps: EventInspectionDependencies,
 ): EventInspection | undefined {
   const { partition, offset } = location;
-  const states = new FiredEventStateReader(tip, dependencies.open);
+  const states = new FiredEventStateReader(tip, deps.open);
   const fired = states.find(location);
-  const stored = storedOf(tip, fired, dependencies.groups);
+  const stored = storedOf(tip, fired, deps.groups);
   if (stored === undefined) return undefined;
-  const state = eventStateAt(tip, dependencies.open, location);
-  const groups = dependencies.groups.flatMap((group): EventDetailsInGroup[] => {
+  const state = eventStateAt(tip, deps.open, location);
+  const groups = deps.groups.flatMap((group): EventDetailsInGroup[] => {
     const at = group.partitions.get(partition.number);
     if (at === undefined) return [];
     if (state === "pending") return [{ group: group.name, state }];
@@ -77,8 +77,7 @@ export function inspectStoredEvent(
           retry === undefined || holder !== undefined ? undefined : readRetryKey(retry).retryAt,
         deadAt: failed?.deadAt || undefined,
         member: holder?.member?.id,
-        startedAt:
-          startedAt === undefined ? undefined : monotonicToWallTime(startedAt, dependencies.clock),
+        startedAt: startedAt === undefined ? undefined : monotonicToWallTime(startedAt, deps.clock),
       },
     ];
   });

@@ -77,10 +77,10 @@ export async function findUnindexedEventsToReplace(
 /** Publishes the list and cancels the events whose ids it repeats. */
 export function publishReplacingSameIds(
   tx: Transaction,
-  dependencies: ReplacementDependencies,
+  deps: ReplacementDependencies,
   events: ReplacementRequest,
 ): ReplacementResult {
-  const { catalog, changes, publish } = dependencies;
+  const { catalog, changes, publish } = deps;
   const { list, namespaceId, unindexed } = events;
   const locations = [...unindexed];
   const last = new Map<string, ListedEvent>();
@@ -96,7 +96,7 @@ export function publishReplacingSameIds(
     changes.dropReplaced(tx, topic, { id: event.id, places: own });
     locations.push(...own);
   }
-  const { stored, spared } = withDebounce(tx, dependencies, events);
+  const { stored, spared } = withDebounce(tx, deps, events);
   const replaced = changes.cancel(
     tx,
     locations.filter((location) => !spared.has(locationKey(location))),
@@ -116,22 +116,18 @@ export function publishReplacingSameIds(
  * Returns the events as they are to be stored, and the running events that must not be cancelled.
  * The given list gets the real due times, for the receipts.
  */
-function withDebounce(
-  tx: Transaction,
-  dependencies: ReplacementDependencies,
-  events: ReplacementRequest,
-) {
+function withDebounce(tx: Transaction, deps: ReplacementDependencies, events: ReplacementRequest) {
   const { list, namespaceId, debounce = {} } = events;
   const spared = new Set<Key>();
   if (!isDebounced(debounce)) return { stored: list, spared };
-  const states = new FiredEventStateReader(tx, dependencies.open);
+  const states = new FiredEventStateReader(tx, deps.open);
   const messages = Array.from({ length: list.count }, () => encodeBytesField(1, ""));
   for (const { topic: ref, id, item } of eventsOf(list, namespaceId)) {
-    const topic = dependencies.catalog.ensure(tx, ref);
+    const topic = deps.catalog.ensure(tx, ref);
     const predecessors = readUnfinishedSameIdEvents(
       tx,
       states,
-      dependencies.changes.locationsOf(topic, id, tx),
+      deps.changes.locationsOf(topic, id, tx),
     );
     const given = list.bytes.subarray(list.start[item], list.end[item]);
     const { bytes, at, isSuccessor } = applyDebounce(given, predecessors, {
@@ -142,7 +138,7 @@ function withDebounce(
     list.at[item] = at;
     if (!isSuccessor) continue;
     for (const each of predecessors) if (each.holder !== undefined) spared.add(locationKey(each));
-    tx.onApplied(() => dependencies.successors.check(topic, id));
+    tx.onApplied(() => deps.successors.check(topic, id));
   }
   const stored = new EventList();
   stored.scanBatch(Buffer.concat(messages));

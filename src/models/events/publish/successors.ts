@@ -31,12 +31,12 @@ export interface ReplacementTrackerDependencies {
 }
 
 export class WaitingReplacementTracker implements AlarmTarget {
-  readonly #parts: ReplacementTrackerDependencies;
+  readonly #deps: ReplacementTrackerDependencies;
   readonly #waitingFor = new Map<Delivery, Set<string>>();
   #unchecked: { readonly topic: Topic; readonly id: string }[] = [];
 
-  constructor(parts: ReplacementTrackerDependencies) {
-    this.#parts = parts;
+  constructor(deps: ReplacementTrackerDependencies) {
+    this.#deps = deps;
   }
 
   load(view: ReadView, topic: Topic): void {
@@ -60,7 +60,7 @@ export class WaitingReplacementTracker implements AlarmTarget {
    * a later tick, when in-memory deliveries and stored rows agree.
    */
   check(topic: Topic, id: string): void {
-    if (this.#unchecked.push({ topic, id }) === 1) this.#parts.alarm.setAfter(this, 0);
+    if (this.#unchecked.push({ topic, id }) === 1) this.#deps.alarm.setAfter(this, 0);
   }
 
   deliveryEnded(delivery: Delivery): void {
@@ -70,7 +70,7 @@ export class WaitingReplacementTracker implements AlarmTarget {
   }
 
   wake(): void {
-    const { shard, catalog, alarm } = this.#parts;
+    const { shard, catalog, alarm } = this.#deps;
     for (const { topic, id } of this.#unchecked.splice(0)) {
       try {
         if (catalog.byId(topic.id) === topic) shard.run((tx) => this.#release(tx, topic, id));
@@ -83,7 +83,7 @@ export class WaitingReplacementTracker implements AlarmTarget {
   }
 
   #release(tx: Transaction, topic: Topic, id: string): void {
-    const { changes, open } = this.#parts;
+    const { changes, open } = this.#deps;
     const events = readUnfinishedSameIdEvents(
       tx,
       new FiredEventStateReader(tx, open),

@@ -57,12 +57,12 @@ export interface BatchMaintenanceDependencies {
 }
 
 export class BatchMaintenanceRunner implements AlarmTarget {
-  readonly #parts: BatchMaintenanceDependencies;
+  readonly #deps: BatchMaintenanceDependencies;
   #nextAt = Number.POSITIVE_INFINITY;
   #isRunning = false;
 
-  constructor(parts: BatchMaintenanceDependencies) {
-    this.#parts = parts;
+  constructor(deps: BatchMaintenanceDependencies) {
+    this.#deps = deps;
   }
 
   /** Sets the alarm to the time of the first stored task. */
@@ -78,7 +78,7 @@ export class BatchMaintenanceRunner implements AlarmTarget {
   planExpiry(tx: Transaction, batch: BatchRow): void {
     const { min, max } = EXPIRY_CHECK_MS;
     const retentionMs = this.#topicOf(batch, batch.join.topic)?.settings.retentionMs || max;
-    const at = this.#parts.clock.now() + Math.min(Math.max(retentionMs, min), max);
+    const at = this.#deps.clock.now() + Math.min(Math.max(retentionMs, min), max);
     this.#plan(tx, at, batch.number);
   }
 
@@ -87,7 +87,7 @@ export class BatchMaintenanceRunner implements AlarmTarget {
   }
 
   async #runDue(): Promise<void> {
-    const { shard, clock } = this.#parts;
+    const { shard, clock } = this.#deps;
     this.#isRunning = true;
     try {
       while (await shard.execute((tx) => this.#runNext(tx)));
@@ -103,7 +103,7 @@ export class BatchMaintenanceRunner implements AlarmTarget {
 
   #runNext(tx: Transaction): boolean {
     const task = firstTask(tx);
-    if (task === undefined || task.at > this.#parts.clock.now()) return false;
+    if (task === undefined || task.at > this.#deps.clock.now()) return false;
     tx.useReserve();
     tx.delete(task.key);
     const batch = readJsonRow<BatchRow>(tx, batchRowKeys.batch(eventOffsetFromKeySuffix(task.key)));
@@ -114,7 +114,7 @@ export class BatchMaintenanceRunner implements AlarmTarget {
         number,
         join: { topic, id },
       } = batch;
-      this.#parts.outbox.send(tx, { kind: "probe", namespaceId, topic, id, number });
+      this.#deps.outbox.send(tx, { kind: "probe", namespaceId, topic, id, number });
     } else if (!allChildrenEnded(batch) && this.#sweep(tx, batch, task.chunk)) {
       tx.put(task.key, encodeJsonRowValue(task.chunk + 1));
     }
@@ -136,7 +136,7 @@ export class BatchMaintenanceRunner implements AlarmTarget {
     }
     const sweep = { number, lastTopicId, cancels: batch.cancelsRest && batch.dead > 0 };
     for (const [topic, children] of byTopic) {
-      this.#parts.outbox.send(tx, { kind: "sweep", namespaceId, topic, children, ...sweep });
+      this.#deps.outbox.send(tx, { kind: "sweep", namespaceId, topic, children, ...sweep });
     }
     return (chunk + 1) * BATCH_CHILDREN_PER_CHUNK < batch.total;
   }
@@ -146,7 +146,7 @@ export class BatchMaintenanceRunner implements AlarmTarget {
    * rest if asked.
    */
   sweepTopic(tx: Transaction, topic: Topic | undefined, sweep: BatchChildrenCheckRequest): void {
-    const { changes, stateOf, outbox } = this.#parts;
+    const { changes, stateOf, outbox } = this.#deps;
     const { number, lastTopicId = 0 } = sweep;
     const cancelled: EventLocation[] = [];
     for (const [index, id] of sweep.children) {
@@ -171,7 +171,7 @@ export class BatchMaintenanceRunner implements AlarmTarget {
    * topic.
    */
   probe(tx: Transaction, topic: Topic | undefined, join: { id: string; number: number }): void {
-    const { changes, stateOf, outbox } = this.#parts;
+    const { changes, stateOf, outbox } = this.#deps;
     const { id, number } = join;
     const found = topic && (stateOf(tx, topic, id) ?? changes.isKnown(topic.ref, Buffer.from(id)));
     outbox.send(tx, { kind: "probed", number, isKnown: Boolean(found) });
@@ -192,11 +192,11 @@ export class BatchMaintenanceRunner implements AlarmTarget {
   #wakeAt(at: number): void {
     if (at >= this.#nextAt) return;
     this.#nextAt = at;
-    this.#parts.alarm.set(this, at);
+    this.#deps.alarm.set(this, at);
   }
 
   #topicOf({ namespaceId }: BatchRow, name: string): Topic | undefined {
-    return this.#parts.catalog.find(topicRef(namespaceId, name));
+    return this.#deps.catalog.find(topicRef(namespaceId, name));
   }
 }
 

@@ -85,13 +85,13 @@ export interface BatchCoordinatorDependencies extends BatchMaintenanceDependenci
 
 export class BatchCoordinator {
   readonly maintenance: BatchMaintenanceRunner;
-  readonly #parts: BatchCoordinatorDependencies;
+  readonly #deps: BatchCoordinatorDependencies;
   readonly #list = new EventList();
   #lastNumber = 0;
 
-  constructor(parts: BatchCoordinatorDependencies) {
-    this.#parts = parts;
-    this.maintenance = new BatchMaintenanceRunner(parts);
+  constructor(deps: BatchCoordinatorDependencies) {
+    this.#deps = deps;
+    this.maintenance = new BatchMaintenanceRunner(deps);
   }
 
   /**
@@ -151,7 +151,7 @@ export class BatchCoordinator {
       );
     }
     const counts = { total: children.length, done: 0, dead: 0, cancelled: 0 };
-    this.#store(tx, { ...batch, ...counts, lastTopicId: this.#parts.catalog.lastTopicId(tx) });
+    this.#store(tx, { ...batch, ...counts, lastTopicId: this.#deps.catalog.lastTopicId(tx) });
   }
 
   /** Reports the event's end to its batch, if the event is a child that was not counted yet. */
@@ -163,7 +163,7 @@ export class BatchCoordinator {
     // Use the disk reserve for acknowledgements and cancellations, which free space and so must
     // succeed on a full disk.
     if (end.state !== "dead" && end.result === undefined) tx.useReserve();
-    this.#parts.outbox.send(tx, { kind: "ended", number: link[0], index: link[1], end });
+    this.#deps.outbox.send(tx, { kind: "ended", number: link[0], index: link[1], end });
   }
 
   /**
@@ -178,13 +178,13 @@ export class BatchCoordinator {
       numbers.add(decodeJsonRowValue<BatchNumberAndChildIndex>(row[1])[0]);
     }
     if (numbers.size > 0) tx.useReserve();
-    for (const number of numbers) this.#parts.outbox.send(tx, { kind: "recheck", number });
+    for (const number of numbers) this.#deps.outbox.send(tx, { kind: "recheck", number });
   }
 
   receive(tx: Transaction, message: Exclude<OutboxMessage, { kind: "copy" }>): void {
     const { maintenance: keeper } = this;
     if ("topic" in message) {
-      const topic = this.#parts.catalog.find(topicRef(message.namespaceId, message.topic));
+      const topic = this.#deps.catalog.find(topicRef(message.namespaceId, message.topic));
       if (message.kind === "sweep") keeper.sweepTopic(tx, topic, message);
       else if (message.kind === "probe") keeper.probe(tx, topic, message);
       else if (topic !== undefined) this.#release(tx, topic, message);
@@ -215,12 +215,12 @@ export class BatchCoordinator {
   #store(tx: Transaction, batch: BatchRow): void {
     tx.put(batchRowKeys.batch(batch.number), encodeJsonRowValue(batch));
     if (!allChildrenEnded(batch)) return;
-    this.#parts.outbox.send(tx, { kind: "release", namespaceId: batch.namespaceId, ...batch.join });
+    this.#deps.outbox.send(tx, { kind: "release", namespaceId: batch.namespaceId, ...batch.join });
     this.maintenance.planExpiry(tx, batch);
   }
 
   #release(tx: Transaction, topic: Topic, join: { id: string; at: number }): void {
-    const { changes, clock } = this.#parts;
+    const { changes, clock } = this.#deps;
     const locations = changes.locationsOf(topic, join.id, tx);
     // Reschedule the join event only if it still has its placeholder due time. An operator may have
     // cancelled it, or run it early.
@@ -234,7 +234,7 @@ export class BatchCoordinator {
   /** Publishes the events, and returns their topics by name. */
   #publish(tx: Transaction, events: readonly NewEvent[], how: Publishing): Map<string, Topic> {
     const { namespaceId, isDecided = false } = how;
-    const { catalog, publish, clock } = this.#parts;
+    const { catalog, publish, clock } = this.#deps;
     const list = this.#list;
     const topics = new Map<string, Topic>();
     list.encodeAll(events, Math.min(clock.now(), tx.now));

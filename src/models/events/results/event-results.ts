@@ -73,17 +73,17 @@ export class EventResultStore {
   readonly waiters = new ResultWaiterRegistry();
   readonly batches: BatchCoordinator;
   readonly outbox: CrossShardOutbox;
-  readonly #parts: EventResultStoreDependencies;
+  readonly #deps: EventResultStoreDependencies;
 
-  constructor(parts: EventResultStoreDependencies) {
-    this.#parts = parts;
+  constructor(deps: EventResultStoreDependencies) {
+    this.#deps = deps;
     const outbox = (this.outbox = new CrossShardOutbox({
-      ...parts,
+      ...deps,
       receive: this.receive.bind(this),
     }));
     const stateOf: BatchCoordinatorDependencies["stateOf"] = (...args) =>
       this.find(...args)?.value.state;
-    this.batches = new BatchCoordinator({ ...parts, outbox, stateOf });
+    this.batches = new BatchCoordinator({ ...deps, outbox, stateOf });
   }
 
   receive(tx: Transaction, message: OutboxMessage): void {
@@ -91,7 +91,7 @@ export class EventResultStore {
     const ref = topicRef(message.namespaceId, message.topic);
     const events = [Buffer.from(message.event, "base64")];
     try {
-      return void tx.savepoint(() => this.#parts.republish(tx, ref, events));
+      return void tx.savepoint(() => this.#deps.republish(tx, ref, events));
     } catch (error) {
       // Rethrow if publishing to the dead-letter topic could succeed later, or in a smaller
       // operation.
@@ -186,7 +186,7 @@ export class EventResultStore {
     topic: Topic,
     id: string,
   ): { place: EventLocation; value: EventResult } | undefined {
-    const found = this.#parts.changes.locationsOf(topic, id).flatMap((location) => {
+    const found = this.#deps.changes.locationsOf(topic, id).flatMap((location) => {
       const stored = findStoredEvent(tip, location.partition, location.offset);
       return stored
         ? [{ place: location, stored, state: this.#stateAt(tip, topic, location) }]
@@ -215,25 +215,25 @@ export class EventResultStore {
    */
   #childAt(view: ReadView, { partition, offset }: EventLocation) {
     const topicId = partition.topic.id;
-    if (this.#parts.catalog.byId(topicId)?.jobs.hasBatches !== true) return undefined;
+    if (this.#deps.catalog.byId(topicId)?.jobs.hasBatches !== true) return undefined;
     const stored = findStoredEvent(view, partition, offset);
     return stored && { topicId, id: stored.bytes.toString("utf8", stored.idStart, stored.idEnd) };
   }
 
   #determinesResult(group: Group): boolean {
     if (group.name === WORKER_GROUP_NAME_DEFAULT) return true;
-    return !group.ephemeral && !this.#parts.groups.of(group.topic).has(WORKER_GROUP_NAME_DEFAULT);
+    return !group.ephemeral && !this.#deps.groups.of(group.topic).has(WORKER_GROUP_NAME_DEFAULT);
   }
 
   #deciding(topic: Topic): Group[] {
-    return [...this.#parts.groups.of(topic).values()].filter((group) =>
+    return [...this.#deps.groups.of(topic).values()].filter((group) =>
       this.#determinesResult(group),
     );
   }
 
   #stateAt(tip: ReadView, topic: Topic, location: EventLocation): EventState {
     if (isPending(tip, location)) return "pending";
-    const states = new FiredEventStateReader(tip, this.#parts.open);
+    const states = new FiredEventStateReader(tip, this.#deps.open);
     const event = states.find(location);
     const inGroups = this.#deciding(topic).map((group): EventState => {
       const at = group.partitions.get(location.partition.number);
@@ -277,6 +277,6 @@ export class EventResultStore {
 
   #notCopied({ source, id, topic }: Record<"source" | "id" | "topic", string>, error: unknown) {
     if (!isCronosError(error)) throw error;
-    this.#parts.warn(`Dead letter ${source}/${id} was not published to ${topic}: ${error.message}`);
+    this.#deps.warn(`Dead letter ${source}/${id} was not published to ${topic}: ${error.message}`);
   }
 }

@@ -65,15 +65,15 @@ export interface OutboxDependencies {
 export class CrossShardOutbox {
   /** Called when a row was added. */
   onAdded = (): void => {};
-  readonly #parts: OutboxDependencies;
+  readonly #deps: OutboxDependencies;
   #last: number | undefined;
 
-  constructor(parts: OutboxDependencies) {
-    this.#parts = parts;
+  constructor(deps: OutboxDependencies) {
+    this.#deps = deps;
   }
 
   send(tx: Transaction, message: OutboxMessage): void {
-    const { catalog, isMeta, receive } = this.#parts;
+    const { catalog, isMeta, receive } = this.#deps;
     const ref = "topic" in message ? topicRef(message.namespaceId, message.topic) : undefined;
     const isHere = ref === undefined || catalog.find(ref)?.isWhole !== false;
     // Only the meta shard handles messages directly. Other shards store them, because a prepared

@@ -36,11 +36,8 @@ export interface DedupIdRestoreDependencies {
 /**
  * Restores the missing ids and blocks. The dedup index must be started; `now` is wall-clock time.
  */
-export function restoreMissingDedupIds(
-  dependencies: DedupIdRestoreDependencies,
-  now: number,
-): void {
-  const { shard, catalog, dedup, reads } = dependencies;
+export function restoreMissingDedupIds(deps: DedupIdRestoreDependencies, now: number): void {
+  const { shard, catalog, dedup, reads } = deps;
   if (shard.tip.get(dedupIdUpgradeMarkerKey) !== undefined) return;
   let hasIds = false;
   for (const topic of catalog.topics()) {

@@ -54,7 +54,7 @@ export function seriesHandlers(
   if (writes === undefined || queries === undefined) return {};
   if (seriesWork === undefined || access === undefined) return {};
   const { limits } = engine;
-  const parts: SeriesDependencies = {
+  const deps: SeriesDependencies = {
     writes,
     queries,
     streams: seriesWork.streams,
@@ -63,13 +63,13 @@ export function seriesHandlers(
   };
   return {
     WriteSeries: (call: WriteCall, callback: sendUnaryData<WriteSeriesResponse>) => {
-      unaryHandler((request: WriteSeriesRequest) => write(parts, call, request))(call, callback);
+      unaryHandler((request: WriteSeriesRequest) => write(deps, call, request))(call, callback);
     },
     QuerySeries: (call: QueryCall) => {
-      streamResponses(call, live, (stop) => queryResponses(parts, call, stop));
+      streamResponses(call, live, (stop) => queryResponses(deps, call, stop));
     },
     StreamSeries: (call: StreamCall) => {
-      streamResponses(call, live, (stop) => streamItemResponses(parts, call, stop));
+      streamResponses(call, live, (stop) => streamItemResponses(deps, call, stop));
     },
   };
 }
@@ -102,30 +102,30 @@ async function callerOf({ access }: SeriesDependencies, call: AnyCall): Promise<
 }
 
 async function write(
-  parts: SeriesDependencies,
+  deps: SeriesDependencies,
   call: AnyCall,
   request: WriteSeriesRequest,
 ): Promise<WriteSeriesResponse> {
   const { database, lines } = request;
-  const caller = await callerOf(parts, call);
-  parts.access.authorizeWrite(caller, { database, lines, client: call.getPeer() });
-  if (caller !== "nobody") parts.limits?.admitPoints(caller, database, lines);
-  const { message = "", stored, dropped, unreadable } = await parts.writes.write(request);
+  const caller = await callerOf(deps, call);
+  deps.access.authorizeWrite(caller, { database, lines, client: call.getPeer() });
+  if (caller !== "nobody") deps.limits?.admitPoints(caller, database, lines);
+  const { message = "", stored, dropped, unreadable } = await deps.writes.write(request);
   return { message, stored, dropped, unreadable };
 }
 
 async function* queryResponses(
-  parts: SeriesDependencies,
+  deps: SeriesDependencies,
   call: QueryCall,
   signal: AbortSignal,
 ): AsyncGenerator<object, undefined> {
-  const { access } = parts;
-  const caller = await callerOf(parts, call);
+  const { access } = deps;
+  const caller = await callerOf(deps, call);
   const { params, ...request } = queryFromMessage(call.request);
   const statements = parseQuery(request.text, params);
   const { database } = request;
   access.authorizeQuery(caller, statements, { database, client: call.getPeer() });
-  const events = parts.queries.run({
+  const events = deps.queries.run({
     ...request,
     statements,
     signal,
@@ -138,22 +138,22 @@ async function* queryResponses(
 }
 
 async function* streamItemResponses(
-  parts: SeriesDependencies,
+  deps: SeriesDependencies,
   call: StreamCall,
   signal: AbortSignal,
 ): AsyncGenerator<object, undefined> {
   const { query, token } = call.request;
-  const caller = await callerOf(parts, call);
+  const caller = await callerOf(deps, call);
   const empty = { database: "", policy: "", text: "", parameters: {} };
   const { params, ...request } = queryFromMessage(query ?? empty);
   const statements = parseQuery(request.text, params);
   const scope = { database: request.database, client: call.getPeer() };
-  const check = (): void => parts.access.authorizeQuery(caller, statements, scope);
+  const check = (): void => deps.access.authorizeQuery(caller, statements, scope);
   check();
   const resumed = token === "" ? {} : { token };
-  const opened = parts.streams.open({ ...request, parameters: params, ...resumed });
+  const opened = deps.streams.open({ ...request, parameters: params, ...resumed });
   // Check again whenever privileges change, because one can be revoked while the stream is open.
-  const onChange = (listener: () => void): (() => void) => parts.access.onChange(listener);
+  const onChange = (listener: () => void): (() => void) => deps.access.onChange(listener);
   const items = iterateWhileAllowed(opened, { check, onChange });
   // End the iterator as soon as the client cancels, because the next row may be hours away.
   signal.addEventListener("abort", () => void items.return?.());

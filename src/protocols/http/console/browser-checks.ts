@@ -74,17 +74,17 @@ export function browserContextOf(request: FastifyRequest): BrowserRequestContext
 
 export function installBrowserRequestChecks(
   server: FastifyInstance,
-  parts: BrowserCheckDependencies,
+  deps: BrowserCheckDependencies,
 ): void {
   server.addHook("onRequest", (request, reply, done) => {
     const { headers } = request;
     reply.header("x-content-type-options", "nosniff");
-    const isSeries = parts.seriesPaths.has(request.routeOptions.url ?? "");
-    const isWelcome = isProtected(parts, isSeries) || isOwnHost(headers.host, parts.web);
+    const isSeries = deps.seriesPaths.has(request.routeOptions.url ?? "");
+    const isWelcome = isProtected(deps, isSeries) || isOwnHost(headers.host, deps.web);
     if (!isWelcome) return done(hostError(headers.host));
-    const site = classifyRequestOrigin(headers, parts.corsOrigins());
+    const site = classifyRequestOrigin(headers, deps.corsOrigins());
     if (site === "unknown" && headers.cookie === undefined) return done();
-    receive({ request, reply, site, isSeries }, parts).then(() => done(), done);
+    receive({ request, reply, site, isSeries }, deps).then(() => done(), done);
   });
 }
 
@@ -95,28 +95,28 @@ interface IncomingRequest {
   readonly isSeries: boolean;
 }
 
-async function receive(arrival: IncomingRequest, parts: BrowserCheckDependencies): Promise<void> {
+async function receive(arrival: IncomingRequest, deps: BrowserCheckDependencies): Promise<void> {
   const { request, reply, isSeries } = arrival;
   const { headers } = request;
-  const found = await findLogin(headers, parts);
+  const found = await findLogin(headers, deps);
   const site = found === undefined ? arrival.site : siteOfSession(arrival, found);
   const login = site === "other" ? undefined : found;
   if (site === "unknown" && login === undefined) return;
   const isForeign =
-    site === "other" && !isOriginAllowed(headers.origin ?? "null", parts.corsOrigins());
+    site === "other" && !isOriginAllowed(headers.origin ?? "null", deps.corsOrigins());
   // If time series require a password, pages of any site may use them, as in InfluxDB.
-  const isStranger = isForeign && isSeries && parts.series?.isProtected !== true;
+  const isStranger = isForeign && isSeries && deps.series?.isProtected !== true;
   const readOnly = isForeign && !isSeries ? crossSiteError(headers).message : undefined;
   contexts.set(request, {
     site,
     login,
     isStranger,
-    readOnly: site === "other" ? readOnly : whyReadOnly(request, site, parts),
+    readOnly: site === "other" ? readOnly : whyReadOnly(request, site, deps),
   });
   if (isStranger) throw crossSiteError(headers);
   if (login === undefined) return;
   headers.authorization = encodeLoginHeader(login.token);
-  abortWhenSessionEnds(login, reply, parts);
+  abortWhenSessionEnds(login, reply, deps);
 }
 
 /**

@@ -29,18 +29,18 @@ export interface HttpDocumentServiceDependencies {
 /** The document service and the page cursors that all requests of a server share. */
 export class HttpDocumentService {
   readonly cursors: PageCursorRegistry;
-  readonly #parts: HttpDocumentServiceDependencies;
+  readonly #deps: HttpDocumentServiceDependencies;
 
-  constructor(parts: HttpDocumentServiceDependencies) {
-    this.#parts = parts;
-    this.cursors = new PageCursorRegistry(parts);
+  constructor(deps: HttpDocumentServiceDependencies) {
+    this.#deps = deps;
+    this.cursors = new PageCursorRegistry(deps);
   }
 
   /** Throws NOT_FOUND if the namespace does not exist. */
   open(
     caller: Caller = { account: undefined, namespace: globalNamespace.name },
   ): CallerDocumentAccess {
-    const { engine, clock } = this.#parts;
+    const { engine, clock } = this.#deps;
     const { documents } = engine;
     const session = engine.openSession();
     session.owner = "A request over HTTP";
@@ -51,7 +51,7 @@ export class HttpDocumentService {
 
   /** The bindings from topics to buckets, or undefined if the engine does not support them. */
   get bindings(): TopicToBucketBindingManager | undefined {
-    return this.#parts.engine.documentBindings;
+    return this.#deps.engine.documentBindings;
   }
 
   close(): void {

@@ -141,12 +141,12 @@ export class ProxiedSession implements ClientConnection, LocalShardSession {
   #isWaiting = false;
   #isClosed = false;
 
-  constructor(dependencies: ProxiedSessionDependencies, identity: ProxiedClientIdentity) {
-    const { server, branch, output } = dependencies;
-    this.#dependencies = dependencies;
+  constructor(deps: ProxiedSessionDependencies, identity: ProxiedClientIdentity) {
+    const { server, branch, output } = deps;
+    this.#dependencies = deps;
     this.#relaysMessages = identity.relaysMessages === true;
     this.branch = branch;
-    this.#reply = new ReplyWriter(dependencies.slab);
+    this.#reply = new ReplyWriter(deps.slab);
     this.#reply.onError = server.clients.stats.error;
     this.client = new ConnectedClient(server, {
       ...identity,
@@ -157,8 +157,8 @@ export class ProxiedSession implements ClientConnection, LocalShardSession {
       consumes: new ObservableTopicSet((all) => output.consumes(all)),
     });
     this.client.router = {
-      waits: dependencies.waits,
-      shards: dependencies.shards,
+      waits: deps.waits,
+      shards: deps.shards,
       runCrossShardScript: (call, whole) => this.#runCrossShardScript(call, whole),
       run: (command, reply) => {
         if (this.#isClosed) return undefined;
