@@ -15,7 +15,7 @@ import { parseArgs } from "node:util";
 import { Redis } from "ioredis";
 import { must } from "../src/base/assert.ts";
 import { requestShardAction } from "../src/cli/cluster/remote-shards.ts";
-import { heartbeatSubjectOf } from "../src/cluster/nats-peers.ts";
+import { heartbeatSubjectOf } from "../src/cluster/nats-peer-messaging.ts";
 import { connectNatsCluster } from "../src/log/jetstream/connect-nats.ts";
 import { longLeaseFlags } from "../test/support/cluster-deadlines.ts";
 import { NatsCluster } from "../test/support/nats-cluster.ts";

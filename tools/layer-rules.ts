@@ -229,7 +229,7 @@ export const restrictedApis: readonly RestrictedApi[] = [
     exceptions: [
       isMachineTime,
       isCommand,
-      { path: "src/cluster/node-stream.ts", reason: "has the methods of a socket" },
+      { path: "src/cluster/inter-node-stream.ts", reason: "has the methods of a socket" },
     ],
   },
   {

@@ -10,7 +10,7 @@ import type { Percentiles } from "../../src/cli/bench/bench-result.ts";
 import { Histogram } from "../../src/cli/bench/histogram.ts";
 import { createPublishPacer } from "../../src/cli/bench/pacer.ts";
 import { percentilesOfHistogram } from "../../src/cli/bench/percentiles.ts";
-import { EventDeliveryCounter } from "../../src/cli/bench/tally.ts";
+import { EventDeliveryCounter } from "../../src/cli/bench/event-delivery-counter.ts";
 
 export interface ClientOptions {
   readonly role: "publisher" | "worker";

@@ -11,7 +11,7 @@ import type { BenchOptions } from "../../src/cli/bench/bench-options.ts";
 import type { BenchResult } from "../../src/cli/bench/bench-result.ts";
 import { Histogram } from "../../src/cli/bench/histogram.ts";
 import { percentilesOfHistogram } from "../../src/cli/bench/percentiles.ts";
-import { EventDeliveryCounter } from "../../src/cli/bench/tally.ts";
+import { EventDeliveryCounter } from "../../src/cli/bench/event-delivery-counter.ts";
 import type { ClientOptions, ClientReport, PublisherReport, WorkerReport } from "./queue-client.ts";
 
 /** Due jobs count as lost after this long without progress. */

@@ -1,7 +1,7 @@
 /** A cluster of three nodes that lead a shard each. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { requestShardAction, fetchShardsStatus } from "../../src/cli/cluster/remote-shards.ts";
-import type { ShardingStatus } from "../../src/sharding/shard-control.ts";
+import type { ShardingStatus } from "../../src/sharding/shard-admin-service.ts";
 import { longLeaseFlags } from "../../test/support/cluster-deadlines.ts";
 import { NatsCluster } from "../../test/support/nats-cluster.ts";
 import type { NodeProcess } from "../../test/support/node-process.ts";

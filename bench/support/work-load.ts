@@ -5,7 +5,7 @@
  */
 import { connect } from "../../src/index.ts";
 import type { Database } from "../../src/index.ts";
-import { EventDeliveryCounter } from "../../src/cli/bench/tally.ts";
+import { EventDeliveryCounter } from "../../src/cli/bench/event-delivery-counter.ts";
 import { libraryOf, thisCheckout } from "./checkout.ts";
 import type { Checkout } from "./checkout.ts";
 import { withDirectory, withServer } from "./cronosdb.ts";

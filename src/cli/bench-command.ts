@@ -9,8 +9,8 @@ import { exitCodes } from "../server/exit-codes.ts";
 import type { BenchOptions, BenchProfile } from "./bench/bench-options.ts";
 import { resolveBenchOptions, benchProfiles } from "./bench/bench-options.ts";
 import { formatProgress, formatResult, isBenchFreeOfErrors } from "./bench/bench-result.ts";
-import { shardBenchmarkNames } from "./bench/measurements.ts";
-import type { ShardBenchmarkName } from "./bench/measurements.ts";
+import { shardBenchmarkNames } from "./bench/shard-benchmark-names.ts";
+import type { ShardBenchmarkName } from "./bench/shard-benchmark-names.ts";
 
 const SHARDS_DURATION_MS = 5_000;
 const SHARDS_WARM_UP_MS = 5_000;

@@ -3,8 +3,8 @@
  */
 import { Command } from "commander";
 import type { BullmqExportFlags } from "./transfer/export-bullmq.ts";
-import type { MongoTransferFlags } from "./transfer/mongo-links.ts";
-import type { RedisTransferFlags } from "./transfer/redis-links.ts";
+import type { MongoTransferFlags } from "./transfer/mongo-connections.ts";
+import type { RedisTransferFlags } from "./transfer/redis-connections.ts";
 import type { ExportFlags } from "./transfer/run-export.ts";
 import { runTransferLazily } from "./transfer/run-lazily.ts";
 import { exportTableCommand } from "./transfer/table-commands.ts";

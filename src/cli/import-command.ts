@@ -4,8 +4,8 @@
 import { Command } from "commander";
 import type { BullmqImportFlags } from "./transfer/import-bullmq.ts";
 import type { InfluxImportFlags } from "./transfer/import-influx.ts";
-import type { MongoTransferFlags } from "./transfer/mongo-links.ts";
-import type { RedisTransferFlags } from "./transfer/redis-links.ts";
+import type { MongoTransferFlags } from "./transfer/mongo-connections.ts";
+import type { RedisTransferFlags } from "./transfer/redis-connections.ts";
 import { runImport } from "./transfer/run-lazily.ts";
 import { importTableCommand } from "./transfer/table-commands.ts";
 import { choiceOption, transferSubcommand, resumeHelp } from "./transfer/transfer-options.ts";

@@ -1,7 +1,7 @@
 /** Defines `cronosdb shell`, and a subcommand for each of the shell's built-in commands. */
 import { Command, Option } from "commander";
 import { outputFormats } from "./shell/formats.ts";
-import type { ShellProcess } from "./shell/machine.ts";
+import type { ShellProcess } from "./shell/shell-process.ts";
 import type { SessionOptions } from "./shell/session.ts";
 import type { ShellOptions } from "./shell/start.ts";
 import { argumentHelpLines, positionalsUsage } from "./shell/builtin-grammar.ts";

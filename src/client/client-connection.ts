@@ -12,14 +12,14 @@ import { decodeDataValue, encodeDataValue } from "../protocols/grpc/messages/dat
 import { errorFromStatus, toServiceError } from "../protocols/grpc/messages/grpc-status.ts";
 import { findRpcMethod } from "../protocols/grpc/messages/proto-file.ts";
 import type { Credentials } from "./credentials.ts";
-import { multiplexingChannelOf, MultiplexingChannel } from "./envelope-channel.ts";
-import type { ClientCallMultiplexer } from "./exchange.ts";
-import { DirectShardRouter } from "./direct-routes.ts";
-import { InFlightCallTracker } from "./pending-calls.ts";
+import { multiplexingChannelOf, MultiplexingChannel } from "./multiplexing-channel.ts";
+import type { ClientCallMultiplexer } from "./client-call-multiplexer.ts";
+import { DirectShardRouter } from "./direct-shard-router.ts";
+import { InFlightCallTracker } from "./in-flight-call-tracker.ts";
 import { createChannelTls, explainTlsFailure } from "./tls-credentials.ts";
 import type { ConnectTls } from "./connect-tls.ts";
 import { parseServerAddresses } from "./server-addresses.ts";
-import { FailoverChannel } from "./server-channel.ts";
+import { FailoverChannel } from "./failover-channel.ts";
 import { attemptUnaryCall } from "./unary-call.ts";
 
 /** The maximum number of bytes in flight on a stream before the server must wait. */

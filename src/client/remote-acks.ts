@@ -10,7 +10,7 @@ import { encodeBytesField, encodeVarintField } from "../base/protobuf.ts";
 import { errorFromStatus, isErrorCode } from "../protocols/grpc/messages/grpc-status.ts";
 import type { AckResponse } from "../protocols/grpc/messages/messages.ts";
 import { messageCodecByName } from "../protocols/grpc/messages/proto-file.ts";
-import { multiplexingChannelOf } from "./envelope-channel.ts";
+import { multiplexingChannelOf } from "./multiplexing-channel.ts";
 import type { RpcClient } from "./rpc-client.ts";
 import { isNotLeaderError } from "./retries.ts";
 

@@ -11,7 +11,7 @@ import type {
   DocumentBatch,
   BucketCallExecutor,
   BucketCursorCall,
-} from "../engine/documents/library/document-source.ts";
+} from "../engine/documents/library/bucket-call-executor.ts";
 import { isDocumentWriteCall } from "../engine/operations/document-operations.ts";
 import { encodeDataValue } from "../protocols/grpc/messages/data-values.ts";
 import type {

@@ -24,7 +24,7 @@ import type {
 } from "../protocols/grpc/messages/messages.ts";
 import { encodePublish, eventValidationError } from "./encode-publish.ts";
 import { createEventRpcOperations, errorFromResponse, throwIfFailed } from "./event-calls.ts";
-import { PublishCallBatcher } from "./publish-merger.ts";
+import { PublishCallBatcher } from "./publish-call-batcher.ts";
 import type { CallOptions, RpcClient } from "./rpc-client.ts";
 import { replayRemoteEvents } from "./remote-replay.ts";
 import { createResultPoller } from "./remote-result.ts";

@@ -17,8 +17,8 @@ import { status } from "@grpc/grpc-js";
 import type { Client, ClientDuplexStream, Metadata, ServiceError } from "@grpc/grpc-js";
 import { isError } from "../base/any-realm.ts";
 import { CronosError } from "../base/errors.ts";
-import type { PullSubscription, InProgressDelivery } from "../engine/events/event-source.ts";
-import { iterateEvents } from "../engine/events/event-source.ts";
+import type { PullSubscription, InProgressDelivery } from "../engine/events/pull-subscription.ts";
+import { iterateEvents } from "../engine/events/pull-subscription.ts";
 import type { EventDelivery, SubscribeOptions } from "../engine/events/events-api.ts";
 import { cancelledReason } from "../models/events/groups/unanswered.ts";
 import { backoffMs } from "../ports/backoff.ts";
@@ -36,7 +36,7 @@ import { decodeSingleDelivery } from "./decode-delivery.ts";
 import { PrefetchBuffer } from "./prefetch-buffer.ts";
 import type { AckStream } from "./remote-acks.ts";
 import type { RpcClient } from "./rpc-client.ts";
-import { RemoteEventDelivery } from "./remote-event.ts";
+import { RemoteEventDelivery } from "./remote-event-delivery.ts";
 
 /** The delay before resubscribing. After a restart, it adds to the connection's reconnect delay. */
 const backoff = { firstMs: 50, maxMs: 400 };

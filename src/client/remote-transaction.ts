@@ -22,7 +22,7 @@ import type { DataValue } from "../protocols/grpc/messages/data-values.ts";
 import type { DataValueMessage } from "../protocols/grpc/messages/messages.ts";
 import { errorFromStatus, isErrorCode } from "../protocols/grpc/messages/grpc-status.ts";
 import { findRpcMethod } from "../protocols/grpc/messages/proto-file.ts";
-import { oversizedRequestMessage } from "./enveloped-call.ts";
+import { oversizedRequestMessage } from "./multiplexed-call.ts";
 import { encodePublish, eventValidationError, metaWithTraceContext } from "./encode-publish.ts";
 import type { RpcClient } from "./rpc-client.ts";
 import { createTransactionDocumentSource } from "./remote-documents.ts";

@@ -4,7 +4,7 @@ import { CronosError } from "../base/errors.ts";
 import { SimulatedClock } from "../ports/simulated-clock.ts";
 import { dataOperations } from "../protocols/grpc/services/data-operations.ts";
 import { isReadOnlyCall, CallRetryState } from "./retries.ts";
-import type { FailoverChannel } from "./server-channel.ts";
+import type { FailoverChannel } from "./failover-channel.ts";
 
 test("isReadOnlyCall() identifies the read-only data operations", () => {
   for (const [operation, { operation: row }] of dataOperations) {

@@ -10,7 +10,7 @@ import { wasNotRun } from "../base/outcome.ts";
 import { readUnvalidatedField } from "../engine/operations/operation.ts";
 import type { Clock } from "../ports/clock.ts";
 import { operationOfRpc } from "../protocols/grpc/messages/rpc-operations.ts";
-import type { FailoverChannel } from "./server-channel.ts";
+import type { FailoverChannel } from "./failover-channel.ts";
 
 /**
  * Returns whether the call only reads. Watches are excluded, because a retry could miss changes.

@@ -1,6 +1,6 @@
 /**
  * Makes gRPC calls to a CronosDB server: looks up rpcs by name, retries calls where that is safe,
- * and converts statuses to CronosErrors. server-channel.ts chooses among the server's addresses.
+ * and converts statuses to CronosErrors. failover-channel.ts chooses among the server's addresses.
  */
 import type { EventEmitter } from "node:events";
 import { status } from "@grpc/grpc-js";
@@ -24,13 +24,13 @@ import {
 import { namespaceHeader } from "../protocols/grpc/services/namespace-handlers.ts";
 import { findRpcMethod } from "../protocols/grpc/messages/proto-file.ts";
 import type { ServiceName } from "../protocols/grpc/messages/proto-file.ts";
-import { routingKeyOfCall } from "./call-target.ts";
-import type { CallRoutingKey } from "./call-target.ts";
+import { routingKeyOfCall } from "./call-routing-key.ts";
+import type { CallRoutingKey } from "./call-routing-key.ts";
 import { openClientConnection, waitUntilConnected } from "./client-connection.ts";
 import type { ClientConnection, ClientConnectionOptions } from "./client-connection.ts";
 import { addAddressToConnectionError } from "./connection-failure.ts";
-import { multiplexingChannelOf } from "./envelope-channel.ts";
-import type { DirectShardRouter } from "./direct-routes.ts";
+import { multiplexingChannelOf } from "./multiplexing-channel.ts";
+import type { DirectShardRouter } from "./direct-shard-router.ts";
 import type { ConnectTls } from "./connect-tls.ts";
 import {
   isReadOnlyCall,

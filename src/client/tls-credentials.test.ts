@@ -7,7 +7,7 @@ import { FakeEncodedEvents } from "../../test/support/fake-encoded-events.ts";
 import { untilEqual } from "../../test/support/until.ts";
 import { RealClock } from "../ports/real-clock.ts";
 import { listenGrpc } from "../protocols/grpc/listen.ts";
-import type { ListenerTlsSettings } from "../protocols/tls-port.ts";
+import type { ListenerTlsSettings } from "../protocols/tls-detecting-port.ts";
 import { connect } from "./connect.ts";
 import type { ConnectOptions } from "./connect.ts";
 

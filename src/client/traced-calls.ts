@@ -8,7 +8,7 @@ import { activeTraceFields } from "../ports/trace-context.ts";
 import { runInSpan, isTracing } from "../ports/tracing.ts";
 import { fullServiceName } from "../protocols/grpc/messages/proto-file.ts";
 import type { ServiceName } from "../protocols/grpc/messages/proto-file.ts";
-import { rpcSpanAttributes } from "../protocols/grpc/messages/rpc-attributes.ts";
+import { rpcSpanAttributes } from "../protocols/grpc/messages/rpc-span-attributes.ts";
 
 export interface TracedRpc {
   readonly service: ServiceName;

@@ -7,7 +7,7 @@ import { status } from "@grpc/grpc-js";
 import type { Metadata, StatusObject } from "@grpc/grpc-js";
 import { toCronosError } from "../base/errors.ts";
 import type { RpcMethod } from "../protocols/grpc/messages/proto-file.ts";
-import type { MultiplexingChannel } from "./envelope-channel.ts";
+import type { MultiplexingChannel } from "./multiplexing-channel.ts";
 
 export interface UnaryRequest {
   readonly method: RpcMethod;

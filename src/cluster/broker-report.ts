@@ -26,8 +26,8 @@ import {
   findMajorityStreamState,
   haveSameLeader,
   readReportedStreamState,
-} from "./stream-views.ts";
-import type { ReportedStreamState } from "./stream-views.ts";
+} from "./reported-stream-state.ts";
+import type { ReportedStreamState } from "./reported-stream-state.ts";
 
 /**
  * The factor by which the request timeout is extended, because requests for the report are not

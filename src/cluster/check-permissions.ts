@@ -12,8 +12,8 @@ import { CronosError } from "../base/errors.ts";
 import { inboxPrefixOf } from "../log/jetstream/cluster-name.ts";
 import { streamNameOf, logSubjectOf } from "../log/jetstream/stream-config.ts";
 import { natsVersionWarning } from "./broker-findings.ts";
-import { heartbeatSubjectOf } from "./nats-peers.ts";
-import type { NatsPeerMessagingOptions } from "./nats-peers.ts";
+import { heartbeatSubjectOf } from "./nats-peer-messaging.ts";
+import type { NatsPeerMessagingOptions } from "./nats-peer-messaging.ts";
 
 /** The payload of a probe. It is not JSON, so JetStream rejects the request. */
 const invalidRequest = "permission check";
@@ -24,8 +24,8 @@ export const permissionsAdvice =
   "docs/operations/security.md lists the permissions that a node needs";
 
 /**
- * The subject for reading the account's limits (broker-space.ts). A node works without this
- * permission.
+ * The subject for reading the account's limits (broker-storage-monitor.ts). A node works without
+ * this permission.
  */
 export const accountInfoSubject = "$JS.API.INFO";
 

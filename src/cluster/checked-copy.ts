@@ -7,7 +7,7 @@ import { streamHasRecord } from "../log/jetstream/local-history.ts";
 import type { RecordIdentity } from "../log/jetstream/local-history.ts";
 import { initialRowCopyProgress, copyRows, throttleRequests } from "./copy-rows.ts";
 import type { RowCopyProgress } from "./copy-rows.ts";
-import type { NewestRecordTracker } from "./history.ts";
+import type { NewestRecordTracker } from "./newest-record-tracker.ts";
 import type { ClusterNodeOptions } from "./node-options.ts";
 import { newestRecordOfPage } from "./row-pages.ts";
 

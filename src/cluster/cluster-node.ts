@@ -20,12 +20,12 @@ import type { Snapshot } from "../store/base-tree.ts";
 import { roleHasNoServableData } from "./cluster-view.ts";
 import type { ClusterView, NodeView, NodeRole } from "./cluster-view.ts";
 import { copyRowsFromPeers } from "./copy-from-others.ts";
-import { NodeIsolationDetector } from "./cut-off-detector.ts";
+import { NodeIsolationDetector } from "./node-isolation-detector.ts";
 import { defaultClusterTimeouts, leaderWaitTimeoutMs } from "./deadlines.ts";
 import { DiskFullMonitor } from "./disk-full-monitor.ts";
 import { ReplicaDivergenceHandler } from "./divergence.ts";
 import { Election } from "./election.ts";
-import { FollowerServerLifecycle, emptyFollowerRows } from "./follower-servers.ts";
+import { FollowerServerLifecycle, emptyFollowerRows } from "./follower-server-lifecycle.ts";
 import { FollowerLoop } from "./follower-loop.ts";
 import { waitForTakeover } from "./hand-over-waits.ts";
 import { LeaderLease } from "./leader-lease.ts";
@@ -37,9 +37,9 @@ import { encodeHeartbeat, ClusterMembers } from "./members.ts";
 import type { ClusterNodeOptions } from "./node-options.ts";
 import { encodeNodeResponse, sendNodeRequest, decodeNodeRequest } from "./node-request.ts";
 import type { NodeRequest } from "./node-request.ts";
-import { ReplicaDataManager } from "./node-rows.ts";
+import { ReplicaDataManager } from "./replica-data-manager.ts";
 import { buildNodeViews } from "./node-views.ts";
-import { ReplicaConsistencyChecker } from "./replica-check.ts";
+import { ReplicaConsistencyChecker } from "./replica-consistency-checker.ts";
 import { encodeRowPage } from "./row-pages.ts";
 
 /** The interval between heartbeats and lease renewals. The lease survives a few missed renewals. */

@@ -8,8 +8,8 @@ import { CronosError } from "../base/errors.ts";
 import { streamReplicaCount, unsupportedNatsVersionReason } from "./broker-findings.ts";
 import { collectBrokerReport } from "./broker-report.ts";
 import type { BrokerConnectionOptions, BrokerReport } from "./broker-report.ts";
-import { NatsStorageMonitor } from "./broker-space.ts";
-import type { BrokerStorageMonitor } from "./broker-space.ts";
+import { NatsStorageMonitor } from "./broker-storage-monitor.ts";
+import type { BrokerStorageMonitor } from "./broker-storage-monitor.ts";
 import { connectNatsCluster } from "../log/jetstream/connect-nats.ts";
 import type { NatsTlsOptions } from "../log/jetstream/connect-nats.ts";
 import { redactNatsAddress } from "../log/jetstream/nats-address.ts";
@@ -19,15 +19,15 @@ import type { ShardStream } from "../log/jetstream/shard-stream.ts";
 import { RealClock } from "../ports/real-clock.ts";
 import { checkNatsPermissions } from "./check-permissions.ts";
 import type { BackgroundLeaseRenewer } from "./lease-claim.ts";
-import { switchBrokerWhenIsolated } from "./leave-broker.ts";
+import { switchBrokerWhenIsolated } from "./switch-broker.ts";
 import { createNatsBrokerSwitcher } from "./nats-broker-switcher.ts";
-import { NatsPeerMessaging } from "./nats-peers.ts";
+import { NatsPeerMessaging } from "./nats-peer-messaging.ts";
 import type { LeaseRenewerOptions } from "./nats-lease-renewer.ts";
 import { createNatsStreamAdmin } from "./nats-stream-admin.ts";
 import type { PeerMessaging } from "./peers.ts";
 import { LeaseRenewerThread } from "./lease-renewer-thread.ts";
 import type { StreamAdmin } from "./stream-reconciler.ts";
-import { logNatsConnectionStatus } from "./watch-connection.ts";
+import { logNatsConnectionStatus } from "./log-connection-status.ts";
 
 /**
  * The size limit of a lease stream in accounts that require one. The stream holds less than 100 kB.
@@ -61,7 +61,7 @@ export interface NodeConnection {
   readonly leases: ShardStream;
   readonly standIn: BackgroundLeaseRenewer | undefined;
   /**
-   * Reports whether the node can reach only a minority of the NATS servers (see leave-broker.ts).
+   * Reports whether the node can reach only a minority of the NATS servers (see switch-broker.ts).
    */
   readonly brokers: { readonly isInMinority: boolean };
   readonly peers: PeerMessaging;

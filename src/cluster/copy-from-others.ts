@@ -1,7 +1,7 @@
 /** Finds another node that has the rows, and copies them to a joining node. */
 import { CronosError } from "../base/errors.ts";
 import type { ClusterMembers } from "./members.ts";
-import type { ReplicaDataManager } from "./node-rows.ts";
+import type { ReplicaDataManager } from "./replica-data-manager.ts";
 
 /**
  * The number of heartbeat intervals for which a joining node waits for a source before it fails.

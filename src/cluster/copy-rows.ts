@@ -18,7 +18,7 @@ import type { Clock } from "../ports/clock.ts";
 import { sleep } from "../ports/sleep.ts";
 import type { BaseTree } from "../store/base-tree.ts";
 import { Memtable } from "../store/memtable.ts";
-import { iterateSnapshotMutations } from "../store/memtable/image-mutations.ts";
+import { iterateSnapshotMutations } from "../store/memtable/snapshot-mutation-iterator.ts";
 import { encodePageRequest, applyRowPage } from "./row-pages.ts";
 import type { StateFile } from "./state-file.ts";
 

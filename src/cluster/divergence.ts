@@ -8,7 +8,7 @@ import { assert } from "../base/assert.ts";
 import { CronosError } from "../base/errors.ts";
 import type { ClusterMembers } from "./members.ts";
 import type { ClusterNodeOptions } from "./node-options.ts";
-import type { ReplicaDataManager } from "./node-rows.ts";
+import type { ReplicaDataManager } from "./replica-data-manager.ts";
 
 const guide = "see Emergencies in docs/operations/cluster.md";
 

@@ -8,7 +8,7 @@ import type { NodeRole } from "./cluster-view.ts";
 import { waitUntilReadyToLead } from "./hand-over-waits.ts";
 import type { LeaderLease } from "./leader-lease.ts";
 import type { ClusterMembers } from "./members.ts";
-import type { ReplicaDataManager } from "./node-rows.ts";
+import type { ReplicaDataManager } from "./replica-data-manager.ts";
 import { TakeoverBackOff } from "./takeover-back-off.ts";
 import { electionDelayMs } from "./election-delay.ts";
 

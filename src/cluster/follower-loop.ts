@@ -9,9 +9,9 @@ import { logIndex } from "../base/ids.ts";
 import { StreamFollower } from "../log/jetstream/stream-follower.ts";
 import { FollowerLogApplier } from "../shard/follower.ts";
 import type { FollowerApplyPauser } from "./follower-pauser.ts";
-import type { FollowerServerLifecycle } from "./follower-servers.ts";
+import type { FollowerServerLifecycle } from "./follower-server-lifecycle.ts";
 import type { ClusterNodeOptions } from "./node-options.ts";
-import type { ReplicaDataManager } from "./node-rows.ts";
+import type { ReplicaDataManager } from "./replica-data-manager.ts";
 
 export interface FollowerLoopDependencies {
   readonly rows: ReplicaDataManager;

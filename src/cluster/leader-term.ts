@@ -9,13 +9,13 @@ import { openJetstreamLog } from "../log/jetstream/jetstream-log.ts";
 import type { JetstreamBackedLog } from "../log/jetstream/jetstream-log.ts";
 import type { ShardStream } from "../log/jetstream/shard-stream.ts";
 import { awaitWithTimeout } from "../ports/sleep.ts";
-import { chooseNextLeader } from "./find-successor.ts";
+import { chooseNextLeader } from "./choose-next-leader.ts";
 import type { LeaderLease } from "./leader-lease.ts";
 import type { LogRetentionTracker } from "./log-retention.ts";
 import type { ClusterMembers } from "./members.ts";
 import type { ClusterNodeOptions, LeaderServices } from "./node-options.ts";
 import { sendNodeRequest } from "./node-request.ts";
-import type { ReplicaDataManager } from "./node-rows.ts";
+import type { ReplicaDataManager } from "./replica-data-manager.ts";
 
 /** The interval at which a leader with a full disk tries to hand over. */
 const FULL_DISK_RETRY_MS = 10_000;

@@ -4,21 +4,22 @@
  *
  * The leader trims its log when the log is larger than the remaining free space. So a single log
  * stays below half of a limit, and among several logs the largest is trimmed first. Free space is
- * derived from the known limits (broker-space.ts). An unknown limit is discovered when the servers
- * first reject a message: the combined size of all logs at that moment then becomes another limit.
+ * derived from the known limits (broker-storage-monitor.ts). An unknown limit is discovered when
+ * the servers first reject a message: the combined size of all logs at that moment then becomes
+ * another limit.
  *
  * If writes outpace trimming, records are rejected locally shortly before a limit. That leaves
  * space for the lease, and clustered NATS servers would not recover from being full.
  */
 import { CronosError } from "../base/errors.ts";
 import { logIndex } from "../base/ids.ts";
-import { loadRecordSequenceMapFromTail } from "../log/jetstream/fenced-runs.ts";
+import { loadRecordSequenceMapFromTail } from "../log/jetstream/record-sequence-map.ts";
 import { appendRefusedError } from "../log/jetstream/publish-outcome.ts";
 import type { PublishOutcome, ShardStream } from "../log/jetstream/shard-stream.ts";
 import { readStreamTail } from "../log/jetstream/stream-tail.ts";
 import type { Log } from "../log/log.ts";
 import type { Clock } from "../ports/clock.ts";
-import type { BrokerStorageMonitor } from "./broker-space.ts";
+import type { BrokerStorageMonitor } from "./broker-storage-monitor.ts";
 
 /**
  * After messages have been rejected for this long, the log is no longer retained even for slow

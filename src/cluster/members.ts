@@ -45,7 +45,7 @@ export interface Heartbeat {
   readonly addresses?: ClientAddresses;
   /** Whether the node's disk is full. */
   readonly isFull?: boolean;
-  /** The nodes whose rows the sender knows to differ (see replica-check.ts). */
+  /** The nodes whose rows the sender knows to differ (see replica-consistency-checker.ts). */
   readonly differing?: readonly string[];
   /** The sender's FEATURE_LEVEL. Version 0.1.0 does not send it. */
   readonly featureLevel?: number | undefined;

@@ -16,7 +16,7 @@
 import { CronosError, isCronosError } from "../base/errors.ts";
 import { logIndex } from "../base/ids.ts";
 import { fetchMessage } from "../log/jetstream/fetch-message.ts";
-import { loadRecordSequenceMapFromTail } from "../log/jetstream/fenced-runs.ts";
+import { loadRecordSequenceMapFromTail } from "../log/jetstream/record-sequence-map.ts";
 import { openJetstreamLog } from "../log/jetstream/jetstream-log.ts";
 import { decodeRecordMessage } from "../log/jetstream/message.ts";
 import type { ShardStream } from "../log/jetstream/shard-stream.ts";

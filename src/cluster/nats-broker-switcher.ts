@@ -1,4 +1,4 @@
-/** Implements probing and switching of NATS servers for leave-broker.ts. */
+/** Implements probing and switching of NATS servers for switch-broker.ts. */
 import { jetstreamManager } from "@nats-io/jetstream";
 import type { NatsConnection } from "@nats-io/transport-node";
 import { connectFirstNatsServer } from "../log/jetstream/connect-nats.ts";
@@ -8,8 +8,8 @@ import { natsHostAndPort } from "../log/jetstream/nats-address.ts";
 import { NATS_REQUEST_TIMEOUT_MS } from "../log/jetstream/shard-stream.ts";
 import { streamNameOf } from "../log/jetstream/stream-config.ts";
 import type { BrokerConnectionOptions } from "./broker-report.ts";
-import type { BrokerSwitcher } from "./leave-broker.ts";
-import { hasQuorum } from "./stream-views.ts";
+import type { BrokerSwitcher } from "./switch-broker.ts";
+import { hasQuorum } from "./reported-stream-state.ts";
 
 /** `preference` must be the object with which the connection was created. */
 export function createNatsBrokerSwitcher(

@@ -3,7 +3,7 @@ import { connectFirstNatsServer } from "../log/jetstream/connect-nats.ts";
 import type { NatsCredentials, NatsOptions } from "../log/jetstream/connect-nats.ts";
 import { NatsShardStream } from "../log/jetstream/nats-shard-stream.ts";
 import type { ShardStreamSettings } from "../log/jetstream/stream-config.ts";
-import type { SentHeartbeat } from "./nats-peers.ts";
+import type { SentHeartbeat } from "./nats-peer-messaging.ts";
 import type { LeaseRenewerConnection } from "./stall-watchdog.ts";
 
 /**

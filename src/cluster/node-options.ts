@@ -10,13 +10,13 @@ import type { FollowerSnapshotSource } from "../shard/follower-shard.ts";
 import type { Replica } from "../shard/replica.ts";
 import type { LeaderShardOptions } from "../shard/shard-options.ts";
 import type { BaseTree, ReadView } from "../store/base-tree.ts";
-import type { BrokerStorageMonitor } from "./broker-space.ts";
+import type { BrokerStorageMonitor } from "./broker-storage-monitor.ts";
 import type { ClientAddresses, NodeRole } from "./cluster-view.ts";
 import type { RowCopyProgressFile } from "./copy-rows.ts";
 import type { ClusterTimeouts } from "./deadlines.ts";
 import type { BackgroundLeaseRenewer } from "./lease-claim.ts";
 import type { PeerMessaging } from "./peers.ts";
-import type { DurableReadView } from "./replica-check.ts";
+import type { DurableReadView } from "./replica-consistency-checker.ts";
 import type { StateFile } from "./state-file.ts";
 
 /** The database and services that run while the node is the leader. */
@@ -50,7 +50,10 @@ export interface ClusterNodeOptions {
   /** The node's base tree. Closing the node does not close it. */
   readonly base: BaseTree;
   readonly copyPlace: RowCopyProgressFile;
-  /** The file that stores the index and checksum of the node's newest record (see history.ts). */
+  /**
+   * The file that stores the index and checksum of the node's newest record (see
+   * newest-record-tracker.ts).
+   */
   readonly historyFile: StateFile<RecordIdentity>;
   /** Saves a copy of the base tree before it is replaced, and resolves with the copy's location. */
   readonly setAside: () => Promise<string>;
@@ -66,7 +69,10 @@ export interface ClusterNodeOptions {
   readonly onRole?: (role: NodeRole) => void;
   /** Called when a leader stops serving because its lease has expired, and when it resumes. */
   readonly onPause?: (isPaused: boolean) => void;
-  /** Called when the node finds that it is cut off (cut-off-detector.ts), and when that is over. */
+  /**
+   * Called when the node finds that it is cut off (node-isolation-detector.ts), and when that is
+   * over.
+   */
   readonly onCutOff?: (isCutOff: boolean) => void;
   /** Called for background errors. The node keeps running, unless its role has become "stopped". */
   readonly onError?: (error: CronosError) => void;

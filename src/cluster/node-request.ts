@@ -5,7 +5,7 @@
  *   lead       notifies a node that the lease was handed to it
  *   transfer   asks the leader to hand over to another node
  *   index      asks for a node's newest record
- *   compare    asks the leader to compare a range of rows (replica-check.ts)
+ *   compare    asks the leader to compare a range of rows (replica-consistency-checker.ts)
  *   hold, hash are sent to the followers during that comparison
  *   present    checks whether a running process already uses a node name
  *

@@ -1,6 +1,6 @@
 /**
- * The interface for messaging between nodes. nats-peers.ts implements it over the log's NATS
- * connection, and test/support/simulated-peers.ts for simulations.
+ * The interface for messaging between nodes. nats-peer-messaging.ts implements it over the log's
+ * NATS connection, and test/support/simulated-peers.ts for simulations.
  */
 export interface PeerMessaging {
   /** Broadcasts a heartbeat to all other nodes. It may arrive late, twice or never. */

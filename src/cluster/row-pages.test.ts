@@ -5,7 +5,7 @@ import { logIndex } from "../base/ids.ts";
 import type { Key } from "../base/key.ts";
 import type { Mutation } from "../store/base-tree.ts";
 import { Memtable } from "../store/memtable.ts";
-import { iterateSnapshotMutations } from "../store/memtable/image-mutations.ts";
+import { iterateSnapshotMutations } from "../store/memtable/snapshot-mutation-iterator.ts";
 import { MemoryTreeStorage, openMemoryTree } from "../store/memory/memory-tree.ts";
 import { encodeRowPage, encodePageRequest, applyRowPage } from "./row-pages.ts";
 

@@ -5,7 +5,7 @@
  *   request    u32 page size in bytes, then the first key of the page
  *   response   index          the first record that these rows need from the log
  *              time, chain    index and checksum of the newest record that the node has seen
- *                             (history.ts); 0 from earlier releases
+ *                             (newest-record-tracker.ts); 0 from earlier releases
  *              body           deleteRange(start, next) or deleteToLast(start), put, put, ...
  *
  * Pages are read only from the base tree, which contains only durable data, and no state is kept

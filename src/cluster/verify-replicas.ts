@@ -5,7 +5,7 @@ import type { Clock } from "../ports/clock.ts";
 import { nodesStoringShard } from "./assignment.ts";
 import type { ReplicaAssignment } from "./assignment.ts";
 import type { NodeView } from "./cluster-view.ts";
-import type { RangeComparison } from "./replica-check.ts";
+import type { RangeComparison } from "./replica-consistency-checker.ts";
 
 const STEP_MS = 1_000;
 /** The number of attempts per range, since a busy node may miss a comparison. */

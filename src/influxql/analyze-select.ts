@@ -5,7 +5,7 @@
 import type { SelectStatement } from "./ast.ts";
 import { ScopedMemoryAccount } from "./memory-account.ts";
 import type { GroupNameAndTags, SelectContext } from "./result.ts";
-import type { Tags } from "./select-data.ts";
+import type { Tags } from "./select-data-source.ts";
 import { compileSelectInContext } from "./select/compile/compile.ts";
 import type { TimeWindow } from "./select/compile/windows.ts";
 import { EventLoopPacer } from "./select/plan/pacer.ts";

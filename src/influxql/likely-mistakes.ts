@@ -9,7 +9,7 @@ import type { SelectContext } from "./result.ts";
 import { checkArgumentTypes } from "./select/plan/check-types.ts";
 import type { SelectPlan } from "./select/plan/plan.ts";
 import { unknownNameWarningPrefix } from "./select/plan/plan-warnings.ts";
-import { compileHaving } from "./select/run/row-filter.ts";
+import { compileHaving } from "./select/run/having-sort-limit-stage.ts";
 
 /**
  * Returns the warnings. A measurement without data gets none, because its data may arrive later.

@@ -5,8 +5,8 @@
 import type { CancelSignal } from "../base/cancellation.ts";
 import type { ColumnType } from "./column-type.ts";
 import type { MemoryAccount } from "./memory-account.ts";
-import type { ShardPointReader } from "./point-shards.ts";
-import type { SelectDataSource } from "./select-data.ts";
+import type { ShardPointReader } from "./shard-point-reader.ts";
+import type { SelectDataSource } from "./select-data-source.ts";
 
 export type CellValue = number | bigint | string | boolean | null;
 

@@ -7,9 +7,9 @@ import type { Handle, Job, JobsApi, JobWorkOptions, Run } from "../engine/librar
 import { isThenable } from "../engine/library/transact.ts";
 import { addJobBatch, addJob } from "./add-job.ts";
 import { jobShape } from "./job-arguments.ts";
-import { JobBatcher } from "./job-collector.ts";
+import { JobBatcher } from "./job-batcher.ts";
 import { JobHandle } from "./job-handle.ts";
-import { JobRunContext } from "./job-run.ts";
+import { JobRunContext } from "./job-run-context.ts";
 import type { JobStore } from "./job-store.ts";
 import { chainAwaitable } from "./job-store.ts";
 import { parseHandlerInput, payloadText, resultToJson } from "./json-values.ts";

@@ -27,7 +27,7 @@ import {
   transformTextInChunks,
   foldTextInChunks,
   FOLD_CHUNK_CHARACTERS,
-} from "./collation-pieces.ts";
+} from "./collation-chunks.ts";
 import { CollationUnitSplitter } from "./collation-unit-splitter.ts";
 import type { Collation } from "./collation.ts";
 import { shouldYieldToEventLoop } from "./pauses.ts";

@@ -8,8 +8,8 @@ import type { BsonDocument, BsonValue } from "../bson/types.ts";
 import { compileExpression } from "./expression/compile-expression.ts";
 import type { Expression } from "./expression/expression.ts";
 import { compileFilter } from "./filter/compile-filter.ts";
-import { createMetadataGetter } from "./meta-number.ts";
-import type { MetaOperatorContext } from "./meta-number.ts";
+import { createMetadataGetter } from "./meta-operator.ts";
+import type { MetaOperatorContext } from "./meta-operator.ts";
 import { toEncodedDocument, topLevelValue } from "./mql-document.ts";
 import type { MqlDocument } from "./mql-document.ts";
 import { mongoCodeOf, mqlError } from "./mql-error.ts";
@@ -26,7 +26,7 @@ import type { ArrayProjector } from "./projection-arrays.ts";
 import { parseProjection } from "./projection-spec.ts";
 import type { ProjectionEntry, ProjectionSpec } from "./projection-spec.ts";
 import type { Projection } from "./projection.ts";
-import { formatValueForError } from "./show-value.ts";
+import { formatValueForError } from "./format-value-for-error.ts";
 
 /**
  * Returns undefined for an empty projection. The positional operator "$" refers to the element that

@@ -11,13 +11,13 @@ import {
   LARGE_VALUE_BYTES,
   decodeValueInSteps,
 } from "./large-values.ts";
-import { isMetaOperatorKeyword, createMetadataGetter } from "./meta-number.ts";
-import type { MetadataGetter, MetaOperatorContext } from "./meta-number.ts";
+import { isMetaOperatorKeyword, createMetadataGetter } from "./meta-operator.ts";
+import type { MetadataGetter, MetaOperatorContext } from "./meta-operator.ts";
 import { toEncodedDocument } from "./mql-document.ts";
 import type { MqlDocument } from "./mql-document.ts";
 import { mqlError } from "./mql-error.ts";
 import { parseFieldPath } from "./pipeline/field-path.ts";
-import { formatFieldForError, formatValueForError } from "./show-value.ts";
+import { formatFieldForError, formatValueForError } from "./format-value-for-error.ts";
 import {
   readSortKey,
   readSortKeyInSteps,

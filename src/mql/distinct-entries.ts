@@ -9,7 +9,7 @@ import { LARGE_VALUE_BYTES } from "./large-values.ts";
 import { shouldYieldToEventLoop } from "./pauses.ts";
 import { encodeGroupKeyIfSmall, encodeGroupKeyInSteps } from "./pipeline/group-key.ts";
 import type { PausableIterable } from "./steps.ts";
-import { valuesAtPath, valuesAtPathInSteps } from "./values-at.ts";
+import { valuesAtPath, valuesAtPathInSteps } from "./values-at-path.ts";
 
 export interface ValueWithDedupKey {
   readonly key: string;

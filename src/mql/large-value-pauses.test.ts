@@ -15,7 +15,7 @@ import { compareInSteps } from "./compare-large.ts";
 import { pathValuesWithDedupKeys } from "./distinct-entries.ts";
 import { compileFilter } from "./filter/compile-filter.ts";
 import { runWithinWorkBudget, WORK_UNITS_PER_SLICE } from "./pauses.ts";
-import { valuesAtPath } from "./values-at.ts";
+import { valuesAtPath } from "./values-at-path.ts";
 
 const numbers = Array.from({ length: LARGE_VALUE_LENGTH }, (_, at) => at);
 const fields = Object.fromEntries(numbers.map((at) => [`f${at}`, at]));

@@ -8,7 +8,7 @@ import { collationLevels } from "./collation-order.ts";
 import type { CollationOptions } from "./collation-order.ts";
 import type { Collation } from "./collation.ts";
 import { invalidEnumValueError, mqlError } from "./mql-error.ts";
-import { formatValueForError } from "./show-value.ts";
+import { formatValueForError } from "./format-value-for-error.ts";
 import { isWholeNumber, truncateToInt64 } from "./whole-number.ts";
 
 /**

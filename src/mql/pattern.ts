@@ -16,7 +16,7 @@ import {
 import { isMatchableByAutomaton, requiredLiteral, withoutCaptureGroups } from "./regex/analyze.ts";
 import { Backtracker } from "./regex/backtracker.ts";
 import { Dfa } from "./regex/dfa.ts";
-import { findMatchInLinearTime } from "./regex/find-linearly.ts";
+import { findMatchInLinearTime } from "./regex/find-match-in-linear-time.ts";
 import { parsePattern } from "./regex/parse-pattern.ts";
 import { compileProgram } from "./regex/program.ts";
 import type { RegexProgram } from "./regex/program.ts";

@@ -11,7 +11,7 @@ import { makeCollation } from "./make-collation.ts";
 import { toEncodedDocument } from "./mql-document.ts";
 import { UNYIELDING_WORK_UNITS_MAX, withYieldingEnabled } from "./pauses.ts";
 import { compilePipeline } from "./pipeline/compile-pipeline.ts";
-import { SubPipelineRunner } from "./pipeline/inner-pipeline.ts";
+import { SubPipelineRunner } from "./pipeline/sub-pipeline-runner.ts";
 import type { QueryContext } from "./query-context.ts";
 
 /** This is about 12 ms of work, enough for an abandoned attempt and the work before it. */

@@ -9,7 +9,7 @@ import { isTruthy } from "./filter/parse-conditions.ts";
 import { mqlError } from "./mql-error.ts";
 import { parseFieldPath } from "./pipeline/field-path.ts";
 import type { FieldPath } from "./pipeline/field-path.ts";
-import { formatFieldForError } from "./show-value.ts";
+import { formatFieldForError } from "./format-value-for-error.ts";
 
 /** The arguments of $slice. Negative numbers count from the end of the array. */
 export interface SliceSpec {

@@ -1,6 +1,6 @@
 /**
  * The port for connections between the processes of one database. Its implementations:
- * real-network.ts (Unix sockets), local-network.ts (in one process) and simulated-network.ts.
+ * real-network.ts (Unix sockets), in-process-network.ts (in one process) and simulated-network.ts.
  */
 
 export interface ChannelReader {

@@ -16,7 +16,7 @@
 import { assert } from "../base/assert.ts";
 import { wallTimeMs } from "../base/ids.ts";
 import type { WallTimeMs } from "../base/ids.ts";
-import { PendingWorkTracker, waitSeveralTicks } from "./awaited-work.ts";
+import { PendingWorkTracker, waitSeveralTicks } from "./pending-work-tracker.ts";
 import type { Clock, Timer } from "./clock.ts";
 import { runAfterMicrotasks, runOnNextLoopTick } from "./machine-time.ts";
 import { TimerQueue } from "./timer-queue.ts";

@@ -6,8 +6,8 @@ import type { Socket } from "node:net";
 import type { Clock } from "../ports/clock.ts";
 import { openPort } from "./open-port.ts";
 import type { ClientSocket, PortOpener, PortAddress } from "./open-port.ts";
-import { TlsDetectingPort } from "./tls-port.ts";
-import type { ListenerTlsSettings } from "./tls-port.ts";
+import { TlsDetectingPort } from "./tls-detecting-port.ts";
+import type { ListenerTlsSettings } from "./tls-detecting-port.ts";
 
 /** How long a client may take to read its last replies while the listener closes. */
 const CLOSE_TIMEOUT_MS = 5_000;

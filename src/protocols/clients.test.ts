@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { fakeClient } from "../../test/support/fake-client.ts";
 import { openTestShard } from "../../test/support/test-shard.ts";
-import { UserStore } from "../engine/auth/users.ts";
+import { UserStore } from "../engine/auth/user-store.ts";
 import { RealClock } from "../ports/real-clock.ts";
 import { SeededRandom } from "../ports/seeded-random.ts";
 import { ClientRegistry } from "./clients.ts";

@@ -8,15 +8,15 @@
  */
 import { CronosError } from "../base/errors.ts";
 import { keepsAllPermissions } from "../engine/auth/lost-permissions.ts";
-import type { UserChange, UserStore } from "../engine/auth/users.ts";
+import type { UserChange, UserStore } from "../engine/auth/user-store.ts";
 import type { LimitEnforcer } from "../engine/limits/limits.ts";
 import type { Clock } from "../ports/clock.ts";
 import type { InteractiveTransaction } from "../shard/interactive.ts";
-import { ClientPauseGate } from "./client-pause.ts";
+import { ClientPauseGate } from "./client-pause-gate.ts";
 import { RateMeter } from "./resp/rate-meter.ts";
 import { CommandStats } from "./resp/command-stats.ts";
 import { LatencyMonitor } from "./resp/latency-monitor.ts";
-import { MonitorBroadcaster } from "./resp/monitors.ts";
+import { MonitorBroadcaster } from "./resp/monitor-broadcaster.ts";
 import { SlowLog } from "./slow-log.ts";
 
 /** The reason for cancelling a blocked command: a disconnect, or the mode of CLIENT UNBLOCK. */

@@ -6,7 +6,7 @@
 import { createServer } from "node:net";
 import type { AddressInfo, Socket } from "node:net";
 import type { Duplex } from "node:stream";
-import type { ConnectionEndpoints, SuspendedClient } from "../cluster/node-stream.ts";
+import type { ConnectionEndpoints, SuspendedClient } from "../cluster/inter-node-stream.ts";
 
 /** A connection forwarded by another node. It reports the addresses of the original connection. */
 export interface RelayedConnection extends Duplex, ConnectionEndpoints {
@@ -45,7 +45,8 @@ export interface PortAddress {
 }
 
 /**
- * Holds suspended connections until the port's next listener resumes them. See served-socket.ts.
+ * Holds suspended connections until the port's next listener resumes them. See
+ * suspendable-socket.ts.
  */
 export interface SuspendedConnectionStore {
   /** Whether the socket should be kept for the next listener. A closing listener calls this. */

@@ -15,10 +15,10 @@ import type { RunningClusterNode, OpenNodeOptions } from "../engine/open/open-no
 import { sleep, awaitWithTimeout } from "../ports/sleep.ts";
 import { requiredShardProcessCount } from "../sharding/placement/plan.ts";
 import { clusterJoinOptions } from "./cluster-join-options.ts";
-import type { LeaderConnector } from "../protocols/leader-route.ts";
+import type { LeaderConnector } from "../protocols/leader-connector.ts";
 import { standaloneClusterView } from "../protocols/http/route.ts";
 import type { ClusterConfig, ServerConfig } from "./config/server-config.ts";
-import { LeaderConnectionProxy } from "./leader-routes.ts";
+import { LeaderConnectionProxy } from "./leader-connection-proxy.ts";
 import { ClusterNodePorts } from "./node-ports.ts";
 import type { StaleReadServerFactory, StaleReadServer } from "./processes/served-replica.ts";
 import { reachableAddress } from "./reachable-address.ts";

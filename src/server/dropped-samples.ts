@@ -1,5 +1,5 @@
 /** Logs and counts the samples of Prometheus and OpenTelemetry that were not stored. */
-import { WarningThrottle } from "../engine/common/throttled-warnings.ts";
+import { WarningThrottle } from "../engine/common/warning-throttle.ts";
 import type { Clock } from "../ports/clock.ts";
 import type { DroppedSamples } from "../protocols/http/influx/dropped-samples.ts";
 

@@ -11,7 +11,7 @@ import type { ListenAddress, ListenerName } from "./config/listen-address.ts";
 import { listenLazily } from "./listen-lazily.ts";
 import { listenForMongo } from "./listen-mongo.ts";
 import type { ListenerDependencies, RunningListener, ListenerStarter } from "./server.ts";
-import type { ConnectionlessCommandRunner } from "../protocols/resp/connectionless-commands.ts";
+import type { ConnectionlessCommandRunner } from "../protocols/resp/connectionless-command-runner.ts";
 import type { RespServerOptions } from "../protocols/resp/resp-server.ts";
 import { createWebSettings } from "./web-settings.ts";
 import { createDroppedSamplesReporter } from "./dropped-samples.ts";
@@ -167,7 +167,7 @@ export function respServerOptions(context: CommandContext): Omit<RespServerOptio
 
 async function loadCommands(context: ListenerDependencies): Promise<ConnectionlessCommandRunner> {
   const [lone, { commandTable: table }] = await Promise.all([
-    import("../protocols/resp/connectionless-commands.ts"),
+    import("../protocols/resp/connectionless-command-runner.ts"),
     import("../protocols/resp/commands.ts"),
   ]);
   return new lone.ConnectionlessCommandRunner({ ...respServerOptions(context), table });
@@ -219,7 +219,7 @@ async function listen(
     { createLibraryDatabase: libraryDatabase },
   ] = await Promise.all([
     import("../protocols/http/http-server.ts"),
-    import("../protocols/http/documents/http-documents.ts"),
+    import("../protocols/http/documents/http-document-service.ts"),
     import("../jobs/with-jobs.ts"),
   ]);
   const { engine, clock } = context;

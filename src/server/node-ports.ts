@@ -10,7 +10,7 @@
  * another node.
  */
 import { leaderWaitTimeoutMs } from "../cluster/deadlines.ts";
-import { InterNodeStream } from "../cluster/node-stream.ts";
+import { InterNodeStream } from "../cluster/inter-node-stream.ts";
 import type { Clock } from "../ports/clock.ts";
 import { openPort } from "../protocols/open-port.ts";
 import type {

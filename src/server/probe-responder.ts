@@ -1,13 +1,14 @@
 /**
- * A minimal HTTP server for probe-port.ts. It returns 200 for /health/live and 503 for other paths.
+ * A minimal HTTP server for health-probe-port.ts. It returns 200 for /health/live and 503 for other
+ * paths.
  */
 import { createServer } from "node:http";
 import type { IncomingMessage } from "node:http";
 import type { Socket } from "node:net";
 import type { Clock } from "../ports/clock.ts";
 import { stripUrlPrefix } from "../protocols/http/console/web-settings.ts";
-import { TlsConnectionAcceptor } from "../protocols/http/tls-connections.ts";
-import type { ListenerTlsSettings } from "../protocols/tls-port.ts";
+import { TlsConnectionAcceptor } from "../protocols/http/tls-connection-acceptor.ts";
+import type { ListenerTlsSettings } from "../protocols/tls-detecting-port.ts";
 
 /** Each connection has one request, and is closed after this time at the latest. */
 const CONNECTION_MS_MAX = 10_000;

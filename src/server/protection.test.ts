@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { openTestShard } from "../../test/support/test-shard.ts";
 import { until } from "../../test/support/until.ts";
-import { UserStore } from "../engine/auth/users.ts";
+import { UserStore } from "../engine/auth/user-store.ts";
 import { SeededRandom } from "../ports/seeded-random.ts";
 import { readSettings } from "./config/read-settings.ts";
 import { buildServerConfig } from "./config/server-config.ts";

@@ -14,8 +14,8 @@ import { adminAccessRequest } from "../engine/auth/admin-request.ts";
 import { toBinaryString } from "../engine/auth/binary.ts";
 import { passwordsDiffer } from "../engine/auth/logins.ts";
 import { isSeriesOnlyUser } from "../engine/series/access/series-users.ts";
-import type { Account, UserStore } from "../engine/auth/users.ts";
-import { defaultUserName, isPasswordless } from "../engine/auth/users.ts";
+import type { Account, UserStore } from "../engine/auth/user-store.ts";
+import { defaultUserName, isPasswordless } from "../engine/auth/user-store.ts";
 import { formatListenAddress, isLoopback } from "./config/listen-address.ts";
 import type { ServerConfig } from "./config/server-config.ts";
 

@@ -1,7 +1,7 @@
 /** Counts the failed logins of all protocols, and logs them at most once a minute. */
 import type { EngineMetrics } from "../engine/common/metrics.ts";
-import type { UserStore } from "../engine/auth/users.ts";
-import { WarningThrottle } from "../engine/common/throttled-warnings.ts";
+import type { UserStore } from "../engine/auth/user-store.ts";
+import { WarningThrottle } from "../engine/common/warning-throttle.ts";
 import type { Clock } from "../ports/clock.ts";
 
 export interface RefusedLoginDependencies {

@@ -7,12 +7,12 @@ import { throttleChunks } from "../engine/backup/throttle.ts";
 import type { RunningClusterNode } from "../engine/open/open-node.ts";
 import { RealDisk } from "../ports/real-disk.ts";
 import { isInsideDirectory } from "./config/backup-directory.ts";
-import { BackupScheduler } from "./scheduled-backups.ts";
+import { BackupScheduler } from "./backup-scheduler.ts";
 import type {
   BackupStatistics,
   BackupSchedule,
   BackupSchedulerDependencies,
-} from "./scheduled-backups.ts";
+} from "./backup-scheduler.ts";
 
 type Dependencies = Pick<BackupSchedulerDependencies, "clock" | "log">;
 type Node = Promise<

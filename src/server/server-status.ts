@@ -8,7 +8,7 @@ import type { ServerStatus } from "../protocols/http/server-control.ts";
 import { formatListenAddress } from "./config/listen-address.ts";
 import type { ListenAddress } from "./config/listen-address.ts";
 import type { ServerConfig } from "./config/server-config.ts";
-import type { BackupStatistics } from "./scheduled-backups.ts";
+import type { BackupStatistics } from "./backup-scheduler.ts";
 
 export interface ServerStatusInputs extends Pick<
   ServerStatus,

@@ -6,7 +6,7 @@ import { setImmediate as turn } from "node:timers/promises";
 import { FakeEncodedEvents } from "../../test/support/fake-encoded-events.ts";
 import { openTestShard } from "../../test/support/test-shard.ts";
 import { CronosError } from "../base/errors.ts";
-import { UserStore } from "../engine/auth/users.ts";
+import { UserStore } from "../engine/auth/user-store.ts";
 import { KeyspaceEventPublisher } from "../engine/keys/keyspace-events.ts";
 import { PubSub } from "../engine/keys/pubsub.ts";
 import type { Session } from "../engine/sessions/session.ts";

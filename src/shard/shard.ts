@@ -11,8 +11,8 @@
  * `durableIndex`. The tip is `durable` plus the sealed batches plus the open batch. Shard time
  * never goes back, even across restarts.
  *
- * shard-status.ts decides when writes are rejected, shard-storage.ts manages memory and disk space,
- * and interactive.ts checks conflicts. The meaning of rows is defined in models/.
+ * shard-state-machine.ts decides when writes are rejected, shard-storage.ts manages memory and disk
+ * space, and interactive.ts checks conflicts. The meaning of rows is defined in models/.
  */
 import { assert } from "../base/assert.ts";
 import type { CronosError } from "../base/errors.ts";
@@ -31,21 +31,21 @@ import type { InteractiveTransactionOptions } from "./interactive-host.ts";
 import type { InteractiveTransaction } from "./interactive.ts";
 import { LongWriteTracker } from "./long-writes.ts";
 import { DurableRecordFeed } from "./durable-record-feed.ts";
-import { TransactionRegistry } from "./open-transactions.ts";
+import { TransactionRegistry } from "./transaction-registry.ts";
 import { OperationTransaction } from "./operation.ts";
 import { replayLogIntoReplica } from "./replay.ts";
 import { openReplica } from "./replica.ts";
 import type { Replica } from "./replica.ts";
 import { nestedCallError, closedError, notLeaderError } from "./shard-errors.ts";
 import type { DerivedState, Leadership, ShardOptions, ShardStats } from "./shard-options.ts";
-import { ShardStateMachine } from "./shard-status.ts";
+import { ShardStateMachine } from "./shard-state-machine.ts";
 import { ShardStorage } from "./shard-storage.ts";
 import { RowsLockedError } from "./cross-shard-hooks.ts";
 import type { CrossShardHooks } from "./cross-shard-hooks.ts";
 import { CommitStampGenerator } from "./stamps.ts";
 import type { Transaction } from "./transaction.ts";
 import { RetryPriorityRegistry } from "./retry-priorities.ts";
-import { RowWatchRegistry } from "./watched-rows.ts";
+import { RowWatchRegistry } from "./row-watch-registry.ts";
 
 /** Callers of execute() must wait while this many frozen memtables are waiting to be flushed. */
 const FROZEN_MAX = 2;

@@ -5,8 +5,8 @@
  */
 import type { Key } from "../base/key.ts";
 import type { ValueOrTombstone } from "../store/base-tree.ts";
-import { TombstoneSkipRanges } from "../store/tombstone-gaps.ts";
-import type { LayerSnapshot } from "../store/layer-image.ts";
+import { TombstoneSkipRanges } from "../store/tombstone-skip-ranges.ts";
+import type { LayerSnapshot } from "../store/layer-snapshot.ts";
 import type { LayerEntryCursor } from "../store/merged-rows.ts";
 import { OrderedTree, TreeCursor, treeFloor, treeGet } from "../store/ordered-tree.ts";
 import type { TreeNode } from "../store/ordered-tree.ts";
@@ -24,7 +24,7 @@ export class BufferedWriteIndex {
 
   /**
    * `keepsGaps` makes scans remember ranges of deleted rows and skip them later (see
-   * tombstone-gaps.ts). It may be true only if the underlying rows do not change during the
+   * tombstone-skip-ranges.ts). It may be true only if the underlying rows do not change during the
    * transaction.
    */
   constructor(keepsGaps: boolean) {

@@ -4,14 +4,14 @@
  *
  *   open all ──> link them ──> move everything to shard 0 ──> remove the others ──> close
  *
- * The move follows the stored plan (balancer.ts), so after a kill the next open resumes it. A
- * server would wait for a shard that is stuck. Here no operator can intervene, so a stuck shard is
- * an error.
+ * The move follows the stored plan (shard-plan-executor.ts), so after a kill the next open resumes
+ * it. A server would wait for a shard that is stuck. Here no operator can intervene, so a stuck
+ * shard is an error.
  */
 import { must } from "../base/assert.ts";
 import { CronosError, toCronosError } from "../base/errors.ts";
 import { META_SHARD } from "../cluster/slot-map.ts";
-import { InProcessNetwork } from "../ports/local-network.ts";
+import { InProcessNetwork } from "../ports/in-process-network.ts";
 import { RealClock } from "../ports/real-clock.ts";
 import { RealDisk } from "../ports/real-disk.ts";
 import type { Engine } from "../engine/engine.ts";
@@ -33,7 +33,7 @@ import {
   rowsWithPrefix,
   storedShardCount,
 } from "../engine/layout/rows.ts";
-import { ShardingRuntime } from "./shards.ts";
+import { ShardingRuntime } from "./sharding-runtime.ts";
 
 /**
  * The polling interval. Timeouts count polls instead of elapsed time, so that suspending the

@@ -5,13 +5,13 @@
 import { CronosError, toCronosError } from "../base/errors.ts";
 import { planLeadershipHandOvers } from "../cluster/hand-overs.ts";
 import type { LeadershipHandOver } from "../cluster/hand-overs.ts";
-import type { ReplicaPeerEndpoint } from "../cluster/replica-process.ts";
+import type { ReplicaPeerEndpoint } from "../cluster/replica-peer-endpoint.ts";
 import { findShardLeader } from "../cluster/roster.ts";
 import type { ShardReplica } from "../cluster/roster.ts";
 import { META_SHARD } from "../cluster/slot-map.ts";
 import type { Clock } from "../ports/clock.ts";
 import { sleep } from "../ports/sleep.ts";
-import type { ShardingRuntime } from "./shards.ts";
+import type { ShardingRuntime } from "./sharding-runtime.ts";
 
 const POLL_MS = 250;
 /**

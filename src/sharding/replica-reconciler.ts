@@ -7,13 +7,13 @@ import { toCronosError } from "../base/errors.ts";
 import { nodeStoresShard } from "../cluster/assignment.ts";
 import type { NodesByShard } from "../cluster/assignment.ts";
 import { planReplicaAssignment } from "../cluster/replica-moves.ts";
-import type { ReplicaPeerEndpoint } from "../cluster/replica-process.ts";
+import type { ReplicaPeerEndpoint } from "../cluster/replica-peer-endpoint.ts";
 import { replicaPeerName } from "../cluster/roster.ts";
 import type { Clock } from "../ports/clock.ts";
 import { sleep } from "../ports/sleep.ts";
 import type { LeaderReconciler } from "./leader-reconciler.ts";
 import type { ShardPlan } from "./placement/plan.ts";
-import type { ShardingRuntime } from "./shards.ts";
+import type { ShardingRuntime } from "./sharding-runtime.ts";
 
 const POLL_MS = 250;
 /**

@@ -1,6 +1,6 @@
 /**
  * The interface of the base tree, the ordered tree on disk under the memtable. It is implemented in
- * lmdb/, runs/ and memory/, and routed-tree.ts combines two trees into one.
+ * lmdb/, runs/ and memory/, and prefix-routed-tree.ts combines two trees into one.
  * test/contracts/base-tree-contract.ts tests every implementation against this contract.
  *
  * Row keys are binary strings of 1 to keyBytesMax bytes, which write() asserts. Range bounds and

@@ -7,13 +7,13 @@
  *
  * The newest layer that has a key wins. A scan merges one cursor per layer. Each cursor skips the
  * ranges that newer layers have deleted, so a long deleted range costs one seek. So does a sequence
- * of tombstones after the first scan over it (tombstone-gaps.ts).
+ * of tombstones after the first scan over it (tombstone-skip-ranges.ts).
  */
 import type { Key } from "../base/key.ts";
 import type { ValueOrTombstone, RangeScanOptions, ReadView, Row } from "./base-tree.ts";
 import { copyRowIfBorrowed } from "./borrowed-row.ts";
-import { SKIP_RANGE_TOMBSTONES_MIN } from "./tombstone-gaps.ts";
-import type { LayerSnapshot } from "./layer-image.ts";
+import { SKIP_RANGE_TOMBSTONES_MIN } from "./tombstone-skip-ranges.ts";
+import type { LayerSnapshot } from "./layer-snapshot.ts";
 import { keyRangeContains, MergedRowIterator, RangeDeletionFilter } from "./merged-rows.ts";
 import type { LayerEntryCursor, TombstoneObserver } from "./merged-rows.ts";
 import { emptyMemtableSnapshot } from "./memtable.ts";
@@ -126,7 +126,7 @@ class BaseSource implements LayerEntryCursor {
 
 /**
  * Opens the cursors of one scan, and records long runs of tombstones so that later scans can skip
- * them (tombstone-gaps.ts).
+ * them (tombstone-skip-ranges.ts).
  */
 class LayeredScan implements TombstoneObserver {
   readonly #view: LayeredView;

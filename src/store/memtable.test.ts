@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Memtable } from "./memtable.ts";
-import { iterateSnapshotMutations } from "./memtable/image-mutations.ts";
+import { iterateSnapshotMutations } from "./memtable/snapshot-mutation-iterator.ts";
 import { rowOverheadBytes } from "./memtable/versioned-rows.ts";
 
 const bytes = (text: string): Uint8Array => Buffer.from(text);

@@ -11,9 +11,9 @@
  */
 import type { Key } from "../base/key.ts";
 import type { ValueOrTombstone } from "./base-tree.ts";
-import { SKIP_RANGE_TOMBSTONES_MIN, TombstoneSkipRanges } from "./tombstone-gaps.ts";
-import type { LayerSnapshot } from "./layer-image.ts";
-import { MemtableEntryCursor, KeyIdRangeCursor } from "./memtable/rows-cursor.ts";
+import { SKIP_RANGE_TOMBSTONES_MIN, TombstoneSkipRanges } from "./tombstone-skip-ranges.ts";
+import type { LayerSnapshot } from "./layer-snapshot.ts";
+import { MemtableEntryCursor, KeyIdRangeCursor } from "./memtable/memtable-entry-cursor.ts";
 import {
   DELETED_ROW_MARKER,
   rowOverheadBytes,
@@ -31,15 +31,15 @@ import type { DeletedRanges, RowKeyRange } from "./range-tombstones.ts";
 /** The estimated memory of a deleted range: two short strings on the heap and their tree slots. */
 const RANGE_BYTES = 480;
 /**
- * A run of tombstones found in an older image is recorded (tombstone-gaps.ts) only if at most this
- * many writes per tombstone have happened since. Checking more writes would cost more than scanning
- * the tombstones again.
+ * A run of tombstones found in an older image is recorded (tombstone-skip-ranges.ts) only if at
+ * most this many writes per tombstone have happened since. Checking more writes would cost more
+ * than scanning the tombstones again.
  */
 const WRITES_PER_TOMBSTONE = 128;
 /**
- * The minimum number of entries for which a range deletion records a gap (tombstone-gaps.ts). Every
- * put searches the gaps, so deleting a small hash should not add one. A later scan can still add
- * it.
+ * The minimum number of entries for which a range deletion records a gap
+ * (tombstone-skip-ranges.ts). Every put searches the gaps, so deleting a small hash should not add
+ * one. A later scan can still add it.
  */
 const SWEPT_ROWS_MIN = 32;
 

@@ -5,7 +5,7 @@ import { logIndex } from "../base/ids.ts";
 import { keyBytesMax } from "./base-tree.ts";
 import type { ReadView } from "./base-tree.ts";
 import { MemoryTreeStorage, openMemoryTree } from "./memory/memory-tree.ts";
-import { PrefixRoutedTree } from "./routed-tree.ts";
+import { PrefixRoutedTree } from "./prefix-routed-tree.ts";
 import { Store } from "./store.ts";
 
 const bytes = (text: string): Uint8Array => Buffer.from(text);

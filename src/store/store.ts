@@ -48,7 +48,7 @@ import type {
 import { getFromLowerLayers, MemtableLayer, LayeredView } from "./layered-view.ts";
 import { Memtable } from "./memtable.ts";
 import type { MemtableSnapshot } from "./memtable.ts";
-import { iterateSnapshotMutations } from "./memtable/image-mutations.ts";
+import { iterateSnapshotMutations } from "./memtable/snapshot-mutation-iterator.ts";
 
 /** An opaque handle on the store's state at one moment. Read it through view() or snapshot(). */
 export interface StoreSavepoint {

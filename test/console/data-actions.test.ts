@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { after, before, describe, test } from "node:test";
 import type { Browser } from "playwright-core";
-import type { ShardingStatus } from "../../src/sharding/shard-control.ts";
+import type { ShardingStatus } from "../../src/sharding/shard-admin-service.ts";
 import { untilEqual } from "../support/until.ts";
 import { consoleServer } from "./console-server.ts";
 import type { ConsoleServer } from "./console-server.ts";

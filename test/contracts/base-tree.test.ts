@@ -6,7 +6,7 @@ import { MemoryTreeStorage, openMemoryTree } from "../../src/store/memory/memory
 import { RealDisk } from "../../src/ports/real-disk.ts";
 import { SeededRandom } from "../../src/ports/seeded-random.ts";
 import { SimulatedDisk } from "../../src/ports/simulated-disk.ts";
-import { PrefixRoutedTree } from "../../src/store/routed-tree.ts";
+import { PrefixRoutedTree } from "../../src/store/prefix-routed-tree.ts";
 import { openRunTree } from "../../src/store/runs/run-tree.ts";
 import { baseTreeContract } from "./base-tree-contract.ts";
 

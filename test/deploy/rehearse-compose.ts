@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import { existsSync, readdirSync } from "node:fs";
 import type { ClusterStatus } from "../../src/cli/cluster/remote-cluster.ts";
-import { openRedis } from "../../src/cli/transfer/redis-links.ts";
-import type { RespReply } from "../../src/cli/reply-reader.ts";
+import { openRedis } from "../../src/cli/transfer/redis-connections.ts";
+import type { RespReply } from "../../src/cli/resp-reply-parser.ts";
 import type { RespCommand } from "../../src/cli/transfer/pipelined-resp-client.ts";
 import { scenarioPause } from "../support/scenario-pause.ts";
 import { until } from "../support/until.ts";

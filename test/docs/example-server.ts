@@ -4,7 +4,7 @@
  */
 import { join } from "node:path";
 import { readSettings } from "../../src/server/config/read-settings.ts";
-import { ReloadableSettings } from "../../src/server/running-settings.ts";
+import { ReloadableSettings } from "../../src/server/reloadable-settings.ts";
 import { createServerDependencies } from "../../src/server/server-dependencies.ts";
 import { Server } from "../../src/server/server.ts";
 import type { RunnableBlock } from "./runnable-blocks.ts";

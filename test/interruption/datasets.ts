@@ -4,7 +4,7 @@ import { hashSlotOfKey } from "../../src/base/crc16.ts";
 import { isCronosError } from "../../src/base/errors.ts";
 import type { Database } from "../../src/engine/library/database-api.ts";
 import type { EventDelivery } from "../../src/engine/events/events-api.ts";
-import { ShardAdminService } from "../../src/sharding/shard-control.ts";
+import { ShardAdminService } from "../../src/sharding/shard-admin-service.ts";
 import type { Dataset, Layout } from "./case.ts";
 import { connectResp } from "./clients/resp.ts";
 import { START_TIME } from "./world/process-clock.ts";

@@ -336,7 +336,7 @@ const results: readonly PermissionRow[] = [
     grpc: [["DataService.Transact", startBatch]],
   },
   {
-    does: "read a batch (result-routes.test.ts has one that exists)",
+    does: "read a batch (event-result-routes.test.ts has one that exists)",
     needs: "@event @read, of readable topics",
     http: ["GET /api/v1/batches/{id}", "GET /api/v1/batches/{id}/children"],
     grpc: [

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { readdir } from "node:fs/promises";
 import { join } from "node:path";
 import { test } from "node:test";
-import { openRedis } from "../../src/cli/transfer/redis-links.ts";
+import { openRedis } from "../../src/cli/transfer/redis-connections.ts";
 import { readAllTypes, writeAllTypes } from "../support/redis-types.ts";
 import { runCommand } from "../support/server-process.ts";
 import { shardedServers } from "../support/sharded-server.ts";

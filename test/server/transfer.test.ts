@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { must } from "../../src/base/assert.ts";
 import { sendNodeRequest } from "../../src/cluster/node-request.ts";
-import { NatsPeerMessaging } from "../../src/cluster/nats-peers.ts";
+import { NatsPeerMessaging } from "../../src/cluster/nats-peer-messaging.ts";
 import { connectNatsCluster } from "../../src/log/jetstream/connect-nats.ts";
 import { longTimeoutOptions, longLeaseFlags } from "../support/cluster-deadlines.ts";
 import { openNatsAccount } from "../support/nats-account.ts";

@@ -4,7 +4,7 @@ import { once } from "node:events";
 import { createInterface } from "node:readline";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
-import { natsVersion } from "../../src/cli/cluster/local-brokers.ts";
+import { natsVersion } from "../../src/cli/cluster/local-nats-cluster.ts";
 import { reservePortRange } from "../../src/cli/cluster/reserve-port.ts";
 import type { ClusterView } from "../../src/cluster/cluster-view.ts";
 import { longLeaseEnvironment } from "../support/cluster-deadlines.ts";

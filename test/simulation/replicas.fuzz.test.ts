@@ -9,7 +9,7 @@ import { test } from "node:test";
 import { must } from "../../src/base/assert.ts";
 import { sleep } from "../../src/ports/sleep.ts";
 import type { BucketMoveRequest } from "../../src/sharding/documents/sharded-documents.ts";
-import type { ShardPlanChange } from "../../src/sharding/shard-control.ts";
+import type { ShardPlanChange } from "../../src/sharding/shard-admin-service.ts";
 import { RandomHistory } from "../isolation/random-history.ts";
 import { REPLACE_AFTER_MS, ShardedCluster } from "../support/sharded-cluster.ts";
 import { mapNamespaces } from "../support/sharded-maps.ts";

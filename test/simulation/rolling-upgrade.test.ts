@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { must } from "../../src/base/assert.ts";
 import { encodeHeartbeat } from "../../src/cluster/members.ts";
 import { META_SHARD } from "../../src/cluster/slot-map.ts";
-import type { ShardingRuntime } from "../../src/sharding/shards.ts";
+import type { ShardingRuntime } from "../../src/sharding/sharding-runtime.ts";
 import { ShardedCluster } from "../support/sharded-cluster.ts";
 
 test("buckets and topics stay on shard 0 until the last node is upgraded", async (t) => {

@@ -6,7 +6,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { must } from "../../src/base/assert.ts";
 import { preparedTransactionPrefix, rowsWithPrefix } from "../../src/engine/layout/rows.ts";
-import type { ShardPlanChange } from "../../src/sharding/shard-control.ts";
+import type { ShardPlanChange } from "../../src/sharding/shard-admin-service.ts";
 import { ShardedCluster } from "../support/sharded-cluster.ts";
 import { mapNamespaces } from "../support/sharded-maps.ts";
 import { reportSeedOnFailure, rounds, seeds } from "../support/torture.ts";

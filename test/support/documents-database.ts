@@ -1,6 +1,6 @@
 /** An in-memory database with shorthand methods for the documents of bucket "b". */
 import type { BsonArray } from "../../src/bson/types.ts";
-import type { DocumentService } from "../../src/engine/documents/documents.ts";
+import type { DocumentService } from "../../src/engine/documents/document-service.ts";
 import type { Engine } from "../../src/engine/engine.ts";
 import type { EngineMetrics } from "../../src/engine/common/metrics.ts";
 import type {

@@ -4,8 +4,8 @@
  */
 import { Metadata } from "@grpc/grpc-js";
 import { must } from "../../src/base/assert.ts";
-import type { GrpcCallStream, CallListener } from "../../src/client/enveloped-call.ts";
-import { ClientCallMultiplexer } from "../../src/client/exchange.ts";
+import type { GrpcCallStream, CallListener } from "../../src/client/multiplexed-call.ts";
+import { ClientCallMultiplexer } from "../../src/client/client-call-multiplexer.ts";
 import { SimulatedClock } from "../../src/ports/simulated-clock.ts";
 import { encodeEnvelopes } from "../../src/protocols/grpc/envelopes/envelope.ts";
 import type { Envelope } from "../../src/protocols/grpc/envelopes/envelope.ts";

@@ -1,6 +1,6 @@
 /** Patches all databases in this process to use the bucket layout selected in test-layout.ts. */
 import { must } from "../../src/base/assert.ts";
-import { DocumentService } from "../../src/engine/documents/documents.ts";
+import { DocumentService } from "../../src/engine/documents/document-service.ts";
 import { andThen } from "../../src/engine/documents/maybe-promise.ts";
 import { bucketsInPipeline } from "../../src/engine/operations/pipeline-resources.ts";
 import type { SessionCallContext } from "../../src/engine/sessions/call-context.ts";

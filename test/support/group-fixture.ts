@@ -3,7 +3,7 @@
  * fired and which of them are settled or in flight.
  */
 import assert from "node:assert/strict";
-import { appendFiredLog, firedRowEndSequence } from "../../src/models/events/topics/fired.ts";
+import { appendFiredLog, firedRowEndSequence } from "../../src/models/events/topics/fired-log.ts";
 import { GroupPartition } from "../../src/models/events/groups/group-partition.ts";
 import { GroupBlockCache } from "../../src/models/events/groups/group-block-cache.ts";
 import { Partition } from "../../src/models/events/topics/partition.ts";

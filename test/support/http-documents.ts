@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { openEngineWithTestLayout } from "./layout-engine.ts";
 import { RealClock } from "../../src/ports/real-clock.ts";
 import { RealRandom } from "../../src/ports/real-random.ts";
-import { HttpDocumentService } from "../../src/protocols/http/documents/http-documents.ts";
+import { HttpDocumentService } from "../../src/protocols/http/documents/http-document-service.ts";
 import { listenHttp } from "../../src/protocols/http/http-server.ts";
 import { routes } from "../../src/protocols/http/routes.ts";
 

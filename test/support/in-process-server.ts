@@ -5,7 +5,7 @@ import { RealClock } from "../../src/ports/real-clock.ts";
 import { SimulatedClock } from "../../src/ports/simulated-clock.ts";
 import { readSettings } from "../../src/server/config/read-settings.ts";
 import { listenerStarters } from "../../src/server/listeners.ts";
-import { ReloadableSettings } from "../../src/server/running-settings.ts";
+import { ReloadableSettings } from "../../src/server/reloadable-settings.ts";
 import { Server } from "../../src/server/server.ts";
 import { memoryEngine } from "./memory-engine.ts";
 import { RespConnection } from "./resp-connection.ts";

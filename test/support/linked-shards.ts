@@ -4,9 +4,9 @@ import { must } from "../../src/base/assert.ts";
 import type { Engine } from "../../src/engine/engine.ts";
 import { shardDirectory } from "../../src/engine/layout/directories.ts";
 import { open as openEngine } from "../../src/engine/open/open.ts";
-import { InProcessNetwork } from "../../src/ports/local-network.ts";
+import { InProcessNetwork } from "../../src/ports/in-process-network.ts";
 import { RealClock } from "../../src/ports/real-clock.ts";
-import { ShardingRuntime } from "../../src/sharding/shards.ts";
+import { ShardingRuntime } from "../../src/sharding/sharding-runtime.ts";
 
 /** Starts three shards as a server does, calls `work`, and shuts the shards down cleanly. */
 export async function runShards(

@@ -2,7 +2,7 @@
 import type { Engine } from "../../src/engine/engine.ts";
 import { RealClock } from "../../src/ports/real-clock.ts";
 import { commandTable } from "../../src/protocols/resp/commands.ts";
-import { ConnectionlessCommandRunner } from "../../src/protocols/resp/connectionless-commands.ts";
+import { ConnectionlessCommandRunner } from "../../src/protocols/resp/connectionless-command-runner.ts";
 
 export function createCommandRunner(engine: Engine): ConnectionlessCommandRunner {
   return new ConnectionlessCommandRunner({

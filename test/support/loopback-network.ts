@@ -9,7 +9,7 @@ import type { RpcClient } from "../../src/client/rpc-client.ts";
 import type { EncodedEventsApi } from "../../src/engine/events/encoded-events.ts";
 import { ackHandler } from "../../src/protocols/grpc/services/ack.ts";
 import { encodeDelivery } from "../../src/protocols/grpc/messages/encode-delivery.ts";
-import { LongLivedCallRegistry } from "../../src/protocols/grpc/services/long-lived-calls.ts";
+import { LongLivedCallRegistry } from "../../src/protocols/grpc/services/long-lived-call-registry.ts";
 import { messageCodecByName } from "../../src/protocols/grpc/messages/proto-file.ts";
 import { subscribeHandler } from "../../src/protocols/grpc/services/subscribe.ts";
 

@@ -2,5 +2,5 @@
 export {
   LocalNatsCluster as NatsCluster,
   natsVersion,
-} from "../../src/cli/cluster/local-brokers.ts";
-export type { NatsTlsFiles, NatsUser } from "../../src/cli/cluster/local-brokers.ts";
+} from "../../src/cli/cluster/local-nats-cluster.ts";
+export type { NatsTlsFiles, NatsUser } from "../../src/cli/cluster/local-nats-cluster.ts";

@@ -11,7 +11,7 @@ import {
   writeBlock,
 } from "../../src/models/events/topics/block.ts";
 import { EventList } from "../../src/models/events/messages/event-list.ts";
-import { appendFiredLog } from "../../src/models/events/topics/fired.ts";
+import { appendFiredLog } from "../../src/models/events/topics/fired-log.ts";
 import { restorePartitionCounters } from "../../src/models/events/topics/partition-checkpoint.ts";
 import { Partition } from "../../src/models/events/topics/partition.ts";
 import { putDueSpan } from "../../src/models/events/topics/due-index.ts";

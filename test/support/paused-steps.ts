@@ -12,7 +12,7 @@ import {
   withYieldingEnabled,
 } from "../../src/mql/pauses.ts";
 import { compilePipeline } from "../../src/mql/pipeline/compile-pipeline.ts";
-import { SubPipelineRunner } from "../../src/mql/pipeline/inner-pipeline.ts";
+import { SubPipelineRunner } from "../../src/mql/pipeline/sub-pipeline-runner.ts";
 import { filterDocuments } from "../../src/mql/pipeline/stages/match.ts";
 import type { PausableIterable } from "../../src/mql/steps.ts";
 import { bson } from "./documents-fixture.ts";

@@ -12,7 +12,7 @@ import type { QueryContext } from "../../src/mql/query-context.ts";
 import type { PausableIterable } from "../../src/mql/steps.ts";
 import { skipYieldPoints } from "../../src/mql/steps.ts";
 import { compilePipeline } from "../../src/mql/pipeline/compile-pipeline.ts";
-import { SubPipelineRunner } from "../../src/mql/pipeline/inner-pipeline.ts";
+import { SubPipelineRunner } from "../../src/mql/pipeline/sub-pipeline-runner.ts";
 import type { ForeignCollectionReader } from "../../src/mql/pipeline/pipeline.ts";
 import { filterDocuments } from "../../src/mql/pipeline/stages/match.ts";
 

@@ -1,6 +1,6 @@
 /** Writes keys of all six types, and reads them in a form that is equal on CronosDB and Redis. */
 import assert from "node:assert/strict";
-import { RespError } from "../../src/cli/reply-reader.ts";
+import { RespError } from "../../src/cli/resp-reply-parser.ts";
 import type {
   RespCommand,
   PipelinedRespClient,

@@ -7,7 +7,7 @@ import { must } from "../../src/base/assert.ts";
 import { Engine } from "../../src/engine/engine.ts";
 import { noMetrics } from "../../src/engine/common/metrics.ts";
 import { resolveEngineSettings } from "../../src/engine/common/settings.ts";
-import { NodeStaleReadRouter } from "../../src/sharding/copies/node-replicas.ts";
+import { NodeStaleReadRouter } from "../../src/sharding/copies/node-stale-read-router.ts";
 import { SimulatedNetwork } from "../../src/ports/simulated-network.ts";
 import { ClientRegistry } from "../../src/protocols/clients.ts";
 import type { PortOpener } from "../../src/protocols/open-port.ts";

@@ -2,7 +2,7 @@
 import type {
   FieldValue,
   PointStreamTransform,
-} from "../../src/influxql/functions/point-function.ts";
+} from "../../src/influxql/functions/point-stream-transform.ts";
 import { runWithoutPausing } from "../../src/influxql/select/plan/pacer.ts";
 
 export type TestPoint = readonly [time: bigint, value: FieldValue];

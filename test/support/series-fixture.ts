@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import type { SeriesModels } from "../../src/engine/series/state/series-models.ts";
 import { openSeriesModels } from "../../src/engine/series/state/series-models.ts";
-import { StorageDataSource, TagCache } from "../../src/engine/series/state/stored-select-data.ts";
+import { StorageDataSource, TagCache } from "../../src/engine/series/state/storage-data-source.ts";
 import { fieldTypeCodes } from "../../src/models/series/columns/field-type.ts";
 import type { SeriesLocation } from "../../src/models/series/columns/series-scan.ts";
 import type { Shard } from "../../src/shard/shard.ts";

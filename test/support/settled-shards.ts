@@ -1,7 +1,7 @@
 /** Helpers that wait for a real sharded cluster to reach a steady state. */
 import { isCronosError } from "../../src/base/errors.ts";
 import { fetchShardsStatus } from "../../src/cli/cluster/remote-shards.ts";
-import type { ShardingStatus } from "../../src/sharding/shard-control.ts";
+import type { ShardingStatus } from "../../src/sharding/shard-admin-service.ts";
 import type { NodeProcess } from "./node-process.ts";
 import { scenarioPause } from "./scenario-pause.ts";
 import { until } from "./until.ts";

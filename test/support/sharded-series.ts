@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import type { TestContext } from "node:test";
 import type { Engine } from "../../src/engine/engine.ts";
-import { OFFLOADED_BODY_BYTES_MIN } from "../../src/sharding/points/direct-writes.ts";
+import { OFFLOADED_BODY_BYTES_MIN } from "../../src/sharding/points/line-protocol-distributor.ts";
 import { parseQuery } from "../../src/influxql/parse.ts";
 import {
   POINT_TIME_NS_MAX,

@@ -5,7 +5,7 @@ import { EventEmitter } from "node:events";
 import { PassThrough, Writable } from "node:stream";
 import { stripVTControlCharacters } from "node:util";
 import { createProgram } from "../../src/cli/program.ts";
-import type { ShellProcess } from "../../src/cli/shell/machine.ts";
+import type { ShellProcess } from "../../src/cli/shell/shell-process.ts";
 
 export interface MachineOptions {
   readonly env?: Readonly<Record<string, string>>;

@@ -1,7 +1,7 @@
 /** Helpers for testing the summaries of imports and exports, and resuming after an interruption. */
 import assert from "node:assert/strict";
 import type { ImportCheckpoint } from "../../src/cli/transfer/checkpoint.ts";
-import { TransferProgressTracker } from "../../src/cli/transfer/transfer-tally.ts";
+import { TransferProgressTracker } from "../../src/cli/transfer/transfer-progress-tracker.ts";
 
 type Run = (tally: TransferProgressTracker) => Promise<unknown>;
 

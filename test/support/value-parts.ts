@@ -1,5 +1,5 @@
 /** The parts of a Redis value, in a form that tests can compare. */
-import type { RdbValueElement } from "../../src/models/keys/rdb/value-parts.ts";
+import type { RdbValueElement } from "../../src/models/keys/rdb/value-elements.ts";
 
 export function flatParts(parts: readonly RdbValueElement[]): (Buffer | string | number)[] {
   return parts.flatMap((part): (Buffer | string | number)[] => {

@@ -15,7 +15,7 @@ test("SharedBrokers gives each test an account, and runs only while it is needed
   const before = process.env;
   t.after(() => void (process.env = before));
   const other = ["src/base/key.test.ts"];
-  const sharing = [["test/server/transfer.test.ts"], ["src/cluster/nats-peers.test.ts"]];
+  const sharing = [["test/server/transfer.test.ts"], ["src/cluster/nats-peer-messaging.test.ts"]];
   const brokers = new SharedBrokers([other, ...sharing], { ...before, [sharedNatsVariable]: "" });
   t.after(() => brokers.stop());
   assert.equal(await brokers.during(other, async (given) => given[sharedNatsVariable]), "");

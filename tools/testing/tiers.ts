@@ -37,7 +37,7 @@ const transactions = ["src/shard/", "src/sharding/", "src/engine/", "test/interr
 /** The parts of the long tier outside bench/, each with the folders whose changes trigger it. */
 export const longParts: ByPath<readonly string[]> = {
   "src/cli/cluster/rebuild-cluster.test.ts": [...cluster, "src/cli/cluster/"],
-  "src/cluster/broker-space.test.ts": cluster,
+  "src/cluster/broker-storage-monitor.test.ts": cluster,
   "test/console/pages.test.ts": ["console/", "test/console/", "src/protocols/http/monitor/"],
   "test/contracts/nats-message-feed.test.ts": ["src/log/jetstream/"],
   "test/deploy/rehearsal.test.ts": ["deploy/", "test/deploy/"],
@@ -90,7 +90,7 @@ export const tierByPath: ByPath<Tier> = {
   ...all(
     [
       "src/cli/bench/shard-loads.test.ts",
-      "src/cli/cluster/local-brokers.test.ts",
+      "src/cli/cluster/local-nats-cluster.test.ts",
       "src/cli/transfer/bullmq-queue.test.ts",
       "src/cli/transfer/export-bullmq.test.ts",
       "src/cli/transfer/export-redis.test.ts",
@@ -101,7 +101,7 @@ export const tierByPath: ByPath<Tier> = {
       "src/cli/transfer/run-export.test.ts",
       "src/cluster/broker-report.test.ts",
       "src/cluster/check-permissions.test.ts",
-      "src/cluster/nats-peers.test.ts",
+      "src/cluster/nats-peer-messaging.test.ts",
       "src/sharding/consolidate-shards.test.ts",
       "src/log/jetstream/connect-nats.test.ts",
       "src/server/processes/child.test.ts",

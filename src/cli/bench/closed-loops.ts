@@ -2,7 +2,7 @@
  * Measures the throughput of closed-loop clients, which send each request after the previous reply.
  */
 import { performance } from "node:perf_hooks";
-import { RespError } from "../reply-reader.ts";
+import { RespError } from "../resp-reply-parser.ts";
 import { PipelinedRespClient } from "../transfer/pipelined-resp-client.ts";
 import type { RespCommand, RespEndpoint } from "../transfer/pipelined-resp-client.ts";
 

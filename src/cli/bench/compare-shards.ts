@@ -10,7 +10,7 @@ import {
   formatCpuCost,
 } from "./forwarding-cost.ts";
 import type { ForwardingCost } from "./forwarding-cost.ts";
-import type { ShardBenchmarkName } from "./measurements.ts";
+import type { ShardBenchmarkName } from "./shard-benchmark-names.ts";
 import { withTemporaryServer } from "./temporary-server.ts";
 import type { BenchServerAddresses, TemporaryServerOptions } from "./temporary-server.ts";
 import { waitForStableShards } from "./shard-layout.ts";

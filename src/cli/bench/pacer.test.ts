@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { resolveBenchOptions } from "./bench-options.ts";
 import { createPublishPacer } from "./pacer.ts";
-import { EventDeliveryCounter } from "./tally.ts";
+import { EventDeliveryCounter } from "./event-delivery-counter.ts";
 
 test("createPublishPacer() starts calls at its rate until the duration is over", async (t) => {
   let now = 0;

@@ -3,7 +3,7 @@
  * or event limit is reached.
  */
 import type { BenchOptions } from "./bench-options.ts";
-import type { EventDeliveryCounter } from "./tally.ts";
+import type { EventDeliveryCounter } from "./event-delivery-counter.ts";
 
 /**
  * Returns a function that waits until the next call is due, and returns false when the run is over.

@@ -10,7 +10,7 @@ import type { BenchOptions } from "./bench-options.ts";
 import { PublishRequestTemplate } from "./publish-request-template.ts";
 import type { GrpcConnection } from "./grpc-connection.ts";
 import type { Histogram } from "./histogram.ts";
-import type { EventDeliveryCounter } from "./tally.ts";
+import type { EventDeliveryCounter } from "./event-delivery-counter.ts";
 
 const paths = {
   batch: "/cronos_db.EventService/PublishBatch",

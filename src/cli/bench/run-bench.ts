@@ -17,7 +17,7 @@ import { percentilesOfHistogram } from "./percentiles.ts";
 import type { PublisherState } from "./publisher.ts";
 import { runUnaryPublisher, runStreamPublisher } from "./publisher.ts";
 import { Subscriber } from "./subscriber.ts";
-import { EventDeliveryCounter } from "./tally.ts";
+import { EventDeliveryCounter } from "./event-delivery-counter.ts";
 
 const progressMs = 1_000;
 

@@ -6,7 +6,7 @@ import { performance } from "node:perf_hooks";
 import { setTimeout as sleep } from "node:timers/promises";
 import { hashSlotOfKey } from "../../base/crc16.ts";
 import { CronosError } from "../../base/errors.ts";
-import type { ShardingStatus } from "../../sharding/shard-control.ts";
+import type { ShardingStatus } from "../../sharding/shard-admin-service.ts";
 import { fetchShardsStatus } from "../cluster/remote-shards.ts";
 import { PipelinedRespClient } from "../transfer/pipelined-resp-client.ts";
 import { parseRespAddress } from "./closed-loops.ts";

@@ -5,10 +5,10 @@
 import type { ClientHttp2Stream } from "node:http2";
 import type { CronosError } from "../../base/errors.ts";
 import { ProtobufReader, encodeBytesField, encodeVarintField } from "../../base/protobuf.ts";
-import { DeliveryMessageDecoder } from "./delivery-reader.ts";
+import { DeliveryMessageDecoder } from "./delivery-message-decoder.ts";
 import { GrpcConnection, frameGrpcMessage } from "./grpc-connection.ts";
 import type { Histogram } from "./histogram.ts";
-import type { EventDeliveryCounter } from "./tally.ts";
+import type { EventDeliveryCounter } from "./event-delivery-counter.ts";
 
 const successTag = 1 << 3;
 

@@ -1,6 +1,6 @@
 /** Fetches and formats the status of nodes and shards for `cronosdb cluster status`. */
 import { isCronosError } from "../../base/errors.ts";
-import type { ShardingStatus } from "../../sharding/shard-control.ts";
+import type { ShardingStatus } from "../../sharding/shard-admin-service.ts";
 import { fetchClusterStatus, formatClusterStatus } from "./remote-cluster.ts";
 import type { ClusterStatus } from "./remote-cluster.ts";
 import { fetchShardsStatus, formatShardsStatus } from "./remote-shards.ts";

@@ -9,7 +9,7 @@
 import { CronosError } from "../../base/errors.ts";
 import { connectNode } from "../../cluster/connect-node.ts";
 import type { NodeConnection } from "../../cluster/connect-node.ts";
-import { newestRecordFile } from "../../cluster/history.ts";
+import { newestRecordFile } from "../../cluster/newest-record-tracker.ts";
 import { isSameStreamCreationTime, nodeStateFile } from "../../cluster/node-file.ts";
 import { removeClusterNatsStreams } from "../../cluster/remove-streams.ts";
 import { shardDirectory, listClusteredShards } from "../../engine/layout/directories.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { ShardingStatus } from "../../sharding/shard-control.ts";
+import type { ShardingStatus } from "../../sharding/shard-admin-service.ts";
 import { SimulatedClock } from "../../ports/simulated-clock.ts";
 import { formatShardsStatus, waitForShardMoves, waitForTopicMove } from "./remote-shards.ts";
 

@@ -1,7 +1,7 @@
 /** Inspects and changes the shards of a running database through its HTTP interface. */
 import { CronosError, toCronosError } from "../../base/errors.ts";
 import { sleep } from "../../ports/sleep.ts";
-import type { ShardingStatus, ShardStatus } from "../../sharding/shard-control.ts";
+import type { ShardingStatus, ShardStatus } from "../../sharding/shard-admin-service.ts";
 import type { Clock } from "../../ports/clock.ts";
 import { formatSize } from "../../server/config/units.ts";
 import { requestJson, formatTable } from "./remote-cluster.ts";

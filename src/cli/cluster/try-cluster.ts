@@ -15,7 +15,7 @@ import { CronosError } from "../../base/errors.ts";
 import { natsDownloadUrl, natsVersionWarning } from "../../cluster/broker-findings.ts";
 import { currentPlatform } from "../../ports/platform.ts";
 import { waitForShutdownSignal } from "../../server/shutdown-signal.ts";
-import { LocalNatsCluster, natsVersion } from "./local-brokers.ts";
+import { LocalNatsCluster, natsVersion } from "./local-nats-cluster.ts";
 
 const names = ["n1", "n2", "n3"];
 /** The ports of the first node. The other nodes use the following port numbers. */

@@ -6,7 +6,7 @@
  *   order   sort misplaced rows, which lookups miss (store/lmdb/rebuild-lmdb-tree.ts)
  *   store   rewrite or delete damaged rows (repair-rows.ts)
  *   keys    correct inconsistent rows (models/keys/check-keys.ts)
- *   shard   accept a log that is shorter than other shards expect (sharding/links/log-ends.ts)
+ *   shard   accept a log that is shorter than other shards expect (sharding/links/shard-rollback-detector.ts)
  *
  * Rows are changed by ordinary transactions. No background work runs, so no event fires and no key
  * expires. Repairs that lose data run only if the user accepts the loss.
@@ -16,7 +16,10 @@ import { CronosError, isCronosError } from "../../base/errors.ts";
 import { truncateLog, planLogTruncation } from "../../log/segments/truncate-log.ts";
 import type { LogTruncationPlan } from "../../log/segments/truncate-log.ts";
 import { refuseUnfinishedCopy } from "../../engine/backup/unfinished-copy.ts";
-import { acceptRolledBackLog, readRollbackDetectionState } from "../../sharding/links/log-ends.ts";
+import {
+  acceptRolledBackLog,
+  readRollbackDetectionState,
+} from "../../sharding/links/shard-rollback-detector.ts";
 import { readShardIdentity, storedShardCount } from "../../engine/layout/rows.ts";
 import { findLogDirectory, openLogDirectory } from "../../log/segments/log-directory.ts";
 import { findKeyIntegrityFaults } from "../../models/keys/check-keys.ts";

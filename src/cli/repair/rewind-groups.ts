@@ -6,7 +6,7 @@
  */
 import type { Key } from "../../base/key.ts";
 import { keyAfterPrefix, readKeyU16, readKeyU32 } from "../../base/key.ts";
-import { firedRowEndSequence } from "../../models/events/topics/fired.ts";
+import { firedRowEndSequence } from "../../models/events/topics/fired-log.ts";
 import { decodeGroupPosition, encodeGroupPosition } from "../../models/events/topics/position.ts";
 import {
   sequenceFromFiredLogKey,

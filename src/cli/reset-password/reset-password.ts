@@ -4,7 +4,7 @@ import { unrestrictedUserState } from "../../engine/auth/access.ts";
 import type { StoredUserState } from "../../engine/auth/access.ts";
 import { toBinaryString } from "../../engine/auth/binary.ts";
 import { toSuppliedPassword } from "../../engine/auth/rules.ts";
-import { defaultUserName } from "../../engine/auth/users.ts";
+import { defaultUserName } from "../../engine/auth/user-store.ts";
 import { open } from "../../engine/open/open.ts";
 import { findLogDirectory } from "../../log/segments/log-directory.ts";
 import { RealDisk } from "../../ports/real-disk.ts";

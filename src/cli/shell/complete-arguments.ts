@@ -4,7 +4,7 @@
 import type { Command, Option } from "commander";
 import { COMPLETION_MS_MAX, completeBuiltinArguments } from "./complete-builtin.ts";
 import { completeFilesMarker } from "./completion-scripts.ts";
-import type { ShellProcess } from "./machine.ts";
+import type { ShellProcess } from "./shell-process.ts";
 import { escapeTerminalLine } from "./safe-text.ts";
 import { fetchDatabaseNames, fetchNamespaceNames } from "./server-names.ts";
 import { CommandContext, ShellSession } from "./session.ts";

@@ -1,5 +1,5 @@
 /** Formats a CSV cell the way `cronosdb export` writes it and `cronosdb import` reads it. */
-import { escapeSpreadsheetText } from "../transfer/text-apostrophe.ts";
+import { escapeSpreadsheetText } from "../transfer/spreadsheet-escape.ts";
 import { quoteCellIfNeeded } from "../transfer/export-documents.ts";
 import { escapeTerminalText, escapeFormula } from "./safe-text.ts";
 

@@ -1,7 +1,7 @@
 /** Implements the shell's `help` and `help NAME` commands. */
 import { nearestName } from "../../base/nearest-name.ts";
 import { didYouMeanSuffix, usageError } from "./failures.ts";
-import { runRedisOverHttp } from "./redis-commands.ts";
+import { runRedisOverHttp } from "./redis-command-runner.ts";
 import { escapeTerminalLine } from "./safe-text.ts";
 import type { CommandContext } from "./session.ts";
 import { influxqlVerbs, namesSharedWithRedis } from "./statement.ts";

@@ -14,7 +14,7 @@ import {
 } from "node:fs";
 import { dirname, join } from "node:path";
 import { systemErrorCode } from "../../base/any-realm.ts";
-import type { ShellProcess } from "./machine.ts";
+import type { ShellProcess } from "./shell-process.ts";
 import { withoutComment } from "./statement.ts";
 
 const LINES_MAX = 1000;

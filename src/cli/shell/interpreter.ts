@@ -17,7 +17,7 @@ import {
   usageError,
 } from "./failures.ts";
 import { humanDuration } from "./human-readable.ts";
-import { RedisCommandRunner } from "./redis-commands.ts";
+import { RedisCommandRunner } from "./redis-command-runner.ts";
 import { runBuiltin } from "./run-builtin.ts";
 import { fetchCommandNames } from "./server-names.ts";
 import type { CommandContext, ShellSession } from "./session.ts";

@@ -12,7 +12,7 @@ import { PassThrough } from "node:stream";
 import { Fifo } from "../../base/fifo.ts";
 import { currentPlatform } from "../../ports/platform.ts";
 import { InterruptedError } from "./failures.ts";
-import type { ShellProcess } from "./machine.ts";
+import type { ShellProcess } from "./shell-process.ts";
 
 /**
  * The maximum number of buffered keys. Beyond it, reading pauses and the terminal holds the rest of

@@ -5,7 +5,7 @@ import type {
   TopicActivitySchema,
 } from "../../protocols/http/monitor/monitor-json.ts";
 import type { GroupSchema } from "../../protocols/http/routes/group-routes.ts";
-import type { BulkTaskSchema } from "../../protocols/http/routes/task-routes.ts";
+import type { BulkTaskSchema } from "../../protocols/http/routes/bulk-task-routes.ts";
 import type { DeadLetterErrorSchema } from "../../protocols/http/routes/monitor-routes.ts";
 import type { TopicSchema } from "../../protocols/http/routes/topic-routes.ts";
 import type { WorkflowSchema } from "../../protocols/http/routes/workflow-routes.ts";

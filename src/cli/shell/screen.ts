@@ -5,7 +5,7 @@
 import { once } from "node:events";
 import { OutputClosedError } from "./failures.ts";
 import type { TerminalInputReader } from "./keyboard.ts";
-import type { TerminalOutput, ShellProcess } from "./machine.ts";
+import type { TerminalOutput, ShellProcess } from "./shell-process.ts";
 import { escapeTerminalLine, escapeTerminalText } from "./safe-text.ts";
 import { truncateToWidth, displayWidth } from "./text-width.ts";
 

@@ -6,7 +6,7 @@ import { printStatement } from "../../influxql/print-statement.ts";
 import type { Statement } from "../../influxql/ast.ts";
 import type { StatementResponse } from "./responses.ts";
 import { ServerError, usageError } from "./failures.ts";
-import { parseJsonWithBigints, SeriesTablePrinter } from "./series-tables.ts";
+import { parseJsonWithBigints, SeriesTablePrinter } from "./series-table-printer.ts";
 import type { CommandContext } from "./session.ts";
 
 const CHUNK_ROWS = 1000;

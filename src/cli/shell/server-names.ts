@@ -7,7 +7,7 @@ import type { EventResponse, SearchResponse } from "./responses.ts";
 import type { ParsedArguments } from "./arguments.ts";
 import { apiPath } from "./shell-http-client.ts";
 import type { ParameterName } from "./parameters.ts";
-import { runRedisOverHttp } from "./redis-commands.ts";
+import { runRedisOverHttp } from "./redis-command-runner.ts";
 import type { CommandContext } from "./session.ts";
 import { readTasks } from "./words/tasks.ts";
 import { readGroups, readSchedules, readTopics } from "./words/lists.ts";

@@ -14,7 +14,7 @@ import { ShellHttpClient } from "./shell-http-client.ts";
 import type { QueryParameters } from "../http-client.ts";
 import type { ShellRequest } from "./shell-http-client.ts";
 import { TerminalInputReader } from "./keyboard.ts";
-import type { ShellProcess } from "./machine.ts";
+import type { ShellProcess } from "./shell-process.ts";
 import { escapeTerminalLine } from "./safe-text.ts";
 import { Screen } from "./screen.ts";
 import type { OutputContext } from "./table.ts";

@@ -3,11 +3,11 @@
  */
 import { ConnectionError } from "../connection-error.ts";
 import { shellExitCodes, exitCodeOf } from "./failures.ts";
-import type { ShellProcess } from "./machine.ts";
+import type { ShellProcess } from "./shell-process.ts";
 import { runBuiltin } from "./run-builtin.ts";
 import { ShellSession } from "./session.ts";
 import type { SessionOptions } from "./session.ts";
-import { formatShellError } from "./failure-text.ts";
+import { formatShellError } from "./format-shell-error.ts";
 import type { BuiltinCommand } from "./builtin-commands.ts";
 
 export interface ShellOptions extends SessionOptions {
@@ -34,7 +34,7 @@ export function startShell(machine: ShellProcess, options: ShellOptions): Promis
     session.isInputTaken = command === undefined;
     try {
       if (command === undefined && session.screen.isInteractive) {
-        const { ShellRepl: Prompt } = await import("./prompt.ts");
+        const { ShellRepl: Prompt } = await import("./shell-repl.ts");
         await new Prompt(session, interpreter).run();
         if (interpreter.redis.transaction)
           session.screen.note("The open transaction is rolled back");

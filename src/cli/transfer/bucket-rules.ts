@@ -3,10 +3,10 @@ import { parseExtendedDocument } from "../../bson/extended-json.ts";
 import { isArray, isDocument } from "../../bson/types.ts";
 import type { BsonDocument } from "../../bson/types.ts";
 import { encodeDocument } from "../../bson/write.ts";
-import type { DocumentConstraintChecker } from "./document-rules.ts";
+import type { DocumentConstraintChecker } from "./document-constraint-checker.ts";
 import type { TransferHttpClient } from "./transfer-http-client.ts";
 import { parseStoredDocument } from "./stored-json.ts";
-import type { TransferProgressTracker } from "./transfer-tally.ts";
+import type { TransferProgressTracker } from "./transfer-progress-tracker.ts";
 import { reportRulesSkippedByDryRun } from "./unchecked-limits.ts";
 
 export function bucketApiPath(bucket: string): string {
@@ -44,7 +44,8 @@ export async function fetchBucketConstraints(
     }
   }
   // The module is imported lazily because it loads the query language, which only a dry run needs.
-  const { DocumentConstraintChecker: DocumentRules } = await import("./document-rules.ts");
+  const { DocumentConstraintChecker: DocumentRules } =
+    await import("./document-constraint-checker.ts");
   const bucketLabel = `${namespace ?? "global"}.${bucket}`;
   return new DocumentRules({ place: bucketLabel, options: parse(text), indexes, stored });
 }

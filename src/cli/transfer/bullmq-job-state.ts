@@ -4,7 +4,7 @@
  */
 import { META_BYTES_MAX, PRIORITY_MAX } from "../../models/events/messages/event-error.ts";
 import { pluralize } from "./pluralize.ts";
-import { RespError } from "../reply-reader.ts";
+import { RespError } from "../resp-reply-parser.ts";
 import type { PipelinedRespClient } from "./pipelined-resp-client.ts";
 
 /** The summary line for each kind of loss. JOBS is replaced by text such as "2 jobs of mails". */

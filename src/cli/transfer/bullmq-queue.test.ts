@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { Queue, Worker } from "bullmq";
 import { startRedisServer } from "../../../test/support/redis-server.ts";
 import { BullmqQueue } from "./bullmq-queue.ts";
-import { openRedis } from "./redis-links.ts";
+import { openRedis } from "./redis-connections.ts";
 
 const hourMs = 3_600_000;
 

@@ -5,7 +5,7 @@
  * schedules the following run. The `marker` key wakes the workers.
  */
 import { BULLMQ_DELAY_SCORE_MULTIPLIER } from "./import-bullmq.ts";
-import { RespError } from "../reply-reader.ts";
+import { RespError } from "../resp-reply-parser.ts";
 import type { RespCommand, PipelinedRespClient } from "./pipelined-resp-client.ts";
 
 /**

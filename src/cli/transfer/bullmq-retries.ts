@@ -3,7 +3,7 @@
  * CronosDB per topic, so the most common options are used and jobs that differ are reported.
  */
 import type { JobOptions } from "./bullmq-schedule.ts";
-import type { TopicRetrySettings } from "./bullmq-target.ts";
+import type { TopicRetrySettings } from "./bullmq-import-writer.ts";
 import { pluralize } from "./pluralize.ts";
 
 /** The upper limits of a topic's retry settings. */

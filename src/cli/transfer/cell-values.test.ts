@@ -7,7 +7,7 @@ import {
   escapeSpreadsheetText,
   needsSpreadsheetEscape,
   unescapeSpreadsheetText,
-} from "./text-apostrophe.ts";
+} from "./spreadsheet-escape.ts";
 import { parseCellValue } from "./cell-values.ts";
 
 const numbers = [

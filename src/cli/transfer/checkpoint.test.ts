@@ -11,10 +11,10 @@ import { exportRedis } from "./export-redis.ts";
 import { importInflux } from "./import-influx.ts";
 import { importRedis } from "./import-redis.ts";
 import { importRows } from "./import-rows.ts";
-import { openCronosRespClient } from "./redis-links.ts";
+import { openCronosRespClient } from "./redis-connections.ts";
 import { runInfluxQuery } from "./series-schema.ts";
 import { TransferHttpClient } from "./transfer-http-client.ts";
-import type { TransferProgressTracker } from "./transfer-tally.ts";
+import type { TransferProgressTracker } from "./transfer-progress-tracker.ts";
 
 function fileOf(t: TestContext, count: number, lineOf: (at: number) => string): string {
   const folder = mkdtempSync(join(tmpdir(), "cronosdb-resume-"));

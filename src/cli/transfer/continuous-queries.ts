@@ -4,7 +4,7 @@ import { ParseError } from "../../influxql/parse-error.ts";
 import { parseQuery } from "../../influxql/parse.ts";
 import { runInfluxQuery } from "./series-schema.ts";
 import type { TransferHttpClient } from "./transfer-http-client.ts";
-import type { TransferProgressTracker } from "./transfer-tally.ts";
+import type { TransferProgressTracker } from "./transfer-progress-tracker.ts";
 
 export interface ContinuousQuery {
   readonly database: string;

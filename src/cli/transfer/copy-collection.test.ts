@@ -8,7 +8,7 @@ import { interruptAndResume, runAndSummarize } from "../../../test/support/trans
 import { startInProcessServer } from "../../../test/support/in-process-server.ts";
 import { exportMongodb } from "./export-mongodb.ts";
 import { importMongodb } from "./import-mongodb.ts";
-import type { TransferProgressTracker } from "./transfer-tally.ts";
+import type { TransferProgressTracker } from "./transfer-progress-tracker.ts";
 
 test("copyCollection() resumes after the last document, whatever the types of the ids", async (t) => {
   const { http: server, mongo } = await startInProcessServer(t, { "mongo-addr": "127.0.0.1:0" });

@@ -10,7 +10,7 @@ import { withNewId } from "../../models/documents/bucket-writer.ts";
 import { CHECKPOINT_COMPLETED_MARK } from "./checkpoint.ts";
 import { pluralize } from "./pluralize.ts";
 import { documentDigest } from "./document-digest.ts";
-import { BATCH_DOCUMENTS_MAX } from "./document-sink.ts";
+import { BATCH_DOCUMENTS_MAX } from "./document-import-writer.ts";
 import { documentLabel } from "./insert-batch.ts";
 import type { DocumentWithPosition, MongoCollection } from "./mongo-collections.ts";
 import {
@@ -25,9 +25,9 @@ import {
   readTimeseriesDocuments,
   withUniqueMeasurementId,
 } from "./mongo-timeseries.ts";
-import { BackgroundBatchSender } from "./pipelined-sender.ts";
+import { BackgroundBatchSender } from "./background-batch-sender.ts";
 import { compareWithStored } from "./stored-documents.ts";
-import type { TransferProgressTracker } from "./transfer-tally.ts";
+import type { TransferProgressTracker } from "./transfer-progress-tracker.ts";
 
 const BATCH_BYTES = 2 * 1024 * 1024;
 const validationOptions = ["validator", "validationLevel", "validationAction"];

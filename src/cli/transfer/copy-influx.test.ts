@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { influxServer } from "../../../test/support/influx-server.ts";
 import { copyInflux } from "./copy-influx.ts";
 import { TransferHttpClient } from "./transfer-http-client.ts";
-import { TransferProgressTracker } from "./transfer-tally.ts";
+import { TransferProgressTracker } from "./transfer-progress-tracker.ts";
 
 const definitions = [
   'CREATE DATABASE "my home"',

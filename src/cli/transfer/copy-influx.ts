@@ -7,8 +7,8 @@ import { printStatement } from "../../influxql/print-statement.ts";
 import { CHECKPOINT_COMPLETED_MARK } from "./checkpoint.ts";
 import { fetchContinuousQueries, createContinuousQueries } from "./continuous-queries.ts";
 import { LineProtocolPointParser } from "./line-points.ts";
-import { BackgroundBatchSender } from "./pipelined-sender.ts";
-import { PointBatchWriter } from "./point-sink.ts";
+import { BackgroundBatchSender } from "./background-batch-sender.ts";
+import { PointBatchWriter } from "./point-batch-writer.ts";
 import { readPointsByTime } from "./read-points.ts";
 import type { MeasurementInPolicy } from "./read-points.ts";
 import {
@@ -20,7 +20,7 @@ import {
   queryRows,
 } from "./series-schema.ts";
 import type { TransferHttpClient } from "./transfer-http-client.ts";
-import type { TransferProgressTracker } from "./transfer-tally.ts";
+import type { TransferProgressTracker } from "./transfer-progress-tracker.ts";
 import { storedDataUnreadableWarning, ImportSchemaPredictor } from "./write-rules.ts";
 
 const BATCH_CHARACTERS = 4 * 1024 * 1024;
@@ -147,7 +147,7 @@ async function predictPoints(
   }
 }
 
-/** Creates the database and its policies, as far as planned-database.ts allows. */
+/** Creates the database and its policies, as far as predicted-database-schema.ts allows. */
 async function copyPolicies(
   { from, to, isDryRun, rules }: PlannedCopy,
   database: string,

@@ -6,7 +6,7 @@ import { randomBytes } from "node:crypto";
 import { isCronosError } from "../../base/errors.ts";
 import { runInfluxQuery, quoteInfluxIdentifier, queryRows } from "./series-schema.ts";
 import type { TransferHttpClient } from "./transfer-http-client.ts";
-import type { TransferProgressTracker } from "./transfer-tally.ts";
+import type { TransferProgressTracker } from "./transfer-progress-tracker.ts";
 
 export interface UserCopyOptions {
   readonly from: TransferHttpClient;

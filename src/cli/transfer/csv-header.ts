@@ -3,7 +3,7 @@
  * may precede the header.
  */
 import { CronosError } from "../../base/errors.ts";
-import { unescapeSpreadsheetText } from "./text-apostrophe.ts";
+import { unescapeSpreadsheetText } from "./spreadsheet-escape.ts";
 import { parseCellValue } from "./cell-values.ts";
 import { CsvRowParser } from "./csv-rows.ts";
 import type { CsvRow } from "./csv-rows.ts";

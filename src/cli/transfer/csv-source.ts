@@ -4,7 +4,7 @@
  */
 import { CronosError, toCronosError } from "../../base/errors.ts";
 import type { BsonValue } from "../../bson/types.ts";
-import { unescapeSpreadsheetText } from "./text-apostrophe.ts";
+import { unescapeSpreadsheetText } from "./spreadsheet-escape.ts";
 import { NULL_CELL } from "./cell-values.ts";
 import { ColumnProfile } from "./column-profile.ts";
 import { inferCsvColumns } from "./column-types.ts";

@@ -6,10 +6,10 @@ import { CronosError } from "../../base/errors.ts";
 import { tryOrUndefined } from "../../base/or-undefined.ts";
 import { BullmqQueue } from "./bullmq-queue.ts";
 import type { AddJobResult, BullJob, RepeatOptions } from "./bullmq-queue.ts";
-import { RedisClusterRouter } from "./redis-nodes.ts";
+import { RedisClusterRouter } from "./redis-cluster-router.ts";
 import { TransferHttpClient } from "./transfer-http-client.ts";
 import type { ServerConnectionOptions } from "./transfer-http-client.ts";
-import type { TransferProgressTracker } from "./transfer-tally.ts";
+import type { TransferProgressTracker } from "./transfer-progress-tracker.ts";
 
 const PAGE = 500;
 const unitSeconds: Readonly<Record<string, number>> = { d: 86_400, h: 3_600, m: 60, s: 1 };

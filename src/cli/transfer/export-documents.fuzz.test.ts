@@ -7,11 +7,11 @@ import { parseDecimal } from "../../bson/decimal-text.ts";
 import { printExtendedJson } from "../../bson/extended-json.ts";
 import { BsonDate, toBsonDouble } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
-import { needsSpreadsheetEscape } from "./text-apostrophe.ts";
+import { needsSpreadsheetEscape } from "./spreadsheet-escape.ts";
 import { openCsvSource } from "./csv-source.ts";
 import { exportDocumentsAsCsv } from "./export-documents.ts";
 import { TransferHttpClient } from "./transfer-http-client.ts";
-import { TransferProgressTracker } from "./transfer-tally.ts";
+import { TransferProgressTracker } from "./transfer-progress-tracker.ts";
 
 const parts = [...`'"=-,.;|%()[]{}/: \n\t01e`, "234", "May", "NA", "null", "\\N", "true", "x"];
 const texts = fc.string({ unit: fc.constantFrom(...parts), maxLength: 5 });

@@ -4,11 +4,11 @@ import { serveHttpDocuments } from "../../../test/support/http-documents.ts";
 import { runAndSummarize } from "../../../test/support/transfer-runs.ts";
 import { parseExtendedDocument } from "../../bson/extended-json.ts";
 import { openCsvSource } from "./csv-source.ts";
-import { DocumentImportWriter } from "./document-sink.ts";
+import { DocumentImportWriter } from "./document-import-writer.ts";
 import { exportDocumentsAsNdjson, exportDocumentsAsCsv } from "./export-documents.ts";
 import { openNdjsonSource } from "./ndjson-source.ts";
 import { TransferHttpClient } from "./transfer-http-client.ts";
-import { TransferProgressTracker } from "./transfer-tally.ts";
+import { TransferProgressTracker } from "./transfer-progress-tracker.ts";
 
 /** These values are easily mistaken for other types. */
 const documents = [

@@ -7,7 +7,7 @@ import { printDecimal } from "../../bson/decimal-text.ts";
 import { parseExtendedDocument, printExtendedValue } from "../../bson/extended-json.ts";
 import { BsonDate, Decimal128, ObjectId } from "../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../bson/types.ts";
-import { escapeSpreadsheetText } from "./text-apostrophe.ts";
+import { escapeSpreadsheetText } from "./spreadsheet-escape.ts";
 import { NULL_CELL } from "./cell-values.ts";
 import { ColumnProfile } from "./column-profile.ts";
 import { inferCsvColumns } from "./column-types.ts";
@@ -16,7 +16,7 @@ import { stringifyKeepingNegativeZero } from "./line-protocol.ts";
 import type { WriteText } from "./output.ts";
 import type { TransferHttpClient } from "./transfer-http-client.ts";
 import { isAmbiguousExtendedJson, parseStoredDocument } from "./stored-json.ts";
-import type { TransferProgressTracker } from "./transfer-tally.ts";
+import type { TransferProgressTracker } from "./transfer-progress-tracker.ts";
 
 const lookalike = 'an object that looks like a type of Extended JSON, such as {"$date": "x"}';
 

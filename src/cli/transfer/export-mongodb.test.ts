@@ -8,7 +8,7 @@ import { runAndSummarize } from "../../../test/support/transfer-runs.ts";
 import { startInProcessServer } from "../../../test/support/in-process-server.ts";
 import { exportMongodb } from "./export-mongodb.ts";
 import { importMongodb } from "./import-mongodb.ts";
-import type { MongoTransferFlags } from "./mongo-links.ts";
+import type { MongoTransferFlags } from "./mongo-connections.ts";
 
 const numbered = new Map<string, unknown>([
   ["10", 1],

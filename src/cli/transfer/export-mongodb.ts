@@ -19,9 +19,9 @@ import { documentLabel, prepareInsertBatch } from "./insert-batch.ts";
 import { readServerCollections } from "./mongo-collections.ts";
 import type { MongoCollection } from "./mongo-collections.ts";
 import { documentFrom } from "./document-fields.ts";
-import { isMongoUrl, openMongodb, openCronosMongoClient } from "./mongo-links.ts";
-import type { MongoTransferFlags } from "./mongo-links.ts";
-import type { TransferProgressTracker } from "./transfer-tally.ts";
+import { isMongoUrl, openMongodb, openCronosMongoClient } from "./mongo-connections.ts";
+import type { MongoTransferFlags } from "./mongo-connections.ts";
+import type { TransferProgressTracker } from "./transfer-progress-tracker.ts";
 
 /**
  * File names are limited to 255 bytes, and mongorestore recognizes a truncated name by exactly this

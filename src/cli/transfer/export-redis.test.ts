@@ -8,7 +8,7 @@ import { runAndSummarize } from "../../../test/support/transfer-runs.ts";
 import { startInProcessServer } from "../../../test/support/in-process-server.ts";
 import { exportRedis } from "./export-redis.ts";
 import { importRedis } from "./import-redis.ts";
-import { openCronosRespClient, openRedis } from "./redis-links.ts";
+import { openCronosRespClient, openRedis } from "./redis-connections.ts";
 import type { PipelinedRespClient } from "./pipelined-resp-client.ts";
 
 const dayMs = 86_400_000;

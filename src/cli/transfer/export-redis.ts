@@ -4,7 +4,7 @@
  */
 import { CronosError } from "../../base/errors.ts";
 import { DATABASES_PER_NAMESPACE } from "../../models/namespaces/databases.ts";
-import { RespError } from "../reply-reader.ts";
+import { RespError } from "../resp-reply-parser.ts";
 import { withOutputFileWriter } from "./output.ts";
 import { scanRedisKeyPages } from "./read-redis.ts";
 import { LIBRARIES_NOT_COPIED_NOTE, formatKeyForMessage } from "./redis-keys.ts";
@@ -14,11 +14,11 @@ import {
   redisDatabaseNumberIfGiven,
   openCronosRespClient,
   databaseRenumberedMessage,
-} from "./redis-links.ts";
-import type { RedisTransferFlags } from "./redis-links.ts";
-import { RedisClusterRouter } from "./redis-nodes.ts";
+} from "./redis-connections.ts";
+import type { RedisTransferFlags } from "./redis-connections.ts";
+import { RedisClusterRouter } from "./redis-cluster-router.ts";
 import type { PipelinedRespClient } from "./pipelined-resp-client.ts";
-import type { TransferProgressTracker } from "./transfer-tally.ts";
+import type { TransferProgressTracker } from "./transfer-progress-tracker.ts";
 import { writeRedisKeys } from "./write-keys.ts";
 import { writeRdb } from "./write-rdb.ts";
 

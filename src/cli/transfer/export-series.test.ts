@@ -8,7 +8,7 @@ import { exportPoints, exportQuery } from "./export-series.ts";
 import type { QueryExportOptions } from "./export-series.ts";
 import { LineProtocolImporter } from "./line-file.ts";
 import { TransferHttpClient } from "./transfer-http-client.ts";
-import { TransferProgressTracker } from "./transfer-tally.ts";
+import { TransferProgressTracker } from "./transfer-progress-tracker.ts";
 
 const lines = String.raw`a\ b\,c,t\ 1=x\,\ y\=z f=1,i=9007199254740993i,s="=q\"uo\\te",e="" 17
 a\ b\,c s="two

@@ -16,8 +16,8 @@ import {
 } from "./series-schema.ts";
 import type { FieldKind } from "./series-schema.ts";
 import type { TransferHttpClient } from "./transfer-http-client.ts";
-import { reportFieldTypeChangeLosses } from "./set-type-losses.ts";
-import type { TransferProgressTracker } from "./transfer-tally.ts";
+import { reportFieldTypeChangeLosses } from "./field-type-change-losses.ts";
+import type { TransferProgressTracker } from "./transfer-progress-tracker.ts";
 import { CronosError } from "../../base/errors.ts";
 import type { Source, Statement } from "../../influxql/ast.ts";
 import { isWriteStatement } from "../../influxql/is-write-statement.ts";

@@ -7,9 +7,9 @@ import { startInProcessServer } from "../../../test/support/in-process-server.ts
 import { exportBullmq } from "./export-bullmq.ts";
 import { importBullmq } from "./import-bullmq.ts";
 import type { BullmqImportFlags } from "./import-bullmq.ts";
-import { openRedis } from "./redis-links.ts";
+import { openRedis } from "./redis-connections.ts";
 import { TransferHttpClient } from "./transfer-http-client.ts";
-import { TransferProgressTracker } from "./transfer-tally.ts";
+import { TransferProgressTracker } from "./transfer-progress-tracker.ts";
 
 interface Named {
   readonly name: string;

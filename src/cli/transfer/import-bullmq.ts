@@ -28,15 +28,15 @@ import {
   scheduleNameFromRepeatKey,
 } from "./bullmq-schedule.ts";
 import type { RedisHashFields } from "./bullmq-schedule.ts";
-import { BullmqImportWriter } from "./bullmq-target.ts";
-import type { ImportedJobEvent } from "./bullmq-target.ts";
+import { BullmqImportWriter } from "./bullmq-import-writer.ts";
+import type { ImportedJobEvent } from "./bullmq-import-writer.ts";
 import { pluralize } from "./pluralize.ts";
-import { RedisClusterRouter } from "./redis-nodes.ts";
-import { RespError } from "../reply-reader.ts";
-import type { RespReply } from "../reply-reader.ts";
+import { RedisClusterRouter } from "./redis-cluster-router.ts";
+import { RespError } from "../resp-reply-parser.ts";
+import type { RespReply } from "../resp-reply-parser.ts";
 import type { PipelinedRespClient } from "./pipelined-resp-client.ts";
 import type { TransferFlags } from "./transfer-options.ts";
-import type { TransferProgressTracker } from "./transfer-tally.ts";
+import type { TransferProgressTracker } from "./transfer-progress-tracker.ts";
 
 const PAGE = 500;
 export const BULLMQ_DELAY_SCORE_MULTIPLIER = 4096;

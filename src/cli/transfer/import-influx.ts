@@ -9,10 +9,10 @@ import { LineProtocolImporter } from "./line-file.ts";
 import { openRepeatableInput } from "./repeatable-input.ts";
 import { listDatabases as databasesOf } from "./series-schema.ts";
 import { TransferHttpClient } from "./transfer-http-client.ts";
-import { reportFieldTypeChangeLosses } from "./set-type-losses.ts";
+import { reportFieldTypeChangeLosses } from "./field-type-change-losses.ts";
 import { fetchSubscriptionLabels } from "./subscriptions.ts";
 import type { TransferFlags } from "./transfer-options.ts";
-import type { TransferProgressTracker } from "./transfer-tally.ts";
+import type { TransferProgressTracker } from "./transfer-progress-tracker.ts";
 
 export interface InfluxImportFlags extends TransferFlags {
   readonly db?: string;

@@ -13,8 +13,8 @@ import { printExtendedValue } from "../../bson/extended-json.ts";
 import { exportMongodb } from "./export-mongodb.ts";
 import { importMongodb } from "./import-mongodb.ts";
 import { listCollections, listIndexes } from "./mongo-definitions.ts";
-import type { MongoTransferFlags } from "./mongo-links.ts";
-import { TransferProgressTracker } from "./transfer-tally.ts";
+import type { MongoTransferFlags } from "./mongo-connections.ts";
+import { TransferProgressTracker } from "./transfer-progress-tracker.ts";
 
 const database = await MongoDatabase.start();
 const client = await database.connect();

@@ -12,18 +12,18 @@ import { DOCUMENT_BYTES_MAX, withIdFirst } from "../../models/documents/bucket-w
 import { copyCollection } from "./copy-collection.ts";
 import type { CollectionCopyDestination } from "./copy-collection.ts";
 import { pluralize } from "./pluralize.ts";
-import { sendDocuments } from "./document-sink.ts";
+import { sendDocuments } from "./document-import-writer.ts";
 import { documentLabel, prepareInsertBatch } from "./insert-batch.ts";
 import { readDumpCollections, readServerCollections } from "./mongo-collections.ts";
 import type { MongoCollection } from "./mongo-collections.ts";
 import { isAccountCollection } from "./mongo-internals.ts";
-import { isMongoUrl, openMongodb, openCronosMongoClient } from "./mongo-links.ts";
-import type { MongoTransferFlags } from "./mongo-links.ts";
+import { isMongoUrl, openMongodb, openCronosMongoClient } from "./mongo-connections.ts";
+import type { MongoTransferFlags } from "./mongo-connections.ts";
 import { createDryRunTarget } from "./mongo-prediction.ts";
 import type { MongoScratchDatabase } from "./mongo-scratch-database.ts";
 import { reportUnappliedOplog } from "./oplog-file.ts";
 import { TransferHttpClient } from "./transfer-http-client.ts";
-import type { TransferProgressTracker } from "./transfer-tally.ts";
+import type { TransferProgressTracker } from "./transfer-progress-tracker.ts";
 
 /**
  * The largest document that is sure to fit into the server's 32 MB line limit as JSON, which can be

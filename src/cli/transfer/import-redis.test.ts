@@ -5,9 +5,9 @@ import { RealClock } from "../../ports/real-clock.ts";
 import { commandTable } from "../../protocols/resp/commands.ts";
 import { listenResp } from "../../protocols/resp/listen.ts";
 import { importRedis } from "./import-redis.ts";
-import type { RedisTransferFlags } from "./redis-links.ts";
+import type { RedisTransferFlags } from "./redis-connections.ts";
 import { PipelinedRespClient } from "./pipelined-resp-client.ts";
-import { TransferProgressTracker } from "./transfer-tally.ts";
+import { TransferProgressTracker } from "./transfer-progress-tracker.ts";
 
 test("importRedis() copies strings and hashes of a running server with their expiry", async () => {
   const clock = new RealClock();

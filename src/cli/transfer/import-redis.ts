@@ -15,12 +15,12 @@ import {
   redisDatabaseNumberIfGiven,
   openCronosRespClient,
   databaseRenumberedMessage,
-} from "./redis-links.ts";
-import type { RedisTransferFlags } from "./redis-links.ts";
-import { RedisClusterRouter } from "./redis-nodes.ts";
+} from "./redis-connections.ts";
+import type { RedisTransferFlags } from "./redis-connections.ts";
+import { RedisClusterRouter } from "./redis-cluster-router.ts";
 import type { PipelinedRespClient } from "./pipelined-resp-client.ts";
 import { readSourceBytes } from "./source-bytes.ts";
-import type { TransferProgressTracker } from "./transfer-tally.ts";
+import type { TransferProgressTracker } from "./transfer-progress-tracker.ts";
 import { cronosWriteSizeLimits, writeRedisKeys } from "./write-keys.ts";
 import type { KeyCheckpointMarker } from "./write-keys.ts";
 

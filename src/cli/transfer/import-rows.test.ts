@@ -8,7 +8,7 @@ import { runAndSummarize } from "../../../test/support/transfer-runs.ts";
 import { startInProcessServer } from "../../../test/support/in-process-server.ts";
 import { importRows } from "./import-rows.ts";
 import type { RowImportFlags } from "./import-rows.ts";
-import { TransferProgressTracker } from "./transfer-tally.ts";
+import { TransferProgressTracker } from "./transfer-progress-tracker.ts";
 
 test("importRows() reads CSV and NDJSON, and reports invalid flags", async (t) => {
   const { ask, fetchPath, close } = await serveHttpDocuments();

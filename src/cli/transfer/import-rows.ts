@@ -14,19 +14,19 @@ import { pluralize } from "./pluralize.ts";
 import { columnTypes } from "./csv-columns.ts";
 import type { ColumnType } from "./csv-columns.ts";
 import { openCsvSource } from "./csv-source.ts";
-import { DocumentImportWriter } from "./document-sink.ts";
+import { DocumentImportWriter } from "./document-import-writer.ts";
 import { openNdjsonSource } from "./ndjson-source.ts";
 import type { PointColumnType } from "./point-format.ts";
 import { openRepeatableInput } from "./repeatable-input.ts";
 import { checkPointOverwrites, inferRowToPointMapping } from "./series-plan.ts";
 import type { MeasurementRef } from "./series-schema.ts";
-import { SeriesRowImporter, fetchStoredColumnTypes } from "./series-sink.ts";
+import { SeriesRowImporter, fetchStoredColumnTypes } from "./series-row-importer.ts";
 import { TransferHttpClient } from "./transfer-http-client.ts";
 import { readSourceBytes } from "./source-bytes.ts";
 import type { RowSource, SourceRow } from "./source-rows.ts";
 import { decodeSourceText } from "./source-text.ts";
 import type { TransferFlags } from "./transfer-options.ts";
-import type { TransferProgressTracker } from "./transfer-tally.ts";
+import type { TransferProgressTracker } from "./transfer-progress-tracker.ts";
 import { storedDataUnreadableWarning, ImportSchemaPredictor } from "./write-rules.ts";
 
 export interface RowImportFlags extends TransferFlags {

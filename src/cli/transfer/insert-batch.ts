@@ -5,7 +5,7 @@ import { printExtendedValue } from "../../bson/extended-json.ts";
 import { readField } from "../../bson/read.ts";
 import { toDriverDocument } from "./driver-document.ts";
 import type { MongoCollection } from "./mongo-collections.ts";
-import type { TransferProgressTracker } from "./transfer-tally.ts";
+import type { TransferProgressTracker } from "./transfer-progress-tracker.ts";
 
 const UNAUTHORIZED = 13;
 const SHOWN_MAX = 100;

@@ -2,7 +2,7 @@
  * Builds the Redis commands that write a key. The chunks of a large key must be passed in order.
  */
 import { keyToBytes, KEY_U48_MAX } from "../../base/key.ts";
-import type { RdbValueElement } from "../../models/keys/rdb/value-parts.ts";
+import type { RdbValueElement } from "../../models/keys/rdb/value-elements.ts";
 import { formatStreamId } from "../../models/keys/streams/stream-id.ts";
 import type { RedisKeyWithValue } from "./redis-keys.ts";
 import type { RespCommand } from "./pipelined-resp-client.ts";

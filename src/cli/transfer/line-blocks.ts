@@ -19,7 +19,7 @@ import {
   skipWhitespace,
 } from "../../models/series/lines/line-scan.ts";
 import { normalizeToUtf8Lines } from "./plain-lines.ts";
-import type { PointWriteDestination } from "./point-sink.ts";
+import type { PointWriteDestination } from "./point-batch-writer.ts";
 
 const BLOCK_BYTES = 4 * 1024 * 1024;
 const LINE_BYTES_MAX = 16 * 1024 * 1024;

@@ -4,7 +4,7 @@ import fc from "fast-check";
 import { influxServer } from "../../../test/support/influx-server.ts";
 import { LineProtocolImporter } from "./line-file.ts";
 import { TransferHttpClient } from "./transfer-http-client.ts";
-import { TransferProgressTracker } from "./transfer-tally.ts";
+import { TransferProgressTracker } from "./transfer-progress-tracker.ts";
 
 const field = fc.tuple(
   fc.constantFrom("v=", "w=", "time="),

@@ -4,7 +4,7 @@ import { influxServer } from "../../../test/support/influx-server.ts";
 import { LineProtocolImporter } from "./line-file.ts";
 import type { LineProtocolTarget } from "./line-file.ts";
 import { TransferHttpClient } from "./transfer-http-client.ts";
-import { TransferProgressTracker } from "./transfer-tally.ts";
+import { TransferProgressTracker } from "./transfer-progress-tracker.ts";
 
 const exported = `# INFLUXDB EXPORT: 1677-09-21T00:12:43Z - 2262-04-11T23:47:16Z
 # DDL

@@ -5,12 +5,12 @@ import { readLineProtocolBlocks } from "./line-blocks.ts";
 import type { DdlLine, LineProtocolBlock } from "./line-blocks.ts";
 import { LineProtocolPointParser } from "./line-points.ts";
 import { LineProtocolPrecheck } from "./line-precheck.ts";
-import { BackgroundBatchSender } from "./pipelined-sender.ts";
-import { PointBatchWriter } from "./point-sink.ts";
-import type { PointBatch, PointWriteDestination } from "./point-sink.ts";
+import { BackgroundBatchSender } from "./background-batch-sender.ts";
+import { PointBatchWriter } from "./point-batch-writer.ts";
+import type { PointBatch, PointWriteDestination } from "./point-batch-writer.ts";
 import { runInfluxQuery, listDatabases, quoteInfluxIdentifier } from "./series-schema.ts";
 import type { TransferHttpClient } from "./transfer-http-client.ts";
-import type { TransferProgressTracker } from "./transfer-tally.ts";
+import type { TransferProgressTracker } from "./transfer-progress-tracker.ts";
 
 /**
  * The checkpoint entries: the last stored line, and the time given to lines without a timestamp.

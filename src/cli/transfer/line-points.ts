@@ -22,7 +22,7 @@ import {
   parseLineFields,
   parseLineTags,
   parseLineTime,
-} from "../../models/series/lines/line-writer.ts";
+} from "../../models/series/lines/line-protocol-ingester.ts";
 import type { LineProtocolBlock, PointLineByteRange } from "./line-blocks.ts";
 import type { FieldKind } from "./series-schema.ts";
 

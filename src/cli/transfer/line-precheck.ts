@@ -16,9 +16,9 @@ import { pluralize } from "./pluralize.ts";
 import type { DdlLine, LineProtocolBlock } from "./line-blocks.ts";
 import { LineProtocolPointParser, toUnixNanoseconds } from "./line-points.ts";
 import type { LineProtocolPoint, LineProtocolSeries } from "./line-points.ts";
-import { ValidLinePatternCache } from "./line-shapes.ts";
+import { ValidLinePatternCache } from "./valid-line-pattern-cache.ts";
 import { PointOverwriteDetector } from "./point-overwrites.ts";
-import type { PointWriteDestination } from "./point-sink.ts";
+import type { PointWriteDestination } from "./point-batch-writer.ts";
 import type { MeasurementRef } from "./series-schema.ts";
 import type { TransferHttpClient } from "./transfer-http-client.ts";
 import {
@@ -27,7 +27,7 @@ import {
   comparableSeriesKey,
   PointTimeRange,
 } from "./stored-points.ts";
-import type { TransferProgressTracker } from "./transfer-tally.ts";
+import type { TransferProgressTracker } from "./transfer-progress-tracker.ts";
 import { storedDataUnreadableWarning, ImportSchemaPredictor } from "./write-rules.ts";
 import type { MeasurementWriteValidator } from "./write-rules.ts";
 

@@ -18,7 +18,7 @@ import { listCollections, listIndexes } from "./mongo-definitions.ts";
 import type { CollectionDefinition, ListedCollection } from "./mongo-definitions.ts";
 import { isSkippedCollection, isInternalDatabase } from "./mongo-internals.ts";
 import { readSourceBytes } from "./source-bytes.ts";
-import type { TransferProgressTracker } from "./transfer-tally.ts";
+import type { TransferProgressTracker } from "./transfer-progress-tracker.ts";
 
 const DOCUMENT_BYTES_MAX = 64 * 1024 * 1024;
 

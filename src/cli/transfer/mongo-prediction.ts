@@ -8,7 +8,7 @@ import type { Db } from "mongodb";
 import { CronosError } from "../../base/errors.ts";
 import type { CollectionCopyDestination } from "./copy-collection.ts";
 import { withoutFields } from "./document-fields.ts";
-import { DocumentConstraintChecker } from "./document-rules.ts";
+import { DocumentConstraintChecker } from "./document-constraint-checker.ts";
 import { asRawCursor } from "./driver-document.ts";
 import { documentLabel } from "./insert-batch.ts";
 import type { MongoCollection } from "./mongo-collections.ts";
@@ -21,7 +21,7 @@ import {
 import type { CollectionDefinition } from "./mongo-definitions.ts";
 import { toOrdinaryCollection } from "./mongo-timeseries.ts";
 import { compareWithStored } from "./stored-documents.ts";
-import type { TransferProgressTracker } from "./transfer-tally.ts";
+import type { TransferProgressTracker } from "./transfer-progress-tracker.ts";
 import { reportRulesSkippedByDryRun } from "./unchecked-limits.ts";
 
 const UNAUTHORIZED = 13;

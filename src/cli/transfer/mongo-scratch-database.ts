@@ -7,7 +7,7 @@ import { open } from "../../engine/open/open.ts";
 import { RealClock } from "../../ports/real-clock.ts";
 import { mongoCommands } from "../../protocols/mongo/commands.ts";
 import { listenMongo } from "../../protocols/mongo/listen.ts";
-import { openMongodb } from "./mongo-links.ts";
+import { openMongodb } from "./mongo-connections.ts";
 
 export interface MongoScratchDatabase {
   readonly client: MongoClient;

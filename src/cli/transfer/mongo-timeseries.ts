@@ -16,7 +16,7 @@ import type { DocumentWithPosition, MongoCollection } from "./mongo-collections.
 import { documentFrom, subdocumentOf, withoutFields } from "./document-fields.ts";
 import type { CollectionDefinition } from "./mongo-definitions.ts";
 import { ExternalLineSorter } from "./external-line-sorter.ts";
-import type { TransferProgressTracker } from "./transfer-tally.ts";
+import type { TransferProgressTracker } from "./transfer-progress-tracker.ts";
 
 export function isTimeseries({ options }: CollectionDefinition): boolean {
   return options.has("timeseries");

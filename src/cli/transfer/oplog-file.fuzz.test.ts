@@ -8,7 +8,7 @@ import { BSON } from "mongodb";
 import { rounds, testSeed } from "../../../test/support/torture.ts";
 import { isCronosError } from "../../base/errors.ts";
 import { reportUnappliedOplog } from "./oplog-file.ts";
-import { TransferProgressTracker } from "./transfer-tally.ts";
+import { TransferProgressTracker } from "./transfer-progress-tracker.ts";
 
 const write = fc.record({
   op: fc.constantFrom("i", "u", "d", "n"),

@@ -9,7 +9,7 @@ import { pluralize } from "./pluralize.ts";
 import { readBsonDocuments, findOplogFile } from "./mongo-collections.ts";
 import { isSkippedCollection } from "./mongo-internals.ts";
 import { readSourceBytes } from "./source-bytes.ts";
-import type { TransferProgressTracker } from "./transfer-tally.ts";
+import type { TransferProgressTracker } from "./transfer-progress-tracker.ts";
 
 const REASON =
   "oplog.bson, with the writes made during the dump, is not applied. Restore the dump " +

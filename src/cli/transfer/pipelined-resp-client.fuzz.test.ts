@@ -7,7 +7,7 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import fc from "fast-check";
 import { rounds, testSeed } from "../../../test/support/torture.ts";
 import { PipelinedRespClient } from "./pipelined-resp-client.ts";
-import type { RespReply } from "../reply-reader.ts";
+import type { RespReply } from "../resp-reply-parser.ts";
 
 const { reply } = fc.letrec<{ reply: RespReply }>((tie) => ({
   reply: fc.oneof(

@@ -10,8 +10,8 @@ import {
   ConnectionError,
   describeConnectionError,
 } from "../connection-error.ts";
-import { RespReplyParser, RespError } from "../reply-reader.ts";
-import type { RespReply } from "../reply-reader.ts";
+import { RespReplyParser, RespError } from "../resp-reply-parser.ts";
+import type { RespReply } from "../resp-reply-parser.ts";
 import { parseRateLimitWaitMs } from "./rate-wait.ts";
 
 export type RespCommand = readonly (string | Buffer | number)[];

@@ -4,7 +4,7 @@
  */
 import { pluralize } from "./pluralize.ts";
 import { zeroPadForSorting, ExternalLineSorter } from "./external-line-sorter.ts";
-import type { TransferProgressTracker } from "./transfer-tally.ts";
+import type { TransferProgressTracker } from "./transfer-progress-tracker.ts";
 
 /** The placeholder line number for a point that is already on the server. */
 export const LINE_NUMBER_FOR_STORED_POINTS = 0;

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { startInProcessServer } from "../../../test/support/in-process-server.ts";
-import { openCronosRespClient } from "./redis-links.ts";
+import { openCronosRespClient } from "./redis-connections.ts";
 import { runInfluxQuery } from "./series-schema.ts";
 import { TransferHttpClient } from "./transfer-http-client.ts";
 

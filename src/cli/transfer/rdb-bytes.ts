@@ -7,8 +7,8 @@ import {
   RDB_STRING_BYTES_MAX,
 } from "../../models/keys/rdb/rdb-input.ts";
 import type { RdbParseGenerator } from "../../models/keys/rdb/rdb-input.ts";
-import { rdbElementByteSize } from "../../models/keys/rdb/value-parts.ts";
-import type { RdbValueElement } from "../../models/keys/rdb/value-parts.ts";
+import { rdbElementByteSize } from "../../models/keys/rdb/value-elements.ts";
+import type { RdbValueElement } from "../../models/keys/rdb/value-elements.ts";
 import { KEY_PIECE_BYTES_MAX, KEY_PIECE_ELEMENTS_MAX } from "./redis-keys.ts";
 
 export class RdbStreamReader {

@@ -1,7 +1,7 @@
 /** Reads the value of one key of a running server, page by page. */
 import { must } from "../../base/assert.ts";
 import { keyFromBytes } from "../../base/key.ts";
-import type { RdbValueElement } from "../../models/keys/rdb/value-parts.ts";
+import type { RdbValueElement } from "../../models/keys/rdb/value-elements.ts";
 import { parseDouble } from "../../models/keys/sorted/scores.ts";
 import {
   adjacentStreamId,
@@ -9,8 +9,8 @@ import {
   parseStreamId,
 } from "../../models/keys/streams/stream-id.ts";
 import type { StreamId } from "../../models/keys/streams/stream-id.ts";
-import { RespError } from "../reply-reader.ts";
-import type { RespReply } from "../reply-reader.ts";
+import { RespError } from "../resp-reply-parser.ts";
+import type { RespReply } from "../resp-reply-parser.ts";
 import {
   keyAndValueByteLength,
   KEY_PIECE_BYTES_MAX,

@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { flatParts } from "../../../test/support/value-parts.ts";
 import { scanRedisKeyPages } from "./read-redis.ts";
-import { RespError } from "../reply-reader.ts";
-import type { RespReply } from "../reply-reader.ts";
+import { RespError } from "../resp-reply-parser.ts";
+import type { RespReply } from "../resp-reply-parser.ts";
 import type { RespCommand, PipelinedRespClient } from "./pipelined-resp-client.ts";
 
 const texts = (...words: readonly string[]): Buffer[] => words.map((word) => Buffer.from(word));

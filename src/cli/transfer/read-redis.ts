@@ -8,8 +8,8 @@ import {
   KEY_PIECE_ELEMENTS_MAX,
 } from "./redis-keys.ts";
 import type { RedisKeyWithValue, RedisKeyIterable } from "./redis-keys.ts";
-import { RespError } from "../reply-reader.ts";
-import type { RespReply } from "../reply-reader.ts";
+import { RespError } from "../resp-reply-parser.ts";
+import type { RespReply } from "../resp-reply-parser.ts";
 import type { RespCommand, PipelinedRespClient } from "./pipelined-resp-client.ts";
 
 const KEYS = 500;

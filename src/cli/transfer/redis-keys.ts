@@ -2,8 +2,8 @@
  * Defines how Redis keys are represented during imports and exports. Large keys are transferred in
  * pieces.
  */
-import { rdbElementByteSize } from "../../models/keys/rdb/value-parts.ts";
-import type { RdbValueElement } from "../../models/keys/rdb/value-parts.ts";
+import { rdbElementByteSize } from "../../models/keys/rdb/value-elements.ts";
+import type { RdbValueElement } from "../../models/keys/rdb/value-elements.ts";
 import { DATABASES_PER_NAMESPACE } from "../../models/namespaces/databases.ts";
 
 /** A key, or a piece of a large one. */

@@ -11,7 +11,7 @@ import { interruptAndResume, runAndSummarize } from "../../../test/support/trans
 import { startInProcessServer } from "../../../test/support/in-process-server.ts";
 import { exportRedis } from "./export-redis.ts";
 import { importRedis } from "./import-redis.ts";
-import { openRedis } from "./redis-links.ts";
+import { openRedis } from "./redis-connections.ts";
 import type { PipelinedRespClient } from "./pipelined-resp-client.ts";
 
 function newFolder(t: TestContext): string {

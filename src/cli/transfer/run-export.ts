@@ -9,9 +9,9 @@ import { exportPoints, exportQuery } from "./export-series.ts";
 import { withOutputFileWriter } from "./output.ts";
 import { TransferHttpClient } from "./transfer-http-client.ts";
 import type { ServerConnectionOptions } from "./transfer-http-client.ts";
-import { reportFieldTypeChangeLosses } from "./set-type-losses.ts";
+import { reportFieldTypeChangeLosses } from "./field-type-change-losses.ts";
 import { fetchSubscriptionLabels } from "./subscriptions.ts";
-import type { TransferProgressTracker } from "./transfer-tally.ts";
+import type { TransferProgressTracker } from "./transfer-progress-tracker.ts";
 
 export interface ExportFlags extends ServerConnectionOptions {
   readonly format: "csv" | "ndjson" | "influx";

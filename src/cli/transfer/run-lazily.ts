@@ -1,7 +1,7 @@
 /**
  * Loads run-transfer.ts only when an import or export runs, so that other commands start quickly.
  */
-import type { TransferProgressTracker } from "./transfer-tally.ts";
+import type { TransferProgressTracker } from "./transfer-progress-tracker.ts";
 
 export const runImport: typeof import("./run-transfer.ts").runImport = async (...all) => {
   return (await import("./run-transfer.ts")).runImport(...all);

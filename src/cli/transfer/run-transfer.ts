@@ -7,7 +7,7 @@ import { exitOnSignal } from "../exit-on-signal.ts";
 import { checkpointDirectory, CheckpointFile } from "./checkpoint-file.ts";
 import type { CheckpointDependencies, ImportInvocation } from "./checkpoint-file.ts";
 import type { TransferFlags } from "./transfer-options.ts";
-import { terminalProgress, TransferProgressTracker } from "./transfer-tally.ts";
+import { terminalProgress, TransferProgressTracker } from "./transfer-progress-tracker.ts";
 import { reportLimitsSkippedByDryRun } from "./unchecked-limits.ts";
 import type { QuotaSubject } from "./unchecked-limits.ts";
 

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { openNdjsonSource } from "./ndjson-source.ts";
 import { inferRowToPointMapping } from "./series-plan.ts";
 import { TransferHttpClient } from "./transfer-http-client.ts";
-import { TransferProgressTracker } from "./transfer-tally.ts";
+import { TransferProgressTracker } from "./transfer-progress-tracker.ts";
 
 test("inferRowToPointMapping() chooses the types from all rows", async () => {
   const source = openNdjsonSource(async function* () {

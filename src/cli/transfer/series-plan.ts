@@ -23,7 +23,7 @@ import {
   comparableSeriesKey,
   PointTimeRange,
 } from "./stored-points.ts";
-import type { TransferProgressTracker } from "./transfer-tally.ts";
+import type { TransferProgressTracker } from "./transfer-progress-tracker.ts";
 import type { MeasurementWriteValidator } from "./write-rules.ts";
 
 /** The name of the checkpoint entry that counts the non-empty rows. */

@@ -6,7 +6,7 @@ import { parseQueryChunk } from "./query-chunk.ts";
 import { runInfluxQuery, quoteInfluxIdentifier } from "./series-schema.ts";
 import type { MeasurementRef } from "./series-schema.ts";
 import type { TransferHttpClient } from "./transfer-http-client.ts";
-import type { TransferProgressTracker } from "./transfer-tally.ts";
+import type { TransferProgressTracker } from "./transfer-progress-tracker.ts";
 
 /**
  * Stored points are compared only if there are at most `points`, plus `perRow` for each imported

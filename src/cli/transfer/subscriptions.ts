@@ -5,7 +5,7 @@
 import { isCronosError } from "../../base/errors.ts";
 import { runInfluxQuery } from "./series-schema.ts";
 import type { TransferHttpClient } from "./transfer-http-client.ts";
-import type { TransferProgressTracker } from "./transfer-tally.ts";
+import type { TransferProgressTracker } from "./transfer-progress-tracker.ts";
 
 /**
  * Returns a label for each subscription. Destinations are omitted because they may contain

@@ -4,7 +4,7 @@
 import { isCronosError } from "../../base/errors.ts";
 import { TransferHttpClient } from "./transfer-http-client.ts";
 import type { ServerConnectionOptions } from "./transfer-http-client.ts";
-import type { TransferProgressTracker } from "./transfer-tally.ts";
+import type { TransferProgressTracker } from "./transfer-progress-tracker.ts";
 
 /** The target of an import. Without a name, it may be any namespace or database. */
 export interface QuotaSubject {

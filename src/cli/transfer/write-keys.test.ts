@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { runAndSummarize } from "../../../test/support/transfer-runs.ts";
-import { RespError } from "../reply-reader.ts";
+import { RespError } from "../resp-reply-parser.ts";
 import type { PipelinedRespClient } from "./pipelined-resp-client.ts";
 import { writeRedisKeys } from "./write-keys.ts";
 

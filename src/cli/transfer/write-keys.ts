@@ -4,13 +4,13 @@ import { KEY_U48_MAX } from "../../base/key.ts";
 import { STRING_BYTES_MAX } from "../../models/keys/key-error.ts";
 import { pluralize } from "./pluralize.ts";
 import { RedisWriteCommandBuilder } from "./key-commands.ts";
-import { BackgroundBatchSender } from "./pipelined-sender.ts";
+import { BackgroundBatchSender } from "./background-batch-sender.ts";
 import { keyAndValueByteLength, splitKeyIntoPieces, formatKeyForMessage } from "./redis-keys.ts";
 import type { DatabaseStartMarker, UnsupportedKey, RedisKeyWithValue } from "./redis-keys.ts";
-import type { RedisClusterRouter } from "./redis-nodes.ts";
-import { RespError } from "../reply-reader.ts";
+import type { RedisClusterRouter } from "./redis-cluster-router.ts";
+import { RespError } from "../resp-reply-parser.ts";
 import type { RespCommand } from "./pipelined-resp-client.ts";
-import type { TransferProgressTracker } from "./transfer-tally.ts";
+import type { TransferProgressTracker } from "./transfer-progress-tracker.ts";
 
 const COMMANDS_MAX = 500;
 /** The overhead that is counted per element, so that batches of tiny elements are also bounded. */

@@ -9,8 +9,8 @@
 import { must } from "../../base/assert.ts";
 import { Crc64 } from "../../models/keys/rdb/crc64.ts";
 import { RdbOutput } from "../../models/keys/rdb/rdb-output.ts";
-import { rdbTypes } from "../../models/keys/rdb/value-parts.ts";
-import { RedisStreamRdbEncoder } from "./stream-encoder.ts";
+import { rdbTypes } from "../../models/keys/rdb/value-elements.ts";
+import { RedisStreamRdbEncoder } from "./redis-stream-rdb-encoder.ts";
 import { splitKeyIntoPieces } from "./redis-keys.ts";
 import type { DatabaseStartMarker, RedisKeyWithValue } from "./redis-keys.ts";
 

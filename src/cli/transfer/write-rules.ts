@@ -11,15 +11,15 @@ import {
   autogenPolicy,
   PredictedDatabaseSchema,
   predictRetentionPolicy,
-} from "./planned-database.ts";
-import type { PredictedRetentionPolicy } from "./planned-database.ts";
-import type { PointWriteDestination } from "./point-sink.ts";
+} from "./predicted-database-schema.ts";
+import type { PredictedRetentionPolicy } from "./predicted-database-schema.ts";
+import type { PointWriteDestination } from "./point-batch-writer.ts";
 import { listDatabases, quoteInfluxIdentifier, queryRows } from "./series-schema.ts";
 import type { FieldKind } from "./series-schema.ts";
 import type { TransferHttpClient } from "./transfer-http-client.ts";
-import type { TransferProgressTracker } from "./transfer-tally.ts";
-import { fetchFieldTypeHistories } from "./written-types.ts";
-import type { FieldTypeHistories } from "./written-types.ts";
+import type { TransferProgressTracker } from "./transfer-progress-tracker.ts";
+import { fetchFieldTypeHistories } from "./field-type-histories.ts";
+import type { FieldTypeHistories } from "./field-type-histories.ts";
 
 /** The seconds from the year 1, where shard groups are aligned, to 1970. */
 const ORIGIN_SECONDS = 62_135_596_800;

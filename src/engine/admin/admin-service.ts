@@ -4,7 +4,7 @@ import { FollowerShard } from "../../shard/follower-shard.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { AdminApi, CompactResult, LogStatus } from "./admin-api.ts";
 import { databaseId } from "../common/database-id.ts";
-import { verifyAllRowsReadable } from "./read-all-rows.ts";
+import { verifyAllRowsReadable } from "./verify-rows.ts";
 import type { EngineSettings } from "../common/settings.ts";
 
 export interface AdminDependencies {

@@ -22,7 +22,7 @@ import { globMatches, globPrefix } from "../../base/glob.ts";
 import type { Key } from "../../base/key.ts";
 import { baseNamespacePath } from "../../models/namespaces/databases.ts";
 import { globalNamespace } from "../common/session-namespace.ts";
-import { isNoOpRule, isNoOpRuleInAnyVersion } from "./absent-commands.ts";
+import { isNoOpRule, isNoOpRuleInAnyVersion } from "./unimplemented-commands.ts";
 import type { AccessRequest, AccessDenial, RequestedCommand } from "./access-request.ts";
 import { rangeCovers } from "./key-range.ts";
 import type { KeyRange } from "./key-range.ts";

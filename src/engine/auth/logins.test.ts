@@ -5,7 +5,7 @@ import { CronosError } from "../../base/errors.ts";
 import { keyAfterPrefix } from "../../base/key.ts";
 import { RealRandom } from "../../ports/real-random.ts";
 import { LOGIN_TTL_MS, loginSessionKeyPrefix, LOGINS_PER_USER_MAX } from "./logins.ts";
-import { UserStore } from "./users.ts";
+import { UserStore } from "./user-store.ts";
 
 const names = { isCommand: () => true, isCategory: () => true };
 

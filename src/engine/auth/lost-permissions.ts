@@ -6,7 +6,7 @@ import type { AccessRequest } from "./access-request.ts";
 import { UserPermissions, ruleSetsOf } from "./access.ts";
 import { isSameRole } from "./roles.ts";
 import type { AclRules } from "./rule-set.ts";
-import type { UserChange } from "./users.ts";
+import type { UserChange } from "./user-store.ts";
 
 /** Returns true if any of the requests was allowed before the change and is denied now. */
 export function hasLostPermission(

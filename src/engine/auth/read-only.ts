@@ -4,7 +4,7 @@
  */
 import type { AccessRequest, AccessDenial } from "./access-request.ts";
 import { UserPermissions } from "./access.ts";
-import type { Account } from "./users.ts";
+import type { Account } from "./user-store.ts";
 
 export const readOnlyHint = "this page may only read";
 

@@ -4,7 +4,7 @@ import { openTestShard } from "../../../test/support/test-shard.ts";
 import { RealRandom } from "../../ports/real-random.ts";
 import { accountForHeader, authenticateHeader, userNameInHeader } from "./request-auth.ts";
 import { encodeLoginHeader } from "./login-header.ts";
-import { UserStore } from "./users.ts";
+import { UserStore } from "./user-store.ts";
 
 test("a login authenticates its user until it ends, and its token is not a password", async () => {
   const users = new UserStore((await openTestShard()).shard, new RealRandom());

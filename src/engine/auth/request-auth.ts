@@ -7,8 +7,8 @@ import { CronosError } from "../../base/errors.ts";
 import { deniedResourceKind } from "./access-request.ts";
 import type { AccessRequest, AccessDenial } from "./access-request.ts";
 import { loginTokenFromHeader, userOfToken } from "./login-header.ts";
-import { defaultUserName } from "./users.ts";
-import type { Account, UserStore } from "./users.ts";
+import { defaultUserName } from "./user-store.ts";
+import type { Account, UserStore } from "./user-store.ts";
 
 /** Parses a Basic `authorization` header. Returns undefined if it is malformed. */
 function credentialsIn(header: string): { name: string; password: string } | undefined {

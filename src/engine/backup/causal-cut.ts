@@ -4,9 +4,9 @@
  * agree.
  *
  * Only two things are known about a cause: it was in its log before its effect was written, and its
- * timestamp is not later (cluster/link.ts). So whenever a record joins the cut, the other logs are
- * polled again, and their records up to that timestamp join too. This repeats until the cut stops
- * growing. Timestamps are never compared with the local clock.
+ * timestamp is not later (cluster/shard-link.ts). So whenever a record joins the cut, the other
+ * logs are polled again, and their records up to that timestamp join too. This repeats until the
+ * cut stops growing. Timestamps are never compared with the local clock.
  *
  * The loop ends quickly, because the newest timestamp in the cut never increases while the writers'
  * timestamps do. The exception is two busy writers whose timestamps are stuck at the same value.

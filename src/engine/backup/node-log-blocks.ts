@@ -2,8 +2,8 @@
 import { CronosError, isCronosError } from "../../base/errors.ts";
 import { epoch, logIndex } from "../../base/ids.ts";
 import type { LogRetentionHandle } from "../../cluster/log-retention.ts";
-import { loadRecordSequenceMapFromTail } from "../../log/jetstream/fenced-runs.ts";
-import type { RecordSequenceMap } from "../../log/jetstream/fenced-runs.ts";
+import { loadRecordSequenceMapFromTail } from "../../log/jetstream/record-sequence-map.ts";
+import type { RecordSequenceMap } from "../../log/jetstream/record-sequence-map.ts";
 import { readRecords } from "../../log/jetstream/read-records.ts";
 import { lastRecordIndexAndCrc, readStreamTail } from "../../log/jetstream/stream-tail.ts";
 import { encodedBytesOfRecord } from "../../log/record.ts";

@@ -15,7 +15,7 @@ import type {
   ShardedBackupOptions,
 } from "./blocks-of-shards.ts";
 import { findCausalCut } from "./causal-cut.ts";
-import { StreamLogTimestampReader } from "./growing-stream.ts";
+import { StreamLogTimestampReader } from "./stream-log-timestamp-reader.ts";
 import {
   readLogExtent,
   clusterLogBackupBlocks,

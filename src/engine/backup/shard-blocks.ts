@@ -3,7 +3,7 @@
  *
  * The shards share a clock, so a timestamp defines a consistent cut (blocks-of-shards.ts). A record
  * caused by another shard is written after its cause is in that shard's log, and never has an
- * earlier timestamp (cluster/link.ts).
+ * earlier timestamp (cluster/shard-link.ts).
  */
 import { CronosError } from "../../base/errors.ts";
 import { missingFileError } from "../../base/missing-file-error.ts";

@@ -8,7 +8,7 @@
  */
 
 import type { TopicSettings } from "../../models/events/topics/topic.ts";
-import type { CardinalityLimits } from "../../models/series/index/series-limits.ts";
+import type { CardinalityLimits } from "../../models/series/index/cardinality-limiter.ts";
 
 /**
  * The durability that a write has when it is acknowledged.

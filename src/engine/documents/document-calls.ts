@@ -76,7 +76,7 @@ export interface WriteBatchTask<T> {
 /** The engine's interface to documents on other shards, implemented in sharding/documents/. */
 export interface DocumentRouter {
   readonly calls: RoutableDocumentOperations;
-  /** Methods without a comment are described in documents.ts. */
+  /** Methods without a comment are described in document-service.ts. */
   whenDefined(): Promise<void> | undefined;
   batching<T>(context: SessionCallContext, work: WriteBatchTask<T>): MaybePromise<T>;
   atomically<T>(

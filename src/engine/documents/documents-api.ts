@@ -1,10 +1,10 @@
-/** The requests and results of the operations in documents.ts. */
+/** The requests and results of the operations in document-service.ts. */
 import type { BsonArray, BsonDocument, BsonValue } from "../../bson/types.ts";
 import type { CronosError } from "../../base/errors.ts";
 import type { NumberedChange, StoredChangeKind } from "../../models/documents/changes.ts";
 import type { IndexDefinition } from "../../models/documents/define-index.ts";
 import type { BucketShardLayout } from "../../models/documents/placement.ts";
-import type { RetryableWriteId } from "../../models/documents/receipts.ts";
+import type { RetryableWriteId } from "../../models/documents/retryable-write-receipts.ts";
 
 export type MaybePromise<T> = T | Promise<T>;
 

@@ -10,7 +10,7 @@ import type { SingleRangePlan } from "../../models/documents/plan/single-range-p
 import { documentRowPrefix, idKeyOffsetInIndexEntry } from "../../models/documents/rows.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { DocumentCursor } from "./documents-api.ts";
-import type { DocumentQueryExecutor } from "./selection.ts";
+import type { DocumentQueryExecutor } from "./document-query-executor.ts";
 
 const FEW_DOCUMENTS = 2;
 /** Larger documents use the general path, because filtering them may take long. */

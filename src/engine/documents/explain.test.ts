@@ -4,7 +4,7 @@ import { bson, documentOf, toPlain } from "../../../test/support/documents-fixtu
 import { documentsDatabase, numberedDocuments } from "../../../test/support/documents-database.ts";
 import type { BsonArray } from "../../bson/types.ts";
 import type { Session } from "../sessions/session.ts";
-import type { DocumentService } from "./documents.ts";
+import type { DocumentService } from "./document-service.ts";
 
 /**
  * Returns a query's stages and the numbers of keys examined, documents examined and documents

@@ -16,7 +16,7 @@ import { findVectorSearchIndex, runVectorSearchStage } from "./find-vectors.ts";
 import type { VectorStageContext, VectorSearchDependencies } from "./find-vectors.ts";
 import { compileFindQuery } from "./read-documents.ts";
 import type { DocumentReadDependencies } from "./read-documents.ts";
-import { DocumentQueryExecutor } from "./selection.ts";
+import { DocumentQueryExecutor } from "./document-query-executor.ts";
 import { TimeSlicedReader } from "./time-sliced-reader.ts";
 
 export function explainDocumentQuery(

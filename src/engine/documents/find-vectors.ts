@@ -23,8 +23,8 @@ import type { ReadView } from "../../store/base-tree.ts";
 import type { SessionCallContext } from "../sessions/call-context.ts";
 import type { MaybePromise, VectorSearchRequest } from "./documents-api.ts";
 import type { DocumentReadDependencies } from "./read-documents.ts";
-import { createQueryContext, DocumentQueryExecutor } from "./selection.ts";
-import type { QueryContextWithCounters } from "./selection.ts";
+import { createQueryContext, DocumentQueryExecutor } from "./document-query-executor.ts";
+import type { QueryContextWithCounters } from "./document-query-executor.ts";
 import { TimeSlicedReader } from "./time-sliced-reader.ts";
 import type { VectorIndexCache } from "./vector-index-cache.ts";
 

@@ -8,8 +8,9 @@
  *              ├── failed      beginIndexes(): the index stays, with its error
  *              └── (dropped)   createIndexes(), which throws the error
  *
- * A rebuild (index-rebuilds.ts) works the same way. But because its index was already in use, the
- * index is never dropped, duplicates do not fail the build, and change feeds do not report it.
+ * A rebuild (index-rebuild-scheduler.ts) works the same way. But because its index was already in
+ * use, the index is never dropped, duplicates do not fail the build, and change feeds do not report
+ * it.
  */
 import { asBuffer } from "../../base/as-buffer.ts";
 import { CronosError, isCronosError } from "../../base/errors.ts";

@@ -48,7 +48,7 @@ import type { SessionCallContext } from "../sessions/call-context.ts";
 import type { BackfillIndexesRequest } from "./document-calls.ts";
 import type { IndexInfo, IndexRequest, MaybePromise } from "./documents-api.ts";
 import { finishIndexBuild, withoutIndex } from "./index-builder.ts";
-import { withConflictChecks } from "./buckets.ts";
+import { withConflictChecks } from "./bucket-manager.ts";
 import type { IndexBuilder } from "./index-builder.ts";
 import { isPerDocumentError } from "./insert-documents.ts";
 import type { DocumentWriteDependencies } from "./insert-documents.ts";

@@ -17,9 +17,9 @@ import type { Clock } from "../../ports/clock.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { SessionNamespace } from "../common/session-namespace.ts";
 import type { SessionCallContext } from "../sessions/call-context.ts";
-import { documentIdOf } from "./buckets.ts";
-import type { BucketManager } from "./buckets.ts";
-import { awaitMultiCommitWrite } from "./committed-in-steps.ts";
+import { documentIdOf } from "./bucket-manager.ts";
+import type { BucketManager } from "./bucket-manager.ts";
+import { awaitMultiCommitWrite } from "./multi-commit-write.ts";
 import { DocumentLockedError } from "./document-locks.ts";
 import type {
   FailedStatement,

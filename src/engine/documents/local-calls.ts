@@ -4,7 +4,7 @@ import { indexEntryPrefix, rowRangeOfPrefix } from "../../models/documents/rows.
 import type { ReadView } from "../../store/base-tree.ts";
 import type { SessionCallContext } from "../sessions/call-context.ts";
 import { runAggregation, distinctValuesOfPipeline, scanDocuments } from "./aggregate-documents.ts";
-import { bucketNotFoundError } from "./buckets.ts";
+import { bucketNotFoundError } from "./bucket-manager.ts";
 import type { RoutableDocumentOperations } from "./document-calls.ts";
 import type {
   BucketStats,
@@ -17,7 +17,7 @@ import { findNearestDocuments } from "./find-vectors.ts";
 import type { VectorSearchDependencies } from "./find-vectors.ts";
 import { IndexOptionUpdater } from "./index-changes.ts";
 import { backfillIndexesOnShard } from "./index-definitions.ts";
-import type { IndexRebuildScheduler } from "./index-rebuilds.ts";
+import type { IndexRebuildScheduler } from "./index-rebuild-scheduler.ts";
 import { insertDocuments } from "./insert-documents.ts";
 import {
   checkBucketConsistency,

@@ -12,7 +12,7 @@ import {
   withYieldingEnabled,
 } from "../../mql/pauses.ts";
 import type { ChangedDocument, CompiledUpdate } from "../../mql/update/update.ts";
-import type { DocumentQueryExecutor } from "./selection.ts";
+import type { DocumentQueryExecutor } from "./document-query-executor.ts";
 import { CONTENDED_SYNC_WORK_UNITS_MAX, runInTimeSlices } from "./slow-values.ts";
 import type { TimeSlicingDependencies } from "./slow-values.ts";
 

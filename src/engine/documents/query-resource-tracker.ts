@@ -10,7 +10,7 @@ import type { Clock } from "../../ports/clock.ts";
 import { noMetrics } from "../common/metrics.ts";
 import type { EngineMetrics } from "../common/metrics.ts";
 import type { EngineSettings } from "../common/settings.ts";
-import type { SpillFileManager } from "../common/spill-files.ts";
+import type { SpillFileManager } from "../common/spill-file-manager.ts";
 
 /** How long a cursor must be idle before it can be evicted. */
 export const CURSOR_EVICTION_IDLE_MS = 5_000;

@@ -20,14 +20,14 @@ import type { BucketCheckResult } from "../../models/documents/check-bucket.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { SessionCallContext } from "../sessions/call-context.ts";
-import type { BucketManager } from "./buckets.ts";
+import type { BucketManager } from "./bucket-manager.ts";
 import { SingleRangeCursor } from "./single-range-cursor.ts";
 import { TimeSlicedCursor } from "./document-cursor.ts";
 import type { QueryResourceTracker } from "./query-resource-tracker.ts";
 import type { DocumentCursor, FindRequest, MaybePromise } from "./documents-api.ts";
 import { tryEqualityLookup, InMemoryCursor } from "./equality-lookup.ts";
-import { createQueryContext, DocumentQueryExecutor } from "./selection.ts";
-import type { QueryDependencies } from "./selection.ts";
+import { createQueryContext, DocumentQueryExecutor } from "./document-query-executor.ts";
+import type { QueryDependencies } from "./document-query-executor.ts";
 import { TimeSlicedReader } from "./time-sliced-reader.ts";
 
 export interface DocumentReadDependencies extends QueryDependencies {

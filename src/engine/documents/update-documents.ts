@@ -11,10 +11,13 @@ import { checkUpsertFilter } from "../../mql/update/upsert-fields.ts";
 import type { Bucket } from "../../models/documents/bucket.ts";
 import { validatorOf } from "../../models/documents/bucket-rules.ts";
 import { withIdFirst } from "../../models/documents/bucket-writer.ts";
-import type { RetryableWriteReceipt, WriteReceiptInput } from "../../models/documents/receipts.ts";
+import type {
+  RetryableWriteReceipt,
+  WriteReceiptInput,
+} from "../../models/documents/retryable-write-receipts.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { SessionCallContext } from "../sessions/call-context.ts";
-import { documentIdOf } from "./buckets.ts";
+import { documentIdOf } from "./bucket-manager.ts";
 import { DocumentLockedError } from "./document-locks.ts";
 import type {
   DeleteRequest,
@@ -30,8 +33,8 @@ import type {
 import type { DocumentWriteDependencies } from "./insert-documents.ts";
 import { modifyDocuments } from "./modify-documents.ts";
 import type { PreselectedIds, PreparedUpdateOrDelete } from "./modify-documents.ts";
-import { createQueryContext, DocumentQueryExecutor } from "./selection.ts";
-import type { QueryDependencies } from "./selection.ts";
+import { createQueryContext, DocumentQueryExecutor } from "./document-query-executor.ts";
+import type { QueryDependencies } from "./document-query-executor.ts";
 
 export type UpdateDependencies = DocumentWriteDependencies & QueryDependencies;
 

@@ -12,7 +12,7 @@
 import type { Key } from "../../base/key.ts";
 import { InMemoryVectors } from "../../models/documents/vector/in-memory-vectors.ts";
 import type { VectorBlock } from "../../models/documents/vector/in-memory-vectors.ts";
-import type { VectorChange } from "../../models/documents/vector/vector-rows.ts";
+import type { VectorChange } from "../../models/documents/vector/vector-row-writer.ts";
 import {
   ROW_PREFIX_BYTES,
   rowRangeOfPrefix,

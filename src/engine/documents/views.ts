@@ -11,7 +11,7 @@ import { compilePipeline } from "../../mql/pipeline/compile-pipeline.ts";
 import type { Bucket } from "../../models/documents/bucket.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { SessionNamespace } from "../common/session-namespace.ts";
-import type { BucketManager } from "./buckets.ts";
+import type { BucketManager } from "./bucket-manager.ts";
 import type {
   AggregateRequest,
   DocumentCursor,

@@ -11,7 +11,10 @@ import { documentOf, encodeObject, toPlain } from "../../../test/support/documen
 import { waitForIdle } from "../../../test/support/engine-fixture.ts";
 import { TickingClock } from "../../../test/support/ticking-clock.ts";
 import { DOCUMENT_BYTES_MAX } from "../../models/documents/bucket-writer.ts";
-import { hasRetryableWriteReceipts, receiptSessionKey } from "../../models/documents/receipts.ts";
+import {
+  hasRetryableWriteReceipts,
+  receiptSessionKey,
+} from "../../models/documents/retryable-write-receipts.ts";
 import { SimulatedClock } from "../../ports/simulated-clock.ts";
 
 const bucket = "b";

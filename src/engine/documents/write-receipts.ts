@@ -15,12 +15,12 @@ import {
   putReceiptReplyDocument,
   putInsertReceipt,
   putWriteReceipt,
-} from "../../models/documents/receipts.ts";
+} from "../../models/documents/retryable-write-receipts.ts";
 import type {
   RetryableWriteReceipt,
   RetryableWriteId,
   WriteReceiptInput,
-} from "../../models/documents/receipts.ts";
+} from "../../models/documents/retryable-write-receipts.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";

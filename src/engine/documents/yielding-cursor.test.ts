@@ -5,7 +5,7 @@ import { encodeObject } from "../../../test/support/documents-fixture.ts";
 import { RealClock } from "../../ports/real-clock.ts";
 import { isDocumentWriteCall } from "../operations/document-operations.ts";
 import { BucketCallGuard } from "./library/bucket-call-guard.ts";
-import { LocalBucketCallExecutor } from "./library/local-documents.ts";
+import { LocalBucketCallExecutor } from "./library/local-bucket-call-executor.ts";
 import { QUERY_TIME_SLICE_MS } from "./time-sliced-reader.ts";
 import { YieldingCursor } from "./yielding-cursor.ts";
 

@@ -12,7 +12,7 @@ import { checkIdFormat } from "./batch-queries.ts";
 import { checkDelay } from "./check-delay.ts";
 import type { DeliveryRef, EventsScope } from "./events-scope-api.ts";
 import { publishInTransaction } from "./event-publishing.ts";
-import { toChangedEventCounts, createRescheduleChange } from "./event-queries.ts";
+import { toChangedEventCounts, createRescheduleChange } from "./event-lookup-and-change.ts";
 import type { ChangedEvents, AnyEventInput, EventSelector } from "./events-api.ts";
 import { ackOutcome, nackOutcome } from "./nack-options.ts";
 

@@ -3,7 +3,7 @@ import { toCronosError } from "../../base/errors.ts";
 import type { EventMetricsListener } from "../../models/events/topics/listener.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { EngineMetrics } from "../common/metrics.ts";
-import { WarningThrottle } from "../common/throttled-warnings.ts";
+import { WarningThrottle } from "../common/warning-throttle.ts";
 import type { DeliveryLagStats } from "./delivery-lag-stats.ts";
 
 interface ListenerDependencies {

@@ -8,12 +8,12 @@ import { DeadLetterAdmin } from "./dead-letter-admin.ts";
 import type { DeliveryLagStats } from "./delivery-lag-stats.ts";
 import { GroupAdmin } from "./group-admin.ts";
 import { EventPublishService } from "./event-publishing.ts";
-import { EventLookupAndChangeService } from "./event-queries.ts";
-import { EventReplayService } from "./event-replays.ts";
+import { EventLookupAndChangeService } from "./event-lookup-and-change.ts";
+import { EventReplayService } from "./event-replay-service.ts";
 import type { EngineMetrics } from "../common/metrics.ts";
 import { SchedulesService } from "./schedules-service.ts";
 import { TopicAdmin } from "./topic-admin.ts";
-import { InProcessConsumerManager } from "./local-consumers.ts";
+import { InProcessConsumerManager } from "./in-process-consumer-manager.ts";
 
 export interface EventsServiceOptions {
   readonly shard: Shard;

@@ -13,8 +13,8 @@ import type { Delivery, GroupMember, Subscriber } from "../../models/events/grou
 import type { DeliveryOutcome } from "../../models/events/deliveries/delivery-outcome-writer.ts";
 import { decodeEvent } from "../../models/events/messages/stored-event.ts";
 import type { Clock, Timer } from "../../ports/clock.ts";
-import type { PullSubscription, InProgressDelivery } from "./event-source.ts";
-import { iterateEvents } from "./event-source.ts";
+import type { PullSubscription, InProgressDelivery } from "./pull-subscription.ts";
+import { iterateEvents } from "./pull-subscription.ts";
 import type { EventDelivery, NackOptions } from "./events-api.ts";
 import { checkDelay } from "./check-delay.ts";
 import type { HandlerStartQueue } from "./handler-start-queue.ts";

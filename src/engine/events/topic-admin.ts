@@ -3,7 +3,7 @@ import { assert } from "../../base/assert.ts";
 import { CronosError } from "../../base/errors.ts";
 import { nearestName, correctObviousTypo } from "../../base/nearest-name.ts";
 import type { EventsModel } from "../../models/events/events-model.ts";
-import { firstFiredSequence } from "../../models/events/topics/fired.ts";
+import { firstFiredSequence } from "../../models/events/topics/fired-log.ts";
 import { readPartitionEndOffset } from "../../models/events/topics/partition-checkpoint.ts";
 import type { Partition } from "../../models/events/topics/partition.ts";
 import { firstOffsetFromBlockKey } from "../../models/events/topics/rows.ts";

@@ -18,7 +18,7 @@ import type { Clock, Timer } from "../../ports/clock.ts";
 import { isTracing, detachFromTrace } from "../../ports/tracing.ts";
 import { checkShape, objectWithFields, numberShape, optional } from "../common/shape.ts";
 import { checkDelay } from "./check-delay.ts";
-import type { PullSubscription, InProgressDelivery } from "./event-source.ts";
+import type { PullSubscription, InProgressDelivery } from "./pull-subscription.ts";
 import { runInHandlerSpan } from "./event-spans.ts";
 import type {
   EventWorker,

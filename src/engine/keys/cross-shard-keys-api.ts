@@ -1,6 +1,10 @@
 /** Access to keys across all shards, for the monitor's listings and bulk deletions. */
 import type { Key } from "../../base/key.ts";
-import type { KeyScanProgress, ListedKey, KeyScanDecision } from "../../models/keys/key-levels.ts";
+import type {
+  KeyScanProgress,
+  ListedKey,
+  KeyScanDecision,
+} from "../../models/keys/list-keys-by-prefix.ts";
 
 export interface NamespacedKeyPrefix {
   readonly namespace: string;

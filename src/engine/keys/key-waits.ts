@@ -8,7 +8,7 @@ import { keyTypeCodes } from "../../models/keys/header.ts";
 import type { KeyType } from "../../models/keys/header.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { KeyWaitOptions } from "./collections-api.ts";
-import type { KeyWaitHandle } from "./key-waiters.ts";
+import type { KeyWaitHandle } from "./key-waiter-registry.ts";
 import type { Bytes } from "./zmap-api.ts";
 import { toBinaryKey } from "./zmap-scope.ts";
 

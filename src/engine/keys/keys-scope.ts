@@ -31,7 +31,7 @@ import {
   TransactionListOperations,
   TransactionSetOperations,
   TransactionSortedSetOperations,
-} from "./collection-scopes.ts";
+} from "./collection-operations.ts";
 import type { ListScope, SetScope, SortedScope } from "./collections-api.ts";
 import type {
   HashEntry,

@@ -4,7 +4,7 @@
 import type { KeyOperationContext } from "../../models/keys/keys.ts";
 import type { Keyspace } from "../../models/keys/rows.ts";
 import { numberedDatabaseId, numberedDatabasePath } from "../../models/namespaces/databases.ts";
-import type { SharedKeyspaceServices } from "./shared-key-state.ts";
+import type { SharedKeyspaceServices } from "./shared-keyspace-services.ts";
 import type { SessionNamespace } from "../common/session-namespace.ts";
 
 export class SessionKeyContext implements KeyOperationContext {

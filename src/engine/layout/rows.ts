@@ -15,7 +15,7 @@
  *   9  ahead     nothing                    JSON of StoredPlacement that maps are being copied for
  *   10 arrived   number of a source, u8     JSON: last version for which its maps were received
  *   11 lead      nothing                    see shard/stamps.ts
- *   12 log end   number of a shard, u8      JSON of LogEnd (log-ends.ts): that shard's log end
+ *   12 log end   number of a shard, u8      JSON of LogEnd (shard-rollback-detector.ts): that shard's log end
  *                nothing                    JSON of RollbackDetectionState
  *   13 reached   nothing                    JSON: the last map version whose moves are complete
  */

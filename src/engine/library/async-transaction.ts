@@ -3,7 +3,7 @@ import { CronosError } from "../../base/errors.ts";
 import { checkShape, textShape } from "../common/shape.ts";
 import type { BucketApi } from "../documents/library/bucket-api.ts";
 import { createBucketApi } from "../documents/library/bucket.ts";
-import type { BucketCallExecutor } from "../documents/library/document-source.ts";
+import type { BucketCallExecutor } from "../documents/library/bucket-call-executor.ts";
 import type { KeysApi } from "../keys/keys-api.ts";
 import type { ZMapApi } from "../keys/zmap-api.ts";
 import { createArgumentCheckWrapper } from "../operations/check-calls.ts";

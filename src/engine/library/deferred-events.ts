@@ -10,7 +10,7 @@ import type { AnyEventInput, EventSelector } from "../events/events-api.ts";
 import type { DeliveryRef } from "../events/events-scope-api.ts";
 import { ackOutcome, nackOutcome } from "../events/nack-options.ts";
 import type { RemoteTransactionEvents } from "./async-transaction-api.ts";
-import type { DeferredEventOperation } from "./event-change.ts";
+import type { DeferredEventOperation } from "./deferred-event-operation.ts";
 
 /** The approximate storage overhead of an event, excluding its payload. */
 const EVENT_ROWS_BYTES = 512;

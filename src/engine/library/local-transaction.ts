@@ -6,7 +6,7 @@
 import { CronosError } from "../../base/errors.ts";
 import type { Clock } from "../../ports/clock.ts";
 import { globalNamespace } from "../common/session-namespace.ts";
-import type { BucketCallExecutor } from "../documents/library/document-source.ts";
+import type { BucketCallExecutor } from "../documents/library/bucket-call-executor.ts";
 import type { KeysApi } from "../keys/keys-api.ts";
 import type { ZMapApi } from "../keys/zmap-api.ts";
 import { keyOperations, orderedMapOperations } from "../operations/key-operations.ts";

@@ -19,7 +19,7 @@ import {
   keyScanStartPosition,
 } from "../keys/keys-scope.ts";
 import type { ScanPage } from "../keys/keys-scope.ts";
-import type { SharedKeyspaceServices } from "../keys/shared-key-state.ts";
+import type { SharedKeyspaceServices } from "../keys/shared-keyspace-services.ts";
 import type { NamespacesService } from "../keys/namespaces-service.ts";
 import { keyOperations } from "../operations/key-operations.ts";
 import { createApiFromOperations, createMethodInvoker } from "../operations/operation.ts";

@@ -7,7 +7,7 @@ import { ZMapKeyspace } from "../../models/zmap/rows.ts";
 import type { NamespacesService } from "../keys/namespaces-service.ts";
 import type { ZMapApi } from "../keys/zmap-api.ts";
 import { toBinaryKey, createTransactionZMapApi } from "../keys/zmap-scope.ts";
-import type { ZMapWatchRegistry } from "../keys/zmap-watches.ts";
+import type { ZMapWatchRegistry } from "../keys/zmap-watch-registry.ts";
 import { orderedMapOperations } from "../operations/key-operations.ts";
 import { createApiFromOperations, createMethodInvoker } from "../operations/operation.ts";
 

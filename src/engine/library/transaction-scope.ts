@@ -3,7 +3,7 @@ import type { EventsModel } from "../../models/events/events-model.ts";
 import { ZMapKeyspace } from "../../models/zmap/rows.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import { globalNamespace } from "../common/session-namespace.ts";
-import type { BucketApiFactory } from "../documents/library/buckets-library.ts";
+import type { BucketApiFactory } from "../documents/library/bucket-api-factory.ts";
 import { createTransactionEventsApi } from "../events/events-scope.ts";
 import { createTransactionKeysApi } from "../keys/keys-scope.ts";
 import { createTransactionZMapApi } from "../keys/zmap-scope.ts";

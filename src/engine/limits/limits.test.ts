@@ -7,7 +7,7 @@ import { principalForAccount } from "../series/access/series-principal.ts";
 import type { LimitSubjectName } from "./limit-names.ts";
 import { limitsVisibleToPrincipal } from "../operations/visible-limits.ts";
 import type { MeteredRequest } from "./limits.ts";
-import { ConnectionLimitSlot } from "./counted-connection.ts";
+import { ConnectionLimitSlot } from "./connection-limit-slot.ts";
 
 const annName: LimitSubjectName = { kind: "users", name: "ann" };
 const team: LimitSubjectName = { kind: "namespaces", name: "team" };

@@ -10,7 +10,7 @@ import { CronosError } from "../../base/errors.ts";
 import { namespaceExistsInView } from "../../models/namespaces/namespaces.ts";
 import { toBinaryString } from "../auth/binary.ts";
 import type { VerifiedApiKey } from "../series/access/series-keys.ts";
-import type { Account, UserStore } from "../auth/users.ts";
+import type { Account, UserStore } from "../auth/user-store.ts";
 import {
   checkLimitValues,
   limitSubjectKindNames,
@@ -20,10 +20,10 @@ import {
 import type { LimitName, LimitValues, LimitSubjectKind, LimitSubjectName } from "./limit-names.ts";
 import { QuotaEnforcer } from "./quotas.ts";
 import type { QuotaEnforcerDependencies } from "./quotas.ts";
-import type { TokenBucketRateLimiter } from "./rate.ts";
-import type { ConnectionLimitSlot } from "./counted-connection.ts";
+import type { TokenBucketRateLimiter } from "./token-bucket-rate-limiter.ts";
+import type { ConnectionLimitSlot } from "./connection-limit-slot.ts";
 import type { RequestUsage, LimitSubject } from "./subject.ts";
-import { LimitSubjectStore } from "./subjects.ts";
+import { LimitSubjectStore } from "./limit-subject-store.ts";
 
 export interface LimitEnforcerDependencies extends QuotaEnforcerDependencies {
   readonly users: Pick<UserStore, "find">;

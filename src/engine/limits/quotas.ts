@@ -19,7 +19,7 @@ import type { OperationTransaction } from "../../shard/operation.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { NamespacesService } from "../keys/namespaces-service.ts";
-import type { WarningThrottle } from "../common/throttled-warnings.ts";
+import type { WarningThrottle } from "../common/warning-throttle.ts";
 import type { SeriesWriteService } from "../series/results/write-service.ts";
 import type { SeriesModels } from "../series/state/series-models.ts";
 import type { LimitName } from "./limit-names.ts";
@@ -29,7 +29,7 @@ import { computeStorageUsageDeltas } from "./row-changes.ts";
 import { QuotaOwnerCache } from "./row-owners.ts";
 import { RemotePointStorageMeter } from "./remote-point-bytes.ts";
 import type { LimitSubject } from "./subject.ts";
-import type { LimitSubjectStore } from "./subjects.ts";
+import type { LimitSubjectStore } from "./limit-subject-store.ts";
 import { TopicUsageMeter } from "./topic-usage-meter.ts";
 
 export interface QuotaEnforcerDependencies {

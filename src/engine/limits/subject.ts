@@ -2,7 +2,7 @@
 import { CronosError } from "../../base/errors.ts";
 import { limitDefinitions, limitSubjectKinds } from "./limit-names.ts";
 import type { LimitName, LimitValues, LimitSubjectKind, LimitSubjectName } from "./limit-names.ts";
-import { TokenBucketRateLimiter } from "./rate.ts";
+import { TokenBucketRateLimiter } from "./token-bucket-rate-limiter.ts";
 
 /** Maps each quantity of a request to the rate limit that it counts against. */
 const rateLimits = {

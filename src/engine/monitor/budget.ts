@@ -2,7 +2,7 @@
  * Limits the time spent on one monitor request, and yields to the event loop between time slices.
  */
 import type { EventsModel } from "../../models/events/events-model.ts";
-import type { IncrementalRowCounter } from "../../models/events/monitor/tallies.ts";
+import type { IncrementalRowCounter } from "../../models/events/monitor/incremental-counters.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { CrossShardKeysApi } from "../keys/cross-shard-keys-api.ts";

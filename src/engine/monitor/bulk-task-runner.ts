@@ -16,7 +16,7 @@ import { isTaskFinished } from "./bulk-task.ts";
 import type { BulkTaskRequest, BulkTaskRow, BulkTaskState } from "./bulk-task.ts";
 import { planNextTaskStep, runCrossShardDeleteStep } from "./bulk-task-step.ts";
 import type { BulkTaskStepDependencies } from "./bulk-task-step.ts";
-import type { RemoteMonitorCalls } from "./topic-reads.ts";
+import type { RemoteMonitorCalls } from "./topic-monitoring-reader.ts";
 
 /** The limits on the number of tasks, which apply separately to real tasks and to dry runs. */
 const OPEN_TASKS_MAX = 32;

@@ -11,7 +11,7 @@ import type { ContentFilter } from "../../models/events/monitor/event-filter.ts"
 import { eventStates } from "../../models/events/monitor/event-scan.ts";
 import type { EventScanQuery, ScanOrder } from "../../models/events/monitor/event-scan.ts";
 import type { Topic } from "../../models/events/topics/topic.ts";
-import { nonPrivateGroupsOfTopic } from "./viewer.ts";
+import { nonPrivateGroupsOfTopic } from "./access-filter.ts";
 import { CronosError } from "../../base/errors.ts";
 
 /** An event matches if it satisfies every given field. */

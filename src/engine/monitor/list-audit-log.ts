@@ -3,7 +3,7 @@ import { adminAccessRequest } from "../auth/admin-request.ts";
 import type { AuditRecord, AuditLog } from "../auth/audit-log.ts";
 import { resolvePageLimit } from "../common/page.ts";
 import { decodePageToken, encodePageToken } from "./page-token.ts";
-import type { MonitorAccessFilter } from "./viewer.ts";
+import type { MonitorAccessFilter } from "./access-filter.ts";
 
 export interface AuditLogQuery {
   readonly topic?: string | undefined;

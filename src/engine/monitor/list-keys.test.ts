@@ -4,7 +4,7 @@ import fc from "fast-check";
 import { EngineFixture } from "../../../test/support/engine-fixture.ts";
 import { globMatches } from "../../base/glob.ts";
 import type { KeysQuery } from "./list-keys.ts";
-import type { MonitoringSession } from "./monitor.ts";
+import type { MonitoringSession } from "./monitoring-session.ts";
 
 const names = { isCommand: () => true, isCategory: () => true };
 

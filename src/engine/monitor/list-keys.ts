@@ -13,13 +13,13 @@ import {
   findKeyNearestToPrefix,
   scanCursorForPrefix,
   scanKeyBatchByPrefix,
-} from "../../models/keys/key-levels.ts";
+} from "../../models/keys/list-keys-by-prefix.ts";
 import type {
   KeyPrefixScanOptions,
   KeyScanProgress,
   ListedKey,
   KeyScanDecision,
-} from "../../models/keys/key-levels.ts";
+} from "../../models/keys/list-keys-by-prefix.ts";
 import { Keyspace, SHORTENED_NAME_BYTES } from "../../models/keys/rows.ts";
 import { ruleSetsOf } from "../auth/access.ts";
 import { toBinaryString } from "../auth/binary.ts";
@@ -28,7 +28,7 @@ import { resolvePageLimit } from "../common/page.ts";
 import { TimeBudget } from "./budget.ts";
 import type { MonitorDependencies } from "./budget.ts";
 import { decodePageToken, encodePageToken } from "./page-token.ts";
-import type { MonitorAccessFilter } from "./viewer.ts";
+import type { MonitorAccessFilter } from "./access-filter.ts";
 
 export interface KeysQuery {
   readonly prefix?: string | undefined;

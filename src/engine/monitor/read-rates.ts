@@ -1,11 +1,12 @@
 /**
- * Reads the statistics recorded by rate-history.ts, summed over the topics that a viewer may see.
+ * Reads the statistics recorded by event-rate-recorder.ts, summed over the topics that a viewer may
+ * see.
  */
 import { isCronosError } from "../../base/errors.ts";
 import { serverStatsDatabaseName } from "../series/state/server-database.ts";
 import type { SeriesApi } from "../series/statements/series-api.ts";
-import { toTagValue } from "./rate-history.ts";
-import type { MonitorAccessFilter } from "./viewer.ts";
+import { toTagValue } from "./event-rate-recorder.ts";
+import type { MonitorAccessFilter } from "./access-filter.ts";
 
 /**
  * Each measurement's fields: `counts` accumulate over an interval, and `levels` are sampled at its

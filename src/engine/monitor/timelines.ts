@@ -1,6 +1,9 @@
 /** Builds histograms of events by due time, for one or more topics. */
 import { FiredSequenceCache } from "../../models/events/monitor/fired-sequence-cache.ts";
-import { deadLetterCounter, pendingEventCounters } from "../../models/events/monitor/tallies.ts";
+import {
+  deadLetterCounter,
+  pendingEventCounters,
+} from "../../models/events/monitor/incremental-counters.ts";
 import { binEdges } from "../../models/events/monitor/time-bins.ts";
 import type { TimeAxis } from "../../models/events/monitor/time-bins.ts";
 import { readTopicTimeline } from "../../models/events/monitor/timeline.ts";
@@ -9,7 +12,7 @@ import type { Partition } from "../../models/events/topics/partition.ts";
 import type { Topic } from "../../models/events/topics/topic.ts";
 import { TimeBudget } from "./budget.ts";
 import type { MonitorDependencies, IncrementalCountRunner } from "./budget.ts";
-import { nonPrivateGroupsOfTopic } from "./viewer.ts";
+import { nonPrivateGroupsOfTopic } from "./access-filter.ts";
 
 /** The time budget per request. Topics not reached within it go on the next page. */
 const REQUEST_MS_MAX = 1000;

@@ -10,7 +10,7 @@ import {
 import type { Backlog } from "../../models/events/monitor/backlog.ts";
 import type { Topic } from "../../models/events/topics/topic.ts";
 import type { MonitorDependencies } from "./budget.ts";
-import { nonPrivateGroupsOfTopic } from "./viewer.ts";
+import { nonPrivateGroupsOfTopic } from "./access-filter.ts";
 
 /** The maximum number of members listed per group. `memberCount` includes all members. */
 export const LISTED_MEMBERS_MAX = 100;

@@ -9,7 +9,7 @@ import type { Clock } from "../../ports/clock.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { StorageDamage } from "../../store/storage-damage.ts";
 import type { EngineMetrics } from "../common/metrics.ts";
-import { WarningThrottle } from "../common/throttled-warnings.ts";
+import { WarningThrottle } from "../common/warning-throttle.ts";
 import { describeRowInView } from "./row-names.ts";
 
 export class DamageReporter {

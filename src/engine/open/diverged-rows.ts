@@ -4,7 +4,7 @@
  */
 import { copyRows } from "../../cluster/copy-rows.ts";
 import { createRowCopyProgressFile } from "../../cluster/copy-progress-file.ts";
-import { newestRecordFile } from "../../cluster/history.ts";
+import { newestRecordFile } from "../../cluster/newest-record-tracker.ts";
 import { nodeStateFile } from "../../cluster/node-file.ts";
 import { encodeRowPage } from "../../cluster/row-pages.ts";
 import type { Disk } from "../../ports/disk.ts";

@@ -11,13 +11,13 @@
  */
 import type { NodeConnection } from "../../cluster/connect-node.ts";
 import { createRowCopyProgressFile } from "../../cluster/copy-progress-file.ts";
-import { NewestRecordTracker, newestRecordFile } from "../../cluster/history.ts";
+import { NewestRecordTracker, newestRecordFile } from "../../cluster/newest-record-tracker.ts";
 import { isSameStreamCreationTime, nodeStateFile } from "../../cluster/node-file.ts";
 import type { StoredNodeState, ShutdownPosition } from "../../cluster/node-file.ts";
 import { CronosError, isCronosError } from "../../base/errors.ts";
 import { epoch, logIndex } from "../../base/ids.ts";
 import { isDivergedHistoryError } from "../../log/jetstream/local-history.ts";
-import { findRecordPosition } from "../../log/jetstream/position-in-stream.ts";
+import { findRecordPosition } from "../../log/jetstream/find-record-position.ts";
 import { StreamFollower } from "../../log/jetstream/stream-follower.ts";
 import { createEmptyLogAfter } from "../../log/segments/begin-log.ts";
 import { findLogDirectory } from "../../log/segments/log-directory.ts";

@@ -10,7 +10,7 @@ import { toCronosError } from "../../base/errors.ts";
 import type { Disk } from "../../ports/disk.ts";
 import type { BaseTree } from "../../store/base-tree.ts";
 import type { DamagedRowDescriber } from "../../store/storage-damage.ts";
-import { PrefixRoutedTree } from "../../store/routed-tree.ts";
+import { PrefixRoutedTree } from "../../store/prefix-routed-tree.ts";
 import { requireManifest } from "../../store/runs/missing-files.ts";
 import { openRunTree } from "../../store/runs/run-tree.ts";
 

@@ -5,7 +5,7 @@
  *   <path>/LOCK      the same as for a standalone database
  *   <path>/store/    the base tree
  *   <path>/copying   exists while rows are being copied from another node
- *   <path>/history   the newest record that the rows may reflect (cluster/history.ts)
+ *   <path>/history   the newest record that the rows may reflect (cluster/newest-record-tracker.ts)
  *   <path>/node      identifies the log that the rows belong to (cluster/node-file.ts)
  */
 import { must } from "../../base/assert.ts";
@@ -16,17 +16,17 @@ import { connectWithRetries } from "../../cluster/connect-with-retries.ts";
 import type { NodeConnection, NodeConnectionOptions } from "../../cluster/connect-node.ts";
 import type { ClusterView } from "../../cluster/cluster-view.ts";
 import { defaultClusterTimeouts } from "../../cluster/deadlines.ts";
-import { newestRecordFile } from "../../cluster/history.ts";
+import { newestRecordFile } from "../../cluster/newest-record-tracker.ts";
 import type { LogRetentionHandle } from "../../cluster/log-retention.ts";
 import type { ClusterNodeOptions, LeaderServices } from "../../cluster/node-options.ts";
-import type { InterNodeStream } from "../../cluster/node-stream.ts";
-import { InterNodeMultiplexer } from "../../cluster/node-streams.ts";
+import type { InterNodeStream } from "../../cluster/inter-node-stream.ts";
+import { InterNodeMultiplexer } from "../../cluster/inter-node-multiplexer.ts";
 import { BrokerFindingsReporter } from "../../cluster/report-findings.ts";
 import { rejectDuplicateNodeName } from "../../cluster/node-request.ts";
 import { createRowCopyProgressFile } from "../../cluster/copy-progress-file.ts";
 import { toCronosError } from "../../base/errors.ts";
 import { catchUpWithLeader } from "../../cluster/catch-up.ts";
-import { ReplicaPeerEndpoint } from "../../cluster/replica-process.ts";
+import { ReplicaPeerEndpoint } from "../../cluster/replica-peer-endpoint.ts";
 import { replicaPeerName, shardCountOf } from "../../cluster/roster.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import { nodesExpectedToHoldShard, verifyReplicas } from "../../cluster/verify-replicas.ts";
@@ -39,10 +39,10 @@ import { RealRandom } from "../../ports/real-random.ts";
 import type { FollowerSnapshotSource } from "../../shard/follower-shard.ts";
 import type { DiskSpaceProbe } from "../../shard/disk-reserve.ts";
 import { explainDirectoryErrors, createDiskSpaceMeter } from "../common/data-directory.ts";
-import { SpillFileManager } from "../common/spill-files.ts";
+import { SpillFileManager } from "../common/spill-file-manager.ts";
 import { Engine } from "../engine.ts";
 import type { EngineDependencies } from "../engine.ts";
-import { databaseIdOf, prepareDirectoryForCluster } from "./enter-cluster.ts";
+import { databaseIdOf, prepareDirectoryForCluster } from "./prepare-for-cluster.ts";
 import { recordCleanShutdown } from "./leave-cluster.ts";
 import { openOnDiskBaseTree } from "./open-file-tree.ts";
 import { saveDivergedRows } from "./diverged-rows.ts";

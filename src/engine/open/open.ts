@@ -4,7 +4,7 @@
  *   <path>/LOCK      the owning process (ports/lock-holder.ts); LOCK.* show that it is alive
  *   <path>/records/  the log's segment files (log/segments)
  *   <path>/in-work   the events that in-process handlers hold (events/deliveries/crash-marker-file.ts)
- *   <path>/spill-*   temporary files of queries (common/spill-files.ts)
+ *   <path>/spill-*   temporary files of queries (common/spill-file-manager.ts)
  *   <path>/shards/N/ the same layout for each additional shard
  *   <path>/store/    the base tree (store/lmdb); runs/ has the time-series rows (store/runs)
  */
@@ -25,7 +25,7 @@ import { SimulatedClock } from "../../ports/simulated-clock.ts";
 import { detachFromTrace } from "../../ports/tracing.ts";
 import type { BaseTree, ReadView } from "../../store/base-tree.ts";
 import { openMemoryTree } from "../../store/memory/memory-tree.ts";
-import { SpillFileManager } from "../common/spill-files.ts";
+import { SpillFileManager } from "../common/spill-file-manager.ts";
 import { DamageReporter } from "./damage-reports.ts";
 import { removeWorldAccess } from "./remove-world-access.ts";
 import { explainDirectoryErrors, createDiskSpaceMeter } from "../common/data-directory.ts";

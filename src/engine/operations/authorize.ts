@@ -1,7 +1,7 @@
 /** Checks the permissions of an operation, for every protocol. */
 import type { AccessRequest, AccessDenial } from "../auth/access-request.ts";
 import { requireAccess } from "../auth/request-auth.ts";
-import type { Account } from "../auth/users.ts";
+import type { Account } from "../auth/user-store.ts";
 import type { OperationArguments, OperationDefinition, OperationScope } from "./operation.ts";
 
 /** The user who calls an operation, and the scope in which it runs. */

@@ -4,10 +4,10 @@
  */
 import { deniedResourceKind } from "../auth/access-request.ts";
 import type { AccessRequest } from "../auth/access-request.ts";
-import type { BindingTopicAndBucket } from "../documents/bindings/document-bindings.ts";
+import type { BindingTopicAndBucket } from "../documents/bindings/binding-manager.ts";
 import { documentOperations } from "./document-operations.ts";
 import { consumerAccessRequests } from "./guarded-events.ts";
-import type { Account, UserStore } from "../auth/users.ts";
+import type { Account, UserStore } from "../auth/user-store.ts";
 import { fromBinaryString } from "../auth/binary.ts";
 
 export function bindingAccessRequests({

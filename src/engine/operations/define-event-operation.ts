@@ -14,7 +14,8 @@ import { readUnvalidatedField, namespaceAccessRequest } from "./operation.ts";
 import type { OperationArguments, OperationDefinition } from "./operation.ts";
 
 /**
- * Where an operation runs when there are several shards (sharding/topics/routed-events.ts).
+ * Where an operation runs when there are several shards
+ * (sharding/topics/meta-shard-event-router.ts).
  *
  *   topic    on the shard of its topic
  *   meta     on the meta shard

@@ -40,7 +40,7 @@ import type {
   BucketCall,
   BucketCallName,
   BucketCursorCall,
-} from "../documents/library/document-source.ts";
+} from "../documents/library/bucket-call-executor.ts";
 import type { AnyDocument } from "../documents/library/document-types.ts";
 import {
   markSignatureSynchronous,

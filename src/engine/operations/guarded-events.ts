@@ -14,7 +14,7 @@ import { authorizeOperation } from "./authorize.ts";
 import type { OperationCaller } from "./authorize.ts";
 import type { OperationArguments, OperationDefinition } from "./operation.ts";
 import { redactPayloadsInResponse, maySeePayloads } from "./payload-permissions.ts";
-import type { Account } from "../auth/users.ts";
+import type { Account } from "../auth/user-store.ts";
 
 /** The ACL command that governs access to a namespace's statistics. */
 const statsCommand: RequestedCommand = { command: "info", categories: ["read", "slow", "observe"] };

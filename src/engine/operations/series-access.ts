@@ -23,8 +23,8 @@ import type { SeriesApiKeyStore } from "../series/access/series-keys.ts";
 import type { SeriesPrincipal } from "../series/access/series-principal.ts";
 import { principalForApiKey, principalForAccount } from "../series/access/series-principal.ts";
 import { measurementsReadBy, requiredPrivileges } from "../series/access/series-privileges.ts";
-import { mayConsumeTopic } from "./series-work-permissions.ts";
-import type { Account, UserStore } from "../auth/users.ts";
+import { mayConsumeTopic } from "./series-task-authorizer.ts";
+import type { Account, UserStore } from "../auth/user-store.ts";
 
 /** An authenticated caller, or "nobody" if no user has been created yet. */
 export type SeriesCaller = SeriesPrincipal | "nobody";

@@ -7,7 +7,7 @@ import { adminAccessRequest } from "../auth/admin-request.ts";
 import { toBinaryString } from "../auth/binary.ts";
 import type { SeriesAccessControl } from "./series-access.ts";
 import type { SeriesPrincipal } from "../series/access/series-principal.ts";
-import type { Account } from "../auth/users.ts";
+import type { Account } from "../auth/user-store.ts";
 import type { LimitSubjectName } from "../limits/limit-names.ts";
 import type { LimitReport, LimitEnforcer } from "../limits/limits.ts";
 

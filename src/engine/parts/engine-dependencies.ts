@@ -8,7 +8,7 @@ import type { FollowerSnapshotSource } from "../../shard/follower-shard.ts";
 import type { LeaderShardOptions } from "../../shard/shard-options.ts";
 import type { BaseTree } from "../../store/base-tree.ts";
 import type { EngineMetrics } from "../common/metrics.ts";
-import type { SpillFileManager } from "../common/spill-files.ts";
+import type { SpillFileManager } from "../common/spill-file-manager.ts";
 import type { PointSender } from "../series/standing/subscription-sender.ts";
 import type { EngineSettings } from "../common/settings.ts";
 

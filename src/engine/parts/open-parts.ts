@@ -11,7 +11,7 @@ import { readShardIdentity } from "../layout/rows.ts";
 import type { EngineDependencies } from "./engine-dependencies.ts";
 import type { DeliveryLagStats } from "../events/delivery-lag-stats.ts";
 import { createEventsModelListener } from "../events/model-listener.ts";
-import { WarningThrottle } from "../common/throttled-warnings.ts";
+import { WarningThrottle } from "../common/warning-throttle.ts";
 import { topicDefaults } from "../common/settings.ts";
 
 /**

@@ -14,7 +14,7 @@ import type { Random } from "../../ports/random.ts";
 import { isInternalError } from "../../shard/operation.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { ReadView } from "../../store/base-tree.ts";
-import { WarningThrottle } from "../common/throttled-warnings.ts";
+import { WarningThrottle } from "../common/warning-throttle.ts";
 import type { EngineSettings } from "../common/settings.ts";
 import type { Session } from "../sessions/session.ts";
 import { LuaFunctionService } from "./functions.ts";

@@ -15,7 +15,7 @@ import type { ReadView } from "../../store/base-tree.ts";
 import type { SessionNamespace } from "../common/session-namespace.ts";
 import type { NamespacesService } from "../keys/namespaces-service.ts";
 import type { InterruptibleOperationTracker } from "./interruptions.ts";
-import { CachedNamespaceResolver } from "./namespace-lookup.ts";
+import { CachedNamespaceResolver } from "./cached-namespace-resolver.ts";
 import type { SessionState } from "./session-state.ts";
 
 /** The error codes that can reveal data which the failed operation has read. */

@@ -9,7 +9,7 @@ import type { ReadView } from "../../store/base-tree.ts";
 import type { ExpectedNamespaceResolution } from "../keys/expected-namespace.ts";
 import type { NamespacesService } from "../keys/namespaces-service.ts";
 import { InterruptibleOperationTracker } from "./interruptions.ts";
-import { ReplyDurabilityTracker } from "./visibility.ts";
+import { ReplyDurabilityTracker } from "./reply-durability-tracker.ts";
 
 export class SessionState {
   readonly shard: Shard;

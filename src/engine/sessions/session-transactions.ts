@@ -19,7 +19,7 @@ import { allKeysReadWriteSet } from "../../shard/retry-priorities.ts";
 import type { ReadWriteSet, RetryPriority } from "../../shard/retry-priorities.ts";
 import type { EngineMetrics } from "../common/metrics.ts";
 import type { NamespacesService } from "../keys/namespaces-service.ts";
-import type { WarningThrottle } from "../common/throttled-warnings.ts";
+import type { WarningThrottle } from "../common/warning-throttle.ts";
 import { describeRow } from "../common/row-name.ts";
 import type { SessionCallContext } from "./call-context.ts";
 import type { SessionState } from "./session-state.ts";

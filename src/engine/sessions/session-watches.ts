@@ -13,7 +13,7 @@ import type { KeyOperationContext } from "../../models/keys/keys.ts";
 import type { Shard } from "../../shard/shard.ts";
 import { KeyRangeSet } from "../../shard/retry-priorities.ts";
 import type { ReadWriteSet, RetryPriority } from "../../shard/retry-priorities.ts";
-import type { RowWatchHandle, WatchedRange } from "../../shard/watched-rows.ts";
+import type { RowWatchHandle, WatchedRange } from "../../shard/row-watch-registry.ts";
 
 /** The maximum number of keys that a session can watch at a time. */
 const KEYS_MAX = 100_000;

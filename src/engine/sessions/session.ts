@@ -20,20 +20,20 @@ import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import { requireLiveNamespace } from "../keys/expected-namespace.ts";
 import type { ExpectedNamespaceResolution } from "../keys/expected-namespace.ts";
-import type { KeyWaiterRegistry } from "../keys/key-waiters.ts";
-import type { SharedKeyspaceServices } from "../keys/shared-key-state.ts";
+import type { KeyWaiterRegistry } from "../keys/key-waiter-registry.ts";
+import type { SharedKeyspaceServices } from "../keys/shared-keyspace-services.ts";
 import type { EngineMetrics } from "../common/metrics.ts";
 import type { NamespacesService } from "../keys/namespaces-service.ts";
-import type { WarningThrottle } from "../common/throttled-warnings.ts";
+import type { WarningThrottle } from "../common/warning-throttle.ts";
 import { SessionKeyContext } from "../keys/session-keys.ts";
 import { globalNamespace } from "../common/session-namespace.ts";
 import type { SessionNamespace } from "../common/session-namespace.ts";
 import { SessionCallContext } from "./call-context.ts";
-import { CachedNamespaceResolver } from "./namespace-lookup.ts";
+import { CachedNamespaceResolver } from "./cached-namespace-resolver.ts";
 import { SessionState } from "./session-state.ts";
 import { SessionTransactionManager } from "./session-transactions.ts";
 import { SessionWatchedKeys } from "./session-watches.ts";
-import type { ZMapWatch, ZMapWatchRegistry } from "../keys/zmap-watches.ts";
+import type { ZMapWatch, ZMapWatchRegistry } from "../keys/zmap-watch-registry.ts";
 
 /** The engine services that a session depends on. */
 export interface SessionDependencies {

@@ -1,7 +1,7 @@
 /**
  * The table of the properties of each SELECT function. Arguments are checked in
  * select/compile/check-call.ts. Results are computed in select/run/make-accumulator.ts (functions
- * of a window) and make-point-function.ts (functions of ordered points). Scalar functions such as
+ * of a window) and make-point-transform.ts (functions of ordered points). Scalar functions such as
  * abs() are in math.ts.
  */
 import type { Call } from "../ast.ts";

@@ -7,8 +7,8 @@
  * Points are aligned to multiples of `intervalNs`. Gaps are NaN and do not contribute to the error.
  */
 import type { PausableWork } from "../select/plan/pacer.ts";
-import type { FieldValue, PointStreamTransform } from "./point-function.ts";
-import { fieldValueToFloat } from "./point-function.ts";
+import type { FieldValue, PointStreamTransform } from "./point-stream-transform.ts";
+import { fieldValueToFloat } from "./point-stream-transform.ts";
 import { minimize } from "./nelder-mead.ts";
 
 export interface HoltWintersOptions {

@@ -2,8 +2,8 @@
  * Implements integral(): the area under the line through the points, by the trapezoidal rule. With
  * GROUP BY time, the line is split at window boundaries and each window gets its own area.
  */
-import type { PointEmitter, FieldValue, PointStreamTransform } from "./point-function.ts";
-import { fieldValueToFloat } from "./point-function.ts";
+import type { PointEmitter, FieldValue, PointStreamTransform } from "./point-stream-transform.ts";
+import { fieldValueToFloat } from "./point-stream-transform.ts";
 
 export interface IntegralWindow {
   readonly start: bigint;

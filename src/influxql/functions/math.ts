@@ -2,7 +2,7 @@
  * Scalar math functions such as abs, round, sin, log and pow. An undefined result, such as the
  * square root of -1, is NaN and is returned as null. abs, round, ceil and floor preserve integers.
  */
-import type { FieldValue } from "./point-function.ts";
+import type { FieldValue } from "./point-stream-transform.ts";
 import { multiplyInt } from "./int64.ts";
 
 const unary: Readonly<Record<string, (x: number) => number>> = {

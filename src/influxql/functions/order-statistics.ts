@@ -5,7 +5,7 @@
  */
 import type { PausableWork } from "../select/plan/pacer.ts";
 import { stableSortIndexes } from "./stable-sort.ts";
-import type { FieldValue } from "./point-function.ts";
+import type { FieldValue } from "./point-stream-transform.ts";
 import { unstableSortIndexes } from "./unstable-sort.ts";
 
 export function compareValues(a: FieldValue, b: FieldValue): number {

@@ -7,8 +7,8 @@
  * `hold` of -1 drops as many as the indicator needs to warm up. During its warm-up, an exponential
  * average uses either a growing period ("exponential") or the plain mean ("simple").
  */
-import type { PointStreamTransform } from "./point-function.ts";
-import { fieldValueToFloat } from "./point-function.ts";
+import type { PointStreamTransform } from "./point-stream-transform.ts";
+import { fieldValueToFloat } from "./point-stream-transform.ts";
 
 export type IndicatorWarmUpMode = "exponential" | "simple" | "none";
 

@@ -6,8 +6,8 @@
 import { maxBigInt, minBigInt } from "../../base/bigints.ts";
 import { QueryError } from "../select/compile/query-error.ts";
 import type { IntegralOptions } from "./integral.ts";
-import type { PointEmitter, FieldValue, PointStreamTransform } from "./point-function.ts";
-import { fieldValueToFloat } from "./point-function.ts";
+import type { PointEmitter, FieldValue, PointStreamTransform } from "./point-stream-transform.ts";
+import { fieldValueToFloat } from "./point-stream-transform.ts";
 
 export interface TimeWeightedOptions extends IntegralOptions {
   readonly isMean: boolean;

@@ -7,8 +7,8 @@
  * descending order, derivative negates the elapsed time, but elapsed does not.
  */
 import { addInt, toNumberIfSafe, subtractInt, wrapToUint64 } from "./int64.ts";
-import type { FieldValue, PointStreamTransform } from "./point-function.ts";
-import { fieldValueToFloat, fieldValueAsInt } from "./point-function.ts";
+import type { FieldValue, PointStreamTransform } from "./point-stream-transform.ts";
+import { fieldValueToFloat, fieldValueAsInt } from "./point-stream-transform.ts";
 
 export interface DerivativeOptions extends DifferenceOptions {
   /** The result is the change per this many nanoseconds. */

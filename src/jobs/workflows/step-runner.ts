@@ -10,7 +10,7 @@ import type { EventDelivery } from "../../engine/events/events-api.ts";
 import type { Retry } from "../../engine/events/results-api.ts";
 import { computeBackoffMs } from "../../models/events/messages/retry-policy.ts";
 import { RealRandom } from "../../ports/real-random.ts";
-import { JobRunContext } from "../job-run.ts";
+import { JobRunContext } from "../job-run-context.ts";
 import type { JobStore, JobTransaction } from "../job-store.ts";
 import { resultToJson } from "../json-values.ts";
 import type { StepRequest } from "./flow.ts";

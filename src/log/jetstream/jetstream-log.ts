@@ -4,7 +4,7 @@
  *
  *   append ──> AppendQueue (append-queue.ts) ──> ShardStream ──> three servers
  *   open, recover ──> takeOverStream (take-over.ts): places a fence, after which only we write
- *   read, trim ──> RecordSequenceMap (fenced-runs.ts): index → sequence
+ *   read, trim ──> RecordSequenceMap (record-sequence-map.ts): index → sequence
  *
  * A failed append breaks the log until recover() succeeds. FENCED and CORRUPTION break it
  * permanently.
@@ -27,8 +27,8 @@ import { RECORD_BODY_BYTES_MAX } from "../segments/segment-appender.ts";
 import { AppendQueue } from "./append-queue.ts";
 import type { OutgoingRecord } from "./append-queue.ts";
 import { SEQUENCES_PER_FENCE, WRITER_ID_BYTES } from "./fence.ts";
-import { loadRecordSequenceMap } from "./fenced-runs.ts";
-import type { RecordSequenceMap } from "./fenced-runs.ts";
+import { loadRecordSequenceMap } from "./record-sequence-map.ts";
+import type { RecordSequenceMap } from "./record-sequence-map.ts";
 import { decodeRecordMessage, streamCorruptionError } from "./message.ts";
 import type { StreamRecord } from "./message.ts";
 import { withMessageCache } from "./message-cache.ts";

@@ -10,8 +10,8 @@
 import { CronosError, isCronosError } from "../../base/errors.ts";
 import { logIndex } from "../../base/ids.ts";
 import type { Clock } from "../../ports/clock.ts";
-import { loadRecordSequenceMapFromTail } from "./fenced-runs.ts";
-import type { RecordSequenceMap } from "./fenced-runs.ts";
+import { loadRecordSequenceMapFromTail } from "./record-sequence-map.ts";
+import type { RecordSequenceMap } from "./record-sequence-map.ts";
 import { fetchMessage } from "./fetch-message.ts";
 import { decodeRecordMessage } from "./message.ts";
 import type { StreamRecord } from "./message.ts";
@@ -26,7 +26,8 @@ export interface RecordIdentity extends RecordIndexAndCrc {
 }
 
 /**
- * The node's own record history, as the stream's readers and writers use it (cluster/history.ts).
+ * The node's own record history, as the stream's readers and writers use it
+ * (cluster/newest-record-tracker.ts).
  */
 export interface LocalRecordHistory {
   /**

@@ -4,7 +4,7 @@ import { logIndex } from "../../base/ids.ts";
 import type { LogIndex } from "../../base/ids.ts";
 import type { Clock } from "../../ports/clock.ts";
 import { fetchMessages } from "./fetch-message.ts";
-import type { RecordSequenceMap } from "./fenced-runs.ts";
+import type { RecordSequenceMap } from "./record-sequence-map.ts";
 import { decodeRecordMessage, streamCorruptionError, findRecordChainError } from "./message.ts";
 import type { StreamRecord } from "./message.ts";
 import type { ShardStream } from "./shard-stream.ts";

@@ -8,7 +8,7 @@
  */
 import { CronosError } from "../../base/errors.ts";
 import type { Clock } from "../../ports/clock.ts";
-import { isSplitMessageRef } from "./parts-reference.ts";
+import { isSplitMessageRef } from "./split-message-ref.ts";
 import type {
   MessageFeed,
   PublishOutcome,

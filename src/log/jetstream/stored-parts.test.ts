@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { noFaults, SimulatedStream, untilSettled } from "../../../test/support/simulated-stream.ts";
 import { SeededRandom } from "../../ports/seeded-random.ts";
 import { SimulatedClock } from "../../ports/simulated-clock.ts";
-import { decodeSplitMessageRef, isSplitMessageRef } from "./parts-reference.ts";
+import { decodeSplitMessageRef, isSplitMessageRef } from "./split-message-ref.ts";
 import { MessagePartStore } from "./stored-parts.ts";
 
 test("MessagePartStore continues after another writer's part, and never stores twice", async () => {

@@ -9,7 +9,7 @@ import { isCronosError, toCronosError } from "../../base/errors.ts";
 import type { Clock } from "../../ports/clock.ts";
 import { fetchMessage } from "./fetch-message.ts";
 import { streamCorruptionError } from "./message.ts";
-import { decodeSplitMessageRef, encodeSplitMessageRef } from "./parts-reference.ts";
+import { decodeSplitMessageRef, encodeSplitMessageRef } from "./split-message-ref.ts";
 import type { PublishOutcome, ShardStream, StreamMessage, StreamState } from "./shard-stream.ts";
 
 /**

@@ -17,7 +17,7 @@ import type { Clock } from "../../ports/clock.ts";
 import { sleep, awaitWithTimeout } from "../../ports/sleep.ts";
 import type { LogRecord } from "../log.ts";
 import { SEQUENCES_PER_FENCE } from "./fence.ts";
-import { loadRecordSequenceMapFromTail } from "./fenced-runs.ts";
+import { loadRecordSequenceMapFromTail } from "./record-sequence-map.ts";
 import {
   decodeFenceMessage,
   isFenceMessage,

@@ -16,7 +16,7 @@ import { usableTextAndGeoIndexes } from "./search-definition.ts";
 import { createSearchKeyExtractor } from "./search/search-keys.ts";
 import type { SearchKeyExtractor } from "./search/search-keys.ts";
 import { DocumentValidator } from "./validator.ts";
-import { VectorRowWriter } from "./vector/vector-rows.ts";
+import { VectorRowWriter } from "./vector/vector-row-writer.ts";
 
 const noKeys: DocumentIndexKeys = {
   keys: [],

@@ -25,7 +25,7 @@ import { duplicateKeyError } from "./duplicate-key.ts";
 import { addToBucketTotals } from "./bucket-totals.ts";
 import type { DocumentIndexKeys } from "./index-keys.ts";
 import { isIncompleteUniqueIndex, readIndexBuildPosition } from "./rebuilt-index.ts";
-import type { VectorChange, VectorRowWriter } from "./vector/vector-rows.ts";
+import type { VectorChange, VectorRowWriter } from "./vector/vector-row-writer.ts";
 import {
   indexBuildPositionKey,
   UNIQUE_CHECK_POSITION_PREFIX,

@@ -8,7 +8,7 @@ import type { BsonDocument, BsonValue } from "../../bson/types.ts";
 import { encodeDocument } from "../../bson/write.ts";
 import { decodePlacement, encodePlacement } from "./placement.ts";
 import type { BucketPlacement } from "./placement.ts";
-import { searchIndexFormatVersion } from "./search/entries-version.ts";
+import { searchIndexFormatVersion } from "./search/index-format-version.ts";
 import { decodeCollation, encodeCollation } from "./stored-collation.ts";
 import { normalizeIndexDefinition } from "./text-definition.ts";
 

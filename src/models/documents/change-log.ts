@@ -44,8 +44,8 @@ import {
   encodeRecentChanges,
   commitTimeOf,
   mergeChangesByTime,
-} from "./change-handover.ts";
-import type { EncodedRecentChanges } from "./change-handover.ts";
+} from "./recent-changes-codec.ts";
+import type { EncodedRecentChanges } from "./recent-changes-codec.ts";
 import { changeLogRowKey, changeLogRange, changeNumberOfRowKey, watchedScopesKey } from "./rows.ts";
 
 /**

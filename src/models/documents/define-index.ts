@@ -5,7 +5,7 @@ import { compileFilter } from "../../mql/filter/compile-filter.ts";
 import type { FilterNode } from "../../mql/filter/filter-node.ts";
 import { withCollationDefaults } from "../../mql/full-collation.ts";
 import { mqlError } from "../../mql/mql-error.ts";
-import { formatValueForError } from "../../mql/show-value.ts";
+import { formatValueForError } from "../../mql/format-value-for-error.ts";
 import { indexDirectionOf, indexFieldsOf } from "./bucket.ts";
 import type { Bucket, Index } from "./bucket.ts";
 import { hasIdenticalIndex } from "./index-conflict.ts";

@@ -6,7 +6,7 @@
 import { must } from "../../base/assert.ts";
 import type { Key } from "../../base/key.ts";
 import { readField } from "../../bson/read.ts";
-import { formatValueForError } from "../../mql/show-value.ts";
+import { formatValueForError } from "../../mql/format-value-for-error.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import { namespacePathsById } from "../namespaces/namespaces.ts";
 import { readDocumentByIdKey } from "./bucket-writer.ts";

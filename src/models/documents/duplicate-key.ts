@@ -2,7 +2,7 @@
 import type { CronosError } from "../../base/errors.ts";
 import type { BsonDocument, BsonValue } from "../../bson/types.ts";
 import { mqlError } from "../../mql/mql-error.ts";
-import { formatValueForError } from "../../mql/show-value.ts";
+import { formatValueForError } from "../../mql/format-value-for-error.ts";
 
 export interface DuplicateEntry {
   readonly index: string;

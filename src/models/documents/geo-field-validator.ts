@@ -6,7 +6,7 @@ import { isError } from "../../base/any-realm.ts";
 import { areEqual } from "../../bson/compare.ts";
 import { bsonTypes, isArray, isDocument, isNumeric } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
-import { FieldPathReader } from "../../mql/expression/field-reader.ts";
+import { FieldPathReader } from "../../mql/expression/field-path-reader.ts";
 import { compileFilter } from "../../mql/filter/compile-filter.ts";
 import type { Filter } from "../../mql/filter/filter.ts";
 import { PolygonValidationBudget, checkGeometry } from "../../mql/filter/geo/check-geometry.ts";
@@ -27,7 +27,7 @@ import {
   isValidLngLat,
   readLegacyCoordinatePair,
 } from "../../mql/filter/geo/coordinates.ts";
-import type { CoordinateRange } from "../../mql/filter/geo/plane-cells.ts";
+import type { CoordinateRange } from "../../mql/filter/geo/planar-cell-grid.ts";
 import { mqlError } from "../../mql/mql-error.ts";
 import type { Index } from "./bucket.ts";
 import { coordinateRangeOf2dIndex } from "./search-definition.ts";

@@ -6,7 +6,7 @@ import type { BsonDocument, BsonValue } from "../../bson/types.ts";
 import { withCollationDefaults } from "../../mql/full-collation.ts";
 import { mqlError } from "../../mql/mql-error.ts";
 import type { MongoCodeName } from "../../mql/mql-error.ts";
-import { formatValueForError } from "../../mql/show-value.ts";
+import { formatValueForError } from "../../mql/format-value-for-error.ts";
 import type { Bucket, Index } from "./bucket.ts";
 import { isTextKeyPattern } from "./text-definition.ts";
 

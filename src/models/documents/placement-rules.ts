@@ -1,6 +1,6 @@
 /** The checks that keep each document of a bucket on exactly one shard. */
 import { mqlError } from "../../mql/mql-error.ts";
-import { formatValueForError } from "../../mql/show-value.ts";
+import { formatValueForError } from "../../mql/format-value-for-error.ts";
 import type { Bucket } from "./bucket.ts";
 import { bucketMovedError, placementOf, shardKeyOf, shardOfSlot } from "./placement.ts";
 import type { BucketShardLayout } from "./placement.ts";

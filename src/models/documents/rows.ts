@@ -16,7 +16,7 @@
  *                                                                 entry (index-builder.ts)
  *   9  vector     index id u32, id key                            f32 for each dimension
  *   10 binding    namespace id u32, name                          BSON (bindings.ts)
- *   11 receipt    session, 16 bytes; statement number u32,        outcome of a write (receipts.ts)
+ *   11 receipt    session, 16 bytes; statement number u32,        outcome of a write (retryable-write-receipts.ts)
  *                 omitted for the first statement
  *   12 order      bucket id u32, position u48                     id key (capped.ts)
  *   13 position   bucket id u32, id key                           u48; without an id key, the state

@@ -2,7 +2,7 @@
 import { toDouble } from "../../bson/arithmetic.ts";
 import { isNumeric } from "../../bson/types.ts";
 import type { BsonDocument } from "../../bson/types.ts";
-import type { CoordinateRange } from "../../mql/filter/geo/plane-cells.ts";
+import type { CoordinateRange } from "../../mql/filter/geo/planar-cell-grid.ts";
 import type { GeoIndex, TextAndGeoIndexes } from "../../mql/filter/search-indexes.ts";
 import { TextIndex } from "../../mql/filter/text/text-index.ts";
 import type { Index } from "./bucket.ts";

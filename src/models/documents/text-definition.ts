@@ -7,7 +7,7 @@ import { isDocument, isNumeric, typeNameOfValue } from "../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../bson/types.ts";
 import { isTextSearchLanguage } from "../../mql/filter/text/words.ts";
 import { mqlError } from "../../mql/mql-error.ts";
-import { formatValueForError } from "../../mql/show-value.ts";
+import { formatValueForError } from "../../mql/format-value-for-error.ts";
 
 interface Definition {
   readonly key: BsonDocument;

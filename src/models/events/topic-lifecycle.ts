@@ -5,12 +5,12 @@
 import type { Clock } from "../../ports/clock.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { ReadView } from "../../store/base-tree.ts";
-import type { WaitingReplacementTracker } from "./publish/successors.ts";
+import type { WaitingReplacementTracker } from "./publish/waiting-replacement-tracker.ts";
 import type { EventResultStore } from "./results/event-results.ts";
 import type { Alarm } from "./timing/alarm.ts";
 import type { TopicCatalog } from "./topics/catalog.ts";
 import type { ConsumerManager } from "./deliveries/consumers.ts";
-import type { DedupIndexMaintainer } from "./dedup/dedup-maintenance.ts";
+import type { DedupIndexMaintainer } from "./dedup/dedup-index-maintainer.ts";
 import type { DeliveryDispatcher } from "./deliveries/dispatcher.ts";
 import type { DueEventScheduler } from "./publish/firing.ts";
 import type { Delivery, Group } from "./groups/group.ts";

@@ -18,7 +18,7 @@ import type { Collation } from "../collation.ts";
 import type { FilterNode } from "../filter/filter-node.ts";
 import { mqlError } from "../mql-error.ts";
 import { parseFieldPath } from "../pipeline/field-path.ts";
-import { formatValueForError } from "../show-value.ts";
+import { formatValueForError } from "../format-value-for-error.ts";
 
 /** The maximum number of fields in a shard key, which is the same as for an index. */
 const FIELDS_MAX = 32;

@@ -14,7 +14,7 @@ import { topLevelFieldName } from "../pipeline/filter-fields.ts";
 import type { QueryContext } from "../query-context.ts";
 import { skipAndLimit } from "../steps.ts";
 import type { PausableIterable } from "../steps.ts";
-import { mergeShardResults } from "./merge-parts.ts";
+import { mergeShardResults } from "./merge-shard-results.ts";
 
 export interface ShardFindRequest {
   readonly filter?: BsonDocument | undefined;

@@ -1,7 +1,7 @@
 /**
  * Splits a pipeline on a divided collection. The shards run the leading stages that reduce the data
  * they send. They run at least the stages that the planner handles on a single shard; see
- * documents-start.ts.
+ * stage-pushdown.ts.
  */
 import { toDouble } from "../../bson/arithmetic.ts";
 import type { BsonNumber } from "../../bson/arithmetic.ts";

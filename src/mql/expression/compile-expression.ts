@@ -9,7 +9,7 @@ import { mqlError } from "../mql-error.ts";
 import { runOutsideResumableCall, interruptIfOverBudget, isInResumableCall } from "../pauses.ts";
 import { checkFieldName } from "../pipeline/field-path.ts";
 import type { QueryContext } from "../query-context.ts";
-import { formatValueForError } from "../show-value.ts";
+import { formatValueForError } from "../format-value-for-error.ts";
 import type { Expression } from "./expression.ts";
 import { createCompositeExpression, constantExpression } from "./operator.ts";
 import type { OperatorCompiler } from "./operator.ts";

@@ -3,7 +3,7 @@ import { ZONED_TIME_MS_MAX } from "../../base/time-zone.ts";
 import type { TimeZone } from "../../base/time-zone.ts";
 import { BsonDate, ObjectId, Timestamp, typeNameOfValue } from "../../bson/types.ts";
 import { mqlError } from "../mql-error.ts";
-import { formatValueForError } from "../show-value.ts";
+import { formatValueForError } from "../format-value-for-error.ts";
 import type { ValueOrMissing } from "./scope.ts";
 import { timeZoneOf } from "./time-zone.ts";
 

@@ -4,7 +4,7 @@ import { toExactBigInt } from "../../bson/arithmetic.ts";
 import { isDocument, isNumeric } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import { mqlError } from "../mql-error.ts";
-import { formatValueForError } from "../show-value.ts";
+import { formatValueForError } from "../format-value-for-error.ts";
 import type { Expression } from "./expression.ts";
 import type { ValueOrMissing } from "./scope.ts";
 

@@ -3,7 +3,7 @@ import { countCpuWork } from "../../base/work-meter.ts";
 import { isDocument, typeNameOfValue } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import { mqlError } from "../mql-error.ts";
-import { formatValueForError } from "../show-value.ts";
+import { formatValueForError } from "../format-value-for-error.ts";
 import { isNullish } from "./scope.ts";
 import type { ValueOrMissing } from "./scope.ts";
 

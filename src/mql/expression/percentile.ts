@@ -3,8 +3,8 @@ import { toDouble } from "../../bson/arithmetic.ts";
 import { toBsonDouble, isArray, isDocument, isNumeric, typeNameOfValue } from "../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../bson/types.ts";
 import { mqlError } from "../mql-error.ts";
-import { formatValueForError } from "../show-value.ts";
-import { OrderStatisticList } from "./ranked-numbers.ts";
+import { formatValueForError } from "../format-value-for-error.ts";
+import { OrderStatisticList } from "./order-statistic-list.ts";
 import type { ExpressionScope, ValueOrMissing } from "./scope.ts";
 import type { ValueAccumulator } from "./value-accumulators.ts";
 

@@ -9,7 +9,7 @@ import { mqlError } from "../mql-error.ts";
 import { interruptIfOverBudget, finishOperatorInterruptibly } from "../pauses.ts";
 import { parseFieldPath } from "../pipeline/field-path.ts";
 import type { Expression } from "./expression.ts";
-import { FieldPathReader } from "./field-reader.ts";
+import { FieldPathReader } from "./field-path-reader.ts";
 import { constantExpression } from "./operator.ts";
 import type { ExpressionScope, ValueOrMissing } from "./scope.ts";
 

@@ -4,7 +4,7 @@ import { memoize } from "../../base/maps.ts";
 import { fixedOffsetZone, findTimeZone, utc } from "../../base/time-zone.ts";
 import type { TimeZone } from "../../base/time-zone.ts";
 import { mqlError } from "../mql-error.ts";
-import { formatValueForError } from "../show-value.ts";
+import { formatValueForError } from "../format-value-for-error.ts";
 
 /** The maximum number of cached time zones. The argument can differ for each document. */
 const ZONES_MAX = 2000;

@@ -9,7 +9,7 @@ import type { MqlDocument } from "../mql-document.ts";
 import { mqlError } from "../mql-error.ts";
 import { makeOperatorResumable } from "../pauses.ts";
 import type { QueryContext } from "../query-context.ts";
-import { formatValueForError } from "../show-value.ts";
+import { formatValueForError } from "../format-value-for-error.ts";
 import type { SortKey } from "../sort-order.ts";
 import type { CompiledAccumulator } from "./accumulator.ts";
 import { TopNByKey } from "./bounded-values.ts";

@@ -6,7 +6,7 @@ import type { BsonValue } from "../../bson/types.ts";
 import { mqlError } from "../mql-error.ts";
 import { shouldYieldToEventLoop } from "../pauses.ts";
 import type { QueryContext } from "../query-context.ts";
-import { formatValueForError } from "../show-value.ts";
+import { formatValueForError } from "../format-value-for-error.ts";
 import { compileExpression } from "./compile-expression.ts";
 import { interpolateNulls, updateExpMovingAverage } from "./interpolation.ts";
 import { isNullish } from "./scope.ts";

@@ -20,7 +20,7 @@ import {
   bsonTypeOf,
 } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
-import { FOLD_CHUNK_CHARACTERS } from "../collation-pieces.ts";
+import { FOLD_CHUNK_CHARACTERS } from "../collation-chunks.ts";
 import { compareInSteps } from "../compare-large.ts";
 import { runGeneratorInterruptibly, isLargeRawValue } from "../large-values.ts";
 import type { Pausable } from "../steps.ts";

@@ -9,7 +9,7 @@ import { encodeOrderedKey, orderedKeyOfRaw } from "../../bson/ordered-key.ts";
 import { endOfValue, int32At, int64NumberAt } from "../../bson/read.ts";
 import { bsonTypes, isNumeric, ObjectId, bsonTypeOf } from "../../bson/types.ts";
 import type { BsonArray, BsonValue } from "../../bson/types.ts";
-import { FOLD_CHUNK_CHARACTERS } from "../collation-pieces.ts";
+import { FOLD_CHUNK_CHARACTERS } from "../collation-chunks.ts";
 import type { Collation } from "../collation.ts";
 import { comparePausablyIfLarge } from "../compare-large.ts";
 import { isLargeRawValue, isLargeValue } from "../large-values.ts";

@@ -11,7 +11,7 @@ import {
 import type { BsonValue } from "../../bson/types.ts";
 import { mqlError } from "../mql-error.ts";
 import type { MongoCodeName } from "../mql-error.ts";
-import { formatFieldForError, formatValueForError } from "../show-value.ts";
+import { formatFieldForError, formatValueForError } from "../format-value-for-error.ts";
 import { isWholeNumber, truncateToInt64 } from "../whole-number.ts";
 
 function argumentError(operator: string, code: MongoCodeName, message: string): Error {

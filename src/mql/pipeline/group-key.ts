@@ -9,7 +9,7 @@ import {
 import { isArray, isDocument } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import { checkCombiningMarkLimit } from "../collation-limits.ts";
-import { FOLD_CHUNK_CHARACTERS } from "../collation-pieces.ts";
+import { FOLD_CHUNK_CHARACTERS } from "../collation-chunks.ts";
 import type { Collation } from "../collation.ts";
 import { runGeneratorInterruptibly, isLargeValue } from "../large-values.ts";
 import { shouldYieldToEventLoop } from "../pauses.ts";

@@ -11,7 +11,7 @@ import type { FieldPath } from "./field-path.ts";
 import { findJoinMatchesForBatch } from "./foreign-join.ts";
 import type { JoinCondition } from "./foreign-join.ts";
 import { estimateDocumentMemory, STAGE_MEMORY_BYTES_MAX } from "./stage-memory.ts";
-import type { SubPipelineRunner } from "./inner-pipeline.ts";
+import type { SubPipelineRunner } from "./sub-pipeline-runner.ts";
 import type { LetVariables } from "./let-variables.ts";
 import type { CollectionName, ForeignCollectionReader } from "./pipeline.ts";
 import { shouldYieldAfterDocument } from "./stage.ts";

@@ -5,7 +5,7 @@ import type { BsonArray, BsonDocument, BsonValue } from "../../bson/types.ts";
 import { encodeDocument } from "../../bson/write.ts";
 import { testContext } from "../../../test/support/pipeline-cases.ts";
 import { compilePipeline } from "./compile-pipeline.ts";
-import { SubPipelineRunner } from "./inner-pipeline.ts";
+import { SubPipelineRunner } from "./sub-pipeline-runner.ts";
 
 const documents: readonly BsonDocument[] = Array.from({ length: 30 }, (_, at) => {
   return new Map<string, BsonValue>([

@@ -23,7 +23,7 @@ import { compileReplaceRoot, compileReplaceWith } from "./stages/replace-root.ts
 import { compileSample } from "./stages/sample.ts";
 import { compileSetWindowFields } from "./stages/set-window-fields.ts";
 import { compileSortStage } from "./stages/sort.ts";
-import { compileEngineSourceStage, engineSourceStageNames } from "./stages/special-start.ts";
+import { compileEngineSourceStage, engineSourceStageNames } from "./stages/engine-source.ts";
 import { compileUnionWith } from "./stages/union-with.ts";
 import { compileUnwind } from "./stages/unwind.ts";
 import { compileVectorSearch } from "./stages/vector-search.ts";

@@ -20,7 +20,7 @@ import { measureValueMemory } from "../value-memory.ts";
 import { StageMemoryTracker } from "./stage-memory.ts";
 import { shouldYieldAfterDocument, variablesOf } from "./stage.ts";
 import type { StageContext } from "./stage.ts";
-import type { WindowOutputField } from "./window-output.ts";
+import type { WindowOutputField } from "./window-output-field.ts";
 
 export interface WindowPlan {
   /** The expression for the first sortBy field. */

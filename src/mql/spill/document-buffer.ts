@@ -7,7 +7,7 @@ import type { MqlDocument } from "../mql-document.ts";
 import { estimateDocumentMemory } from "../pipeline/stage-memory.ts";
 import type { SharedMemoryBudget } from "../query-context.ts";
 import type { Pausable } from "../steps.ts";
-import { SpillRunReader, SpillRunStore, SpillRunWriter } from "./run-store.ts";
+import { SpillRunReader, SpillRunStore, SpillRunWriter } from "./spill-run-store.ts";
 
 /** The first documents are kept as they are, without packing, until they use this much memory. */
 const FIRST_BYTES = 256 * 1024;

@@ -1,8 +1,8 @@
 /**
  * A stable external merge sort of documents. A few thousand documents are sorted at a time and
- * written as a run (run-store.ts), and the runs are merged as the result is read. If there are too
- * many runs to read at once, extra passes first merge them into longer runs. An input that fits in
- * one run is never encoded.
+ * written as a run (spill-run-store.ts), and the runs are merged as the result is read. If there
+ * are too many runs to read at once, extra passes first merge them into longer runs. An input that
+ * fits in one run is never encoded.
  */
 import { Heap } from "../../base/heap.ts";
 import { countCpuWork } from "../../base/work-meter.ts";
@@ -20,8 +20,8 @@ import { MemoryReservation } from "../memory-reservation.ts";
 import { mergeSortInSteps } from "../sorted-runs.ts";
 import type { PausableIterable, Pausable } from "../steps.ts";
 import type { KeyOrder } from "./key-order.ts";
-import { SpillRunReader, SpillRunStore, SpillRunWriter } from "./run-store.ts";
-import type { SpillRun } from "./run-store.ts";
+import { SpillRunReader, SpillRunStore, SpillRunWriter } from "./spill-run-store.ts";
+import type { SpillRun } from "./spill-run-store.ts";
 
 /**
  * The limits of a run. Runs are short, so that their objects die young and are cheap to

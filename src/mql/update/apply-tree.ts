@@ -7,7 +7,7 @@ import type { RawValue } from "../../bson/read.ts";
 import { readValue } from "../../bson/read.ts";
 import { bsonTypes } from "../../bson/types.ts";
 import { mqlError } from "../mql-error.ts";
-import { formatFieldForError } from "../show-value.ts";
+import { formatFieldForError } from "../format-value-for-error.ts";
 import { checkNestingDepth, rejectDollarPrefixedFields } from "./check-document.ts";
 import { parseFieldName } from "./field-name.ts";
 import type { FieldName } from "./field-name.ts";

@@ -6,7 +6,7 @@ import { bsonTypes } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import { buildBsonDocument } from "../../bson/write.ts";
 import { mqlError } from "../mql-error.ts";
-import { formatFieldForError } from "../show-value.ts";
+import { formatFieldForError } from "../format-value-for-error.ts";
 import { checkId } from "./check-document.ts";
 import { checkUpdatedSize } from "./patched-document.ts";
 

@@ -2,7 +2,7 @@
 import { isDocument, typeNameOfValue } from "../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../bson/types.ts";
 import { mqlError } from "../mql-error.ts";
-import { formatFieldForError, formatValueForError } from "../show-value.ts";
+import { formatFieldForError, formatValueForError } from "../format-value-for-error.ts";
 import { parseArrayFilters } from "./array-filters.ts";
 import { parseFieldName } from "./field-name.ts";
 import { updateOperators } from "./operators/operators.ts";

@@ -7,7 +7,7 @@ import type { Attributes } from "@opentelemetry/api";
 import { startRequestSpan } from "../../ports/trace-context.ts";
 import type { RequestSpan } from "../../ports/trace-context.ts";
 import { endSpan } from "../../ports/tracing.ts";
-import { rpcSpanAttributes, rpcStatusAttribute } from "./messages/rpc-attributes.ts";
+import { rpcSpanAttributes, rpcStatusAttribute } from "./messages/rpc-span-attributes.ts";
 
 /**
  * The statuses that mark a span as failed: the conventions' server errors, plus RESOURCE_EXHAUSTED

@@ -9,11 +9,11 @@ import { ServerCredentials } from "@grpc/grpc-js";
 import type { Server } from "@grpc/grpc-js";
 import { CronosError } from "../../base/errors.ts";
 import type { Clock } from "../../ports/clock.ts";
-import type { LeaderConnector } from "../leader-route.ts";
+import type { LeaderConnector } from "../leader-connector.ts";
 import { openPort } from "../open-port.ts";
 import type { ClientSocket, ListeningPort, PortOpener } from "../open-port.ts";
-import { TlsDetectingPort } from "../tls-port.ts";
-import type { ListenerTlsSettings } from "../tls-port.ts";
+import { TlsDetectingPort } from "../tls-detecting-port.ts";
+import type { ListenerTlsSettings } from "../tls-detecting-port.ts";
 import { LeaderCallForwarder } from "./forward-calls.ts";
 import { createPlaintextRejecter } from "./refuse-plain.ts";
 

@@ -19,7 +19,7 @@ import { duplexPair } from "node:stream";
 import type { Duplex } from "node:stream";
 import { status } from "@grpc/grpc-js";
 import { toCronosError } from "../../base/errors.ts";
-import type { LeaderConnector } from "../leader-route.ts";
+import type { LeaderConnector } from "../leader-connector.ts";
 import type { ClientSocket } from "../open-port.ts";
 
 const localServicePattern = /^\/grpc\.(?:health|reflection)\./;

@@ -9,12 +9,12 @@ import type { ClientHttp2Session, ClientHttp2Stream, IncomingHttpHeaders } from 
 import { Metadata, status } from "@grpc/grpc-js";
 import type { Server, ServerDuplexStream, ServiceDefinition } from "@grpc/grpc-js";
 import { toCronosError } from "../../base/errors.ts";
-import type { MetaShardConnector } from "../leader-route.ts";
+import type { MetaShardConnector } from "../leader-connector.ts";
 import type { ClientSocket } from "../open-port.ts";
 import { callNotExecutedTrailers, http2Settings, unavailableTrailers } from "./forward-calls.ts";
 import { directShardCallPath } from "./messages/direct-calls.ts";
-import { failCall } from "./services/long-lived-calls.ts";
-import type { LongLivedCallRegistry } from "./services/long-lived-calls.ts";
+import { failCall } from "./services/long-lived-call-registry.ts";
+import type { LongLivedCallRegistry } from "./services/long-lived-call-registry.ts";
 
 const localRpcPattern =
   /^\/grpc\.|\.EventService\/(?:Publish(?:Batch|Each|Stream)?|Subscribe|Ack)$/;

@@ -4,7 +4,7 @@
  */
 import type { FastifyReply, FastifyRequest } from "fastify";
 import type { LimitEnforcer, RequestSenderAndTarget } from "../../engine/limits/limits.ts";
-import { ConnectionLimitSlot } from "../../engine/limits/counted-connection.ts";
+import { ConnectionLimitSlot } from "../../engine/limits/connection-limit-slot.ts";
 import type { HttpBackend } from "./route.ts";
 
 interface BusyConnection {

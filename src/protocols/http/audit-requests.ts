@@ -5,10 +5,10 @@ import { withEventAuditing } from "../../engine/operations/audited-events.ts";
 import { formatAuditFields } from "../../engine/operations/audit-texts.ts";
 import { redactedTextPlaceholder } from "../../engine/operations/payload-permissions.ts";
 import { parseSeriesCredentials } from "../../engine/series/access/series-credentials.ts";
-import { defaultUserName } from "../../engine/auth/users.ts";
+import { defaultUserName } from "../../engine/auth/user-store.ts";
 import type { BulkTask } from "../../engine/monitor/bulk-task.ts";
 import { workflowStorageName } from "../../jobs/workflows/run-record.ts";
-import { isFromConsole } from "./console/page-site.ts";
+import { isFromConsole } from "./console/request-origin.ts";
 import type { HttpBackend, Route, RouteResult, RouteRequest } from "./route.ts";
 
 type Names = Readonly<Record<string, string | undefined>>;

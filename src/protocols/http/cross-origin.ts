@@ -9,7 +9,7 @@
 import type { IncomingHttpHeaders } from "node:http";
 import type { FastifyInstance, FastifyReply, FastifyRequest } from "fastify";
 import { CronosError } from "../../base/errors.ts";
-import { classifyRequestOrigin } from "./console/page-site.ts";
+import { classifyRequestOrigin } from "./console/request-origin.ts";
 
 /** Seconds for which a browser may cache a preflight response; no browser caches it for longer. */
 const preflightSeconds = 7_200;

@@ -6,7 +6,7 @@
  *   GET /query?db=…&q=…&stale=true
  */
 import type { IncomingMessage, Server } from "node:http";
-import type { LeaderConnector } from "../leader-route.ts";
+import type { LeaderConnector } from "../leader-connector.ts";
 import type { WebSettings } from "./console/web-settings.ts";
 import { proxyRequests } from "./proxy-requests.ts";
 

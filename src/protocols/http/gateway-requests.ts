@@ -5,7 +5,7 @@
  */
 import type { IncomingMessage, Server } from "node:http";
 import { parseSeriesCredentials } from "../../engine/series/access/series-credentials.ts";
-import type { MetaShardConnector } from "../leader-route.ts";
+import type { MetaShardConnector } from "../leader-connector.ts";
 import { proxyRequests } from "./proxy-requests.ts";
 import type { UpstreamServer } from "./proxy-requests.ts";
 

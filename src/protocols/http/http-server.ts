@@ -11,9 +11,9 @@ import { isCronosError } from "../../base/errors.ts";
 import { authenticateHeader, preverifyHeaderPassword } from "../../engine/auth/request-auth.ts";
 import { parseSeriesCredentials } from "../../engine/series/access/series-credentials.ts";
 import { ClientRegistry } from "../clients.ts";
-import type { LeaderConnector } from "../leader-route.ts";
+import type { LeaderConnector } from "../leader-connector.ts";
 import type { ClientSocket, PortOpener } from "../open-port.ts";
-import type { ListenerTlsSettings } from "../tls-port.ts";
+import type { ListenerTlsSettings } from "../tls-detecting-port.ts";
 import { admitRequest, chargeBodyBytes } from "./admit-request.ts";
 import { limitTotalBodyBytes } from "./body-budget.ts";
 import { validateRequest } from "./check-request.ts";
@@ -23,7 +23,7 @@ import {
   rejectReadOnlyBrowserWrite,
   installBrowserSupport,
 } from "./console/browsers.ts";
-import { isFromConsole } from "./console/page-site.ts";
+import { isFromConsole } from "./console/request-origin.ts";
 import { browserContextOf } from "./console/browser-checks.ts";
 import { stripUrlPrefix } from "./console/web-settings.ts";
 import type { WebSettings } from "./console/web-settings.ts";
@@ -35,9 +35,9 @@ import { toHttpError, retryAfterSecondsOf, requestForLog } from "./http-errors.t
 import type { InfluxOptions } from "./influx/serve-influx.ts";
 import { serveInflux } from "./influx/serve-influx.ts";
 import { withAuditLogging } from "./audit-requests.ts";
-import { OpenConnectionTracker } from "./open-connections.ts";
+import { OpenConnectionTracker } from "./open-connection-tracker.ts";
 import { waitIfPaused, registerRequestsAsClients } from "./open-request.ts";
-import { OpenStreamRegistry } from "./open-streams.ts";
+import { OpenStreamRegistry } from "./open-stream-registry.ts";
 import {
   hasLargeBody,
   installBodyParsers,
@@ -60,7 +60,7 @@ import {
   listenAddressesOf,
   captureConnectionListeners,
   TlsConnectionAcceptor,
-} from "./tls-connections.ts";
+} from "./tls-connection-acceptor.ts";
 import { drainUnreadBodies } from "./unread-body.ts";
 import { longPollSignal } from "./wait-signal.ts";
 import {

@@ -10,7 +10,7 @@ import { consumerAccessRequests } from "../../engine/operations/guarded-events.t
 import { hasLostPermission } from "../../engine/auth/lost-permissions.ts";
 import { homeNamespace } from "../../engine/auth/namespace-access.ts";
 import { parseSeriesCredentials } from "../../engine/series/access/series-credentials.ts";
-import type { UserChange, UserStore } from "../../engine/auth/users.ts";
+import type { UserChange, UserStore } from "../../engine/auth/user-store.ts";
 import type { Clock, Timer } from "../../ports/clock.ts";
 import type { Client, ClientRegistry, ClientSubscriptionInfo } from "../clients.ts";
 import { namespaceParameter } from "./route.ts";

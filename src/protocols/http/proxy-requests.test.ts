@@ -5,7 +5,7 @@ import { connect } from "node:net";
 import type { AddressInfo } from "node:net";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
-import { InterNodeStream } from "../../cluster/node-stream.ts";
+import { InterNodeStream } from "../../cluster/inter-node-stream.ts";
 import { routeGatewayRequests } from "./gateway-requests.ts";
 
 /** Starts a server that echoes its name and the request. The path /gone closes the connection. */

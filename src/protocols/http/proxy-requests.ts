@@ -14,7 +14,7 @@ import type { Duplex } from "node:stream";
 import { TLSSocket } from "node:tls";
 import { CronosError, isCronosError } from "../../base/errors.ts";
 import { isWritingQuery } from "../../engine/operations/series-operations.ts";
-import type { MetaShardConnector } from "../leader-route.ts";
+import type { MetaShardConnector } from "../leader-connector.ts";
 import { readOnlyHeader } from "./console/browser-checks.ts";
 import { stripUrlPrefix } from "./console/web-settings.ts";
 import type { WebSettings } from "./console/web-settings.ts";

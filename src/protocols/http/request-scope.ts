@@ -19,7 +19,7 @@ import { readOnlyAccount } from "../../engine/auth/read-only.ts";
 import type { OperationArguments } from "../../engine/operations/operation.ts";
 import { parseSeriesCredentials } from "../../engine/series/access/series-credentials.ts";
 import { principalForAccount } from "../../engine/series/access/series-principal.ts";
-import type { Account } from "../../engine/auth/users.ts";
+import type { Account } from "../../engine/auth/user-store.ts";
 import { globalNamespace } from "../../engine/common/session-namespace.ts";
 import type { RequestSenderAndTarget } from "../../engine/limits/limits.ts";
 import { browserContextOf } from "./console/browser-checks.ts";

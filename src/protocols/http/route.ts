@@ -15,7 +15,7 @@ import type { OperationArguments, OperationDefinition } from "../../engine/opera
 import type { SeriesAccessControl } from "../../engine/operations/series-access.ts";
 import type { SeriesPrincipal } from "../../engine/series/access/series-principal.ts";
 import type { LoginSession } from "../../engine/auth/logins.ts";
-import type { UserStore } from "../../engine/auth/users.ts";
+import type { UserStore } from "../../engine/auth/user-store.ts";
 import type { BackupEndPosition } from "../../engine/backup/increment.ts";
 import type { EncodedEventsApi } from "../../engine/events/encoded-events.ts";
 import type { EventsApi } from "../../engine/events/events-api.ts";
@@ -26,14 +26,14 @@ import type { QueryRegistry } from "../../engine/series/results/query-registry.t
 import type { StatsSource } from "../../engine/common/metrics.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Caller } from "./documents/caller.ts";
-import type { HttpDocumentService } from "./documents/http-documents.ts";
+import type { HttpDocumentService } from "./documents/http-document-service.ts";
 import type { Validator, JsonSchema, Schema } from "./schema.ts";
 import { objectSchema } from "./schema.ts";
 import type { ServerControl } from "./server-control.ts";
-import type { MonitorService } from "../../engine/monitor/monitors.ts";
-import type { ConnectionlessCommandRunner } from "../resp/connectionless-commands.ts";
-import type { WebhookManager } from "../../engine/webhooks/webhooks.ts";
-import type { ShardAdminService } from "../../sharding/shard-control.ts";
+import type { MonitorService } from "../../engine/monitor/monitor-service.ts";
+import type { ConnectionlessCommandRunner } from "../resp/connectionless-command-runner.ts";
+import type { WebhookManager } from "../../engine/webhooks/webhook-manager.ts";
+import type { ShardAdminService } from "../../sharding/shard-admin-service.ts";
 
 /** The operations that the subscribe and acknowledge routes use. */
 export type ConsumersApi = Pick<

@@ -16,7 +16,7 @@ import { defineWorkflow } from "../../jobs/workflows/define-workflow.ts";
 import { RealClock } from "../../ports/real-clock.ts";
 import { RealRandom } from "../../ports/real-random.ts";
 import { SimulatedClock } from "../../ports/simulated-clock.ts";
-import { HttpDocumentService } from "./documents/http-documents.ts";
+import { HttpDocumentService } from "./documents/http-document-service.ts";
 import { createServer } from "./http-server.ts";
 import type { HttpBackend } from "./route.ts";
 import { routes } from "./routes.ts";

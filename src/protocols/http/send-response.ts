@@ -4,7 +4,7 @@ import type { OutgoingHttpHeaders } from "node:http";
 import { Socket } from "node:net";
 import { Readable } from "node:stream";
 import type { RouteResult } from "./route.ts";
-import { BufferReusingResponseBody } from "./reused-buffer-body.ts";
+import { BufferReusingResponseBody } from "./buffer-reusing-response-body.ts";
 
 /**
  * The idle time on a long-lived stream after which the kernel sends TCP keepalive probes, for ten

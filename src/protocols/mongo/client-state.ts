@@ -1,6 +1,6 @@
 /**
  * Saves and restores a client's state when another listener takes over its connection. See
- * served-socket.ts.
+ * suspendable-socket.ts.
  */
 import type { MongoClient } from "./client.ts";
 

@@ -1,8 +1,8 @@
 /** The state of a connection, as commands see it, and as CLIENT LIST shows it. */
 import type { AccessDenial } from "../../engine/auth/access-request.ts";
-import { isPasswordless } from "../../engine/auth/users.ts";
-import type { Account, UserChange } from "../../engine/auth/users.ts";
-import { ConnectionLimitSlot } from "../../engine/limits/counted-connection.ts";
+import { isPasswordless } from "../../engine/auth/user-store.ts";
+import type { Account, UserChange } from "../../engine/auth/user-store.ts";
+import { ConnectionLimitSlot } from "../../engine/limits/connection-limit-slot.ts";
 import type { SessionCallContext } from "../../engine/sessions/call-context.ts";
 import type { Session } from "../../engine/sessions/session.ts";
 import type { Timer } from "../../ports/clock.ts";
@@ -11,7 +11,7 @@ import type { Client, UnblockReason } from "../clients.ts";
 import type { CursorWaitOptions } from "./cursors/batch-source.ts";
 import type { ScramConversation } from "./login/scram-conversation.ts";
 import type { MongoServer } from "./mongo-server.ts";
-import type { TopologyVersion } from "./topology.ts";
+import type { TopologyVersion } from "./topology-tracker.ts";
 
 /** How long a read may keep running after the client has closed its side of the connection. */
 const ABANDONED_MS = 1_000;

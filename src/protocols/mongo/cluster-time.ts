@@ -8,7 +8,7 @@
 import { Binary, Timestamp } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import { encodeDocument } from "../../bson/write.ts";
-import type { DocumentService } from "../../engine/documents/documents.ts";
+import type { DocumentService } from "../../engine/documents/document-service.ts";
 import type { Clock } from "../../ports/clock.ts";
 
 const noSignature: ReadonlyMap<string, BsonValue> = new Map<string, BsonValue>([

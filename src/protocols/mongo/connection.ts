@@ -3,13 +3,13 @@
  * order. A reply is sent once the data it reports is durable; meanwhile the next command runs.
  *
  *   idle <── message ──> working ── blocked by a slow command, or by a client that does not read
- *   any ── a handover ──> closing ──> suspended (served-socket.ts)
+ *   any ── a handover ──> closing ──> suspended (suspendable-socket.ts)
  *   any ── the node stops, or loses its lease ──> refusing (commands fail) ──> closed
  *   any ── protocol error, shutdown ──> closing (pending replies are sent) ──> closed
  *
  * A follower answers hello itself. From the first other command on, it proxies the connection to
- * the leader. A hello that waits for topology changes (topology.ts) gets repeated replies if the
- * client sets exhaustAllowed.
+ * the leader. A hello that waits for topology changes (topology-tracker.ts) gets repeated replies
+ * if the client sets exhaustAllowed.
  *
  * Memory is limited for one message (`MESSAGE_BYTES_MAX`, less before login), for all messages
  * being received (`InputMemoryBudget`), for queued input (`INPUT_WAITING_BYTES`), and for unread
@@ -20,7 +20,7 @@ import { isTracing } from "../../ports/tracing.ts";
 import type { SuspendedConnectionStore, ClientSocket } from "../open-port.ts";
 import { OutputQueue } from "../resp/output-queue.ts";
 import type { OutputFlushScheduler } from "../resp/output-queue.ts";
-import { SuspendableSocket } from "../served-socket.ts";
+import { SuspendableSocket } from "../suspendable-socket.ts";
 import { restoreClientState, saveClientState } from "./client-state.ts";
 import type { SavedClientState } from "./client-state.ts";
 import { MongoClient } from "./client.ts";

@@ -10,7 +10,7 @@ import { keyAccessesOfCommand } from "../../engine/auth/key-use.ts";
 import type { CommandAccessTraits } from "../../engine/auth/key-use.ts";
 import { functionLibraryAccessRequest } from "../../engine/auth/library-request.ts";
 import { namespaceCommandPermissions } from "../../engine/auth/namespace-access.ts";
-import type { Account } from "../../engine/auth/users.ts";
+import type { Account } from "../../engine/auth/user-store.ts";
 import type { EncodedEventsApi } from "../../engine/events/encoded-events.ts";
 import { firstDenial } from "../../engine/operations/authorize.ts";
 import type { Session } from "../../engine/sessions/session.ts";

@@ -3,7 +3,7 @@
  * check with example arguments.
  */
 import { samplePermittedKeysAndChannels } from "../../engine/auth/example-names.ts";
-import type { Account } from "../../engine/auth/users.ts";
+import type { Account } from "../../engine/auth/user-store.ts";
 import { findAccountCommandDenial } from "./access.ts";
 import type { CommandSpec } from "./command.ts";
 import { resolveSubcommand } from "./subcommands.ts";

@@ -1,6 +1,6 @@
 /**
  * Saves and restores the state of a RESP client, so that another listener can resume its
- * connection. See served-socket.ts.
+ * connection. See suspendable-socket.ts.
  */
 import type { ConnectedClient } from "./client.ts";
 

@@ -12,7 +12,7 @@ import type { CachingClient, ClientCacheTracker } from "../../engine/keys/key-tr
 import type { KeyspaceNotificationKey } from "../../engine/keys/pubsub.ts";
 import type { Client } from "../clients.ts";
 import { commandKeys } from "./command-keys.ts";
-import { isKeyCommandGroup } from "./key-groups.ts";
+import { isKeyCommandGroup } from "./key-command-groups.ts";
 import type {
   CommandSpec,
   RespClient,

@@ -1,11 +1,11 @@
 /** The state of a connected client, as commands see it. */
 import { toBinaryString } from "../../engine/auth/binary.ts";
-import { isPasswordless } from "../../engine/auth/users.ts";
-import type { Account, UserChange } from "../../engine/auth/users.ts";
+import { isPasswordless } from "../../engine/auth/user-store.ts";
+import type { Account, UserChange } from "../../engine/auth/user-store.ts";
 import { homeNamespace } from "../../engine/auth/namespace-access.ts";
 import { hasLostPermission } from "../../engine/auth/lost-permissions.ts";
 import { consumerAccessRequests } from "../../engine/operations/guarded-events.ts";
-import { ConnectionLimitSlot } from "../../engine/limits/counted-connection.ts";
+import { ConnectionLimitSlot } from "../../engine/limits/connection-limit-slot.ts";
 import {
   baseNamespacePath,
   databaseNumberFromPath,

@@ -18,7 +18,7 @@
  */
 import { isTracing } from "../../ports/tracing.ts";
 import type { SuspendedConnectionStore, ClientSocket } from "../open-port.ts";
-import { SuspendableSocket } from "../served-socket.ts";
+import { SuspendableSocket } from "../suspendable-socket.ts";
 import { useSharedReadBuffer } from "../shared-read-buffer.ts";
 import { restoreClientState, saveClientState } from "./client-state.ts";
 import { ConnectedClient } from "./client.ts";

@@ -9,7 +9,7 @@ import { findTooManyItemsError } from "../../engine/operations/item-limit.ts";
 import type { InteractiveTransaction } from "../../shard/interactive.ts";
 import { isOutcomeUnknown } from "../../sharding/links/local-shard.ts";
 import { findClientCommandDenial, checkCommandAccess } from "./access.ts";
-import { enforceCommandLimits } from "./admit-command.ts";
+import { enforceCommandLimits } from "./enforce-limits.ts";
 import { countRepeatedArguments } from "./command-keys.ts";
 import {
   checkAllowedInTransaction,

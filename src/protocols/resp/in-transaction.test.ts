@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { respDatabase } from "../../../test/support/resp-database.ts";
 import type { CommandSpec } from "./command.ts";
-import { isKeyCommandGroup } from "./key-groups.ts";
+import { isKeyCommandGroup } from "./key-command-groups.ts";
 import { commandTable } from "./commands.ts";
 import { commandsWithTransactionRule, commandBehaviorInTransaction } from "./in-transaction.ts";
 

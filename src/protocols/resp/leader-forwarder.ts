@@ -2,9 +2,9 @@
  * Forwards the requests of a follower's connection to the leader: either a single request, or the
  * rest of the connection. relay.ts decides which requests need the leader.
  */
-import type { LeaderConnector } from "../leader-route.ts";
+import type { LeaderConnector } from "../leader-connector.ts";
 import type { ClientSocket } from "../open-port.ts";
-import type { SuspendableSocket } from "../served-socket.ts";
+import type { SuspendableSocket } from "../suspendable-socket.ts";
 import type { RespClient } from "./command.ts";
 import type { RespRequest } from "./dispatch.ts";
 import type { RequestParser } from "./parser.ts";

@@ -7,7 +7,7 @@ import type { Key } from "../../base/key.ts";
 import { findLiveKeyHeader } from "../../models/keys/keys.ts";
 import { parseOptionsAffectingKeyAccess } from "./access.ts";
 import { commandKeys } from "./command-keys.ts";
-import { isKeyCommandGroup } from "./key-groups.ts";
+import { isKeyCommandGroup } from "./key-command-groups.ts";
 import type { CommandSpec, RespClient } from "./command.ts";
 
 /** The commands that inspect a key without counting as a read. */

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import {
   unimplementedCategories,
   unimplementedCommands,
-} from "../../engine/auth/absent-commands.ts";
+} from "../../engine/auth/unimplemented-commands.ts";
 import { aclRuleCategoriesOf, commandsAndSubcommands } from "./categories.ts";
 import { commandTable } from "./commands.ts";
 import {

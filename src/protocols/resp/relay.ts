@@ -7,8 +7,8 @@
  * Cluster clients, which are redirected with MOVED.
  */
 import { hashSlotOfKey } from "../../base/crc16.ts";
-import { serializableEndpoints } from "../../cluster/node-stream.ts";
-import type { ConnectionAddresses, LeaderConnector } from "../leader-route.ts";
+import { serializableEndpoints } from "../../cluster/inter-node-stream.ts";
+import type { ConnectionAddresses, LeaderConnector } from "../leader-connector.ts";
 import type { RelayedConnection } from "../open-port.ts";
 import { commandKeys } from "./command-keys.ts";
 import type { CommandSpec, RespClient, ParsedCommand } from "./command.ts";

@@ -6,7 +6,7 @@ import type { AccessDenialLog } from "../../engine/auth/access-log.ts";
 import type { LimitEnforcer } from "../../engine/limits/limits.ts";
 import type { Clock } from "../../ports/clock.ts";
 import { ClientRegistry } from "../clients.ts";
-import type { LeaderConnector } from "../leader-route.ts";
+import type { LeaderConnector } from "../leader-connector.ts";
 import type { CommandLookup, RespClient, RespEngine, RespServer } from "./command.ts";
 import { HttpRequestWarningLog } from "./http-request.ts";
 import { PubSubMessageEncoder } from "./subscriptions.ts";

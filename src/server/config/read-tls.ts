@@ -9,7 +9,7 @@ import { createSecureContext } from "node:tls";
 import { isError } from "../../base/any-realm.ts";
 import { CronosError } from "../../base/errors.ts";
 import { normalizeToUtf8 } from "../../base/plain-text.ts";
-import type { TlsCredentials } from "../../protocols/tls-port.ts";
+import type { TlsCredentials } from "../../protocols/tls-detecting-port.ts";
 import type { ClientTlsFiles, TlsFiles } from "./server-config.ts";
 
 /**

@@ -7,7 +7,7 @@ import type { EngineSettings } from "../../engine/common/settings.ts";
 import { defaultClusterName } from "../../log/jetstream/cluster-name.ts";
 import { isNatsAddress, redactNatsAddresses } from "../../log/jetstream/nats-address.ts";
 import type { ConsoleMode } from "../../protocols/http/console/web-settings.ts";
-import type { BackupSchedule } from "../scheduled-backups.ts";
+import type { BackupSchedule } from "../backup-scheduler.ts";
 import { settingDeclarations } from "./declaration.ts";
 import type { SettingValues } from "./declaration.ts";
 import type { ListenAddress, ListenerName } from "./listen-address.ts";

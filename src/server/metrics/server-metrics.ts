@@ -19,11 +19,11 @@ import type {
 import type { UdpListenerStatistics } from "../../protocols/udp/listen.ts";
 import type { FinishedCallMetrics } from "../../protocols/grpc/services/call-tracking.ts";
 import type { FinishedRequestMetrics } from "../../protocols/http/http-server.ts";
-import type { BackupStatistics } from "../scheduled-backups.ts";
+import type { BackupStatistics } from "../backup-scheduler.ts";
 import { LimitMetrics } from "./limit-metrics.ts";
 import { TimingHistogram } from "./timing-histogram.ts";
 import { ShardMetrics } from "./shard-metrics.ts";
-import type { ShardReport } from "../../sharding/shards.ts";
+import type { ShardReport } from "../../sharding/sharding-runtime.ts";
 import type { DroppedSamples } from "../../protocols/http/influx/dropped-samples.ts";
 
 const gauges = {

@@ -1,7 +1,7 @@
 /** Exports per-shard gauges. A database with a single shard has none. */
 import { Gauge } from "prom-client";
 import type { Registry } from "prom-client";
-import type { ShardReport } from "../../sharding/shards.ts";
+import type { ShardReport } from "../../sharding/sharding-runtime.ts";
 
 type ValueOf = (report: ShardReport) => number | undefined;
 

@@ -7,8 +7,8 @@ import { reconcileStreams } from "../../cluster/stream-reconciler.ts";
 import type { RunningClusterNode } from "../../engine/open/open-node.ts";
 import { LeaderReconciler } from "../../sharding/leader-reconciler.ts";
 import { ReplicaReconciler } from "../../sharding/replica-reconciler.ts";
-import type { ShardAdminDependencies } from "../../sharding/shard-control.ts";
-import type { ShardingRuntime } from "../../sharding/shards.ts";
+import type { ShardAdminDependencies } from "../../sharding/shard-admin-service.ts";
+import type { ShardingRuntime } from "../../sharding/sharding-runtime.ts";
 import type { ListenerDependencies } from "../server.ts";
 
 export function startClusterReconcilers(

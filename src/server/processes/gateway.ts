@@ -13,7 +13,7 @@ import { createGrpcCallObserver } from "../listeners.ts";
 import type { ListenerDependencies } from "../server.ts";
 import { createWebSettings } from "../web-settings.ts";
 import type { RunningShardServices } from "./serve-shard.ts";
-import type { SharedPortAcceptor } from "./shared-ports.ts";
+import type { SharedPortAcceptor } from "./shared-port-acceptor.ts";
 
 export interface GatewayDependencies
   extends

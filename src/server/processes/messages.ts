@@ -1,6 +1,6 @@
 /** The IPC messages between the supervisor and the shard processes. */
 import type { Socket } from "node:net";
-import type { SuspendedClient } from "../../cluster/node-stream.ts";
+import type { SuspendedClient } from "../../cluster/inter-node-stream.ts";
 import type { ListenAddress } from "../config/listen-address.ts";
 import type { ServerConfig } from "../config/server-config.ts";
 import type { ServerReadyAnnouncement } from "../server.ts";

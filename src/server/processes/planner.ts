@@ -18,8 +18,8 @@ import {
 } from "../../sharding/placement/plan.ts";
 import type { ShardPlan } from "../../sharding/placement/plan.ts";
 import { shardPlanKey, storedShardCount } from "../../engine/layout/rows.ts";
-import { withPeakShardCount } from "../../sharding/shard-control.ts";
-import type { ShardingRuntime } from "../../sharding/shards.ts";
+import { withPeakShardCount } from "../../sharding/shard-admin-service.ts";
+import type { ShardingRuntime } from "../../sharding/sharding-runtime.ts";
 import { countAllKeys } from "../../models/keys/keys.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { ProcessCountSetting } from "../config/shard-settings.ts";

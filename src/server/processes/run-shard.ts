@@ -6,12 +6,12 @@
 import { once } from "node:events";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import { setLockOwnerPid } from "../../ports/lock-holder.ts";
-import { CertificateReloader } from "../certificate.ts";
+import { CertificateReloader } from "../certificate-reloader.ts";
 import type { SettingValues } from "../config/declaration.ts";
 import { settingsAfterDetach, buildServerConfig } from "../config/server-config.ts";
 import { exitOnUncaught, createLogger, reloadOnSignal } from "../run-server.ts";
 import type { RunServerOptions } from "../run-server.ts";
-import { ReloadableSettings } from "../running-settings.ts";
+import { ReloadableSettings } from "../reloadable-settings.ts";
 import { redirectConsoleToLog, redirectWarningsToLog } from "../redirect-console.ts";
 import { startTracing } from "../tracing/start-tracing.ts";
 import type { ShardStartMessage } from "./messages.ts";

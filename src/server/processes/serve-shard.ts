@@ -1,7 +1,7 @@
 /** Links an open database to the other shards, and opens its port for Redis Cluster clients. */
-import { CommandRelayChannel } from "../../protocols/mongo/relay-link.ts";
-import { ShardingRuntime } from "../../sharding/shards.ts";
-import type { ShardEngine, ShardingRuntimeOptions } from "../../sharding/shards.ts";
+import { CommandRelayChannel } from "../../protocols/mongo/command-relay-channel.ts";
+import { ShardingRuntime } from "../../sharding/sharding-runtime.ts";
+import type { ShardEngine, ShardingRuntimeOptions } from "../../sharding/sharding-runtime.ts";
 import type { StaleReadHandler } from "../../protocols/resp/command.ts";
 import { commandTable } from "../../protocols/resp/commands.ts";
 import { listenResp } from "../../protocols/resp/listen.ts";
@@ -9,7 +9,7 @@ import type { RespListenOptions } from "../../protocols/resp/listen.ts";
 import { RespShardRoutingService } from "../../protocols/resp/routing/routing.ts";
 import type { ListenAddress } from "../config/listen-address.ts";
 import { listenError } from "../listen-error.ts";
-import { GatewayMetricsReporter } from "./gateway-reports.ts";
+import { GatewayMetricsReporter } from "./gateway-metrics-reporter.ts";
 
 export interface ServeShardOptions {
   readonly links: ShardingRuntimeOptions;

@@ -1,7 +1,7 @@
 /**
  * Lets the other processes of a cluster node read this process's replica, as leader or follower.
  */
-import { NodeStaleReadRouter } from "../../sharding/copies/node-replicas.ts";
+import { NodeStaleReadRouter } from "../../sharding/copies/node-stale-read-router.ts";
 import type { Engine } from "../../engine/engine.ts";
 import { RealNetwork } from "../../ports/real-network.ts";
 import { ClientRegistry } from "../../protocols/clients.ts";

@@ -9,13 +9,13 @@ import { must } from "../../base/assert.ts";
 import { toCronosError } from "../../base/errors.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import type { Engine } from "../../engine/engine.ts";
-import { BufferedMetrics } from "../../sharding/topics/topic-loads.ts";
+import { BufferedMetrics } from "../../sharding/topics/topic-load-collector.ts";
 import type { RunningClusterNode } from "../../engine/open/open-node.ts";
 import { open } from "../../engine/open/open.ts";
 import type { ShardOpenOptions } from "../../engine/open/open.ts";
 import { shardDirectory } from "../../engine/layout/directories.ts";
 import { findLogDirectory } from "../../log/segments/log-directory.ts";
-import { ShardAdminService } from "../../sharding/shard-control.ts";
+import { ShardAdminService } from "../../sharding/shard-admin-service.ts";
 import { removeDirectory } from "../../ports/real-directories.ts";
 import { RealDisk } from "../../ports/real-disk.ts";
 import { RealNetwork } from "../../ports/real-network.ts";
@@ -48,7 +48,7 @@ import { serveShard } from "./serve-shard.ts";
 import type { RunningShardServices, ServeShardOptions } from "./serve-shard.ts";
 import { createStaleReadServerFactory } from "./served-replica.ts";
 import type { StaleReadServerFactory } from "./served-replica.ts";
-import { SharedPortAcceptor } from "./shared-ports.ts";
+import { SharedPortAcceptor } from "./shared-port-acceptor.ts";
 
 const UPGRADE_POLL_MS = 200;
 

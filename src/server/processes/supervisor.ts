@@ -33,10 +33,10 @@ import type {
   ShardToSupervisorMessage,
   SharedPortName,
 } from "./messages.ts";
-import type { CertificateReloader } from "../certificate.ts";
+import type { CertificateReloader } from "../certificate-reloader.ts";
 import type { SettingValues } from "../config/declaration.ts";
 import { buildServerConfig } from "../config/server-config.ts";
-import { ClientConnectionDistributor } from "./client-ports.ts";
+import { ClientConnectionDistributor } from "./client-connection-distributor.ts";
 import { sharesMongoPort } from "./messages.ts";
 import { UNRESPONSIVE_AFTER_PINGS, startShardProcessWatchdog } from "./watch-children.ts";
 

@@ -6,7 +6,7 @@ import { text } from "node:stream/consumers";
 import { test } from "node:test";
 import { context, diag, trace } from "@opentelemetry/api";
 import { must } from "../../base/assert.ts";
-import { WarningThrottle } from "../../engine/common/throttled-warnings.ts";
+import { WarningThrottle } from "../../engine/common/warning-throttle.ts";
 import { SimulatedClock } from "../../ports/simulated-clock.ts";
 import { runInSpan } from "../../ports/tracing.ts";
 import { readTracingSettings } from "../config/tracing-settings.ts";

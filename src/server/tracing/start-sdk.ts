@@ -25,7 +25,7 @@ import {
 import type { SpanProcessor } from "@opentelemetry/sdk-trace";
 import { toCronosError } from "../../base/errors.ts";
 import { productVersion } from "../../base/product-version.ts";
-import type { WarningThrottle } from "../../engine/common/throttled-warnings.ts";
+import type { WarningThrottle } from "../../engine/common/warning-throttle.ts";
 import type { OtlpProtocol, TracingSettings } from "../config/tracing-settings.ts";
 
 const exporters = {

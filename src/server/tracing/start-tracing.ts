@@ -1,6 +1,6 @@
 /** Turns tracing on if the environment asks for it. Only then is the SDK loaded. */
 import { toCronosError } from "../../base/errors.ts";
-import { WarningThrottle } from "../../engine/common/throttled-warnings.ts";
+import { WarningThrottle } from "../../engine/common/warning-throttle.ts";
 import type { Clock, Timer } from "../../ports/clock.ts";
 import { isTracing } from "../../ports/tracing.ts";
 import { readTracingSettings } from "../config/tracing-settings.ts";

@@ -7,7 +7,7 @@
 import { asBuffer } from "../../base/as-buffer.ts";
 import { assert, must } from "../../base/assert.ts";
 import { CronosError } from "../../base/errors.ts";
-import type { ShardRpcClient } from "../../cluster/links.ts";
+import type { ShardRpcClient } from "../../cluster/shard-link-manager.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import { encodeBucket } from "../../models/documents/bucket.ts";
 import type { Bucket } from "../../models/documents/bucket.ts";
@@ -27,7 +27,7 @@ import type { CopyProgress, MovingRowSelection, CopiedRowBatch } from "../moves/
 import type { ChangeStreamOutbox } from "./change-outbox.ts";
 import { BucketCopyWriter } from "./copy-writer.ts";
 import type { CopiedDocument } from "./copy-writer.ts";
-import type { BucketShardDependencies } from "./part-server.ts";
+import type { BucketShardDependencies } from "./bucket-shard-server.ts";
 
 /**
  * The number of rows per pull. A target indexes them in one operation, which blocks its other

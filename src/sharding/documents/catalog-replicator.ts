@@ -10,8 +10,8 @@
 import { asBuffer } from "../../base/as-buffer.ts";
 import type { Key } from "../../base/key.ts";
 import { readField } from "../../bson/read.ts";
-import { SHARD_RESTART_WAIT_MS_MAX, shardDownError } from "../../cluster/links.ts";
-import type { ShardRpcClient } from "../../cluster/links.ts";
+import { SHARD_RESTART_WAIT_MS_MAX, shardDownError } from "../../cluster/shard-link-manager.ts";
+import type { ShardRpcClient } from "../../cluster/shard-link-manager.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import { decodeBucket, mergeMultikeyAndLongKeyFlags } from "../../models/documents/bucket.ts";
 import type { Bucket } from "../../models/documents/bucket.ts";
@@ -30,7 +30,7 @@ import { sleep } from "../../ports/sleep.ts";
 import type { OperationTransaction } from "../../shard/operation.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import { executeWithoutQuotas, withoutQuotas } from "../links/local-shard.ts";
-import type { DocumentShardDependencies } from "./documents-host.ts";
+import type { DocumentShardDependencies } from "./document-shard-dependencies.ts";
 
 /**
  * The time that the meta shard waits for a process to confirm an update. All its writes wait

@@ -6,19 +6,19 @@
  *   2. The meta shard stores the recent changes in time order. Outboxes wait until then.
  *   3. Each shard confirms that step 1 is durable. If one does not, the history is discarded.
  */
-import { shardDownError } from "../../cluster/links.ts";
-import type { ShardRpcClient } from "../../cluster/links.ts";
+import { shardDownError } from "../../cluster/shard-link-manager.ts";
+import type { ShardRpcClient } from "../../cluster/shard-link-manager.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import { scopesOverlap } from "../../models/documents/change-scope.ts";
 import type { WatchedScope } from "../../models/documents/change-scope.ts";
 import { readChangesFrom, nextChangeNumber } from "../../models/documents/changes.ts";
-import type { EncodedRecentChanges } from "../../models/documents/change-handover.ts";
+import type { EncodedRecentChanges } from "../../models/documents/recent-changes-codec.ts";
 import { awaitWithTimeout } from "../../ports/sleep.ts";
 import { RowsLockedError } from "../../shard/cross-shard-hooks.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import { withoutQuotas } from "../links/local-shard.ts";
 import type { ChangeStreamOutbox } from "./change-outbox.ts";
-import type { BucketShardDependencies } from "./part-server.ts";
+import type { BucketShardDependencies } from "./bucket-shard-server.ts";
 
 /**
  * The size limit for the recent changes of all shards together, which are stored in one operation.

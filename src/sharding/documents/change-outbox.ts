@@ -8,7 +8,7 @@
 import { assert, must } from "../../base/assert.ts";
 import { keyFromBytes, keyToBytes, encodeKeyU48 } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
-import type { ShardRpcClient } from "../../cluster/links.ts";
+import type { ShardRpcClient } from "../../cluster/shard-link-manager.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import {
   decodeChange,
@@ -24,7 +24,7 @@ import { awaitWithTimeout } from "../../ports/sleep.ts";
 import type { OperationTransaction } from "../../shard/operation.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { BucketTrafficTracker } from "./bucket-traffic.ts";
-import type { DocumentShardDependencies } from "./documents-host.ts";
+import type { DocumentShardDependencies } from "./document-shard-dependencies.ts";
 
 const BATCH_BYTES = 1024 * 1024;
 /**

@@ -10,7 +10,7 @@ import { pushToMapList } from "../../base/maps.ts";
 import { readDocument } from "../../bson/read.ts";
 import { bsonDocumentFromFields } from "../../bson/types.ts";
 import type { BsonArray, BsonDocument } from "../../bson/types.ts";
-import { lostResponseError } from "../../cluster/link.ts";
+import { lostResponseError } from "../../cluster/shard-link.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import { compileAggregate } from "../../engine/documents/aggregate-documents.ts";
 import type { CompiledAggregate } from "../../engine/documents/aggregate-documents.ts";
@@ -36,7 +36,7 @@ import {
   shardOfSlot,
 } from "../../models/documents/placement.ts";
 import type { BucketShardLayout } from "../../models/documents/placement.ts";
-import { mergeShardResults } from "../../mql/divided/merge-parts.ts";
+import { mergeShardResults } from "../../mql/divided/merge-shard-results.ts";
 import { planShardedPipeline } from "../../mql/divided/split-pipeline.ts";
 import { compileFilterNode } from "../../mql/filter/compile-filter.ts";
 import type { FilterNode } from "../../mql/filter/filter-node.ts";
@@ -52,14 +52,14 @@ import type {
 import { filterDocuments } from "../../mql/pipeline/stages/match.ts";
 import { wrapDocumentWithScore } from "../../mql/pipeline/stages/vector-search.ts";
 import type { PausableIterable } from "../../mql/steps.ts";
-import type { BucketCallRouter } from "./bucket-routes.ts";
+import type { BucketCallRouter } from "./bucket-call-router.ts";
 import { isRemoteBucket } from "./catalog-replicator.ts";
 import { shardOfNewDocument } from "./divided-insert.ts";
-import type { DividedBucketReader } from "./divided-reads.ts";
-import { openNamespaceContext } from "./documents-host.ts";
-import type { DocumentShardDependencies } from "./documents-host.ts";
-import { currentBucketDefinition } from "./part-server.ts";
-import type { BucketShardCall } from "./part-call.ts";
+import type { DividedBucketReader } from "./divided-bucket-reader.ts";
+import { openNamespaceContext } from "./document-shard-dependencies.ts";
+import type { DocumentShardDependencies } from "./document-shard-dependencies.ts";
+import { currentBucketDefinition } from "./bucket-shard-server.ts";
+import type { BucketShardCall } from "./bucket-shard-call.ts";
 import { ShardPipelineInputs } from "./shard-inputs.ts";
 import { readShardsAtSnapshot } from "./snapshot-reads.ts";
 

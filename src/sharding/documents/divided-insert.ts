@@ -12,7 +12,7 @@ import { pushToMapList } from "../../base/maps.ts";
 import { partlyAppliedError } from "../../base/outcome.ts";
 import { findElement } from "../../bson/read.ts";
 import type { BsonValue } from "../../bson/types.ts";
-import { lostResponseError } from "../../cluster/link.ts";
+import { lostResponseError } from "../../cluster/shard-link.ts";
 import { allSettledOrThrow } from "../../engine/common/all-settled-or-throw.ts";
 import type {
   FailedStatement,
@@ -30,8 +30,8 @@ import {
   shardOfSlot,
 } from "../../models/documents/placement.ts";
 import type { BucketShardLayout } from "../../models/documents/placement.ts";
-import type { BucketCallRouter, RoutedBucketContext } from "./bucket-routes.ts";
-import { sumOf } from "./divided-reads.ts";
+import type { BucketCallRouter, RoutedBucketContext } from "./bucket-call-router.ts";
+import { sumOf } from "./divided-bucket-reader.ts";
 import { transactWithRetries } from "./document-transactions.ts";
 
 /**

@@ -14,7 +14,7 @@ import {
   transactionAbortedError,
 } from "../links/local-shard.ts";
 import { CrossShardCoordinator } from "../transactions/coordinator.ts";
-import type { DocumentShardDependencies } from "./documents-host.ts";
+import type { DocumentShardDependencies } from "./document-shard-dependencies.ts";
 
 /**
  * The maximum number of attempts. An attempt fails only if another client has committed or a bucket

@@ -10,13 +10,13 @@ import type { MaybePromise } from "../../engine/documents/documents-api.ts";
 import type { WrittenDocument } from "../../models/documents/bucket-writer.ts";
 import type { InteractiveTransaction } from "../../shard/interactive.ts";
 import type { TransactionBranchAddress } from "../transactions/branches.ts";
-import { DocumentReadWriteSet } from "../transactions/row-footprint.ts";
+import { DocumentReadWriteSet } from "../transactions/document-read-write-set.ts";
 import type { ChangeStreamOutbox } from "./change-outbox.ts";
-import type { DocumentShardDependencies } from "./documents-host.ts";
+import type { DocumentShardDependencies } from "./document-shard-dependencies.ts";
 import { IdReservationTable } from "./id-reservations.ts";
 import type { IdReservation } from "./id-reservations.ts";
-import { idInsertLockName } from "./part-snapshots.ts";
-import type { BucketSnapshotRegistry } from "./part-snapshots.ts";
+import { idInsertLockName } from "./bucket-snapshot-registry.ts";
+import type { BucketSnapshotRegistry } from "./bucket-snapshot-registry.ts";
 
 export interface TransactionAddress extends TransactionBranchAddress {
   readonly isIsolated: boolean;

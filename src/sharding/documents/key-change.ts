@@ -14,7 +14,7 @@ import { andThen } from "../../engine/documents/maybe-promise.ts";
 import type { SessionCallContext } from "../../engine/sessions/call-context.ts";
 import { documentRowKey } from "../../models/documents/bucket-writer.ts";
 import type { BucketWriter } from "../../models/documents/bucket-writer.ts";
-import type { DocumentShardDependencies } from "./documents-host.ts";
+import type { DocumentShardDependencies } from "./document-shard-dependencies.ts";
 
 export interface ShardKeyChangeResult<Result> {
   readonly result: Result;

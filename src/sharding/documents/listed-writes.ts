@@ -10,14 +10,14 @@ import { awaitAllWrites, partlyAppliedError } from "../../base/outcome.ts";
 import { encodeOrderedKey } from "../../bson/ordered-key.ts";
 import { bsonDocumentFromFields } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
-import { lostResponseError } from "../../cluster/link.ts";
+import { lostResponseError } from "../../cluster/shard-link.ts";
 import { allSettledOrThrow } from "../../engine/common/all-settled-or-throw.ts";
-import { documentIdOf } from "../../engine/documents/buckets.ts";
+import { documentIdOf } from "../../engine/documents/bucket-manager.ts";
 import type { DocumentCursor, FindRequest } from "../../engine/documents/documents-api.ts";
 import { restrictFilterToIds } from "../../engine/documents/update-documents.ts";
 import { mqlError } from "../../mql/mql-error.ts";
-import type { BucketCallRouter, RoutedBucketContext } from "./bucket-routes.ts";
-import type { DocumentResultOf } from "./documents-host.ts";
+import type { BucketCallRouter, RoutedBucketContext } from "./bucket-call-router.ts";
+import type { DocumentResultOf } from "./document-shard-dependencies.ts";
 import { readShardsAtSnapshot } from "./snapshot-reads.ts";
 import type { MultiShardCall } from "./snapshot-reads.ts";
 

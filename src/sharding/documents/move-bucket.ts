@@ -7,7 +7,7 @@
  */
 import { assert, must } from "../../base/assert.ts";
 import { CronosError } from "../../base/errors.ts";
-import type { ShardRpcClient } from "../../cluster/links.ts";
+import type { ShardRpcClient } from "../../cluster/shard-link-manager.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import { allSettledOrThrow } from "../../engine/common/all-settled-or-throw.ts";
 import { decodeBucket, mergeMultikeyAndLongKeyFlags } from "../../models/documents/bucket.ts";
@@ -32,8 +32,8 @@ import { runDataMove } from "../moves/run-move.ts";
 import type { DataMoveSteps } from "../moves/run-move.ts";
 import { moveInterruptedError } from "./bucket-copier.ts";
 import type { BucketCopyCalls, BucketMoveId } from "./bucket-copier.ts";
-import type { DocumentShardDependencies } from "./documents-host.ts";
-import type { BucketShardDependencies } from "./part-server.ts";
+import type { DocumentShardDependencies } from "./document-shard-dependencies.ts";
+import type { BucketShardDependencies } from "./bucket-shard-server.ts";
 
 /**
  * How long new calls are paused while a long write finishes. After that, calls resume for

@@ -6,8 +6,8 @@ export interface RemoteCursorBatch {
   /** Whether the remote cursor is still open. It closes itself after the last document. */
   readonly isOpen: boolean;
   /**
-   * The time of the oldest change that the read may have missed (see unseen-changes.ts). Only the
-   * first batch has it.
+   * The time of the oldest change that the read may have missed (see missed-remote-changes.ts).
+   * Only the first batch has it.
    */
   readonly unseenSince?: number | undefined;
 }

@@ -8,11 +8,15 @@ import { collectDistinctValues } from "../../engine/documents/read-documents.ts"
 import { andThen } from "../../engine/documents/maybe-promise.ts";
 import type { SessionCallContext } from "../../engine/sessions/call-context.ts";
 import { bucketMovedError, isOnlyOnShard } from "../../models/documents/placement.ts";
-import type { BucketCallRouter, RoutedBucketContext } from "./bucket-routes.ts";
+import type { BucketCallRouter, RoutedBucketContext } from "./bucket-call-router.ts";
 import { insertIntoDividedBucket } from "./divided-insert.ts";
-import { DividedBucketReader } from "./divided-reads.ts";
-import { DividedBucketWriter } from "./divided-writes.ts";
-import type { DocumentCallName, DocumentRequestOf, DocumentResultOf } from "./documents-host.ts";
+import { DividedBucketReader } from "./divided-bucket-reader.ts";
+import { DividedBucketWriter } from "./divided-bucket-writer.ts";
+import type {
+  DocumentCallName,
+  DocumentRequestOf,
+  DocumentResultOf,
+} from "./document-shard-dependencies.ts";
 import { ShardPipelineInputs } from "./shard-inputs.ts";
 import { routePipeline, pipelineUsesOtherShards } from "./cross-shard-pipeline.ts";
 

@@ -5,7 +5,7 @@
 import { must } from "../../base/assert.ts";
 import type { Key } from "../../base/key.ts";
 import type { BsonDocument } from "../../bson/types.ts";
-import type { ShardRpcClient } from "../../cluster/links.ts";
+import type { ShardRpcClient } from "../../cluster/shard-link-manager.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import type {
   AtomicCallback,
@@ -26,25 +26,25 @@ import type { BucketShardLayout } from "../../models/documents/placement.ts";
 import { awaitWithTimeout } from "../../ports/sleep.ts";
 import type { OperationTransaction } from "../../shard/operation.ts";
 import { BucketCopier } from "./bucket-copier.ts";
-import { BucketLoadReporter } from "./bucket-loads.ts";
+import { BucketLoadReporter } from "./bucket-load-reporter.ts";
 import { BucketPlacer } from "./bucket-placer.ts";
 import type { BucketPlacerDependencies } from "./bucket-placer.ts";
-import { BucketCallRouter } from "./bucket-routes.ts";
+import { BucketCallRouter } from "./bucket-call-router.ts";
 import { BucketTrafficTracker } from "./bucket-traffic.ts";
 import { CatalogReplicator } from "./catalog-replicator.ts";
 import { ChangeStreamOutbox } from "./change-outbox.ts";
-import { sumOf } from "./divided-reads.ts";
+import { sumOf } from "./divided-bucket-reader.ts";
 import { createCoordinatedTransaction, transactWithRetries } from "./document-transactions.ts";
-import type { DocumentShardDependencies } from "./documents-host.ts";
+import type { DocumentShardDependencies } from "./document-shard-dependencies.ts";
 import { ChangeHistoryStarter } from "./change-history-starter.ts";
 import { DuplicateIdLookupService } from "./id-lookups.ts";
-import { RemoteIndexBuilder } from "./remote-index-builds.ts";
-import { currentBucketDefinition } from "./part-server.ts";
-import type { BucketShardDependencies } from "./part-server.ts";
-import { BucketSnapshotRegistry } from "./part-snapshots.ts";
+import { RemoteIndexBuilder } from "./remote-index-builder.ts";
+import { currentBucketDefinition } from "./bucket-shard-server.ts";
+import type { BucketShardDependencies } from "./bucket-shard-server.ts";
+import { BucketSnapshotRegistry } from "./bucket-snapshot-registry.ts";
 import { createRoutedDocumentCalls } from "./routed-calls.ts";
 import { UniqueIdEnforcer } from "./unique-ids.ts";
-import { ShardWriteBatcher } from "./write-batches.ts";
+import { ShardWriteBatcher } from "./shard-write-batcher.ts";
 
 /** A process that does not reply within this time is left out of the metrics. */
 const REPLY_MS_MAX = 1_000;

@@ -4,11 +4,11 @@ import { outcomeOfFailedCall } from "../../base/outcome.ts";
 import { allSettledOrThrow } from "../../engine/common/all-settled-or-throw.ts";
 import { InterruptibleOperationTracker } from "../../engine/sessions/interruptions.ts";
 import { isDividedByNonIdKey } from "../../models/documents/placement.ts";
-import type { BucketCallRouter, RoutedBucketContext } from "./bucket-routes.ts";
-import type { DocumentCallName, DocumentResultOf } from "./documents-host.ts";
+import type { BucketCallRouter, RoutedBucketContext } from "./bucket-call-router.ts";
+import type { DocumentCallName, DocumentResultOf } from "./document-shard-dependencies.ts";
 import { RemoteCursor } from "./remote-cursor.ts";
-import type { BucketShardCall } from "./part-call.ts";
-import { isSnapshotLostError } from "./part-snapshots.ts";
+import type { BucketShardCall } from "./bucket-shard-call.ts";
+import { isSnapshotLostError } from "./bucket-snapshot-registry.ts";
 
 /** The maximum number of attempts. An attempt fails if a shard restarts or hangs. */
 const TRIES_MAX = 10;
@@ -87,7 +87,7 @@ export async function readShardsIndependently<Name extends DocumentCallName>(
 
 /**
  * Blocks shard key changes on the highest-numbered shard, and then takes the snapshots of the
- * others. See part-snapshots.ts.
+ * others. See bucket-snapshot-registry.ts.
  */
 async function takeSnapshots(
   routes: BucketCallRouter,

@@ -16,8 +16,8 @@ import { CronosError, isCronosError } from "../../base/errors.ts";
 import type { Key } from "../../base/key.ts";
 import { outcomeOfFailedCall } from "../../base/outcome.ts";
 import { findElement } from "../../bson/read.ts";
-import { shardDownError } from "../../cluster/links.ts";
-import type { ShardRpcClient } from "../../cluster/links.ts";
+import { shardDownError } from "../../cluster/shard-link-manager.ts";
+import type { ShardRpcClient } from "../../cluster/shard-link-manager.ts";
 import { allSettledOrThrow } from "../../engine/common/all-settled-or-throw.ts";
 import { DocumentLockedError } from "../../engine/documents/document-locks.ts";
 import type { MaybePromise, IdUniquenessCheck } from "../../engine/documents/documents-api.ts";
@@ -32,7 +32,7 @@ import { placementOf } from "../../models/documents/placement.ts";
 import { isInternalError } from "../../shard/operation.ts";
 import { RowsLockedError } from "../../shard/cross-shard-hooks.ts";
 import { abortReasonProcessDown, transactionAbortedError } from "../links/local-shard.ts";
-import type { DocumentShardDependencies } from "./documents-host.ts";
+import type { DocumentShardDependencies } from "./document-shard-dependencies.ts";
 import { readWriteSetOfRows } from "./id-lookups.ts";
 import type {
   DuplicateIdLookupService,
@@ -45,7 +45,7 @@ import { decodeWireValue, encodeWireValue } from "./wire.ts";
 
 /**
  * The name of the link service for _id lookups. Version 0.2.0 lacks it, and also lacks the features
- * of part-snapshots.ts and listed-writes.ts.
+ * of bucket-snapshot-registry.ts and listed-writes.ts.
  */
 const SERVICE = "document ids";
 /** The maximum number of ids in one lookup. The other shard checks them without yielding. */

@@ -5,7 +5,11 @@ import type {
   CrossShardKeysApi,
   NamespacedKeyPrefix,
 } from "../../engine/keys/cross-shard-keys-api.ts";
-import type { KeyScanProgress, ListedKey, KeyScanDecision } from "../../models/keys/key-levels.ts";
+import type {
+  KeyScanProgress,
+  ListedKey,
+  KeyScanDecision,
+} from "../../models/keys/list-keys-by-prefix.ts";
 import { shortenLongName } from "../../models/keys/rows.ts";
 import type { CoordinatorRunner } from "./routed-keys.ts";
 import { deleteOrCountAcrossShards, listKeysAcrossShards, withKeysLocked } from "./several-keys.ts";

@@ -4,20 +4,20 @@
  */
 import { CronosError, isCronosError } from "../../base/errors.ts";
 import { notRunError, outcomeOfFailedCall } from "../../base/outcome.ts";
-import type { ShardLinkManager } from "../../cluster/links.ts";
+import type { ShardLinkManager } from "../../cluster/shard-link-manager.ts";
 import type { Log } from "../../log/log.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Shard } from "../../shard/shard.ts";
 import { RowsLockedError } from "../../shard/cross-shard-hooks.ts";
 import type { Transaction } from "../../shard/transaction.ts";
-import type { SharedKeyspaceServices } from "../../engine/keys/shared-key-state.ts";
+import type { SharedKeyspaceServices } from "../../engine/keys/shared-keyspace-services.ts";
 import type { NamespacesService } from "../../engine/keys/namespaces-service.ts";
-import type { ZMapWatchRegistry } from "../../engine/keys/zmap-watches.ts";
+import type { ZMapWatchRegistry } from "../../engine/keys/zmap-watch-registry.ts";
 import type { Session } from "../../engine/sessions/session.ts";
 import type { RowLockTable } from "../transactions/row-locks.ts";
 import type { KeyLockTable } from "../transactions/key-locks.ts";
 import type { SlotRoutingTable } from "../placement/routes.ts";
-import type { RetryingTaskRunner } from "./background-tasks.ts";
+import type { RetryingTaskRunner } from "./retrying-task-runner.ts";
 
 /** The services that an open engine provides. */
 export interface LocalShardDependencies {

@@ -2,7 +2,7 @@
  * Polls the other shards, so that the meta shard can report without waiting whether they accept
  * writes.
  */
-import type { ShardRpcClient } from "../../cluster/links.ts";
+import type { ShardRpcClient } from "../../cluster/shard-link-manager.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import type { Timer } from "../../ports/clock.ts";
 import type { LocalShardServices } from "./local-shard.ts";

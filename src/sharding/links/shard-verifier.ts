@@ -1,11 +1,11 @@
 /**
- * Makes the other shards read all their rows in order to detect corruption. See read-all-rows.ts.
+ * Makes the other shards read all their rows in order to detect corruption. See verify-rows.ts.
  */
 import { CronosError, isCronosError } from "../../base/errors.ts";
 import type { Key } from "../../base/key.ts";
-import type { ShardRpcClient } from "../../cluster/links.ts";
+import type { ShardRpcClient } from "../../cluster/shard-link-manager.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
-import { verifyRowsForTimeSlice } from "../../engine/admin/read-all-rows.ts";
+import { verifyRowsForTimeSlice } from "../../engine/admin/verify-rows.ts";
 import type { LocalShardServices } from "./local-shard.ts";
 import { storedShardCount } from "../../engine/layout/rows.ts";
 

@@ -2,7 +2,7 @@
  * Sends each new script to all other shards, because after one EVAL a client may send EVALSHA for
  * keys on any shard.
  */
-import type { ShardLinkManager } from "../../cluster/links.ts";
+import type { ShardLinkManager } from "../../cluster/shard-link-manager.ts";
 import type { LuaScriptService } from "../../engine/scripts/scripts.ts";
 
 interface Calls {

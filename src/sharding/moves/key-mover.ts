@@ -11,7 +11,7 @@ import { assert } from "../../base/assert.ts";
 import { hashSlotOfKey } from "../../base/crc16.ts";
 import { keyAfterPrefix, keyToBytes, readKeyU32 } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
-import type { ShardRpcClient } from "../../cluster/links.ts";
+import type { ShardRpcClient } from "../../cluster/shard-link-manager.ts";
 import { keyNameFromHeader } from "../../models/keys/header.ts";
 import {
   readKeyForTransfer,

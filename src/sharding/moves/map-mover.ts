@@ -12,7 +12,7 @@ import type { CronosError } from "../../base/errors.ts";
 import { encodeKeyU8 } from "../../base/key.ts";
 import { getOrCreate } from "../../base/maps.ts";
 import { notRunError } from "../../base/outcome.ts";
-import type { ShardRpcClient } from "../../cluster/links.ts";
+import type { ShardRpcClient } from "../../cluster/shard-link-manager.ts";
 import { allSettledOrThrow } from "../../engine/common/all-settled-or-throw.ts";
 import { encodeJsonRowValue, decodeJsonRowValue } from "../../models/events/topics/rows.ts";
 import { namespaceIdOfMapRow, allZMapRowsRange, ZMapKeyspace } from "../../models/zmap/rows.ts";

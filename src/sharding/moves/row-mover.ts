@@ -10,7 +10,7 @@
  * Progress is only in memory: after a restart, a lost link or any error the copy begins again.
  */
 import type { CronosError } from "../../base/errors.ts";
-import type { ShardRpcClient } from "../../cluster/links.ts";
+import type { ShardRpcClient } from "../../cluster/shard-link-manager.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import { executeWithoutQuotas } from "../links/local-shard.ts";
 import type { LocalShardServices } from "../links/local-shard.ts";

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { SimulatedClock } from "../../ports/simulated-clock.ts";
 import { runDataMove } from "./run-move.ts";
 import { notRunError } from "../../base/outcome.ts";
-import { RetryingTaskRunner } from "../links/background-tasks.ts";
+import { RetryingTaskRunner } from "../links/retrying-task-runner.ts";
 
 for (const [failing, expected, error] of [
   [[], "begin copy copy hold switch settle", undefined],

@@ -14,7 +14,7 @@ import { isSameStreamCreationTime, nodeStateFile } from "../../cluster/node-file
 import type { ShutdownPosition } from "../../cluster/node-file.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import { findCausalCut } from "../../engine/backup/causal-cut.ts";
-import { StreamLogTimestampReader } from "../../engine/backup/growing-stream.ts";
+import { StreamLogTimestampReader } from "../../engine/backup/stream-log-timestamp-reader.ts";
 import { allSettledOrThrow } from "../../engine/common/all-settled-or-throw.ts";
 import {
   applyClusterLogUpTo,

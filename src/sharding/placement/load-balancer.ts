@@ -3,7 +3,7 @@
  * next-move.ts. It runs on the meta shard and stores nothing: each `MovableUnitProvider` knows
  * where its units are, and moves them.
  */
-import type { ShardLinkManager } from "../../cluster/links.ts";
+import type { ShardLinkManager } from "../../cluster/shard-link-manager.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import type { Clock, Timer } from "../../ports/clock.ts";
 import { IMBALANCE_OPS_PER_SECOND_MIN, loadsByShard, chooseNextMove } from "./next-move.ts";

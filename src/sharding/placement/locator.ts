@@ -4,7 +4,7 @@
  */
 import { tryOrUndefined } from "../../base/or-undefined.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
-import type { DocumentService } from "../../engine/documents/documents.ts";
+import type { DocumentService } from "../../engine/documents/document-service.ts";
 import { NO_OWNING_SHARD } from "../../engine/parts/shard-locations.ts";
 import type {
   DividedBucketLayout,

@@ -2,9 +2,9 @@
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import type { SeriesWriteService } from "../../engine/series/results/write-service.ts";
 import type { WriteFeedBypassSwitch } from "../../engine/series/standing/feed-bypass.ts";
-import { LineProtocolDistributor } from "./direct-writes.ts";
-import { PointWriteForwarder } from "./forwarded-writes.ts";
-import type { PointWriteAuthDependencies } from "./forwarded-writes.ts";
+import { LineProtocolDistributor } from "./line-protocol-distributor.ts";
+import { PointWriteForwarder } from "./point-write-forwarder.ts";
+import type { PointWriteAuthDependencies } from "./point-write-forwarder.ts";
 import { servePointShardCalls } from "./serve-points.ts";
 import type { PointServiceDependencies } from "./serve-points.ts";
 

@@ -5,7 +5,7 @@
 import { CronosError } from "../../base/errors.ts";
 import { keyFromBytes, keyToBytes } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
-import type { ShardLinkManager, ShardRpcClient } from "../../cluster/links.ts";
+import type { ShardLinkManager, ShardRpcClient } from "../../cluster/shard-link-manager.ts";
 import { META_SHARD, SlotMap } from "../../cluster/slot-map.ts";
 import { SerialQueue } from "../../engine/common/serial-queue.ts";
 import { ScopedMemoryAccount } from "../../influxql/memory-account.ts";
@@ -17,7 +17,7 @@ import type { WriteBatch } from "../../models/series/lines/write-batch.ts";
 import { exportPoints } from "../../models/series/points/export-points.ts";
 import type { ExportedBatch, ExportRequest } from "../../models/series/points/export-points.ts";
 import { markForwardedChunk } from "../../models/series/points/outbox-entry.ts";
-import type { PointRemoval } from "../../models/series/points/removal-note.ts";
+import type { PointRemoval } from "../../models/series/points/point-removal-log.ts";
 import type { SeriesStorageReadView } from "../../models/series/points/view.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Shard } from "../../shard/shard.ts";

@@ -9,8 +9,8 @@
 import { CronosError, isCronosError } from "../../base/errors.ts";
 import { encodeKeyText, encodeKeyU32 } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
-import { createRescheduleChange } from "../../engine/events/event-queries.ts";
-import { ackOrNackInTransaction } from "../../models/events/deliveries/settle-committed.ts";
+import { createRescheduleChange } from "../../engine/events/event-lookup-and-change.ts";
+import { ackOrNackInTransaction } from "../../models/events/deliveries/ack-in-transaction.ts";
 import {
   committedTxStepRowPrefix,
   encodeJsonRowValue,

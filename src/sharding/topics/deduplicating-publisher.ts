@@ -8,7 +8,7 @@
  * A publish with a priority, or one that replaces by id, first waits for the topic to be
  * consolidated on one shard.
  */
-import type { ShardRpcClient } from "../../cluster/links.ts";
+import type { ShardRpcClient } from "../../cluster/shard-link-manager.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import { wasEventStoredBefore } from "../../models/events/dedup/known-id.ts";
 import type { EventCreationOrder } from "../../models/events/dedup/known-id.ts";
@@ -22,15 +22,15 @@ import {
   splitPublishByTarget,
 } from "./publish-call.ts";
 import type { PublishCall, AnyPublishReceipt } from "./publish-call.ts";
-import { packEventIds } from "./part-calls.ts";
-import type { DividedTopicShardCalls } from "./part-calls.ts";
-import type { TopicLocationDirectory } from "./topic-locations.ts";
+import { packEventIds } from "./divided-topic-shard-calls.ts";
+import type { DividedTopicShardCalls } from "./divided-topic-shard-calls.ts";
+import type { TopicLocationDirectory } from "./topic-location-directory.ts";
 import type { TopicCallDispatcher } from "./topic-calls.ts";
 import type { TopicRoutingDependencies } from "./topic-dependencies.ts";
 import { shardOfPartition, shardsOfTopic } from "./topic-location.ts";
 import type { TopicLocation } from "./topic-location.ts";
 import type { TopicPlacer } from "./topic-placer.ts";
-import type { TopicCallGate } from "./topic-routes.ts";
+import type { TopicCallGate } from "./topic-call-gate.ts";
 
 export interface DeduplicatingPublisherDependencies extends Pick<
   TopicRoutingDependencies,

@@ -10,8 +10,8 @@ import type {
   EncodedSubscribeOptions,
   EncodedEventSubscriber,
 } from "../../engine/events/encoded-events.ts";
-import { deliveryBytes } from "./hosted-streams.ts";
-import type { TopicStreamMessage, SubscriptionCommand } from "./hosted-streams.ts";
+import { deliveryBytes } from "./topic-stream-service.ts";
+import type { TopicStreamMessage, SubscriptionCommand } from "./topic-stream-service.ts";
 import { SharedCreditWindow } from "./shared-window.ts";
 import type { TopicRoutingDependencies } from "./topic-dependencies.ts";
 

@@ -18,9 +18,9 @@ import type { BatchReceipt, PublishReceipt } from "../../engine/events/events-ap
 import type { EventsService, NamespaceEventsOptions } from "../../engine/events/events-service.ts";
 import type { PublishCall, AnyPublishReceipt } from "./publish-call.ts";
 import type { PublishRouter } from "./publish-router.ts";
-import { CrossShardSubscription } from "./routed-subscription.ts";
-import type { TopicStreamDependencies } from "./routed-subscription.ts";
-import { startCrossShardEventPoll } from "./routed-take.ts";
+import { CrossShardSubscription } from "./cross-shard-subscription.ts";
+import type { TopicStreamDependencies } from "./cross-shard-subscription.ts";
+import { startCrossShardEventPoll } from "./cross-shard-event-poll.ts";
 import type {
   TopicCallArguments,
   TopicCallName,

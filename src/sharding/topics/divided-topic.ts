@@ -2,7 +2,7 @@
 import { keyFromBytes, keyToBytes } from "../../base/key.ts";
 import { pushToMapList } from "../../base/maps.ts";
 import { awaitAllWrites, throwPartlyApplied } from "../../base/outcome.ts";
-import type { ShardLinkManager, ShardRpcClient } from "../../cluster/links.ts";
+import type { ShardLinkManager, ShardRpcClient } from "../../cluster/shard-link-manager.ts";
 import { allSettledOrThrow } from "../../engine/common/all-settled-or-throw.ts";
 import { eventOperationByName } from "../../engine/operations/event-operations.ts";
 import { createMethodInvoker } from "../../engine/operations/operation.ts";
@@ -14,7 +14,7 @@ import { deadLetterKey } from "../../models/events/topics/rows.ts";
 import type { Topic } from "../../models/events/topics/topic.ts";
 import { checkGroupJoinable } from "../../engine/events/bound-groups.ts";
 import { deadLetterResponseBytes } from "../../engine/events/dead-letter-admin.ts";
-import { encodePendingPageToken } from "../../engine/events/event-queries.ts";
+import { encodePendingPageToken } from "../../engine/events/event-lookup-and-change.ts";
 import type {
   ChangedEvents,
   EventSelector,
@@ -22,11 +22,11 @@ import type {
   Page,
   StoredEvent,
 } from "../../engine/events/events-api.ts";
-import type { GroupIdentityCoordinator } from "./divided-groups.ts";
+import type { GroupIdentityCoordinator } from "./group-identity-coordinator.ts";
 import { sumFields, mergeGroupInfo, mergeTopicInfo, mergeByKey } from "./merge-results.ts";
 import { mergePages } from "./merge-pages.ts";
-import { packEventIds } from "./part-calls.ts";
-import type { DividedTopicShardCalls } from "./part-calls.ts";
+import { packEventIds } from "./divided-topic-shard-calls.ts";
+import type { DividedTopicShardCalls } from "./divided-topic-shard-calls.ts";
 import type { TopicCallArguments, TopicCallName, TopicCallResult } from "./topic-calls.ts";
 import { shardOfPartition, shardsOfTopic } from "./topic-location.ts";
 

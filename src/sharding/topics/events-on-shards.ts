@@ -9,8 +9,8 @@ import type { EventOperation } from "../../engine/operations/define-event-operat
 import { createApiFromOperations, createMethodInvoker } from "../../engine/operations/operation.ts";
 import { DirectToShardEventCalls } from "./direct-events.ts";
 import type { DirectEventCallDependencies } from "./direct-events.ts";
-import { MetaShardEventRouter } from "./routed-events.ts";
-import type { EventRouterDependencies } from "./routed-events.ts";
+import { MetaShardEventRouter } from "./meta-shard-event-router.ts";
+import type { EventRouterDependencies } from "./meta-shard-event-router.ts";
 import type { TopicCallArguments, TopicCallName } from "./topic-calls.ts";
 
 const onMeta = createApiFromOperations<NamespaceEventsApi, MetaShardEventRouter, EventOperation>(

@@ -16,11 +16,11 @@ import type { Topic, TopicSettings } from "../../models/events/topics/topic.ts";
 import { sleep, awaitWithTimeout } from "../../ports/sleep.ts";
 import type { LocalShardServices } from "../links/local-shard.ts";
 import type { LoadBalancer } from "../placement/load-balancer.ts";
-import type { TopicLocationDirectory } from "./topic-locations.ts";
+import type { TopicLocationDirectory } from "./topic-location-directory.ts";
 import type { TopicMover } from "./topic-mover.ts";
 import type { TopicRoutingDependencies } from "./topic-dependencies.ts";
 import { isUnassignedTopic } from "./topic-location.ts";
-import type { TopicCallGate } from "./topic-routes.ts";
+import type { TopicCallGate } from "./topic-call-gate.ts";
 
 /**
  * How long a call waits for its topic's move, which may be queued behind the move of a large topic.

@@ -4,7 +4,7 @@
  */
 import { must } from "../../base/assert.ts";
 import { isCronosError } from "../../base/errors.ts";
-import type { ShardRpcClient } from "../../cluster/links.ts";
+import type { ShardRpcClient } from "../../cluster/shard-link-manager.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import { allSettledOrThrow } from "../../engine/common/all-settled-or-throw.ts";
 import { GLOBAL_TOPIC_NAMESPACE_ID } from "../../models/events/messages/topic-ref.ts";
@@ -22,7 +22,7 @@ import { CrossShardCoordinator } from "../transactions/coordinator.ts";
 import type { CoordinatorDependencies } from "../transactions/coordinator.ts";
 import { eventLockName } from "./topic-locks.ts";
 import type { TransactionTopicChangeRouter } from "./routed-changes.ts";
-import type { TopicLocationDirectory } from "./topic-locations.ts";
+import type { TopicLocationDirectory } from "./topic-location-directory.ts";
 import type { TopicRoutingDependencies } from "./topic-dependencies.ts";
 
 const ROUND = { messages: 1_000, bytes: 1024 * 1024 } as const;

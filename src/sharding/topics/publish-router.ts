@@ -16,10 +16,10 @@ import {
   topicsOfPublishCall,
 } from "./publish-call.ts";
 import type { PublishCall, AnyPublishReceipt, PerTargetPublish } from "./publish-call.ts";
-import type { TopicLocationDirectory } from "./topic-locations.ts";
+import type { TopicLocationDirectory } from "./topic-location-directory.ts";
 import { isUnassignedTopic, shardOfPartition } from "./topic-location.ts";
 import type { TopicLocation } from "./topic-location.ts";
-import type { TopicCallGate } from "./topic-routes.ts";
+import type { TopicCallGate } from "./topic-call-gate.ts";
 
 /** A shard number, or a topic whose events the meta shard must check for duplicates. */
 type Target = number | TopicLocation;

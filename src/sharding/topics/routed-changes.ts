@@ -11,8 +11,8 @@ import { isCronosError } from "../../base/errors.ts";
 import type { Key } from "../../base/key.ts";
 import { pushToMapList } from "../../base/maps.ts";
 import { unknownOutcomeError } from "../../base/outcome.ts";
-import { SHARD_RESTART_WAIT_MS_MAX } from "../../cluster/links.ts";
-import type { ShardRpcClient } from "../../cluster/links.ts";
+import { SHARD_RESTART_WAIT_MS_MAX } from "../../cluster/shard-link-manager.ts";
+import type { ShardRpcClient } from "../../cluster/shard-link-manager.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import { allSettledOrThrow } from "../../engine/common/all-settled-or-throw.ts";
 import { checkIdFormat } from "../../engine/events/batch-queries.ts";
@@ -37,16 +37,16 @@ import {
 import type { CommitResult } from "../transactions/branch-messages.ts";
 import type { CrossShardCoordinator } from "../transactions/coordinator.ts";
 import type { ChangesDeferredToCommit } from "../transactions/cross-shard-transaction.ts";
-import type { EventTransactionParticipant } from "./prepared-events.ts";
-import { isRemoteTopic } from "./topic-locations.ts";
-import type { TopicLocationDirectory } from "./topic-locations.ts";
+import type { EventTransactionParticipant } from "./event-transaction-participant.ts";
+import { isRemoteTopic } from "./topic-location-directory.ts";
+import type { TopicLocationDirectory } from "./topic-location-directory.ts";
 import { changesToCreateJobBatch, splitChangeByShard, topicNameOfChange } from "./topic-change.ts";
 import type { TopicChangeResult, ShardTopicChange, TopicChange } from "./topic-change.ts";
 import type { TopicRoutingDependencies } from "./topic-dependencies.ts";
 import { isUnassignedTopic, shardsOfTopic } from "./topic-location.ts";
 import type { TopicLocation } from "./topic-location.ts";
 import type { TopicPlacerCalls } from "./topic-placer.ts";
-import type { TopicCallGate } from "./topic-routes.ts";
+import type { TopicCallGate } from "./topic-call-gate.ts";
 
 /** The maximum size of the changes, which equals the write limit of any interactive transaction. */
 const BYTES_MAX = 64 * 1024 * 1024;

@@ -1,7 +1,7 @@
 /** Watches a topic's events on whichever shards have it, and follows the topic when it moves. */
 import type { EventWatcher } from "../../models/events/history/topic-watchers.ts";
 import type { Topic } from "../../models/events/topics/topic.ts";
-import type { TopicStreamDependencies } from "./routed-subscription.ts";
+import type { TopicStreamDependencies } from "./cross-shard-subscription.ts";
 import { shardsOfTopic } from "./topic-location.ts";
 
 /** Starts the watch, and returns a function that stops it. */

@@ -2,11 +2,11 @@
  * Routes webhook calls to the right shard. A webhook is stored on the shard of its topic, whose
  * process sends the webhook's requests.
  */
-import type { ShardRpcClient } from "../../cluster/links.ts";
+import type { ShardRpcClient } from "../../cluster/shard-link-manager.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
-import type { WebhookRef, WebhookStore } from "../../engine/webhooks/webhooks.ts";
+import type { WebhookRef, WebhookStore } from "../../engine/webhooks/webhook-manager.ts";
 import { topicRef } from "../../models/events/messages/topic-ref.ts";
-import type { EventRouterDependencies } from "./routed-events.ts";
+import type { EventRouterDependencies } from "./meta-shard-event-router.ts";
 import type { TopicRoutingDependencies } from "./topic-dependencies.ts";
 import { shardOfPartition } from "./topic-location.ts";
 import type { TopicLocation } from "./topic-location.ts";

@@ -1,8 +1,8 @@
 /** Runs the monitor's topic queries on the shards that have the topics, and merges the results. */
 import { encodeKeyU48, KEY_U48_MAX } from "../../base/key.ts";
-import type { ShardRpcClient } from "../../cluster/links.ts";
+import type { ShardRpcClient } from "../../cluster/shard-link-manager.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
-import { topicIdsOf } from "../../engine/monitor/monitor.ts";
+import { topicIdsOf } from "../../engine/monitor/monitoring-session.ts";
 import { isUnfinished } from "../../models/events/changes/event-state.ts";
 import type { EventWatcher } from "../../models/events/history/topic-watchers.ts";
 import type { DeadLetterCursor } from "../../models/events/monitor/dead-scan.ts";
@@ -34,7 +34,7 @@ import type {
   TopicIds,
   LocalTopicMonitoringReader,
   TopicMonitoringReader,
-} from "../../engine/monitor/topic-reads.ts";
+} from "../../engine/monitor/topic-monitoring-reader.ts";
 import { awaitWithTimeout } from "../../ports/sleep.ts";
 import {
   mergeDeadLetterErrors,
@@ -45,7 +45,7 @@ import {
 } from "./merge-results.ts";
 import { mergePages } from "./merge-pages.ts";
 import { startCrossShardTopicWatch } from "./routed-watch.ts";
-import type { TopicStreamDependencies } from "./routed-subscription.ts";
+import type { TopicStreamDependencies } from "./cross-shard-subscription.ts";
 import { runTaskStepOnShard } from "./step-on-shard.ts";
 import type { TopicRoutingDependencies } from "./topic-dependencies.ts";
 import { topicsByShard, shardOfPartition, shardsOfTopic } from "./topic-location.ts";

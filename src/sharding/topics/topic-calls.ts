@@ -1,7 +1,7 @@
 /** Sends calls of the events API to the shard that has their topic, and runs them there. */
 import { must } from "../../base/assert.ts";
 import { CronosError } from "../../base/errors.ts";
-import type { ShardRpcClient } from "../../cluster/links.ts";
+import type { ShardRpcClient } from "../../cluster/shard-link-manager.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import { eventOperationByName } from "../../engine/operations/event-operations.ts";
 import { createMethodInvoker } from "../../engine/operations/operation.ts";

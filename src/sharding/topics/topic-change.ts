@@ -11,8 +11,8 @@ import { createShardTransactionEventsApi } from "../../engine/events/events-scop
 import type { DuplicatePrediction } from "../../engine/events/duplicate-prediction.ts";
 import type { AnyEventInput } from "../../engine/events/publish-api.ts";
 import type { BatchInput } from "../../engine/events/results-api.ts";
-import { applyDeferredEventOperation } from "../../engine/library/event-change.ts";
-import type { DeferredEventOperation } from "../../engine/library/event-change.ts";
+import { applyDeferredEventOperation } from "../../engine/library/deferred-event-operation.ts";
+import type { DeferredEventOperation } from "../../engine/library/deferred-event-operation.ts";
 import type { EventsModel } from "../../models/events/events-model.ts";
 import { decodeUnverifiedTopicPartition } from "../../models/events/groups/delivery-id.ts";
 import { eventIdOf } from "../../models/events/messages/stored-event.ts";

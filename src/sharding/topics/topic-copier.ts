@@ -9,7 +9,7 @@ import { isDeepStrictEqual } from "node:util";
 import { CronosError } from "../../base/errors.ts";
 import { encodeKeyU32, readKeyU16 } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
-import type { ShardRpcClient } from "../../cluster/links.ts";
+import type { ShardRpcClient } from "../../cluster/shard-link-manager.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import { survivesTopicMove } from "../../models/events/topic-lifecycle.ts";
 import type { GroupRow } from "../../models/events/groups/group.ts";

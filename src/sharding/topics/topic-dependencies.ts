@@ -2,15 +2,15 @@
  * The dependencies of the topic routing code: the local engine's services and the links to other
  * shards.
  */
-import type { ShardLinkManager } from "../../cluster/links.ts";
+import type { ShardLinkManager } from "../../cluster/shard-link-manager.ts";
 import type { EventsModel } from "../../models/events/events-model.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Random } from "../../ports/random.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { EngineMetrics } from "../../engine/common/metrics.ts";
 import type { EventsService } from "../../engine/events/events-service.ts";
-import type { MonitorService } from "../../engine/monitor/monitors.ts";
-import type { WebhookManager } from "../../engine/webhooks/webhooks.ts";
+import type { MonitorService } from "../../engine/monitor/monitor-service.ts";
+import type { WebhookManager } from "../../engine/webhooks/webhook-manager.ts";
 import type { TopicLocks } from "./topic-locks.ts";
 
 export interface LocalEventDependencies {

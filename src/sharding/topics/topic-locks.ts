@@ -8,7 +8,7 @@ import { encodeKeyText, encodeKeyU32 } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
 import { eventsPrefix } from "../../models/events/topics/rows.ts";
 import type { RowLockTable } from "../transactions/row-locks.ts";
-import { DocumentReadWriteSet } from "../transactions/row-footprint.ts";
+import { DocumentReadWriteSet } from "../transactions/document-read-write-set.ts";
 
 export function topicLockRange(topicId: number): readonly [start: Key, end: Key] {
   return [eventsPrefix + encodeKeyU32(topicId), eventsPrefix + encodeKeyU32(topicId + 1)];

@@ -15,10 +15,10 @@ import { deleteTopicRows } from "../../models/events/topics/catalog.ts";
 import type { Topic, TopicRow } from "../../models/events/topics/topic.ts";
 import { databaseId } from "../../engine/common/database-id.ts";
 import { awaitWithTimeout } from "../../ports/sleep.ts";
-import type { RetryingTaskRunner } from "../links/background-tasks.ts";
+import type { RetryingTaskRunner } from "../links/retrying-task-runner.ts";
 import { runDataMove } from "../moves/run-move.ts";
-import { isRemoteTopic } from "./topic-locations.ts";
-import type { TopicLocationDirectory } from "./topic-locations.ts";
+import { isRemoteTopic } from "./topic-location-directory.ts";
+import type { TopicLocationDirectory } from "./topic-location-directory.ts";
 import type { TopicAssignment, TopicCreationData, TopicCopier } from "./topic-copier.ts";
 import type { TopicRoutingDependencies } from "./topic-dependencies.ts";
 import {
@@ -28,7 +28,7 @@ import {
   copyTopicLocation,
   shardsOfTopic,
 } from "./topic-location.ts";
-import type { TopicCallGate } from "./topic-routes.ts";
+import type { TopicCallGate } from "./topic-call-gate.ts";
 
 /** How long an optional move and a required move wait for calls in progress. */
 const DRAIN_MS = { optional: 500, needed: 10_000 } as const;

@@ -12,12 +12,12 @@ import type { LoadBalancer } from "../placement/load-balancer.ts";
 import type { MovableUnit } from "../placement/next-move.ts";
 import { NewTopicPlacer } from "./new-topic-placer.ts";
 import type { NewTopicPlacerDependencies } from "./new-topic-placer.ts";
-import type { TopicLocationDirectory } from "./topic-locations.ts";
-import type { TopicLoadCollector } from "./topic-loads.ts";
+import type { TopicLocationDirectory } from "./topic-location-directory.ts";
+import type { TopicLoadCollector } from "./topic-load-collector.ts";
 import type { TopicMover } from "./topic-mover.ts";
 import type { TopicRoutingDependencies } from "./topic-dependencies.ts";
 import { shardOfEachPartition, partitionsOnShard, shardsOfTopic } from "./topic-location.ts";
-import type { TopicCallGate } from "./topic-routes.ts";
+import type { TopicCallGate } from "./topic-call-gate.ts";
 import { movableUnitsOfTopic } from "./topic-units.ts";
 
 const POLL_MS = 1_000;

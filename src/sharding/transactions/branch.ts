@@ -41,7 +41,7 @@ import {
   withoutQuotas,
 } from "../links/local-shard.ts";
 import type { PreparedTransactionStore } from "./prepared.ts";
-import { allDocumentRowsRange, DocumentReadWriteSet } from "./row-footprint.ts";
+import { allDocumentRowsRange, DocumentReadWriteSet } from "./document-read-write-set.ts";
 
 /** How long a branch keeps its lock without a message from the coordinator. */
 const LOCK_MS_MAX = 10_000;

@@ -2,9 +2,9 @@
  * Keeps this shard's transaction branches (branch.ts) for the clients of all processes, and serves
  * the calls that coordinators make to them.
  */
-import type { ShardRpcClient } from "../../cluster/links.ts";
+import type { ShardRpcClient } from "../../cluster/shard-link-manager.ts";
 import type { Key } from "../../base/key.ts";
-import { createPerShardArray } from "../../cluster/links.ts";
+import { createPerShardArray } from "../../cluster/shard-link-manager.ts";
 import { readExpectedNamespace } from "../../engine/keys/expected-namespace.ts";
 import type { ExpectedNamespaceResolution } from "../../engine/keys/expected-namespace.ts";
 import type { SessionCallContext } from "../../engine/sessions/call-context.ts";

@@ -12,7 +12,7 @@
  */
 import { must } from "../../base/assert.ts";
 import { pushToMapList } from "../../base/maps.ts";
-import type { ShardRpcClient } from "../../cluster/links.ts";
+import type { ShardRpcClient } from "../../cluster/shard-link-manager.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import { allSettledOrThrow } from "../../engine/common/all-settled-or-throw.ts";
 import { commitDecisionPrefix, preparedTransactionPrefix } from "../../engine/layout/rows.ts";

@@ -8,7 +8,7 @@ import { toCronosError } from "../../base/errors.ts";
 import { keyToBytes } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
 import { tryOrUndefined } from "../../base/or-undefined.ts";
-import type { ShardRpcClient } from "../../cluster/links.ts";
+import type { ShardRpcClient } from "../../cluster/shard-link-manager.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import type { CommitOutcome } from "../../models/commits/commit-tokens.ts";
 import type { CommitPosition } from "../../shard/interactive-host.ts";

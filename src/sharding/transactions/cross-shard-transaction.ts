@@ -17,8 +17,8 @@
 import { assert } from "../../base/assert.ts";
 import { isCronosError } from "../../base/errors.ts";
 import type { Key } from "../../base/key.ts";
-import { shardDownError } from "../../cluster/links.ts";
-import type { ShardRpcClient } from "../../cluster/links.ts";
+import { shardDownError } from "../../cluster/shard-link-manager.ts";
+import type { ShardRpcClient } from "../../cluster/shard-link-manager.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import { isInternalError } from "../../shard/operation.ts";
 import { allSettledOrThrow } from "../../engine/common/all-settled-or-throw.ts";

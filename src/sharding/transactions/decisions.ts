@@ -7,7 +7,7 @@
  * for many rows at once.
  */
 import { must } from "../../base/assert.ts";
-import type { ShardRpcClient } from "../../cluster/links.ts";
+import type { ShardRpcClient } from "../../cluster/shard-link-manager.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { LocalShardServices } from "../links/local-shard.ts";
 import { commitDecisionPrefix, noBytes, rowsWithPrefix } from "../../engine/layout/rows.ts";

@@ -6,8 +6,11 @@
 import type { Key } from "../../base/key.ts";
 import { createMethodInvoker } from "../../engine/operations/operation.ts";
 import { deleteKey, typeOfKey } from "../../models/keys/generic.ts";
-import { findKeyNearestToPrefix, scanKeyBatchByPrefix } from "../../models/keys/key-levels.ts";
-import type { ListedKey } from "../../models/keys/key-levels.ts";
+import {
+  findKeyNearestToPrefix,
+  scanKeyBatchByPrefix,
+} from "../../models/keys/list-keys-by-prefix.ts";
+import type { ListedKey } from "../../models/keys/list-keys-by-prefix.ts";
 import { getStrings, setString } from "../../models/keys/strings.ts";
 import { createTransactionKeysApi } from "../../engine/keys/keys-scope.ts";
 import { createTransactionZMapApi } from "../../engine/keys/zmap-scope.ts";

@@ -1,10 +1,11 @@
 /**
- * Maps rows to lock names. Each key has its own name (key-names.ts). An ordered map has a fixed
- * number of names, its *stripes*: an entry locks one stripe, and a range locks all. This protects a
- * range from new entries, while transactions on single entries rarely block each other.
+ * Maps rows to lock names. Each key has its own name (affected-key-collector.ts). An ordered map
+ * has a fixed number of names, its *stripes*: an entry locks one stripe, and a range locks all.
+ * This protects a range from new entries, while transactions on single entries rarely block each
+ * other.
  */
 import type { Key } from "../../base/key.ts";
-import { AffectedKeyCollector } from "../../models/keys/key-names.ts";
+import { AffectedKeyCollector } from "../../models/keys/affected-key-collector.ts";
 import { namespaceIdOfMapRow, ZMapKeyspace } from "../../models/zmap/rows.ts";
 import type { InteractiveTransaction } from "../../shard/interactive.ts";
 

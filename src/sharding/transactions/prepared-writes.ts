@@ -27,7 +27,7 @@ import { OperationTransaction } from "../../shard/operation.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { KeyLockRequest } from "./key-locks.ts";
-import type { DocumentReadWriteSet, StoredReadWriteSet } from "./row-footprint.ts";
+import type { DocumentReadWriteSet, StoredReadWriteSet } from "./document-read-write-set.ts";
 
 const LENGTH_BYTES = 4;
 

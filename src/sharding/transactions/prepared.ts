@@ -24,7 +24,7 @@ import {
   readPreparedTransactionHeader,
   DryRunExecutor,
 } from "./prepared-writes.ts";
-import { DocumentReadWriteSet } from "./row-footprint.ts";
+import { DocumentReadWriteSet } from "./document-read-write-set.ts";
 import { preparedTransactionPrefix, rowsWithPrefix } from "../../engine/layout/rows.ts";
 
 const OUTCOME_TIMEOUT_MS = 5_000;

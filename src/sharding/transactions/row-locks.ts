@@ -13,7 +13,7 @@ import type { OperationTransaction } from "../../shard/operation.ts";
 import { RowsLockedError } from "../../shard/cross-shard-hooks.ts";
 import { allKeysReadWriteSet } from "../../shard/retry-priorities.ts";
 import type { ReadWriteSet } from "../../shard/retry-priorities.ts";
-import { DocumentReadWriteSet } from "./row-footprint.ts";
+import { DocumentReadWriteSet } from "./document-read-write-set.ts";
 
 /**
  * How long an operation waits for locked rows. It equals the time that a call waits for a shard

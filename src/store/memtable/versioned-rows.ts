@@ -11,7 +11,7 @@
 import type { PackedKey } from "../packed-key.ts";
 import { prefetchSink } from "../prefetch.ts";
 import { SortedKeyIndex } from "./sorted-key-index.ts";
-import { KeyHashTable } from "./key-table.ts";
+import { KeyHashTable } from "./key-hash-table.ts";
 import { ValueArena } from "./value-arena.ts";
 import { GrowableInt32Array } from "./growable-int32-array.ts";
 

@@ -10,7 +10,7 @@ import type { Key } from "../../base/key.ts";
 import { OrderedTree, TreeCursor, treeFloor } from "../ordered-tree.ts";
 import { addDeletedRange, isKeyInDeletedRange } from "../range-tombstones.ts";
 import type { DeletedRanges } from "../range-tombstones.ts";
-import { RunMergeCursor } from "./merge-source.ts";
+import { RunMergeCursor } from "./run-merge-cursor.ts";
 import { deletedRangesOf } from "./partitions.ts";
 import type { PartitionRun } from "./partitions.ts";
 import type { RunFileStore } from "./run.ts";

@@ -28,7 +28,7 @@ import type {
   RunningShardServices,
   ServeShardOptions,
 } from "../../../src/server/processes/serve-shard.ts";
-import { SharedPortAcceptor } from "../../../src/server/processes/shared-ports.ts";
+import { SharedPortAcceptor } from "../../../src/server/processes/shared-port-acceptor.ts";
 import { Server } from "../../../src/server/server.ts";
 import type {
   MultiShardServices,
@@ -36,7 +36,7 @@ import type {
   ServerLog,
   ListenerStarter,
 } from "../../../src/server/server.ts";
-import { ShardAdminService } from "../../../src/sharding/shard-control.ts";
+import { ShardAdminService } from "../../../src/sharding/shard-admin-service.ts";
 import { openMemoryTree } from "../../../src/store/memory/memory-tree.ts";
 import { ProcessClock } from "./process-clock.ts";
 import { SteppedLog } from "./stepped-log.ts";

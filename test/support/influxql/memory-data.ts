@@ -12,14 +12,14 @@ import {
   windowStartHourFromNs,
 } from "../../../src/models/series/catalog/series-time.ts";
 import { wrapToInt64 } from "../../../src/influxql/functions/int64.ts";
-import type { FieldValue } from "../../../src/influxql/functions/point-function.ts";
+import type { FieldValue } from "../../../src/influxql/functions/point-stream-transform.ts";
 import type {
   FieldInfo,
   MeasurementInfo,
   SelectDataSource,
   Tags,
   TagValueWithSeries,
-} from "../../../src/influxql/select-data.ts";
+} from "../../../src/influxql/select-data-source.ts";
 import { QueryError } from "../../../src/influxql/select/compile/query-error.ts";
 
 interface MemorySeries {

@@ -4,7 +4,7 @@ import { executeSelect } from "../../../src/influxql/execute-select.ts";
 import { unlimitedMemoryAccount } from "../../../src/influxql/memory-account.ts";
 import { parseQuery } from "../../../src/influxql/parse.ts";
 import type { SelectContext, SelectLimits, CellValue } from "../../../src/influxql/result.ts";
-import type { SelectDataSource } from "../../../src/influxql/select-data.ts";
+import type { SelectDataSource } from "../../../src/influxql/select-data-source.ts";
 
 export const testLimits: SelectLimits = {
   seriesMax: 0,

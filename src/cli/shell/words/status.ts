@@ -12,8 +12,8 @@ import { countWithNoun, formatGroupedCount, sizeText, humanDuration } from "../h
 import { toTerminalSafeJson, escapeTerminalLine } from "../safe-text.ts";
 import type { CommandContext } from "../session.ts";
 import { formatNameValueLines, TablePrinter } from "../table.ts";
-import { findStatusProblems } from "./attention.ts";
-import type { CollectedServerState } from "./attention.ts";
+import { findStatusProblems } from "./status-problems.ts";
+import type { CollectedServerState } from "./status-problems.ts";
 import { limitColumns, readLimits } from "./limits.ts";
 import { readGroups, readSchedules, readTopics } from "./lists.ts";
 import { readDeadLetterErrors } from "./searches.ts";

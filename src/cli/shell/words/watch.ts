@@ -9,7 +9,7 @@ import { ConnectionError } from "../../connection-error.ts";
 import { ServerError } from "../failures.ts";
 import { apiPath } from "../shell-http-client.ts";
 import { countWithNoun } from "../human-readable.ts";
-import { parseJsonWithBigints, SeriesTablePrinter } from "../series-tables.ts";
+import { parseJsonWithBigints, SeriesTablePrinter } from "../series-table-printer.ts";
 import type { CommandContext } from "../session.ts";
 import { TablePrinter } from "../table.ts";
 import { withReconnect, waitUntilDoneOrCtrlC } from "../waiting.ts";

@@ -16,12 +16,12 @@ import type { Clock } from "../../../ports/clock.ts";
 import { sleep } from "../../../ports/sleep.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
-import { WarningThrottle } from "../../common/throttled-warnings.ts";
+import { WarningThrottle } from "../../common/warning-throttle.ts";
 import { BindingGroupConsumer } from "../../events/binding-runner.ts";
 import type { BindingGroupConsumerOptions } from "../../events/binding-runner.ts";
 import type { SessionCallContext } from "../../sessions/call-context.ts";
 import type { Session } from "../../sessions/session.ts";
-import type { DocumentService } from "../documents.ts";
+import type { DocumentService } from "../document-service.ts";
 import { redactedFailureText } from "./failure-text.ts";
 import type { EventToBucketWriter } from "./write-event.ts";
 

@@ -5,7 +5,7 @@ import type { TopicBucketBinding } from "../../../models/documents/bindings.ts";
 import type { DecodedEvent } from "../../../models/events/messages/stored-event.ts";
 import type { SessionCallContext } from "../../sessions/call-context.ts";
 import type { MaybePromise } from "../documents-api.ts";
-import type { DocumentService } from "../documents.ts";
+import type { DocumentService } from "../document-service.ts";
 import {
   buildEventVariable,
   substituteEventIntoFilter,

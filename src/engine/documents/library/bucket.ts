@@ -15,7 +15,7 @@ import type {
   SyncBucketCallExecutor,
   BucketCallExecutor,
   BucketCursorCall,
-} from "./document-source.ts";
+} from "./bucket-call-executor.ts";
 import { bucketCallEncoders } from "./encoded-calls.ts";
 import type { EncodedCall } from "./encoded-calls.ts";
 import { decodeBsonToPlainObject } from "./read-plain.ts";

@@ -3,7 +3,7 @@ import { invalidArgumentError } from "../../../base/invalid-argument.ts";
 import { readDocument } from "../../../bson/read.ts";
 import { Double, isArray, isDocument } from "../../../bson/types.ts";
 import type { BsonArray, BsonDocument, BsonValue } from "../../../bson/types.ts";
-import { formatValueForError } from "../../../mql/show-value.ts";
+import { formatValueForError } from "../../../mql/format-value-for-error.ts";
 
 const nothing: BsonDocument = new Map();
 

@@ -2,7 +2,7 @@
 import { invalidArgumentError } from "../../../base/invalid-argument.ts";
 import type { BucketScope } from "./bucket-api.ts";
 import type { AnyDocument } from "./document-types.ts";
-import type { BucketCallAlias, BucketCallName } from "./document-source.ts";
+import type { BucketCallAlias, BucketCallName } from "./bucket-call-executor.ts";
 import { decodeBsonToPlainObject } from "./read-plain.ts";
 import { encodeArgumentsAsBson } from "./write-plain.ts";
 
@@ -85,7 +85,8 @@ function encodedFind<Row>(operation: BucketCallName, args: object): EncodedCall<
 }
 
 /**
- * Returns a function that reads one field of a reply. The fields are listed in document-source.ts.
+ * Returns a function that reads one field of a reply. The fields are listed in
+ * bucket-call-executor.ts.
  */
 function field<Answer>(name: string): (answer: AnyDocument) => Answer {
   return (answer) => answer[name] as Answer;

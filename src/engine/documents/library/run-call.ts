@@ -1,6 +1,6 @@
 /**
  * Executes encoded bucket calls in a session, for the embedded library, transactions and remote
- * clients. document-source.ts lists the arguments and replies.
+ * clients. bucket-call-executor.ts lists the arguments and replies.
  */
 import { CronosError } from "../../../base/errors.ts";
 import { ElementCursor, findElement } from "../../../bson/read.ts";
@@ -18,10 +18,10 @@ import type {
   MaybePromise,
   UpdateResult,
 } from "../documents-api.ts";
-import type { DocumentService } from "../documents.ts";
+import type { DocumentService } from "../document-service.ts";
 import { andThen } from "../maybe-promise.ts";
 import { BucketCallArguments } from "./call-arguments.ts";
-import type { BucketCall, BucketCallName, BucketCursorCall } from "./document-source.ts";
+import type { BucketCall, BucketCallName, BucketCursorCall } from "./bucket-call-executor.ts";
 import { runSearchVectorsCall, withVectorDefaults } from "./vector-call.ts";
 
 /** The document service and the session context in which a call runs. */

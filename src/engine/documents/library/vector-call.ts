@@ -8,7 +8,7 @@ import { VECTOR_RESULTS_MAX } from "../../../mql/pipeline/stages/vector-search.t
 import { vectorOfValue } from "../../../mql/vector-value.ts";
 import type { SessionCallContext } from "../../sessions/call-context.ts";
 import type { BaseBucketRequest, MaybePromise } from "../documents-api.ts";
-import type { DocumentService } from "../documents.ts";
+import type { DocumentService } from "../document-service.ts";
 import { andThen } from "../maybe-promise.ts";
 import type { BucketCallArguments } from "./call-arguments.ts";
 

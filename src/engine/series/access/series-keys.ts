@@ -6,7 +6,7 @@
 import { isError } from "../../../base/any-realm.ts";
 import { sha256 } from "../../../base/sha256.ts";
 import { compileCachedRegex } from "../../../influxql/select/plan/evaluate.ts";
-import type { CatalogObjectStore } from "../../../models/series/catalog/definitions.ts";
+import type { CatalogObjectStore } from "../../../models/series/catalog/catalog-objects.ts";
 import { seriesError } from "../../../models/series/catalog/series-error.ts";
 import type { Random } from "../../../ports/random.ts";
 import type { Shard } from "../../../shard/shard.ts";

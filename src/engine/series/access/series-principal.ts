@@ -6,7 +6,7 @@
 import { getOrCreate } from "../../../base/maps.ts";
 import type { SeriesDatabase } from "../../../models/series/catalog/catalog.ts";
 import type { MeasurementPattern, VerifiedApiKey } from "./series-keys.ts";
-import type { Account } from "../../auth/users.ts";
+import type { Account } from "../../auth/user-store.ts";
 
 export interface SeriesPrincipal {
   /** An identifier that is unique among all users and API keys. */

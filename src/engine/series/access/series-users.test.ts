@@ -4,7 +4,7 @@ import { SeededRandom } from "../../../ports/seeded-random.ts";
 import { Catalog } from "../../../models/series/catalog/catalog.ts";
 import { openTestShard } from "../../../../test/support/test-shard.ts";
 import { SeriesUserManager } from "./series-users.ts";
-import { UserStore } from "../../auth/users.ts";
+import { UserStore } from "../../auth/user-store.ts";
 
 async function setUp() {
   const { shard } = await openTestShard();

@@ -1,6 +1,6 @@
 /**
- * Implements InfluxQL's user statements. InfluxQL users are the ACL users (users.ts) whose state
- * has a `series` section.
+ * Implements InfluxQL's user statements. InfluxQL users are the ACL users (user-store.ts) whose
+ * state has a `series` section.
  *
  *   CREATE USER   creates an enabled user with a password and no ACL rules
  *   GRANT         adds the section to any user, including users from ACL SETUSER
@@ -19,8 +19,8 @@ import { initialUserState, ruleSetsOf } from "../../auth/access.ts";
 import { toBinaryString, fromBinaryString } from "../../auth/binary.ts";
 import { toSuppliedPassword } from "../../auth/rules.ts";
 import type { SuppliedPassword } from "../../auth/rules.ts";
-import { defaultUserName } from "../../auth/users.ts";
-import type { UserStore } from "../../auth/users.ts";
+import { defaultUserName } from "../../auth/user-store.ts";
+import type { UserStore } from "../../auth/user-store.ts";
 
 const noPermissions: SeriesPermissions = Object.freeze({ isAdmin: false, databases: {} });
 

@@ -2,7 +2,7 @@
 import type { SlotMap } from "../../../cluster/slot-map.ts";
 import { splitBatchByShard } from "../../../models/series/lines/split-batch.ts";
 import type { OutboxEntry } from "../../../models/series/points/outbox-entry.ts";
-import type { PointRemoval } from "../../../models/series/points/removal-note.ts";
+import type { PointRemoval } from "../../../models/series/points/point-removal-log.ts";
 import type { PointDeleteRequest } from "./point-store.ts";
 import type { PointsBySeriesAndTime } from "./point-views.ts";
 import { seriesHashSlot } from "./point-calls.ts";

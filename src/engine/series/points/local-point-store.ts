@@ -20,7 +20,7 @@ import type { PointBatch } from "../../../models/series/columns/series-scan.ts";
 import type { WriteBatch } from "../../../models/series/lines/write-batch.ts";
 import type { DeleteCondition } from "../../../models/series/points/deleter.ts";
 import type { PointDropScope } from "../../../models/series/points/drop-markers.ts";
-import { logPointRemoval } from "../../../models/series/points/removal-note.ts";
+import { logPointRemoval } from "../../../models/series/points/point-removal-log.ts";
 import type { SeriesStorage } from "../../../models/series/points/storage.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { Shard } from "../../../shard/shard.ts";

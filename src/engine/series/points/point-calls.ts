@@ -1,7 +1,7 @@
 /** Declares the calls between shards that concern points, and maps series to shards. */
 import { HASH_SLOT_COUNT } from "../../../base/crc16.ts";
 import type { Key } from "../../../base/key.ts";
-import type { ShardLinkManager, ShardRpcClient } from "../../../cluster/links.ts";
+import type { ShardLinkManager, ShardRpcClient } from "../../../cluster/shard-link-manager.ts";
 import type { SlotMap, StoredSlotMap } from "../../../cluster/slot-map.ts";
 import type { TimeWindowId } from "../../../models/series/catalog/rows.ts";
 import type { WriteBatch } from "../../../models/series/lines/write-batch.ts";

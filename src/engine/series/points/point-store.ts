@@ -3,7 +3,7 @@
  * are either on this shard (local-point-store.ts) or on several shards (sharded-point-store.ts).
  */
 import type { Expression } from "../../../influxql/ast.ts";
-import type { FieldInfo, Tags } from "../../../influxql/select-data.ts";
+import type { FieldInfo, Tags } from "../../../influxql/select-data-source.ts";
 import type { PacingContext } from "../../../influxql/select/plan/pacer.ts";
 import type { TimeWindowId } from "../../../models/series/catalog/rows.ts";
 import type { WriteBatch } from "../../../models/series/lines/write-batch.ts";
@@ -53,7 +53,8 @@ export interface PointStore {
   /** Returns the ids of the series that have blocks in the window, in ascending order. */
   seriesIn(at: TimeWindowId): Promise<Uint32Array>;
   /**
-   * Deletes individual points, and records in the log which of them existed. See removal-note.ts.
+   * Deletes individual points, and records in the log which of them existed. See
+   * point-removal-log.ts.
    */
   retract(points: PointsBySeriesAndTime): Promise<void>;
   /**

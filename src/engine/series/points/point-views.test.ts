@@ -6,12 +6,12 @@ import { testSelectContext, runQuery } from "../../../../test/support/influxql/s
 import { SeriesShards } from "../../../../test/support/sharded-series.ts";
 import { reportSeedOnFailure, rounds, seeds } from "../../../../test/support/torture.ts";
 import { must } from "../../../base/assert.ts";
-import type { ShardPointReader } from "../../../influxql/point-shards.ts";
+import type { ShardPointReader } from "../../../influxql/shard-point-reader.ts";
 import type { SelectContext } from "../../../influxql/result.ts";
 import { createPacingContext } from "../../../influxql/select/plan/pacer.ts";
 import { SeededRandom } from "../../../ports/seeded-random.ts";
 import { openSelectSnapshot } from "../state/select-snapshot.ts";
-import { TagCache } from "../state/stored-select-data.ts";
+import { TagCache } from "../state/storage-data-source.ts";
 
 /**
  * Imitates a query over very many series, which buffers either all points of a series or only one.

@@ -7,7 +7,7 @@ import type {
   PartialAggregateRequest,
   ShardPointReader,
   ScanRequest,
-} from "../../../influxql/point-shards.ts";
+} from "../../../influxql/shard-point-reader.ts";
 import {
   computePartialAggregates,
   scanSeries,

@@ -1,6 +1,6 @@
 /** Opens a snapshot of each shard's points, for a statement that runs on the meta shard. */
 import type { CancelSignal } from "../../../base/cancellation.ts";
-import type { ShardRpcClient } from "../../../cluster/links.ts";
+import type { ShardRpcClient } from "../../../cluster/shard-link-manager.ts";
 import type { SlotMap } from "../../../cluster/slot-map.ts";
 import type { PointReadReply, ShardPointSnapshots } from "./point-views.ts";
 import { shardToReadSeries } from "./point-calls.ts";

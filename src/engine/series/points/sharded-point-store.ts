@@ -7,8 +7,8 @@
 import { CronosError } from "../../../base/errors.ts";
 import type { Key } from "../../../base/key.ts";
 import { awaitAllWrites } from "../../../base/outcome.ts";
-import { shardDownError } from "../../../cluster/links.ts";
-import type { ShardRpcClient } from "../../../cluster/links.ts";
+import { shardDownError } from "../../../cluster/shard-link-manager.ts";
+import type { ShardRpcClient } from "../../../cluster/shard-link-manager.ts";
 import type { SlotMap } from "../../../cluster/slot-map.ts";
 import { createPacingContext } from "../../../influxql/select/plan/pacer.ts";
 import type { PacingContext } from "../../../influxql/select/plan/pacer.ts";

@@ -3,8 +3,8 @@ import type {
   RequestedSeries,
   ShardPointReader,
   BatchAndPointCounts,
-} from "../../../influxql/point-shards.ts";
-import type { SelectDataSource } from "../../../influxql/select-data.ts";
+} from "../../../influxql/shard-point-reader.ts";
+import type { SelectDataSource } from "../../../influxql/select-data-source.ts";
 import type { PointBatch } from "../../../models/series/columns/series-scan.ts";
 
 export class QueryReadCounters {

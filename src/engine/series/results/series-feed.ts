@@ -23,10 +23,10 @@ import {
   outboxPrefix,
   pointRemovalLogKey,
 } from "../../../models/series/catalog/rows.ts";
-import { decodePointRemoval } from "../../../models/series/points/removal-note.ts";
-import type { PointRemoval } from "../../../models/series/points/removal-note.ts";
+import { decodePointRemoval } from "../../../models/series/points/point-removal-log.ts";
+import type { PointRemoval } from "../../../models/series/points/point-removal-log.ts";
 import { readSealedHeadWatermark } from "../../../models/series/points/sealer.ts";
-import { readNextLoggedPointWrite } from "../../../models/series/points/stored-writes.ts";
+import { readNextLoggedPointWrite } from "../../../models/series/points/logged-point-writes.ts";
 import type { WriteBatch } from "../../../models/series/lines/write-batch.ts";
 import { decodeOutboxEntry } from "../../../models/series/points/outbox-entry.ts";
 import type { Shard } from "../../../shard/shard.ts";

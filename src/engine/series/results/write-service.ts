@@ -12,15 +12,18 @@ import { CronosError } from "../../../base/errors.ts";
 import { awaitAllWrites, partlyAppliedError } from "../../../base/outcome.ts";
 import { MILLISECOND_NS, SECOND_NS } from "../../../models/series/catalog/series-time.ts";
 import { WriteBatchBuilder } from "../../../models/series/lines/batch-builder.ts";
-import type { LineIngestInput } from "../../../models/series/lines/line-source.ts";
-import { LineProtocolIngester } from "../../../models/series/lines/line-writer.ts";
+import type { LineIngestInput } from "../../../models/series/lines/line-ingest-input.ts";
+import { LineProtocolIngester } from "../../../models/series/lines/line-protocol-ingester.ts";
 import { normalizeEncodingAndNewlines } from "../../../models/series/lines/normalize-lines.ts";
 import { parsePrecisionName, pointTimeFromMs } from "../../../models/series/catalog/precision.ts";
 import type { RetentionPolicy } from "../../../models/series/catalog/retention-policy.ts";
 import { databaseNotFoundError } from "../../../models/series/catalog/series-error.ts";
 import { ensureShardGroup } from "../../../models/series/catalog/shard-groups.ts";
-import type { CardinalityLimits, SeriesQuota } from "../../../models/series/index/series-limits.ts";
-import { noCardinalityLimits } from "../../../models/series/index/series-limits.ts";
+import type {
+  CardinalityLimits,
+  SeriesQuota,
+} from "../../../models/series/index/cardinality-limiter.ts";
+import { noCardinalityLimits } from "../../../models/series/index/cardinality-limiter.ts";
 import type { PointTime } from "../../../models/series/catalog/precision.ts";
 import { WriteReport } from "../../../models/series/lines/write-report.ts";
 import type { Clock } from "../../../ports/clock.ts";
@@ -66,7 +69,7 @@ export interface LineWriteRequest {
 
 /**
  * Passes a body to another process for parsing, or falls back to `writeHere`. See
- * points/direct-writes.ts.
+ * points/line-protocol-distributor.ts.
  */
 export type LineWriteOffloader = (
   source: LineIngestInput,

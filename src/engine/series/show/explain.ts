@@ -16,7 +16,7 @@ import type {
 import { isMathFunction } from "../../../influxql/functions/math.ts";
 import { printExpression } from "../../../influxql/print-expression.ts";
 import type { SelectContext } from "../../../influxql/result.ts";
-import type { MeasurementInfo } from "../../../influxql/select-data.ts";
+import type { MeasurementInfo } from "../../../influxql/select-data-source.ts";
 import type { CompiledSelect } from "../../../influxql/select/compile/compile.ts";
 import { compileSelect } from "../../../influxql/select/compile/compile.ts";
 import { EventLoopPacer } from "../../../influxql/select/plan/pacer.ts";

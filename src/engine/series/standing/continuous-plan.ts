@@ -20,7 +20,7 @@ import {
 import type { GroupByInterval } from "../../../influxql/select/compile/windows.ts";
 import type { Catalog } from "../../../models/series/catalog/catalog.ts";
 import { DAY_NS, POINT_TIME_NS_MIN } from "../../../models/series/catalog/series-time.ts";
-import type { PointRemoval } from "../../../models/series/points/removal-note.ts";
+import type { PointRemoval } from "../../../models/series/points/point-removal-log.ts";
 import type { ContinuousQueryIntervals, TimeSpan } from "./continuous-schedule.ts";
 import { readsOwnResults } from "./query-cycles.ts";
 import { computeContinuousWindows } from "./continuous-run.ts";
@@ -29,7 +29,7 @@ import type { LatePointFilter } from "./late-windows.ts";
 import { parseIntoWriteRejection } from "./rejection.ts";
 import type { IntoWriteRejection } from "./rejection.ts";
 import { fieldNamesReadBy } from "./statement-fields.ts";
-import { lookbackWindowCount } from "./windows-before.ts";
+import { lookbackWindowCount } from "./lookback-window-count.ts";
 import {
   sourcesRetentionCutoff,
   measurementsInSources,

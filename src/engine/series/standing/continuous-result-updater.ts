@@ -10,8 +10,8 @@ import { maxBigInt, minBigInt } from "../../../base/bigints.ts";
 import { CronosError } from "../../../base/errors.ts";
 import type { LogIndex } from "../../../base/ids.ts";
 import type { WriteBatch } from "../../../models/series/lines/write-batch.ts";
-import { pointRemovalToWriteBatch } from "../../../models/series/points/removal-note.ts";
-import type { PointRemoval } from "../../../models/series/points/removal-note.ts";
+import { pointRemovalToWriteBatch } from "../../../models/series/points/point-removal-log.ts";
+import type { PointRemoval } from "../../../models/series/points/point-removal-log.ts";
 import type { Timer } from "../../../ports/clock.ts";
 import { latePointCutoff, mergeTimeSpans } from "./continuous-schedule.ts";
 import type { ContinuousQueryPlan, ContinuousRunState } from "./continuous-plan.ts";
@@ -24,16 +24,16 @@ import {
   parseStoredTimeSpans,
   serializeTimeSpans,
 } from "./late-windows.ts";
-import { PointRetractionQueue } from "./pending-retractions.ts";
+import { PointRetractionQueue } from "./point-retraction-queue.ts";
 import { LatePointWatcher } from "./late-point-watcher.ts";
 import type { IntoWriteRejection } from "./rejection.ts";
 import { RejectedWindowRetryQueue } from "./rejected-windows.ts";
-import { continuousQueryKey } from "./continuous-query-set.ts";
+import { continuousQueryKey } from "./continuous-query-registry.ts";
 import type {
   ContinuousQueryId,
   ContinuousQueryRegistry,
   ContinuousRunnerOptions,
-} from "./continuous-query-set.ts";
+} from "./continuous-query-registry.ts";
 
 /** How long late points are collected before their windows are recomputed. */
 export const LATE_WINDOW_RECOMPUTE_DELAY_MS = 1000;

@@ -18,7 +18,7 @@ import {
 } from "../../../influxql/window-dependencies.ts";
 import { maxWindowLengthNs, windowContaining } from "../../../influxql/select/compile/windows.ts";
 import type { GroupByInterval, TimeWindow } from "../../../influxql/select/compile/windows.ts";
-import type { PointRemoval } from "../../../models/series/points/removal-note.ts";
+import type { PointRemoval } from "../../../models/series/points/point-removal-log.ts";
 import type { TimeSpan } from "./continuous-schedule.ts";
 import { createWindowResultWriter } from "./window-result-writer.ts";
 import type { WindowResultSource, ContinuousRunDependencies } from "./window-result-writer.ts";

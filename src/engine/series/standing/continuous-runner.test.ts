@@ -8,9 +8,9 @@ import { CronosError } from "../../../base/errors.ts";
 import {
   catalogObjectKindCodes,
   CatalogObjectStore,
-} from "../../../models/series/catalog/definitions.ts";
-import { logPointRemoval } from "../../../models/series/points/removal-note.ts";
-import type { PointRemoval } from "../../../models/series/points/removal-note.ts";
+} from "../../../models/series/catalog/catalog-objects.ts";
+import { logPointRemoval } from "../../../models/series/points/point-removal-log.ts";
+import type { PointRemoval } from "../../../models/series/points/point-removal-log.ts";
 import { SeriesStorage } from "../../../models/series/points/storage.ts";
 import { SimulatedClock } from "../../../ports/simulated-clock.ts";
 import {

@@ -27,8 +27,8 @@ import type { TimeSpan } from "./continuous-schedule.ts";
 import type { StoredContinuousQuery } from "../state/definition-contents.ts";
 import { TaskLagLogger } from "../results/task-report.ts";
 import type { SeriesTaskStatus } from "../results/task-report.ts";
-import { continuousQueryKey, ContinuousQueryRegistry } from "./continuous-query-set.ts";
-import type { ContinuousQueryId, ContinuousRunnerOptions } from "./continuous-query-set.ts";
+import { continuousQueryKey, ContinuousQueryRegistry } from "./continuous-query-registry.ts";
+import type { ContinuousQueryId, ContinuousRunnerOptions } from "./continuous-query-registry.ts";
 import {
   ContinuousResultUpdater,
   FAILED_RUN_RETRY_MS,

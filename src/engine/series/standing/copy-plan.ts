@@ -4,7 +4,7 @@ import type { SelectStatement } from "../../../influxql/ast.ts";
 import { QueryError } from "../../../influxql/select/compile/query-error.ts";
 import { parseQuery } from "../../../influxql/parse.ts";
 import { POINT_TIME_NS_MAX } from "../../../models/series/catalog/series-time.ts";
-import type { PointCopyQueryPlan } from "./copying-query-runner.ts";
+import type { PointCopyQueryPlan } from "./point-copy-query-runner.ts";
 import { oldestSourceTime } from "./continuous-plan.ts";
 import type { ContinuousQueryDependencies } from "./continuous-dependencies.ts";
 import type { TimeSpan } from "./continuous-schedule.ts";

@@ -7,7 +7,7 @@ import { logIndex } from "../../../base/ids.ts";
 import type {
   NamedCatalogObject,
   CatalogObjectStore,
-} from "../../../models/series/catalog/definitions.ts";
+} from "../../../models/series/catalog/catalog-objects.ts";
 import type { Clock, Timer } from "../../../ports/clock.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import { BatchingFeedReader } from "../results/batching-feed-reader.ts";

@@ -18,7 +18,7 @@ import { MILLISECOND_NS, SECOND_NS } from "../../../models/series/catalog/series
 import type { WriteBatch } from "../../../models/series/lines/write-batch.ts";
 import type { Clock, Timer } from "../../../ports/clock.ts";
 import type { TimeSpan } from "./continuous-schedule.ts";
-import type { EmptyWindowFiller } from "./window-filler.ts";
+import type { EmptyWindowFiller } from "./empty-window-filler.ts";
 import type { SeriesFeedItem, SeriesFeedPoints, SeriesWriteFeed } from "../results/series-feed.ts";
 
 /** How long late points are collected before their window is sent again. */

@@ -18,19 +18,19 @@ import type {
   SelectLimits,
   SeriesChunk,
 } from "../../../influxql/result.ts";
-import type { MeasurementInfo, SelectDataSource } from "../../../influxql/select-data.ts";
+import type { MeasurementInfo, SelectDataSource } from "../../../influxql/select-data-source.ts";
 import { createPacingContext } from "../../../influxql/select/plan/pacer.ts";
 import type { SelectPlan } from "../../../influxql/select/plan/plan.ts";
 import { findCandidateSeries } from "../../../influxql/select/plan/series-finder.ts";
 import { MILLISECOND_NS } from "../../../models/series/catalog/series-time.ts";
 import type { WriteBatch } from "../../../models/series/lines/write-batch.ts";
-import { pointRemovalToWriteBatch } from "../../../models/series/points/removal-note.ts";
-import type { PointRemoval } from "../../../models/series/points/removal-note.ts";
+import { pointRemovalToWriteBatch } from "../../../models/series/points/point-removal-log.ts";
+import type { PointRemoval } from "../../../models/series/points/point-removal-log.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { Random } from "../../../ports/random.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import type { Snapshot } from "../../../store/base-tree.ts";
-import { WriteBatchDataSource } from "../state/batch-select-data.ts";
+import { WriteBatchDataSource } from "../state/write-batch-data-source.ts";
 import { affectedMeasurements } from "../results/series-feed.ts";
 import type { SeriesModels } from "../state/series-models.ts";
 import type {
@@ -39,7 +39,7 @@ import type {
 } from "../results/statement-sources.ts";
 import { openSelectSnapshot, openLocalDataSource } from "../state/select-snapshot.ts";
 import type { SelectSnapshot } from "../state/select-snapshot.ts";
-import { StorageDataSource, TagCache } from "../state/stored-select-data.ts";
+import { StorageDataSource, TagCache } from "../state/storage-data-source.ts";
 import { splitAtFieldTypeChanges, restrictDataToTimeRange } from "../state/type-spans.ts";
 import type { StableFieldTypesTimeRange } from "../state/type-spans.ts";
 

@@ -6,7 +6,7 @@ import type { SeriesChunk } from "../../../influxql/result.ts";
 import { parseCondition } from "../../../influxql/parse.ts";
 import { buildMeasurementSource, buildSelectAll } from "../../../influxql/select-all.ts";
 import type { Catalog, SeriesDatabase } from "../../../models/series/catalog/catalog.ts";
-import type { NamedCatalogObject } from "../../../models/series/catalog/definitions.ts";
+import type { NamedCatalogObject } from "../../../models/series/catalog/catalog-objects.ts";
 import { policyNotFoundError } from "../../../models/series/catalog/series-error.ts";
 import type { WriteBatch } from "../../../models/series/lines/write-batch.ts";
 import type { StandingSelectRunner } from "./select-runner.ts";

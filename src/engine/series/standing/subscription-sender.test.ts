@@ -7,7 +7,7 @@ import type { TestShard } from "../../../../test/support/test-shard.ts";
 import {
   catalogObjectKindCodes,
   CatalogObjectStore,
-} from "../../../models/series/catalog/definitions.ts";
+} from "../../../models/series/catalog/catalog-objects.ts";
 import { SeriesStorage } from "../../../models/series/points/storage.ts";
 import { SeededRandom } from "../../../ports/seeded-random.ts";
 import { SeriesWriteFeed } from "../results/series-feed.ts";

@@ -13,7 +13,7 @@
 import { toCronosError } from "../../../base/errors.ts";
 import { redactUrlSecrets } from "../../../base/redact-url.ts";
 import type { SeriesChunk } from "../../../influxql/result.ts";
-import type { NamedCatalogObject } from "../../../models/series/catalog/definitions.ts";
+import type { NamedCatalogObject } from "../../../models/series/catalog/catalog-objects.ts";
 import type { WriteBatch } from "../../../models/series/lines/write-batch.ts";
 import { backoffMs } from "../../../ports/backoff.ts";
 import type { Random } from "../../../ports/random.ts";

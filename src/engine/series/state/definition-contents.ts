@@ -16,7 +16,7 @@ export interface StoredContinuousQuery {
   /** The time spans that received late points and have not been recomputed yet. */
   readonly late?: readonly StoredTimeSpan[] | undefined;
   /**
-   * Whether the query has no GROUP BY time. copying-query-runner.ts then runs it, starting after
+   * Whether the query has no GROUP BY time. point-copy-query-runner.ts then runs it, starting after
    * record `seen`.
    */
   readonly copies?: boolean;

@@ -6,7 +6,7 @@ import { must } from "../../../base/assert.ts";
 import { ShardGroupCache } from "../../../models/series/catalog/shard-groups.ts";
 import { LOOKUP_CACHE_BYTES_MAX } from "./lookup-cache.ts";
 import { openLocalDataSource } from "./select-snapshot.ts";
-import { TagCache } from "./stored-select-data.ts";
+import { TagCache } from "./storage-data-source.ts";
 
 test("SeriesLookupCache gives the results of uncached queries after every change", async (t) => {
   const { ask, write, models } = await openQueryFixture("m,h=a v=1 1");

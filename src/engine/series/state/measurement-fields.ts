@@ -3,7 +3,7 @@
  * the span's shard groups. If a field has several types in those groups, the type with the highest
  * precedence is used.
  */
-import type { FieldInfo, FieldTypeTimeRange } from "../../../influxql/select-data.ts";
+import type { FieldInfo, FieldTypeTimeRange } from "../../../influxql/select-data-source.ts";
 import type { Field, Measurement } from "../../../models/series/catalog/measurement.ts";
 import { toEpochSeconds } from "../../../models/series/catalog/series-time.ts";
 import {

@@ -1,11 +1,11 @@
 /** Opens the snapshots that a SELECT reads: one of the index, and one of each shard's points. */
-import type { ShardPointReader } from "../../../influxql/point-shards.ts";
+import type { ShardPointReader } from "../../../influxql/shard-point-reader.ts";
 import type { PacingContext } from "../../../influxql/select/plan/pacer.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import { createShardPointReader } from "../points/point-views.ts";
 import type { SeriesModels } from "./series-models.ts";
-import { StorageDataSource } from "./stored-select-data.ts";
-import type { TagCache } from "./stored-select-data.ts";
+import { StorageDataSource } from "./storage-data-source.ts";
+import type { TagCache } from "./storage-data-source.ts";
 
 interface SelectSnapshotDependencies {
   readonly shard: Shard;

@@ -7,7 +7,7 @@ import { Catalog } from "../../../models/series/catalog/catalog.ts";
 import {
   CatalogObjectStore,
   catalogObjectKindCodes,
-} from "../../../models/series/catalog/definitions.ts";
+} from "../../../models/series/catalog/catalog-objects.ts";
 import { SeriesIndex } from "../../../models/series/index/series-index.ts";
 import { SeriesStorage } from "../../../models/series/points/storage.ts";
 import type { SeriesStorageOptions } from "../../../models/series/points/storage.ts";

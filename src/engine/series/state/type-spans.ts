@@ -2,7 +2,7 @@
  * Splits the time range of a write where field types change. A SELECT gives each field one type and
  * omits incompatible values, so a reader that needs all values must query each span separately.
  */
-import type { SelectDataSource, FieldTypeTimeRange } from "../../../influxql/select-data.ts";
+import type { SelectDataSource, FieldTypeTimeRange } from "../../../influxql/select-data-source.ts";
 import type { Catalog } from "../../../models/series/catalog/catalog.ts";
 import type { Measurement } from "../../../models/series/catalog/measurement.ts";
 import { SECOND_NS } from "../../../models/series/catalog/series-time.ts";

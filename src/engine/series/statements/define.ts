@@ -20,7 +20,7 @@ import type { CreateContinuousQueryContext } from "./define-continuous.ts";
 import { renameDatabase } from "./rename-database.ts";
 import { renameInQueriesAndBindings } from "./rename-in-definitions.ts";
 import type { SeriesModels } from "../state/series-models.ts";
-import { beginMeasurementRewrite } from "./pending-changes.ts";
+import { beginMeasurementRewrite } from "./measurement-rewrites.ts";
 
 const kinds = [
   "create database",

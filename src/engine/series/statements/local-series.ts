@@ -4,7 +4,7 @@ import { queryInterruptedError } from "../results/query-registry.ts";
 import type { QueryResultItem } from "../results/query-result.ts";
 import type { QueryService } from "./query-service.ts";
 import type { SeriesBackend, SeriesBackendQuery } from "./series-api.ts";
-import type { QueryStreamManager } from "../standing/series-streams.ts";
+import type { QueryStreamManager } from "../standing/query-stream-manager.ts";
 import type { SeriesWriteService } from "../results/write-service.ts";
 
 /** The number of rows in one chunk of a result. */

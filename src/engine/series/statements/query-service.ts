@@ -25,7 +25,7 @@ import {
   auditAccessControlStatement,
 } from "./user-statements.ts";
 import { localQueryCaller } from "../results/query-caller.ts";
-import type { QueryMemoryBudget } from "../results/query-memory.ts";
+import type { QueryMemoryBudget } from "../results/query-memory-budget.ts";
 import { QueryRegistry } from "../results/query-registry.ts";
 import type { RunningQuery } from "../results/query-registry.ts";
 import { QueryScheduler } from "../results/query-scheduler.ts";
@@ -34,13 +34,13 @@ import { executeDropShard } from "./drop-window.ts";
 import { isSeriesRemoval, executeSeriesRemoval } from "./remove.ts";
 import { mayBreakContinuousQueries } from "./continuous-query-warnings.ts";
 import type { SeriesStatementContext, ShowContext } from "../state/statement-context.ts";
-import { shortenedRetentionWarnings } from "../show/retention-notes.ts";
+import { shortenedRetentionWarnings } from "../show/retention-warnings.ts";
 import { executeShow } from "../show/show.ts";
 import type { SeriesTaskStatusSource, ModuleStatistics } from "../show/show-server.ts";
 import type { ShardPointSnapshots } from "../points/point-views.ts";
 import type { PausableSteps } from "../state/steps.ts";
 import { GeneratorPromiseAwaiter } from "../state/steps.ts";
-import { finishMeasurementRewrite } from "./pending-changes.ts";
+import { finishMeasurementRewrite } from "./measurement-rewrites.ts";
 import { rejectOnAbort } from "../points/shard-views.ts";
 import { SelectStatementRunner } from "./select-statements.ts";
 import type { SelectStatementDependencies } from "./select-statements.ts";

@@ -3,7 +3,7 @@
  * expired, after a grace period if the policy was shortened (retention-grace.ts). Only whole
  * windows are dropped, so a point may outlive its policy by up to the length of a window.
  *
- * This service also resumes interrupted changes of measurements (pending-changes.ts).
+ * This service also resumes interrupted changes of measurements (measurement-rewrites.ts).
  */
 import { toCronosError } from "../../../base/errors.ts";
 import { windowExpiryTime } from "../../../models/series/catalog/retention-grace.ts";
@@ -15,7 +15,10 @@ import { SerialQueue } from "../../common/serial-queue.ts";
 import { dropStorageWindow, retentionPolicyOfWindow } from "./drop-window.ts";
 import type { WindowToDrop } from "./drop-window.ts";
 import type { SeriesModels } from "../state/series-models.ts";
-import { finishMeasurementRewrite, measurementsWithPendingRewrites } from "./pending-changes.ts";
+import {
+  finishMeasurementRewrite,
+  measurementsWithPendingRewrites,
+} from "./measurement-rewrites.ts";
 
 /**
  * The interval between checks for expired data. After startup or a policy change,

@@ -18,7 +18,7 @@ import {
   streamResultRows,
 } from "../results/series-rows.ts";
 import type { SeriesResult, SeriesRow, SeriesTimes } from "../results/series-rows.ts";
-import type { QueryStreamRequest } from "../standing/series-streams.ts";
+import type { QueryStreamRequest } from "../standing/query-stream-manager.ts";
 import type { SeriesWriteService, LineWriteRequest } from "../results/write-service.ts";
 
 /** How points are written. */

@@ -9,9 +9,9 @@ import { getOrCreate } from "../../../base/maps.ts";
 import type { Expression, Reference } from "../../ast.ts";
 import type { PointBatch, SeriesReadView } from "../../../models/series/columns/series-scan.ts";
 import { POINT_TIME_NS_MIN } from "../../../models/series/catalog/series-time.ts";
-import type { MeasurementReadSpec } from "../../point-shards.ts";
+import type { MeasurementReadSpec } from "../../shard-point-reader.ts";
 import type { SelectContext } from "../../result.ts";
-import type { FieldInfo, Tags } from "../../select-data.ts";
+import type { FieldInfo, Tags } from "../../select-data-source.ts";
 import { someSubexpression } from "../../walk.ts";
 import type { MixedTypeColumn } from "./cast-column.ts";
 import { castPreservesValues } from "./cast-column.ts";
@@ -27,7 +27,7 @@ import { compilePointFilter, isTagReference, evaluateTagComparisons } from "./pr
 import { QueryError } from "../compile/query-error.ts";
 import { castTargetType } from "../compile/types.ts";
 import { compareTags, findCandidateSeriesPausable } from "./series-finder.ts";
-import { SeriesGroupingTable } from "./tag-table.ts";
+import { SeriesGroupingTable } from "./series-grouping-table.ts";
 import type { ScanTimeBounds } from "../compile/time-bounds.ts";
 import { windowContaining } from "../compile/windows.ts";
 

@@ -9,7 +9,7 @@ import { isTopOrBottom } from "../../functions/function-traits.ts";
 import { histogramBinColumn } from "../../functions/histogram.ts";
 import { isMathFunction } from "../../functions/math.ts";
 import type { SelectContext } from "../../result.ts";
-import type { MeasurementInfo } from "../../select-data.ts";
+import type { MeasurementInfo } from "../../select-data-source.ts";
 import { fieldTypeName } from "../../../models/series/columns/field-type.ts";
 import type { ColumnType } from "../../column-type.ts";
 import { columnNames } from "../compile/column-names.ts";

@@ -1,7 +1,7 @@
 /**
  * Sources whose points are rows computed by another query: subqueries, joins and merges.
  */
-import type { Tags } from "../../select-data.ts";
+import type { Tags } from "../../select-data-source.ts";
 import type { PointBatch } from "../../../models/series/columns/series-scan.ts";
 import type { SourceColumns } from "./expand.ts";
 import type { RandomAccessList } from "./list.ts";

@@ -4,7 +4,7 @@
  */
 import { compareKeys } from "../../../base/key.ts";
 import type { BinaryExpression, Expression } from "../../ast.ts";
-import type { MeasurementInfo, SelectDataSource } from "../../select-data.ts";
+import type { MeasurementInfo, SelectDataSource } from "../../select-data-source.ts";
 import { runWithoutPausing } from "./pacer.ts";
 import type { PausableWork } from "./pacer.ts";
 import { isTagReference, tagValueMatches } from "./predicate.ts";

@@ -10,23 +10,23 @@ import type { Call, Fill } from "../../ast.ts";
 import { functionTraitsOf, isTopOrBottom } from "../../functions/function-traits.ts";
 import type { MemoryAccount } from "../../memory-account.ts";
 import { TimeBuckets } from "./buckets.ts";
-import type { FunctionResultSeries } from "./call-series.ts";
+import type { FunctionResultSeries } from "./function-result-series.ts";
 import {
   emptyFunctionResultSeries,
   fillEmptyWindowsInPlace,
   transformSeries,
-} from "./call-series.ts";
+} from "./function-result-series.ts";
 import type { ResultGroup } from "../plan/groups.ts";
-import { findFirstOrLastPoint } from "./edge-point.ts";
+import { findFirstOrLastPoint } from "./first-or-last-point.ts";
 import type { ColumnAccumulator, WindowAggregationScan } from "./fold-points.ts";
 import { accumulateStreams } from "./fold-points.ts";
 import { makeAccumulator, partialResultKind } from "./make-accumulator.ts";
-import { makePointTransform } from "./make-point-function.ts";
+import { makePointTransform } from "./make-point-transform.ts";
 import { forEachColumnValue } from "./merge-points.ts";
 import type { EventLoopPacer, PausableWork } from "../plan/pacer.ts";
 import type { SelectPlan } from "../plan/plan.ts";
 import type { QueryPointBatch } from "../plan/points.ts";
-import type { FieldValue, PointStreamTransform } from "../../functions/point-function.ts";
+import type { FieldValue, PointStreamTransform } from "../../functions/point-stream-transform.ts";
 import type { CellValue } from "../../result.ts";
 import type { ScanTimeBounds } from "../compile/time-bounds.ts";
 import { inferExpressionType } from "../compile/types.ts";
@@ -34,7 +34,7 @@ import { maxWindowLengthNs, windowContaining } from "../compile/windows.ts";
 import type { GroupByInterval } from "../compile/windows.ts";
 import { isIntegerType } from "../../column-type.ts";
 import { wrapToUint64 } from "../../functions/int64.ts";
-import { fieldValueAsInt } from "../../functions/point-function.ts";
+import { fieldValueAsInt } from "../../functions/point-stream-transform.ts";
 import {
   POINT_TIME_NS_MAX,
   POINT_TIME_NS_MIN,

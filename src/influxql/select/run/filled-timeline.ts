@@ -1,9 +1,9 @@
 /** Implements FILL for timelines (timeline.ts) by supplying values for empty windows. */
 import type { ColumnType } from "../../column-type.ts";
-import type { FieldValue } from "../../functions/point-function.ts";
+import type { FieldValue } from "../../functions/point-stream-transform.ts";
 import { windowContaining, distanceInWindows } from "../compile/windows.ts";
 import type { TimeWindow } from "../compile/windows.ts";
-import { interpolateValue } from "./call-series.ts";
+import { interpolateValue } from "./function-result-series.ts";
 import {
   clampedWindowEnd,
   clampedWindowStart,

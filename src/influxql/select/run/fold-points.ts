@@ -3,7 +3,7 @@
  * read one at a time, unless the result depends on the order of tied points. They are then merged
  * in the order of InfluxDB 1.x.
  */
-import type { PushedDownAggregateCall } from "../../point-shards.ts";
+import type { PushedDownAggregateCall } from "../../shard-point-reader.ts";
 import type { Accumulator } from "./accumulators.ts";
 import type { TimeBuckets } from "./buckets.ts";
 import type { PointStream } from "../plan/groups.ts";

@@ -5,7 +5,7 @@
  */
 import type { HistogramBinOptions } from "../../functions/histogram.ts";
 import { histogramBinStart } from "../../functions/histogram.ts";
-import type { AccumulatorState } from "../../point-shards.ts";
+import type { AccumulatorState } from "../../shard-point-reader.ts";
 import type { Accumulator, AggregateResult, ColumnRowRange } from "./accumulators.ts";
 import { hasValueAt, columnValueAt } from "../plan/points.ts";
 import { QueryError } from "../compile/query-error.ts";

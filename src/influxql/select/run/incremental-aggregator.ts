@@ -7,7 +7,7 @@ import { getOrCreate } from "../../../base/maps.ts";
 import type { Call } from "../../ast.ts";
 import { functionTraitsOf } from "../../functions/function-traits.ts";
 import { functionLookbackOf } from "../../functions/function-lookback.ts";
-import type { PointStreamTransform } from "../../functions/point-function.ts";
+import type { PointStreamTransform } from "../../functions/point-stream-transform.ts";
 import type { CellValue } from "../../result.ts";
 import type { ScanTimeBounds } from "../compile/time-bounds.ts";
 import { inferExpressionType } from "../compile/types.ts";
@@ -17,8 +17,8 @@ import type { ResultGroup } from "../plan/groups.ts";
 import type { EventLoopPacer } from "../plan/pacer.ts";
 import { GroupAggregator, pointTransformForCall } from "./aggregate.ts";
 import type { AggregateSettings } from "./aggregate.ts";
-import { emptyFunctionResultSeries, constantFillValue } from "./call-series.ts";
-import type { FunctionResultSeries } from "./call-series.ts";
+import { emptyFunctionResultSeries, constantFillValue } from "./function-result-series.ts";
+import type { FunctionResultSeries } from "./function-result-series.ts";
 import {
   withLinearFill,
   withConstantFill,

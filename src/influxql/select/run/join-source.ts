@@ -6,7 +6,7 @@ import type { JoinType } from "../../ast.ts";
 import type { ColumnType } from "../../column-type.ts";
 import { stableSortIndexes } from "../../functions/stable-sort.ts";
 import type { MemoryAccount } from "../../memory-account.ts";
-import type { Tags } from "../../select-data.ts";
+import type { Tags } from "../../select-data-source.ts";
 import type { SourceColumns } from "../plan/expand.ts";
 import type { ResultGroup } from "../plan/groups.ts";
 import type { JoinSide } from "./join-rows.ts";

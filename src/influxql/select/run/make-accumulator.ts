@@ -11,7 +11,7 @@ import {
   standardDeviation,
 } from "../../functions/order-statistics.ts";
 import { stableSortIndexes } from "../../functions/stable-sort.ts";
-import type { FieldValue } from "../../functions/point-function.ts";
+import type { FieldValue } from "../../functions/point-stream-transform.ts";
 import type {
   Accumulator,
   AggregateResult,
@@ -28,10 +28,10 @@ import {
   makeTimeComparator,
 } from "./accumulators.ts";
 import type { MemoryAccount } from "../../memory-account.ts";
-import type { PushedDownAggregateCall } from "../../point-shards.ts";
+import type { PushedDownAggregateCall } from "../../shard-point-reader.ts";
 import { HistogramAccumulator } from "./histogram-accumulator.ts";
 import type { PausableWork } from "../plan/pacer.ts";
-import { StddevAccumulator } from "./deviation-accumulator.ts";
+import { StddevAccumulator } from "./stddev-accumulator.ts";
 
 export interface AccumulatorOptions {
   readonly isInteger: boolean;

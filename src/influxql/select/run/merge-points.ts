@@ -4,7 +4,7 @@
  */
 import { must } from "../../../base/assert.ts";
 import { windowOffsetToEpochNs } from "../../../models/series/catalog/series-time.ts";
-import type { PointEmitter } from "../../functions/point-function.ts";
+import type { PointEmitter } from "../../functions/point-stream-transform.ts";
 import { ScopedMemoryAccount } from "../../memory-account.ts";
 import type { MemoryAccount } from "../../memory-account.ts";
 import type { PointStream } from "../plan/groups.ts";

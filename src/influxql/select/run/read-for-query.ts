@@ -1,5 +1,6 @@
 /**
- * Serves the scan and aggregation requests of a query that runs on another shard (point-shards.ts).
+ * Serves the scan and aggregation requests of a query that runs on another shard
+ * (shard-point-reader.ts).
  */
 import { must } from "../../../base/assert.ts";
 import type { SeriesReadView } from "../../../models/series/columns/series-scan.ts";
@@ -14,7 +15,7 @@ import type {
   SeriesScanPage,
   MeasurementReadSpec,
   PushedDownAggregateCall,
-} from "../../point-shards.ts";
+} from "../../shard-point-reader.ts";
 import { SeriesStreamFactory } from "../plan/groups.ts";
 import type { PacingContext, EventLoopPacer } from "../plan/pacer.ts";
 import type { QueryPointBatch } from "../plan/points.ts";

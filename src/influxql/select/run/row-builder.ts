@@ -10,7 +10,7 @@ import { compileExpression } from "../plan/evaluate.ts";
 import type { CompiledExpression } from "../plan/evaluate.ts";
 import type { SelectPlan, InputColumn } from "../plan/plan.ts";
 import { functionCallKey } from "../plan/plan.ts";
-import { plainColumnFillValue } from "./call-series.ts";
+import { plainColumnFillValue } from "./function-result-series.ts";
 import type { QueryPointBatch } from "../plan/points.ts";
 import { inferExpressionType } from "../compile/types.ts";
 

@@ -13,8 +13,8 @@ import { functionTraitsOf, isTopOrBottom } from "../../functions/function-traits
 import type { SelectContext, CellValue } from "../../result.ts";
 import type { AggregateSettings } from "./aggregate.ts";
 import { GroupAggregator } from "./aggregate.ts";
-import type { FunctionResultSeries } from "./call-series.ts";
-import { fillValueForMissingResult } from "./call-series.ts";
+import type { FunctionResultSeries } from "./function-result-series.ts";
+import { fillValueForMissingResult } from "./function-result-series.ts";
 import { checkArgumentTypes } from "../plan/check-types.ts";
 import {
   collectInputColumns,
@@ -31,13 +31,13 @@ import type { EventLoopPacer, PausableWork } from "../plan/pacer.ts";
 import type { SelectPlan, InputColumn } from "../plan/plan.ts";
 import { QueryError } from "../compile/query-error.ts";
 import { RowBuilder, inputColumnIndex, createRowBuilderInputs } from "./row-builder.ts";
-import { HavingSortLimitStage } from "./row-filter.ts";
+import { HavingSortLimitStage } from "./having-sort-limit-stage.ts";
 import { IncrementalAggregator } from "./incremental-aggregator.ts";
 import type { ScanTimeBounds } from "../compile/time-bounds.ts";
 import { inferExpressionType } from "../compile/types.ts";
 import { windowContaining } from "../compile/windows.ts";
 import type { TimeWindow } from "../compile/windows.ts";
-import { ShardedGroupReader } from "./sharded-groups.ts";
+import { ShardedGroupReader } from "./sharded-group-reader.ts";
 
 export type ResultRows = readonly (readonly CellValue[])[];
 

@@ -1,8 +1,8 @@
 /** Converts points to and from the plain data that a shard sends to a query. */
 import type { Column } from "../../../models/series/columns/column.ts";
 import type { PointBatch } from "../../../models/series/columns/series-scan.ts";
-import type { SerializedPoints } from "../../point-shards.ts";
-import type { Tags } from "../../select-data.ts";
+import type { SerializedPoints } from "../../shard-point-reader.ts";
+import type { Tags } from "../../select-data-source.ts";
 import { bindingForCopiedPoints, QueryPointBatch, pickColumnRows } from "../plan/points.ts";
 import type { InputColumnBinding } from "../plan/points.ts";
 

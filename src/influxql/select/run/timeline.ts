@@ -6,7 +6,7 @@
  *
  * Spans consist of whole windows.
  */
-import type { FieldValue } from "../../functions/point-function.ts";
+import type { FieldValue } from "../../functions/point-stream-transform.ts";
 import { maxWindowLengthNs, windowContaining } from "../compile/windows.ts";
 import type { GroupByInterval, TimeWindow } from "../compile/windows.ts";
 import type { EventLoopPacer } from "../plan/pacer.ts";

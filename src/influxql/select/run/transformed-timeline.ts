@@ -1,6 +1,6 @@
 /** Builds the timeline (timeline.ts) of a point function such as difference() or integral(). */
 import type { FunctionLookback } from "../../functions/function-lookback.ts";
-import type { PointEmitter, PointStreamTransform } from "../../functions/point-function.ts";
+import type { PointEmitter, PointStreamTransform } from "../../functions/point-stream-transform.ts";
 import { cumulativeResetPeriod } from "../../window-dependencies.ts";
 import { windowContaining } from "../compile/windows.ts";
 import type { TimeWindow } from "../compile/windows.ts";

@@ -6,7 +6,7 @@
 import type { Key } from "../../../base/key.ts";
 import { toDescendingKey, typeSortRanks } from "../../../bson/ordered-key.ts";
 import type { PausableIterable } from "../../../mql/steps.ts";
-import { valuesAtPath } from "../../../mql/values-at.ts";
+import { valuesAtPath } from "../../../mql/values-at-path.ts";
 import { compiledRulesOfBucket } from "../bucket-rules.ts";
 import type { CompiledIndexRules } from "../bucket-rules.ts";
 import { indexEntryPrefix, idKeyOffsetInIndexEntry } from "../rows.ts";

@@ -10,14 +10,14 @@
 import type { Key } from "../../../base/key.ts";
 import { encodeKeyU32, encodeKeyU8 } from "../../../base/key.ts";
 import type { BsonDocument } from "../../../bson/types.ts";
-import { CELLS_PER_DOCUMENT_MAX } from "../../../mql/filter/geo/cell-space.ts";
-import type { CellId, GeoCellGrid } from "../../../mql/filter/geo/cell-space.ts";
+import { CELLS_PER_DOCUMENT_MAX } from "../../../mql/filter/geo/geo-cell-grid.ts";
+import type { CellId, GeoCellGrid } from "../../../mql/filter/geo/geo-cell-grid.ts";
 import { boxAround, parseGeoCondition } from "../../../mql/filter/geo/geo-test.ts";
 import type { QueryArea } from "../../../mql/filter/geo/geo-test.ts";
 import { isNearCondition, parseNearCondition } from "../../../mql/filter/geo/near-distance.ts";
 import { createGeoValueExtractor } from "../../../mql/filter/geo/nearest-location.ts";
-import { PlanarCellGrid } from "../../../mql/filter/geo/plane-cells.ts";
-import { SphericalCellGrid } from "../../../mql/filter/geo/sphere-cells.ts";
+import { PlanarCellGrid } from "../../../mql/filter/geo/planar-cell-grid.ts";
+import { SphericalCellGrid } from "../../../mql/filter/geo/spherical-cell-grid.ts";
 import { loadS2GeometryLibrary } from "../../../mql/filter/search-packages.ts";
 import type { Index } from "../bucket.ts";
 import { GeoFieldValidator } from "../geo-field-validator.ts";

@@ -9,7 +9,7 @@
  */
 import { Heap } from "../../../base/heap.ts";
 import type { Key } from "../../../base/key.ts";
-import type { CellId, DistanceBounds } from "../../../mql/filter/geo/cell-space.ts";
+import type { CellId, DistanceBounds } from "../../../mql/filter/geo/geo-cell-grid.ts";
 import type { NearCondition } from "../../../mql/filter/geo/near-distance.ts";
 import { loadS2GeometryLibrary } from "../../../mql/filter/search-packages.ts";
 import { computeYieldingIfSlow } from "../../../mql/pauses.ts";

@@ -3,7 +3,7 @@ import type { Key } from "../../../base/key.ts";
 import type { Index } from "../bucket.ts";
 import type { RowRange } from "../rows.ts";
 import { isTextKeyPattern } from "../text-definition.ts";
-import { searchIndexFormatVersion } from "./entries-version.ts";
+import { searchIndexFormatVersion } from "./index-format-version.ts";
 import type { SearchConditions } from "./entry-groups.ts";
 import { GeoKeyExtractor } from "./geo-keys.ts";
 import { TextKeyExtractor } from "./text-keys.ts";

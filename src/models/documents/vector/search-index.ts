@@ -8,7 +8,7 @@ import { toDouble } from "../../../bson/arithmetic.ts";
 import { isArray, isDocument, isNumeric } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
-import { formatValueForError } from "../../../mql/show-value.ts";
+import { formatValueForError } from "../../../mql/format-value-for-error.ts";
 import type { VectorDistanceMetric } from "./distance.ts";
 import { DIMENSIONS_MAX, searchIndexNameOf, toGenericIndexDefinition } from "./vector-index.ts";
 

@@ -7,7 +7,7 @@ import type { RawValue } from "../../../bson/read.ts";
 import { bsonTypes } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
-import { formatValueForError } from "../../../mql/show-value.ts";
+import { formatValueForError } from "../../../mql/format-value-for-error.ts";
 import { toPlainNumber, vectorOfValue } from "../../../mql/vector-value.ts";
 import type { Index } from "../bucket.ts";
 import { normalizeVectorForMetric, vectorDistanceMetrics } from "./distance.ts";

@@ -9,7 +9,7 @@
 import type { ReadView } from "../../../store/base-tree.ts";
 import type { DedupIndex } from "../dedup/dedup.ts";
 import { findEventsById } from "../dedup/find-event.ts";
-import { firstFiredSequence, readFiredLog } from "../topics/fired.ts";
+import { firstFiredSequence, readFiredLog } from "../topics/fired-log.ts";
 import { OffsetSet } from "../topics/offset-set.ts";
 import type { Partition } from "../topics/partition.ts";
 import { matchEventsAtOffsets, scanPendingEvents } from "./pending-scan.ts";

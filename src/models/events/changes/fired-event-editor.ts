@@ -23,8 +23,8 @@ import { putPartitionCheckpoint } from "../topics/partition-checkpoint.ts";
 import type { GroupPartitionState } from "../topics/group-partition-state.ts";
 import type { Partition } from "../topics/partition.ts";
 import { readScheduleTime, withScheduleTime } from "../messages/schedule-time.ts";
-import type { HistoryRecorder } from "../topics/note.ts";
-import { createCancelOrRescheduleEntry } from "../topics/note.ts";
+import type { HistoryRecorder } from "../topics/history-entry.ts";
+import { createCancelOrRescheduleEntry } from "../topics/history-entry.ts";
 
 export interface FiredEventEditorHooks {
   /** The deliveries that consumers currently hold. */

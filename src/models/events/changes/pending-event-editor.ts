@@ -14,14 +14,14 @@ import type { EventBlock } from "../topics/block.ts";
 import { deleteDueSpan, dueSpanKey, findDueSpan, putDueSpan } from "../topics/due-index.ts";
 import type { BlockChange } from "../topics/edited-block.ts";
 import { editAndStoreBlock } from "../topics/edited-block.ts";
-import { appendFiredLog } from "../topics/fired.ts";
+import { appendFiredLog } from "../topics/fired-log.ts";
 import type { EventLocation } from "../dedup/find-event.ts";
 import { findBlock } from "../topics/lookup.ts";
 import { putPartitionCheckpoint } from "../topics/partition-checkpoint.ts";
 import type { Partition } from "../topics/partition.ts";
 import type { DueSpan, FiredSpan } from "../topics/due-span.ts";
-import type { HistoryRecorder } from "../topics/note.ts";
-import { createCancelOrRescheduleEntry } from "../topics/note.ts";
+import type { HistoryRecorder } from "../topics/history-entry.ts";
+import { createCancelOrRescheduleEntry } from "../topics/history-entry.ts";
 
 export type EventChange =
   | { readonly kind: "cancel" }

@@ -16,7 +16,7 @@ import {
   decodeFiredRowSpans,
   firstFiredSequence,
   firedRowKeyForSequence,
-} from "../topics/fired.ts";
+} from "../topics/fired-log.ts";
 import { findBlock } from "../topics/lookup.ts";
 import { OffsetSet } from "../topics/offset-set.ts";
 import type { Partition } from "../topics/partition.ts";

@@ -25,7 +25,7 @@ import type { GroupEventRange } from "../groups/event-range-list.ts";
 import { putDeadLetter } from "../groups/dead-index.ts";
 import { recordFinishTime } from "../dedup/finish-times.ts";
 import type { EventHistory } from "../history/event-history.ts";
-import type { AttemptHistoryEntry } from "../topics/note.ts";
+import type { AttemptHistoryEntry } from "../topics/history-entry.ts";
 
 /** An operation accepts no more outcomes once their failed events and results reach this size. */
 const OPERATION_BYTES = 4 * 1024 * 1024;

@@ -5,7 +5,7 @@
  * A remote consumer buffers events, and does not report when a handler takes the next event.
  * Handlers take events in order, so the dispatcher infers it: the first deliveries, one per
  * handler, are in progress, and so is everything sent before an acknowledged delivery. A consumer
- * that takes an urgent event out of order does report that; see overtaking.ts.
+ * that takes an urgent event out of order does report that; see priority-overtaking.ts.
  */
 import type { Clock } from "../../../ports/clock.ts";
 import type { Shard } from "../../../shard/shard.ts";
@@ -24,8 +24,8 @@ import type {
 } from "../groups/group.ts";
 import { PerKeyEventOrderIndex } from "../groups/key-order.ts";
 import { GroupDeliveryLimiter } from "../groups/limiter.ts";
-import type { OpenDeliveryRegistry } from "./open-deliveries.ts";
-import { deliveriesWronglyMarkedStarted } from "./overtaking.ts";
+import type { OpenDeliveryRegistry } from "./open-delivery-registry.ts";
+import { deliveriesWronglyMarkedStarted } from "./priority-overtaking.ts";
 import { areDeliveriesPaused, DeliveryPump } from "./pump.ts";
 import { readDeliveredEventBytes } from "./delivery-lookup.ts";
 import { refundDeliveryRateLimit } from "./start-records.ts";

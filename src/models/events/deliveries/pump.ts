@@ -20,7 +20,7 @@ import {
   allowsPriorityOvertaking,
   lowerPriorityPrefetches,
   urgentEventAllowances,
-} from "./overtaking.ts";
+} from "./priority-overtaking.ts";
 import { deferSendUntilStartStored, storeDeliveryStarts } from "./start-records.ts";
 import type { DeliverySender } from "./start-records.ts";
 

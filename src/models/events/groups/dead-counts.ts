@@ -1,6 +1,6 @@
 /** Counts a group's dead letters by error pattern and by due time. */
 import { TimeHistogram } from "../topics/time-histogram.ts";
-import { normalizeErrorMessage } from "./error-pattern.ts";
+import { normalizeErrorMessage } from "./normalize-error-message.ts";
 
 const PATTERNS_MAX = 1000;
 /** The catch-all pattern for errors that exceed the limit on distinct patterns. */

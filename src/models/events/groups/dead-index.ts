@@ -13,9 +13,9 @@ import { encodeKeyU16, encodeKeyU48, readKeyU16, readKeyU48 } from "../../../bas
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { Row } from "../../../store/base-tree.ts";
 import { deadLetterKey, deadLetterIndexPrefix } from "../topics/rows.ts";
-import { unblockKeyOfDeadLetter, blockKeyByDeadLetter } from "./blockers.ts";
+import { unblockKeyOfDeadLetter, blockKeyByDeadLetter } from "./dead-letter-blockers.ts";
 import type { DeadLetterIndexEntry } from "./dead-counts.ts";
-import { ERROR_PATTERN_CHARACTERS_MAX } from "./error-pattern.ts";
+import { ERROR_PATTERN_CHARACTERS_MAX } from "./normalize-error-message.ts";
 import type { Group } from "./group.ts";
 import { decodeFailedEvent, encodeFailedEvent } from "./retry.ts";
 import type { FailedEvent } from "./retry.ts";

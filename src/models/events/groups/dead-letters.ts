@@ -20,7 +20,7 @@ import {
 } from "../topics/rows.ts";
 import { eventIdOf } from "../messages/stored-event.ts";
 import { isNoResponseError } from "./unanswered.ts";
-import type { HistoryRecorder } from "../topics/note.ts";
+import type { HistoryRecorder } from "../topics/history-entry.ts";
 import type { Topic } from "../topics/topic.ts";
 import { deleteDeadLetter } from "./dead-index.ts";
 import type { LocatedDeadLetter } from "./dead-index.ts";

@@ -11,9 +11,9 @@ import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import type { AlarmTarget } from "../timing/alarm.ts";
 import type { EventBlock } from "../topics/block.ts";
-import { readFiredLog } from "../topics/fired.ts";
+import { readFiredLog } from "../topics/fired-log.ts";
 import { ParkedEventQueue } from "./parked-queue.ts";
-import { EventOffsetsToSkip } from "./skipped-events.ts";
+import { EventOffsetsToSkip } from "./offsets-to-skip.ts";
 import { findBlock } from "../topics/lookup.ts";
 import type {
   GroupPartitionState,

@@ -18,21 +18,21 @@ import type { Key } from "../../../base/key.ts";
 import type { Timer } from "../../../ports/clock.ts";
 import { retryPolicyOfEvent } from "../messages/retry-policy.ts";
 import type { AlarmTarget } from "../timing/alarm.ts";
-import { SuspectedHangTracker } from "./hang-suspicion.ts";
+import { SuspectedHangTracker } from "./suspected-hang-tracker.ts";
 import type { GroupLimits } from "./group-limits.ts";
 import type { GroupPartition } from "./group-partition.ts";
 import type { GroupDeliveryLimiter } from "./limiter.ts";
-import { AdaptivePrefetchWindow } from "./adaptive-window.ts";
+import { AdaptivePrefetchWindow } from "./adaptive-prefetch-window.ts";
 import type { RetryRowRef } from "./retry-queue.ts";
-import { LazyDeliveredEvent } from "./sent-event.ts";
+import { LazyDeliveredEvent } from "./lazy-delivered-event.ts";
 import type { GroupEventRange } from "./event-range-list.ts";
 import type { LocatedEventBytes } from "../messages/stored-event.ts";
 import type { Topic } from "../topics/topic.ts";
 import type { TrackedCrashMarker } from "./crash-marker.ts";
-import type { IncrementalRowAggregator } from "../topics/row-tally.ts";
+import type { IncrementalRowAggregator } from "../topics/incremental-row-aggregator.ts";
 import type { DeadLetterCounts, DeadLetterIndexEntry } from "./dead-counts.ts";
 import type { PerKeyEventOrderIndex } from "./key-order.ts";
-import { PostponedKeyTracker } from "./postponed-keys.ts";
+import { PostponedKeyTracker } from "./postponed-key-tracker.ts";
 
 /** The value of a group's row. */
 export interface GroupRow {
@@ -113,7 +113,10 @@ export interface GroupMemberOptions {
   readonly handlers: number | undefined;
   /** Whether the consumer reconnects after a broken connection, while its handlers keep running. */
   readonly isReturning: boolean;
-  /** Whether the handlers take the most urgent delivery first. See deliveries/overtaking.ts. */
+  /**
+   * Whether the handlers take the most urgent delivery first. See
+   * deliveries/priority-overtaking.ts.
+   */
   readonly takesByPriority?: boolean;
   /** Whether the member is a single poll, which leaves the group as soon as it has its events. */
   readonly isBrief?: boolean;
@@ -157,7 +160,10 @@ export class GroupMember {
   /** The start time and the priority of the delivery that the member acknowledged last. */
   doneStartedAt = Number.NEGATIVE_INFINITY;
   donePriority = 0;
-  /** A lower bound of the priorities of the member's deliveries. overtaking.ts recomputes it. */
+  /**
+   * A lower bound of the priorities of the member's deliveries. priority-overtaking.ts recomputes
+   * it.
+   */
   lowestPriority = Number.POSITIVE_INFINITY;
   /**
    * The time from which `Balancer` measures the member's silence before it lets the member hold

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { RowStore } from "../../../../test/support/row-store.ts";
 import { hasCode } from "../../../../test/support/test-shard.ts";
 import { TopicCatalog } from "../topics/catalog.ts";
-import { appendFiredLog } from "../topics/fired.ts";
+import { appendFiredLog } from "../topics/fired-log.ts";
 import type { SeekTarget } from "./groups.ts";
 import { GroupRegistry, checkGroupName, checkSeekOffset } from "./groups.ts";
 import { decodeGroupPosition, encodeGroupPosition } from "../topics/position.ts";

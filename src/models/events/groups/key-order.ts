@@ -21,8 +21,8 @@ import {
 } from "../topics/rows.ts";
 import type { GroupPartition } from "./group-partition.ts";
 import type { GroupDeliveryLimiter } from "./limiter.ts";
-import { eventSortsBefore, EventOrderHeap } from "./rank-heap.ts";
-import type { EventSortKey } from "./rank-heap.ts";
+import { eventSortsBefore, EventOrderHeap } from "./event-order-heap.ts";
+import type { EventSortKey } from "./event-order-heap.ts";
 import { decodeFailedEvent } from "./retry.ts";
 import type { EventRowKind, EventRowWatcher } from "./row-watcher.ts";
 

@@ -9,7 +9,10 @@ import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import type { AlarmTarget } from "../timing/alarm.ts";
 import { primaryIdHash, secondaryIdHash } from "../messages/event-list.ts";
-import { ConcurrencyAndRateLimiter, isRateLimitUsagePersisted } from "./start-limiter.ts";
+import {
+  ConcurrencyAndRateLimiter,
+  isRateLimitUsagePersisted,
+} from "./concurrency-and-rate-limiter.ts";
 import { effectivePerKeyLimits } from "./group-limits.ts";
 import type { GroupLimits } from "./group-limits.ts";
 import type { ClockReading } from "./rate-window.ts";

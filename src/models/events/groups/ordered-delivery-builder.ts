@@ -13,8 +13,8 @@ import type { EventsToDeliverOrPark } from "./delivery-batch-builder.ts";
 import type { GroupPartition } from "./group-partition.ts";
 import type { DequeuedRetry, DequeuedEventRange } from "./group.ts";
 import type { PerKeyEventOrderIndex } from "./key-order.ts";
-import { eventSortsBefore } from "./rank-heap.ts";
-import type { EventSortKey } from "./rank-heap.ts";
+import { eventSortsBefore } from "./event-order-heap.ts";
+import type { EventSortKey } from "./event-order-heap.ts";
 import { readRetryRow } from "./retry-queue.ts";
 import type { FailedEvent } from "./retry.ts";
 

@@ -11,8 +11,8 @@ import type {
   AttemptHistoryEntry,
   EventWithHistoryEntry,
   HistoryRecorder,
-} from "../topics/note.ts";
-import { EventHistoryStore } from "./note-rows.ts";
+} from "../topics/history-entry.ts";
+import { EventHistoryStore } from "./event-history-store.ts";
 import { RecentAckBuffer } from "./recent-acks.ts";
 import { TopicWatcherRegistry } from "./topic-watchers.ts";
 

@@ -3,7 +3,7 @@
  * events end this way, and a history row for each would cost more than its delivery.
  */
 import type { Group } from "../groups/group.ts";
-import type { TimedEventHistoryEntry } from "../topics/note.ts";
+import type { TimedEventHistoryEntry } from "../topics/history-entry.ts";
 
 /**
  * The capacity of the ring buffer. Each entry is a range of events that were acknowledged together.

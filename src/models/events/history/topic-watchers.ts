@@ -9,7 +9,7 @@ import { eventIdOf } from "../messages/stored-event.ts";
 import type { EventBlock } from "../topics/block.ts";
 import { findBlock } from "../topics/lookup.ts";
 import type { Partition, TopicInfoForPartition } from "../topics/partition.ts";
-import type { TimedEventHistoryEntry } from "../topics/note.ts";
+import type { TimedEventHistoryEntry } from "../topics/history-entry.ts";
 
 /** The maximum number of notices per second for one topic. */
 const SECOND_NOTICES_MAX = 500;

@@ -3,7 +3,7 @@ import type { ReadView } from "../../../store/base-tree.ts";
 import type { Group } from "../groups/group.ts";
 import type { GroupPartition } from "../groups/group-partition.ts";
 import type { EventBlock } from "../topics/block.ts";
-import { firstFiredSequence, readFiredLog } from "../topics/fired.ts";
+import { firstFiredSequence, readFiredLog } from "../topics/fired-log.ts";
 import { findBlock } from "../topics/lookup.ts";
 import type { Partition } from "../topics/partition.ts";
 import { sampleRetryAndParkedDueTimes } from "./failed-rows.ts";

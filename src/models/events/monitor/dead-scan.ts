@@ -9,7 +9,7 @@ import type { EventMatcher } from "../changes/select.ts";
 import type { DeadLetterIndexEntry } from "../groups/dead-counts.ts";
 import { deadLetterIndexEntryKey, decodeDeadLetterIndexEntry } from "../groups/dead-index.ts";
 import type { LocatedDeadLetter } from "../groups/dead-index.ts";
-import { normalizeErrorMessage } from "../groups/error-pattern.ts";
+import { normalizeErrorMessage } from "../groups/normalize-error-message.ts";
 import type { Group } from "../groups/group.ts";
 import { decodeFailedEvent } from "../groups/retry.ts";
 import { deadLetterKey, deadLetterIndexPrefix, prefixUpperBound } from "../topics/rows.ts";

@@ -15,7 +15,7 @@ import { decodeFailedEvent } from "../groups/retry.ts";
 import { firstSequenceNeededByGroups } from "../retention/retention.ts";
 import { EventBlock } from "../topics/block.ts";
 import type { FiredSpan } from "../topics/due-span.ts";
-import { firedRowTime, firedRowKeyForSequence } from "../topics/fired.ts";
+import { firedRowTime, firedRowKeyForSequence } from "../topics/fired-log.ts";
 import { findBlock } from "../topics/lookup.ts";
 import type { Partition } from "../topics/partition.ts";
 import {

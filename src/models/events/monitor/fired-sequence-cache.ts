@@ -4,7 +4,7 @@
  * cached. They stay valid because shard time never goes back.
  */
 import type { ReadView } from "../../../store/base-tree.ts";
-import { firstFiredSequence } from "../topics/fired.ts";
+import { firstFiredSequence } from "../topics/fired-log.ts";
 import { firstSequenceFiredSince } from "../topics/fired-search.ts";
 import type { Partition } from "../topics/partition.ts";
 import { binIndexOf } from "../topics/time-histogram.ts";

@@ -13,7 +13,7 @@ import {
   firedRowTime,
   firstFiredSequence,
   firedRowKeyForSequence,
-} from "../topics/fired.ts";
+} from "../topics/fired-log.ts";
 import { firstSequenceFiredSince } from "../topics/fired-search.ts";
 import type { Partition } from "../topics/partition.ts";
 

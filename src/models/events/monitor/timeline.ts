@@ -17,7 +17,7 @@ import { binIndexOf, distributeOverBins } from "../topics/time-histogram.ts";
 import type { HistogramInterval } from "../topics/time-histogram.ts";
 import type { Topic } from "../topics/topic.ts";
 import { retryAndParkedCount, sampleRetryAndParkedDueTimes } from "./failed-rows.ts";
-import { dueTimeHistogramOf } from "./tallies.ts";
+import { dueTimeHistogramOf } from "./incremental-counters.ts";
 
 /**
  * The maximum number of due index rows that are read to count exactly the histogram intervals that

@@ -6,7 +6,7 @@
  * extra rows.
  *
  *   100  the time at which the first event of this series of replacements was published
- *   101  the real due time of a successor (successors.ts), which is stored as due at WAITING_REPLACEMENT_DUE_TIME
+ *   101  the real due time of a successor (waiting-replacement-tracker.ts), which is stored as due at WAITING_REPLACEMENT_DUE_TIME
  */
 import { encodeVarintField } from "../../../base/protobuf.ts";
 import type { ReadView } from "../../../store/base-tree.ts";

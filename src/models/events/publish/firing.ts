@@ -12,7 +12,7 @@ import type { Shard } from "../../../shard/shard.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { Alarm } from "../timing/alarm.ts";
 import type { DueSpan, FiredSpan } from "../topics/due-span.ts";
-import { appendFiredLog } from "../topics/fired.ts";
+import { appendFiredLog } from "../topics/fired-log.ts";
 import { deleteEarliestDueSpans, decodeDueSpan } from "../topics/due-index.ts";
 import type { Partition } from "../topics/partition.ts";
 

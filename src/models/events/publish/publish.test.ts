@@ -6,7 +6,7 @@ import { TopicCatalog } from "../topics/catalog.ts";
 import { DedupIndex } from "../dedup/dedup.ts";
 import { dedupGraceMs, recordFinishTime } from "../dedup/finish-times.ts";
 import { EventList } from "../messages/event-list.ts";
-import { readFiredLog } from "../topics/fired.ts";
+import { readFiredLog } from "../topics/fired-log.ts";
 import { Publisher } from "./publish.ts";
 import { offsetFromDueIndexKey, timeFromDueIndexKey } from "../topics/rows.ts";
 

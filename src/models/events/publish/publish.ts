@@ -18,7 +18,7 @@ import { putDueSpan } from "../topics/due-index.ts";
 import { eventErrorNumber } from "../messages/event-error.ts";
 import type { EventList } from "../messages/event-list.ts";
 import type { FiredSpan } from "../topics/due-span.ts";
-import { appendFiredLog } from "../topics/fired.ts";
+import { appendFiredLog } from "../topics/fired-log.ts";
 import {
   wasEventStoredBefore,
   isIdInDedupWindow,

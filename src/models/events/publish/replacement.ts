@@ -19,7 +19,7 @@ import { applyDebounce, isDebounced, readUnfinishedSameIdEvents } from "./deboun
 import type { PublisherOptions, PublishOutcome } from "./publish.ts";
 import { topicRef } from "../messages/topic-ref.ts";
 import type { TopicRef } from "../messages/topic-ref.ts";
-import type { WaitingReplacementTracker } from "./successors.ts";
+import type { WaitingReplacementTracker } from "./waiting-replacement-tracker.ts";
 
 export interface ReplacementDependencies {
   readonly catalog: TopicCatalog;

@@ -21,7 +21,7 @@ import {
   firedRowEndSequence,
   decodeFiredRowSpans,
   firedRowMinScheduleTime,
-} from "../topics/fired.ts";
+} from "../topics/fired-log.ts";
 import { findBlock } from "../topics/lookup.ts";
 import type { DueOrderPosition } from "../changes/pending-merge.ts";
 import { mergeDueIndexes, positionBeforeDueTime } from "../changes/pending-merge.ts";

@@ -15,7 +15,7 @@ import {
   firedRowEndSequence,
   decodeFiredRowSpans,
   firedRowMinScheduleTime,
-} from "../topics/fired.ts";
+} from "../topics/fired-log.ts";
 import type { Partition } from "../topics/partition.ts";
 import type { ReplayRange } from "./replay-range.ts";
 import { sequenceFromFiredLogKey } from "../topics/rows.ts";

@@ -11,7 +11,7 @@ import { encodeKeyU32 } from "../../../base/key.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import type { TopicCatalog } from "../topics/catalog.ts";
-import type { DedupIndexMaintainer } from "../dedup/dedup-maintenance.ts";
+import type { DedupIndexMaintainer } from "../dedup/dedup-index-maintainer.ts";
 import { idsToRetain } from "../dedup/needed-ids.ts";
 import type { LongReadRunner } from "../topics/long-reads.ts";
 import { restorePartitionCounters } from "../topics/partition-checkpoint.ts";

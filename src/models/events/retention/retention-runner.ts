@@ -24,7 +24,7 @@ import { expireFinishTimes } from "../dedup/finish-times.ts";
 import type { FinishTimeExpiryResult } from "../dedup/finish-times.ts";
 import type { TopicRef } from "../messages/topic-ref.ts";
 import type { Topic } from "../topics/topic.ts";
-import type { EventHistoryStore } from "../history/note-rows.ts";
+import type { EventHistoryStore } from "../history/event-history-store.ts";
 
 const RUN_INTERVAL_MS = 60_000;
 

@@ -5,7 +5,7 @@ import { shardTimeMs } from "../../../base/ids.ts";
 import { encodeKeyU48 } from "../../../base/key.ts";
 import { encodeBytesField } from "../../../base/protobuf.ts";
 import { EventBlock, encodedBlockBytes, writeBlock } from "../topics/block.ts";
-import { appendFiredLog, readFiredLog } from "../topics/fired.ts";
+import { appendFiredLog, readFiredLog } from "../topics/fired-log.ts";
 import { findStoredEvent } from "../topics/lookup.ts";
 import type { RetentionRule } from "./retention.ts";
 import { removeExpiredIdOnlyBlocks } from "./id-blocks.ts";

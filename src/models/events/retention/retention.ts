@@ -16,13 +16,13 @@ import { deleteResultRows } from "../results/result-row.ts";
 import type { EventBlock } from "../topics/block.ts";
 import { encodedBlockBytes, writeBlock } from "../topics/block.ts";
 import { ProtobufFieldReader } from "../messages/field-reader.ts";
-import type { FiredRowTrimOptions } from "../topics/fired.ts";
+import type { FiredRowTrimOptions } from "../topics/fired-log.ts";
 import {
   trimFiredRow,
   decodeFiredRowSpans,
   firedRowTime,
   firstFiredSequence,
-} from "../topics/fired.ts";
+} from "../topics/fired-log.ts";
 import { findBlock } from "../topics/lookup.ts";
 import { putPartitionCheckpoint } from "../topics/partition-checkpoint.ts";
 import type { Partition } from "../topics/partition.ts";

@@ -12,7 +12,7 @@
  *      └──────── durable, or failed and retried later ────────┘
  *
  * Stored instants are checked when the database is opened and when the clock is set back; see
- * schedule-corrector.ts.
+ * schedule-clock-corrector.ts.
  */
 import { CronosError, isCronosError } from "../../../base/errors.ts";
 import type { Key } from "../../../base/key.ts";
@@ -20,7 +20,7 @@ import type { Clock, Timer } from "../../../ports/clock.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import type { AlarmTarget } from "../timing/alarm.ts";
-import { ScheduleClockCorrector } from "./schedule-corrector.ts";
+import { ScheduleClockCorrector } from "./schedule-clock-corrector.ts";
 import {
   prefixUpperBound,
   scheduleKey,

@@ -4,7 +4,7 @@ import { PartitionFixture } from "../../../../test/support/partition-fixture.ts"
 import { shardTimeMs } from "../../../base/ids.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import { findFiredSpan } from "./fired-search.ts";
-import { appendFiredLog } from "./fired.ts";
+import { appendFiredLog } from "./fired-log.ts";
 
 test("findFiredSpan() skips a backlog that fired between an event's due time and the event", () => {
   const fixture = new PartitionFixture();

@@ -10,7 +10,7 @@ import {
   firedRowFirstEvent,
   firedRowTime,
   firstFiredSequence,
-} from "./fired.ts";
+} from "./fired-log.ts";
 import type { Partition } from "./partition.ts";
 import { sequenceFromFiredLogKey } from "./rows.ts";
 import type { FiredSpan } from "./due-span.ts";

@@ -6,7 +6,7 @@ import { encodeKeyU48 } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import { EventBlock } from "./block.ts";
-import { firedRowEndSequence } from "./fired.ts";
+import { firedRowEndSequence } from "./fired-log.ts";
 import type { Partition } from "./partition.ts";
 import {
   firstOffsetFromBlockKey,

@@ -10,7 +10,7 @@ import {
 } from "./rows.ts";
 import type { TopicRef } from "../messages/topic-ref.ts";
 import type { DueTimeHistogram, DueSpan } from "./due-span.ts";
-import type { IncrementalRowAggregator } from "./row-tally.ts";
+import type { IncrementalRowAggregator } from "./incremental-row-aggregator.ts";
 
 /** The fields of a topic that its partitions use. */
 export interface TopicInfoForPartition {

@@ -17,27 +17,27 @@
  *   11 dedup page      segment id, page u32                                 ids (dedup-segment.ts)
  *   12 dedup coverage  topic id, partition                                  u48 offset: the ids of
  *                                                                         smaller ones are indexed
- *   13 fired           topic id, partition, first sequence u48              due spans (fired.ts)
+ *   13 fired           topic id, partition, first sequence u48              due spans (fired-log.ts)
  *   14 scoped topic    namespace id u32, topic text                         JSON (topic.ts)
  *   15 delivery key    —                                                    delivery-id.ts
  *   16 lease           topic id, group id, partition, offset u48            sequence (leases.ts)
- *   17 left out        topic id, group id, partition, offset u48            — (skipped-events.ts)
+ *   17 left out        topic id, group id, partition, offset u48            — (offsets-to-skip.ts)
  *   18 parked          topic id, group id, partition, key text, offset      retry (parked-queue.ts)
  *   19 rate            topic id, group id, key text                         rate-window.ts
  *   20 dead time       topic id, group id, died u48, partition, offset      dead-index.ts
- *   21 note            topic id, generation u48, id text, time u48, u16     JSON (note-rows.ts)
+ *   21 note            topic id, generation u48, id text, time u48, u16     JSON (event-history-store.ts)
  *   22 task            task id u32                                          JSON (bulk-task.ts)
  *   23 webhook         topic id, group text                                 JSON (webhook.ts)
  *   24 past runs       topic id, name text, number u32                      notes (past-runs.ts)
  *   25 finish times    topic id, partition, first offset u48                finish-times.ts
  *   26 consumed        topic id, partition                                  finish-times.ts
  *   27 id check        topic id, partition, time u48, first offset u48      id-blocks.ts
- *   28 ids kept        —                                                    lost-ids.ts
+ *   28 ids kept        —                                                    missing-dedup-ids.ts
  *   29 result          topic id, partition, offset u48                      JSON (result-row.ts)
  *   30 batch           part u8, …                                           JSON (batch-rows.ts)
  *   31 batch child     topic id, id text                                    JSON (batch-rows.ts)
- *   32 blocker         topic id, group id, partition, offset u48            — (blockers.ts)
- *   33 postponed key   topic id, group id, key text                         postponed-keys.ts
+ *   32 blocker         topic id, group id, partition, offset u48            — (dead-letter-blockers.ts)
+ *   33 postponed key   topic id, group id, key text                         postponed-key-tracker.ts
  *   34 outbox          number u48                                           JSON (outbox.ts)
  *   35 decided step    transaction id text, index u32                       committed-changes.ts
  *   36 task progress   topic id, task id u32                                JSON

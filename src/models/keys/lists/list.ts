@@ -3,7 +3,7 @@
  *
  *   row key: prefix, lane u48, position u32      value: the element
  *
- * A *lane* is an independent range of positions, and piece-tree.ts stores the order of elements
+ * A *lane* is an independent range of positions, and list-run-tree.ts stores the order of elements
  * across lanes. A new element takes a free position next to one of its neighbours, or else starts a
  * new lane.
  *
@@ -15,8 +15,8 @@ import type { Key } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import type { CollectionKeyHandle } from "../collection.ts";
-import { corruptListError, ListRunTree } from "./piece-tree.ts";
-import type { ListElementRun, ListIndexRange } from "./piece-tree.ts";
+import { corruptListError, ListRunTree } from "./list-run-tree.ts";
+import type { ListElementRun, ListIndexRange } from "./list-run-tree.ts";
 
 /**
  * The number of positions in a lane (an independently numbered range of element rows), chosen to
@@ -103,7 +103,8 @@ export class List {
   }
 
   /**
-   * Writes the element order (piece-tree.ts) and the header, and queues the keyspace notification.
+   * Writes the element order (list-run-tree.ts) and the header, and queues the keyspace
+   * notification.
    */
   save(tx: Transaction, event: string | undefined): void {
     this.#collection.state = this.#pieces.save(tx);

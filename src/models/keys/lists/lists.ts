@@ -8,7 +8,7 @@ import { KeyCommandError, noSuchKeyMessage } from "../key-error.ts";
 import type { KeyOperationContext } from "../keys.ts";
 import { ResultSizeLimiter } from "../result-limit.ts";
 import { List } from "./list.ts";
-import type { ListIndexRange } from "./piece-tree.ts";
+import type { ListIndexRange } from "./list-run-tree.ts";
 
 export type ListEnd = "left" | "right";
 
@@ -29,7 +29,7 @@ const type = keyTypeCodes.list;
 const NEW_HEADER_BYTES = 128;
 /**
  * The bytes by which removing elements from the middle of a list may grow its order index
- * (piece-tree.ts).
+ * (list-run-tree.ts).
  */
 const GAP_BYTES = 192;
 

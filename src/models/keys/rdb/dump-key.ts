@@ -17,7 +17,7 @@ import { readSortedSet } from "../sorted/sorted-sets.ts";
 import { Stream } from "../streams/stream.ts";
 import { appendDumpFooter } from "./payload-footer.ts";
 import { RdbOutput } from "./rdb-output.ts";
-import { rdbTypes } from "./value-parts.ts";
+import { rdbTypes } from "./value-elements.ts";
 import { writeRdbStreamValue } from "./write-stream.ts";
 
 /**

@@ -4,7 +4,7 @@ import { encodeStreamIdHalf, lowestStreamIdHalf } from "../streams/stream-id.ts"
 import { appendDumpFooter } from "./payload-footer.ts";
 import { RdbOutput } from "./rdb-output.ts";
 import { decodeDumpPayload } from "./restore-key.ts";
-import { rdbTypes } from "./value-parts.ts";
+import { rdbTypes } from "./value-elements.ts";
 import { writeStreamNode } from "./write-stream.ts";
 
 test("readRdbStreamValue() derives the entries that a group of Redis 6 has read, at both ends", () => {

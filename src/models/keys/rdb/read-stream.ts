@@ -16,8 +16,8 @@ import type { StreamId } from "../streams/stream-id.ts";
 import { listpackEntries } from "./packed-lists.ts";
 import { invalidDumpError } from "./rdb-input.ts";
 import type { RdbInput, RdbParseGenerator } from "./rdb-input.ts";
-import { streamEntryFlags, rdbTypes } from "./value-parts.ts";
-import type { RdbStreamElement } from "./value-parts.ts";
+import { streamEntryFlags, rdbTypes } from "./value-elements.ts";
+import type { RdbStreamElement } from "./value-elements.ts";
 
 /** The maximum number of fields in one stream entry. */
 const FIELDS_MAX = 500_000;

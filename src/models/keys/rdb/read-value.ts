@@ -7,8 +7,8 @@ import { listpackEntries, ziplistEntries, zipmapEntries } from "./packed-lists.t
 import { invalidDumpError } from "./rdb-input.ts";
 import type { RdbInput, RdbParseGenerator } from "./rdb-input.ts";
 import { readRdbStreamValue } from "./read-stream.ts";
-import { rdbTypes } from "./value-parts.ts";
-import type { RdbValueElement } from "./value-parts.ts";
+import { rdbTypes } from "./value-elements.ts";
+import type { RdbValueElement } from "./value-elements.ts";
 
 type ValueReader = (input: RdbInput) => RdbParseGenerator<void, RdbValueElement>;
 

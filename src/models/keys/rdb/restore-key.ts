@@ -20,7 +20,7 @@ import { setString } from "../strings.ts";
 import { verifyAndStripDumpFooter } from "./payload-footer.ts";
 import { invalidDumpError, RdbInput } from "./rdb-input.ts";
 import { runRdbParserOnBuffer, valueReadersByRdbType } from "./read-value.ts";
-import type { RdbStreamElement, RdbValueElement } from "./value-parts.ts";
+import type { RdbStreamElement, RdbValueElement } from "./value-elements.ts";
 
 /**
  * The limit on a payload's decompressed size. One operation could not write more than this anyway.

@@ -10,7 +10,7 @@ import { BLOCK_ENTRIES_DEFAULT } from "../streams/stream.ts";
 import type { Stream, StreamEntry } from "../streams/stream.ts";
 import { encodeListpack, RdbOutput } from "./rdb-output.ts";
 import type { ListpackItem } from "./rdb-output.ts";
-import { streamEntryFlags } from "./value-parts.ts";
+import { streamEntryFlags } from "./value-elements.ts";
 
 export function writeRdbStreamValue(out: RdbOutput, stream: Stream): void {
   const nodes = Math.ceil(stream.length / BLOCK_ENTRIES_DEFAULT);

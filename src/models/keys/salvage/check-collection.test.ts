@@ -10,7 +10,7 @@ import { elementsPrefix } from "../key-types.ts";
 import { insertElement } from "../lists/lists.ts";
 import { dumpKey } from "../rdb/dump-key.ts";
 import { RestoredKeyBuilder, decodeDumpPayload } from "../rdb/restore-key.ts";
-import type { RdbValueElement } from "../rdb/value-parts.ts";
+import type { RdbValueElement } from "../rdb/value-elements.ts";
 import { encodeStreamIdHalf, lowestStreamId } from "../streams/stream-id.ts";
 
 const key = "k";

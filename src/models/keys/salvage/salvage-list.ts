@@ -6,8 +6,8 @@ import { compareKeys } from "../../../base/key.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import type { CollectionKeyHandle } from "../collection.ts";
 import { elementKeySuffix } from "../lists/list.ts";
-import { ListRunTree } from "../lists/piece-tree.ts";
-import type { RdbValueElement } from "../rdb/value-parts.ts";
+import { ListRunTree } from "../lists/list-run-tree.ts";
+import type { RdbValueElement } from "../rdb/value-elements.ts";
 import { countItems, rowsWithPrefix } from "./salvage-report.ts";
 import type { SalvageReport } from "./salvage-report.ts";
 

@@ -5,7 +5,7 @@
 import { keyAfterPrefix } from "../../../base/key.ts";
 import type { Key } from "../../../base/key.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
-import type { RdbValueElement } from "../rdb/value-parts.ts";
+import type { RdbValueElement } from "../rdb/value-elements.ts";
 
 const PAGE_BYTES = 256 * 1024;
 

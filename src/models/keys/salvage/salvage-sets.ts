@@ -8,7 +8,7 @@ import type { Key } from "../../../base/key.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import type { CollectionKeyHandle } from "../collection.ts";
 import { LONG_MEMBER_BYTES_MIN, decodeMember } from "../members.ts";
-import type { RdbValueElement } from "../rdb/value-parts.ts";
+import type { RdbValueElement } from "../rdb/value-elements.ts";
 import { MemberSet } from "../sets/member-set.ts";
 import { RankIndex, sortedSetRowKinds } from "../sorted/rank-index.ts";
 import { decodeSortableScore, SCORE_BYTES, encodeSortableScore } from "../sorted/scores.ts";

@@ -7,7 +7,7 @@ import { encodeKeyU48 } from "../../../base/key.ts";
 import type { Key } from "../../../base/key.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import type { CollectionKeyHandle } from "../collection.ts";
-import type { RdbStreamElement } from "../rdb/value-parts.ts";
+import type { RdbStreamElement } from "../rdb/value-elements.ts";
 import {
   decodeConsumer,
   decodeEntryFields,

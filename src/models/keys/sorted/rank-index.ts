@@ -22,8 +22,8 @@ import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import type { CollectionKeyHandle } from "../collection.ts";
 import { LowestSortKeyCache } from "./lowest-sort-keys.ts";
-import { RankIndexNode } from "./rank-node.ts";
-import type { RankIndexNodeEntry } from "./rank-node.ts";
+import { RankIndexNode } from "./rank-index-node.ts";
+import type { RankIndexNodeEntry } from "./rank-index-node.ts";
 
 export const RANK_BLOCK_MEMBERS_MAX = 128;
 const SLOTS_MAX = 48;

@@ -1,7 +1,7 @@
 /**
  * The rows of the catalog of time series. Every key starts with "Sc" and the number of its kind;
  * numbers never change. Kinds 4 and 5 are in shard-groups.ts, and those from 16 up are definitions
- * (definitions.ts).
+ * (catalog-objects.ts).
  *
  *   kind            key after "Sc" + kind               value
  *   0  counters     —                                   JSON: the next ids

@@ -13,7 +13,7 @@
  *   outbox    "So", record u48, position u32                                     outbox-entry.ts
  *   delivered "Sm"                                                               outbox-entry.ts
  *   forwarded "Sq"                                                               outbox-entry.ts
- *   removal   "Sr"                                                               removal-note.ts
+ *   removal   "Sr"                                                               point-removal-log.ts
  *
  * A window is encoded as its start hour plus 2^31. `first` is the time offset of a block's first
  * point, and `span` is its duration class, a size class for the time between its first and last

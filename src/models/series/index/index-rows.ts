@@ -7,12 +7,12 @@
  *   1  hash bucket    lowest hash u32                                 hash-index.ts
  *   2  tags           measurement u32, first series u32               tag-block.ts
  *   3  segment        measurement u32, tag key, segment u32           tag-segment.ts
- *   4  segment block  measurement u32, tag key, segment u32, block u32  value-block.ts
+ *   4  segment block  measurement u32, tag key, segment u32, block u32  tag-value-block.ts
  *   5  count          measurement u32                                 u32 series, u32 tombstones
  *   6  new hashes     sequence u32                                    hash-index.ts
  *   7  hash layout    —                                               hash-index.ts
  *   8  tombstones     measurement u32, first series u32               series-tombstones.ts
- *   9  renamed tags   measurement u32                                 renamed-tags.ts
+ *   9  renamed tags   measurement u32                                 tag-rename-map.ts
  *
  * Integers are big-endian in keys and little-endian in values. A tag key is escaped and terminated
  * by encodeKeyBytes(). If it is longer than PART_BYTES_MAX, it is truncated and followed by 00 02

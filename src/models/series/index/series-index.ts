@@ -35,7 +35,7 @@ import { TagValueCursor } from "./tag-value-cursor.ts";
 import type { SeriesToCreate } from "./new-series.ts";
 import { NewSeriesBuffer } from "./new-series.ts";
 import { removeSeriesRows } from "./remove-series.ts";
-import { TagRenameMap } from "./renamed-tags.ts";
+import { TagRenameMap } from "./tag-rename-map.ts";
 import { seriesError } from "../catalog/series-error.ts";
 import type { SeriesIds } from "./series-ids.ts";
 import { subtractIds, unionIds } from "./series-ids.ts";

@@ -19,7 +19,7 @@ import type { SeriesTombstones } from "./series-tombstones.ts";
 import { readSegmentMeasurementId, prefixUpperBound } from "./index-rows.ts";
 import type { SeriesIds } from "./series-ids.ts";
 import { hasId } from "./series-ids.ts";
-import type { TagValueBlockReader } from "./value-block.ts";
+import type { TagValueBlockReader } from "./tag-value-block.ts";
 import {
   openMergedSegmentCursor,
   readTagSegment,

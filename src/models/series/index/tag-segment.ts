@@ -9,8 +9,8 @@
  *   blocks       for each block, the length and bytes of a separator that is not greater than the
  *                block's first value and, unless truncated, not less than any earlier value
  *
- * Numbers are LEB128, and value-block.ts defines entries and blocks. A pseudo-tag with an empty key
- * and value lists all series of the measurement.
+ * Numbers are LEB128, and tag-value-block.ts defines entries and blocks. A pseudo-tag with an empty
+ * key and value lists all series of the measurement.
  */
 import type { Key } from "../../../base/key.ts";
 import { encodeKeyU32, commonPrefixLength } from "../../../base/key.ts";
@@ -26,7 +26,7 @@ import {
   measurementSegmentsPrefix,
 } from "./index-rows.ts";
 import type { SeriesIds } from "./series-ids.ts";
-import { TagValueBlockReader, TagValueBlockWriter } from "./value-block.ts";
+import { TagValueBlockReader, TagValueBlockWriter } from "./tag-value-block.ts";
 
 /** The size in bytes at which a block is considered full. */
 const BLOCK_BYTES = 8 * 1024;

@@ -10,7 +10,7 @@ import type { WriteBatchBuilder } from "./batch-builder.ts";
 import { FastLineParser } from "./fast-line-parser.ts";
 import { hashSeriesKeyBytes, SeriesKeyCache } from "./key-cache.ts";
 import { asciiCodes } from "./line-scan.ts";
-import type { LineIngestInput } from "./line-source.ts";
+import type { LineIngestInput } from "./line-ingest-input.ts";
 import { ShardGroupFieldLayout, MeasurementFieldLayout } from "./measurement-field-layout.ts";
 
 /** The maximum number of shard groups exported per measurement, around the one written last. */

@@ -1,5 +1,6 @@
 /**
- * Tests which lines take the fast path. line-writer.fuzz.test.ts checks that they parse correctly.
+ * Tests which lines take the fast path. line-protocol-ingester.fuzz.test.ts checks that they parse
+ * correctly.
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";

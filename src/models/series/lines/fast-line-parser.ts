@@ -12,7 +12,7 @@ import { fieldTypeCodes } from "../columns/field-type.ts";
 import type { HashedSeriesKey, SeriesKeyCache } from "./key-cache.ts";
 import { initialHashOfSeed, mixIntoHash } from "./key-cache.ts";
 import { asciiCodes, SERIES_FIELD_KEY_BYTES_MAX, LINE_FIELDS_MAX } from "./line-scan.ts";
-import type { LineIngestInput } from "./line-source.ts";
+import type { LineIngestInput } from "./line-ingest-input.ts";
 import type {
   CachedLineField,
   ShardGroupFieldLayout,

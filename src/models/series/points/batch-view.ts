@@ -2,7 +2,7 @@
 import { PolicyTimeWindowCache } from "./window-stats.ts";
 import type { Snapshot } from "../../../store/base-tree.ts";
 import { DropMarkerRegistry } from "./drop-markers.ts";
-import { HeadBuffer } from "./head.ts";
+import { HeadBuffer } from "./head-buffer.ts";
 import type { SeriesReadView } from "../columns/series-scan.ts";
 import { SeriesStorageReadView } from "./view.ts";
 import type { WriteBatch } from "../lines/write-batch.ts";

@@ -4,7 +4,7 @@ import { seriesBatch } from "../../../../test/support/series-batch.ts";
 import type { TestPoint } from "../../../../test/support/series-batch.ts";
 import { openTestShard } from "../../../../test/support/test-shard.ts";
 import { WindowBlockEditor, readBlocks } from "./block-rows.ts";
-import { HeadBuffer } from "./head.ts";
+import { HeadBuffer } from "./head-buffer.ts";
 import { HeadBufferPointSource } from "./head-source.ts";
 import { emptyWindowStats, readWindowStats } from "./window-stats.ts";
 

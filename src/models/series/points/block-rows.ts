@@ -12,7 +12,7 @@ import {
   encodeSinglePointBlock,
 } from "./block.ts";
 import type { Column } from "../columns/column.ts";
-import type { HeadBuffer } from "./head.ts";
+import type { HeadBuffer } from "./head-buffer.ts";
 import { MergedPointSource } from "./merged-source.ts";
 import {
   deleteNewestPoint,

@@ -21,7 +21,7 @@ import { fieldTypeCodes, isFieldType, isNumberType } from "../columns/field-type
 import type { FieldType } from "../columns/field-type.ts";
 import { decodeColumn, encodeColumn } from "../columns/column-codec.ts";
 import { encodeFloats } from "../columns/float-codec.ts";
-import type { HeadBuffer } from "./head.ts";
+import type { HeadBuffer } from "./head-buffer.ts";
 import { decodeIntegers, encodeIntegers } from "../columns/integer-codec.ts";
 import type { PointSource } from "./point-source.ts";
 import { corruptPointsError, SeriesByteReader, SeriesByteWriter } from "../columns/series-bytes.ts";

@@ -8,7 +8,7 @@ import { testPoints } from "../../../../test/support/series-values.ts";
 import { isCronosError } from "../../../base/errors.ts";
 import { decodeChunk, encodeChunk } from "./chunk.ts";
 import { SeriesByteWriter } from "../columns/series-bytes.ts";
-import { RowSchemaInterner } from "../lines/row-shape.ts";
+import { RowSchemaInterner } from "../lines/row-schema.ts";
 
 const far: fc.Arbitrary<TestPoint> = fc.record({
   seriesId: fc.integer({ min: 0, max: 0xffffffff }),

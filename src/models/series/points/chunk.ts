@@ -23,7 +23,7 @@ import {
   putInteger,
   SeriesByteReader,
 } from "../columns/series-bytes.ts";
-import type { RowSchema, RowSchemaFields } from "../lines/row-shape.ts";
+import type { RowSchema, RowSchemaFields } from "../lines/row-schema.ts";
 import { WINDOW_HOURS_MAX } from "../catalog/series-time.ts";
 import type { WriteBatch } from "../lines/write-batch.ts";
 

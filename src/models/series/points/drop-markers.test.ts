@@ -3,8 +3,8 @@ import { test } from "node:test";
 import { seriesBatch } from "../../../../test/support/series-batch.ts";
 import { openTestShard } from "../../../../test/support/test-shard.ts";
 import { DropMarkerRegistry } from "./drop-markers.ts";
-import { HeadBuffer } from "./head.ts";
-import type { HeadBufferTimeWindow } from "./head.ts";
+import { HeadBuffer } from "./head-buffer.ts";
+import type { HeadBufferTimeWindow } from "./head-buffer.ts";
 
 function headOf(sequence: number): {
   readonly head: HeadBuffer;

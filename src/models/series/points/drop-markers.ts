@@ -10,7 +10,7 @@
  */
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
-import type { HeadBuffer, HeadBufferTimeWindow } from "./head.ts";
+import type { HeadBuffer, HeadBufferTimeWindow } from "./head-buffer.ts";
 import { dropMarkerKey, dropMarkerPrefix, prefixKeyRange } from "../catalog/rows.ts";
 import { readKeyU48 } from "../../../base/key.ts";
 import type { DroppedPointsFilter } from "./sealer.ts";

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { seriesBatch } from "../../../../test/support/series-batch.ts";
 import type { TestPoint } from "../../../../test/support/series-batch.ts";
 import { encodeBlock, encodeSinglePointBlock } from "./block.ts";
-import { HeadBuffer } from "./head.ts";
+import { HeadBuffer } from "./head-buffer.ts";
 import { HeadBufferPointSource } from "./head-source.ts";
 
 function sourceOf(points: readonly Omit<TestPoint, "seriesId">[]): HeadBufferPointSource {

@@ -2,10 +2,10 @@
 import type { Column } from "../columns/column.ts";
 import { fieldTypeCodes, isNumberType } from "../columns/field-type.ts";
 import type { FieldType } from "../columns/field-type.ts";
-import type { HeadBuffer, HeadBufferRowRange, HeadBufferTimeWindow } from "./head.ts";
+import type { HeadBuffer, HeadBufferRowRange, HeadBufferTimeWindow } from "./head-buffer.ts";
 import type { PointSource } from "./point-source.ts";
 import { MutableColumn } from "../columns/mutable-column.ts";
-import type { RowSchema } from "../lines/row-shape.ts";
+import type { RowSchema } from "../lines/row-schema.ts";
 import { sortByTime } from "./sort-by-time.ts";
 
 export class HeadBufferPointSource implements PointSource {

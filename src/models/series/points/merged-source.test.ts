@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { seriesBatch } from "../../../../test/support/series-batch.ts";
 import type { TestPoint } from "../../../../test/support/series-batch.ts";
-import { HeadBuffer } from "./head.ts";
+import { HeadBuffer } from "./head-buffer.ts";
 import { HeadBufferPointSource } from "./head-source.ts";
 import { MergedPointSource } from "./merged-source.ts";
 import type { PointSource } from "./point-source.ts";

@@ -5,7 +5,7 @@ import type { TestPoint } from "../../../../test/support/series-batch.ts";
 import { openTestShard } from "../../../../test/support/test-shard.ts";
 import type { TestShard } from "../../../../test/support/test-shard.ts";
 import { WindowBlockEditor, readPointSourceColumns, readBlocks } from "./block-rows.ts";
-import { HeadBuffer } from "./head.ts";
+import { HeadBuffer } from "./head-buffer.ts";
 import { HeadBufferPointSource } from "./head-source.ts";
 import { POINTS_TO_CACHE_NEWEST_MIN, readNewestPoint } from "./newest-point.ts";
 import { allBlockDurationsMask } from "../catalog/rows.ts";

@@ -3,7 +3,7 @@
  * but not yet delivered to the shards that own them. These rows are involved:
  *
  *   outbox     kind u8; 0: a chunk (chunk.ts), 1: a drop (drop-markers.ts) with head 0, 2: JSON, a list of
- *              removals (removal-note.ts)
+ *              removals (point-removal-log.ts)
  *   delivered  on each shard, the key of the last entry that the shard has applied
  *   forwarded  an empty marker that is put and deleted at once: the next chunk in the log is not a
  *              new write, but this shard's part of an outbox entry
@@ -12,13 +12,13 @@ import type { Transaction } from "../../../shard/transaction.ts";
 import { encodeJsonBytes, decodeJsonBytes } from "../catalog/catalog-rows.ts";
 import { forwardedChunkMarkerKey } from "../catalog/rows.ts";
 import { corruptPointsError, SeriesByteWriter } from "../columns/series-bytes.ts";
-import { RowSchemaInterner } from "../lines/row-shape.ts";
+import { RowSchemaInterner } from "../lines/row-schema.ts";
 import type { WriteBatch } from "../lines/write-batch.ts";
 import { decodeChunk, encodeChunk } from "./chunk.ts";
 import { decodeDropMarker, encodeDropMarker } from "./drop-markers.ts";
 import type { PointDropScope } from "./drop-markers.ts";
-import { fromStoredPointRemoval, toStoredPointRemoval } from "./removal-note.ts";
-import type { PointRemoval, StoredPointRemoval } from "./removal-note.ts";
+import { fromStoredPointRemoval, toStoredPointRemoval } from "./point-removal-log.ts";
+import type { PointRemoval, StoredPointRemoval } from "./point-removal-log.ts";
 
 const POINTS = 0;
 const DROP = 1;

@@ -6,7 +6,7 @@ import { openTestShard } from "../../../../test/support/test-shard.ts";
 import { MemoryLog } from "../../../log/memory/memory-log.ts";
 import { BLOCK_BYTES_MAX, BLOCK_BYTES_PER_OPERATION, readBlocks } from "./block-rows.ts";
 import { DropMarkerRegistry } from "./drop-markers.ts";
-import { HeadBufferManager } from "./heads.ts";
+import { HeadBufferManager } from "./head-buffer-manager.ts";
 import {
   allBlockDurationsMask,
   pointBlockPrefix,

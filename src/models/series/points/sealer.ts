@@ -16,7 +16,7 @@ import {
   readPointSourceColumns,
   BLOCK_BYTES_PER_OPERATION,
 } from "./block-rows.ts";
-import type { HeadBuffer, HeadBufferTimeWindow } from "./head.ts";
+import type { HeadBuffer, HeadBufferTimeWindow } from "./head-buffer.ts";
 import { HeadBufferPointSource } from "./head-source.ts";
 import { MergedPointSource } from "./merged-source.ts";
 import type { PointSourceWithColumns } from "./newest-point.ts";

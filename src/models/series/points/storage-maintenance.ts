@@ -15,8 +15,8 @@ import type { Shard } from "../../../shard/shard.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import { WindowBlockEditor, readBlocks } from "./block-rows.ts";
 import type { DropMarker, DropMarkerRegistry } from "./drop-markers.ts";
-import type { HeadBuffer } from "./head.ts";
-import type { HeadBufferManager } from "./heads.ts";
+import type { HeadBuffer } from "./head-buffer.ts";
+import type { HeadBufferManager } from "./head-buffer-manager.ts";
 import { BlockMerger } from "./merger.ts";
 import {
   allBlockDurationsMask,

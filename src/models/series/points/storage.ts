@@ -21,7 +21,7 @@ import { StorageMaintenance } from "./storage-maintenance.ts";
 import { PointDeleter } from "./deleter.ts";
 import type { DeleteCondition } from "./deleter.ts";
 import { DropMarkerRegistry } from "./drop-markers.ts";
-import { HeadBufferManager } from "./heads.ts";
+import { HeadBufferManager } from "./head-buffer-manager.ts";
 import {
   windowRowsKeyRange,
   policyBlocksKeyRange,

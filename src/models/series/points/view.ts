@@ -12,7 +12,7 @@ import {
 } from "./block-rows.ts";
 import type { Column } from "../columns/column.ts";
 import type { DropMarkerRegistry } from "./drop-markers.ts";
-import type { HeadBuffer, HeadBufferTimeWindow } from "./head.ts";
+import type { HeadBuffer, HeadBufferTimeWindow } from "./head-buffer.ts";
 import { HeadBufferPointSource } from "./head-source.ts";
 import { readNewestPoint } from "./newest-point.ts";
 import type { PointSource } from "./point-source.ts";

@@ -1,7 +1,7 @@
 /** Finds the series that have points in a window, and checks whether they have points elsewhere. */
 import type { ReadView } from "../../../store/base-tree.ts";
 import type { DropMarkerRegistry } from "./drop-markers.ts";
-import type { HeadBuffer } from "./head.ts";
+import type { HeadBuffer } from "./head-buffer.ts";
 import {
   allBlockDurationsMask,
   blockKeyRangesForTimeRange,

@@ -18,7 +18,7 @@ import {
 import type { BsonNumber } from "../../../bson/arithmetic.ts";
 import { BsonDate, Decimal128, Double, isNumeric, typeNameOfValue } from "../../../bson/types.ts";
 import { mqlError } from "../../mql-error.ts";
-import { formatValueForError } from "../../show-value.ts";
+import { formatValueForError } from "../../format-value-for-error.ts";
 import { defineBinaryOperator, defineUnaryOperator, defineVariadicOperator } from "../operator.ts";
 import type { OperatorCompiler, OperatorTable } from "../operator.ts";
 import { isNullish } from "../scope.ts";

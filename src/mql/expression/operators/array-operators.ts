@@ -4,7 +4,7 @@ import { isArray, isDocument, isNumeric, typeNameOfValue } from "../../../bson/t
 import type { BsonArray, BsonValue } from "../../../bson/types.ts";
 import { mqlError } from "../../mql-error.ts";
 import { interruptibleLoop, trackRetainedBytes } from "../../pauses.ts";
-import { formatValueForError } from "../../show-value.ts";
+import { formatValueForError } from "../../format-value-for-error.ts";
 import type { Expression } from "../expression.ts";
 import {
   defineBinaryOperator,

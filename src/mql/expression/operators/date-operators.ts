@@ -4,7 +4,7 @@ import type { TimeZone } from "../../../base/time-zone.ts";
 import { toExactBigInt } from "../../../bson/arithmetic.ts";
 import { BsonDate, isNumeric, typeNameOfValue } from "../../../bson/types.ts";
 import { mqlError } from "../../mql-error.ts";
-import { formatValueForError } from "../../show-value.ts";
+import { formatValueForError } from "../../format-value-for-error.ts";
 import {
   requireTimeInRange,
   unixMsOfValue,

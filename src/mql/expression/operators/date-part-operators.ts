@@ -20,7 +20,7 @@ import { toExactBigInt } from "../../../bson/arithmetic.ts";
 import { BsonDate, isArray, isDocument, isNumeric, typeNameOfValue } from "../../../bson/types.ts";
 import type { BsonValue } from "../../../bson/types.ts";
 import { mqlError } from "../../mql-error.ts";
-import { formatValueForError } from "../../show-value.ts";
+import { formatValueForError } from "../../format-value-for-error.ts";
 import { requireTimeInRange, parseDateArgument, parseZoneArgument } from "../date-arguments.ts";
 import { localTimeFromFields } from "../date-fields.ts";
 import type { DateFields } from "../date-fields.ts";

@@ -2,7 +2,7 @@
 import { isCronosError } from "../../../base/errors.ts";
 import { BsonDate, typeNameOfValue } from "../../../bson/types.ts";
 import { mongoCodeOf, mongoErrorCodes, mqlError } from "../../mql-error.ts";
-import { formatValueForError } from "../../show-value.ts";
+import { formatValueForError } from "../../format-value-for-error.ts";
 import { requireTimeInRange, parseDateArgument } from "../date-arguments.ts";
 import { formatTime, isoFormat } from "../date-format.ts";
 import { defineNamedArgsOperator } from "../operator.ts";

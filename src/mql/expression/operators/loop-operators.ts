@@ -5,7 +5,7 @@ import type { BsonArray, BsonDocument, BsonValue } from "../../../bson/types.ts"
 import type { MqlDocument } from "../../mql-document.ts";
 import { mqlError } from "../../mql-error.ts";
 import { interruptibleLoop } from "../../pauses.ts";
-import { formatValueForError } from "../../show-value.ts";
+import { formatValueForError } from "../../format-value-for-error.ts";
 import type { Expression, Variables } from "../expression.ts";
 import { mentionsVariable } from "../mentions.ts";
 import { fieldsReadBy, parseParameters } from "../operator.ts";

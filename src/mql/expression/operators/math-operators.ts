@@ -14,7 +14,7 @@ import { packDecimal128 } from "../../../bson/decimal.ts";
 import type { Decimal, FiniteDecimal } from "../../../bson/decimal.ts";
 import { Decimal128, toBsonDouble, isNumeric, typeNameOfValue } from "../../../bson/types.ts";
 import { mqlError } from "../../mql-error.ts";
-import { formatValueForError } from "../../show-value.ts";
+import { formatValueForError } from "../../format-value-for-error.ts";
 import {
   arcTangent2,
   decimalTrigFunctions,

@@ -12,7 +12,7 @@ import {
   shouldYieldToEventLoop,
   trackRetainedBytes,
 } from "../../pauses.ts";
-import { formatValueForError } from "../../show-value.ts";
+import { formatValueForError } from "../../format-value-for-error.ts";
 import { mergeSortInSteps } from "../../sorted-runs.ts";
 import type { Pausable } from "../../steps.ts";
 import { parseElementCount, nAndInputParameterSpec } from "../element-count.ts";

@@ -10,7 +10,7 @@ import {
   shouldYieldToEventLoop,
   trackRetainedBytes,
 } from "../../pauses.ts";
-import { formatValueForError } from "../../show-value.ts";
+import { formatValueForError } from "../../format-value-for-error.ts";
 import type { Pausable } from "../../steps.ts";
 import { countCodePoints, offsetOfCodePoint } from "../code-points.ts";
 import {

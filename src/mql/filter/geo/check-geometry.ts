@@ -16,7 +16,7 @@ import type { Geometry } from "./geometry.ts";
 import { geoError } from "./coordinates.ts";
 import type { Polygon } from "./polygon.ts";
 import type { Ring } from "./ring.ts";
-import { ShapeSpatialIndex } from "./shape-set.ts";
+import { ShapeSpatialIndex } from "./shape-spatial-index.ts";
 import { VertexSet } from "./vertex-set.ts";
 
 /**

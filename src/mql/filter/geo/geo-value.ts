@@ -7,7 +7,7 @@ import { ElementCursor, endOfValue, readValue } from "../../../bson/read.ts";
 import type { RawValue } from "../../../bson/read.ts";
 import { bsonTypes, isArray, isDocument } from "../../../bson/types.ts";
 import type { BsonValue } from "../../../bson/types.ts";
-import { formatValueForError } from "../../show-value.ts";
+import { formatValueForError } from "../../format-value-for-error.ts";
 
 const DECODED_BYTES_MAX = 128;
 /**

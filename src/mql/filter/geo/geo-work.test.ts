@@ -24,7 +24,7 @@ import { sortDocuments } from "../../sort-documents.ts";
 import { compileFilter } from "../compile-filter.ts";
 import { PolygonValidationBudget, checkGeometry } from "./check-geometry.ts";
 import { geoValueAt } from "./geo-value.ts";
-import { SphericalCellGrid } from "./sphere-cells.ts";
+import { SphericalCellGrid } from "./spherical-cell-grid.ts";
 
 /** This much work takes about 100 ms. */
 const UNPAUSED_WORK_MAX = 2_000_000;

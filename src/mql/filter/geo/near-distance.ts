@@ -6,7 +6,7 @@
 import { toDouble } from "../../../bson/arithmetic.ts";
 import { isArray, isDocument, isNumeric } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
-import { formatFieldForError, formatValueForError } from "../../show-value.ts";
+import { formatFieldForError, formatValueForError } from "../../format-value-for-error.ts";
 import type { Pausable } from "../../steps.ts";
 import type { ValueTest } from "../value-test.ts";
 import { createLocationTest } from "./geo-test.ts";

@@ -5,7 +5,7 @@ import { encodeObject } from "../../../../test/support/documents-fixture.ts";
 import { rounds } from "../../../../test/support/torture.ts";
 import { isCronosError } from "../../../base/errors.ts";
 import { bsonTypes } from "../../../bson/types.ts";
-import { formatValueForError } from "../../show-value.ts";
+import { formatValueForError } from "../../format-value-for-error.ts";
 import { decodeGeoValue, geoValueAt, formatGeoValuePreview } from "./geo-value.ts";
 import type { GeoValue } from "./geo-value.ts";
 import { parseGeometry } from "./geometry.ts";

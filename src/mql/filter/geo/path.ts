@@ -11,8 +11,8 @@ import {
   BOUNDING_BOX_PADDING,
   searchRegionAround,
   widenBox,
-} from "./box-tree.ts";
-import type { BoundingBox, SearchRegion } from "./box-tree.ts";
+} from "./bounding-box-tree.ts";
+import type { BoundingBox, SearchRegion } from "./bounding-box-tree.ts";
 import { arcsCrossStrictly, isOnArc, vectorLength, arcNormalVector } from "./sphere.ts";
 import type { Arc, Point3 } from "./sphere.ts";
 

@@ -1,10 +1,10 @@
 /** A polygon on the sphere: the area within an outer ring (the shell), minus its holes. */
-import { searchRegionAround } from "./box-tree.ts";
-import type { BoundingBox } from "./box-tree.ts";
+import { searchRegionAround } from "./bounding-box-tree.ts";
+import type { BoundingBox } from "./bounding-box-tree.ts";
 import { searchRegionAlongArc } from "./path.ts";
 import { wholeSphereBoundingBox } from "./ring.ts";
 import type { Ring } from "./ring.ts";
-import { ShapeSpatialIndex } from "./shape-set.ts";
+import { ShapeSpatialIndex } from "./shape-spatial-index.ts";
 import type { Arc, Point3 } from "./sphere.ts";
 
 const noHoles = new ShapeSpatialIndex<Ring>([]);

@@ -2,13 +2,13 @@
 import { getOrCreate } from "../../../base/maps.ts";
 import { countCpuWork } from "../../../base/work-meter.ts";
 import type { Pausable } from "../../steps.ts";
-import { searchRegionAround } from "./box-tree.ts";
+import { searchRegionAround } from "./bounding-box-tree.ts";
 import { everyInSteps, countWorkAndCheckYield, someInSteps } from "./geo-work.ts";
 import type { Geometry } from "./geometry.ts";
 import { searchRegionAlongArc } from "./path.ts";
 import type { Polyline } from "./path.ts";
 import type { Polygon } from "./polygon.ts";
-import { ShapeSpatialIndex } from "./shape-set.ts";
+import { ShapeSpatialIndex } from "./shape-spatial-index.ts";
 import {
   angleBetween,
   angularDistanceToArc,

@@ -2,8 +2,8 @@
  * Implements rings (closed lines on the sphere) and the test for whether a ring encloses a point.
  */
 import { countCpuWork } from "../../../base/work-meter.ts";
-import { boxesOverlap, searchRegionAround, widenBox } from "./box-tree.ts";
-import type { BoundingBox } from "./box-tree.ts";
+import { boxesOverlap, searchRegionAround, widenBox } from "./bounding-box-tree.ts";
+import type { BoundingBox } from "./bounding-box-tree.ts";
 import { Polyline, searchRegionAlongArc } from "./path.ts";
 import {
   arcsBetweenPoints,

@@ -15,7 +15,7 @@ import {
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { compileExpression } from "../../expression/compile-expression.ts";
 import type { QueryContext } from "../../query-context.ts";
-import { unexpandedValuesAtPath } from "../../values-at.ts";
+import { unexpandedValuesAtPath } from "../../values-at-path.ts";
 import { compileFilter } from "../compile-filter.ts";
 import { isOperatorDocument } from "../parse-filter.ts";
 import { documentAsRawValue, schemaAnnotations, schemaFailureReasons } from "./schema-reasons.ts";

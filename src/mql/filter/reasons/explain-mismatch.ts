@@ -5,7 +5,7 @@
 import { isArray, isDocument } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { encodeDocument } from "../../../bson/write.ts";
-import { formatValueForError } from "../../show-value.ts";
+import { formatValueForError } from "../../format-value-for-error.ts";
 import { compileExplainableClause } from "./clause-reasons.ts";
 import type { ExplainableClause } from "./clause-reasons.ts";
 

@@ -3,7 +3,7 @@ import { isArray, isDocument, isNumeric, typeNameOfValue } from "../../../bson/t
 import type { BsonArray, BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { mqlError } from "../../mql-error.ts";
 import type { MongoCodeName } from "../../mql-error.ts";
-import { formatFieldForError } from "../../show-value.ts";
+import { formatFieldForError } from "../../format-value-for-error.ts";
 import { isWholeNumber, truncateToInt64 } from "../../whole-number.ts";
 import type { ValueTest } from "../value-test.ts";
 

@@ -7,8 +7,8 @@
  */
 import type { BsonDocument } from "../../../bson/types.ts";
 import { mqlError } from "../../mql-error.ts";
-import { ScriptTokenizer } from "./script-tokens.ts";
-import type { ScriptToken } from "./script-tokens.ts";
+import { ScriptTokenizer } from "./script-tokenizer.ts";
+import type { ScriptToken } from "./script-tokenizer.ts";
 import * as values from "./script-values.ts";
 import type { ScriptValue } from "./script-values.ts";
 

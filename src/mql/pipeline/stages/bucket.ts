@@ -10,7 +10,7 @@ import type { BsonArray, BsonDocument, BsonValue } from "../../../bson/types.ts"
 import { compileExpression } from "../../expression/compile-expression.ts";
 import type { Expression } from "../../expression/expression.ts";
 import { mqlError } from "../../mql-error.ts";
-import { formatValueForError } from "../../show-value.ts";
+import { formatValueForError } from "../../format-value-for-error.ts";
 import type { Stage, StageContext } from "../stage.ts";
 import { variablesOf } from "../stage.ts";
 import { compileGroup, createGroupStage } from "./group.ts";

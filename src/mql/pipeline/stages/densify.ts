@@ -13,13 +13,13 @@ import type { SortOrder } from "../../sort-order.ts";
 import type { PausableIterable } from "../../steps.ts";
 import { measureValueMemory } from "../../value-memory.ts";
 import { isWholeNumber } from "../../whole-number.ts";
-import { createDateAdder } from "../add-time.ts";
+import { createDateAdder } from "../date-adder.ts";
 import { parseFieldPath, valueAtPath, withValueAtPath } from "../field-path.ts";
 import type { FieldPath } from "../field-path.ts";
 import { encodeGroupKey } from "../group-key.ts";
 import { withMemoryTracker } from "../stage-memory.ts";
 import type { StageMemoryTracker } from "../stage-memory.ts";
-import { StageOptionReader } from "../stage-options.ts";
+import { StageOptionReader } from "../stage-option-reader.ts";
 import type { Stage, StageContext } from "../stage.ts";
 import { requireDocumentArgument, shouldYieldAfterDocument } from "../stage.ts";
 

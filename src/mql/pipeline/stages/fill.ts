@@ -5,7 +5,7 @@
 import { isDocument, typeNameOfValue } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { mqlError } from "../../mql-error.ts";
-import { StageOptionReader } from "../stage-options.ts";
+import { StageOptionReader } from "../stage-option-reader.ts";
 import type { Stage, StageContext } from "../stage.ts";
 import { requireDocumentArgument, unionOfFields } from "../stage.ts";
 import { compileAddFields } from "./add-fields.ts";

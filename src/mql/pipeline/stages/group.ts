@@ -4,7 +4,7 @@ import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { compileExpression } from "../../expression/compile-expression.ts";
 import type { Expression } from "../../expression/expression.ts";
 import { mqlError } from "../../mql-error.ts";
-import { GroupAccumulatorFields, referencedTopLevelField } from "../group-fields.ts";
+import { GroupAccumulatorFields, referencedTopLevelField } from "../group-accumulator-fields.ts";
 import { groupDocuments } from "../groups.ts";
 import type { Stage, StageContext } from "../stage.ts";
 import { unionOfFields } from "../stage.ts";

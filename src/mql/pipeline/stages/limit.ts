@@ -4,7 +4,7 @@ import type { BsonValue } from "../../../bson/types.ts";
 import { isNumeric } from "../../../bson/types.ts";
 import type { MqlDocument } from "../../mql-document.ts";
 import { mqlError } from "../../mql-error.ts";
-import { formatFieldForError } from "../../show-value.ts";
+import { formatFieldForError } from "../../format-value-for-error.ts";
 import type { PausableIterable } from "../../steps.ts";
 import type { Stage } from "../stage.ts";
 import { noFields, DOCUMENTS_PER_TIME_SLICE } from "../stage.ts";

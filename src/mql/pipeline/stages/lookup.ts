@@ -7,12 +7,12 @@ import type { BsonArray, BsonDocument, BsonValue } from "../../../bson/types.ts"
 import { mentionsVariable } from "../../expression/mentions.ts";
 import { compileFilterNode } from "../../filter/compile-filter.ts";
 import { mqlError } from "../../mql-error.ts";
-import { formatValueForError } from "../../show-value.ts";
+import { formatValueForError } from "../../format-value-for-error.ts";
 import { checkStageCollectionName } from "../collection-argument.ts";
 import { parseFieldPath } from "../field-path.ts";
 import type { FieldPath } from "../field-path.ts";
 import type { JoinCondition } from "../foreign-join.ts";
-import { SubPipelineRunner } from "../inner-pipeline.ts";
+import { SubPipelineRunner } from "../sub-pipeline-runner.ts";
 import { LetVariables } from "../let-variables.ts";
 import { runLookup } from "../run-lookup.ts";
 import type { LookupPlan } from "../run-lookup.ts";

@@ -7,7 +7,7 @@ import type { BsonValue } from "../../../bson/types.ts";
 import { compileExpression } from "../../expression/compile-expression.ts";
 import { toDecodedDocument } from "../../mql-document.ts";
 import { mqlError } from "../../mql-error.ts";
-import { formatValueForError } from "../../show-value.ts";
+import { formatValueForError } from "../../format-value-for-error.ts";
 import { mapDocuments } from "../each-document.ts";
 import type { Stage, StageContext } from "../stage.ts";
 import { variablesOf } from "../stage.ts";

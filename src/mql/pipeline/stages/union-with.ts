@@ -6,7 +6,7 @@ import { mqlError } from "../../mql-error.ts";
 import { subPipelineContext } from "../../query-context.ts";
 import type { PausableIterable } from "../../steps.ts";
 import { checkStageCollectionName } from "../collection-argument.ts";
-import { SubPipelineRunner } from "../inner-pipeline.ts";
+import { SubPipelineRunner } from "../sub-pipeline-runner.ts";
 import type { CollectionName, ForeignCollectionReader } from "../pipeline.ts";
 import type { Stage, StageContext } from "../stage.ts";
 

@@ -15,7 +15,7 @@ import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { compileFilter } from "../../filter/compile-filter.ts";
 import type { MqlDocument } from "../../mql-document.ts";
 import { mqlError } from "../../mql-error.ts";
-import { formatValueForError } from "../../show-value.ts";
+import { formatValueForError } from "../../format-value-for-error.ts";
 import type { PausableIterable } from "../../steps.ts";
 import { vectorOfValue } from "../../vector-value.ts";
 import type { PipelineInputSpec } from "../pipeline.ts";

@@ -13,7 +13,7 @@ import {
 import type { BsonValue } from "../../../bson/types.ts";
 import { encodeValue } from "../../../bson/write.ts";
 import { mqlError } from "../../mql-error.ts";
-import { formatFieldForError, formatValueForError } from "../../show-value.ts";
+import { formatFieldForError, formatValueForError } from "../../format-value-for-error.ts";
 import { areIdentical } from "../modifier.ts";
 import type { UpdateOperatorParser, FieldErrorContext } from "../modifier.ts";
 

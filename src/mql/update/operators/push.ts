@@ -15,7 +15,7 @@ import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { encodeValue } from "../../../bson/write.ts";
 import { toDouble } from "../../../bson/arithmetic.ts";
 import { mqlError } from "../../mql-error.ts";
-import { rawArrayElements } from "../../values-at.ts";
+import { rawArrayElements } from "../../values-at-path.ts";
 import { isWholeNumber, truncateToInt64 } from "../../whole-number.ts";
 import { areIdentical, encodeRawArray } from "../modifier.ts";
 import type { ValueChange, UpdateOperatorParser } from "../modifier.ts";

@@ -1,10 +1,10 @@
 /** A gRPC server whose rpcs can also be multiplexed over one stream (see envelope.ts). */
 import { Server, ServerInterceptingCall } from "@grpc/grpc-js";
 import type { ServerInterceptor, ServerOptions } from "@grpc/grpc-js";
-import type { LongLivedCallRegistry } from "../services/long-lived-calls.ts";
+import type { LongLivedCallRegistry } from "../services/long-lived-call-registry.ts";
 import { exchangeRpcPath } from "./envelope.ts";
 import type { RegisteredRpc } from "./run-handler.ts";
-import { serveMultiplexedStream } from "./serve-exchange.ts";
+import { serveMultiplexedStream } from "./serve-multiplexed-stream.ts";
 import type { InterceptedCall } from "./served-call.ts";
 
 export class EnvelopeServer extends Server {

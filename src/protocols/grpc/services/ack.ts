@@ -16,7 +16,7 @@ import {
   encodeAckResponse,
   encodeExtendLeaseResponse,
 } from "../messages/encode-response.ts";
-import type { LongLivedCallRegistry } from "./long-lived-calls.ts";
+import type { LongLivedCallRegistry } from "./long-lived-call-registry.ts";
 import { respondInOrder } from "./ordered-responses.ts";
 import { readAckRequest } from "../messages/read-request.ts";
 import type { ParsedAckRequest } from "../messages/read-request.ts";

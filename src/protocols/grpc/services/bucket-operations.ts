@@ -1,6 +1,6 @@
-/** Validates and authorizes the BSON arguments of bucket calls (see document-source.ts). */
+/** Validates and authorizes the BSON arguments of bucket calls (see bucket-call-executor.ts). */
 import { validateBsonDocument } from "../../../bson/read.ts";
-import type { BucketCursorCall } from "../../../engine/documents/library/document-source.ts";
+import type { BucketCursorCall } from "../../../engine/documents/library/bucket-call-executor.ts";
 import { bytesOf } from "../../../engine/keys/zmap-scope.ts";
 import {
   decodePermissionArguments,

@@ -5,9 +5,9 @@
  */
 import type { Metadata, ServiceDefinition } from "@grpc/grpc-js";
 import { isBytes } from "../../../base/any-realm.ts";
-import type { Account } from "../../../engine/auth/users.ts";
+import type { Account } from "../../../engine/auth/user-store.ts";
 import type { LimitEnforcer, RequestSender } from "../../../engine/limits/limits.ts";
-import { ConnectionLimitSlot } from "../../../engine/limits/counted-connection.ts";
+import { ConnectionLimitSlot } from "../../../engine/limits/connection-limit-slot.ts";
 import { ProtobufFieldReader } from "../../../models/events/messages/field-reader.ts";
 import { operationOfRpc } from "../messages/rpc-operations.ts";
 

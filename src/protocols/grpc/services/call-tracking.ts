@@ -18,7 +18,7 @@ import { eventOperations } from "../../../engine/operations/event-operations.ts"
 import { consumerAccessRequests } from "../../../engine/operations/guarded-events.ts";
 import { homeNamespace } from "../../../engine/auth/namespace-access.ts";
 import { hasLostPermission, keepsAllPermissions } from "../../../engine/auth/lost-permissions.ts";
-import type { UserChange, UserStore } from "../../../engine/auth/users.ts";
+import type { UserChange, UserStore } from "../../../engine/auth/user-store.ts";
 import type { LimitEnforcer } from "../../../engine/limits/limits.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { InteractiveTransaction } from "../../../shard/interactive.ts";

@@ -6,8 +6,8 @@ import { CronosError } from "../../../base/errors.ts";
 import { keyFromBytes, keyToBytes } from "../../../base/key.ts";
 import { homeNamespace, permittedNamespaces } from "../../../engine/auth/namespace-access.ts";
 import type { ListDescendantNamespaces } from "../../../engine/auth/namespace-access.ts";
-import type { Account, UserStore } from "../../../engine/auth/users.ts";
-import type { BucketCallExecutor } from "../../../engine/documents/library/document-source.ts";
+import type { Account, UserStore } from "../../../engine/auth/user-store.ts";
+import type { BucketCallExecutor } from "../../../engine/documents/library/bucket-call-executor.ts";
 import { bucketCallNames } from "../../../engine/documents/library/run-call.ts";
 import type { EventsApi } from "../../../engine/events/events-api.ts";
 import type { ListScope } from "../../../engine/keys/collections-api.ts";
@@ -37,7 +37,7 @@ import type {
 } from "../../../engine/operations/operation.ts";
 import { keyTypeNames } from "../../../models/keys/key-types.ts";
 import { scanRangeForSelector } from "../../../models/zmap/scan.ts";
-import { DataCallArgumentReader } from "../messages/data-arguments.ts";
+import { DataCallArgumentReader } from "../messages/data-call-argument-reader.ts";
 import type { DataValue } from "../messages/data-values.ts";
 import { validateBsonArguments } from "./bucket-operations.ts";
 
@@ -152,7 +152,10 @@ function dataOperationsFrom(
   });
 }
 
-/** The bucket operations. Each takes a bucket name and a BSON document (see document-source.ts). */
+/**
+ * The bucket operations. Each takes a bucket name and a BSON document (see
+ * bucket-call-executor.ts).
+ */
 const bucketOperations = bucketCallNames.map((call): [string, DataOperation] => {
   const name = `bucket.${call}`;
   const operation = documentOperations[call];

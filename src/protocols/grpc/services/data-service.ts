@@ -18,7 +18,7 @@ import { directShardOperationPattern } from "../messages/direct-calls.ts";
 import type { DataRequest, DataValueMessage } from "../messages/messages.ts";
 import type { GrpcEngine } from "./grpc-engine.ts";
 import { toGrpcStatus } from "../messages/grpc-status.ts";
-import type { LongLivedCallRegistry } from "./long-lived-calls.ts";
+import type { LongLivedCallRegistry } from "./long-lived-call-registry.ts";
 import { locateShardHandler } from "./locate.ts";
 import { authenticateCaller } from "./namespace-handlers.ts";
 import { transactHandler } from "./transact.ts";

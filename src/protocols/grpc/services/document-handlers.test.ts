@@ -8,7 +8,7 @@ import { hasCode } from "../../../../test/support/test-shard.ts";
 import type {
   DocumentBatch,
   BucketCallExecutor,
-} from "../../../engine/documents/library/document-source.ts";
+} from "../../../engine/documents/library/bucket-call-executor.ts";
 
 const names = { isCommand: () => true, isCategory: () => true };
 

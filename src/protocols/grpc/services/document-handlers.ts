@@ -4,17 +4,17 @@ import type { ServerWritableStream, UntypedServiceImplementation } from "@grpc/g
 import type {
   BucketCallExecutor,
   BucketCursorCall,
-} from "../../../engine/documents/library/document-source.ts";
+} from "../../../engine/documents/library/bucket-call-executor.ts";
 import { documentOperations } from "../../../engine/operations/document-operations.ts";
 import { authorizeOperation } from "../../../engine/operations/authorize.ts";
-import { DataCallArgumentReader } from "../messages/data-arguments.ts";
+import { DataCallArgumentReader } from "../messages/data-call-argument-reader.ts";
 import { decodeDataValue } from "../messages/data-values.ts";
 import type { DataRequest } from "../messages/messages.ts";
 import { validateBsonArguments, authorizeBucketQuery } from "./bucket-operations.ts";
 import type { DataServiceBackend } from "./data-operations.ts";
 import { namespaceOfRequest } from "./data-operations.ts";
 import type { GrpcEngine } from "./grpc-engine.ts";
-import type { LongLivedCallRegistry } from "./long-lived-calls.ts";
+import type { LongLivedCallRegistry } from "./long-lived-call-registry.ts";
 import { authenticateCaller } from "./namespace-handlers.ts";
 import { streamResponses } from "./stream-responses.ts";
 

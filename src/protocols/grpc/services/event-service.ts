@@ -18,7 +18,7 @@ import {
 } from "../messages/convert-messages.ts";
 import { encodeReplayEvent } from "../messages/encode-delivery.ts";
 import type { GrpcEngine } from "./grpc-engine.ts";
-import type { LongLivedCallRegistry } from "./long-lived-calls.ts";
+import type { LongLivedCallRegistry } from "./long-lived-call-registry.ts";
 import type {
   CancelRequest,
   CancelResponse,

@@ -1,17 +1,17 @@
 /** The subset of an open database that the gRPC services use. */
 import type { AdminApi } from "../../../engine/admin/admin-api.ts";
 import type { SeriesAccessControl } from "../../../engine/operations/series-access.ts";
-import type { UserStore } from "../../../engine/auth/users.ts";
+import type { UserStore } from "../../../engine/auth/user-store.ts";
 import type { EncodedEventsApi } from "../../../engine/events/encoded-events.ts";
 import type { LibrarySession } from "../../../engine/library/library-session.ts";
 import type { EventsApi } from "../../../engine/events/events-api.ts";
 import type { LimitEnforcer } from "../../../engine/limits/limits.ts";
 import type { QueryService } from "../../../engine/series/statements/query-service.ts";
-import type { QueryStreamManager } from "../../../engine/series/standing/series-streams.ts";
+import type { QueryStreamManager } from "../../../engine/series/standing/query-stream-manager.ts";
 import type { SeriesWriteService } from "../../../engine/series/results/write-service.ts";
 import type { DataServiceBackend } from "./data-operations.ts";
 import type { CommandItemLimitOptions } from "../../../engine/operations/item-limit.ts";
-import type { CrossShardServices } from "../../../engine/parts/other-shards.ts";
+import type { CrossShardServices } from "../../../engine/parts/cross-shard-services.ts";
 
 export interface GrpcEngine extends CommandItemLimitOptions {
   /** The keys, ordered maps and namespaces. If omitted, DataService is not served. */

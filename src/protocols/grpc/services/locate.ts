@@ -5,13 +5,13 @@
 import type { handleUnaryCall } from "@grpc/grpc-js";
 import { invalidArgumentError } from "../../../base/invalid-argument.ts";
 import { toBinaryString } from "../../../engine/auth/binary.ts";
-import type { Account } from "../../../engine/auth/users.ts";
+import type { Account } from "../../../engine/auth/user-store.ts";
 import {
   SHARD_LOOKUP_TARGETS_MAX,
   shardLookupTargetKinds,
 } from "../../../engine/parts/shard-locations.ts";
 import type { ShardLookupTarget } from "../../../engine/parts/shard-locations.ts";
-import { DataCallArgumentReader } from "../messages/data-arguments.ts";
+import { DataCallArgumentReader } from "../messages/data-call-argument-reader.ts";
 import { decodeDataValue, encodeDataValue } from "../messages/data-values.ts";
 import type { DataValue } from "../messages/data-values.ts";
 import type { DataRequest, DataValueMessage } from "../messages/messages.ts";

@@ -13,7 +13,7 @@ import { authenticateHeader, requireAccess } from "../../../engine/auth/request-
 import { withEventPermissionChecks } from "../../../engine/operations/guarded-events.ts";
 import { homeNamespace } from "../../../engine/auth/namespace-access.ts";
 import { withEventAuditing } from "../../../engine/operations/audited-events.ts";
-import type { Account } from "../../../engine/auth/users.ts";
+import type { Account } from "../../../engine/auth/user-store.ts";
 import { globalNamespace } from "../../../engine/common/session-namespace.ts";
 import { toGrpcStatus } from "../messages/grpc-status.ts";
 import { operationOfRpc } from "../messages/rpc-operations.ts";

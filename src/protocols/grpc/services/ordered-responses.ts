@@ -12,8 +12,8 @@ import { status } from "@grpc/grpc-js";
 import type { ServerDuplexStream } from "@grpc/grpc-js";
 import { runOnNextLoopTick } from "../../../ports/machine-time.ts";
 import { bindToCurrentTrace } from "../../../ports/tracing.ts";
-import { failCall } from "./long-lived-calls.ts";
-import type { CallFailure, LongLivedCallRegistry } from "./long-lived-calls.ts";
+import { failCall } from "./long-lived-call-registry.ts";
+import type { CallFailure, LongLivedCallRegistry } from "./long-lived-call-registry.ts";
 
 export interface OrderedResponseOptions {
   readonly live: LongLivedCallRegistry;

@@ -14,7 +14,7 @@ import {
   encodeReceipts,
 } from "../messages/encode-response.ts";
 import { enforceRequestLimits } from "./call-limits.ts";
-import type { LongLivedCallRegistry } from "./long-lived-calls.ts";
+import type { LongLivedCallRegistry } from "./long-lived-call-registry.ts";
 import { respondInOrder } from "./ordered-responses.ts";
 import { readRequestId } from "../messages/read-request.ts";
 

@@ -3,7 +3,7 @@ import type { ServerWritableStream } from "@grpc/grpc-js";
 import type { EncodedEvent, EncodedEventsApi } from "../../../engine/events/encoded-events.ts";
 import type { ReplayOptions } from "../../../engine/events/events-api.ts";
 import { fieldIfSet } from "../messages/convert-messages.ts";
-import type { LongLivedCallRegistry } from "./long-lived-calls.ts";
+import type { LongLivedCallRegistry } from "./long-lived-call-registry.ts";
 import type { ReplayRequest } from "../messages/messages.ts";
 import { streamResponses } from "./stream-responses.ts";
 

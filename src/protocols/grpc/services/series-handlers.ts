@@ -20,7 +20,7 @@ import type { SeriesServices } from "../../../engine/series/statements/local-ser
 import { parseQuery } from "../../../influxql/parse.ts";
 import { enforceRequestLimits } from "./call-limits.ts";
 import type { GrpcEngine } from "./grpc-engine.ts";
-import type { LongLivedCallRegistry } from "./long-lived-calls.ts";
+import type { LongLivedCallRegistry } from "./long-lived-call-registry.ts";
 import {
   queryEventToMessage,
   streamItemToMessage,

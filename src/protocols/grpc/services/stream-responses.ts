@@ -3,8 +3,8 @@ import { once } from "node:events";
 import { status } from "@grpc/grpc-js";
 import type { ServerWritableStream } from "@grpc/grpc-js";
 import { toGrpcStatus } from "../messages/grpc-status.ts";
-import { failCall } from "./long-lived-calls.ts";
-import type { LongLivedCallRegistry } from "./long-lived-calls.ts";
+import { failCall } from "./long-lived-call-registry.ts";
+import type { LongLivedCallRegistry } from "./long-lived-call-registry.ts";
 
 /** Sends the messages that `make` returns until the client or the server ends the call. */
 export function streamResponses<Request>(

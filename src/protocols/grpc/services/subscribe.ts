@@ -21,8 +21,8 @@ import type { StartPosition } from "../../../engine/events/events-api.ts";
 import { fieldIfSet } from "../messages/convert-messages.ts";
 import { encodeDelivery, encodeResumeId } from "../messages/encode-delivery.ts";
 import { toGrpcStatus } from "../messages/grpc-status.ts";
-import { failCall } from "./long-lived-calls.ts";
-import type { LongLivedCallRegistry } from "./long-lived-calls.ts";
+import { failCall } from "./long-lived-call-registry.ts";
+import type { LongLivedCallRegistry } from "./long-lived-call-registry.ts";
 import type { SubscribeRequest } from "../messages/messages.ts";
 
 /** The response header with a UTF-8 warning for the client to log. */

@@ -15,20 +15,20 @@ import {
   beginExclusiveAccessRequest,
 } from "../../../engine/auth/exclusive-request.ts";
 import { requireAccess } from "../../../engine/auth/request-auth.ts";
-import type { Account } from "../../../engine/auth/users.ts";
+import type { Account } from "../../../engine/auth/user-store.ts";
 import type { LibrarySession } from "../../../engine/library/library-session.ts";
 import type { EncodedEventsApi } from "../../../engine/events/encoded-events.ts";
 import { bytesOf } from "../../../engine/keys/zmap-scope.ts";
 import { checkCommitToken } from "../../../models/commits/commit-tokens.ts";
-import { DataCallArgumentReader } from "../messages/data-arguments.ts";
+import { DataCallArgumentReader } from "../messages/data-call-argument-reader.ts";
 import { enforceRequestLimits, countPublishedEvents } from "./call-limits.ts";
 import { findOperation, namespaceOfRequest } from "./data-operations.ts";
 import { decodeDataValue, encodeDataValue } from "../messages/data-values.ts";
 import type { DataValue } from "../messages/data-values.ts";
 import type { DataRequest, DataValueMessage } from "../messages/messages.ts";
 import type { GrpcEngine } from "./grpc-engine.ts";
-import { failCall } from "./long-lived-calls.ts";
-import type { LongLivedCallRegistry } from "./long-lived-calls.ts";
+import { failCall } from "./long-lived-call-registry.ts";
+import type { LongLivedCallRegistry } from "./long-lived-call-registry.ts";
 import { authenticateCaller } from "./namespace-handlers.ts";
 import { linkCallToSession } from "./call-tracking.ts";
 import { TransactionCursorRegistry } from "./transaction-documents.ts";

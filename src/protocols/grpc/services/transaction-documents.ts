@@ -10,10 +10,10 @@
  * The last batch has no cursor. The other bucket operations are in data-operations.ts.
  */
 import { CronosError } from "../../../base/errors.ts";
-import type { Account } from "../../../engine/auth/users.ts";
-import type { DocumentBatch } from "../../../engine/documents/library/document-source.ts";
+import type { Account } from "../../../engine/auth/user-store.ts";
+import type { DocumentBatch } from "../../../engine/documents/library/bucket-call-executor.ts";
 import type { LibrarySession } from "../../../engine/library/library-session.ts";
-import type { DataCallArgumentReader } from "../messages/data-arguments.ts";
+import type { DataCallArgumentReader } from "../messages/data-call-argument-reader.ts";
 import type { DataValue } from "../messages/data-values.ts";
 import { validateBsonArguments, authorizeBucketQuery } from "./bucket-operations.ts";
 

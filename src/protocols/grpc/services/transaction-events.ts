@@ -16,7 +16,7 @@ import type { AnyEventInput, EventSelector } from "../../../engine/events/events
 import { eventErrorNumber } from "../../../models/events/messages/event-error.ts";
 import { EventList } from "../../../models/events/messages/event-list.ts";
 import { decodeEvent } from "../../../models/events/messages/stored-event.ts";
-import type { DataCallArgumentReader } from "../messages/data-arguments.ts";
+import type { DataCallArgumentReader } from "../messages/data-call-argument-reader.ts";
 import type { TransactionRequest } from "./transaction-documents.ts";
 
 export interface EventOperationRequest extends TransactionRequest {

@@ -3,7 +3,7 @@ import { must } from "../../../base/assert.ts";
 import { isCronosError } from "../../../base/errors.ts";
 import { bytesOf } from "../../../engine/keys/zmap-scope.ts";
 import type { LibrarySession } from "../../../engine/library/library-session.ts";
-import type { DataCallArgumentReader } from "../messages/data-arguments.ts";
+import type { DataCallArgumentReader } from "../messages/data-call-argument-reader.ts";
 import type { GrpcEngine } from "./grpc-engine.ts";
 import { authenticateSeriesCall } from "./series-handlers.ts";
 import type { SeriesCall } from "./series-handlers.ts";

@@ -17,13 +17,13 @@ import { accountForHeader } from "../../../engine/auth/request-auth.ts";
 import { encodeLoginHeader } from "../../../engine/auth/login-header.ts";
 import type { LoginSession } from "../../../engine/auth/logins.ts";
 import type { SeriesAccessControl } from "../../../engine/operations/series-access.ts";
-import type { UserStore } from "../../../engine/auth/users.ts";
+import type { UserStore } from "../../../engine/auth/user-store.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import { sleep } from "../../../ports/sleep.ts";
-import type { LeaderConnector } from "../../leader-route.ts";
+import type { LeaderConnector } from "../../leader-connector.ts";
 import { isOriginAllowed, crossSiteError } from "../cross-origin.ts";
-import { matchesRequestHost, isFromConsole, classifyRequestOrigin } from "./page-site.ts";
-import type { RequestOriginKind } from "./page-site.ts";
+import { matchesRequestHost, isFromConsole, classifyRequestOrigin } from "./request-origin.ts";
+import type { RequestOriginKind } from "./request-origin.ts";
 import { parseSessionCookies } from "./session-cookie.ts";
 import type { WebSettings } from "./web-settings.ts";
 

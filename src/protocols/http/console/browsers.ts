@@ -3,12 +3,12 @@ import type { IncomingHttpHeaders } from "node:http";
 import { TLSSocket } from "node:tls";
 import type { FastifyInstance, FastifyRequest } from "fastify";
 import { RealDisk } from "../../../ports/real-disk.ts";
-import type { LeaderConnector } from "../../leader-route.ts";
+import type { LeaderConnector } from "../../leader-connector.ts";
 import type { InfluxRoute } from "../influx/influx-route.ts";
 import { isWriteRoute } from "../route.ts";
 import type { SessionRequestInfo, HttpBackend, Route } from "../route.ts";
 import { serveConsole } from "./console-files.ts";
-import { firstForwardedValue } from "./page-site.ts";
+import { firstForwardedValue } from "./request-origin.ts";
 import {
   isConsoleReadOnly,
   installBrowserRequestChecks,

@@ -7,7 +7,7 @@ import { accountForHeader } from "../../../engine/auth/request-auth.ts";
 import { toBinaryString, fromBinaryString } from "../../../engine/auth/binary.ts";
 import { homeNamespace } from "../../../engine/auth/namespace-access.ts";
 import { readOnlyAccount } from "../../../engine/auth/read-only.ts";
-import type { Account } from "../../../engine/auth/users.ts";
+import type { Account } from "../../../engine/auth/user-store.ts";
 import type { HttpBackend, Route } from "../route.ts";
 import {
   arraySchema,
@@ -19,8 +19,8 @@ import {
   stringSchema,
 } from "../schema.ts";
 import type { InferSchemaValue } from "../schema.ts";
-import { allowedOperations, seriesAccessLevels } from "./route-requirements.ts";
-import type { SeriesAccessLevel } from "./route-requirements.ts";
+import { allowedOperations, seriesAccessLevels } from "./permission-checks-by-route.ts";
+import type { SeriesAccessLevel } from "./permission-checks-by-route.ts";
 
 const NAMESPACES_MAX = 200;
 const NAMESPACES_SCANNED_MAX = 10_000;

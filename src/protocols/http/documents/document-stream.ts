@@ -12,7 +12,7 @@ import type { DocumentCursor } from "../../../engine/documents/documents-api.ts"
 import { toHttpError } from "../http-errors.ts";
 import type { RouteResult } from "../route.ts";
 import { jsonContentType } from "./document-response.ts";
-import type { CallerDocumentAccess } from "./http-documents.ts";
+import type { CallerDocumentAccess } from "./http-document-service.ts";
 
 export const ndjsonContentType = "application/x-ndjson";
 

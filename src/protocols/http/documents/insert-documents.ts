@@ -12,7 +12,7 @@ import { parseExtendedDocument } from "../../../bson/extended-json.ts";
 import type { BsonValue } from "../../../bson/types.ts";
 import { encodeDocument } from "../../../bson/write.ts";
 import { sleep } from "../../../ports/sleep.ts";
-import type { CallerDocumentAccess } from "./http-documents.ts";
+import type { CallerDocumentAccess } from "./http-document-service.ts";
 import { findArrayItems } from "./json-items.ts";
 import type { JsonItemRange } from "./json-items.ts";
 import { readLines } from "./json-lines.ts";

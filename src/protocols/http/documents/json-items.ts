@@ -2,7 +2,7 @@
  * Finds the boundaries of the items of a JSON array without parsing them, so that a large array can
  * be parsed item by item while other requests are served.
  */
-import { findJsonStringEnd } from "../influx/json-parts.ts";
+import { findJsonStringEnd } from "../influx/json-fragments.ts";
 
 /** The byte range of an array item. `end` is exclusive. */
 export interface JsonItemRange {

@@ -11,12 +11,12 @@ import type {
 } from "../../../engine/operations/series-access.ts";
 import type { LimitEnforcer } from "../../../engine/limits/limits.ts";
 import type { QueryService } from "../../../engine/series/statements/query-service.ts";
-import type { QueryStreamManager } from "../../../engine/series/standing/series-streams.ts";
+import type { QueryStreamManager } from "../../../engine/series/standing/query-stream-manager.ts";
 import type { LineWriteRequest } from "../../../engine/series/results/write-service.ts";
-import type { PointWriteCaller } from "../../../sharding/points/forwarded-writes.ts";
+import type { PointWriteCaller } from "../../../sharding/points/point-write-forwarder.ts";
 import type { WriteOutcome } from "../../../models/series/lines/write-report.ts";
 import type { Clock } from "../../../ports/clock.ts";
-import type { RequestCounts, ClientRequestCounter } from "./request-tracker.ts";
+import type { RequestCounts, ClientRequestCounter } from "./client-request-counter.ts";
 import type { DroppedSampleListener } from "./dropped-samples.ts";
 
 /** The version of InfluxDB that these routes are compatible with. */

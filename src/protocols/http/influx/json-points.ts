@@ -18,8 +18,8 @@ import {
 } from "../../../engine/series/results/point-lines.ts";
 import { formatSeriesKey } from "../../../models/series/lines/series-key.ts";
 import type { LineGenerator } from "./convert-lines.ts";
-import { splitJsonArray, splitJsonObject, parseRawJsonFragment } from "./json-parts.ts";
-import type { RawJsonFragment } from "./json-parts.ts";
+import { splitJsonArray, splitJsonObject, parseRawJsonFragment } from "./json-fragments.ts";
+import type { RawJsonFragment } from "./json-fragments.ts";
 
 /**
  * A body up to this size is first parsed as a whole, so that syntax errors have a line and column.

@@ -5,7 +5,7 @@ import { influxServer as serve } from "../../../../test/support/influx-server.ts
 import { openQueryFixture } from "../../../../test/support/query-fixture.ts";
 import { productVersion } from "../../../base/product-version.ts";
 import type { InfluxRoute } from "./influx-route.ts";
-import { ClientRequestCounter } from "./request-tracker.ts";
+import { ClientRequestCounter } from "./client-request-counter.ts";
 import { serveInflux } from "./serve-influx.ts";
 
 test("responses have the headers of 1.x, and unsupported methods get its 405", async () => {

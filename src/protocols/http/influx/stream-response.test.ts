@@ -8,7 +8,7 @@ import fastify from "fastify";
 import { openSeriesEngine } from "../../../../test/support/series-engine.ts";
 import type { SeriesEngine } from "../../../../test/support/series-engine.ts";
 import { influxQueryRoutes } from "./query-routes.ts";
-import { ClientRequestCounter } from "./request-tracker.ts";
+import { ClientRequestCounter } from "./client-request-counter.ts";
 import { serveInflux } from "./serve-influx.ts";
 
 interface Fixture extends SeriesEngine {

@@ -1,6 +1,6 @@
 /** The schemas and JSON conversions for the responses of the monitoring routes. */
 import type { StoredEvent } from "../../../engine/events/events-api.ts";
-import type { EventStateAndHistory } from "../../../engine/monitor/topic-reads.ts";
+import type { EventStateAndHistory } from "../../../engine/monitor/topic-monitoring-reader.ts";
 import type { WithPayloadSize } from "../../../engine/monitor/search-events.ts";
 import { eventStates } from "../../../models/events/monitor/event-scan.ts";
 import { storedEventToJson } from "../event-json.ts";

@@ -1,6 +1,6 @@
 /** Looks up the monitor service for the namespace and user of a request. */
 import { CronosError } from "../../../base/errors.ts";
-import type { MonitoringSession } from "../../../engine/monitor/monitor.ts";
+import type { MonitoringSession } from "../../../engine/monitor/monitoring-session.ts";
 import { globalNamespace } from "../../../engine/common/session-namespace.ts";
 import type { HttpBackend } from "../route.ts";
 

@@ -18,8 +18,8 @@ import {
   bucketParamsSchema,
   IndexStateSchema,
 } from "../documents/document-schemas.ts";
-import { openCallerDocumentAccess } from "../documents/http-documents.ts";
-import { RequestFieldReader } from "../documents/request-fields.ts";
+import { openCallerDocumentAccess } from "../documents/http-document-service.ts";
+import { RequestFieldReader } from "../documents/request-field-reader.ts";
 import { jsonResponseSpec, okResponse, defineRoute, defineRouteGroup } from "../route.ts";
 import {
   arraySchema,

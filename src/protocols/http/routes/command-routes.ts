@@ -2,7 +2,7 @@
 import { CronosError } from "../../../base/errors.ts";
 import { invalidFieldError } from "../../../base/invalid-argument.ts";
 import { globalNamespace } from "../../../engine/common/session-namespace.ts";
-import type { CommandNameAndArguments } from "../../resp/connectionless-commands.ts";
+import type { CommandNameAndArguments } from "../../resp/connectionless-command-runner.ts";
 import { decodeBase64Field } from "../event-json.ts";
 import { jsonResponseSpec, okResponse, defineRoute, defineRouteGroup } from "../route.ts";
 import { anyJsonSchema, arraySchema, objectSchema } from "../schema.ts";

@@ -30,10 +30,10 @@ import {
   jsonStyleOf,
 } from "../documents/document-schemas.ts";
 import { ndjsonContentType, streamDocuments } from "../documents/document-stream.ts";
-import { openCallerDocumentAccess } from "../documents/http-documents.ts";
-import type { CallerDocumentAccess } from "../documents/http-documents.ts";
-import type { PagedQuery } from "../documents/page-cursors.ts";
-import { RequestFieldReader } from "../documents/request-fields.ts";
+import { openCallerDocumentAccess } from "../documents/http-document-service.ts";
+import type { CallerDocumentAccess } from "../documents/http-document-service.ts";
+import type { PagedQuery } from "../documents/page-cursor-registry.ts";
+import { RequestFieldReader } from "../documents/request-field-reader.ts";
 import type { Route, RouteResult, RoutesByName } from "../route.ts";
 import { jsonResponseSpec, okResponse, defineRoute, defineRouteGroup } from "../route.ts";
 import {

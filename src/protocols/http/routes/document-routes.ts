@@ -27,8 +27,8 @@ import {
   insertResultFieldSchemas,
   jsonStyleOf,
 } from "../documents/document-schemas.ts";
-import { openCallerDocumentAccess } from "../documents/http-documents.ts";
-import type { CallerDocumentAccess } from "../documents/http-documents.ts";
+import { openCallerDocumentAccess } from "../documents/http-document-service.ts";
+import type { CallerDocumentAccess } from "../documents/http-document-service.ts";
 import { insertFromJsonArray, insertFromNdjson, insertOne } from "../documents/insert-documents.ts";
 import { LINE_BYTES_MAX } from "../documents/json-lines.ts";
 import { mergePatch } from "../documents/merge-patch.ts";

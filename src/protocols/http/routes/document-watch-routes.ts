@@ -8,7 +8,7 @@ import {
   jsonStyleOf,
 } from "../documents/document-schemas.ts";
 import { ndjsonContentType } from "../documents/document-stream.ts";
-import { openCallerDocumentAccess } from "../documents/http-documents.ts";
+import { openCallerDocumentAccess } from "../documents/http-document-service.ts";
 import { defineRoute, defineRouteGroup } from "../route.ts";
 import {
   anyJsonSchema,

@@ -19,7 +19,7 @@ import {
   eventStateSchema,
 } from "../monitor/monitor-json.ts";
 import { requireMonitor } from "../monitor/monitor-of.ts";
-import { streamTopicActivity } from "../monitor/notice-stream.ts";
+import { streamTopicActivity } from "../monitor/topic-activity-stream.ts";
 import { jsonResponseSpec, okResponse, defineRoute, defineRouteGroup } from "../route.ts";
 import {
   arraySchema,

@@ -25,7 +25,7 @@ import {
   stringSchema,
 } from "../schema.ts";
 import type { Schema } from "../schema.ts";
-import { BufferReusingResponseBody } from "../reused-buffer-body.ts";
+import { BufferReusingResponseBody } from "../buffer-reusing-response-body.ts";
 
 const text = stringSchema().json;
 const Ready = objectSchema({ ready: booleanSchema(), reason: optionalSchema(stringSchema()) });

@@ -7,7 +7,7 @@ import {
 } from "../../../engine/auth/request-auth.ts";
 import { toBinaryString } from "../../../engine/auth/binary.ts";
 import { LOGIN_TTL_MS } from "../../../engine/auth/logins.ts";
-import type { UserStore } from "../../../engine/auth/users.ts";
+import type { UserStore } from "../../../engine/auth/user-store.ts";
 import { describeSession, SessionSchema } from "../console/describe-session.ts";
 import { formatSetCookie, cookieName, parseSessionCookies } from "../console/session-cookie.ts";
 import { crossSiteError } from "../cross-origin.ts";

@@ -7,7 +7,7 @@ import { serverStatisticsAccessRequest } from "../../../engine/auth/statistics-r
 import { requireAccess } from "../../../engine/auth/request-auth.ts";
 import { hashedKeyPattern } from "../../../models/documents/placement.ts";
 import type { BucketMoveRequest } from "../../../sharding/documents/sharded-documents.ts";
-import type { ShardPlanChange, TopicMoveRequest } from "../../../sharding/shard-control.ts";
+import type { ShardPlanChange, TopicMoveRequest } from "../../../sharding/shard-admin-service.ts";
 import { PARTITIONS_MAX } from "../../../models/events/topics/topic.ts";
 import type { HttpBackend, RouteResult } from "../route.ts";
 import { jsonResponseSpec, okResponse, defineRoute, defineRouteGroup } from "../route.ts";

@@ -36,8 +36,8 @@ import {
   stringSchema,
 } from "../schema.ts";
 import { createPermissionCheckedStore } from "../workflows/guarded-store.ts";
-import { workflowAccessRequests } from "../workflows/workflow-permissions.ts";
-import type { WorkflowAction } from "../workflows/workflow-permissions.ts";
+import { workflowAccessRequests } from "../workflows/workflow-access-requests.ts";
+import type { WorkflowAction } from "../workflows/workflow-access-requests.ts";
 import { afterPageTokenSchema, pageLimitSchema, nextPageTokenSchema } from "./event-routes.ts";
 import { publishBytesMax } from "./publish-routes.ts";
 

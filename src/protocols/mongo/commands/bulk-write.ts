@@ -8,7 +8,7 @@ import type {
   MaybePromise,
   RetryableWriteAttempt,
 } from "../../../engine/documents/documents-api.ts";
-import type { DocumentService } from "../../../engine/documents/documents.ts";
+import type { DocumentService } from "../../../engine/documents/document-service.ts";
 import { documentOperations } from "../../../engine/operations/document-operations.ts";
 import type { SessionCallContext } from "../../../engine/sessions/call-context.ts";
 import { mqlError } from "../../../mql/mql-error.ts";

@@ -11,7 +11,7 @@ import { documentOperations } from "../../../engine/operations/document-operatio
 import { searchIndexNameOf } from "../../../models/documents/vector/vector-index.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
 import type { MongoCodeName } from "../../../mql/mql-error.ts";
-import { formatValueForError } from "../../../mql/show-value.ts";
+import { formatValueForError } from "../../../mql/format-value-for-error.ts";
 import { andThen } from "../../../engine/documents/maybe-promise.ts";
 import { declareCollectionOperation } from "../access.ts";
 import type { CommandCall, CommandDefinitions } from "../command.ts";

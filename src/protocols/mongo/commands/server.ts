@@ -6,7 +6,7 @@ import { BsonDate, bsonDocumentFromFields, Double, isDocument } from "../../../b
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
 import { awaitWithTimeout } from "../../../ports/sleep.ts";
-import { sumStatistics } from "../../../sharding/documents/divided-reads.ts";
+import { sumStatistics } from "../../../sharding/documents/divided-bucket-reader.ts";
 import { declareAdminOperation } from "../access.ts";
 import type { CommandCall, CommandDefinitions } from "../command.ts";
 import { describeRole, rolesOfUser } from "../login/roles.ts";

@@ -1,7 +1,7 @@
 /** Implements the commands that start and end sessions, and that commit and abort transactions. */
 import { Binary, bsonDocumentFromFields } from "../../../bson/types.ts";
 import type { BsonDocument } from "../../../bson/types.ts";
-import { receiptSessionKey } from "../../../models/documents/receipts.ts";
+import { receiptSessionKey } from "../../../models/documents/retryable-write-receipts.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
 import { declareAdminOperation } from "../access.ts";
 import type { CommandCall, CommandDefinitions } from "../command.ts";

@@ -12,7 +12,7 @@ import { toBinaryString } from "../../../engine/auth/binary.ts";
 import { isSameRole } from "../../../engine/auth/roles.ts";
 import { toSuppliedPassword } from "../../../engine/auth/rules.ts";
 import type { SuppliedPassword } from "../../../engine/auth/rules.ts";
-import type { Account } from "../../../engine/auth/users.ts";
+import type { Account } from "../../../engine/auth/user-store.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
 import type { CommandCall, CommandDefinitions } from "../command.ts";
 import {

@@ -3,7 +3,7 @@
  * dropped or renamed.
  */
 import type { BucketInfo } from "../../../engine/documents/documents-api.ts";
-import type { DocumentService } from "../../../engine/documents/documents.ts";
+import type { DocumentService } from "../../../engine/documents/document-service.ts";
 import { viewDefinitionOf } from "../../../engine/documents/view-definition.ts";
 import type { SessionCallContext } from "../../../engine/sessions/call-context.ts";
 import { mqlError } from "../../../mql/mql-error.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { Account } from "../../../engine/auth/users.ts";
+import type { Account } from "../../../engine/auth/user-store.ts";
 import { UserPermissions, unrestrictedUserState } from "../../../engine/auth/access.ts";
 import { mongoCodeOf } from "../../../mql/mql-error.ts";
 import { SeededRandom } from "../../../ports/seeded-random.ts";

@@ -5,7 +5,7 @@
 import { mqlError } from "../../../mql/mql-error.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { Random } from "../../../ports/random.ts";
-import type { Account } from "../../../engine/auth/users.ts";
+import type { Account } from "../../../engine/auth/user-store.ts";
 import { CursorRegistry } from "../../cursors/cursor-registry.ts";
 import type { CursorBatchSource } from "./batch-source.ts";
 import type { CollectionIdentity } from "./collection-identity.ts";

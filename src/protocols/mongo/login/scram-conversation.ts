@@ -9,7 +9,7 @@
 import { hash, timingSafeEqual } from "node:crypto";
 import { hmac, SCRAM_ITERATIONS } from "../../../engine/auth/scram-keys.ts";
 import type { ScramKeys } from "../../../engine/auth/scram-keys.ts";
-import type { Account, UserStore } from "../../../engine/auth/users.ts";
+import type { Account, UserStore } from "../../../engine/auth/user-store.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
 
 const NONCE_BYTES = 24;

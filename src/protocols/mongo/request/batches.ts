@@ -3,7 +3,7 @@
  * go to.
  */
 import type { BsonDocument } from "../../../bson/types.ts";
-import { awaitMultiCommitWrite } from "../../../engine/documents/committed-in-steps.ts";
+import { awaitMultiCommitWrite } from "../../../engine/documents/multi-commit-write.ts";
 import type { MaybePromise } from "../../../engine/documents/documents-api.ts";
 import type { CommandCall } from "../command.ts";
 import { runStatements } from "./statements.ts";

@@ -13,9 +13,9 @@ import { isCronosError } from "../../../base/errors.ts";
 import type { Key } from "../../../base/key.ts";
 import { keyFromBytes } from "../../../base/key.ts";
 import { sha256 } from "../../../base/sha256.ts";
-import type { DocumentService } from "../../../engine/documents/documents.ts";
+import type { DocumentService } from "../../../engine/documents/document-service.ts";
 import type { Session, TransactionControl } from "../../../engine/sessions/session.ts";
-import { receiptSessionKey } from "../../../models/documents/receipts.ts";
+import { receiptSessionKey } from "../../../models/documents/retryable-write-receipts.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
 
 const NO_NUMBER = -1n;

@@ -5,7 +5,7 @@
  */
 import { Timestamp } from "../../../bson/types.ts";
 import type { BsonValue } from "../../../bson/types.ts";
-import type { DocumentService } from "../../../engine/documents/documents.ts";
+import type { DocumentService } from "../../../engine/documents/document-service.ts";
 import type { Session } from "../../../engine/sessions/session.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
 import { timestampToMs, timestampFromMs } from "../cluster-time.ts";

@@ -3,7 +3,7 @@
  * engine/auth/access.ts.
  */
 import { keyFromBytes, keyToBytes } from "../../../base/key.ts";
-import { isNoOpRule } from "../../../engine/auth/absent-commands.ts";
+import { isNoOpRule } from "../../../engine/auth/unimplemented-commands.ts";
 import type { AccessDenial } from "../../../engine/auth/access-request.ts";
 import { beginExclusiveAccessRequest } from "../../../engine/auth/exclusive-request.ts";
 import { eventOperationsByAclName } from "../../../engine/operations/event-operations.ts";
@@ -15,7 +15,7 @@ import {
   describeKeyRule,
 } from "../../../engine/auth/rules.ts";
 import type { AclCommandCatalog } from "../../../engine/auth/rules.ts";
-import type { Account } from "../../../engine/auth/users.ts";
+import type { Account } from "../../../engine/auth/user-store.ts";
 import { topicAccessRequests } from "../../../engine/operations/guarded-events.ts";
 import { findAccountCommandDenial, supportsFirstArgumentAclRules } from "../access.ts";
 import {

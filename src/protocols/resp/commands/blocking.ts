@@ -1,8 +1,8 @@
-/** Provides the common logic of blocking commands, on top of engine/keys/key-waiters.ts. */
+/** Provides the common logic of blocking commands, on top of engine/keys/key-waiter-registry.ts. */
 import { must } from "../../../base/assert.ts";
 import { keyFromBytes } from "../../../base/key.ts";
 import type { Key } from "../../../base/key.ts";
-import type { KeyWaitRequest } from "../../../engine/keys/key-waiters.ts";
+import type { KeyWaitRequest } from "../../../engine/keys/key-waiter-registry.ts";
 import { parseLongDouble } from "../../../models/keys/long-double.ts";
 import { isOutcomeUnknown } from "../../../sharding/links/local-shard.ts";
 import { checkCommandAccess } from "../access.ts";

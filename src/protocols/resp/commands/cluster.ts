@@ -6,7 +6,7 @@ import { hashSlotOfKey, HASH_SLOT_COUNT } from "../../../base/crc16.ts";
 import type { Key } from "../../../base/key.ts";
 import { listKeys } from "../../../models/keys/generic.ts";
 import type { RespClient } from "../command.ts";
-import { listAdvertisedShards, nodeIdFromName } from "../known-nodes.ts";
+import { listAdvertisedShards, nodeIdFromName } from "../advertised-nodes.ts";
 import { ReplyError, TransactionAbortError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
 import { defineSubcommands } from "../subcommands.ts";

@@ -1,9 +1,9 @@
 /** Implements the connection commands PING, ECHO, HELLO, AUTH, QUIT, RESET and SELECT. */
 import { keyFromBytes } from "../../../base/key.ts";
 import { tryOrUndefined } from "../../../base/or-undefined.ts";
-import { defaultUserName } from "../../../engine/auth/users.ts";
+import { defaultUserName } from "../../../engine/auth/user-store.ts";
 import { numberedDatabasePath } from "../../../models/namespaces/databases.ts";
-import { enforceUserConnectionLimit } from "../admit-command.ts";
+import { enforceUserConnectionLimit } from "../enforce-limits.ts";
 import { formatClientInfo } from "../client-line.ts";
 import type { RespClient } from "../command.ts";
 import { parseDatabaseIndexAt } from "../database-arguments.ts";

@@ -21,7 +21,7 @@
 import { isCronosError } from "../../../base/errors.ts";
 import { withoutUndefined } from "../../../base/without-undefined.ts";
 import { checkDelay } from "../../../engine/events/check-delay.ts";
-import { endDeliveryInTransaction } from "../../../engine/library/event-change.ts";
+import { endDeliveryInTransaction } from "../../../engine/library/deferred-event-operation.ts";
 import type { EncodedDeliveryOutcome } from "../../../engine/events/encoded-events.ts";
 import { globalNamespace } from "../../../engine/common/session-namespace.ts";
 import { ackOutcome } from "../../../engine/events/nack-options.ts";

@@ -4,7 +4,7 @@ import { averageTtlMs } from "../../../models/keys/average-ttl.ts";
 import { countKeys, countKeysWithExpiry } from "../../../models/keys/keys.ts";
 import { DATABASES_PER_NAMESPACE } from "../../../models/namespaces/databases.ts";
 import type { RespClient, RespServer } from "../command.ts";
-import { isCluster, listAdvertisedNodes } from "../known-nodes.ts";
+import { isCluster, listAdvertisedNodes } from "../advertised-nodes.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
 import { redisVersion } from "../versions.ts";
 import { defineCommands } from "./arguments.ts";

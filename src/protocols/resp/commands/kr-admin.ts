@@ -9,8 +9,8 @@ import { arityError, ReplyError } from "../reply-error.ts";
 import type { ReplyFields, ReplyWriter } from "../reply-writer.ts";
 import { defineSubcommands } from "../subcommands.ts";
 import type { SubcommandDefinitions } from "../subcommands.ts";
-import { listAdvertisedNodes } from "../known-nodes.ts";
-import type { AdvertisedNode } from "../known-nodes.ts";
+import { listAdvertisedNodes } from "../advertised-nodes.ts";
+import type { AdvertisedNode } from "../advertised-nodes.ts";
 import { defineCommands } from "./arguments.ts";
 
 const METADATA_VERSION = "1.0.0";

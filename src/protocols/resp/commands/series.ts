@@ -17,7 +17,7 @@ import { parseQuery } from "../../../influxql/parse.ts";
 import type { RespClient } from "../command.ts";
 import { ReplyError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
-import { ClientSeriesStreamer } from "../series-feeds.ts";
+import { ClientSeriesStreamer } from "../client-series-streamer.ts";
 import { ArgumentReader } from "../argument-reader.ts";
 import { defineCommands } from "./arguments.ts";
 

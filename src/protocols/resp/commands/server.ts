@@ -1,7 +1,7 @@
 /** Implements TIME, TICK, WAIT and ROLE. */
 import { sleep } from "../../../ports/sleep.ts";
 import type { RespClient } from "../command.ts";
-import { listAdvertisedNodes } from "../known-nodes.ts";
+import { listAdvertisedNodes } from "../advertised-nodes.ts";
 import { ReplyError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
 import { defineCommands, parseIntegerAt } from "./arguments.ts";

@@ -5,7 +5,7 @@ import type { MaybePromise } from "../../../engine/documents/documents-api.ts";
 import { hashedKeyPattern } from "../../../models/documents/placement.ts";
 import type { RespClient } from "../command.ts";
 import { argumentAt, upperCaseArgumentAt } from "../commands/arguments.ts";
-import { listAdvertisedNodes } from "../known-nodes.ts";
+import { listAdvertisedNodes } from "../advertised-nodes.ts";
 import { notAnIntegerError, ReplyError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
 import { runTranslatingBucketErrors, noSuchBucketError } from "./bucket-errors.ts";
@@ -14,7 +14,7 @@ import {
   duplicateArgumentError,
   optionValueError,
   unknownArgumentError,
-} from "./bucket-options.ts";
+} from "./bucket-query-options.ts";
 import { isBson, parseDocumentToInsert, writeDocumentIdsReply } from "./document-forms.ts";
 import { parseIndexSchema } from "./index-schema.ts";
 import type { RequestedIndex } from "./index-schema.ts";

@@ -7,7 +7,7 @@ import type { BsonValue } from "../../../bson/types.ts";
 import {
   awaitMultiCommitWrite,
   PARTLY_APPLIED_ERROR_SUFFIX,
-} from "../../../engine/documents/committed-in-steps.ts";
+} from "../../../engine/documents/multi-commit-write.ts";
 import type { AtomicCallback } from "../../../engine/documents/document-calls.ts";
 import type { MaybePromise } from "../../../engine/documents/documents-api.ts";
 import type { SessionCallContext } from "../../../engine/sessions/call-context.ts";

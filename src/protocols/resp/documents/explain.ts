@@ -12,7 +12,7 @@ import type { RespClient } from "../command.ts";
 import { argumentAt } from "../commands/arguments.ts";
 import type { ReplyFields, ReplyValue, ReplyWriter } from "../reply-writer.ts";
 import { runTranslatingBucketErrors } from "./bucket-errors.ts";
-import { parseBucketQueryOptions } from "./bucket-options.ts";
+import { parseBucketQueryOptions } from "./bucket-query-options.ts";
 import { buildFindRequest, parseQueryArgument, truncatedJson } from "./find.ts";
 import { fromEngineIndexName, primaryIndexName } from "./index-names.ts";
 import { openBucket } from "./open-bucket.ts";

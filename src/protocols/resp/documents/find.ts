@@ -16,7 +16,7 @@ import { ReplyError } from "../reply-error.ts";
 import { LookaheadCursor } from "./lookahead-cursor.ts";
 import type { CursorBatch, BucketCursor } from "./bucket-cursors.ts";
 import { runTranslatingBucketErrors } from "./bucket-errors.ts";
-import type { BucketQueryOptions, SortBy } from "./bucket-options.ts";
+import type { BucketQueryOptions, SortBy } from "./bucket-query-options.ts";
 import { translateBucketFilter } from "./bucket-filter.ts";
 import { parseDocumentArgument, formatAsJson, writeDocumentReply } from "./document-forms.ts";
 import type { BucketHandle } from "./open-bucket.ts";

@@ -16,7 +16,7 @@ import type { VectorDistanceMetric } from "../../../models/documents/vector/dist
 import { ReplyError } from "../reply-error.ts";
 import { translateBucketFilter } from "./bucket-filter.ts";
 import { bsonTypeDisplayName } from "./bucket-errors.ts";
-import { toMongoCollation } from "./bucket-options.ts";
+import { toMongoCollation } from "./bucket-query-options.ts";
 import { parseDocumentArgument } from "./document-forms.ts";
 import { defaultIndexName } from "./index-names.ts";
 

@@ -1,7 +1,7 @@
 /** Looks up the bucket that a command refers to. */
 import type { BsonDocument } from "../../../bson/types.ts";
 import type { BucketInfo } from "../../../engine/documents/documents-api.ts";
-import type { DocumentService } from "../../../engine/documents/documents.ts";
+import type { DocumentService } from "../../../engine/documents/document-service.ts";
 import type { SessionCallContext } from "../../../engine/sessions/call-context.ts";
 import type { RespClient } from "../command.ts";
 import { ReplyError } from "../reply-error.ts";

@@ -15,8 +15,8 @@ import {
 } from "./bucket-cursors.ts";
 import type { BucketCursor, CursorKind } from "./bucket-cursors.ts";
 import { runTranslatingBucketErrors } from "./bucket-errors.ts";
-import { BATCH_DOCUMENTS_MAX, parseBucketQueryOptions } from "./bucket-options.ts";
-import type { BucketQueryOptions, BucketQueryOptionName } from "./bucket-options.ts";
+import { BATCH_DOCUMENTS_MAX, parseBucketQueryOptions } from "./bucket-query-options.ts";
+import type { BucketQueryOptions, BucketQueryOptionName } from "./bucket-query-options.ts";
 import { compileBucketProjection } from "./bucket-projection.ts";
 import { parseBucketUpdate, rejectMultiDocumentReplace, toMongoUpdates } from "./bucket-update.ts";
 import type { BucketUpdate } from "./bucket-update.ts";

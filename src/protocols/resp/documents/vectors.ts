@@ -24,7 +24,7 @@ import {
   duplicateArgumentError,
   optionValueError,
   unknownArgumentError,
-} from "./bucket-options.ts";
+} from "./bucket-query-options.ts";
 import { compileBucketProjection } from "./bucket-projection.ts";
 import { parseDocumentArgument, writeDocumentReply } from "./document-forms.ts";
 import { effectiveCollation } from "./find.ts";

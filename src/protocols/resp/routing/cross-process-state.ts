@@ -4,9 +4,9 @@
  * process that owns it.
  */
 import type { Key } from "../../../base/key.ts";
-import type { ShardLinkManager, ShardRpcClient } from "../../../cluster/links.ts";
+import type { ShardLinkManager, ShardRpcClient } from "../../../cluster/shard-link-manager.ts";
 import { SHARDS_MAX } from "../../../cluster/slot-map.ts";
-import type { ScanCursorRegistry } from "../../../engine/keys/scan-cursors.ts";
+import type { ScanCursorRegistry } from "../../../engine/keys/scan-cursor-registry.ts";
 import { sendCacheInvalidation } from "../client-tracking.ts";
 import type { RespServer, ShardClientAddress } from "../command.ts";
 import { applySettingsWithUndo } from "../commands/config.ts";

@@ -2,11 +2,11 @@
  * Forwards the commands of one client to other shards. Pipelined commands do not wait for each
  * other: each reserves a position in the connection's output, which its reply fills on arrival.
  */
-import { shardDownError } from "../../../cluster/links.ts";
+import { shardDownError } from "../../../cluster/shard-link-manager.ts";
 import type { CrossShardCoordinator } from "../../../sharding/transactions/coordinator.ts";
-import type { ShardingRuntime } from "../../../sharding/shards.ts";
+import type { ShardingRuntime } from "../../../sharding/sharding-runtime.ts";
 import type { ReplyPlaceholder, RespClient, ParsedCommand } from "../command.ts";
-import { CommandCompletionQueue } from "./command-order.ts";
+import { CommandCompletionQueue } from "./command-completion-queue.ts";
 import type { ForwardedBatchKind } from "./proxied-session.ts";
 import type { SessionProxy, ForwardedBatchOptions, ReplyWaiter } from "./session-proxy.ts";
 import { abortReasonProcessDown } from "../../../sharding/links/local-shard.ts";

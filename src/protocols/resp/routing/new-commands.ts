@@ -2,7 +2,7 @@
  * Prevents forwarding a command to a node whose software version is too old to know it. Version
  * 0.1.0 stops replying to the client after such a command.
  */
-import type { ShardLinkManager } from "../../../cluster/links.ts";
+import type { ShardLinkManager } from "../../../cluster/shard-link-manager.ts";
 import type { ParsedCommand } from "../command.ts";
 
 const newGroups = new Set(["list", "set", "sorted-set", "stream", "hyperloglog", "scripting"]);

@@ -2,7 +2,7 @@
 import { hashSlotOfKey } from "../../../base/crc16.ts";
 import type { SlotMap } from "../../../cluster/slot-map.ts";
 import type { RespClient, ParsedCommand } from "../command.ts";
-import { localEndpoint } from "../known-nodes.ts";
+import { localEndpoint } from "../advertised-nodes.ts";
 import { ReplyError } from "../reply-error.ts";
 import { keyArguments, routeOfCommand } from "./command-routes.ts";
 

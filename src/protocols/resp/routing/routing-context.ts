@@ -1,10 +1,10 @@
 /** Holds the per-client state that commands need to run on other shards. */
 import { hashSlotOfKey } from "../../../base/crc16.ts";
-import type { ShardLinkManager } from "../../../cluster/links.ts";
+import type { ShardLinkManager } from "../../../cluster/shard-link-manager.ts";
 import { META_SHARD } from "../../../cluster/slot-map.ts";
 import type { RuntimeDiscoveredLocks } from "../../../sharding/keys/discovered-locks.ts";
 import type { CrossShardCoordinator } from "../../../sharding/transactions/coordinator.ts";
-import type { ShardingRuntime } from "../../../sharding/shards.ts";
+import type { ShardingRuntime } from "../../../sharding/sharding-runtime.ts";
 import type { RespClient, ParsedCommand } from "../command.ts";
 import { abortOnFatalError } from "../transaction-failure.ts";
 import { ShardForwarder } from "./forwarder.ts";

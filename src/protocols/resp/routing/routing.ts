@@ -4,9 +4,9 @@
  */
 import { must } from "../../../base/assert.ts";
 import type { Key } from "../../../base/key.ts";
-import type { ShardRpcClient } from "../../../cluster/links.ts";
+import type { ShardRpcClient } from "../../../cluster/shard-link-manager.ts";
 import { SHARDS_MAX } from "../../../cluster/slot-map.ts";
-import type { ShardingRuntime } from "../../../sharding/shards.ts";
+import type { ShardingRuntime } from "../../../sharding/sharding-runtime.ts";
 import type { UnblockReason } from "../../clients.ts";
 import type {
   CommandRouter,
@@ -25,7 +25,7 @@ import { SessionProxy } from "./session-proxy.ts";
 import { ShardCommandRouter } from "./router.ts";
 import type { ShardCommandRouterDependencies } from "./router.ts";
 import { CrossProcessRespState } from "./cross-process-state.ts";
-import { createPerShardArray } from "../../../cluster/links.ts";
+import { createPerShardArray } from "../../../cluster/shard-link-manager.ts";
 import { deliverToSubscribers } from "../messages.ts";
 import { toSerializableError } from "../transaction-failure.ts";
 

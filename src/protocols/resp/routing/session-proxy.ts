@@ -3,7 +3,7 @@
  * commands to one shard as a batch, and passes each reply to its waiter.
  */
 import { Fifo } from "../../../base/fifo.ts";
-import { lostResponseError } from "../../../cluster/link.ts";
+import { lostResponseError } from "../../../cluster/shard-link.ts";
 import type { UnblockReason } from "../../clients.ts";
 import type {
   OutgoingPubSubMessage,

@@ -5,8 +5,8 @@
  */
 import { must } from "../../../base/assert.ts";
 import { hashSlotOfKey } from "../../../base/crc16.ts";
-import type { ShardRpcClient } from "../../../cluster/links.ts";
-import type { NodeStaleReadRouter } from "../../../sharding/copies/node-replicas.ts";
+import type { ShardRpcClient } from "../../../cluster/shard-link-manager.ts";
+import type { NodeStaleReadRouter } from "../../../sharding/copies/node-stale-read-router.ts";
 import { ConnectedClient } from "../client.ts";
 import type {
   ClientConnection,

@@ -8,7 +8,7 @@ import { findTooManyItemsError } from "../../../engine/operations/item-limit.ts"
 import type { ScriptCommandExecutor } from "../../../engine/scripts/redis-library.ts";
 import type { Value } from "../../../lua/runtime/values.ts";
 import { findClientCommandDenial, denyAccess } from "../access.ts";
-import { enforceScriptCommandLimits } from "../admit-command.ts";
+import { enforceScriptCommandLimits } from "../enforce-limits.ts";
 import { countRepeatedArguments } from "../command-keys.ts";
 import { mayWriteOrPublish } from "../command-writes.ts";
 import type { CommandSpec, CommandWithStats, RespClient } from "../command.ts";

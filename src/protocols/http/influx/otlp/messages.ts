@@ -12,7 +12,7 @@ import {
   WIRE_TYPE_FIXED64,
   WIRE_TYPE_VARINT,
 } from "../../../../base/protobuf.ts";
-import { splitJsonArray, splitJsonObject, parseRawJsonFragment } from "../json-parts.ts";
+import { splitJsonArray, splitJsonObject, parseRawJsonFragment } from "../json-fragments.ts";
 
 /** The maximum size of a message that is decoded in one step. */
 const DECODED_BYTES_MAX = 128 * 1024;

@@ -1,0 +1,198 @@
+/**
+ * Multiplexes byte streams over the messages between nodes. A follower uses them to forward its
+ * clients' connections to the leader.
+ *
+ *   frame: kind u8 | side u8 | stream id, 12 random bytes | sequence u32 | payload
+ *
+ *   kind        meaning and payload
+ *   open        opens a stream; JSON with the node, the requested port and the client's addresses
+ *   taken       a server has accepted the stream
+ *   data        carries bytes
+ *   end         half-closes the stream
+ *   credit      allows more data; u32 number of bytes that were read
+ *   reset       aborts the stream
+ *   alive       a keep-alive, sent every few seconds
+ *   returnable  the opening node can take the client back
+ *   return      the following data is a line with the client's state, and then its unread bytes
+ *
+ * The side identifies the receiving end, and is 0 for the end that opened the stream. It is needed
+ * because a node may open a stream to itself. The sequence counts the earlier data, end, credit and
+ * return frames. Messages can be lost when a node reconnects. A stream that loses one breaks at
+ * both ends, like a connection.
+ */
+import type { Clock, Timer } from "../ports/clock.ts";
+import type { Random } from "../ports/random.ts";
+import {
+  interNodeFrameKinds,
+  InterNodeStream,
+  serializableEndpoints,
+} from "./inter-node-stream.ts";
+import type {
+  ConnectionEndpoints,
+  InterNodeFrame,
+  InterNodeStreamOptions,
+} from "./inter-node-stream.ts";
+import type { PeerMessaging } from "./peers.ts";
+
+const ID_BYTES = 12;
+const ID_AT = 2;
+const SEQUENCE_AT = ID_AT + ID_BYTES;
+const HEADER_BYTES = SEQUENCE_AT + 4;
+const ALIVE_MS = 4_000;
+/** A stream is closed if its other end has sent nothing for this long. */
+const SILENT_MS = 3 * ALIVE_MS;
+
+const FINISH_MS = 5_000;
+
+/** The parameters for opening a stream. */
+export interface OpenStreamRequest {
+  /** The name of the port on the other node, such as "http". */
+  readonly port: string;
+  readonly ends: ConnectionEndpoints;
+}
+
+export interface InterNodeMultiplexerOptions {
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly peers: Pick<PeerMessaging, "send" | "onMessage">;
+  readonly node: string;
+  /** Called with each stream that another node opens. It returns false to reject the stream. */
+  readonly onStream: (port: string, stream: InterNodeStream) => boolean;
+}
+
+type StreamFacts = Pick<InterNodeStreamOptions, "node" | "ends" | "isOurs">;
+
+interface OpenStream {
+  readonly stream: InterNodeStream;
+  heardAt: number;
+}
+
+export class InterNodeMultiplexer {
+  readonly #options: InterNodeMultiplexerOptions;
+  readonly #open = new Map<string, OpenStream>();
+  #timer: Timer | undefined;
+
+  constructor(options: InterNodeMultiplexerOptions) {
+    this.#options = options;
+    options.peers.onMessage((message) => this.#receive(message));
+  }
+
+  get size(): number {
+    return this.#open.size;
+  }
+
+  /**
+   * Opens a stream to a node. It is writable at once, and breaks later if the node does not
+   * respond.
+   */
+  open(node: string, { port, ends }: OpenStreamRequest): InterNodeStream {
+    const id = Buffer.from(this.#options.random.bytes(ID_BYTES)).toString("latin1");
+    const stream = this.#add(id, { node, ends, isOurs: true });
+    const payload = JSON.stringify({
+      node: this.#options.node,
+      port,
+      ends: serializableEndpoints(ends),
+    });
+    this.#send(node, keyOf(false, id), { kind: "open", place: 0, payload: Buffer.from(payload) });
+    return stream;
+  }
+
+  /** Destroys the streams that match, such as all streams to a former leader. */
+  destroyMatching(isMeant: (stream: InterNodeStream) => boolean): void {
+    for (const { stream } of this.#open.values()) if (isMeant(stream)) stream.destroy();
+  }
+
+  /**
+   * Gracefully ends the streams that this node opened, and waits up to FINISH_MS for the remaining
+   * replies.
+   */
+  async finish(): Promise<void> {
+    const ours = [...this.#open.values()].filter(({ stream }) => stream.isOurs);
+    const finishing = ours.map(({ stream }) => {
+      const closed = new Promise((resolve) => stream.once("close", resolve));
+      stream.finish();
+      return closed;
+    });
+    const giveUp = (): void => this.destroyMatching(({ isOurs }) => isOurs);
+    const finishTimer = this.#options.clock.after(FINISH_MS, giveUp);
+    await Promise.all(finishing);
+    finishTimer.cancel();
+  }
+
+  close(): void {
+    this.destroyMatching(() => true);
+    this.#timer?.cancel();
+  }
+
+  #add(id: string, about: StreamFacts): InterNodeStream {
+    const { node, isOurs } = about;
+    const key = keyOf(isOurs, id);
+    const stream = new InterNodeStream({
+      ...about,
+      send: (frame) => this.#send(node, keyOf(!isOurs, id), frame),
+      onClose: () => this.#open.delete(key),
+    });
+    // Errors need no handling here, because a "close" event always follows.
+    stream.on("error", () => {});
+    this.#open.set(key, { stream, heardAt: this.#options.clock.monotonic() });
+    this.#timer ??= this.#options.clock.after(ALIVE_MS, () => this.#checkLiveness());
+    return stream;
+  }
+
+  #receive(message: Buffer): void {
+    const kind = interNodeFrameKinds[message[0] ?? interNodeFrameKinds.length];
+    if (kind === undefined || message.length < HEADER_BYTES) return;
+    const key = message.toString("latin1", 1, SEQUENCE_AT);
+    const payload = message.subarray(HEADER_BYTES);
+    const known = this.#open.get(key);
+    if (known !== undefined) {
+      known.heardAt = this.#options.clock.monotonic();
+      known.stream.receive({ kind, place: message.readUInt32LE(SEQUENCE_AT), payload });
+    } else if (kind === "open") {
+      this.#opened(key.slice(1), payload);
+    }
+  }
+
+  #opened(id: string, payload: Buffer): void {
+    const request = requestOf(payload);
+    if (request === undefined) return;
+    const stream = this.#add(id, { ...request, isOurs: false });
+    if (!this.#options.onStream(request.port, stream)) stream.destroy();
+  }
+
+  #checkLiveness(): void {
+    this.#timer = undefined;
+    const since = this.#options.clock.monotonic() - SILENT_MS;
+    for (const { stream, heardAt } of this.#open.values()) {
+      if (heardAt < since) stream.destroy();
+      else stream.sendKeepAlive();
+    }
+    if (this.#open.size === 0) return;
+    this.#timer = this.#options.clock.after(ALIVE_MS, () => this.#checkLiveness());
+  }
+
+  #send(node: string, key: string, { kind, place, payload }: InterNodeFrame): void {
+    // Copy the payload, because the caller may reuse it while the message is in flight.
+    const message = Buffer.allocUnsafe(HEADER_BYTES + payload.length);
+    message[0] = interNodeFrameKinds.indexOf(kind);
+    message.write(key, 1, "latin1");
+    message.writeUInt32LE(place, SEQUENCE_AT);
+    message.set(payload, HEADER_BYTES);
+    this.#options.peers.send(node, message);
+  }
+}
+
+/** Returns the key of one end of a stream: the side byte followed by the stream id. */
+function keyOf(isOurs: boolean, id: string): string {
+  return `${isOurs ? "\0" : "\u0001"}${id}`;
+}
+
+function requestOf(payload: Buffer): (OpenStreamRequest & { readonly node: string }) | undefined {
+  try {
+    const { node, port, ends } = JSON.parse(payload.toString()) as Record<string, unknown>;
+    if (typeof node !== "string" || typeof port !== "string") return undefined;
+    return { node, port, ends: typeof ends === "object" && ends !== null ? ends : {} };
+  } catch {
+    return undefined;
+  }
+}

@@ -1,0 +1,152 @@
+/**
+ * Messaging between nodes over the NATS connection that they already use for the log. It needs no
+ * extra port, and shares that connection's credentials and TLS. The subjects are:
+ *
+ *   cronosdb.nodes.<shard>                  heartbeats, to all nodes
+ *   cronosdb.nodes.<shard>.<node>           requests to one node
+ *   cronosdb.nodes.<shard>.<node>.streams   frames of streams (inter-node-multiplexer.ts)
+ *
+ * A named cluster uses `cronosdb-<name>` as the first token.
+ */
+import { headers } from "@nats-io/transport-node";
+import type { Msg, NatsConnection, Subscription } from "@nats-io/transport-node";
+import { isError } from "../base/any-realm.ts";
+import { asBuffer } from "../base/as-buffer.ts";
+import { CronosError } from "../base/errors.ts";
+import { clusterPrefixOf } from "../log/jetstream/cluster-name.ts";
+import type { ClusterNameOptions } from "../log/jetstream/cluster-name.ts";
+import { RealClock } from "../ports/real-clock.ts";
+import { defaultClusterTimeouts } from "./deadlines.ts";
+import { ResponseChunker } from "./response-chunker.ts";
+import type { ResponseChunk } from "./response-chunker.ts";
+import type { PeerMessaging } from "./peers.ts";
+
+/**
+ * The factor by which the timeout is extended, because answering a transfer involves requests to
+ * further nodes.
+ */
+const ANSWER_TIMEOUTS = 5;
+/**
+ * The header with the id of the next chunk of a long response. It is also used to request that
+ * chunk.
+ */
+const nextHeader = "Cronosdb-Next";
+
+export interface NatsPeerMessagingOptions extends ClusterNameOptions {
+  /** The shard's name. Shard and node names consist of letters, digits, "-" and "_". */
+  readonly shard: string;
+  readonly node: string;
+  readonly timeoutMs?: number | undefined;
+}
+
+/**
+ * Returns the subject for a shard's heartbeats, which is also the prefix of its nodes' other
+ * subjects.
+ */
+export function heartbeatSubjectOf(options: NatsPeerMessagingOptions): string {
+  return `${clusterPrefixOf(options)}.nodes.${options.shard}`;
+}
+
+export interface SentHeartbeat {
+  readonly subject: string;
+  readonly data: Uint8Array;
+}
+
+export class NatsPeerMessaging implements PeerMessaging {
+  lastHeartbeat: SentHeartbeat | undefined;
+  readonly #connection: NatsConnection;
+  readonly #subject: string;
+  readonly #node: string;
+  readonly #answerMsMax: number;
+  readonly #longAnswers = new ResponseChunker(new RealClock());
+  readonly #subscriptions: Subscription[] = [];
+
+  /** The caller keeps ownership of the connection and must close it. */
+  constructor(connection: NatsConnection, options: NatsPeerMessagingOptions) {
+    this.#connection = connection;
+    this.#subject = heartbeatSubjectOf(options);
+    this.#node = options.node;
+    this.#answerMsMax = ANSWER_TIMEOUTS * (options.timeoutMs ?? defaultClusterTimeouts.timeoutMs);
+  }
+
+  broadcast(heartbeat: Uint8Array): void {
+    // Copy the bytes, because passing a view to another thread would copy its whole buffer.
+    this.lastHeartbeat = { subject: this.#subject, data: new Uint8Array(heartbeat) };
+    // Losing a heartbeat while disconnected is harmless, because the next one follows within a
+    // second.
+    if (!this.#connection.isClosed()) this.#connection.publish(this.#subject, heartbeat);
+  }
+
+  onBroadcast(listener: (heartbeat: Buffer) => void): void {
+    this.#subscribe(this.#subject, (data) => listener(data));
+  }
+
+  async request(node: string, question: Uint8Array): Promise<Buffer> {
+    try {
+      const subject = `${this.#subject}.${node}`;
+      const timeout = this.#answerMsMax;
+      let piece = await this.#connection.request(subject, question, { timeout });
+      const pieces = [piece.data];
+      for (let next = nextOf(piece); next !== undefined; next = nextOf(piece)) {
+        piece = await this.#connection.request(subject, "", { timeout, ...nextChunkHeaders(next) });
+        pieces.push(piece.data);
+      }
+      return pieces.length === 1 ? asBuffer(piece.data) : Buffer.concat(pieces);
+    } catch (error) {
+      const text = isError(error) ? error.message : String(error);
+      throw new CronosError("UNAVAILABLE", `Node ${node} does not answer: ${text}`, {
+        cause: error,
+        details: { node },
+      });
+    }
+  }
+
+  onRequest(answer: (question: Buffer) => Promise<Uint8Array>): void {
+    this.#subscribe(`${this.#subject}.${this.#node}`, (data, message) => {
+      const respond = (piece: ResponseChunk | undefined): void => {
+        if (piece !== undefined) message.respond(piece.data, nextChunkHeaders(piece.next));
+      };
+      const next = nextOf(message);
+      if (next !== undefined) respond(this.#longAnswers.next(next));
+      else
+        answer(data).then(
+          (whole) => respond(this.#longAnswers.first(whole)),
+          () => undefined,
+        );
+    });
+  }
+
+  send(node: string, message: Uint8Array): void {
+    if (this.#connection.isClosed()) return;
+    this.#connection.publish(`${this.#subject}.${node}.streams`, message);
+  }
+
+  onMessage(listener: (message: Buffer) => void): void {
+    this.#subscribe(`${this.#subject}.${this.#node}.streams`, (data) => listener(data));
+  }
+
+  close(): void {
+    for (const subscription of this.#subscriptions.splice(0)) subscription.unsubscribe();
+    this.#longAnswers.close();
+  }
+
+  #subscribe(subject: string, take: (data: Buffer, message: Msg) => void): void {
+    const subscription = this.#connection.subscribe(subject, {
+      callback: (error, message) => {
+        if (error === null) take(asBuffer(message.data), message);
+      },
+    });
+    this.#subscriptions.push(subscription);
+  }
+}
+
+function nextOf(message: Msg): string | undefined {
+  return message.headers?.get(nextHeader) || undefined;
+}
+
+function nextChunkHeaders(next: string | undefined) {
+  if (next === undefined) return {};
+  const named = headers();
+  named.set(nextHeader, next);
+  return { headers: named };
+}

@@ -1,0 +1,62 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { SeededRandom } from "../ports/seeded-random.ts";
+import { SimulatedClock } from "../ports/simulated-clock.ts";
+import { SimulatedNetwork } from "../ports/simulated-network.ts";
+import { ShardLinkManager, SHARD_RESTART_WAIT_MS_MAX } from "./shard-link-manager.ts";
+
+function processes() {
+  const clock = new SimulatedClock();
+  const network = new SimulatedNetwork({ clock, random: new SeededRandom(1), delayMsMax: 0 });
+  const start = async (own: number) => {
+    const host = network.host();
+    const time = { now: 0, notBefore: () => {} };
+    const parts = { network: host, addressOf: String, clock, time, onFault: assert.ifError };
+    const links = new ShardLinkManager({ own, ...parts });
+    const service = links.offer<{ who(): string }>("test", {
+      who: (from) => `${from} asks ${own}`,
+    });
+    await links.listen();
+    if (own === 1) links.dial(0);
+    return { host, links, service };
+  };
+  return { clock, start };
+}
+
+test("ShardLinkManager serves local calls at once, and dials until the other process listens", async () => {
+  const { clock, start } = processes();
+  const second = await start(1);
+  assert.equal(await second.service.call(1, "who"), "1 asks 1");
+  await assert.rejects(second.service.call(0, "who"), { details: { shard: 0, wasRun: false } });
+  const first = await start(0);
+  await clock.advance(100);
+  assert.equal(await first.service.call(1, "who"), "0 asks 1");
+  const before = first.links.linkToken(1);
+  first.host.cut();
+  await clock.advance(100);
+  assert.deepEqual([first.links.others, first.links.linkToken(1) === before], [[1], false]);
+});
+
+test("requests wait for a restarting process, up to a timeout", async () => {
+  const { clock, start } = processes();
+  const first = await start(0);
+  const second = await start(1);
+  await clock.advance(100);
+  assert.equal(first.links.whenUp(1), undefined);
+  second.host.die();
+  await clock.advance(SHARD_RESTART_WAIT_MS_MAX - 1);
+  const waiting = first.links.whenUp(1);
+  assert.ok(waiting !== undefined);
+  await clock.advance(2);
+  await waiting;
+  assert.deepEqual([first.links.whenUp(1), first.links.linkToken(1)], [undefined, undefined]);
+});
+
+test("lacksService() is true for a service that a linked process has not announced", async () => {
+  const { clock, start } = processes();
+  const { links } = await start(0);
+  assert.equal(links.lacksService(1, "newer"), false);
+  await start(1);
+  await clock.advance(100);
+  assert.deepEqual([links.lacksService(1, "test"), links.lacksService(1, "newer")], [false, true]);
+});

@@ -1,0 +1,351 @@
+/**
+ * Manages the links from one process to the other processes of a sharded database. A process is
+ * identified by its shard number. It dials the processes with lower numbers, and redials whenever a
+ * link closes.
+ *
+ * All processes offer the same services, each a set of calls with serializable arguments. State
+ * that one process keeps for another lasts only as long as their link (see onDown()).
+ */
+import { must } from "../base/assert.ts";
+import { CronosError, toCronosError } from "../base/errors.ts";
+import { notRunError } from "../base/outcome.ts";
+import type { Clock, Timer } from "../ports/clock.ts";
+import type { Channel, NetworkListener, Network } from "../ports/network.ts";
+import { awaitWithTimeout } from "../ports/sleep.ts";
+import { ShardLink } from "./shard-link.ts";
+import type { CausalClock } from "./shard-link.ts";
+import { SHARDS_MAX } from "./slot-map.ts";
+
+const REDIAL_MS = 50;
+/** The first redials are fast, because requests wait for the link during a handover. */
+const FAST_REDIAL = { failures: 40, ms: 10 };
+/** With `mayBeAbsent`, redialling slows down after this many consecutive failures. */
+const SLOW_REDIAL = { failures: 130, ms: 1_000 };
+const DELIVERY_MS_MAX = 2_000;
+/** How long requests wait for a process to restart after it has exited. */
+export const SHARD_RESTART_WAIT_MS_MAX = 10_000;
+
+export interface ShardLinkManagerDependencies {
+  /** The shard number of this process. */
+  readonly own: number;
+  readonly network: Network;
+  readonly addressOf: (shard: number) => string;
+  readonly clock: Clock;
+  readonly time: CausalClock;
+  readonly onFault: (error: unknown) => void;
+  readonly olderNode?: () => string | undefined;
+  /** Whether some shards may permanently have no process. */
+  readonly mayBeAbsent?: boolean;
+  /**
+   * Returns an error if this process must not make the given call. A refused notice is dropped
+   * silently.
+   */
+  readonly refusal?: (name: string, args: readonly unknown[]) => CronosError | undefined;
+}
+
+type Arguments<Call> = Call extends (...args: infer Args) => unknown ? Args : never;
+type Result<Call> = Call extends (...args: never) => infer Value ? Awaited<Value> : never;
+
+/**
+ * The implementations of a service's calls. Each receives the caller's shard number before the
+ * arguments.
+ */
+export type ShardRpcHandlers<Calls> = {
+  readonly [Name in keyof Calls]: (
+    from: number,
+    ...args: Arguments<Calls[Name]>
+  ) => Result<Calls[Name]> | Promise<Result<Calls[Name]>>;
+};
+
+export interface ShardRpcClient<Calls> {
+  /**
+   * Calls the process of a shard, directly if it is the local shard. Rejects with UNAVAILABLE if
+   * there is no link.
+   */
+  call<Name extends keyof Calls & string>(
+    shard: number,
+    name: Name,
+    ...args: Arguments<Calls[Name]>
+  ): Promise<Result<Calls[Name]>>;
+  /** Sends a one-way notice, which is dropped if there is no link. */
+  notify<Name extends keyof Calls & string>(
+    shard: number,
+    name: Name,
+    ...args: Arguments<Calls[Name]>
+  ): void;
+}
+
+type Handler = (from: number, ...args: readonly unknown[]) => unknown;
+
+/** The handshake that decides whether a link is accepted. Both ends must reach the same result. */
+export interface LinkHandshake {
+  /** Returns the serializable value that is passed to admits() at the other end. */
+  greeting(other: number): unknown;
+  admits(other: number, greeting: unknown): boolean;
+}
+
+/** A period during which there is no link to a process. */
+interface Outage {
+  /**
+   * Resolves when the link is back or the wait has timed out. The field is undefined after that.
+   */
+  over: Promise<void> | undefined;
+  end(): void;
+}
+
+export class ShardLinkManager {
+  readonly own: number;
+  /** Converts an error before it is sent to a remote caller. See ShardLinkDependencies. */
+  describe: (error: unknown) => CronosError = toCronosError;
+  handshake: LinkHandshake | undefined;
+  readonly #deps: ShardLinkManagerDependencies;
+  readonly #links: (ShardLink | undefined)[] = [];
+  /** The links whose handshake is not complete. */
+  readonly #waiting = new Set<ShardLink>();
+  readonly #outages: (Outage | undefined)[] = [];
+  readonly #handlers = new Map<string, Handler>([["ping", () => {}]]);
+  readonly #services: string[] = [];
+  /** The services that the other end of each link has announced. */
+  readonly #announced: ReadonlySet<string>[] = [];
+  readonly #ups: ((shard: number) => void)[] = [];
+  readonly #downs: ((shard: number) => void)[] = [];
+  readonly #redials: Timer[] = [];
+  #listening: NetworkListener | undefined;
+  #isClosed = false;
+
+  constructor(deps: ShardLinkManagerDependencies) {
+    this.#deps = deps;
+    this.own = deps.own;
+  }
+
+  get isClosed(): boolean {
+    return this.#isClosed;
+  }
+
+  /** The shard numbers of the other processes that are currently linked. */
+  get others(): readonly number[] {
+    return this.#links.flatMap((link, shard) => (link === undefined ? [] : [shard]));
+  }
+
+  /**
+   * The name of a node that runs an older software version, during a rolling upgrade. That node may
+   * become the leader of any shard, so nothing may be stored that it would misread.
+   */
+  get olderNode(): string | undefined {
+    return this.#deps.olderNode?.();
+  }
+
+  /** Throws during a rolling upgrade. `action` completes "Cannot …". */
+  requireUpgraded(action: string): void {
+    const node = this.olderNode;
+    if (node === undefined) return;
+    const text = `Cannot ${action}: node ${node} runs an earlier release. Upgrade all nodes first`;
+    throw new CronosError("INVALID_ARGUMENT", text);
+  }
+
+  /**
+   * Returns whether the linked process has not announced a service, which must then not be called.
+   * Use it only for services newer than release 0.2.0, because that release announces none.
+   */
+  lacksService(shard: number, service: string): boolean {
+    return this.#links[shard] !== undefined && this.#announced[shard]?.has(service) !== true;
+  }
+
+  /**
+   * Registers a service and returns its client. All services must be registered before the first
+   * link opens.
+   */
+  offer<Calls>(service: string, handlers: ShardRpcHandlers<Calls>): ShardRpcClient<Calls> {
+    this.#services.push(service);
+    const names = new Map<string, string>();
+    for (const [name, handler] of Object.entries(handlers)) {
+      names.set(name, `${service}.${name}`);
+      this.#handlers.set(`${service}.${name}`, handler as Handler);
+    }
+    return {
+      call: (shard, name, ...args) => this.#call(shard, must(names.get(name)), args) as never,
+      notify: (shard, name, ...args) => {
+        const full = must(names.get(name));
+        if (this.#deps.refusal?.(full, args) !== undefined) return;
+        if (shard === this.own) this.#serve(shard, full, args);
+        else this.#links[shard]?.notify(full, args);
+      },
+    };
+  }
+
+  onUp(listener: (shard: number) => void): void {
+    this.#ups.push(listener);
+  }
+
+  /**
+   * Registers a listener for closed links. The other process has then exited, or discards the state
+   * that it kept for this process.
+   */
+  onDown(listener: (shard: number) => void): void {
+    this.#downs.push(listener);
+  }
+
+  /**
+   * Returns a token for the current link, or undefined if there is none. No message was lost while
+   * the token stays the same.
+   */
+  linkToken(shard: number): object | undefined {
+    return shard === this.own ? this : this.#links[shard];
+  }
+
+  /**
+   * Returns a promise to await before a request if the process is starting. It also resolves on a
+   * timeout, when the process is still down.
+   */
+  whenUp(shard: number): Promise<void> | undefined {
+    const isNew = this.#outages[shard] === undefined && this.linkToken(shard) === undefined;
+    if (isNew) this.awaitNext(shard);
+    return this.#outages[shard]?.over;
+  }
+
+  /**
+   * Makes requests wait for the next link to a shard, even while the current link is still open.
+   */
+  awaitNext(shard: number): void {
+    if (this.#isClosed || this.#outages[shard]?.over !== undefined) return;
+    this.#beginOutage(shard);
+  }
+
+  /** Resolves when the other processes have received all earlier messages, or do not respond. */
+  async awaitDelivery(): Promise<void> {
+    const pings = this.others.map((shard) => this.#call(shard, "ping", []));
+    await awaitWithTimeout(this.#deps.clock, DELIVERY_MS_MAX, Promise.allSettled(pings));
+  }
+
+  async listen(): Promise<void> {
+    const { network, addressOf } = this.#deps;
+    this.#listening = await network.listen(addressOf(this.own), (channel) => this.#open(channel));
+    if (this.#isClosed) this.#listening.close();
+  }
+
+  /** Connects to a process with a lower shard number, and reconnects whenever the link closes. */
+  dial(shard: number, failures = 0): void {
+    const { network, addressOf } = this.#deps;
+    network.connect(addressOf(shard)).then(
+      (channel) => this.#open(channel, shard),
+      () => this.#dialLater(shard, failures + 1),
+    );
+  }
+
+  /** Closes the link to an unresponsive process. */
+  drop(shard: number): void {
+    this.#links[shard]?.close();
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.#listening?.close();
+    for (const timer of this.#redials) timer?.cancel();
+    for (const link of [...this.#links, ...this.#waiting]) link?.close();
+    for (const gap of this.#outages) gap?.end();
+  }
+
+  async #call(shard: number, name: string, args: readonly unknown[]): Promise<unknown> {
+    const refusal = this.#deps.refusal?.(name, args);
+    if (refusal !== undefined) throw refusal;
+    if (shard === this.own) return this.#serve(shard, name, args);
+    const link = this.#links[shard];
+    if (link === undefined) throw shardDownError(shard);
+    return link.call(name, args);
+  }
+
+  #serve(from: number, name: string, args: readonly unknown[]): unknown {
+    return must(this.#handlers.get(name))(from, ...args);
+  }
+
+  /**
+   * Starts the handshake, which precedes all other messages: the dialling side sends its shard
+   * number, and the other side replies.
+   */
+  #open(channel: Channel, dialled?: number): void {
+    if (this.#isClosed) return channel.close();
+    let shard = dialled ?? -1;
+    const hello = (): void => {
+      link.notify("hello", [this.own, this.handshake?.greeting(shard), this.#services]);
+    };
+    const link: ShardLink = new ShardLink(channel, {
+      ...this.#deps,
+      describe: (error) => withShard(this.describe(error), this.own),
+      failed: this.#deps.onFault,
+      serve: (name, args) => {
+        if (this.#links[shard] === link) return this.#serve(shard, name, args);
+        shard = args[0] as number;
+        if (dialled === undefined) hello();
+        if (this.handshake?.admits(shard, args[1]) !== false) {
+          this.#announced[shard] = new Set(args[2] as readonly string[] | undefined);
+          return this.#up(shard, link);
+        }
+        // Only the dialling side closes a rejected link, so that the handshake reply reaches it
+        // first.
+        return dialled === undefined ? undefined : link.close();
+      },
+      closed: () => {
+        const wasWaiting = this.#waiting.delete(link);
+        if (this.#links[shard] === link) this.#down(shard);
+        else if (wasWaiting && dialled !== undefined) this.#dialLater(dialled);
+      },
+    });
+    this.#waiting.add(link);
+    if (dialled !== undefined) hello();
+  }
+
+  #up(shard: number, link: ShardLink): void {
+    if (this.#isClosed) return link.close();
+    this.#waiting.delete(link);
+    this.drop(shard);
+    this.#links[shard] = link;
+    for (const listener of this.#ups) listener(shard);
+    this.#outages[shard]?.end();
+  }
+
+  #down(shard: number): void {
+    this.#links[shard] = undefined;
+    this.awaitNext(shard);
+    for (const listener of this.#downs) listener(shard);
+    if (shard < this.own) this.#dialLater(shard);
+  }
+
+  #dialLater(shard: number, failures = 0): void {
+    if (this.#isClosed) return;
+    const { clock, mayBeAbsent = false } = this.#deps;
+    const isFast = failures > 0 && failures < FAST_REDIAL.failures;
+    const usualMs = isFast ? FAST_REDIAL.ms : REDIAL_MS;
+    const ms = mayBeAbsent && failures >= SLOW_REDIAL.failures ? SLOW_REDIAL.ms : usualMs;
+    this.#redials[shard] = clock.after(ms, () => this.dial(shard, failures));
+  }
+
+  #beginOutage(shard: number): void {
+    const gap: Outage = { over: undefined, end: () => {} };
+    const timer = this.#deps.clock.after(SHARD_RESTART_WAIT_MS_MAX, () => gap.end());
+    gap.over = new Promise((resolve) => {
+      gap.end = () => {
+        timer.cancel();
+        gap.over = undefined;
+        resolve();
+      };
+    });
+    this.#outages[shard] = gap;
+  }
+}
+
+/** Adds the shard number to a DISK_FULL error, because shards can be on different disks. */
+function withShard(error: CronosError, shard: number): CronosError {
+  const { code, message, details } = error;
+  if (code !== "DISK_FULL" || /shard \d/i.test(message)) return error;
+  return new CronosError(code, `${message} (shard ${shard})`, { details });
+}
+
+/** Creates an array with one value for each possible shard process. */
+export function createPerShardArray<T>(make: () => T): T[] {
+  return Array.from({ length: SHARDS_MAX }, make);
+}
+
+export function shardDownError(shard: number): CronosError {
+  const text = `Shard ${shard} is not running: it is still starting, or see the server's log`;
+  return notRunError(text, { shard });
+}

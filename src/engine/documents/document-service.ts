@@ -1,0 +1,463 @@
+/**
+ * The document operations that protocols call. Each operation runs in the namespace and the
+ * transaction of its SessionCallContext. Documents must be valid BSON.
+ *
+ * An operation that finishes within one time slice returns its result synchronously; a longer one
+ * returns a promise. Atomic calls (MULTI) are always synchronous. The protocol must wait for
+ * context.settled() before it replies.
+ *
+ * With several shards, calls go through a router. An atomic call cannot wait for another shard, so
+ * it fails with bucketMovedError() from placement.ts.
+ *
+ * Errors carry MongoDB's codes (see mql-error.ts). Failures of individual statements in an insert,
+ * update or delete are reported in its result.
+ */
+import type { BsonArray, BsonDocument } from "../../bson/types.ts";
+import { ChangeLog } from "../../models/documents/change-log.ts";
+import type { BucketCheckResult } from "../../models/documents/check-bucket.ts";
+import { checkBucketShardLayout } from "../../models/documents/placement-rules.ts";
+import type { RetryableWriteId } from "../../models/documents/retryable-write-receipts.ts";
+import { bucketDefinitionRange, parseBucketDefinitionKey } from "../../models/documents/rows.ts";
+import type { VectorMatch } from "../../models/documents/vector/search-vectors.ts";
+import { mqlError } from "../../mql/mql-error.ts";
+import type { Random } from "../../ports/random.ts";
+import type { Shard } from "../../shard/shard.ts";
+import type { PreparedCommitHandlers } from "../../shard/cross-shard-hooks.ts";
+import type { ReadView } from "../../store/base-tree.ts";
+import type { EngineStats } from "../common/metrics.ts";
+import { readShardIdentity } from "../layout/rows.ts";
+import type { SessionCallContext } from "../sessions/call-context.ts";
+import type { Session, TransactionControl } from "../sessions/session.ts";
+import type { EngineSettings } from "../common/settings.ts";
+import { BucketDefinitionService } from "./bucket-definition-service.ts";
+import { BucketManager } from "./bucket-manager.ts";
+import { BucketChangeFeed, ChangeFeedNotifier, watchedScopeOf } from "./change-feeds.ts";
+import type {
+  AtomicCallback,
+  WriteBatchTask,
+  RoutableDocumentOperations,
+  DocumentRouter,
+} from "./document-calls.ts";
+import type { QueryResourceTrackerDependencies } from "./query-resource-tracker.ts";
+import type {
+  AggregateRequest,
+  BucketOptions,
+  BucketStats,
+  ChangeFeed,
+  DeleteRequest,
+  DeleteResult,
+  DocumentCursor,
+  ExplainRequest,
+  ExplainResult,
+  FindAndModifyRequest,
+  FindAndModifyResult,
+  FindRequest,
+  IndexOptionsUpdate,
+  IndexInfo,
+  IndexRequest,
+  InsertRequest,
+  InsertResult,
+  MaybePromise,
+  UpdateRequest,
+  UpdateResult,
+  VectorSearchRequest,
+  WatchRequest,
+} from "./documents-api.ts";
+import { QueryResourceTracker } from "./query-resource-tracker.ts";
+import { DocumentMaintenance } from "./document-maintenance.ts";
+import { IndexBuilder } from "./index-builder.ts";
+import type { CreateIndexesRequest, CreateIndexesResult } from "./index-definitions.ts";
+import { IndexRebuildScheduler } from "./index-rebuild-scheduler.ts";
+import { createLocalDocumentOperations } from "./local-calls.ts";
+import { VectorIndexCache } from "./vector-index-cache.ts";
+import { startIndexBuilds, createIndexes, dropIndexes, listIndexes } from "./index-definitions.ts";
+import { andThen, expectSync } from "./maybe-promise.ts";
+import { YieldingCursor } from "./yielding-cursor.ts";
+import {
+  findAsAggregation,
+  readCountResult,
+  countAsAggregation,
+  isNotSupportedOnView,
+} from "./views.ts";
+import { RetryableWriteStore } from "./write-receipts.ts";
+import { dropUnfinishedOutBuckets } from "./write-results.ts";
+
+export interface DocumentServiceDependencies extends QueryResourceTrackerDependencies {
+  readonly shard: Shard;
+  readonly log: { readonly headTime: number };
+  readonly random: Random;
+  readonly warn: (message: string) => void;
+  /** Returns undefined if the namespace no longer exists. */
+  readonly namespaceName: (id: number) => string | undefined;
+}
+
+export class DocumentService extends BucketDefinitionService {
+  readonly #parts;
+  readonly #localCalls: RoutableDocumentOperations;
+  #calls: RoutableDocumentOperations;
+  readonly #rebuilds: IndexRebuildScheduler;
+  readonly #maintenance: DocumentMaintenance;
+
+  constructor(given: DocumentServiceDependencies) {
+    const signal = new ChangeFeedNotifier();
+    const changes = new ChangeLog(signal.wake);
+    const images = new VectorIndexCache(given);
+    const onChanged = (): void => this.#maintenance.changed();
+    const use = new QueryResourceTracker(given);
+    const isDiskFull = (): boolean => given.shard.cause?.code === "DISK_FULL";
+    const hooks = { onChanged, isDiskFull, onWritten: () => this.#maintenance.written() };
+    const buckets = new BucketManager({ ...given, ...hooks, changes, images, use });
+    super(buckets);
+    buckets.shard = readShardIdentity(given.shard.tip)?.shard ?? 0;
+    const receipts = new RetryableWriteStore(given.shard, onChanged);
+    const parts = { ...given, signal, changes, buckets, images, receipts, use, isDiskFull };
+    const builder = new IndexBuilder(parts);
+    this.#parts = { ...parts, builder };
+    this.#rebuilds = new IndexRebuildScheduler(parts, builder);
+    this.#calls = this.#localCalls = createLocalDocumentOperations(this.#parts, this.#rebuilds);
+    this.#maintenance = new DocumentMaintenance(parts);
+    const rebuild = (tip: ReadView): void => {
+      changes.rebuild(tip, given.log.headTime);
+      receipts.rebuild(tip);
+      images.clear();
+      this.#maintenance.changed();
+    };
+    rebuild(given.shard.tip);
+    given.shard.attach({ rebuild });
+  }
+
+  /**
+   * This shard's dependencies and local `RoutableDocumentOperations`, for use by a
+   * `DocumentRouter`.
+   */
+  get shardParts() {
+    return { parts: this.#parts, calls: this.#localCalls };
+  }
+
+  get shardNumber(): number {
+    return this.#parts.buckets.shard;
+  }
+
+  /**
+   * Returns a promise to wait for if this shard does not have the current bucket definitions yet.
+   */
+  whenDefined(): Promise<void> | undefined {
+    return this.#parts.buckets.router?.whenDefined();
+  }
+
+  routeThrough(router: DocumentRouter): void {
+    this.#parts.buckets.router = router;
+    this.#calls = router.calls;
+  }
+
+  /** Sets the calls that a follower uses to serve reads. */
+  readThrough(calls: RoutableDocumentOperations): void {
+    this.#calls = calls;
+  }
+
+  /** Starts the background work. */
+  start(): void {
+    this.#parts.images.start();
+    dropUnfinishedOutBuckets(this.#parts);
+    this.#rebuilds.start();
+    this.#parts.builder.resume();
+    this.#maintenance.start();
+  }
+
+  async close(): Promise<void> {
+    this.#parts.signal.close();
+    this.#rebuilds.close();
+    await this.#maintenance.close();
+    await this.#parts.builder.close();
+    await this.#parts.images.close();
+  }
+
+  changeSettings(settings: Pick<EngineSettings, "queryMemoryBytes">): void {
+    this.#parts.use.changeSettings(settings);
+  }
+
+  get finishers(): PreparedCommitHandlers {
+    return this.#parts.changes.finishers;
+  }
+
+  /**
+   * Invalidates cached state. Must be called when rows that were written without the document model
+   * have become durable.
+   */
+  rowsChanged(): void {
+    this.#parts.images.clear();
+    this.#maintenance.changed();
+  }
+
+  /** Returns this shard's gauges for /metrics. */
+  counts(): Pick<EngineStats, "documentCursors" | "documentWatches" | "indexBuilds"> {
+    const { use, builder } = this.#parts;
+    use.flushExamined();
+    const { openCursors: documentCursors, watches } = use;
+    return { documentCursors, documentWatches: watches.size, indexBuilds: builder.count };
+  }
+
+  /** Like counts(), but includes the cursors on other shards. */
+  async countsOfAllShards(): Promise<ReturnType<DocumentService["counts"]>> {
+    const elsewhere = (await this.#parts.buckets.router?.countRemoteCursors()) ?? 0;
+    const own = this.counts();
+    return { ...own, documentCursors: own.documentCursors + elsewhere };
+  }
+
+  /** Returns the sorted names of the namespaces that have buckets. */
+  listNamespaces(context: SessionCallContext): readonly string[] {
+    const view = context.view();
+    const names: string[] = [];
+    const { start, end } = bucketDefinitionRange();
+    for (let from = start; ;) {
+      const [first] = view.range(from, end, { limit: 1 });
+      if (first === undefined) return names.toSorted();
+      const { namespaceId } = parseBucketDefinitionKey(first[0]);
+      const name = this.#parts.namespaceName(namespaceId);
+      if (name !== undefined) names.push(name);
+      from = bucketDefinitionRange(namespaceId).end;
+    }
+  }
+
+  override createBucket(context: SessionCallContext, name: string, options?: BucketOptions): void {
+    this.creating(context, name, () => super.createBucket(context, name, options));
+  }
+
+  /**
+   * Runs `create`, which may create an empty bucket, and then chooses a shard for the new bucket.
+   */
+  creating<T>(context: SessionCallContext, bucket: string, create: () => T): T {
+    const { router } = this.#parts.buckets;
+    return router === undefined ? create() : router.creating(context, bucket, create);
+  }
+
+  /** Divides a bucket among all shards by the hash of a key. Creates the bucket if necessary. */
+  async divide(context: SessionCallContext, name: string, key: BsonDocument): Promise<void> {
+    if (!context.isAutocommit) {
+      const text = `Bucket '${name}' cannot be divided in a transaction`;
+      throw mqlError("OperationNotSupportedInTransaction", text);
+    }
+    const { buckets } = this.#parts;
+    const namespace = buckets.namespaceToWrite(context);
+    const placement = { shards: [0], key };
+    const bucket = context.write((tx) => {
+      const found = buckets.findOrCreate(tx, namespace, name);
+      checkBucketShardLayout(found, placement);
+      if (buckets.router === undefined) buckets.catalog.save(tx, { ...found, placement });
+      return found;
+    });
+    await buckets.router?.divide(bucket, key);
+  }
+
+  /** Like SessionCallContext.atomically(), for calls on one bucket that may be on other shards. */
+  atomically<T>(
+    context: SessionCallContext,
+    bucket: string,
+    work: AtomicCallback<T>,
+  ): MaybePromise<T> {
+    const { router } = this.#parts.buckets;
+    if (router !== undefined) return router.atomically(context, bucket, work);
+    return context.atomically(() => expectSync(work(context)));
+  }
+
+  /**
+   * Runs a sequence of writes in which no write waits for the previous write's fsync on any shard.
+   */
+  batching<T>(context: SessionCallContext, work: WriteBatchTask<T>): MaybePromise<T> {
+    const { router } = this.#parts.buckets;
+    if (router === undefined || context.transaction !== undefined) return work.run();
+    return router.batching(context, work);
+  }
+
+  /**
+   * Returns the object that begins and ends the session's transactions: the router's if there are
+   * several shards, otherwise the session itself. The session must use no keys on other shards.
+   */
+  transactionsOf(session: Session): TransactionControl {
+    return this.#parts.buckets.router?.transactionsOf(session) ?? session;
+  }
+
+  stats(context: SessionCallContext, bucket: string): MaybePromise<BucketStats> {
+    return this.#calls.stats(context, { bucket });
+  }
+
+  /**
+   * Verifies a bucket by reading all its documents and index entries. Throws NamespaceNotFound if
+   * it does not exist.
+   */
+  check(
+    context: SessionCallContext,
+    bucket: string,
+    maxTimeMs?: number,
+  ): MaybePromise<BucketCheckResult> {
+    return this.#calls.check(context, { bucket, maxTimeMs });
+  }
+
+  /** Creates indexes, and the bucket if necessary. Resolves when the indexes are ready. */
+  createIndexes(
+    context: SessionCallContext,
+    bucket: string,
+    indexes: readonly IndexRequest[],
+  ): MaybePromise<CreateIndexesResult> {
+    return this.createIndexesWithin(context, { bucket, indexes });
+  }
+
+  /**
+   * Like createIndexes(), but drops the new indexes if they are not ready within the time limit.
+   */
+  createIndexesWithin(
+    context: SessionCallContext,
+    request: CreateIndexesRequest,
+  ): MaybePromise<CreateIndexesResult> {
+    const create = () => createIndexes(this.#parts, context, request);
+    return this.creating(context, request.bucket, create);
+  }
+
+  /** Like createIndexes(), but lets long builds continue in the background. */
+  beginIndexes(
+    context: SessionCallContext,
+    bucket: string,
+    indexes: readonly IndexRequest[],
+  ): MaybePromise<void> {
+    const begin = () => startIndexBuilds(this.#parts, context, { bucket, indexes });
+    return this.creating(context, bucket, begin);
+  }
+
+  /**
+   * Lists the indexes except the index on _id. Throws NamespaceNotFound if the bucket does not
+   * exist.
+   */
+  listIndexes(context: SessionCallContext, bucket: string): readonly IndexInfo[] {
+    return listIndexes(this.#parts, context, bucket);
+  }
+
+  /**
+   * Drops an index by name or key, or all indexes for "*". Returns the previous number of indexes,
+   * including the index on _id.
+   */
+  dropIndexes(context: SessionCallContext, bucket: string, index: string | BsonDocument): number {
+    return dropIndexes(this.#parts, context, { bucket, index });
+  }
+
+  changeIndex(
+    context: SessionCallContext,
+    bucket: string,
+    change: IndexOptionsUpdate,
+  ): MaybePromise<void> {
+    return this.#calls.changeIndex(context, { ...change, bucket });
+  }
+
+  /** Creates the bucket if there is none. */
+  insert(context: SessionCallContext, request: InsertRequest): MaybePromise<InsertResult> {
+    return this.#calls.insert(context, request);
+  }
+
+  find(context: SessionCallContext, request: FindRequest): MaybePromise<DocumentCursor> {
+    try {
+      return this.#calls.find(context, request);
+    } catch (error) {
+      if (!isNotSupportedOnView(error)) throw error;
+      return this.aggregate(context, findAsAggregation(request));
+    }
+  }
+
+  aggregate(context: SessionCallContext, request: AggregateRequest): MaybePromise<DocumentCursor> {
+    return this.#calls.aggregate(context, request);
+  }
+
+  /** Wraps a cursor so that a loop that drains it yields to the event loop between batches. */
+  yieldingCursor(context: SessionCallContext, cursor: DocumentCursor): DocumentCursor {
+    return context.isAtomic ? cursor : new YieldingCursor(cursor, this.#parts.clock);
+  }
+
+  count(context: SessionCallContext, request: FindRequest): MaybePromise<number> {
+    try {
+      return this.#calls.count(context, request);
+    } catch (error) {
+      if (!isNotSupportedOnView(error)) throw error;
+      return andThen(this.aggregate(context, countAsAggregation(request)), readCountResult);
+    }
+  }
+
+  distinct(
+    context: SessionCallContext,
+    request: FindRequest & { readonly path: string },
+  ): MaybePromise<BsonArray> {
+    try {
+      return this.#calls.distinct(context, request);
+    } catch (error) {
+      if (!isNotSupportedOnView(error)) throw error;
+      const onView = { ...findAsAggregation(request), path: request.path };
+      return this.#calls.distinctResults(context, onView);
+    }
+  }
+
+  update(context: SessionCallContext, request: UpdateRequest): MaybePromise<UpdateResult> {
+    return this.#calls.update(context, request);
+  }
+
+  delete(context: SessionCallContext, request: DeleteRequest): MaybePromise<DeleteResult> {
+    return this.#calls.delete(context, request);
+  }
+
+  findAndModify(
+    context: SessionCallContext,
+    request: FindAndModifyRequest,
+  ): MaybePromise<FindAndModifyResult> {
+    return this.#calls.findAndModify(context, request);
+  }
+
+  /** Gives the session's new transaction MongoDB's isolation: see document-locks.ts. */
+  useSnapshotIsolation({ transaction }: SessionCallContext): void {
+    if (transaction !== undefined) this.#parts.buckets.locks.isolate(transaction);
+  }
+
+  /** Deletes the write receipts of these client sessions. See `Once`. */
+  dropReceipts(sessions: readonly RetryableWriteId["session"][]): Promise<void> {
+    return this.#parts.receipts.drop(sessions);
+  }
+
+  explain(context: SessionCallContext, request: ExplainRequest): MaybePromise<ExplainResult> {
+    try {
+      return this.#calls.explain(context, request);
+    } catch (error) {
+      if (!isNotSupportedOnView(error) || "pipeline" in request) throw error;
+      const { isRun, isCount = false } = request;
+      const viewAggregation = isCount ? countAsAggregation(request) : findAsAggregation(request);
+      return this.#calls.explain(context, { ...viewAggregation, isRun, isCount });
+    }
+  }
+
+  /**
+   * Returns the documents with the most similar vectors, best first. Throws IndexNotFound if the
+   * field has no vector index.
+   */
+  searchVectors(
+    context: SessionCallContext,
+    request: VectorSearchRequest,
+  ): MaybePromise<readonly VectorMatch[]> {
+    return this.#calls.searchVectors(context, request);
+  }
+
+  /**
+   * Returns a start time, in Unix milliseconds, from which a feed sees all future changes. For a
+   * "read", the feed also sees the changes that reads do not show yet because they are not durable.
+   */
+  startTimeOf(operation: "read" | "write"): number {
+    const { changes, shard } = this.#parts;
+    return (operation === "read" ? changes.pendingSince : undefined) ?? shard.now;
+  }
+
+  /** Like watch(), for a feed that may start before its scope was first watched. */
+  watchWithRecent(context: SessionCallContext, request: WatchRequest): MaybePromise<ChangeFeed> {
+    const begun = this.#parts.buckets.router?.beginWatch(watchedScopeOf(context, request));
+    const open = (first?: number) =>
+      new BucketChangeFeed(this.#parts, context, { ...request, first });
+    return begun === undefined ? open() : begun.then(open);
+  }
+
+  /** Opens a change feed at the request's start position, which defaults to now. */
+  watch(context: SessionCallContext, request: WatchRequest): ChangeFeed {
+    return new BucketChangeFeed(this.#parts, context, request);
+  }
+}

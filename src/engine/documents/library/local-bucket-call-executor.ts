@@ -1,0 +1,184 @@
+/**
+ * Implements `BucketCallExecutor` on this process's engine, for the embedded library and for remote
+ * clients.
+ */
+import type { Transaction } from "../../../shard/transaction.ts";
+import type { ChangeFeed, DocumentCursor, MaybePromise, WatchRequest } from "../documents-api.ts";
+import { expectSync } from "../maybe-promise.ts";
+import type {
+  BucketCall,
+  BucketCallName,
+  ChangeBatch,
+  DocumentBatch,
+  SyncBucketCallExecutor,
+  BucketCallExecutor,
+  BucketCursorCall,
+} from "./bucket-call-executor.ts";
+import type { BucketCallGuard } from "./bucket-call-guard.ts";
+import { encodeChange, openCursor, runBucketCall } from "./run-call.ts";
+import type { BucketCallContext } from "./run-call.ts";
+
+/** The limits on the size of one batch. */
+const BATCH_DOCUMENTS = 1_000;
+const BATCH_BYTES = 1024 * 1024;
+const BATCH_CHANGES = 100;
+/** The timeout of one poll for changes, after which the poll is repeated. */
+const WAIT_MS = 60_000;
+
+export interface LocalBucketCallDependencies extends BucketCallContext {
+  readonly use: BucketCallGuard;
+  /** Returns true if the call writes, and so is subject to the log's backpressure. */
+  readonly writes: (call: BucketCall<BucketCallName> | BucketCursorCall) => boolean;
+}
+
+export class LocalBucketCallExecutor implements BucketCallExecutor {
+  readonly #deps: LocalBucketCallDependencies;
+
+  constructor(deps: LocalBucketCallDependencies) {
+    this.#deps = deps;
+  }
+
+  async call(call: BucketCall<BucketCallName>): Promise<Buffer | undefined> {
+    const { context, use } = this.#deps;
+    const refused = use.refusal();
+    if (refused !== undefined) return refused;
+    const backpressure = this.#deps.writes(call) ? context.room() : undefined;
+    if (backpressure !== undefined) await backpressure;
+    checkNamespace(this.#deps);
+    try {
+      const answer = await runBucketCall(this.#deps, call);
+      await context.settled();
+      return answer;
+    } catch (error) {
+      await context.settled();
+      throw use.errorOf(error);
+    }
+  }
+
+  async *read(call: BucketCursorCall): AsyncGenerator<DocumentBatch, undefined> {
+    const { context, use } = this.#deps;
+    await use.refusal();
+    if (this.#deps.writes(call)) await context.room();
+    checkNamespace(this.#deps);
+    let cursor: DocumentCursor | undefined;
+    try {
+      cursor = this.#deps.documents.yieldingCursor(context, await openCursor(this.#deps, call));
+      while (!cursor.isExhausted) {
+        const documents = await cursor.next(BATCH_DOCUMENTS, BATCH_BYTES);
+        await context.settled();
+        if (documents.length > 0) yield { documents, isLast: cursor.isExhausted };
+      }
+      await context.settled();
+      return undefined;
+    } catch (error) {
+      throw use.errorOf(error);
+    } finally {
+      cursor?.close();
+    }
+  }
+
+  watch(bucket: string, after: string | undefined): AsyncIterator<ChangeBatch, undefined> {
+    return new ChangeReader(this.#deps, { bucket, after });
+  }
+}
+
+class ChangeReader implements AsyncIterator<ChangeBatch, undefined> {
+  readonly #deps: LocalBucketCallDependencies;
+  readonly #request: WatchRequest;
+  #feed: ChangeFeed | undefined;
+
+  constructor(deps: LocalBucketCallDependencies, request: WatchRequest) {
+    this.#deps = deps;
+    this.#request = request;
+  }
+
+  async next(): Promise<IteratorResult<ChangeBatch, undefined>> {
+    if (this.#feed === undefined) return this.#open();
+    const feed = this.#feed;
+    try {
+      while (this.#isOpen && !feed.isEnded) {
+        const changes = await feed.next(BATCH_CHANGES, WAIT_MS);
+        if (changes.length === 0) continue;
+        return { done: false, value: { token: feed.token, changes: changes.map(encodeChange) } };
+      }
+    } catch (error) {
+      // Rethrow only if the feed is still open. Closing the feed rejects the pending next(), which
+      // just means the end of the stream.
+      if (this.#isOpen) {
+        this.#close();
+        throw error;
+      }
+    }
+    return this.return();
+  }
+
+  async return(): Promise<IteratorResult<ChangeBatch, undefined>> {
+    this.#close();
+    return { done: true, value: undefined };
+  }
+
+  async #open(): Promise<IteratorResult<ChangeBatch, undefined>> {
+    const { context, use } = this.#deps;
+    const refused = use.refusal();
+    if (refused !== undefined) return refused;
+    checkNamespace(this.#deps);
+    const feed = this.#deps.documents.watch(context, this.#request);
+    this.#feed = feed;
+    use.add(feed);
+    const { token } = feed;
+    await context.settled();
+    return { done: false, value: { token, changes: [] } };
+  }
+
+  /**
+   * Whether the feed is open. The call guard knows this, because it closes all feeds when the
+   * database closes.
+   */
+  get #isOpen(): boolean {
+    return this.#feed !== undefined && this.#deps.use.has(this.#feed);
+  }
+
+  #close(): void {
+    if (this.#feed !== undefined) this.#deps.use.end(this.#feed);
+  }
+}
+
+/** Runs bucket calls synchronously in a running transaction. */
+export class TransactionBucketCallExecutor implements SyncBucketCallExecutor {
+  readonly #target: BucketCallContext;
+  readonly #tx: Transaction;
+
+  constructor(target: BucketCallContext, tx: Transaction) {
+    this.#target = target;
+    this.#tx = tx;
+  }
+
+  call(call: BucketCall<BucketCallName>): Buffer | undefined {
+    return this.#within(() => runBucketCall(this.#target, call));
+  }
+
+  *read(call: BucketCursorCall): Generator<DocumentBatch, undefined> {
+    const cursor = this.#within(() => openCursor(this.#target, call));
+    try {
+      while (!cursor.isExhausted) {
+        const documents = this.#within(() => cursor.next(BATCH_DOCUMENTS, BATCH_BYTES));
+        if (documents.length > 0) yield { documents, isLast: cursor.isExhausted };
+      }
+      return undefined;
+    } finally {
+      cursor.close();
+    }
+  }
+
+  #within<T>(run: () => MaybePromise<T>): T {
+    return this.#target.context.within(this.#tx, () => expectSync(run()));
+  }
+}
+
+/**
+ * Throws NOT_FOUND if the call's namespace does not exist. Without this check, a write would create
+ * it.
+ */
+function checkNamespace({ context }: BucketCallContext): void {
+  void context.namespace;
+}

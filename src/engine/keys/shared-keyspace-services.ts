@@ -1,0 +1,150 @@
+/**
+ * The key state that all sessions share: keyspaces, scan cursors, active expiry and change
+ * notifications.
+ */
+import type { Key } from "../../base/key.ts";
+import { createCollectionIdGenerator } from "../../models/keys/collection-ids.ts";
+import { ExpiryRunner } from "../../models/keys/expiry-runner.ts";
+import { keyTypeOfNotification } from "../../models/keys/key-types.ts";
+import type {
+  KeyChange,
+  KeyOperationContext,
+  KeyHitCounters,
+  KeyWatcher,
+} from "../../models/keys/keys.ts";
+import { Keyspace } from "../../models/keys/rows.ts";
+import type { Clock } from "../../ports/clock.ts";
+import type { Random } from "../../ports/random.ts";
+import type { Shard } from "../../shard/shard.ts";
+import { KeyWaiterRegistry } from "./key-waiter-registry.ts";
+import type { KeyspaceEventClass, KeyspaceEventPublisher } from "./keyspace-events.ts";
+import { ScanCursorRegistry } from "./scan-cursor-registry.ts";
+import type { SessionNamespace } from "../common/session-namespace.ts";
+
+/** The maximum number of cached keyspaces. */
+const SPACES_MAX = 10_000;
+
+export interface SharedKeyspaceServicesOptions {
+  readonly shard: Shard;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly events: KeyspaceEventPublisher;
+  readonly warn: (message: string) => void;
+  /** See NamespacesService.current(). The default assumes that namespaces never move. */
+  readonly current?: (namespace: SessionNamespace) => SessionNamespace | undefined;
+}
+
+interface KnownSpace {
+  readonly space: Keyspace;
+  readonly namespace: SessionNamespace;
+}
+
+export class SharedKeyspaceServices implements KeyWatcher {
+  readonly random: Random;
+  readonly cursors: ScanCursorRegistry;
+  readonly waiters: KeyWaiterRegistry;
+  readonly reads: KeyHitCounters;
+  readonly newId: () => Key;
+  /** With several shards, returns a promise if the key's notifications must be delayed. */
+  heldUntil: ((namespaceId: number, key: Key) => Promise<unknown> | undefined) | undefined;
+  readonly #events: KeyspaceEventPublisher;
+  readonly #runner: ExpiryRunner;
+  readonly #current: NonNullable<SharedKeyspaceServicesOptions["current"]>;
+  readonly #spaces = new Map<number, KnownSpace>();
+  /**
+   * The ids of removed namespaces. They are cached because their keys still expire and cause
+   * lookups.
+   */
+  readonly #nameless = new Set<number>();
+
+  constructor(options: SharedKeyspaceServicesOptions) {
+    const { shard, clock, random, events, warn, current = (same) => same } = options;
+    this.#current = current;
+    this.random = random;
+    this.newId = createCollectionIdGenerator(clock, random);
+    this.cursors = new ScanCursorRegistry(clock.now());
+    this.waiters = new KeyWaiterRegistry(shard, clock);
+    this.#events = events;
+    this.reads = events.reads;
+    this.#runner = new ExpiryRunner({
+      clock,
+      execute: (operation) => shard.execute(operation),
+      contextOf: (namespaceId, now) => this.#contextOf(namespaceId, now),
+      pause: () => events.pause?.over,
+      onError: (error) => warn(`Expired keys could not be removed: ${String(error)}`),
+    });
+    this.#runner.load(shard.tip);
+    shard.attach({ rebuild: (view) => this.#runner.load(view) });
+  }
+
+  get enabled(): boolean {
+    return this.#events.enabled;
+  }
+
+  get nextExpiry(): number {
+    return this.#runner.nextExpiry;
+  }
+
+  /** Returns the cached keyspace of a namespace. */
+  spaceOf(namespace: SessionNamespace): Keyspace {
+    const known = this.#spaces.get(namespace.id);
+    if (known?.namespace === namespace) return known.space;
+    if (this.#spaces.size >= SPACES_MAX) this.#spaces.clear();
+    const space = known?.space ?? new Keyspace(namespace.id);
+    this.#spaces.set(namespace.id, { space, namespace });
+    return space;
+  }
+
+  expiresAt(time: number): void {
+    this.#runner.expiresAt(time);
+  }
+
+  expired(): void {
+    this.#events.expiredKeys++;
+  }
+
+  changed(change: KeyChange): void {
+    const held = this.heldUntil?.(change.namespaceId, change.key);
+    if (held === undefined) this.#notify(change);
+    else void held.then(() => this.#notify(change));
+  }
+
+  #notify({ namespaceId, event, key, by }: KeyChange): void {
+    const known = this.#spaces.get(namespaceId)?.namespace;
+    const namespace = this.#namespaceOf(namespaceId, known);
+    const { tracking } = this.#events;
+    if (tracking.isOn && event !== "new") {
+      const name = Buffer.from((namespace ?? known)?.name ?? "").toString("latin1");
+      tracking.changed({ key, namespaceId, namespace: name, by });
+    }
+    if (namespace === undefined) return;
+    this.#events.notify({ class: classOf(event), event, key, namespace });
+  }
+
+  close(): void {
+    this.#runner.close();
+    this.waiters.close();
+  }
+
+  /** Finding a name by id scans the whole namespace tree, so both hits and misses are cached. */
+  #namespaceOf(id: number, known: SessionNamespace | undefined): SessionNamespace | undefined {
+    if (known === undefined && this.#nameless.has(id)) return undefined;
+    const namespace = this.#current(known ?? { id, name: "" });
+    if (namespace === undefined) {
+      this.#spaces.delete(id);
+      if (this.#nameless.size >= SPACES_MAX) this.#nameless.clear();
+      this.#nameless.add(id);
+    } else if (namespace !== known) this.spaceOf(namespace);
+    return namespace;
+  }
+
+  #contextOf(namespaceId: number, now: number): KeyOperationContext {
+    const space = this.#spaces.get(namespaceId)?.space ?? new Keyspace(namespaceId);
+    return { space, now, watcher: this };
+  }
+}
+
+function classOf(event: string): KeyspaceEventClass {
+  if (event === "expired" || event === "new") return event;
+  return keyTypeOfNotification(event) ?? "generic";
+}

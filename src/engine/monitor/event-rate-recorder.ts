@@ -1,0 +1,190 @@
+/**
+ * Records topic and group statistics over time. They are written as points to the database
+ * `_server`, so any time-series tool can chart them:
+ *
+ *   topics   tags namespace, topic          published, fired (in the interval); pending
+ *   lag      tags namespace, topic, group   acknowledged, failed, died (in the interval);
+ *                                           waiting, retrying, out, dead; age (seconds)
+ *
+ * A point's time is the start of its interval. Points whose fields are all 0 are skipped, so a
+ * server without events writes nothing. Beyond RATE_POINTS_PER_INTERVAL_MAX, the remaining topics
+ * of each namespace are summed into points without topic and group tags.
+ */
+import { isCronosError, toCronosError } from "../../base/errors.ts";
+import type { Group } from "../../models/events/groups/group.ts";
+import type { Topic } from "../../models/events/topics/topic.ts";
+import type { Timer } from "../../ports/clock.ts";
+import type { WarningThrottle } from "../common/warning-throttle.ts";
+import type { Point } from "../series/results/point-lines.ts";
+import { serverStatsDatabaseName } from "../series/state/server-database.ts";
+import type { SeriesApi } from "../series/statements/series-api.ts";
+import { TimeBudget } from "./budget.ts";
+import type { MonitorDependencies } from "./budget.ts";
+import { groupStatus } from "./topic-status.ts";
+import { nonPrivateGroupsOfTopic } from "./access-filter.ts";
+
+const RETENTION = "7d";
+/** The maximum number of individual points per interval. The oldest topics get them first. */
+export const RATE_POINTS_PER_INTERVAL_MAX = 2000;
+
+export interface EventRateRecorderDependencies extends MonitorDependencies {
+  readonly series: (database: string) => SeriesApi;
+  /** Returns a namespace's name, or undefined if it has been removed. */
+  readonly namespaceName: (id: number) => string | undefined;
+  readonly warnings: WarningThrottle;
+  /** Fetches the points for topics on other shards. */
+  readonly awayPoints?: (time: number) => Promise<readonly StatisticsPoint[]> | undefined;
+}
+
+type Totals = Readonly<Record<string, number>>;
+
+export interface StatisticsPoint {
+  readonly measurement: string;
+  readonly tags: Readonly<Record<string, string>> & { readonly namespace: string };
+  readonly fields: Totals;
+  readonly time: number;
+}
+
+export class EventRateRecorder {
+  /** The recording interval, or 0 if recording is off. */
+  intervalMs = 0;
+  readonly #deps: EventRateRecorderDependencies;
+  /** The cumulative totals at the start of the current interval. */
+  readonly #totals = new WeakMap<Topic | Group, Totals>();
+  #timer: Timer | undefined;
+  #writing: Promise<void> | undefined;
+  #lastTime = 0;
+
+  constructor(deps: EventRateRecorderDependencies) {
+    this.#deps = deps;
+  }
+
+  record(intervalMs: number): void {
+    const { model } = this.#deps;
+    this.#timer?.cancel();
+    this.intervalMs = intervalMs;
+    if (intervalMs === 0) return;
+    for (const topic of model.catalog.topics()) {
+      this.#totals.set(topic, totalsOf(topic));
+      for (const group of nonPrivateGroupsOfTopic(model, topic))
+        this.#totals.set(group, { ...group.totals });
+    }
+    this.#wait();
+  }
+
+  async close(): Promise<void> {
+    this.record(0);
+    await this.#writing;
+  }
+
+  #wait(): void {
+    const { clock, warnings } = this.#deps;
+    const { intervalMs } = this;
+    this.#timer = clock.after(intervalMs - (clock.now() % intervalMs), () => {
+      const time = (Math.round(clock.now() / intervalMs) - 1) * intervalMs;
+      this.#writing = this.#write(time)
+        .catch((thrown: unknown) => {
+          // Do not warn if the database is closed, or unwritable, which has already been logged.
+          if (this.#deps.shard.cause !== undefined || isCronosError(thrown, "CLOSED")) return;
+          warnings.warn("rates", `Rates could not be recorded: ${toCronosError(thrown).message}`);
+        })
+        .then(() => {
+          this.#timer?.cancel();
+          if (this.intervalMs > 0) this.#wait();
+        });
+    });
+  }
+
+  /**
+   * Returns the local topics' points for the interval that started at `time` and has just ended.
+   */
+  async pointsAt(time: number): Promise<StatisticsPoint[]> {
+    const budget = new TimeBudget(this.#deps, Infinity);
+    const points: StatisticsPoint[] = [];
+    const rests = new Map<string, StatisticsPoint>();
+    for (const topic of Array.from(this.#deps.model.catalog.topics())) {
+      const own = this.#pointsOf(topic, time);
+      if (points.length < RATE_POINTS_PER_INTERVAL_MAX) points.push(...own);
+      else for (const each of own) add(rests, toNamespacePoint(each));
+      await budget.mayContinue();
+    }
+    return [...points, ...rests.values()];
+  }
+
+  async #write(time: number): Promise<void> {
+    // Skip an interval that is already recorded, which happens if the timer fires slightly early.
+    if (time === this.#lastTime) return;
+    this.#lastTime = time;
+    const own = await this.pointsAt(time);
+    // Sum the points with equal tags, because each shard reports its own part of a divided topic.
+    const sums = new Map<string, StatisticsPoint>();
+    const others = (await this.#deps.awayPoints?.(time)) ?? [];
+    for (const point of [...own, ...others]) add(sums, point);
+    const points: Point[] = [...sums.values()];
+    if (points.length === 0) return;
+    const database = this.#deps.series(serverStatsDatabaseName);
+    await database.write(points).catch(async (error: unknown) => {
+      if (!isCronosError(error, "NOT_FOUND")) throw error;
+      await database.query(
+        `CREATE DATABASE ${serverStatsDatabaseName} WITH DURATION ${RETENTION} NAME week`,
+      );
+      await database.write(points);
+    });
+  }
+
+  #pointsOf(topic: Topic, time: number): StatisticsPoint[] {
+    const { model, clock, namespaceName } = this.#deps;
+    const tags = {
+      namespace: namespaceName(topic.namespaceId) ?? "",
+      topic: toTagValue(topic.name),
+    };
+    // After a topic move or a non-meta shard's restart, count from the current totals, because
+    // earlier activity has already been recorded.
+    const isOld = topic.hasArrived || model.catalog.firstGroupId !== undefined;
+    if (isOld && !this.#totals.has(topic)) this.#totals.set(topic, totalsOf(topic));
+    const own = { ...this.#growth(topic, totalsOf(topic)), pending: topic.pending };
+    const groups = nonPrivateGroupsOfTopic(model, topic).map((group) => {
+      const { waiting, retrying, out, dead, oldestDueAt, totals } = groupStatus(this.#deps, group);
+      const age = Math.max(0, clock.now() - (oldestDueAt ?? Infinity)) / 1000;
+      const fields = { ...this.#growth(group, totals), waiting, retrying, out, dead, age };
+      return { measurement: "lag", tags: { ...tags, group: toTagValue(group.name) }, fields, time };
+    });
+    const points = [{ measurement: "topics", tags, fields: own, time }, ...groups];
+    return points.filter(({ fields }) => Object.values(fields).some((value) => value !== 0));
+  }
+
+  #growth(of: Topic | Group, totals: Totals): Totals {
+    const before = this.#totals.get(of) ?? {};
+    this.#totals.set(of, totals);
+    const entries = Object.entries(totals);
+    return Object.fromEntries(
+      entries.map(([name, sum]) => [name, Math.max(0, sum - (before[name] ?? 0))]),
+    );
+  }
+}
+
+function toNamespacePoint(point: StatisticsPoint): StatisticsPoint {
+  return { ...point, tags: { namespace: point.tags.namespace } };
+}
+
+function add(points: Map<string, StatisticsPoint>, point: StatisticsPoint): void {
+  const key = JSON.stringify([point.measurement, point.tags]);
+  const before = points.get(key)?.fields ?? {};
+  const sums = Object.entries(point.fields).map(([name, value]) => {
+    const sum = before[name] ?? 0;
+    return [name, name === "age" ? Math.max(sum, value) : sum + value] as const;
+  });
+  points.set(key, { ...point, fields: Object.fromEntries(sums) });
+}
+
+function totalsOf({ partitions }: Topic): Totals {
+  return {
+    published: partitions.reduce((sum, { nextOffset }) => sum + nextOffset, 0),
+    fired: partitions.reduce((sum, { nextSequence }) => sum + nextSequence, 0),
+  };
+}
+
+/** Converts a name to a tag value, replacing the characters that line protocol cannot represent. */
+export function toTagValue(name: string): string {
+  return name.replaceAll(/[\\\n\r]/g, "\ufffd");
+}

@@ -1,0 +1,161 @@
+/**
+ * The continuous queries with GROUP BY time: their definitions, their in-memory state, and the
+ * queue that keeps scheduled runs and recomputations from overlapping.
+ */
+import { toCronosError } from "../../../base/errors.ts";
+import type { ErrorKind } from "../../../base/errors.ts";
+import type { LogIndex } from "../../../base/ids.ts";
+import { getOrCreate } from "../../../base/maps.ts";
+import type { NamedCatalogObject } from "../../../models/series/catalog/catalog-objects.ts";
+import { SerialQueue } from "../../common/serial-queue.ts";
+import type { ContinuousQueryPlan } from "./continuous-plan.ts";
+import type { StoredContinuousQuery } from "../state/definition-contents.ts";
+import type { TaskLagLogger } from "../results/task-report.ts";
+import type { WriteFeedTaskOptions } from "./feed-consumer.ts";
+
+export interface ContinuousRunnerOptions extends WriteFeedTaskOptions<StoredContinuousQuery> {
+  /** Plans a query. If it throws, the query is tried again at its next scheduled time. */
+  readonly plan: (databaseId: number, text: string) => ContinuousQueryPlan;
+}
+
+export interface ContinuousQueryId {
+  readonly databaseId: number;
+  readonly name: string;
+}
+
+type Row = NamedCatalogObject<StoredContinuousQuery>;
+
+/** The in-memory state of one query. */
+export interface ContinuousQueryState {
+  /**
+   * The progress that the current run will save: its own time (`ran`), and the time up to which it
+   * computes windows (`done`).
+   */
+  inProgress?: { readonly ran: bigint; readonly done: bigint } | undefined;
+  /**
+   * What the last run covered: all writes up to log record `index`, in the windows starting at
+   * `from`. Those writes do not count as late.
+   */
+  counted?: { readonly index: LogIndex; readonly from: bigint };
+  /** The time at which to continue a run that exceeded `WINDOWS_PER_RUN_MAX`. */
+  reached?: bigint | undefined;
+  /** The Unix ms at which to retry after a failure. */
+  retryAt?: number | undefined;
+  /** The Unix ms since which all runs have failed. */
+  failingSince?: number | undefined;
+  /** The Unix ms since which late points have been missing from the results. */
+  lateSince?: number | undefined;
+  /** The Unix ms since which the target has been rejecting results. */
+  rejectedSince?: number | undefined;
+  /** The problem that was logged last. */
+  problem?: string | undefined;
+  lag?: TaskLagLogger;
+}
+
+export class ContinuousQueryRegistry {
+  readonly #options: ContinuousRunnerOptions;
+  readonly #states = new Map<string, ContinuousQueryState>();
+  /** The background error that was logged last. It is cleared when a row is saved. */
+  #backgroundError: string | undefined;
+  /** The cached list of queries, which every write needs. */
+  #cached: { readonly version: number; readonly queries: readonly Row[] } | undefined;
+  /** Serializes all runs. */
+  readonly #queue = new SerialQueue();
+  #isClosed = false;
+
+  constructor(options: ContinuousRunnerOptions) {
+    this.#options = options;
+  }
+
+  get isClosed(): boolean {
+    return this.#isClosed;
+  }
+
+  list(): readonly Row[] {
+    const { definitions } = this.#options;
+    if (this.#cached?.version !== definitions.version) {
+      const queries = definitions.list().filter(({ content }) => content.copies !== true);
+      this.#cached = { version: definitions.version, queries };
+    }
+    return this.#cached.queries;
+  }
+
+  plan({ databaseId }: ContinuousQueryId, { text }: StoredContinuousQuery): ContinuousQueryPlan {
+    return this.#options.plan(databaseId, text);
+  }
+
+  stateOf(query: ContinuousQueryId): ContinuousQueryState {
+    const key = continuousQueryKey(query);
+    return getOrCreate(this.#states, key, () => ({}));
+  }
+
+  findState(key: string): ContinuousQueryState | undefined {
+    return this.#states.get(key);
+  }
+
+  /** Discards the state of the queries that are not in `keys`. */
+  keepOnly(keys: ReadonlySet<string>): void {
+    for (const key of this.#states.keys()) if (!keys.has(key)) this.#states.delete(key);
+  }
+
+  /** Records a query's current problem, and logs it if it has changed. */
+  reportProblem(query: ContinuousQueryId, problem: string | undefined): void {
+    const runs = this.stateOf(query);
+    if (problem !== undefined && problem !== runs.problem) {
+      this.#options.warn(`Continuous query ${this.#options.shown(query)} ${problem}`);
+    }
+    runs.problem = problem;
+  }
+
+  /**
+   * Calls `run`. If it fails, reports the error as the query's problem and resolves with the
+   * error's kind.
+   */
+  async reportingFailure(
+    query: ContinuousQueryId,
+    run: () => Promise<void>,
+  ): Promise<ErrorKind | undefined> {
+    try {
+      await run();
+      return undefined;
+    } catch (error) {
+      const { message, kind } = toCronosError(error);
+      this.reportProblem(query, `failed: ${message}`);
+      return kind;
+    }
+  }
+
+  enqueue(run: () => Promise<void>): Promise<void> {
+    return this.#queue.run(() => (this.#isClosed ? undefined : run()));
+  }
+
+  /** Like enqueue(), but logs errors instead of rejecting. */
+  async enqueueInBackground(run: () => Promise<void>): Promise<void> {
+    try {
+      await this.enqueue(run);
+    } catch (error) {
+      const { kind, message } = toCronosError(error);
+      if (kind === "closed" || message === this.#backgroundError) return;
+      this.#backgroundError = message;
+      this.#options.warn(`Continuous queries: ${message}`);
+    }
+  }
+
+  clearBackgroundError(): void {
+    this.#backgroundError = undefined;
+  }
+
+  /** Resolves when no run is in progress or queued. */
+  async idle(): Promise<void> {
+    await this.#queue.idle();
+  }
+
+  /** Makes the queue skip all runs that have not started yet. */
+  close(): void {
+    this.#isClosed = true;
+  }
+}
+
+export function continuousQueryKey({ databaseId, name }: ContinuousQueryId): string {
+  return `${databaseId} ${name}`;
+}

@@ -1,0 +1,223 @@
+/**
+ * The data source of a query over stored points: a snapshot of the points and the index from when
+ * the query began. Names and fields come from the current catalog; any that are newer than the
+ * snapshot simply have no points.
+ */
+import { getOrCreate } from "../../../base/maps.ts";
+import type {
+  FieldInfo,
+  MeasurementInfo,
+  SelectDataSource,
+  Tags,
+  TagValueWithSeries,
+  FieldTypeTimeRange,
+} from "../../../influxql/select-data-source.ts";
+import { databaseNotFoundError } from "../../../models/series/catalog/series-error.ts";
+import type { SeriesDatabase } from "../../../models/series/catalog/catalog.ts";
+import type { Measurement } from "../../../models/series/catalog/measurement.ts";
+import type { ShardGroupsInTimeRange } from "../../../models/series/catalog/shard-groups.ts";
+import type { SeriesIndex } from "../../../models/series/index/series-index.ts";
+import type {
+  PointBatch,
+  ScanRange,
+  SeriesLocation,
+  SeriesReadView,
+} from "../../../models/series/columns/series-scan.ts";
+import type { Snapshot } from "../../../store/base-tree.ts";
+import type { CachedSeriesLookups } from "./lookup-cache.ts";
+import { fieldsInTimeRange, shardGroupsInRange } from "./measurement-fields.ts";
+import type { SeriesModels } from "./series-models.ts";
+
+/** The maximum number of series whose tags are cached between queries. */
+export const TAG_CACHE_SERIES_MAX = 200_000;
+/**
+ * The number of misses that may bypass a full cache before it is cleared. A scan over more series
+ * than fit is unlikely to revisit them.
+ */
+const BYPASSED_MISSES_MAX = 1_000_000;
+
+/** Caches the tags of recently read series, for all queries. */
+export class TagCache {
+  readonly #index: SeriesIndex;
+  readonly #tags = new Map<number, Tags>();
+  #generation: number;
+  /** The numbers of hits, and of misses that bypassed the cache, since it was last cleared. */
+  #hits = 0;
+  #bypassedMisses = 0;
+
+  constructor(index: SeriesIndex) {
+    this.#index = index;
+    this.#generation = index.generation;
+  }
+
+  tagsOf(view: Snapshot, measurementId: number, seriesId: number): Tags {
+    if (this.#generation !== this.#index.generation) {
+      this.#clear();
+      this.#generation = this.#index.generation;
+    }
+    const known = this.#tags.get(seriesId);
+    if (known !== undefined) {
+      this.#hits++;
+      return known;
+    }
+    const tags = this.#index.tagsOf(view, measurementId, seriesId) ?? [];
+    if (this.#tags.size >= TAG_CACHE_SERIES_MAX) {
+      if (this.#hits < TAG_CACHE_SERIES_MAX && this.#bypassedMisses++ < BYPASSED_MISSES_MAX)
+        return tags;
+      // Clear everything. Evicting the oldest entries would remove each one just before a repeated
+      // scan needs it.
+      this.#clear();
+    }
+    this.#tags.set(seriesId, tags);
+    return tags;
+  }
+
+  #clear(): void {
+    this.#tags.clear();
+    this.#hits = 0;
+    this.#bypassedMisses = 0;
+  }
+}
+
+export interface StorageDataSourceDependencies {
+  readonly models: Pick<SeriesModels, "catalog" | "index">;
+  readonly tags: TagCache;
+  /** The snapshot of the index, taken at the same moment as `points`. */
+  readonly snapshot: Snapshot;
+  readonly points: SeriesReadView;
+  /** Cached lookups that are valid for the snapshot. */
+  readonly lookups?: CachedSeriesLookups;
+}
+
+export class StorageDataSource implements SelectDataSource {
+  readonly #state: StorageDataSourceDependencies;
+  readonly #measurements = new Map<string, MeasurementInfo>();
+  readonly #spans = new Map<string, ShardGroupsInTimeRange>();
+
+  constructor(state: StorageDataSourceDependencies) {
+    this.#state = state;
+  }
+
+  policyId(databaseName: string, policyName: string): number {
+    const { catalog } = this.#state.models;
+    const database = catalog.database(databaseName);
+    if (database === undefined) throw databaseNotFoundError(databaseName);
+    return catalog.requirePolicy(database, policyName).id;
+  }
+
+  measurementNames(policyId: number): Iterable<string> {
+    const database = this.#databaseOf(policyId);
+    if (database === undefined) return [];
+    const names = Array.from(this.#state.models.catalog.measurements(database), ({ name }) => name);
+    return names.toSorted((a, b) => Buffer.compare(Buffer.from(a), Buffer.from(b)));
+  }
+
+  measurement(
+    policyId: number,
+    name: string,
+    range: FieldTypeTimeRange = {},
+  ): MeasurementInfo | undefined {
+    const spanKey = `${policyId} ${range.from} ${range.to}`;
+    const key = `${spanKey} ${name}`;
+    const known = this.#measurements.get(key);
+    if (known !== undefined) return known;
+    const database = this.#databaseOf(policyId);
+    if (database === undefined) return undefined;
+    const measurement = this.#state.models.catalog.measurement(database, name);
+    if (measurement === undefined) return undefined;
+    const span = this.#spanOf(spanKey, policyId, range);
+    const info = new StoredMeasurement(this.#state, measurement, { policyId, span });
+    this.#measurements.set(key, info);
+    return info;
+  }
+
+  allSeries({ measurementId }: MeasurementInfo): Uint32Array {
+    const { models, snapshot } = this.#state;
+    return models.index.seriesOf(snapshot, measurementId);
+  }
+
+  seriesWithTag({ measurementId }: MeasurementInfo, key: string, value: string): Uint32Array {
+    const { models, snapshot, lookups } = this.#state;
+    return (lookups ?? models).index.seriesWithTag(snapshot, measurementId, { key, value });
+  }
+
+  tagValues({ measurementId }: MeasurementInfo, key: string): Iterable<TagValueWithSeries> {
+    const { models, snapshot } = this.#state;
+    return models.index.tagValues(snapshot, measurementId, key);
+  }
+
+  tagsOf({ measurementId }: MeasurementInfo, seriesId: number): Tags {
+    const { tags, snapshot } = this.#state;
+    return tags.tagsOf(snapshot, measurementId, seriesId);
+  }
+
+  scan(
+    location: SeriesLocation,
+    fieldIds: readonly number[],
+    range: ScanRange,
+  ): Iterable<PointBatch> {
+    return this.#state.points.scan(location, fieldIds, range);
+  }
+
+  /** Releases the snapshots when the query has ended. */
+  release(): void {
+    this.#state.points.release();
+    this.#state.snapshot.release();
+  }
+
+  #databaseOf(policyId: number): SeriesDatabase | undefined {
+    return this.#state.models.catalog.databases.find(({ policies }) =>
+      policies.some(({ id }) => id === policyId),
+    );
+  }
+
+  #spanOf(key: string, policyId: number, { from, to }: FieldTypeTimeRange): ShardGroupsInTimeRange {
+    return getOrCreate(this.#spans, key, () => {
+      const { snapshot, lookups } = this.#state;
+      return shardGroupsInRange(snapshot, { from, to, policyIds: [policyId] }, lookups?.groups);
+    });
+  }
+}
+
+interface MeasurementScope {
+  readonly policyId: number;
+  readonly span: ShardGroupsInTimeRange;
+}
+
+/** Loads its fields and tags lazily, because often only a measurement's name is needed. */
+class StoredMeasurement implements MeasurementInfo {
+  readonly policyId: number;
+  readonly measurementId: number;
+  readonly name: string;
+  readonly #measurement: Measurement;
+  readonly #span: ShardGroupsInTimeRange;
+  readonly #state: StorageDataSourceDependencies;
+  #fields: readonly FieldInfo[] | undefined;
+  #tagKeys: readonly string[] | undefined;
+
+  constructor(
+    state: StorageDataSourceDependencies,
+    measurement: Measurement,
+    location: MeasurementScope,
+  ) {
+    this.policyId = location.policyId;
+    this.measurementId = measurement.id;
+    this.name = measurement.name;
+    this.#measurement = measurement;
+    this.#span = location.span;
+    this.#state = state;
+  }
+
+  get fields(): readonly FieldInfo[] {
+    return (this.#fields ??= fieldsInTimeRange(this.#measurement, this.#span));
+  }
+
+  get tagKeys(): readonly string[] {
+    const { models, snapshot, lookups } = this.#state;
+    return (this.#tagKeys ??= (lookups ?? models).index.tagKeys(snapshot, this.measurementId));
+  }
+
+  isKnownField(name: string): boolean {
+    return this.#measurement.field(name) !== undefined;
+  }
+}

@@ -1,0 +1,171 @@
+/**
+ * Serves EnvelopeService.Exchange, which multiplexes a client's calls over one stream.
+ *
+ *   open ──(the client ends its side, or shutdown)──▶ closing ──(no calls left)──▶ ended with OK
+ *
+ * A closing exchange refuses new calls. An exchange that ends with OK has sent the status of every
+ * call that it started, so the client knows that its other calls did not run.
+ */
+import { Metadata, status } from "@grpc/grpc-js";
+import type { ServerInterceptor } from "@grpc/grpc-js";
+import { runOnNextLoopTick } from "../../../ports/machine-time.ts";
+import { servingProcessTokenHeader } from "../messages/direct-calls.ts";
+import { toGrpcStatus } from "../messages/grpc-status.ts";
+import type { LongLivedCallRegistry } from "../services/long-lived-call-registry.ts";
+import { decodeMetadata, createEnvelope, EnvelopeReader, envelopeKinds } from "./envelope.ts";
+import type { Envelope } from "./envelope.ts";
+import { EnvelopeOutbox } from "./outbox.ts";
+import { runHandler } from "./run-handler.ts";
+import type { RegisteredRpc } from "./run-handler.ts";
+import { EnvelopedServerCall, createStatusEnvelope } from "./served-call.ts";
+import type { ParentMultiplexedStream, InterceptedCall, SentStatus } from "./served-call.ts";
+
+/** The number of calls in progress at which the server stops reading envelopes. */
+export const MULTIPLEXED_CALLS_MAX = 100_000;
+/** The size of unsent responses at which the server stops reading envelopes. */
+const OUTBOX_BYTES_MAX = 4 * 1024 * 1024;
+/** The number of envelopes to read before yielding to the event loop. */
+const ENVELOPES_PER_TICK = 3_000;
+
+export interface MultiplexedStreamOptions {
+  /** The available rpcs, keyed by path. */
+  readonly rpcs: ReadonlyMap<string, RegisteredRpc>;
+  readonly interceptors: readonly ServerInterceptor[];
+  readonly live: LongLivedCallRegistry;
+  /**
+   * The token of this process on a sharded server, sent as the `servingProcessTokenHeader` header.
+   */
+  readonly token?: string | undefined;
+}
+
+/**
+ * Serves an exchange. `outer` is the MultiplexedStream call itself, with its messages as raw bytes.
+ */
+export function serveMultiplexedStream(
+  outer: InterceptedCall,
+  options: MultiplexedStreamOptions,
+): void {
+  outer.start(new MultiplexedStream(outer, options));
+}
+
+class MultiplexedStream implements ParentMultiplexedStream {
+  readonly outer: InterceptedCall;
+  readonly outbox: EnvelopeOutbox;
+  readonly peer: string;
+  readonly #options: MultiplexedStreamOptions;
+  readonly #calls = new Map<number, EnvelopedServerCall>();
+  readonly #forget: () => void;
+  /** The message that is being read. */
+  #reader: EnvelopeReader | undefined;
+  /** Whether reading is paused by backpressure. */
+  #isPaused = false;
+  #state: "open" | "closing" | "ended";
+
+  constructor(outer: InterceptedCall, options: MultiplexedStreamOptions) {
+    this.outer = outer;
+    this.peer = outer.getPeer();
+    this.#options = options;
+    this.outbox = new EnvelopeOutbox({
+      write: (message, sent) => outer.sendMessage(message, sent),
+      onEmpty: () => this.#endOrResume(),
+    });
+    this.#state = options.live.draining ? "closing" : "open";
+    this.#forget = options.live.add(() => {
+      this.#state = "closing";
+      this.outbox.add(createEnvelope(0, envelopeKinds.refused));
+    });
+  }
+
+  onReceiveMetadata(): void {
+    const headers = new Metadata();
+    const { token } = this.#options;
+    if (token !== undefined) headers.set(servingProcessTokenHeader, token);
+    this.outer.sendMetadata(headers);
+    this.outer.startRead();
+  }
+
+  onReceiveMessage(message: Buffer): void {
+    this.#reader = new EnvelopeReader(message);
+    this.#read();
+  }
+
+  onReceiveHalfClose(): void {
+    if (this.#state === "open") this.#state = "closing";
+    this.#endOrResume();
+  }
+
+  onCancel(): void {
+    this.#state = "ended";
+    this.#forget();
+    for (const call of this.#calls.values()) call.cancel();
+  }
+
+  onEnded(call: number): void {
+    this.#calls.delete(call);
+    this.#endOrResume();
+  }
+
+  get #isFull(): boolean {
+    return this.#calls.size >= MULTIPLEXED_CALLS_MAX || this.outbox.bytes >= OUTBOX_BYTES_MAX;
+  }
+
+  #endOrResume(): void {
+    if (this.#state === "closing" && this.#calls.size === 0 && this.outbox.isEmpty) {
+      this.#end({ code: status.OK, details: "OK" });
+    } else if (this.#isPaused && !this.#isFull) {
+      this.#isPaused = false;
+      runOnNextLoopTick(() => this.#read());
+    }
+  }
+
+  #read(): void {
+    for (let count = 0; count < ENVELOPES_PER_TICK; count++) {
+      if (this.#state === "ended") return;
+      if (this.#isFull) return void (this.#isPaused = true);
+      let next: Envelope | undefined;
+      try {
+        next = this.#reader?.next();
+      } catch (error) {
+        return this.#end(toGrpcStatus(error));
+      }
+      if (next === undefined) {
+        this.#reader = undefined;
+        return this.outer.startRead();
+      }
+      // Envelopes of unknown calls are ignored: the call may have ended while they were in flight.
+      if (next.kind === envelopeKinds.open) this.#open(next);
+      else this.#calls.get(next.call)?.receive(next);
+    }
+    return runOnNextLoopTick(() => this.#read());
+  }
+
+  #open({ call: id, bytes, metadata: lines }: Envelope): void {
+    if (id <= 0 || this.#calls.has(id)) {
+      const details = `A new call needs a number above 0 that is not in use, not ${id}`;
+      return this.#end({ code: status.INVALID_ARGUMENT, details });
+    }
+    if (this.#state !== "open") return this.outbox.add(createEnvelope(id, envelopeKinds.refused));
+    const path = bytes.toString("latin1", 0, 256);
+    const method = this.#options.rpcs.get(path);
+    if (method === undefined) {
+      const details = `The server does not implement the method ${path}`;
+      return this.outbox.add(createStatusEnvelope(id, { code: status.UNIMPLEMENTED, details }));
+    }
+    let metadata: Metadata;
+    try {
+      metadata = decodeMetadata(lines);
+    } catch (error) {
+      return this.outbox.add(createStatusEnvelope(id, toGrpcStatus(error)));
+    }
+    const served = new EnvelopedServerCall(id, this, { method, metadata });
+    this.#calls.set(id, served);
+    let call: InterceptedCall = served;
+    for (const intercept of this.#options.interceptors) call = intercept(method, call);
+    return runHandler(call, method);
+  }
+
+  #end(sent: SentStatus): void {
+    this.onCancel();
+    this.outer.sendStatus(sent);
+  }
+}

@@ -1,0 +1,41 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { leaderWaitTimeoutMs } from "../cluster/deadlines.ts";
+import type { RunningClusterNode } from "../engine/open/open-node.ts";
+import { SimulatedClock } from "../ports/simulated-clock.ts";
+import { standaloneClusterView } from "../protocols/http/route.ts";
+import { LeaderConnectionProxy } from "./leader-connection-proxy.ts";
+
+test("LeaderConnectionProxy waits for a leader, but not for ever", async () => {
+  const clock = new SimulatedClock();
+  const streams = {
+    open: (to: string) => ({ to, isAccepted: true }),
+    destroyMatching: () => {},
+    size: 0,
+  };
+  const node = { leader: undefined as string | undefined, streams };
+  const own = { refusal: undefined as string | undefined };
+  const routes = new LeaderConnectionProxy({
+    clock,
+    node: Promise.resolve(node as unknown as RunningClusterNode),
+    cluster: () => standaloneClusterView,
+    waitMs: leaderWaitTimeoutMs(),
+    refusal: () => own.refusal,
+  });
+  const reading = { refresh: () => {}, refreshAllShards: async () => true, hasRows: true };
+  const route = routes.to("http", reading, () => false);
+  const refused = assert.rejects(route.connect({}), /currently has no leader/);
+  await clock.advance(16_000);
+  await refused;
+  const connecting = route.connect({});
+  await clock.advance(1_000);
+  node.leader = "n2";
+  await clock.advance(100);
+  assert.deepEqual(await connecting, { to: "n2", isAccepted: true });
+  node.leader = undefined;
+  const movedOn = assert.rejects(route.connect({}), { code: "UNAVAILABLE", message: "Cut off" });
+  await clock.advance(1_000);
+  own.refusal = "Cut off";
+  await clock.advance(100);
+  await movedOn;
+});

@@ -1,0 +1,305 @@
+/**
+ * Routes a call to the shards of its bucket, and waits while a move has paused the bucket's calls.
+ * If a shard refuses the call, it is routed again, except in a transaction, where the refusal is a
+ * conflict.
+ */
+import { must } from "../../base/assert.ts";
+import { isCronosError, toCronosError } from "../../base/errors.ts";
+import { awaitAllWrites } from "../../base/outcome.ts";
+import { lostResponseError } from "../../cluster/shard-link.ts";
+import { SHARD_RESTART_WAIT_MS_MAX } from "../../cluster/shard-link-manager.ts";
+import { META_SHARD } from "../../cluster/slot-map.ts";
+import { allSettledOrThrow } from "../../engine/common/all-settled-or-throw.ts";
+import type { MaybePromise } from "../../engine/documents/documents-api.ts";
+import { connectionClosedError } from "../../engine/sessions/call-context.ts";
+import type { SessionCallContext } from "../../engine/sessions/call-context.ts";
+import type { Bucket } from "../../models/documents/bucket.ts";
+import {
+  bucketMovedError,
+  isBucketMovedError,
+  isBlockedByMove,
+  isOnlyOnShard,
+  placementOf,
+} from "../../models/documents/placement.ts";
+import { sleep } from "../../ports/sleep.ts";
+import {
+  abortReasonBucketMoved,
+  isOutcomeUnknown,
+  convertUnknownOutcomeToAbort,
+  transactionAbortedError,
+} from "../links/local-shard.ts";
+import {
+  invokeDocumentCall,
+  isWriteCall,
+  openNamespaceContext,
+} from "./document-shard-dependencies.ts";
+import type { DocumentCallName, DocumentResultOf } from "./document-shard-dependencies.ts";
+import { runBucketCallOnLocalShard } from "./bucket-shard-call.ts";
+import type { BucketShardCall } from "./bucket-shard-call.ts";
+import {
+  currentBucketDefinition,
+  BucketShardServer,
+  waitForStreamedWritesVisible,
+} from "./bucket-shard-server.ts";
+import type { RoutedBucketCall, BucketShardDependencies } from "./bucket-shard-server.ts";
+
+const RETRY_MS = 5;
+/**
+ * The longest time that a transaction waits for a move before it reports the conflict. Without the
+ * wait, it would use up its retries during the move.
+ */
+const CONFLICT_MS_MAX = 250;
+
+/** A call's context, with the bucket's definition at the time the call was routed. */
+export interface RoutedBucketContext {
+  readonly context: SessionCallContext;
+  readonly namespace: string;
+  readonly bucket: Bucket;
+}
+
+export class BucketCallRouter {
+  readonly host: BucketShardDependencies;
+  readonly #server: BucketShardServer;
+  /** The number of writes to bucket parts that each transaction has completed. */
+  readonly #writes = new WeakMap<object, number>();
+
+  constructor(host: BucketShardDependencies) {
+    this.host = host;
+    this.#server = new BucketShardServer(host);
+  }
+
+  /**
+   * Runs a call on the bucket's shard, or passes it to `divided` if the bucket has several shards.
+   */
+  route<Name extends DocumentCallName>(
+    context: SessionCallContext,
+    call: BucketShardCall<Name>,
+    divided: (target: RoutedBucketContext) => MaybePromise<DocumentResultOf<Name>>,
+  ): MaybePromise<DocumentResultOf<Name>> {
+    const { links, traffic, calls } = this.host;
+    const name = call.request.bucket;
+    return this.retrying(context, name, () => {
+      const target = this.find(context, name);
+      if (target === undefined && links.own !== META_SHARD) return this.onMeta(context, call);
+      let result: MaybePromise<DocumentResultOf<Name>>;
+      if (target === undefined) result = invokeDocumentCall(calls, context, call);
+      else {
+        const { shards } = placementOf(target.bucket);
+        result =
+          shards.length > 1 ? divided(target) : this.runOn(target, shards[0] as number, call);
+      }
+      return isWriteCall(call.name) || call.mode ? traffic.trackWrite(name, result) : result;
+    });
+  }
+
+  /**
+   * Looks up the bucket. Returns undefined if it does not exist or only the meta shard knows it.
+   * Throws bucketMovedError() if the call cannot be routed now.
+   */
+  find(context: SessionCallContext, name: string): RoutedBucketContext | undefined {
+    if (!this.host.catalog.isCurrent) throw bucketMovedError(name);
+    const bucket = currentBucketDefinition(this.host, context, name);
+    if (bucket !== undefined && isBlockedByMove(bucket)) throw bucketMovedError(name);
+    if (context.isAtomic && !isOnlyOnShard(bucket ?? {}, this.host.links.own))
+      throw bucketMovedError(name);
+    if (bucket && context.transaction !== undefined) this.host.traffic.transacted(bucket.id);
+    return bucket && { context, namespace: context.namespaceName, bucket };
+  }
+
+  /** Repeats an attempt while it throws bucketMovedError(). */
+  retrying<T>(
+    context: SessionCallContext,
+    name: string,
+    attempt: () => MaybePromise<T>,
+  ): MaybePromise<T> {
+    if (context.isAtomic) return attempt();
+    const { transaction } = context;
+    const unsynced = this.host.batches.unsynced(context);
+    if (unsynced !== undefined) return unsynced.then(() => this.retrying(context, name, attempt));
+    const again = (error: unknown): Promise<T> => {
+      if (!isBucketMovedError(error)) throw error;
+      return transaction ? this.#conflict(context, name) : this.#repeat(context, attempt);
+    };
+    try {
+      const result = attempt();
+      return result instanceof Promise ? result.catch(again) : result;
+    } catch (error) {
+      return again(error);
+    }
+  }
+
+  onMeta<Name extends DocumentCallName>(
+    context: SessionCallContext,
+    call: BucketShardCall<Name>,
+  ): Promise<DocumentResultOf<Name>> {
+    if (context.transaction !== undefined) throw bucketMovedError(call.request.bucket);
+    return this.#server.call(META_SHARD, { ...call, namespace: context.namespaceName }, context);
+  }
+
+  /**
+   * Like send(), but runs the call synchronously if the target shard is the local one. Must be
+   * called in the same tick as the find() that returned `target`.
+   */
+  runOn<Name extends DocumentCallName>(
+    target: RoutedBucketContext,
+    shard: number,
+    call: BucketShardCall<Name>,
+  ): MaybePromise<DocumentResultOf<Name>> {
+    const { links, held, traffic } = this.host;
+    const { context, bucket } = target;
+    const isDirect =
+      context.transaction === undefined ? held.isEmpty : isOnlyOnShard(bucket, META_SHARD);
+    if (shard !== links.own || !isDirect || call.mode) return this.send(target, shard, call);
+    if (this.host.batches.of(context)?.links.size) return this.send(target, shard, call);
+    if (waitForStreamedWritesVisible(this.host, context, bucket.name) !== undefined)
+      context.seeNewest();
+    traffic.count(bucket.id);
+    const part = { context, bucket, address: undefined };
+    return runBucketCallOnLocalShard(this.host, part, call) as MaybePromise<DocumentResultOf<Name>>;
+  }
+
+  /**
+   * Runs a call on one shard's part of the bucket. Rejects with bucketMovedError() if the target is
+   * out of date.
+   */
+  async send<Name extends DocumentCallName>(
+    target: RoutedBucketContext,
+    shard: number,
+    { name, request, mode, snapshot, staysOnShard, locksNewest }: BucketShardCall<Name>,
+  ): Promise<DocumentResultOf<Name>> {
+    const { links, clock, batches } = this.host;
+    const { context, namespace, bucket } = target;
+    const batch = batches.of(context);
+    const call = {
+      name,
+      request,
+      mode,
+      snapshot,
+      staysOnShard,
+      locksNewest,
+      namespace,
+      bucketId: bucket.id,
+      batch: batch?.id,
+    };
+    if (context.transaction !== undefined) return this.#inTransaction(context, shard, call);
+    // Wait until the session's pending writes are durable, so that the target shard sees them and
+    // the bucket definition that the session saw.
+    if (context.pending) await context.settled();
+    if (batch !== undefined) await batches.switchTo(batch, shard);
+    for (const since = clock.monotonic(); ; await sleep(clock, RETRY_MS)) {
+      const starting = links.whenUp(shard);
+      if (starting !== undefined) await starting;
+      if (batch !== undefined) batches.use(batch, shard);
+      try {
+        return await this.#server.call(shard, call, context);
+      } catch (error) {
+        const isLostRead = isOutcomeUnknown(error) && !isWriteCall(name) && mode === undefined;
+        const isBehind = isBucketMovedError(error) && this.#isCurrent(bucket);
+        if (!(isLostRead || isBehind) || this.#hasTimedOut(since)) throw error;
+      }
+    }
+  }
+
+  /**
+   * Runs writes on several shards of a bucket and returns their results. If one fails, the others
+   * may still have been applied.
+   */
+  async writeToParts<T>(
+    { context }: RoutedBucketContext,
+    writes: () => Promise<T>[],
+  ): Promise<T[]> {
+    if (context.transaction !== undefined)
+      return this.abortIfPartial(context, () => allSettledOrThrow(writes()));
+    return awaitAllWrites(writes()).catch((error: unknown) => {
+      throw isCronosError(error, "UNAVAILABLE") ? lostResponseError() : error;
+    });
+  }
+
+  /**
+   * Runs `work`, and aborts the call's transaction if `work` fails after some of its writes
+   * succeeded.
+   */
+  async abortIfPartial<T>(context: SessionCallContext, work: () => MaybePromise<T>): Promise<T> {
+    const transaction = must(context.transaction);
+    const before = this.#writes.get(transaction);
+    try {
+      return await work();
+    } catch (error) {
+      if (this.#writes.get(transaction) !== before) transaction.end(toCronosError(error));
+      throw error;
+    }
+  }
+
+  async #inTransaction<Name extends DocumentCallName>(
+    context: SessionCallContext,
+    shard: number,
+    call: RoutedBucketCall<Name>,
+  ): Promise<DocumentResultOf<Name>> {
+    const { branches, parts } = this.host;
+    const own = must(context.transaction);
+    const address = branches.addressOf(context);
+    // Fail a transaction that has no coordinator. It began when all buckets were on the meta shard,
+    // and cannot reach other shards.
+    if (address === undefined) throw bucketMovedError(call.request.bucket);
+    const isWrite = isWriteCall(call.name) && call.mode !== "trial" && call.mode !== "receipt";
+    try {
+      await branches.service.call(address.process, "enlist", address, shard, isWrite);
+      // Wait for this process's link to the shard. After a change of leader, the coordinator's
+      // process may have reconnected first.
+      if (this.host.links.linkToken(shard) === undefined) await this.host.links.whenUp(shard);
+      const transaction = { ...address, isIsolated: parts.buckets.locks.isIsolated(own) };
+      const result = await this.#server.call(shard, { ...call, transaction }, context);
+      if (isWrite) this.#writes.set(own, (this.#writes.get(own) ?? 0) + 1);
+      return result;
+    } catch (thrown) {
+      // Abort explicitly: the coordinator may still reach the shard, and would commit the
+      // transaction without this call.
+      const isDown = this.host.links.linkToken(shard) === undefined;
+      const error = isDown
+        ? transactionAbortedError(`shard ${shard} was not running`)
+        : convertUnknownOutcomeToAbort(thrown);
+      if (isCronosError(error, "CONFLICT")) own.end(error);
+      throw error;
+    }
+  }
+
+  async #repeat<T>(context: SessionCallContext, attempt: () => MaybePromise<T>): Promise<T> {
+    const { clock } = this.host;
+    for (const since = clock.monotonic(); ;) {
+      await sleep(clock, RETRY_MS);
+      if (context.isAbandoned) throw connectionClosedError();
+      try {
+        return await attempt();
+      } catch (error) {
+        if (!isBucketMovedError(error) || this.#hasTimedOut(since)) throw error;
+      }
+    }
+  }
+
+  async #conflict(context: SessionCallContext, name: string): Promise<never> {
+    const error = transactionAbortedError(abortReasonBucketMoved);
+    const outside = openNamespaceContext(this.host, context.namespaceName);
+    context.transaction?.end(error);
+    for (let ms = 0; ms < CONFLICT_MS_MAX; ms += RETRY_MS) {
+      await sleep(this.host.clock, RETRY_MS);
+      if (
+        this.host.links.isClosed ||
+        !isBlockedByMove(currentBucketDefinition(this.host, outside, name) ?? {})
+      )
+        break;
+    }
+    throw error;
+  }
+
+  #isCurrent({ id, namespaceId, name, placement }: Bucket): boolean {
+    if (!this.host.catalog.isCurrent) return true;
+    const now = this.host.parts.buckets.catalog.find(this.host.shard.tip, namespaceId, name);
+    return now?.id === id && String(now.placement?.shards) === String(placement?.shards);
+  }
+
+  #hasTimedOut(since: number): boolean {
+    return (
+      this.host.links.isClosed || this.host.clock.monotonic() - since > SHARD_RESTART_WAIT_MS_MAX
+    );
+  }
+}

@@ -1,0 +1,72 @@
+/**
+ * Serves stale reads of documents from one node's replicas of the shards (see copies/). Calls are
+ * routed in the same way as between the leaders. A replica whose version of a bucket differs from
+ * that of the meta shard's replica refuses the call, which is retried until both agree.
+ */
+import type { ShardLinkManager } from "../../cluster/shard-link-manager.ts";
+import { META_SHARD } from "../../cluster/slot-map.ts";
+import type { Engine } from "../../engine/engine.ts";
+import { viewDefinitionOf } from "../../engine/documents/view-definition.ts";
+import type { SessionCallContext } from "../../engine/sessions/call-context.ts";
+import { placementOf } from "../../models/documents/placement.ts";
+import { leaderOnlyError } from "../../shard/follower-shard.ts";
+import { RowLockTable } from "../transactions/row-locks.ts";
+import { BucketCallRouter } from "./bucket-call-router.ts";
+import { BucketTrafficTracker } from "./bucket-traffic.ts";
+import { isWriteCall } from "./document-shard-dependencies.ts";
+import type { BucketShardCall } from "./bucket-shard-call.ts";
+import type { BucketShardDependencies } from "./bucket-shard-server.ts";
+import { createRoutedDocumentCalls } from "./routed-calls.ts";
+import { ShardWriteBatcher } from "./shard-write-batcher.ts";
+
+/** Returns whether a call only reads documents, and so is allowed on the links between replicas. */
+export function isReadOnlyDocumentCall(name: string, args: readonly unknown[]): boolean {
+  if (name !== "documents.run") return name.startsWith("documents.");
+  const call = args[1] as BucketShardCall;
+  return !isWriteCall(call.name) && call.mode === undefined;
+}
+
+export class ReplicaDocumentReader {
+  readonly #host: BucketShardDependencies;
+
+  constructor(engine: Engine, links: ShardLinkManager) {
+    const { documents, shardParts } = engine;
+    const clock = shardParts.queryClock;
+    const catalog = {
+      hasRemoteBuckets: true,
+      // Refreshes the replica as a side effect, because both the sender and the receiver of every
+      // call read this property.
+      get isCurrent(): boolean {
+        engine.refresh("keys");
+        return true;
+      },
+    };
+    const idle = { clock, held: new RowLockTable(clock), traffic: new BucketTrafficTracker() };
+    const own = { ...shardParts, ...documents.shardParts, ...idle, documents, links, catalog };
+    // The fields that the cast leaves out are needed only by transactions, which stale reads do not
+    // use.
+    const host = own as unknown as BucketShardDependencies;
+    this.#host = { ...host, batches: new ShardWriteBatcher(host) };
+    const routes = new BucketCallRouter(this.#host);
+    if (links.own === META_SHARD && engine.follows)
+      documents.readThrough(createRoutedDocumentCalls(routes, refuse));
+  }
+
+  /**
+   * Returns whether this node has replicas of all shards of the bucket, or of all buckets if `name`
+   * is not an ordinary bucket. Runs on the meta shard.
+   */
+  has(context: SessionCallContext, name: string | undefined): boolean {
+    const { documents, parts, shard, links } = this.#host;
+    const found = name === undefined ? undefined : documents.findBucket(context, name);
+    const isOne = found !== undefined && viewDefinitionOf(found.options) === undefined;
+    const all = () => Array.from(parts.buckets.catalog.list(shard.tip), placementOf);
+    return (isOne ? [found.layout] : all()).every(({ shards }) => {
+      return shards.every((each) => links.linkToken(each) !== undefined);
+    });
+  }
+}
+
+function refuse(): never {
+  throw leaderOnlyError();
+}

@@ -1,0 +1,192 @@
+/**
+ * The balancer runs on the meta shard and moves data to the shards that the plan assigns: first
+ * topics and buckets, then keys and ordered maps, then points. It stores only the plan and the slot
+ * maps, and resumes from them after a restart. Keys move in these steps:
+ *
+ *   hold commands ─▶ store the transitional map ─▶ drain its sources ─▶ store the settled map
+ */
+import { toCronosError } from "../base/errors.ts";
+import type { ShardRpcClient } from "../cluster/shard-link-manager.ts";
+import type { SlotMap } from "../cluster/slot-map.ts";
+import { allSettledOrThrow } from "../engine/common/all-settled-or-throw.ts";
+import { encodeJsonRowValue } from "../models/events/topics/rows.ts";
+import type { BucketPlacer } from "./documents/bucket-placer.ts";
+import { runDataMove } from "./moves/run-move.ts";
+import type { TopicPlacer } from "./topics/topic-placer.ts";
+import type { PointMover } from "./points/point-mover.ts";
+import type { OrderedMapMover } from "./moves/map-mover.ts";
+import type { KeyMover } from "./moves/key-mover.ts";
+import type { LocalShardServices } from "./links/local-shard.ts";
+import { readShardPlan } from "./placement/plan.ts";
+import type { ShardPlan } from "./placement/plan.ts";
+import {
+  isSlotMigrationComplete,
+  slotMapKey,
+  shardPlanKey,
+  completedSlotMapVersionKey,
+} from "../engine/layout/rows.ts";
+
+/** The number of failed attempts between two warnings that hash slots cannot move. */
+const FAILURES_PER_WARNING = 80;
+
+interface Calls {
+  ready(): void;
+  hold(): void;
+}
+
+interface Movers {
+  readonly keys: KeyMover;
+  readonly maps: OrderedMapMover;
+  readonly points: PointMover;
+  readonly topics: TopicPlacer | undefined;
+  readonly buckets: BucketPlacer | undefined;
+}
+
+export class ShardPlanExecutor {
+  /** Called when the plan has changed, and when it is reached. */
+  onChange: () => void = () => {};
+  /** The error message of the last failed attempt, while hash slots cannot move. */
+  problem: string | undefined;
+  /** The number of failed attempts since the plan was last reached. */
+  failures = 0;
+  readonly #own: LocalShardServices;
+  readonly #keys: KeyMover;
+  readonly #maps: OrderedMapMover;
+  readonly #points: PointMover;
+  readonly #topics: Movers["topics"];
+  readonly #buckets: Movers["buckets"];
+  readonly #service: ShardRpcClient<Calls>;
+  #working: Promise<void> | undefined;
+
+  constructor(own: LocalShardServices, { keys, maps, points, topics, buckets }: Movers) {
+    this.#own = own;
+    this.#keys = keys;
+    this.#maps = maps;
+    this.#points = points;
+    this.#topics = topics;
+    this.#buckets = buckets;
+    this.#service = own.links.offer<Calls>("balancer", {
+      // Reply only when this shard's writes are durable. Its identity row must be on disk before
+      // the slot map refers to the shard, so that it survives a crash.
+      ready: () => own.shard.tipDurable(),
+      hold: () => own.routes.hold(),
+    });
+  }
+
+  get plan(): ShardPlan {
+    return readShardPlan(this.#own.shard.durable);
+  }
+
+  /** The shards that own hash slots both now and in the shard plan. */
+  get owners(): readonly number[] {
+    const now = this.#own.routes.map.owners;
+    return this.plan.map.owners.filter((shard) => now.includes(shard));
+  }
+
+  get isMoving(): boolean {
+    const { map } = this.plan;
+    if (!this.#maps.isFinished) return true;
+    return !this.#own.routes.map.hasReached(map) || !this.#points.hasReached(map);
+  }
+
+  /** Resolves when the new plan is stored. */
+  async change(change: (plan: ShardPlan) => ShardPlan): Promise<void> {
+    await this.#own.shard.execute((tx) => {
+      const plan = readShardPlan(tx);
+      const next = change(plan);
+      tx.useReserve();
+      if (next !== plan) tx.put(shardPlanKey, encodeJsonRowValue(next));
+    });
+    this.resume();
+  }
+
+  /** Calls `onChange` and starts working towards the plan, unless the shard has been closed. */
+  resume(): void {
+    if (this.#own.links.isClosed) return;
+    this.onChange();
+    void this.whenReached();
+  }
+
+  /** Resolves when all data is where the plan assigns it, or when the shard is closed. */
+  async whenReached(): Promise<void> {
+    while (!this.#own.links.isClosed && this.isMoving) await (this.#working ??= this.#work());
+    // Ignore a failure: stale reads then go to the leaders, and the next start stores the slot
+    // map's version again.
+    await this.#storeReachedVersion().catch(() => {});
+  }
+
+  /**
+   * Stores the version of the slot map whose moves are complete. Every shard copies this row, so a
+   * follower that has the row also has all data that was moved to its shard.
+   */
+  async #storeReachedVersion(): Promise<void> {
+    const { shard, routes, links } = this.#own;
+    if (links.isClosed || isSlotMigrationComplete(shard.tip, routes.map.version)) return;
+    await shard.execute((tx) => {
+      tx.useReserve();
+      if (!this.isMoving)
+        tx.put(completedSlotMapVersionKey, encodeJsonRowValue(routes.map.version));
+    });
+  }
+
+  async #work(): Promise<void> {
+    await this.#own.tasks.retryUntilDone("Moving slots", () => {
+      return this.#move(this.plan.map).catch((error: unknown) => {
+        this.problem = toCronosError(error).message;
+        const shouldWarn = ++this.failures % FAILURES_PER_WARNING === 0;
+        if (shouldWarn) this.#own.warn(`Slots cannot move now: ${this.problem}`);
+        throw error;
+      });
+    });
+    this.#working = this.problem = undefined;
+    this.failures = 0;
+    if (!this.#own.links.isClosed) this.onChange();
+  }
+
+  async #move(wanted: SlotMap): Promise<void> {
+    const { routes, links } = this.#own;
+    await this.#finishSlotMoves();
+    // Topics and buckets move first, so that they are never on a shard that is missing from the
+    // stored slot map.
+    await this.#topics?.evacuateTo(this.owners);
+    await this.#buckets?.evacuateDrained();
+    const next = routes.map.towards(wanted);
+    if (next !== routes.map) {
+      await Promise.all(next.shards.map((shard) => this.#service.call(shard, "ready")));
+      this.problem = undefined;
+      await runDataMove(this.#own, {
+        begin: () => this.#maps.begin(next),
+        copy: (round) => this.#maps.copyAhead(next, round),
+        hold: async () => {
+          const all = [links.own, ...links.others];
+          await Promise.all(all.map((shard) => this.#service.call(shard, "hold")));
+          return next;
+        },
+        switchTo: async (map) => {
+          if (routes.map.version < map.version) await this.#store(map);
+        },
+        settle: () => this.#finishSlotMoves(),
+      });
+    }
+    await this.#points.moveTo(wanted);
+  }
+
+  async #finishSlotMoves(): Promise<void> {
+    const { map } = this.#own.routes;
+    if (!map.isMoving) return this.#maps.finish();
+    const drains = [this.#maps.finish(), ...map.sources.map((source) => this.#keys.drain(source))];
+    await allSettledOrThrow(drains);
+    await this.#store(map.settled());
+  }
+
+  /**
+   * Stores the slot map. All processes adopt it when the record commits (see
+   * meta-row-replicator.ts).
+   */
+  #store(map: SlotMap): Promise<void> {
+    return this.#own.shard.execute((tx) => {
+      tx.useReserve();
+      tx.put(slotMapKey, encodeJsonRowValue(map));
+    });
+  }
+}

@@ -1,0 +1,253 @@
+/**
+ * Prepares and commits a transaction's event changes on the shard of their topics. The events model
+ * updates in-memory state along with its rows, so the changes cannot be prepared as mutations.
+ * Instead, preparing runs and undoes them to detect errors, and stores them. They run again when
+ * the transaction is finished.
+ */
+import { must } from "../../base/assert.ts";
+import { isCronosError, toCronosError } from "../../base/errors.ts";
+import type { ShardRpcClient } from "../../cluster/shard-link-manager.ts";
+import { META_SHARD } from "../../cluster/slot-map.ts";
+import type { AuditActor, AuditEntry, AuditLog } from "../../engine/auth/audit-log.ts";
+import { checkDuplicatePrediction } from "../../engine/events/duplicate-prediction.ts";
+import { eventsAuditEntry } from "../../engine/operations/audit-texts.ts";
+import { decodeUnverifiedTopicPartition } from "../../models/events/groups/delivery-id.ts";
+import { topicRef } from "../../models/events/messages/topic-ref.ts";
+import type { TopicRef } from "../../models/events/messages/topic-ref.ts";
+import type { Topic } from "../../models/events/topics/topic.ts";
+import type { Transaction } from "../../shard/transaction.ts";
+import type { StoredKeyRangeSet } from "../../shard/retry-priorities.ts";
+import {
+  abortReasonAlreadyEnded,
+  abortReasonTopicsChanged,
+  transactionAbortedError,
+} from "../links/local-shard.ts";
+import type { TransactionBranch } from "../transactions/branch.ts";
+import type { CoordinatorDependencies } from "../transactions/coordinator.ts";
+import { DryRunExecutor } from "../transactions/prepared-writes.ts";
+import type { PreparedTransactionStore } from "../transactions/prepared.ts";
+import { CommittedChangeApplier } from "./committed-changes.ts";
+import { eventLockName, offsetsLockName, topicLockRange } from "./topic-locks.ts";
+import { decodePreparedTopicChanges, encodePreparedTopicChanges } from "./stored-changes.ts";
+import type { PreparedTopicChange, PreparedTopicChangeSet } from "./stored-changes.ts";
+import { applyTopicChange, eventIdsAffectedBy, topicNameOfChange } from "./topic-change.ts";
+import type { TopicChangeResult, ShardTopicChange } from "./topic-change.ts";
+import type { TopicRoutingDependencies } from "./topic-dependencies.ts";
+
+const FINISHER = "events";
+const endOfTrial = new Error("The changes were only tried");
+
+export interface EventChangeRequest {
+  /** The id of the coordinator within the calling process. */
+  readonly client: number;
+  readonly changes: readonly ShardTopicChange[];
+  /**
+   * Whether the transaction already holds locks, and so must not wait for events. See
+   * TransactionBranch.tryClaim().
+   */
+  readonly isLocked: boolean;
+  /** Whether the results should be sent to the caller with applied(). */
+  readonly wantsResults?: boolean;
+}
+
+export interface EventChangeReply {
+  /** The transaction's id. */
+  readonly id: string;
+  /** The locks that the transaction needs, if some were not free. In that case nothing was done. */
+  readonly busy: StoredKeyRangeSet | undefined;
+  readonly result?: TopicChangeResult | undefined;
+}
+
+export interface EventChangeCalls {
+  /**
+   * Adds all changes to this shard's part of the transaction. If that fails, the transaction cannot
+   * commit.
+   */
+  atCommit(request: EventChangeRequest): EventChangeReply;
+  /** Returns the result that the last change will have, and locks its topic. */
+  foresee(request: EventChangeRequest): EventChangeReply;
+  isKnown(topic: TopicRef, id: string): boolean;
+  /** Sends the results to the coordinator once the changes are durable. */
+  applied(id: string, results: readonly TopicChangeResult[]): void;
+  /** Sends an audit entry to the meta shard. */
+  audit(actor: AuditActor, entry: AuditEntry): void;
+}
+
+export interface EventParticipantDependencies extends TopicRoutingDependencies {
+  readonly host: CoordinatorDependencies;
+  readonly prepared: Pick<PreparedTransactionStore, "finishers">;
+  readonly audit: Pick<AuditLog, "record">;
+}
+
+export class EventTransactionParticipant {
+  readonly service: ShardRpcClient<EventChangeCalls>;
+  /** The callbacks in this process that are waiting for results, by shard and transaction id. */
+  readonly listeners = new Map<string, (results: readonly TopicChangeResult[]) => void>();
+  readonly #deps: EventParticipantDependencies;
+  readonly #trials = new DryRunExecutor();
+
+  constructor(deps: EventParticipantDependencies) {
+    const { links, model, prepared, audit } = (this.#deps = deps);
+    const finisher = new CommittedChangeApplier(deps);
+    prepared.finishers[FINISHER] = (tx, bytes) => {
+      const stored = decodePreparedTopicChanges(bytes);
+      this.#report(tx, stored, finisher.finish(tx, stored));
+    };
+    this.service = links.offer<EventChangeCalls>("event changes", {
+      atCommit: (from, request) => this.#atCommit(from, request),
+      foresee: (from, request) => this.#preview(from, request),
+      isKnown: (_from, topic, id) => model.changes.isKnown(topic, Buffer.from(id)),
+      applied: (from, id, results) => this.listeners.get(`${from} ${id}`)?.(results),
+      audit: (_from, actor, entry) => audit.record(actor, entry),
+    });
+  }
+
+  #atCommit(from: number, request: EventChangeRequest): EventChangeReply {
+    const { branch, transaction, id } = this.#branchOf(from, request);
+    const replyTo = request.wantsResults === true ? from : undefined;
+    try {
+      // Lock the events, except on the meta shard, which always commits directly instead of
+      // preparing.
+      const isMeta = this.#deps.links.own === META_SHARD;
+      if (!isMeta) for (const change of request.changes) this.#hold(branch, change);
+      transaction.atCommit((tx) => this.#commit(tx, { id, replyTo, changes: request.changes }));
+      return { id, busy: request.isLocked ? branch.tryClaim() : undefined };
+    } catch (error) {
+      transaction.end(toCronosError(error));
+      throw error;
+    }
+  }
+
+  #preview(from: number, request: EventChangeRequest): EventChangeReply {
+    const { branch, id } = this.#branchOf(from, request);
+    const { shard } = this.#deps;
+    this.#hold(branch, { ...must(request.changes.at(-1)), foreseen: {} });
+    const busy = branch.tryClaim();
+    if (busy !== undefined) return { id, busy };
+    let result: TopicChangeResult | undefined;
+    this.#trials.run(shard.now, shard.tip, (tx) => (result = this.#try(tx, request).at(-1)));
+    return { id, busy, result };
+  }
+
+  #branchOf(from: number, { client }: EventChangeRequest) {
+    const branch = this.#deps.host.branches.find(from, client);
+    const transaction = branch?.session.transaction;
+    const id = branch?.transactionId;
+    if (!branch || !transaction || id === undefined)
+      throw transactionAbortedError(abortReasonAlreadyEnded);
+    return { branch, transaction, id };
+  }
+
+  #hold(branch: TransactionBranch, change: ShardTopicChange): void {
+    const topic = this.#topicOf(change);
+    if (topic === undefined) return;
+    const hasOffset = change.foreseen !== undefined && change.kind === "publish";
+    const ids = hasOffset ? undefined : eventIdsAffectedBy(this.#deps.model, change);
+    if (hasOffset) branch.hold(offsetsLockName(topic.id));
+    if (ids === undefined) branch.hold(...topicLockRange(topic.id));
+    for (const id of ids ?? []) branch.hold(eventLockName(topic.id, String(id)));
+  }
+
+  /** Throws CONFLICT unless the change belongs on this shard. */
+  #topicOf(change: ShardTopicChange): Topic | undefined {
+    const {
+      model: { catalog },
+      links,
+    } = this.#deps;
+    const name = topicNameOfChange(change);
+    const named = name === undefined ? undefined : catalog.find(topicRef(change.namespaceId, name));
+    const origin =
+      change.kind === "settle" ? decodeUnverifiedTopicPartition(change.deliveryId) : undefined;
+    const topic = origin === undefined ? named : catalog.byId(origin.topicId);
+    const isOpen = topic === undefined ? links.own === META_SHARD : topic.away === undefined;
+    if (isOpen && String(topic?.held) === String(change.partitions)) return topic;
+    throw transactionAbortedError(abortReasonTopicsChanged);
+  }
+
+  #commit(tx: Transaction, all: PreparedTopicChangeSet): void {
+    if (tx.atFinish === undefined) {
+      return this.#report(
+        tx,
+        all,
+        all.changes.map((change) => this.#apply(tx, change)),
+      );
+    }
+    const { open } = this.#deps.model.dispatcher;
+    const results = this.#try(tx, all);
+    const changes = all.changes.map((change, at): PreparedTopicChange => {
+      const isBatchDelivery =
+        change.kind === "settle" && open.decodeId(change.deliveryId) === undefined;
+      const singleIds = isBatchDelivery
+        ? open.singleIds(must(open.find(change.deliveryId)))
+        : undefined;
+      const tried = change.mayFail === true ? results[at] : undefined;
+      return { ...change, topicId: this.#topicOf(change)?.id, singleIds, tried };
+    });
+    return tx.atFinish(FINISHER, encodePreparedTopicChanges({ ...all, changes }));
+  }
+
+  #try(tx: Transaction, { changes }: Pick<EventChangeRequest, "changes">): TopicChangeResult[] {
+    const results: TopicChangeResult[] = [];
+    try {
+      tx.savepoint(() => {
+        for (const change of changes) results.push(this.#apply(tx, change));
+        throw endOfTrial;
+      });
+    } catch (error) {
+      if (error !== endOfTrial) throw error;
+    }
+    return results;
+  }
+
+  /**
+   * Applies a change. Throws if its result differs from the result that the client has already
+   * received.
+   */
+  #apply(tx: Transaction, change: ShardTopicChange): TopicChangeResult {
+    const { namespaceId: id, namespace: name, expected, foreseen } = change;
+    if (name !== undefined) this.#deps.host.namespaces.check(tx, { id, name });
+    this.#topicOf(change);
+    const result = this.#resultOf(tx, change);
+    if (foreseen !== undefined && comparableResult(foreseen) !== comparableResult(result))
+      throw transactionAbortedError(abortReasonTopicsChanged);
+    if (expected !== undefined && change.kind === "publish") {
+      checkDuplicatePrediction(expected, must(result.receipt).duplicate, change.event);
+    }
+    return result;
+  }
+
+  #resultOf(tx: Transaction, change: ShardTopicChange): TopicChangeResult {
+    try {
+      return applyTopicChange(tx, this.#deps.model, change);
+    } catch (error) {
+      if (change.mayFail !== true || !isCronosError(error, "INVALID_ARGUMENT")) throw error;
+      return { error: { code: error.code, message: error.message } };
+    }
+  }
+
+  #report(
+    tx: Transaction,
+    all: PreparedTopicChangeSet,
+    results: readonly TopicChangeResult[],
+  ): void {
+    const { id, replyTo, changes } = all;
+    tx.onDurable(() => {
+      if (replyTo !== undefined) this.service.notify(replyTo, "applied", id, results);
+      for (const [at, change] of changes.entries()) {
+        if (change.actor === undefined || !("selector" in change)) continue;
+        const entry = eventsAuditEntry({ ...change, count: results[at]?.count ?? 0 }, change.actor);
+        if (entry === false) continue;
+        const namespace = this.#deps.host.namespaces.pathOf(change.namespaceId);
+        this.service.notify(META_SHARD, "audit", change.actor, { ...entry, namespace });
+      }
+    });
+  }
+}
+
+/**
+ * Returns a comparable form of a result, without fields that change over time, such as the state of
+ * a replaced event.
+ */
+function comparableResult({ receipt, count, error }: TopicChangeResult): string {
+  return String([receipt?.partition, receipt?.offset, receipt?.duplicate, count, error?.code]);
+}

@@ -1,0 +1,313 @@
+/** Implements the event operations that need custom routing on the meta shard. */
+import { awaitAllWrites } from "../../base/outcome.ts";
+import { META_SHARD } from "../../cluster/slot-map.ts";
+import { awaitResult, isResultFinalOrUpdated } from "../../engine/events/await-result.ts";
+import type { EventsService } from "../../engine/events/events-service.ts";
+import { decodeEvent } from "../../models/events/messages/stored-event.ts";
+import { topicRef } from "../../models/events/messages/topic-ref.ts";
+import { allChildrenEnded } from "../../models/events/results/batch-rows.ts";
+import type { Topic } from "../../models/events/topics/topic.ts";
+import type {
+  EncodedEvent,
+  EncodedSubscribeOptions,
+  EncodedEventSubscriber,
+} from "../../engine/events/encoded-events.ts";
+import type { EventCounts } from "../../engine/events/event-counts.ts";
+import type { ReplayOptions } from "../../engine/events/events-api.ts";
+import { DirectToShardEventCalls } from "./direct-events.ts";
+import type { DirectEventCallDependencies } from "./direct-events.ts";
+import { DividedTopicFanOut } from "./divided-topic.ts";
+import type { DividedTopicDependencies } from "./divided-topic.ts";
+import { sumFields, mergeByKey, mergeGroupInfo, mergeTopicInfo } from "./merge-results.ts";
+import type { NewTopicPlacer } from "./new-topic-placer.ts";
+import type { OutboxSender } from "./outbox-sender.ts";
+import { CrossShardTopicReplay } from "./cross-shard-topic-replay.ts";
+import { CrossShardSubscription } from "./cross-shard-subscription.ts";
+import type { TopicCallArguments, TopicCallName, TopicCallResult } from "./topic-calls.ts";
+import {
+  topicsByShard,
+  isUnassignedTopic,
+  shardOfPartition,
+  shardsOfTopic,
+} from "./topic-location.ts";
+import type { TopicPlacer } from "./topic-placer.ts";
+
+export interface EventRouterDependencies
+  extends DirectEventCallDependencies, Pick<DividedTopicDependencies, "topicParts"> {
+  readonly placer: Pick<TopicPlacer, "gather"> & Pick<NewTopicPlacer, "create" | "settled">;
+  readonly outboxes: Pick<OutboxSender, "catchUp">;
+}
+
+/**
+ * The longest single wait on another shard. An abort signal cannot reach another process, so the
+ * wait must time out.
+ */
+const REMOTE_WAIT_MS_MAX = 5_000;
+
+type Listing = "listTopics" | "listGroups" | "getGroup" | "listPartitions";
+
+/** Has a method for each operation that the operation table marks with `at: "custom"`. */
+export class MetaShardEventRouter extends DirectToShardEventCalls {
+  readonly #deps: EventRouterDependencies;
+
+  constructor(deps: EventRouterDependencies, local: EventsService) {
+    super(deps, local);
+    this.#deps = deps;
+  }
+
+  override async cancel(...args: TopicCallArguments<"cancelEvents">) {
+    return (await this.at(args[0].topic, "cancelEvents", args)).changed;
+  }
+
+  override async reschedule(...args: TopicCallArguments<"rescheduleEvents">) {
+    return (await this.at(args[0].topic, "rescheduleEvents", args)).changed;
+  }
+
+  async deleteTopic(name: string) {
+    const isElsewhere = this.#find(name)?.isWhole === false;
+    // Deliver the outboxes first, so that finished children of batches are not counted as deleted.
+    if (isElsewhere) await this.#deps.outboxes.catchUp();
+    const wasThere = await this.local.deleteTopic(name);
+    // Wait until all processes know of the deletion, so that none routes a new topic of this name
+    // to the old shards.
+    if (isElsewhere) await this.#deps.links.awaitDelivery();
+    return wasThere;
+  }
+
+  async limitGroup(...args: TopicCallArguments<"limitGroup">) {
+    const topic = this.#find(args[1]);
+    // Consolidate a divided topic on one shard before setting group limits, because they apply
+    // across all partitions.
+    const isLimited = Object.keys(args[2] ?? {}).length > 0;
+    if (topic?.homes !== undefined && isLimited) await this.#deps.placer.gather(topic);
+    return this.at(args[1], "limitGroup", args);
+  }
+
+  async schedule(...args: TopicCallArguments<"schedule">) {
+    const topic = this.#find(args[0].topic);
+    if (topic !== undefined) await this.#deps.placer.gather(topic);
+    return this.at(args[0].topic, "schedule", args);
+  }
+
+  async listSchedules(topic?: string) {
+    if (topic !== undefined) return this.at(topic, "listSchedules", [topic]);
+    const [own, others] = await this.#everywhere("listSchedules", []);
+    const idOf = (name: string): number => this.#find(name)?.id ?? 0;
+    return [...own, ...others.flat()].sort((a, b) => idOf(a.topic) - idOf(b.topic));
+  }
+
+  async setFailurePolicy(...[name, policy]: TopicCallArguments<"setFailurePolicy">) {
+    const target = policy.deadLetterTopic;
+    // During a rolling upgrade, bring the topic and its dead letter topic to the same shard. The
+    // older software version has no outbox for sending dead letters between shards.
+    for (const each of target && this.#deps.places.isUpgrading ? [name, target] : []) {
+      const topic = this.#find(each);
+      if (topic !== undefined) await this.#deps.placer.gather(topic);
+    }
+    await this.at(name, "setFailurePolicy", [name, policy]);
+    if (target === undefined) return;
+    if (isUnassignedTopic(this.#find(target))) await this.configureTopic(target, {});
+    else await this.#deps.placer.settled([topicRef(this.#namespaceId, target)]);
+  }
+
+  async configureTopic(...[name, settings]: TopicCallArguments<"configureTopic">) {
+    const ref = topicRef(this.#namespaceId, name);
+    if (isUnassignedTopic(this.#find(name))) await this.#deps.placer.create([ref], settings);
+    return this.at(name, "configureTopic", [name, settings]);
+  }
+
+  /**
+   * Delivers the outboxes first, so that a client that has seen a child finish finds it counted in
+   * the batch.
+   */
+  async getBatch(...args: TopicCallArguments<"getBatch">) {
+    await this.#deps.outboxes.catchUp();
+    return this.local.getBatch(...args);
+  }
+
+  async listBatchChildren(...args: TopicCallArguments<"listBatchChildren">) {
+    const batch = await this.local.getBatch(args[0].id);
+    if (batch !== undefined && !allChildrenEnded(batch)) await this.#deps.outboxes.catchUp();
+    return this.local.listBatchChildren(...args);
+  }
+
+  /**
+   * Waits for an event's result. A topic move waits only for the individual reads, and interrupts
+   * the waiting between them.
+   */
+  result(...[name, id, options = {}]: TopicCallArguments<"result">) {
+    const read = () => this.at(name, "result", [name, id]);
+    return awaitResult(this.scope.parts.options.clock, options, async (leftMs) => {
+      const value = await read();
+      if (leftMs === 0 || isResultFinalOrUpdated(value, options)) return value;
+      const wait = { ...options, waitMs: Math.min(leftMs, REMOTE_WAIT_MS_MAX) };
+      const waits = shardsOfTopic(this.#find(name)).map((shard) => {
+        const signal = shard === META_SHARD ? options.signal : undefined;
+        return this.on(shard, "result", [name, id, { ...wait, signal }]);
+      });
+      await Promise.all(waits);
+      return read();
+    });
+  }
+
+  override async subscribeEncoded(
+    options: EncodedSubscribeOptions,
+    subscriber: EncodedEventSubscriber,
+  ) {
+    const deps = this.streamParts;
+    const { parts: own, isVisible } = this.scope;
+    const warning = own.topics.typoWarning(topicRef(deps.namespaceId, options.topic), isVisible);
+    const wanted = { options, subscriber, events: this, isWarned: false };
+    const opened = await CrossShardSubscription.open(deps, wanted);
+    if (warning !== undefined) opened.warning = warning;
+    return opened;
+  }
+
+  replay(options: ReplayOptions) {
+    return this.#replay(this.local.replay(options), options, decodeEvent);
+  }
+
+  replayEncoded(options: ReplayOptions) {
+    return this.#replay(this.local.replayEncoded(options), options, (event) => event);
+  }
+
+  async listTopics() {
+    return mergeByKey(await this.#list("listTopics", []), ({ topic }) => topic, mergeTopicInfo);
+  }
+
+  async getGroup(group: string) {
+    return mergeByKey(await this.#list("getGroup", [group]), ({ topic }) => topic, mergeGroupInfo);
+  }
+
+  async listGroups(topic?: string) {
+    if (topic !== undefined) return this.at(topic, "listGroups", [topic]);
+    const parts = await this.#list("listGroups", []);
+    return mergeByKey(parts, (each) => [each.topic, each.group], mergeGroupInfo);
+  }
+
+  async listPartitions(topic?: string) {
+    if (topic === undefined) return this.#list("listPartitions", []);
+    return this.at(topic, "listPartitions", [topic]);
+  }
+
+  async schedulerStatus(partition?: number) {
+    const [own, others] = await this.#everywhere("schedulerStatus", [partition]);
+    return sumFields(own, others, ["pending", "ready"]);
+  }
+
+  async runRetention(...[options = {}]: TopicCallArguments<"runRetention">) {
+    if (options.topic !== undefined) return this.at(options.topic, "runRetention", [options]);
+    const [own, others] = await this.#everywhere("runRetention", [options]);
+    return sumFields(own, others, ["eventsRemoved", "bytesFreed", "eventsHeldBack"]);
+  }
+
+  override async countsOfTopics(): Promise<EventCounts> {
+    const [own, others] = await this.#everywhere("countsOfTopics", []);
+    return sumFields(own, others, summedEventCountNames);
+  }
+
+  get #namespaceId(): number {
+    return this.scope.namespaceId();
+  }
+
+  /**
+   * Looks up a topic. An invalid name returns undefined, so the call runs on the meta shard, which
+   * rejects it.
+   */
+  #find(name: unknown): Topic | undefined {
+    if (typeof name !== "string") return undefined;
+    return this.#deps.model.catalog.find(topicRef(this.#namespaceId, name));
+  }
+
+  at<Name extends TopicCallName>(
+    topic: string | undefined,
+    name: Name,
+    args: TopicCallArguments<Name>,
+  ) {
+    const work = async (found: Topic | undefined): Promise<TopicCallResult<Name>> => {
+      if (found?.homes === undefined) return this.on(shardOfPartition(found), name, args);
+      const divided = new DividedTopicFanOut(found, { ...this.#deps, on: this.on.bind(this) });
+      return divided.run(name, args) as Promise<TopicCallResult<Name>>;
+    };
+    const isNew = typeof topic === "string" && isUnassignedTopic(this.#find(topic));
+    const done = this.#deps.routes.at(() => this.#find(topic), work);
+    if (!isNew) return done;
+    const ref = topicRef(this.#namespaceId, topic);
+    return done.finally(() => this.#deps.placer.settled([ref]));
+  }
+
+  /**
+   * Returns a routed replay. The local replay `own` has validated the options, and reports the
+   * error if the topic does not exist.
+   */
+  #replay<Event>(
+    own: AsyncIterable<Event>,
+    options: ReplayOptions,
+    convert: (event: EncodedEvent) => Event,
+  ): AsyncIterable<Event> {
+    return {
+      [Symbol.asyncIterator]: () => {
+        if (this.#find(options.topic) === undefined) return own[Symbol.asyncIterator]();
+        return new CrossShardTopicReplay(this.streamParts, options, convert);
+      },
+    };
+  }
+
+  /**
+   * Runs a call on the meta shard, and on every other shard that has visible topics of the
+   * namespace.
+   */
+  #everywhere<Name extends TopicCallName>(name: Name, args: TopicCallArguments<Name>) {
+    const { routes, model, calls, links } = this.#deps;
+    return routes.run({ topics: () => undefined }, async () => {
+      const namespaceId = this.#namespaceId;
+      const remote = [...routes.remoteTopics.keys()].flatMap((id) => model.catalog.byId(id) ?? []);
+      const shown = remote.filter((topic) => {
+        return topic.namespaceId === namespaceId && this.scope.isVisible?.(topic.name) !== false;
+      });
+      const elsewhere = [...topicsByShard(shown)].filter(([shard]) => shard !== META_SHARD);
+      const others = elsewhere.map(async ([shard, topics]) => {
+        await links.whenUp(shard);
+        return calls.call(
+          { shard, namespaceId, topics: topics.map((each) => each.name) },
+          name,
+          args,
+        );
+      });
+      const own = this.on(META_SHARD, name, args);
+      if (name === "runRetention") await awaitAllWrites([own, ...others]);
+      return Promise.all([own, Promise.all(others)]);
+    });
+  }
+
+  /**
+   * Collects a listing from all shards, in the meta shard's order of topics. The parts of a divided
+   * topic are not merged.
+   */
+  async #list<Name extends Listing>(name: Name, args: TopicCallArguments<Name>) {
+    type Item = TopicCallResult<Name>[number];
+    const [own, others] = await this.#everywhere(name, args);
+    const theirs = (others as readonly (readonly Item[])[]).flat();
+    if (theirs.length === 0) return own;
+    const isClosed = (topic: string): boolean => this.#find(topic)?.away !== undefined;
+    const topics = this.#deps.model.catalog.topicsIn(this.#namespaceId);
+    const positions = new Map(Array.from(topics, (topic, at) => [topic.name, at]));
+    const positionOf = ({ topic }: Item): number => positions.get(topic) ?? 0;
+    const ours = (own as readonly Item[]).filter(({ topic }) => !isClosed(topic));
+    const numberOf = (item: Item): number => ("partition" in item ? item.partition : 0);
+    const all = [...ours, ...theirs];
+    return all.sort((a, b) => positionOf(a) - positionOf(b) || numberOf(a) - numberOf(b)) as Item[];
+  }
+}
+
+/**
+ * The counts that are summed over all shards. The meta shard knows the remaining counts by itself.
+ */
+export const summedEventCountNames = [
+  "subscriptions",
+  "schedules",
+  "eventsPending",
+  "eventsReady",
+  "eventsInFlight",
+  "deadLetters",
+] as const;

@@ -1,0 +1,235 @@
+/**
+ * Copies the names and locations of all topics to every process, so that each can send its clients'
+ * events directly to the right shard. The meta shard announces changes, and pauses the processes'
+ * calls during a move.
+ *
+ * A process that has missed an update is refused by the shard that it calls: see topicMovedError().
+ */
+import { outcomeOfFailedCall } from "../../base/outcome.ts";
+import type { ShardRpcClient } from "../../cluster/shard-link-manager.ts";
+import { META_SHARD } from "../../cluster/slot-map.ts";
+import {
+  topicRefName,
+  topicRefNamespaceId,
+  topicRef,
+} from "../../models/events/messages/topic-ref.ts";
+import type { TopicRef } from "../../models/events/messages/topic-ref.ts";
+import { awaitWithTimeout } from "../../ports/sleep.ts";
+import type { TopicRoutingDependencies } from "./topic-dependencies.ts";
+import { copyTopicLocation, shardsOfTopic } from "./topic-location.ts";
+import type { TopicLocation } from "./topic-location.ts";
+import type { PausedCallKind, TopicCallGate } from "./topic-call-gate.ts";
+
+/** How long a move waits for a process that does not reply. */
+const DRAIN_MS_MAX = 2_000;
+
+type Hold = readonly [topicId: number, what: PausedCallKind] | undefined;
+
+interface Calls {
+  /**
+   * Replaces all topic locations. `key` is the key for delivery ids. The previous software version
+   * omits it, so the receiver replies with upgraded() only if it is present.
+   */
+  all(locations: readonly TopicLocation[], key?: Uint8Array): void;
+  upgraded(): void;
+  put(location: TopicLocation): void;
+  remove(topicId: number): void;
+  hold(hold: Hold): void;
+  drained(topicId: number): void;
+  /** Makes subscriptions rejoin the moving topic, which these shards have closed and reopened. */
+  rejoin(shards: readonly number[]): void;
+  ping(): void;
+  /** Resolves when the caller knows the topic, if it exists. */
+  announced(ref: TopicRef): void;
+}
+
+export class TopicLocationDirectory {
+  /** Grows whenever a topic is added, moved or removed. */
+  version = 0;
+  readonly #deps: TopicRoutingDependencies;
+  readonly #routes: TopicCallGate;
+  readonly #service: ShardRpcClient<Calls>;
+  /** This process's copy of the locations. The meta shard uses its catalog instead. */
+  readonly #byId = new Map<number, TopicLocation>();
+  readonly #byName = new Map<string, TopicLocation>();
+  /** The locations from before the meta shard went down, kept until it sends new ones. */
+  readonly #former = new Map<number, TopicLocation>();
+  readonly #upgraded = new Set<number>();
+  #hold: Hold;
+
+  constructor(deps: TopicRoutingDependencies, routes: TopicCallGate) {
+    const { links, model, shard } = deps;
+    this.#deps = deps;
+    this.#routes = routes;
+    this.#service = links.offer<Calls>("topic places", {
+      all: (from, locations, key) => {
+        this.#former.clear();
+        this.#replaceAll(locations);
+        if (key === undefined) return;
+        model.dispatcher.open.key = Buffer.from(key);
+        this.#upgraded.add(from);
+        this.#service.notify(from, "upgraded");
+      },
+      upgraded: (from) => void this.#upgraded.add(from),
+      put: (_from, location) => this.#setLocation(location),
+      remove: (_from, topicId) => this.#forget(topicId),
+      hold: (_from, hold) => (hold === undefined ? routes.release() : routes.hold(...hold)),
+      drained: (_from, topicId) => routes.drained(topicId),
+      rejoin: async (_from, shards) => {
+        // Ping the shards first, because their "moved" messages travel on other links and may not
+        // have arrived yet.
+        await Promise.allSettled(shards.map((each) => this.#service.call(each, "ping")));
+        await routes.runAhead();
+      },
+      ping: () => {},
+      announced: (_from, ref) => routes.creating.get(model.catalog.find(ref)?.id ?? 0),
+    });
+    links.onDown((other) => this.#upgraded.delete(other));
+    if (links.own === META_SHARD) {
+      links.onUp((other) => this.#sendAll(other));
+      shard.attach({ rebuild: () => links.others.forEach((other) => this.#sendAll(other)) });
+      model.onTopicCreated.add(({ id }) => {
+        // Announce a new topic now only if it is on the meta shard. Any other topic is announced
+        // once its shard has created it.
+        if (this.byId(id)?.away === undefined) this.changed(id);
+      });
+      return;
+    }
+    links.onDown((other) => {
+      if (other !== META_SHARD) return;
+      for (const [id, place] of this.#byId) this.#former.set(id, place);
+      this.#replaceAll([]);
+      routes.release();
+    });
+  }
+
+  find(namespaceId: number, name: unknown): TopicLocation | undefined {
+    if (typeof name !== "string") return undefined;
+    const { links, model } = this.#deps;
+    if (links.own === META_SHARD) return model.catalog.find(topicRef(namespaceId, name));
+    return this.#byName.get(`${namespaceId} ${name}`);
+  }
+
+  byId(topicId: number): TopicLocation | undefined {
+    const { links, model } = this.#deps;
+    return links.own === META_SHARD ? model.catalog.byId(topicId) : this.#byId.get(topicId);
+  }
+
+  /** Returns a topic's name for permission checks, even while the meta shard restarts. */
+  lastKnown(topicId: number): Pick<TopicLocation, "name" | "namespaceId"> | undefined {
+    return this.byId(topicId) ?? this.#former.get(topicId);
+  }
+
+  /**
+   * Returns whether a shard still runs the previous software version. Either this shard or `shard`
+   * must be the meta shard.
+   */
+  runsEarlierRelease(shard: number): boolean {
+    const { links, isCopy } = this.#deps;
+    if (shard === links.own || isCopy === true) return false;
+    return links.linkToken(shard) !== undefined && !this.#upgraded.has(shard);
+  }
+
+  /**
+   * Whether some node runs the previous software version. Such a node could become the leader of
+   * any shard.
+   */
+  get isUpgrading(): boolean {
+    return this.#deps.links.olderNode !== undefined || this.runsEarlierRelease(META_SHARD);
+  }
+
+  /** Resolves when this process has received everything that the meta shard has sent so far. */
+  async catchUp(): Promise<void> {
+    await this.#service.call(META_SHARD, "ping");
+  }
+
+  /**
+   * Returns whether a call on an unknown topic was refused because the topic has just been created
+   * on another shard.
+   */
+  async wasCreated(ref: TopicRef, error: unknown): Promise<boolean> {
+    const isRefused = outcomeOfFailedCall(error) === "moved";
+    if (!isRefused || this.isUpgrading) return false;
+    await this.#service.call(META_SHARD, "announced", ref);
+    return this.find(topicRefNamespaceId(ref), topicRefName(ref)) !== undefined;
+  }
+
+  /** Announces a topic's new location or its removal to all processes. Runs on the meta shard. */
+  changed(topicId: number): void {
+    const topic = this.byId(topicId);
+    this.version++;
+    for (const other of this.#deps.links.others) {
+      if (topic === undefined) this.#service.notify(other, "remove", topicId);
+      else this.#service.notify(other, "put", copyTopicLocation(topic));
+    }
+  }
+
+  /**
+   * Makes all processes pause their calls on a topic, or resume them if `hold` is undefined. Runs
+   * on the meta shard.
+   */
+  hold(hold: Hold): void {
+    if (String(hold) === String(this.#hold)) return;
+    this.#hold = hold;
+    for (const each of [META_SHARD, ...this.#deps.links.others])
+      this.#service.notify(each, "hold", hold);
+  }
+
+  /** Resolves when the calls that are now running on the topic have finished in all processes. */
+  async drained(topicId: number): Promise<void> {
+    const { links, clock } = this.#deps;
+    const others = links.others.map((other) => this.#service.call(other, "drained", topicId));
+    const own = this.#routes.drained(topicId);
+    await Promise.all([own, awaitWithTimeout(clock, DRAIN_MS_MAX, Promise.allSettled(others))]);
+  }
+
+  /**
+   * Resolves when the subscriptions of all processes have rejoined the moving topic at its new
+   * location.
+   */
+  async rejoined(shards: readonly number[]): Promise<void> {
+    const { links, clock } = this.#deps;
+    const others = links.others.map((other) => this.#service.call(other, "rejoin", shards));
+    const own = this.#routes.runAhead();
+    await Promise.all([own, awaitWithTimeout(clock, DRAIN_MS_MAX, Promise.allSettled(others))]);
+  }
+
+  #sendAll(other: number): void {
+    const { catalog, dispatcher } = this.#deps.model;
+    this.#service.notify(
+      other,
+      "all",
+      Array.from(catalog.topics(), copyTopicLocation),
+      dispatcher.open.key,
+    );
+    this.#service.notify(other, "hold", this.#hold);
+  }
+
+  #replaceAll(locations: readonly TopicLocation[]): void {
+    this.version++;
+    for (const each of [this.#byId, this.#byName, this.#routes.remoteTopics]) each.clear();
+    for (const location of locations) this.#setLocation(location);
+  }
+
+  #setLocation(location: TopicLocation): void {
+    this.#forget(location.id);
+    this.#byId.set(location.id, location);
+    this.#byName.set(`${location.namespaceId} ${location.name}`, location);
+    if (isRemoteTopic(location)) this.#routes.remoteTopics.set(location.id, location);
+  }
+
+  #forget(topicId: number): void {
+    const location = this.#byId.get(topicId);
+    this.version++;
+    if (location === undefined) return;
+    const name = `${location.namespaceId} ${location.name}`;
+    if (this.#byName.get(name) === location) this.#byName.delete(name);
+    this.#byId.delete(topicId);
+    this.#routes.remoteTopics.delete(topicId);
+  }
+}
+
+/** Returns whether any part of the topic is outside of the meta shard. */
+export function isRemoteTopic(topic: TopicLocation): boolean {
+  return shardsOfTopic(topic).some((shard) => shard !== META_SHARD);
+}
