@@ -31,9 +31,9 @@ interface IntegerPart {
 }
 
 const integerParts: readonly IntegerPart[] = [
-  { name: "keyU16", max: 0xffff, write: encodeKeyU16, read: readKeyU16 },
-  { name: "keyU32", max: 0xffffffff, write: encodeKeyU32, read: readKeyU32 },
-  { name: "keyU48", max: KEY_U48_MAX, write: encodeKeyU48, read: readKeyU48 },
+  { name: "encodeKeyU16", max: 0xffff, write: encodeKeyU16, read: readKeyU16 },
+  { name: "encodeKeyU32", max: 0xffffffff, write: encodeKeyU32, read: readKeyU32 },
+  { name: "encodeKeyU48", max: KEY_U48_MAX, write: encodeKeyU48, read: readKeyU48 },
 ];
 
 /** Generates bytes with a bias toward the escape and terminator bytes of the key encoding. */

@@ -73,7 +73,7 @@ const companions: ReadonlySet<string> = new Set(["$type", "$scope", "$options"])
 
 /**
  * Converts a type wrapper to its BSON value, and returns other objects unchanged. If `isOperator`
- * is set, {"$regex": …} is kept as a query operator. Throws a ExtendedJsonTypeError for a malformed
+ * is set, {"$regex": …} is kept as a query operator. Throws an ExtendedJsonTypeError for a malformed
  * wrapper.
  */
 export function readExtendedJsonType(object: BsonDocument, isOperator: boolean): BsonValue {

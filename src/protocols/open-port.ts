@@ -58,7 +58,7 @@ export interface SuspendedConnectionStore {
 export interface PortOpener {
   (address: PortAddress, acceptor: ConnectionAcceptor): Promise<ListeningPort>;
   /** Holds connections during a handover. It is set only on a cluster node. */
-  readonly keeper?: SuspendedConnectionStore | undefined;
+  readonly handover?: SuspendedConnectionStore | undefined;
 }
 
 /** Opens a TCP port. Rejects with the system's error, such as EADDRINUSE. */

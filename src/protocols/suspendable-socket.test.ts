@@ -19,7 +19,10 @@ async function changingPort(t: TestContext) {
   const admin = new PipeClient(1);
   const client = new PipeClient(1);
   const kept = new Set<ClientSocket>([admin.socket, client.socket]);
-  const keeper = { keeps: () => true, keep: async (socket: ClientSocket) => void kept.add(socket) };
+  const handover = {
+    keeps: () => true,
+    keep: async (socket: ClientSocket) => void kept.add(socket),
+  };
   const listen = (meanwhile: string) => {
     const open: PortOpener = async (address, acceptor) => {
       acceptor.acceptRelayed(admin.socket);
@@ -27,7 +30,7 @@ async function changingPort(t: TestContext) {
       if (kept.delete(client.socket)) acceptor.acceptRelayed(client.socket);
       return { ...address, close: async () => {} };
     };
-    const port = { host: "127.0.0.1", port: 1, openPort: Object.assign(open, { keeper }) };
+    const port = { host: "127.0.0.1", port: 1, openPort: Object.assign(open, { handover }) };
     const about = { nodeName: "n1", memoryBytes: () => 0, onFault: assert.ifError };
     return listenResp({ ...port, ...about, engine, clock, table: commandTable });
   };

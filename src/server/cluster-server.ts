@@ -275,7 +275,7 @@ export class ClusterServer {
             { refresh, refreshAllShards: showAll, hasRows: !isEmpty },
             isPartial,
           ),
-        oldReads: () => copy?.oldReads,
+        staleReads: () => copy?.staleReads,
       },
       openEngine: async (_, reports) => {
         this.#engine = engine = open(reports);

@@ -137,9 +137,9 @@ async function listenCommands(
   context: ListenerDependencies,
   commands: Pick<RespServerOptions, "table" | "allCommands" | "limits">,
 ): Promise<RespListener> {
-  const { tls, openPort, leader, oldReads } = context;
+  const { tls, openPort, leader, staleReads } = context;
   const { listenResp } = await import("../protocols/resp/listen.ts");
-  const port = { ...address, tls, openPort, leader, oldReads };
+  const port = { ...address, tls, openPort, leader, staleReads };
   return listenResp({ ...port, ...respServerOptions(context), ...commands });
 }
 

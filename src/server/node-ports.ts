@@ -97,7 +97,7 @@ export class ClusterNodePorts {
         each instanceof InterNodeStream ? each.returnClient() : port.take(each),
     };
     const open: PortOpener = async (_address, acceptor) => port.serve(acceptor, leads);
-    return Object.assign(open, { keeper: connectionHandover });
+    return Object.assign(open, { handover: connectionHandover });
   }
 
   /** Accepts a connection that another node has proxied. Returns false if the port is disabled. */

@@ -133,7 +133,7 @@ export interface ListenerDependencies {
   readonly brokers?: (() => Promise<BrokerReport>) | undefined;
   /** The routing of RESP commands to shards. It is set only with several shards. */
   readonly routing?: RespRoutingServices | undefined;
-  readonly oldReads?: StaleReadHandler | undefined;
+  readonly staleReads?: StaleReadHandler | undefined;
   readonly relayLink?: CommandRelayChannel | undefined;
   readonly shards?: ShardAdminService | undefined;
   readonly others?: MultiShardServices["others"] | undefined;
@@ -180,7 +180,7 @@ export interface ServerDependencies {
 
 export interface MultiShardServices {
   readonly routing: RespRoutingServices;
-  readonly oldReads?: StaleReadHandler | undefined;
+  readonly staleReads?: StaleReadHandler | undefined;
   readonly relayLink: CommandRelayChannel;
   readonly control: ShardAdminService;
   /**
@@ -210,7 +210,7 @@ export interface ClusterNodeServices {
   /** Returns the route to a port of the leader. It is set only on a follower. */
   leader?(name: ListenerName): LeaderConnector;
   /** Returns the service for stale reads on a follower with several shards. */
-  oldReads?(): StaleReadHandler | undefined;
+  staleReads?(): StaleReadHandler | undefined;
   readonly cluster: () => ClusterView;
   /** Transfers leadership, and resolves with the new leader's name. */
   transfer?(to?: string): Promise<string>;
@@ -351,7 +351,7 @@ export class Server {
       const ports = {
         openPort: node?.openPort(name) ?? shards?.sharedPort(name) ?? (await probes?.handOver()),
         routing: shards?.routing,
-        oldReads: shards?.oldReads ?? node?.oldReads?.(),
+        staleReads: shards?.staleReads ?? node?.staleReads?.(),
         relayLink: shards?.sharedPort("mongo") && shards.relayLink,
         shards: shards?.control,
         others: shards?.others,

@@ -33,13 +33,13 @@ test("InteractiveTransaction commits however much others wrote since it began", 
 
 test("InteractiveTransaction.assume(): only the assumption is checked, and the write is corrected", async () => {
   const { shard } = await openWithRows("a", "b");
-  const mended: string[] = [];
+  const corrected: string[] = [];
   const begin = () => {
     const transaction = shard.begin();
     transaction.get("a");
     transaction.assume("a", {
       holds: (row) => text(row) !== "1",
-      mend: (_tx, row) => mended.push(text(row)),
+      correct: (_tx, row) => corrected.push(text(row)),
     });
     transaction.put("c", bytes("1"));
     return transaction;
@@ -56,7 +56,7 @@ test("InteractiveTransaction.assume(): only the assumption is checked, and the w
   await assert.rejects(broken.commit(), hasCode("CONFLICT"));
   await shard.execute(remove("a"));
   await kept.commit();
-  assert.deepEqual(mended, ["0", "none"]);
+  assert.deepEqual(corrected, ["0", "none"]);
   await assert.rejects(readBefore.commit(), hasCode("CONFLICT"));
   assert.equal(formatRows(shard.durable), "b=0 c=1");
 });
@@ -78,7 +78,7 @@ test("InteractiveTransaction.checkRow() checks the row even during snapshot read
 
 test("InteractiveTransaction.savepoint() keeps assumptions but drops their corrections", async () => {
   const { shard } = await openWithRows("a");
-  const mended: string[] = [];
+  const corrected: string[] = [];
   const begin = (snapshotReads: boolean) => {
     const transaction = shard.begin();
     transaction.snapshotReads = snapshotReads;
@@ -86,7 +86,7 @@ test("InteractiveTransaction.savepoint() keeps assumptions but drops their corre
       transaction.get("a");
       transaction.assume("a", {
         holds: (row) => row !== undefined,
-        mend: (_tx, row) => mended.push(text(row)),
+        correct: (_tx, row) => corrected.push(text(row)),
       });
       throw new RangeError("no");
     };
@@ -100,5 +100,5 @@ test("InteractiveTransaction.savepoint() keeps assumptions but drops their corre
   await shard.execute(remove("a"));
   await assert.rejects(broken.commit(), hasCode("CONFLICT"));
   await unchecked.commit();
-  assert.deepEqual(mended, []);
+  assert.deepEqual(corrected, []);
 });

@@ -152,7 +152,7 @@ export class TransactionReadTracker implements ReadSet {
 
   /**
    * Adds a condition that the row must meet at commit. Call the returned function if the write that
-   * depends on it is undone: it drops the `mend` callback and keeps only the given `holds` check.
+   * depends on it is undone: it drops the `correct` callback and keeps only the given `holds` check.
    */
   assume(key: Key, assumption: RowPrecondition): (holds?: RowPrecondition["holds"]) => void {
     const at = this.#assumptions.push([key, assumption]) - 1;
@@ -163,11 +163,11 @@ export class TransactionReadTracker implements ReadSet {
   }
 
   /**
-   * Calls each RowPrecondition's `mend` callback with the row's value at commit, to correct writes
+   * Calls each RowPrecondition's `correct` callback with the row's value at commit, to correct writes
    * that were computed from an older value.
    */
   applyCorrections(tx: Transaction): void {
-    for (const [key, { mend }] of this.#assumptions) mend?.(tx, tx.get(key));
+    for (const [key, { correct }] of this.#assumptions) correct?.(tx, tx.get(key));
   }
 
   /** Throws CONFLICT when something that was read has been written since, or was lost. */

@@ -93,11 +93,11 @@ export class TransactionRowView {
     this.#use();
     if (this.#overlay.lookup(key) !== undefined) return;
     if (this.#keyAdded === key) this.#reads.keys.delete(key);
-    if (this.#settings.snapshotReads && assumption.mend === undefined) return;
+    if (this.#settings.snapshotReads && assumption.correct === undefined) return;
     this.#size.add(key.length + READ_OVERHEAD_BYTES);
     const dropCorrection = this.#reads.assume(key, assumption);
     // On a rollback to a savepoint, keep the `holds` check, because the read still counts. Drop
-    // `mend`, because the write that it would correct is undone.
+    // `correct`, because the write that it would correct is undone.
     const holds = this.#settings.snapshotReads ? undefined : assumption.holds;
     this.undoLog?.push(() => dropCorrection(holds));
   }

@@ -32,7 +32,7 @@ export interface RowPrecondition {
    * Corrects writes that were computed from other parts of the row, given the row's actual value.
    * It runs at commit, before the transaction's own writes.
    */
-  readonly mend?: (tx: Transaction, row: Uint8Array | undefined) => void;
+  readonly correct?: (tx: Transaction, row: Uint8Array | undefined) => void;
 }
 
 /** The state that a transaction has read, without its own writes, and the state at its commit. */

@@ -90,13 +90,15 @@ export class ShardAdminService {
   }
 
   async status(): Promise<ShardingStatus> {
-    const { shards: all, leaders, replicas: keeper } = this.#deps;
+    const { shards: all, leaders, replicas: reconciler } = this.#deps;
     const {
       balancer,
       topics: { placer },
     } = all;
     const buckets = all.documents.placer;
-    const isMoving = [balancer, leaders, keeper, placer, buckets].some((each) => each?.isMoving);
+    const isMoving = [balancer, leaders, reconciler, placer, buckets].some(
+      (each) => each?.isMoving,
+    );
     const reports = await all.report();
     const { plan } = balancer;
     const replicas = leaders?.replicas ?? [];
@@ -127,7 +129,7 @@ export class ShardAdminService {
     const zones = replicas
       .flatMap(({ shard, node, zone }) => (shard === META_SHARD && zone ? [{ node, zone }] : []))
       .sort((a, b) => (a.node < b.node ? -1 : 1));
-    const obstacle = balancer.problem ?? leaders?.problem ?? keeper?.problem;
+    const obstacle = balancer.problem ?? leaders?.problem ?? reconciler?.problem;
     const problem = isMoving ? obstacle : (this.#wasBucketMove ? buckets : placer)?.problem;
     return { isMoving, problem, drainedNodes: drained, replicas: plan.replicas, zones, shards };
   }

@@ -35,7 +35,7 @@ baseTreeContract("RunTree on a simulated disk", async () => {
   return () => openRunTree(disk, "tree", { rules: [{ prefix: "", bytes: 2 }] });
 });
 
-baseTreeContract("RoutedTree", async () => {
+baseTreeContract("PrefixRoutedTree", async () => {
   const disk = new SimulatedDisk(new SeededRandom(2));
   const storage = new MemoryTreeStorage();
   return async () => {

@@ -1,6 +1,6 @@
 /**
- * Tests subscriptions through an PullSubscription, which reconnects automatically and sends its
- * last event id. Node only has PullSubscription behind a flag, so the client runs in a child
+ * Tests subscriptions through an EventSource, which reconnects automatically and sends its
+ * last event id. Node only has EventSource behind a flag, so the client runs in a child
  * process.
  */
 import assert from "node:assert/strict";
@@ -57,7 +57,7 @@ test("a page that loses the server gets each event once, whenever it fired", asy
   const folder = mkdtempSync(join(tmpdir(), "cronosdb-page-"));
   t.after(() => rmSync(folder, { recursive: true, force: true }));
   let server = await ServerProcess.start(folder);
-  // Node's PullSubscription gives up when its attempt to reconnect is refused.
+  // Node's EventSource gives up when its attempt to reconnect is refused.
   const relay = await TcpRelay.to(t, server.ready.http ?? "");
   t.after(() => server.stop("SIGKILL"));
   await publish(server, ["a", "b", "c"]);

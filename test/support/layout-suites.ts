@@ -14,7 +14,7 @@ const suites: Readonly<Record<string, RegExp>> = {
   "Mongoose, vectors and users": /^test\/mongo\/(?:mongoose|vector-search|roles|login)\./,
   "commands and routes": /^src\/protocols\/(?:mongo\/(?:commands|cursors)|\w+\/documents)\//,
   "connect()": /\/(?:contracts\/buckets|(?:remote|transaction)-documents|document-handlers)\./,
-  "import and export": /\/(?:document-sink|export-documents|import-rows|import-mongodb)\./,
+  "import and export": /\/(?:document-import-writer|export-documents|import-rows|import-mongodb)\./,
 };
 
 /** Tests that may fail on a divided bucket, and why. Sharded MongoDB has the same differences. */

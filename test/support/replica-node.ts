@@ -51,8 +51,8 @@ export class ReplicaNode {
       const clients = new ClientRegistry(clock, engine.users);
       const about = { nodeName: "n", memoryBytes: () => 0, onFault };
       const resp = { ...about, engine, clock, table, clients };
-      const oldReads = new ReplicaReadHandler(copies, resp, () => engine.refresh("keys"));
-      node.#copies.push({ engine, copies, catchUp, resp: { ...resp, oldReads } });
+      const staleReads = new ReplicaReadHandler(copies, resp, () => engine.refresh("keys"));
+      node.#copies.push({ engine, copies, catchUp, resp: { ...resp, staleReads } });
       await copies.start();
       t.after(() => copies.close());
     }

@@ -54,13 +54,13 @@ export function parseCellValue(text: string, form: CellParseOptions = {}): Parse
 }
 
 /**
- * Parses values that do not depend on the locale, such as JSON, ObjectIdGenerator, booleans and
+ * Parses values that do not depend on the locale, such as JSON, ObjectIds, booleans and
  * null.
  */
 export function parseLocaleNeutralCell(text: string): ParsedCell {
   const first = text.charCodeAt(0);
   if (first === 0x7b || first === 0x5b || first === 0x22) return jsonIn(text);
-  // Check for ObjectIdGenerator before numbers, because some consist only of digits and an "e".
+  // Check for ObjectIds before numbers, because some consist only of digits and an "e".
   if (text.length === 24 && /^[0-9a-f]{24}$/.test(text)) return { value: new ObjectId(text) };
   if (text.length > 9 || (first >= 0x30 && first <= 0x39)) return undefined;
   if (text === "null") return { value: null };

@@ -7,8 +7,8 @@ import type { Clock } from "../../ports/clock.ts";
 const INTERVAL_MS = 60_000;
 
 interface Kind {
-  toldAt: number;
-  untold: number;
+  loggedAt: number;
+  suppressed: number;
 }
 
 export class WarningThrottle {
@@ -27,12 +27,14 @@ export class WarningThrottle {
   warn(kind: string, message: string): void {
     const now = this.#clock.monotonic();
     const state = this.#kinds.get(kind);
-    if (state !== undefined && now - state.toldAt < INTERVAL_MS) {
-      state.untold++;
+    if (state !== undefined && now - state.loggedAt < INTERVAL_MS) {
+      state.suppressed++;
       return;
     }
-    this.#kinds.set(kind, { toldAt: now, untold: 0 });
-    const untold = state?.untold ?? 0;
-    this.#warn(untold === 0 ? message : `${message} (and ${untold} more since the last such line)`);
+    this.#kinds.set(kind, { loggedAt: now, suppressed: 0 });
+    const suppressed = state?.suppressed ?? 0;
+    this.#warn(
+      suppressed === 0 ? message : `${message} (and ${suppressed} more since the last such line)`,
+    );
   }
 }

@@ -430,7 +430,7 @@ function beingRemoved(name: string): Error {
 }
 
 /**
- * Generates ObjectIdGenerator as drivers do: a timestamp in seconds, five random bytes and a
+ * Generates ObjectIds as drivers do: a timestamp in seconds, five random bytes and a
  * counter. Ids are unique because the random bytes change with each start and the timestamp never
  * decreases.
  */

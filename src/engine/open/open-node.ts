@@ -174,9 +174,9 @@ export async function openNode(
     });
     closers.push(async () => streams.close());
     const space = createDiskSpaceMeter(disk, path, settings);
-    const { follow: _, ...told } = options;
+    const { follow: _, ...nodeOptions } = options;
     const node = await ClusterNode.start({
-      ...told,
+      ...nodeOptions,
       ...connection,
       ...databases(options, { base, disk: space, random, spillFiles }),
       name: place.node,

@@ -19,7 +19,7 @@ import { buildSignatureHeaders } from "./signature.ts";
 
 const names = { isCommand: () => true, isCategory: () => true };
 
-test("signatures are those of the example of Standard WebhookManager", () => {
+test("signatures are those of the example of Standard Webhooks", () => {
   const body = Buffer.from('{"test": 2432232314}');
   const message = { id: "msg_p5jXN8AQM9LWM0D4loKWxJek", now: 1_614_265_330_999, body };
   assert.deepEqual(buildSignatureHeaders(message, ["whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw"]), {

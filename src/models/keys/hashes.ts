@@ -38,8 +38,8 @@ const LONG = 0x80;
  * Setting a field conflicts only if the field's existence changes, because that affects the field
  * count.
  */
-const staysAbsent: RowPrecondition = { holds: (row) => row === undefined, mend: () => {} };
-const staysPresent: RowPrecondition = { holds: (row) => row !== undefined, mend: () => {} };
+const staysAbsent: RowPrecondition = { holds: (row) => row === undefined, correct: () => {} };
+const staysPresent: RowPrecondition = { holds: (row) => row !== undefined, correct: () => {} };
 
 /** A field and its value. */
 export type HashField = readonly [name: Key, value: Buffer];

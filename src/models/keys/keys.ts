@@ -193,7 +193,7 @@ function typeStays(type: KeyType, now: number): RowPrecondition {
     holds: (row) => row !== undefined && isLive(row, now) && keyTypeFromHeader(row) === type,
     // No rows need adjusting at commit. The empty callback still signals that a write depends on
     // the header.
-    mend: () => {},
+    correct: () => {},
   };
 }
 
@@ -223,7 +223,7 @@ function replacing(
     // At commit, adjust the key count and expiry rows if another client has changed the header
     // since it was read. If it is unchanged, nothing is written, which the commit's size estimate
     // relies on.
-    mend: (tx, row) => {
+    correct: (tx, row) => {
       const is = countOf(row);
       const delta = { keys: was.keys - is.keys, timed: was.timed - is.timed };
       if (delta.keys !== 0 || delta.timed !== 0) addToKeyCounts(tx, space, delta);

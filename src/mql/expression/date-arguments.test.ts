@@ -8,7 +8,7 @@ import {
   parseWeekdayArgument,
 } from "./date-arguments.ts";
 
-test("unixMsOfValue() accepts dates, timestamps and ObjectIdGenerator", () => {
+test("unixMsOfValue() accepts dates, timestamps and ObjectIds", () => {
   assert.equal(unixMsOfValue(new BsonDate(5)), 5);
   assert.equal(unixMsOfValue(new Timestamp(7, 1)), 7000);
   assert.equal(

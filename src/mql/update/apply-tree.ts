@@ -213,7 +213,7 @@ class TreeWalk implements FieldErrorContext {
         checkNestingDepth(value, this.#path.length + 1);
         array.append(value);
       }
-      if (change.isToldWhole) parent.markReportedWhole(entry);
+      if (change.isReportedWhole) parent.markReportedWhole(entry);
     } else {
       this.#checkNewValue(change);
       parent.replace(entry, change);

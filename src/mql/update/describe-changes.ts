@@ -15,9 +15,9 @@ export function describeChanges(document: PatchedDocument): UpdateDescription {
   const ambiguousPaths = new Map<string, PathSegments>();
   const describe = (changed: PatchedDocument, parent?: UpdateDescriptionPath): void => {
     const inner: (readonly [PatchedDocument, UpdateDescriptionPath])[] = [];
-    for (const { name, part, start, isToldWhole } of [...changed.patches, ...changed.added]) {
+    for (const { name, part, start, isReportedWhole } of [...changed.patches, ...changed.added]) {
       const path = new UpdateDescriptionPath(parent, name, changed.isArray);
-      const isOpened = part instanceof PatchedDocument && start > 0 && !isToldWhole;
+      const isOpened = part instanceof PatchedDocument && start > 0 && !isReportedWhole;
       if (part === undefined) removedFields.push(path.report(ambiguousPaths));
       else if (isOpened) inner.push([part, path]);
       else updatedFields.set(path.report(ambiguousPaths), valueOf(part));

@@ -22,7 +22,7 @@ export type ValueChange = RawValue | AppendedElements | "removed";
 export interface AppendedElements {
   readonly appended: readonly RawValue[];
   /** Whether change streams report the whole array instead of only the new elements. */
-  readonly isToldWhole: boolean;
+  readonly isReportedWhole: boolean;
 }
 
 export interface FieldModifier {

@@ -39,12 +39,12 @@ export interface PatchEntry {
   readonly end: number;
   readonly part: PatchedValue;
   /** Whether change streams report the whole value instead of the changes inside it. */
-  readonly isToldWhole: boolean;
+  readonly isReportedWhole: boolean;
 }
 
 interface MutableEntry extends PatchEntry {
   part: PatchedValue;
-  isToldWhole: boolean;
+  isReportedWhole: boolean;
 }
 
 export class PatchedDocument {
@@ -117,7 +117,7 @@ export class PatchedDocument {
     const start = elements.nameAt - 1;
     const patched = this.#patches?.get(start);
     if (patched !== undefined) return patched.part === undefined ? undefined : patched;
-    return { name, start, end: elements.end, part: elements.toRawValue(), isToldWhole: false };
+    return { name, start, end: elements.end, part: elements.toRawValue(), isReportedWhole: false };
   }
 
   #search(name: FieldName, key: string): ElementCursor | undefined {
@@ -159,7 +159,7 @@ export class PatchedDocument {
         start: elements.nameAt - 1,
         end: elements.end,
         part: elements.toRawValue(),
-        isToldWhole: false,
+        isReportedWhole: false,
       };
     }
   }
@@ -180,7 +180,7 @@ export class PatchedDocument {
   }
 
   markReportedWhole(entry: PatchEntry): void {
-    this.#patch(entry).isToldWhole = true;
+    this.#patch(entry).isReportedWhole = true;
   }
 
   #patch(entry: PatchEntry): MutableEntry {
@@ -265,7 +265,7 @@ export class PatchedDocument {
 }
 
 function addedEntry(name: string, part: RawValue | PatchedDocument): PatchEntry {
-  return { name, start: 0, end: 0, part, isToldWhole: false };
+  return { name, start: 0, end: 0, part, isReportedWhole: false };
 }
 
 const none: readonly PatchEntry[] = [];

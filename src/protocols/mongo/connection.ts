@@ -76,7 +76,7 @@ const REFUSING_MS = 1_000;
 export interface MongoConnectionDependencies {
   readonly turn: OutputFlushScheduler;
   readonly commands: CommandLookup;
-  readonly keeper?: SuspendedConnectionStore | undefined;
+  readonly handover?: SuspendedConnectionStore | undefined;
 }
 
 export class MongoConnection implements ClientConnection {
@@ -110,7 +110,7 @@ export class MongoConnection implements ClientConnection {
   constructor(
     server: MongoServer,
     socket: ClientSocket,
-    { turn, commands, keeper }: MongoConnectionDependencies,
+    { turn, commands, handover }: MongoConnectionDependencies,
   ) {
     this.#server = server;
     this.#commands = commands;
@@ -125,7 +125,7 @@ export class MongoConnection implements ClientConnection {
       this.#resolveClosed = resolve;
     });
     const events = { data: this.#onData, end: this.#onEnd, close: () => this.#closed() };
-    this.#served = new SuspendableSocket(socket, events, keeper);
+    this.#served = new SuspendableSocket(socket, events, handover);
     this.#resumed = socket.clientState as SavedClientState | undefined;
     if (this.#resumed !== undefined) restoreClientState(this.client, this.#resumed);
   }

@@ -22,11 +22,11 @@ export async function listenMongo(options: MongoListenOptions): Promise<MongoLis
   const { clock, commands } = options;
   startInterProcessRelay(server, commands);
   const writeScheduler = new OutputFlushScheduler((run) => clock.soon(run));
-  const handover = options.openPort?.keeper;
+  const handover = options.openPort?.handover;
   const listener = await acceptConnections(options, {
     server,
     connect: (socket) =>
-      new MongoConnection(server, socket, { turn: writeScheduler, commands, keeper: handover }),
+      new MongoConnection(server, socket, { turn: writeScheduler, commands, handover: handover }),
     drain: (each) => (server.cluster === undefined ? each.closeSoon() : each.leaveSoon()),
     refuseOverLimit: (socket) => socket.destroy(),
     // Close a plaintext connection without a reply, as MongoDB does.

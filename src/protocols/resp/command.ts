@@ -283,7 +283,7 @@ export interface RespServer {
   /** Returns the state of the cluster. It is set only on a cluster node. */
   readonly cluster?: (() => ClusterView) | undefined;
   readonly routing: RespRoutingServices | undefined;
-  readonly oldReads?: StaleReadHandler | undefined;
+  readonly staleReads?: StaleReadHandler | undefined;
   /** Whether this listener serves a single shard, and redirects Redis Cluster clients to others. */
   readonly redirects: boolean;
   /** The log of denied requests. */

@@ -57,7 +57,7 @@ const PUSH_BYTES_MAX = 32 * 1024 * 1024;
 export interface SharedOutputResources {
   readonly slab: SharedReplyBuffer;
   readonly turn: OutputFlushScheduler;
-  readonly keeper?: SuspendedConnectionStore | undefined;
+  readonly handover?: SuspendedConnectionStore | undefined;
 }
 
 export class RespServerConnection implements ClientConnection {
@@ -112,7 +112,7 @@ export class RespServerConnection implements ClientConnection {
   constructor(
     server: RespServerState,
     socket: ClientSocket,
-    { slab, turn, keeper }: SharedOutputResources,
+    { slab, turn, handover }: SharedOutputResources,
   ) {
     this.#server = server;
     this.#socket = socket;
@@ -148,7 +148,7 @@ export class RespServerConnection implements ClientConnection {
       error: () => this.client.cancelWait?.("gone"),
       close: () => this.#onClose(),
     };
-    this.#served = new SuspendableSocket(socket, events, keeper);
+    this.#served = new SuspendableSocket(socket, events, handover);
     if (server.leader !== undefined) {
       this.#forwarder = new LeaderForwarder(server.leader, {
         client: this.client,

@@ -83,9 +83,9 @@ function queueOrRun(
   if (client.queue?.take(command, reply) === true) return undefined;
   const {
     router,
-    server: { oldReads },
+    server: { staleReads },
   } = client;
-  if (client.readsOld && oldReads !== undefined) return oldReads.run(client, command, reply);
+  if (client.readsOld && staleReads !== undefined) return staleReads.run(client, command, reply);
   return router === undefined ? runCommand(client, command, reply) : router.run(command, reply);
 }
 

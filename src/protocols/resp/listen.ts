@@ -25,7 +25,7 @@ export async function listenResp(options: RespListenOptions): Promise<RespListen
   const server = new RespServerState(options);
   const { clock } = options;
   const turn = new OutputFlushScheduler((run) => clock.soon(run));
-  const output = { slab: new SharedReplyBuffer(), turn, keeper: options.openPort?.keeper };
+  const output = { slab: new SharedReplyBuffer(), turn, handover: options.openPort?.handover };
   const listener = await acceptConnections(options, {
     server,
     connect: (socket) => new RespServerConnection(server, socket, output),

@@ -132,7 +132,7 @@ export class LeaderRelay {
 }
 
 function canReadFromReplicas(client: RespClient, command: Omit<ParsedCommand, "name">): boolean {
-  return client.server.oldReads?.accepts(client, command) === true;
+  return client.server.staleReads?.accepts(client, command) === true;
 }
 
 /** Encodes a command and its arguments as a RESP request. */

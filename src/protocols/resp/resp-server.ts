@@ -40,7 +40,7 @@ export class RespServerState implements RespServer {
   readonly leader: LeaderConnector | undefined;
   readonly cluster: (() => ClusterView) | undefined;
   readonly routing: RespServer["routing"];
-  readonly oldReads: RespServer["oldReads"];
+  readonly staleReads: RespServer["staleReads"];
   readonly redirects: boolean;
   readonly nodeName: string;
   readonly clientsMax: number;
@@ -62,7 +62,7 @@ export class RespServerState implements RespServer {
     this.leader = options.leader;
     this.cluster = options.cluster;
     this.routing = options.routing;
-    this.oldReads = options.oldReads;
+    this.staleReads = options.staleReads;
     this.redirects = options.redirects ?? false;
     this.table = options.table;
     this.allCommands = options.allCommands ?? options.table;

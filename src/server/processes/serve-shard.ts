@@ -25,7 +25,7 @@ export interface RunningShardServices {
   readonly shards: ShardingRuntime;
   readonly routing: RespShardRoutingService;
   /** The service for stale reads. It is set only on a cluster node. */
-  readonly oldReads?: StaleReadHandler | undefined;
+  readonly staleReads?: StaleReadHandler | undefined;
   readonly reports: GatewayMetricsReporter;
   readonly relayLink: CommandRelayChannel;
   readonly port: number | undefined;

@@ -14,7 +14,7 @@ import type { ServerDependencies } from "../server.ts";
 import type { ShardProcessInfo } from "./messages.ts";
 
 export interface StaleReadServer {
-  readonly oldReads: StaleReadHandler;
+  readonly staleReads: StaleReadHandler;
   /** Prepares the node's replicas for a stale read. See NodeStaleReadRouter.refreshAll(). */
   show(): Promise<boolean>;
   /** Stops serving the replica. Call this before closing its database. */
@@ -55,6 +55,6 @@ export function createStaleReadServerFactory(
     last = copies;
     started = started.then(() => copies.start()).catch(onFault);
     const show = () => copies.refreshAll(config.cluster?.deadlines.timeoutMs);
-    return { oldReads: staleReads, show, close: () => copies.close() };
+    return { staleReads: staleReads, show, close: () => copies.close() };
   };
 }

@@ -267,7 +267,7 @@ export class ShardProcess {
     const openPort = this.#ports.opener("resp");
     const shared = {
       routing: served.routing,
-      oldReads: served.oldReads,
+      staleReads: served.staleReads,
       table: commandTable,
       openPort,
     };
@@ -315,8 +315,8 @@ export class ShardProcess {
     const served = await serveShard(engine, { links, resp, address, host });
     this.#shardPort = served.port;
     if (cluster === undefined) return served;
-    const { oldReads, close } = this.#serveReplica(engine, resp.clients);
-    return { ...served, oldReads, drain: () => served.drain().finally(close) };
+    const { staleReads, close } = this.#serveReplica(engine, resp.clients);
+    return { ...served, staleReads, drain: () => served.drain().finally(close) };
   }
 
   get #shardAddress(): ListenAddress | undefined {

@@ -62,7 +62,7 @@ export class SharedPortAcceptor {
       return { ...(this.#processInfo.ports[name] ?? address), close };
     };
     const keep = (socket: ClientSocket): Promise<void> => this.#handOver(name, socket);
-    return Object.assign(open, { keeper: { keeps: () => this.keepsClients(), keep } });
+    return Object.assign(open, { handover: { keeps: () => this.keepsClients(), keep } });
   };
 
   /**

@@ -27,7 +27,10 @@ const onMeta = createApiFromOperations<NamespaceEventsApi, MetaShardEventRouter,
         );
       };
     }
-    assert(name in MetaShardEventRouter.prototype, `RoutedEvents must have the method ${name}`);
+    assert(
+      name in MetaShardEventRouter.prototype,
+      `MetaShardEventRouter must have the method ${name}`,
+    );
     return call;
   },
 );

@@ -215,7 +215,7 @@ export class SimulatedProcess {
       return { ...address, close: async () => void this.acceptors.delete(port) };
     };
     const keep = async (socket: ClientSocket) => void this.suspended.set(socket, port);
-    return Object.assign(open, { keeper: { keeps: () => true, keep } });
+    return Object.assign(open, { handover: { keeps: () => true, keep } });
   }
 
   async #connectToMeta(port: string): Promise<Wire["near"]> {

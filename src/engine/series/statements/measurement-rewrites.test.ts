@@ -47,10 +47,10 @@ test("an interrupted change resumes from its stored state, and includes later wr
     await shard.execute((tx) => beginMeasurementRewrite(tx, { measurement, change }, models));
     for (const each of [catalog, index]) each.rebuild(shard.tip);
     await write(line);
-    const keeper = new RetentionEnforcer({ ...fixture, warn: assert.fail });
+    const enforcer = new RetentionEnforcer({ ...fixture, warn: assert.fail });
     await fixture.clock.advance(RETENTION_FIRST_CHECK_DELAY_MS);
     await until(() => measurementsWithPendingRewrites(models).length === 0);
-    await keeper.close();
+    await enforcer.close();
   }
   const counts = table("time count count_1", "[[0,24001,1]]");
   assert.equal(await ask("SELECT count(v), count(w) FROM m WHERE h = 'z'"), counts);

@@ -11,7 +11,7 @@ import {
 const HOUR_MS = 3_600_000;
 
 interface Kept extends QueryFixture {
-  readonly keeper: RetentionEnforcer;
+  readonly enforcer: RetentionEnforcer;
   /** Moves the clock and waits for the checks that fell due. */
   pass(ms: number): Promise<void>;
   /** Returns the results of SHOW SERIES and SHOW MEASUREMENTS, and the number of shards. */
@@ -23,22 +23,27 @@ async function openKept(): Promise<Kept> {
   const fixture = await openQueryFixture();
   const { shard, clock, models, ask } = fixture;
   await ask("CREATE RETENTION POLICY short ON db DURATION 2h REPLICATION 1 DEFAULT");
-  const keeper = new RetentionEnforcer({ shard, clock, models, warn: (text) => assert.fail(text) });
+  const enforcer = new RetentionEnforcer({
+    shard,
+    clock,
+    models,
+    warn: (text) => assert.fail(text),
+  });
   const pass = async (ms: number): Promise<void> => {
     await clock.advance(ms);
-    await keeper.check();
+    await enforcer.check();
   };
   const known = async (): Promise<string> => {
     const names = [await ask("SHOW SERIES"), await ask("SHOW MEASUREMENTS")];
     const shards = models.storage.windows().length;
     return [...names, shards].join(" ").replaceAll(/"(?:columns|series|name)":/g, "");
   };
-  return { ...fixture, keeper, pass, known };
+  return { ...fixture, enforcer, pass, known };
 }
 
 test("RetentionEnforcer drops windows that expired, and series without points", async (t) => {
-  const { clock, write, ask, pass, known, keeper, queries } = await openKept();
-  t.after(() => keeper.close());
+  const { clock, write, ask, pass, known, enforcer, queries } = await openKept();
+  t.after(() => enforcer.close());
   const hour = Math.floor(clock.now() / HOUR_MS);
   const at = (hours: number): string => `${(hour + hours) * HOUR_MS + 1}000000`;
   await write(`m,host=a v=1 ${at(0)}\nm,host=b v=1 ${at(0)}\nn v=1 ${at(0)}\n`);
@@ -59,7 +64,7 @@ test("RetentionEnforcer drops windows that expired, and series without points", 
 });
 
 test("RetentionEnforcer checks soon after it starts and by itself every half hour", async (t) => {
-  const { clock, write, known, keeper: first, shard, ask, models } = await openKept();
+  const { clock, write, known, enforcer: first, shard, ask, models } = await openKept();
   await write(`m v=1 ${clock.now()}000000`);
   await ask("ALTER RETENTION POLICY short ON db DURATION 6h");
   await clock.advance(3 * HOUR_MS + RETENTION_CHECK_INTERVAL_MS);
@@ -67,21 +72,26 @@ test("RetentionEnforcer checks soon after it starts and by itself every half hou
   assert.match(await known(), / 1$/);
   await first.close();
   await clock.advance(4 * HOUR_MS);
-  const keeper = new RetentionEnforcer({ shard, clock, models, warn: (text) => assert.fail(text) });
-  t.after(() => keeper.close());
+  const enforcer = new RetentionEnforcer({
+    shard,
+    clock,
+    models,
+    warn: (text) => assert.fail(text),
+  });
+  t.after(() => enforcer.close());
   await clock.advance(RETENTION_FIRST_CHECK_DELAY_MS);
-  await keeper.idle();
+  await enforcer.idle();
   await shard.flush();
   assert.match(await known(), / 0$/);
   await write(`m v=1 ${clock.now()}000000`);
   await clock.advance(7 * HOUR_MS + RETENTION_CHECK_INTERVAL_MS);
-  await keeper.idle();
+  await enforcer.idle();
   assert.match(await known(), / 0$/);
 });
 
 test("RetentionEnforcer keeps what a shorter policy would delete for a day", async (t) => {
-  const { clock, write, known, keeper, ask, pass } = await openKept();
-  t.after(() => keeper.close());
+  const { clock, write, known, enforcer, ask, pass } = await openKept();
+  t.after(() => enforcer.close());
   await ask("ALTER RETENTION POLICY short ON db DURATION 30d");
   await write(`m v=1 ${clock.now()}000000`);
   await clock.advance(50 * HOUR_MS);

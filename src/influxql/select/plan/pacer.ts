@@ -22,7 +22,7 @@ export function runWithoutPausing<T>(work: PausableWork<T>): T {
 export type PacingContext = Pick<SelectContext, "clock" | "pause" | "signal">;
 
 /**
- * Creates what a EventLoopPacer needs for background work, which has no client request to supply
+ * Creates what an EventLoopPacer needs for background work, which has no client request to supply
  * it.
  */
 export function createPacingContext(

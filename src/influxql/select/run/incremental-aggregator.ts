@@ -1,7 +1,7 @@
 /**
  * Computes the calls of a SELECT for one group and time span, with the same results as a query over
  * all time (see window-dependencies.ts). Each call becomes a timeline. The innermost per-window
- * aggregates are computed together, by an GroupAggregator without FILL.
+ * aggregates are computed together, by a GroupAggregator without FILL.
  */
 import { getOrCreate } from "../../../base/maps.ts";
 import type { Call } from "../../ast.ts";

@@ -42,28 +42,28 @@ class Database {
     onRemoved: () => {},
     onPartitions: () => {},
   });
-  readonly keeper: DedupIndexMaintainer;
+  readonly maintenance: DedupIndexMaintainer;
   readonly #publisher: Publisher;
   readonly #list = new EventList();
 
   constructor(clock: SimulatedClock, shard: Shard) {
     this.clock = clock;
     this.shard = shard;
-    this.keeper = new DedupIndexMaintainer(shard, clock, this.catalog);
-    this.#publisher = new Publisher(this.catalog, this.keeper.index, {
+    this.maintenance = new DedupIndexMaintainer(shard, clock, this.catalog);
+    this.#publisher = new Publisher(this.catalog, this.maintenance.index, {
       wallNow: () => clock.now(),
-      onPublished: (partition, { bytes }) => this.keeper.published(partition, bytes),
+      onPublished: (partition, { bytes }) => this.maintenance.published(partition, bytes),
       onScheduled: () => {},
       onFired: () => {},
     });
     shard.attach({
       rebuild: () => {
         this.#load();
-        this.keeper.rolledBack(shard.tip);
+        this.maintenance.rolledBack(shard.tip);
       },
     });
     this.#load();
-    this.keeper.start(shard.tip);
+    this.maintenance.start(shard.tip);
   }
 
   static async open(log: MemoryLog, clock: SimulatedClock): Promise<Database> {
@@ -110,7 +110,7 @@ class Database {
 
   /** Waits until all background work is finished and durable. */
   async settle(): Promise<void> {
-    await until(() => !this.keeper.index.hasWork, { everyTurn: true });
+    await until(() => !this.maintenance.index.hasWork, { everyTurn: true });
     await this.shard.tipDurable();
   }
 
@@ -127,7 +127,7 @@ class Database {
 
   /** Simulates a crash, which only the durable records survive. */
   async kill(): Promise<void> {
-    this.keeper.close();
+    this.maintenance.close();
     await this.shard.tipDurable();
   }
 }
@@ -153,7 +153,7 @@ test("DedupIndexMaintainer.start() does not advance the coverage too early when 
   await database.kill();
   database = await Database.open(log, clock);
   // The process crashes again after the first of two tables is written.
-  await until(() => database.keeper.index.segments > 0, { everyTurn: true });
+  await until(() => database.maintenance.index.segments > 0, { everyTurn: true });
   assert.equal(database.reach, 0);
   await database.kill();
   database = await Database.open(log, clock);
@@ -170,7 +170,7 @@ test("DedupIndexMaintainer.published() flushes ids before too many uncovered byt
   const ids = Array.from({ length: 40 }, (_, k) => `large-${k}`);
   for (const id of ids) database.publish([id], { size: 2 * 1024 * 1024 });
   await database.settle();
-  assert.equal(database.keeper.index.segments, 1);
+  assert.equal(database.maintenance.index.segments, 1);
   assert.ok(database.reach > 0);
   const figures = database.figures;
   assert.ok(database.shard.tip.get(partitionRowKey(1, 0)), "checkpoint");
@@ -185,7 +185,7 @@ test("DedupIndexMaintainer gives a duplicate the original's offset after a resta
   const clock = new SimulatedClock();
   let database = await Database.open(log, clock);
   const first = database.offset("a");
-  database.keeper.index.freeze();
+  database.maintenance.index.freeze();
   database.publish(["b"]);
   await database.settle();
   for (let k = 0; k < 5; k++) database.publish(["a"], { allowDuplicate: true });
@@ -198,7 +198,7 @@ test("DedupIndexMaintainer gives a duplicate the original's offset after a resta
 test("DedupIndexMaintainer.published() also advances the coverage over repeated ids", async () => {
   const database = await Database.open(new MemoryLog(), new SimulatedClock());
   database.publish(["a", "b", "c", "d"]);
-  database.keeper.index.freeze();
+  database.maintenance.index.freeze();
   await database.settle();
   for (let k = 0; k < 40; k++) {
     database.publish(["a", "b"], { size: 1024 * 1024, allowDuplicate: true });
@@ -214,12 +214,12 @@ test("DedupIndexMaintainer.expire() drops segments that are too old", async () =
   for (let k = 0; k < 5; k++) {
     assert.equal(database.publishRange(0, 100), 0);
     assert.equal(database.publishRange(0, 100), 100);
-    database.keeper.index.freeze();
+    database.maintenance.index.freeze();
     database.publish([`more-${k}`]);
     await database.settle();
-    assert.ok(database.keeper.index.segments <= 2);
+    assert.ok(database.maintenance.index.segments <= 2);
     clock.step(hour);
-    database.keeper.expire(clock.now() - hour + 1);
+    database.maintenance.expire(clock.now() - hour + 1);
   }
 });
 
@@ -231,7 +231,7 @@ test("DedupIndexMaintainer stays exact when the log fails", async () => {
   await database.shard.tipDurable();
   log.hold();
   database.publishRange(1000, 2000);
-  database.keeper.index.freeze();
+  database.maintenance.index.freeze();
   const lost = database.shard.tipDurable();
   log.failNext(new CronosError("DISK_FULL", "Disk is full"));
   log.release();

@@ -143,7 +143,7 @@ export class CrashMarkerFile {
     const done = before?.mark ?? this.#unwrittenAck;
     const mark = this.#markOf(delivery, done);
     if (mark === undefined) return;
-    if (done !== undefined) done.isTold = true;
+    if (done !== undefined) done.isReported = true;
     if (done === this.#unwrittenAck) this.#unwrittenAck = undefined;
     delivery.mark = mark;
     this.#write(mark);
@@ -156,7 +156,7 @@ export class CrashMarkerFile {
     if (mark === undefined) return;
     mark.needs = this.#needs(mark);
     mark.fate = crashMarkerState[fate];
-    if (mark.isTold) return;
+    if (mark.isReported) return;
     const isFew = this.#startedNow <= IMMEDIATE_ACKS_MAX || this.#unwrittenAck !== undefined;
     if (isFew || mark.fate === crashMarkerState.postponed) this.#write(mark);
     else this.#unwrittenAck = mark;
@@ -232,7 +232,7 @@ export class CrashMarkerFile {
       beforeNeeds: before === undefined ? 0 : this.#needs(before),
       place: slot,
       written: this.#shard.written,
-      isTold: false,
+      isReported: false,
     };
   }
 

@@ -51,7 +51,7 @@ export interface TrackedCrashMarker extends CrashMarker {
    * Whether the crash marker of the handler's next event already records this event's
    * acknowledgement.
    */
-  isTold: boolean;
+  isReported: boolean;
 }
 
 /** A shared scratch buffer. Writing words takes 20 ns per marker; Buffer's methods take 400 ns. */

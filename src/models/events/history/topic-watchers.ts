@@ -33,7 +33,7 @@ interface WatchedTopic {
   readonly watchers: Set<EventWatcher>;
   /** The monotonic time at which the current one-second sampling window began. */
   secondFrom: number;
-  told: number;
+  sentCount: number;
   skipped: number;
 }
 
@@ -53,7 +53,7 @@ export class TopicWatcherRegistry {
 
   /** Adds a watcher, and returns a function that removes it. */
   add(topic: TopicInfoForPartition, watcher: EventWatcher): () => void {
-    const fresh = { watchers: new Set<EventWatcher>(), secondFrom: 0, told: 0, skipped: 0 };
+    const fresh = { watchers: new Set<EventWatcher>(), secondFrom: 0, sentCount: 0, skipped: 0 };
     const watched = this.#topics.get(topic) ?? fresh;
     this.#topics.set(topic, watched);
     watched.watchers.add(watcher);
@@ -121,10 +121,10 @@ export class TopicWatcherRegistry {
     const now = this.#clock.monotonic();
     if (now >= watched.secondFrom + 1000) {
       watched.secondFrom = now;
-      watched.told = 0;
+      watched.sentCount = 0;
     }
-    const taken = Math.min(count, SECOND_NOTICES_MAX - watched.told);
-    watched.told += taken;
+    const taken = Math.min(count, SECOND_NOTICES_MAX - watched.sentCount);
+    watched.sentCount += taken;
     watched.skipped += count - taken;
     return taken;
   }

@@ -182,19 +182,19 @@ export class BatchCoordinator {
   }
 
   receive(tx: Transaction, message: Exclude<OutboxMessage, { kind: "copy" }>): void {
-    const { maintenance: keeper } = this;
+    const { maintenance } = this;
     if ("topic" in message) {
       const topic = this.#deps.catalog.find(topicRef(message.namespaceId, message.topic));
-      if (message.kind === "sweep") keeper.sweepTopic(tx, topic, message);
-      else if (message.kind === "probe") keeper.probe(tx, topic, message);
+      if (message.kind === "sweep") maintenance.sweepTopic(tx, topic, message);
+      else if (message.kind === "probe") maintenance.probe(tx, topic, message);
       else if (topic !== undefined) this.#release(tx, topic, message);
       return;
     }
     const batch = readJsonRow<BatchRow>(tx, batchRowKeys.batch(message.number));
     if (batch === undefined) return;
     if (message.kind === "ended") this.#count(tx, batch, message);
-    else if (message.kind === "probed") keeper.probed(tx, batch, message.isKnown);
-    else if (!allChildrenEnded(batch)) keeper.planSweep(tx, batch.number);
+    else if (message.kind === "probed") maintenance.probed(tx, batch, message.isKnown);
+    else if (!allChildrenEnded(batch)) maintenance.planSweep(tx, batch.number);
   }
 
   #count(

@@ -158,7 +158,7 @@ export class SeriesIndex implements DerivedState {
     return this.#renamed.storedName(measurementId, toBinaryString(key));
   }
 
-  /** Converts a stored tag name, such as one in an SeriesToCreate, to the name that users see. */
+  /** Converts a stored tag name, such as one in a SeriesToCreate, to the name that users see. */
   tagName(measurementId: number, stored: string): string {
     return fromBinaryString(this.#renamed.visibleName(measurementId, stored));
   }

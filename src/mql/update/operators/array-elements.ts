@@ -46,7 +46,7 @@ export const parseAddToSet: UpdateOperatorParser = (argument, _field, { collatio
         if (isPresent) missing.delete(encodeGroupKey(elements.value, collation));
       }
       if (missing.size === 0) return undefined;
-      return { appended: [...missing.values()], isToldWhole: false };
+      return { appended: [...missing.values()], isReportedWhole: false };
     },
     create: () => encodeRawArray([...values.values()]),
   };

@@ -52,7 +52,7 @@ function pushInto(array: RawValue, push: Push): ValueChange | undefined {
   const { values, position, sort, slice } = push;
   if (position === undefined && sort === undefined && slice === undefined) {
     const isEmpty = array.bytes[array.at + 4] === 0;
-    return values.length === 0 ? undefined : { appended: values, isToldWhole: isEmpty };
+    return values.length === 0 ? undefined : { appended: values, isReportedWhole: isEmpty };
   }
   const before = rawArrayElements(array);
   const after = pushed(before, push);
@@ -61,7 +61,7 @@ function pushInto(array: RawValue, push: Push): ValueChange | undefined {
     (position === undefined || position > before.length) &&
     after.length === before.length + values.length;
   if (isAppended && values.length > 0) {
-    return { appended: values, isToldWhole: before.length === 0 };
+    return { appended: values, isReportedWhole: before.length === 0 };
   }
   const changed = encodeRawArray(after);
   return areIdentical(array, changed) ? undefined : changed;

@@ -39,7 +39,7 @@ export interface MultiplexedStreamOptions {
 }
 
 /**
- * Serves an exchange. `outer` is the MultiplexedStream call itself, with its messages as raw bytes.
+ * Serves an exchange. `outer` is the Exchange call itself, with its messages as raw bytes.
  */
 export function serveMultiplexedStream(
   outer: InterceptedCall,

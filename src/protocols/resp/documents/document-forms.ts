@@ -80,7 +80,7 @@ function withObjectId(document: BsonDocument): BsonDocument {
 }
 
 /**
- * Converts a string of 24 hexadecimal digits to an ObjectId, because replies show ObjectIdGenerator
+ * Converts a string of 24 hexadecimal digits to an ObjectId, because replies show ObjectIds
  * that way. Returns other values unchanged.
  */
 export function coerceObjectId(value: BsonValue): BsonValue {

@@ -133,7 +133,7 @@ export class ShardForwarder {
    */
   forward(shard: number, command: ParsedCommand, isWrite: boolean): void {
     const sessionProxy = this.sessionOn(shard);
-    const last = this.#run?.guest === sessionProxy ? this.#run : undefined;
+    const last = this.#run?.proxy === sessionProxy ? this.#run : undefined;
     const expected = this.#client.connection.expect?.(last?.expected) as ReplyPlaceholder;
     const run = expected === last?.expected ? last : this.#newRun(sessionProxy, expected);
     run.left++;
@@ -225,7 +225,7 @@ export class ShardForwarder {
 class ForwardedCommandSequence implements ReplyWaiter {
   left = 0;
   mayHaveRun = false;
-  readonly guest: SessionProxy;
+  readonly proxy: SessionProxy;
   readonly expected: ReplyPlaceholder;
   readonly #onReplies: (run: ForwardedCommandSequence, count: number, isLost: boolean) => void;
 
@@ -234,7 +234,7 @@ class ForwardedCommandSequence implements ReplyWaiter {
     expected: ReplyPlaceholder,
     callback: (run: ForwardedCommandSequence, count: number, isLost: boolean) => void,
   ) {
-    this.guest = sessionProxy;
+    this.proxy = sessionProxy;
     this.expected = expected;
     this.#onReplies = callback;
   }

@@ -64,8 +64,8 @@ export class CrossShardWatchTracker {
 
   /** Clears the watches on all shards except `but`, where EXEC has already cleared them. */
   clear(but?: number): void {
-    for (const [shard, guest] of this.#sessions) {
-      if (shard === but || guest.isLost) continue;
+    for (const [shard, proxy] of this.#sessions) {
+      if (shard === but || proxy.isLost) continue;
       this.#routingContext.forwarder.ask(shard, unwatch, "parts").catch(() => {});
     }
     this.#sessions.clear();
