@@ -30,18 +30,22 @@ import { findEventIdByteRange } from "../messages/stored-event.ts";
 import type { Topic } from "../topics/topic.ts";
 
 /**
- * The limit on the size of the blocks whose ids are not in segments yet. Reading this many bytes at
- * startup takes about 0.2 s.
+ * The limit on the total size of the event blocks whose ids are indexed only in memory. Startup
+ * must read these blocks again, which takes about 0.2 s at this size.
  */
 const UNFLUSHED_BYTES_MAX = 64 * 1024 * 1024;
 /**
- * The number of write steps (about 0.3 ms each) per tick when the background work falls behind:
- * this many for each table beyond the first that waits to be written, or when too many segments
- * wait to be merged. A table takes 55 steps, so few tables wait however many ids a tick adds.
+ * The number of write steps (about 0.3 ms each) per tick when writing the index to disk falls
+ * behind. It applies once for each waiting id table beyond the first, or once if too many segments
+ * wait to be merged. Writing a table takes 55 steps, so few tables wait however many ids a tick
+ * adds.
  */
 const SLICES_BEHIND = 8;
 const SEGMENTS_MAX = 16;
-/** If startup read more than this, the ids are flushed so that the next startup can skip them. */
+/**
+ * If startup had to index more block bytes or ids than this, the ids are written to disk so that
+ * the next startup can skip their blocks.
+ */
 const FILLED_BYTES_MAX = 16 * 1024 * 1024;
 const FILLED_IDS_MAX = 50_000;
 
@@ -55,7 +59,10 @@ export class DedupIndexMaintainer {
   readonly #shard: Shard;
   readonly #clock: Clock;
   readonly #catalog: TopicCatalog;
-  /** The partitions that have ids in the active table. */
+  /**
+   * The partitions that have ids in the active table, the in-memory hash table that receives new
+   * ids.
+   */
   #touched = new Set<Partition>();
   /** The total size of the blocks whose ids are in the active table. */
   #unflushedBytes = 0;
@@ -63,7 +70,10 @@ export class DedupIndexMaintainer {
   /** Whether start() is adding the ids of stored blocks. */
   #isFilling = false;
   #filledIds = 0;
-  /** Whether the next background step must freeze the active table, even if it is not full. */
+  /**
+   * Whether the next background step must queue the in-memory table of new ids for writing to disk
+   * (freeze it), even if it is not full.
+   */
   #isFreezeDue = false;
   #stepping = false;
   #closed = false;
@@ -87,8 +97,9 @@ export class DedupIndexMaintainer {
       for (const partition of topic.partitions) this.#readBlocks(view, topic, partition);
     }
     this.#isFilling = false;
-    // Tables that filled up during loading do not store the offsets up to which ids are indexed, so
-    // write one more table that does.
+    // Write the current id table to disk if loading read many blocks or filled other tables. Those
+    // tables do not store the offsets up to which ids are indexed, which the next startup needs in
+    // order to skip the blocks.
     const bytesMax = Math.min(FILLED_BYTES_MAX, unreachedBytesMax);
     const hasReadMuch = this.#unflushedBytes > bytesMax || this.#filledIds > FILLED_IDS_MAX;
     if (this.index.backlog > 0 || hasReadMuch) this.#isFreezeDue = true;
@@ -176,7 +187,8 @@ export class DedupIndexMaintainer {
   }
 
   /**
-   * Writes one slice per tick of the event loop, or several if the background work falls behind.
+   * Runs one bounded step of writing or merging index segments per tick of the event loop, or
+   * several if that work falls behind.
    */
   #step(): void {
     const { backlog, segments } = this.index;
@@ -229,8 +241,8 @@ export class DedupIndexMaintainer {
       });
       isRead = true;
     }
-    // Add the partition only after the loop, so that a table that fills up in the loop does not
-    // record the partition as fully indexed.
+    // Add the partition to `#touched` only after the loop. Otherwise an id table that fills up in
+    // the loop would record the partition as fully indexed.
     if (isRead) this.#touched.add(partition);
   }
 
@@ -274,8 +286,8 @@ export class DedupIndexMaintainer {
     if (isThere) return;
     if (first !== undefined) {
       const isFull = entries >= REPLACED_ENTRIES_PER_ID_MAX;
-      // Ask for the earlier event's progress only if the topic is open here. While it is being
-      // moved to this shard, its groups are not known yet.
+      // Check whether the earlier event is finished only if the topic is loaded on this shard. The
+      // check needs the topic's groups, which are not known while it is still being moved here.
       const isOpen = this.#catalog.find(topic.ref) === topic;
       if (isOpen ? eventCompletionStateOf(view, first) === "unfinished" : isFull) {
         return this.index.addRepeat([hash1, hash2], view, own);

@@ -19,7 +19,7 @@ import type { DedupSegmentMeta } from "./dedup-segment.ts";
 import { WORDS_PER_ENTRY } from "./dedup-table.ts";
 import { dedupPageKey } from "../topics/rows.ts";
 
-/** The number of pages written in one slice (64 KiB, about 0.3 ms). */
+/** The number of pages that one writeSlice() call writes (64 KiB, about 0.3 ms). */
 export const DEDUP_PAGES_PER_WRITE = 16;
 
 /** A stream of index entries, sorted by (hash1, hash2). */
@@ -37,7 +37,10 @@ export class DedupSegmentWriter {
   readonly #summary: Uint32Array;
   readonly #filter: Uint32Array;
   readonly #page = new Uint32Array(DEDUP_WORDS_PER_PAGE);
-  /** The number of the next page to write. The summary pages follow the entry pages. */
+  /**
+   * The number of the next page to write. The entry pages come first, then the pages of the summary
+   * (the Bloom filter and each entry page's first hash).
+   */
   #next = 0;
 
   constructor(id: number, source: DedupEntrySource) {
@@ -66,7 +69,10 @@ export class DedupSegmentWriter {
     return this.#next === pagesAll;
   }
 
-  /** Writes the meta row. `newest` is an upper bound of the creation times of the events. */
+  /**
+   * Completes the segment by writing its metadata row, and returns it. `newest` is an upper bound
+   * of the creation times of its events.
+   */
   finish(tx: Transaction, newest: number): DedupSegment {
     const { entries } = this.#source;
     const meta: DedupSegmentMeta = { id: this.id, entries, filterWords: this.#filterWords, newest };

@@ -58,7 +58,10 @@ export function entryPageCount(entries: number): number {
   return Math.ceil(entries / DEDUP_ENTRIES_PER_PAGE);
 }
 
-/** A completely written segment, with its summary in memory. */
+/**
+ * A completely written, sorted list of id hashes. Only its summary (a Bloom filter and each page's
+ * first hash) is kept in memory.
+ */
 export class DedupSegment {
   readonly id: number;
   readonly entries: number;
@@ -166,7 +169,10 @@ function readWords(view: ReadView, key: Key, count: number): Uint32Array {
   return words;
 }
 
-/** Loads the summaries of all complete segments, ordered by segment id. */
+/**
+ * Returns all completely written segments in id order, with their Bloom filters and page indexes
+ * loaded.
+ */
 export function loadDedupSegments(view: ReadView): DedupSegment[] {
   const segments: DedupSegment[] = [];
   for (const [key, row] of view.range(dedupSegmentPrefix, prefixUpperBound(dedupSegmentPrefix))) {

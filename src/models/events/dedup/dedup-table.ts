@@ -23,8 +23,8 @@ export type DedupCandidateVisitor = (partition: number, offset: number) => boole
 /** The number of slots in a new table (80 KiB). */
 export const TABLE_SLOTS_MIN = 4096;
 /**
- * The maximum number of slots (4 MiB). A larger table would save merges, but the steps that cannot
- * be split would take longer: growing, clearing, and reloading its ids after a restart.
+ * The maximum number of slots (4 MiB). A larger table would mean fewer segments to merge on disk,
+ * but would block the event loop longer when it grows, is cleared, or is refilled after a restart.
  */
 export const TABLE_SLOTS_MAX = 256 * 1024;
 /**
@@ -34,8 +34,9 @@ export const TABLE_SLOTS_MAX = 256 * 1024;
 const LOAD_MAX = 0.75;
 export const TABLE_ENTRIES_MAX = TABLE_SLOTS_MAX * LOAD_MAX;
 /**
- * The maximum distance between an entry and its home slot. Well-distributed hashes stay below a few
- * hundred. Many equal hashes make the table full early instead of making it slow.
+ * The maximum distance between an entry and the slot that its hash selects. With well-distributed
+ * hashes it stays below a few hundred. At the limit add() reports the table as full, so that many
+ * equal hashes cannot make it slow.
  */
 export const PROBE_DISTANCE_MAX = 1024;
 

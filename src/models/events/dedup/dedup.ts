@@ -46,16 +46,17 @@ const SEGMENT_ID_MAX = 0xffffffff;
  */
 export const INDEXED_REPEATS_PER_ID_MAX = 64;
 /**
- * The approximate number of entries that a table keeps for the finished, replaced events of one id.
- * It is limited because every lookup of the id visits them, and an id may be replaced indefinitely.
+ * The approximate maximum number of entries that an in-memory table keeps for one id whose finished
+ * events were replaced by newer ones. It is limited because every lookup of the id visits them, and
+ * an id may be replaced indefinitely.
  */
 export const REPLACED_ENTRIES_PER_ID_MAX = 16;
 
 interface FrozenTable {
   readonly table: DedupTable;
   /**
-   * Stores the offsets up to which ids are in segments once this table is written. A rollback
-   * clears it, because those offsets may be assigned again.
+   * The callback that, when this table is written to disk, stores each partition's offset up to
+   * which ids are indexed. A rollback clears it, because new events may then reuse those offsets.
    */
   coverage: DedupCheckpointWriter | undefined;
 }
@@ -83,23 +84,25 @@ export class DedupIndex {
   #hasStrayPages = false;
 
   /**
-   * `onFreeze` is called when a table of ids becomes read-only, which add() can cause in the middle
-   * of an operation. It must capture only offsets whose ids have been added.
+   * `onFreeze` is called when a table of ids becomes read-only, and returns a function that stores
+   * the offsets up to which ids are indexed. add() can trigger it in the middle of an operation, so
+   * it must include only offsets whose ids have already been added.
    */
   constructor(onFreeze: () => DedupCheckpointWriter) {
     this.#onFreeze = onFreeze;
   }
 
   /**
-   * The number of frozen tables that step() has not written yet. Each takes 4 MiB, so a caller that
-   * adds many ids must call step() often.
+   * The number of read-only (frozen) id tables that step() has not written to disk yet. Each takes
+   * 4 MiB, so a caller that adds many ids must call step() often.
    */
   get backlog(): number {
     return this.#frozen.length;
   }
 
   /**
-   * The number of frozen tables that step() has written, excluding writes that were rolled back.
+   * The number of in-memory id tables that step() has written to disk, excluding writes that were
+   * rolled back.
    */
   get tablesWritten(): number {
     return this.#tablesWritten;
@@ -142,8 +145,9 @@ export class DedupIndex {
   }
 
   /**
-   * Recovers from a rollback to `view`. Tables whose segment was not durable are written again.
-   * They no longer store the offsets up to which ids are indexed; the next table to be frozen does.
+   * Recovers from a rollback to `view`. Id tables whose write was not durable are queued again. No
+   * queued table stores the offsets up to which ids are indexed, since new events may reuse them;
+   * the next table to be queued does.
    */
   reload(view: ReadView): void {
     this.#tablesWritten -= this.#written.length;
@@ -155,7 +159,8 @@ export class DedupIndex {
 
   /**
    * Visits the locations at which an event with these hashes may be stored. Stops and returns true
-   * as soon as `visit` returns true. `view` must be the tip. The visitor must not call the index.
+   * as soon as `visit` returns true. `view` must be the shard's newest state. The visitor must not
+   * call the index.
    */
   // oxlint-disable-next-line max-params -- called for every event: an object would be garbage
   candidates(hash1: number, hash2: number, view: ReadView, visit: DedupCandidateVisitor): boolean {
@@ -192,7 +197,10 @@ export class DedupIndex {
     return this.candidates(primaryHashOfRepeatedId(hash1), hash2, view, visit);
   }
 
-  /** Adds an event whose id has an entry already; candidates() does not visit it. */
+  /**
+   * Indexes a further event with an id that is already indexed. Only repeats() visits it, not
+   * candidates().
+   */
   addRepeat(
     hashes: readonly [number, number],
     view: ReadView,
@@ -361,10 +369,13 @@ export class DedupIndex {
     tx.onDurable(() => this.#retire(frozen));
   }
 
-  /** Releases a table whose segment has become durable, and keeps it as the spare if possible. */
+  /**
+   * Releases an in-memory table once its copy on disk is durable, and keeps it for reuse if
+   * possible.
+   */
   #retire(frozen: FrozenTable): void {
-    // Keep the table if a rollback has queued it for writing again. It then becomes a second
-    // segment, which is harmless.
+    // Keep the table if a rollback has queued it for writing again. Its ids then end up in two
+    // segments, which is harmless.
     if (!this.#written.includes(frozen)) return;
     this.#written = this.#written.filter((other) => other !== frozen);
     if (this.#spare !== undefined || frozen.table.slots !== this.#active.slots) return;

@@ -28,7 +28,7 @@ import {
 export const DEDUP_GRACE_MS_MAX = 600_000;
 export const FINISH_TIMES_PER_ROW = 16;
 const TIME_BYTES = 6;
-/** An upper bound of the space that the key of either kind of row takes in a log record. */
+/** An upper bound of the space that the key of a row written by this file takes in a log record. */
 const KEY_BYTES = 32;
 /** The maximum number of rows that one operation checks for expired times. */
 const OPERATION_ROWS = 1024;
@@ -72,7 +72,10 @@ export function lastFinishTime(
   return last;
 }
 
-/** Returns the due time up to which private subscriptions have consumed the partition, or 0. */
+/**
+ * Returns the due time up to which subscriptions without a named group have consumed the partition,
+ * or 0.
+ */
 export function readConsumedDueTime(view: ReadView, { topic, number }: Partition): number {
   const value = view.get(consumedWatermarkKey(topic.id, number));
   return value === undefined ? 0 : (timesOf(value)[0] as number);
@@ -107,7 +110,8 @@ export function expireFinishTimes(
 function recordConsumed(tx: Transaction, partition: Partition, due: number): void {
   for (const { ephemeral } of partition.positions) if (!ephemeral) return;
   if (due <= readConsumedDueTime(tx, partition)) return;
-  // Store the due time plus dedupGraceMs(), so that the row is rewritten only once in that period.
+  // Store the due time plus dedupGraceMs(). Events due within that margin then need no write, so
+  // the row is rewritten only once per such period.
   const value = Buffer.alloc(TIME_BYTES);
   value.writeUIntLE(due + dedupGraceMs(partition), 0, TIME_BYTES);
   putWithReserve(tx, consumedWatermarkKey(partition.topic.id, partition.number), value);

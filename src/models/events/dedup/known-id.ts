@@ -22,8 +22,8 @@ export type EventCreationOrder = readonly [createdAt: number, partition: number,
 
 /**
  * Returns whether `event` was stored before `other`. `replace` and `allowDuplicate` can leave
- * several remembered events with one id. A duplicate gets the receipt of the oldest, because the
- * order in the index changes with restarts and moves.
+ * several events with one id, and a duplicate publish reports the oldest. The index order cannot
+ * decide that, because it changes with restarts and moves between shards.
  */
 export function wasEventStoredBefore(
   event: EventCreationOrder,
@@ -37,8 +37,9 @@ export function wasEventStoredBefore(
 export type EventCompletionState = "unfinished" | "dead" | "finished";
 
 /**
- * Returns whether the event's id still causes duplicates. `now` must be wall-clock time, because
- * shard time may be far ahead and would expire the id early.
+ * Returns whether a new event with this event's id would still be a duplicate. `now` must be
+ * wall-clock time, because the shard's clock, which never goes back, may be far ahead and would
+ * expire the id early.
  */
 export function isIdInDedupWindow(view: ReadView, event: LocatedEvent, now: number): boolean {
   const { partition, offset, stored } = event;

@@ -109,7 +109,8 @@ function* neededOffsets(
   for (const row of inSteps(view, times, times + encodeKeyU48(end))) {
     yield row && { offset: eventOffsetFromKeySuffix(row[0]), count: FINISH_TIMES_PER_ROW };
   }
-  // An event that was due at this time or later is remembered even if it was finished immediately.
+  // The earliest due time for which an event's id is still deduplicated even if the event was
+  // finished immediately.
   const dueSince = now - partition.topic.settings.dedupTtlMs - dedupGraceMs(partition) + 1;
   const log = { low: firstFiredSequence(view, partition), high: partition.nextSequence };
   const recent = firstSequenceFiredSince(view, partition, { ...log, time: dueSince });
@@ -122,12 +123,15 @@ function* neededOffsets(
     if (row === undefined) yield undefined;
     else yield* decodeFiredRowSpans(row);
   }
-  // Retention may have removed recently due events from the fired log, so scan the blocks. In that
-  // case few old blocks remain.
+  // Also scan the event blocks if retention may have removed recently due events from the log of
+  // due events (the fired log). In that case few old blocks remain to be read.
   if (recent === log.low && log.low > 0) yield* dueInBlocks(view, partition, { dueSince, end });
 }
 
-/** Returns the sequence number before which all events of the fired log are settled. */
+/**
+ * Returns the sequence number in the log of due events (the fired log) before which consumers have
+ * finished all events, or moved them to retry, parked or dead letter rows.
+ */
 function firstUnfinished(
   view: ReadView,
   partition: Partition,

@@ -60,8 +60,8 @@ export function ackOrNackInTransaction(
   }
   if (delivery.isSettling) throw beingSettled();
   if (delivery.member === undefined && delivery.startedAt === undefined) {
-    // The event was taken out of the queue. Lease it, so that it returns if this operation is
-    // undone.
+    // The lookup took the event out of the queue, and no consumer has it. Give it a lease with a
+    // timeout, so that it is not left stranded if this operation is undone.
     dispatcher.lease(delivery);
     dispatcher.extend(delivery, CONSUMER_RECONNECT_TIMEOUT_MS);
   }

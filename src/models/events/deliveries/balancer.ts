@@ -22,7 +22,9 @@ import type {
 /** The interval between two checks of a group. */
 const CHECK_INTERVAL_MS = 100;
 const SILENCE_MS = 1000;
-/** The interval at which the number of events that a silent member may hold is doubled again. */
+/**
+ * The interval between two doublings of the prefetch limit of a member that has stopped responding.
+ */
 const DOUBLING_INTERVAL_MS = 200;
 /** The longest time that an event waits in a busy member's buffer while another member is idle. */
 const BUFFERED_MS = 1000;
@@ -97,9 +99,10 @@ export class DeliveryBalancer {
   }
 
   /**
-   * Takes urgent events back from the buffers of slow members. The faster member must have finished
-   * an event, not just started one. Otherwise an urgent event would go back and forth between two
-   * slow members, and always miss the moment when a handler is free.
+   * Requeues urgent events that wait in a slow member's buffer while a faster member handles less
+   * urgent ones. The faster member must have finished such an event, not just started it. Otherwise
+   * an urgent event would go back and forth between two slow members, and always miss the moment
+   * when a handler is free.
    */
   #shareUrgent(group: Group): void {
     const old = this.#clock.monotonic() - BUFFERED_MS;
@@ -136,7 +139,10 @@ function mayInvertPriorities({ members, topic }: Group): boolean {
   return false;
 }
 
-/** Returns whether the member has buffered deliveries and supports revocations. */
+/**
+ * Returns whether the member has deliveries that no handler has started, and lets the server take
+ * them back.
+ */
 function canShare({ isReturning, buffered }: GroupMember): boolean {
   return isReturning && buffered.size > 0;
 }
@@ -162,8 +168,8 @@ function hasSurplus(group: Group): boolean {
 
 function couldTakeMore(member: GroupMember): boolean {
   const { isPaced, isStuck, isReturning, credits } = member;
-  // Exclude members that can reconnect (`isReturning`), because they request more credits
-  // themselves.
+  // Exclude members that can reconnect (`isReturning`), because such clients ask for a higher
+  // prefetch limit themselves.
   if (!isPaced || isStuck || isReturning || credits > 0 || member.isBusy) return false;
   return member.partitions.some((at) => at.hasWork);
 }

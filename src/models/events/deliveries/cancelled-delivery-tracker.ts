@@ -31,14 +31,15 @@ export class CancelledDeliveryTracker {
   }
 
   /**
-   * Starts tracking a delivery that is about to be revoked. It is counted toward the concurrency
-   * limit a second time, because the revocation subtracts it once.
+   * Starts tracking a delivery that is about to be revoked. Revoking frees its concurrency slot
+   * although its handler still runs, so this takes another slot for it.
    */
   add(delivery: Delivery): void {
     count(delivery);
     if (delivery.member !== undefined) delivery.member.cancelledWork++;
-    // An existing lease also implies a remote handler: after a restart, a delivery has a lease but
-    // no member until its consumer reconnects.
+    // Treat the handler as running in another process also if the delivery has a stored lease.
+    // needsLease() checks the delivery's member, and after a restart there is none until the
+    // consumer reconnects.
     const isRemote = needsLease(delivery) || delivery.leaseKey !== undefined;
     if (isRemote) this.#write((tx) => putLease(tx, delivery, "cancelled"));
     this.keep(delivery, delivery.endsAt - this.#clock.monotonic());

@@ -32,7 +32,10 @@ import type { TopicRef } from "../messages/topic-ref.ts";
 import { topicMovedError } from "../topics/topic.ts";
 import type { Topic } from "../topics/topic.ts";
 
-/** The default credits of a private subscription, which does not share its events with others. */
+/**
+ * The default limit on unacknowledged events (credits) for a private subscription, which does not
+ * share its events with others.
+ */
 const PRIVATE_CREDITS = 1000;
 const CLAIM_MS = 100;
 const CLAIM_TRIES = 100;
@@ -47,8 +50,8 @@ export interface SubscribeRequest {
   readonly from: SeekTarget;
   readonly replay: boolean;
   /**
-   * The number of events that the consumer may hold. If undefined, it adapts to the consumer's
-   * speed.
+   * The maximum number of unacknowledged events that the consumer may have. If undefined, it adapts
+   * to the consumer's speed.
    */
   readonly credits: number | undefined;
   readonly subscriptionId: string | undefined;
@@ -62,7 +65,10 @@ export interface SubscribeRequest {
   readonly heldIds: readonly string[] | undefined;
   /** The member's previous state, if it resubscribes because its topic moved to this shard. */
   readonly moved?: MemberStateForTopicMove | undefined;
-  /** The ephemeral group to use in a divided topic, where it must be the same on all shards. */
+  /**
+   * The name and id for the subscription's own ephemeral group. If the topic is divided among
+   * shards, they must be the same on all of them.
+   */
   readonly privateGroup?: Pick<Group, "name" | "id"> | undefined;
   /** `GroupMemberOptions` describes `takesByPriority` and `isBrief`. */
   readonly takesByPriority?: boolean;
@@ -87,7 +93,7 @@ export interface ConsumerManagerOptions {
   readonly settler: DeliveryOutcomeWriter;
   readonly responses: DeliveryResponseHandler;
   readonly results: EventResultStore;
-  /** The maximum credits of a subscription. */
+  /** The maximum number of unacknowledged events that any subscription may have. */
   readonly creditsMax: number;
   readonly random: Random;
   /** Called after a group was deleted, because retention may now be able to remove its events. */
@@ -106,8 +112,9 @@ export class ConsumerManager {
    * arrives.
    */
   claim = (topic: Topic, _group?: string): Promise<void> | undefined => {
-    // If part of the topic is on another shard, try again later: bindings start shortly before the
-    // sharding layer installs its own `claim` function.
+    // If some of the topic's partitions are on another shard, wait for the sharding layer to
+    // replace this default `claim` function with one that can fetch them. Built-in consumers
+    // (bindings) start shortly before that happens.
     return topic.isWhole ? undefined : this.#claimLater(topic);
   };
   readonly #options: ConsumerManagerOptions;
@@ -115,7 +122,10 @@ export class ConsumerManager {
   readonly #outcomeWriter: DeliveryOutcomeWriter;
   /** Ephemeral groups whose subscription ended, and that are to be removed. */
   readonly #endedGroups = new Set<Group>();
-  /** The maximum credits of a subscription. A change affects only new subscriptions. */
+  /**
+   * The maximum number of unacknowledged events that any subscription may have. A change affects
+   * only new subscriptions.
+   */
   creditsMax: number;
 
   constructor(options: ConsumerManagerOptions) {
@@ -134,8 +144,8 @@ export class ConsumerManager {
     const id = request.subscriptionId ?? randomName(random, "subscription");
     const given = request.group ?? request.moved?.group ?? request.privateGroup?.name;
     const name = given ?? randomName(random, "ephemeral");
-    // Skip the write if possible, so that a polling client does not wait each time for other
-    // clients' writes to become durable.
+    // Let a single poll join an existing group without a write, so that a polling client does not
+    // wait each time for other clients' writes to become durable.
     const known = request.isBrief === true ? this.#completeGroup(request.topic, name) : undefined;
     if (known !== undefined) return this.#join(known, { ...request, id }, subscriber);
     let reserved: Group | undefined;
@@ -170,7 +180,10 @@ export class ConsumerManager {
     await this.#removeIfUnused(group);
   }
 
-  /** Removes an ephemeral group and a provisional topic, unless a subscription still uses them. */
+  /**
+   * Removes the group if it is ephemeral, and its topic if that was created only by subscribing,
+   * unless a subscription still uses them.
+   */
   async #removeIfUnused(group: Group): Promise<void> {
     if (group.ephemeral) this.#endedGroups.add(group);
     else if (group.topic.awaited !== "forget") return;
@@ -183,7 +196,10 @@ export class ConsumerManager {
       .catch(() => undefined);
   }
 
-  /** Lets the member hold this many events, regardless of its measured speed. */
+  /**
+   * Raises the member's prefetch limit to at least `credits` events, regardless of its measured
+   * speed.
+   */
   allow(member: GroupMember, credits: number): void {
     member.pace.allow(credits);
     member.updateAvailability();
@@ -352,8 +368,9 @@ export class ConsumerManager {
     const dispatcher = this.#dispatcher;
     let { heldIds } = request.moved ?? request;
     if (namesake !== undefined) {
-      // Keep only the ids of deliveries that are still open. The id of a delivery that was rejected
-      // in the meantime must not claim its retry, which no handler has.
+      // Keep only the ids of deliveries that still await an outcome. The id of one that was
+      // rejected in the meantime would otherwise assign the event's retry to this member, although
+      // no handler is running it.
       heldIds = heldIds?.filter((id) => dispatcher.open.find(id)?.isOpen === true);
       const reason = `Subscription ${request.id} was opened again`;
       this.#remove(namesake, { kind: "gone", error: reason });
@@ -411,7 +428,8 @@ export class ConsumerManager {
       }
       const isAtFault = brokeOn === undefined || delivery === brokeOn;
       const outcome = isAtFault ? ({ ok: false, error } as const) : notAtFault;
-      // If the outcome cannot be stored, the delivery times out again.
+      // Ignore a failure to store the outcome: the delivery's timeout is then restarted, and ends
+      // it later.
       this.#outcomeWriter.settle(delivery, outcome).catch(() => undefined);
     }
   }
@@ -425,8 +443,8 @@ export class ConsumerManager {
 
   #checkExists(group: Group): void {
     if (this.#exists(group)) return;
-    // If a different object has the topic's id, the topic moved between shards, so report a move
-    // and not a deletion.
+    // Report a move, not a deletion, if the catalog has a new Topic object with the same id,
+    // because a move between shards replaces the object.
     const topic = this.#options.catalog.byId(group.topic.id);
     if (topic !== undefined && topic !== group.topic) throw topicMovedError(topic.name);
     throw new CronosError("NOT_FOUND", `Group ${group.name} was deleted`);

@@ -48,11 +48,14 @@ const HEAD_BYTES = 64;
 const head = Buffer.alloc(HEAD_BYTES);
 head.write("cronosdb events in work, version 1\n");
 /**
- * The maximum number of events that the file tracks. A crash does not count as an attempt for
- * further events.
+ * The maximum number of events that the file tracks at once. Further events get no crash marker, so
+ * a crash does not use up one of their attempts.
  */
 const MARKS_MAX = 65_536;
-/** Up to this many events per tick, each acknowledgement is written immediately. */
+/**
+ * While handlers start at most this many events in a tick, each acknowledgement is written to the
+ * file immediately. Beyond that, it is combined with the next write.
+ */
 const IMMEDIATE_ACKS_MAX = 16;
 const noMark = Buffer.alloc(BYTES_PER_CRASH_MARKER);
 
@@ -86,7 +89,10 @@ export class CrashMarkerFile {
   #startedNow = 0;
   /** The crash marker of an event whose acknowledgement is not written to the file yet. */
   #unwrittenAck: TrackedCrashMarker | undefined;
-  /** The crash markers of closed deliveries, whose space can be reused when `#durable` resolves. */
+  /**
+   * The crash markers of deliveries that have ended. Their space in the file can be reused when
+   * `#durable` resolves.
+   */
   #closedMarkers: TrackedCrashMarker[] = [];
   #durable: Promise<void> | undefined;
 
@@ -108,7 +114,8 @@ export class CrashMarkerFile {
     const marks = this.#read();
     /**
      * A crash marker may also record that the handler's previous event was acknowledged. Map the
-     * serial number of that event's marker to the log record that the acknowledgement depends on.
+     * serial number of that event's marker to the index of the log record that must have survived
+     * the crash for the acknowledgement to count.
      */
     const needsOfPrevious = new Map(marks.map((mark) => [mark?.before, mark?.beforeNeeds]));
     const left: { failed: CrashMarker[]; acknowledged: CrashMarker[] } = {
@@ -162,7 +169,10 @@ export class CrashMarkerFile {
     else this.#unwrittenAck = mark;
   }
 
-  /** Frees the crash marker of a closed delivery as soon as the delivery's outcome is durable. */
+  /**
+   * Frees the crash marker of a delivery that has ended, as soon as the delivery's outcome is
+   * durable.
+   */
   dropped(delivery: Delivery): void {
     const { mark } = delivery;
     if (mark === undefined) return;
@@ -237,7 +247,9 @@ export class CrashMarkerFile {
   }
 
   /**
-   * Returns the index of the log record that the acknowledgement depends on, or 0 if there is none.
+   * Returns the index of the log record that must survive a crash for the acknowledgement to count,
+   * as it may hold the handler's writes. Returns 0 if nothing was written since the handler
+   * started.
    */
   #needs({ fate, needs, written }: TrackedCrashMarker): number {
     if (fate !== crashMarkerState.inWork) return needs;
@@ -257,7 +269,8 @@ export class CrashMarkerFile {
     try {
       this.#file?.write(bytes, HEAD_BYTES + slot * BYTES_PER_CRASH_MARKER);
     } catch {
-      // Ignore a full or broken disk. Without the marker, a crash only repeats the same attempt.
+      // Ignore a full or broken disk. Without the marker, the event is merely redelivered after a
+      // crash with the same attempt number.
     }
   }
 

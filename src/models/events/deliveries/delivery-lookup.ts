@@ -1,8 +1,8 @@
 /**
- * Finds the event of a delivery id whose delivery is no longer open. This happens when an
+ * Finds the event of a delivery id whose delivery is no longer tracked. This happens when an
  * acknowledgement arrives after its timeout, over another connection, or after a restart of the
- * server. The work was done, so the acknowledgement is accepted, unless the event has been settled
- * or the group was moved by a seek.
+ * server. The work was done, so the acknowledgement is accepted, unless the event is already
+ * finished or the group was moved by a seek.
  */
 import { must } from "../../../base/assert.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
@@ -23,7 +23,10 @@ export interface DeliveryLookupDependencies {
   /** The deliveries that consumers currently hold. */
   readonly open: Iterable<Delivery>;
   readonly views: { readonly tip: ReadView; readonly durable: ReadView };
-  /** Creates a delivery without a member. */
+  /**
+   * Creates a delivery that is assigned to no consumer, so that an outcome can be stored for its
+   * events.
+   */
   unclaimed(group: Group, content: DeliveryContent): Delivery;
 }
 
@@ -101,14 +104,14 @@ export function readDeliveredEventBytes(
   return block === undefined || block.isGone(position) ? noBytes : block.event(position);
 }
 
-/** Returns the group's open delivery that contains this event, alone or in a batch. */
+/** Returns the group's outstanding delivery that contains this event, alone or in a batch. */
 export function findOpenDelivery(
   open: Iterable<Delivery>,
   group: Group,
   idFields: Pick<DeliveryIdFields, "partition" | "offset">,
 ): Delivery | undefined {
-  // Search a delivery's `events`, not its `spans`, which may also cover cancelled events of another
-  // partition.
+  // Search a delivery's `events`, not its ranges of queue entries (`spans`), which may also cover
+  // cancelled events of another partition.
   const isIt = ({
     partition,
     offset,

@@ -27,15 +27,21 @@ import { recordFinishTime } from "../dedup/finish-times.ts";
 import type { EventHistory } from "../history/event-history.ts";
 import type { AttemptHistoryEntry } from "../topics/history-entry.ts";
 
-/** An operation accepts no more outcomes once their failed events and results reach this size. */
+/**
+ * The size at which a batch of outcomes is ended, counting the copies of failed events and the
+ * handler results that it writes.
+ */
 const OPERATION_BYTES = 4 * 1024 * 1024;
-/** An upper bound of the size of the rate limit rows that are written with a position. */
+/**
+ * An upper bound of the size of the rate limit rows that are written together with a group's
+ * position in a partition.
+ */
 const LIMIT_BYTES = 1024;
 
 /**
  * A consumer's response to a delivery: success, or failure with an error message. The `also`
- * callback runs in the same operation. It must not throw, because that operation settles other
- * deliveries too.
+ * callback runs in the operation that stores the outcome. It must not throw, because that operation
+ * stores the outcomes of other deliveries too.
  */
 export type DeliveryOutcome = SuccessOutcome | FailureOutcome;
 
@@ -132,19 +138,21 @@ export class DeliveryOutcomeWriter {
 
   /**
    * Stores a delivery's outcome. When it is durable, resolves with the committed offset of the
-   * first event's partition. Rejects with NOT_FOUND if the delivery is closed or another outcome is
-   * being stored.
+   * first event's partition. Rejects with NOT_FOUND if the delivery has already ended or another
+   * outcome is being stored.
    */
   settle(delivery: Delivery, outcome: DeliveryOutcome): Promise<number> {
     if (!delivery.isOpen || delivery.isSettling) return Promise.reject(notOpenError());
     const invalid = findInvalidOutcomeError(delivery, outcome);
-    // A delivery with no member and no start was taken out of the queue for a late response.
+    // A delivery without a member and a start time was created only for a late response, by taking
+    // its event out of the queue.
     const isRecalled = delivery.member === undefined && delivery.startedAt === undefined;
     if (invalid !== undefined) {
       if (isRecalled) this.#dispatcher.giveBack(delivery);
       return Promise.reject(invalid);
     }
-    // In an ordered group, the event's key must stay occupied until the outcome is stored.
+    // In an ordered group, count the event as running, so that the next event with its key cannot
+    // start until the outcome is stored.
     if (isRecalled && delivery.group.order !== undefined) this.#dispatcher.lease(delivery);
     delivery.isSettling = true;
     delivery.isAcknowledged = outcome.ok;
@@ -361,7 +369,8 @@ export class DeliveryOutcomeWriter {
     const policy = { ...topic.jobs.retry, ...own };
     const defaultMs = topic.settings.retryBackoffMs;
     const { delayMs = computeBackoffMs(policy, { failures, defaultMs }, this.#random) } = outcome;
-    // Use the wall clock, because shard time may be ahead of it after a clock step.
+    // Use the wall clock. The shard's clock never goes back, so it stays ahead after the system
+    // clock was set back, which would delay the retry.
     const retryAt = this.#clock.now() + Math.floor(delayMs * backoffFactor);
     const postponed = outcome.postponesKey ? group.limiter?.keyOf(failure.event) : undefined;
     if (postponed !== undefined) {
@@ -377,7 +386,10 @@ export class DeliveryOutcomeWriter {
   }
 }
 
-/** Returns whether the delivery is still open, and rejects the pending request if it is not. */
+/**
+ * Returns whether the delivery still awaits an outcome, and rejects the pending request if it does
+ * not.
+ */
 function checkStillOpen({ delivery, reject }: Pending): boolean {
   if (!delivery.isOpen) reject(notOpenError());
   return delivery.isOpen;
@@ -393,8 +405,8 @@ function batchEnd(pending: readonly Pending[], from: number): number {
   while (end < pending.length && bytes < OPERATION_BYTES) {
     const { delivery, outcome } = pending[end++] as Pending;
     if (outcome.ok) {
-      // JSON takes up to six bytes per character, and a job batch stores a second copy of the
-      // result.
+      // Allow 12 bytes per character of the result: JSON takes up to six, and a job batch stores a
+      // second copy.
       bytes += 12 * (outcome.result?.length ?? 0);
       continue;
     }

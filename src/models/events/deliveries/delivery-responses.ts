@@ -55,8 +55,8 @@ export class DeliveryResponseHandler {
    * delivery has timed out.
    */
   settle(delivery: Delivery | string, outcome: DeliveryOutcome): Promise<number> {
-    // This call is not allowed inside a transaction's callback. execute() produces the error for
-    // that.
+    // This call is not allowed inside a transaction's callback. Neither is shard.execute(), so call
+    // it only to get its error.
     if (this.isInTransaction) return this.#deps.shard.execute(() => 0);
     const known = typeof delivery === "string" ? this.#dispatcher.open.find(delivery) : delivery;
     if (known?.isOpen === true) return this.#answered(known, outcome);
@@ -143,14 +143,17 @@ export class DeliveryResponseHandler {
     return topicId === undefined ? undefined : this.#deps.catalog.byId(topicId);
   }
 
-  /** Returns the delivery that now has this id's event, taking the event out of its queue. */
+  /**
+   * Returns the delivery that now has this id's event. If the event is queued, takes it out of the
+   * queue into a new delivery.
+   */
   recover(id: string): Delivery | undefined {
     return this.#recall(id)?.delivery;
   }
 
   /**
-   * Returns the open or leased delivery with this id. After a restart, a consumer may refer to a
-   * leased delivery before it has subscribed again.
+   * Returns the outstanding delivery with this id, including one that was restored from a stored
+   * lease. After a restart, a consumer may refer to such a delivery before it has subscribed again.
    */
   #findOpenOrLeased(id: string): Delivery | undefined {
     const { open } = this.#dispatcher;
@@ -160,7 +163,7 @@ export class DeliveryResponseHandler {
     if (place === undefined || delivery === undefined) return undefined;
     if (delivery.member !== undefined) return undefined;
     if (delivery.startedAt === undefined) {
-      // No consumer holds the event, so undo its removal from the queue.
+      // No consumer has the event. The lookup above took it out of the queue, so put it back.
       this.#dispatcher.giveBack(delivery);
       return undefined;
     }
@@ -219,8 +222,8 @@ export class DeliveryResponseHandler {
       results.acknowledgedLate(tx, group, { ...at, result: outcome.result });
       return true;
     });
-    // Accept a late response from a private subscription, whose events the dispatcher may have
-    // acknowledged on its behalf.
+    // The event is already finished. Report that as an error, except to a subscription with its own
+    // ephemeral group, whose events the dispatcher may have acknowledged on its behalf.
     if (!isDead && !group.ephemeral) throw unknownDeliveryError({ isSettled: true });
     return group.partitions.get(partition)?.committedOffset ?? 0;
   }
@@ -256,7 +259,8 @@ export class DeliveryResponseHandler {
       if (delivery.member !== undefined) throw alreadyRedeliveredError();
       return this.#outcomeWriter.settle(delivery, outcome);
     }
-    // Unless the event is leased, the lookup took it out of the queue, so put it back.
+    // If the delivery has neither a member nor a start time, the lookup of the id created it by
+    // taking its event out of the queue, so put the event back.
     if (delivery !== undefined && delivery.member === undefined) {
       if (delivery.startedAt === undefined) this.#dispatcher.giveBack(delivery);
     }

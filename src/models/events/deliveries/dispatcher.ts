@@ -42,10 +42,10 @@ export interface DispatchListener {
   timedOut(delivery: Delivery): void;
   /**
    * Called when no acknowledgement is expected, because the delivery's events no longer exist or
-   * its member is watch-only.
+   * its member only watches events and never responds.
    */
   done(delivery: Delivery): void;
-  /** Called when the delivery is closed, for any reason. */
+  /** Called when the delivery ends, whether it got an outcome, was requeued or was revoked. */
   dropped(delivery: Delivery): void;
 }
 
@@ -140,8 +140,9 @@ export class DeliveryDispatcher {
   }
 
   /**
-   * Handles a late response, which shows that a stuck consumer is alive. The sender is unknown, so
-   * every stuck member of the group gets another chance.
+   * Handles a response that arrived after its timeout, which shows that a consumer considered stuck
+   * is alive. The sender is unknown, so every stuck member of the group is marked as responsive
+   * again.
    */
   recordLateResponse(group: Group): void {
     for (const member of group.members.values()) if (member.isStuck) this.#markResponsive(member);
@@ -171,7 +172,8 @@ export class DeliveryDispatcher {
   }
 
   /**
-   * Registers a delivery as in progress while it has no member, as before its consumer reconnects.
+   * Registers a delivery as in progress although it has no member, for example while its consumer
+   * has yet to reconnect.
    */
   lease(delivery: Delivery): void {
     delivery.startedAt ??= this.#clock.monotonic();
@@ -198,7 +200,10 @@ export class DeliveryDispatcher {
     this.start(delivery);
   }
 
-  /** Closes a delivery. The caller must have stored its outcome or requeued its events. */
+  /**
+   * Ends a delivery and frees its share of the member's and the group's limits. The caller must
+   * have stored its outcome or requeued its events.
+   */
   drop(delivery: Delivery): void {
     if (!delivery.isOpen) return;
     delivery.isOpen = false;
@@ -219,8 +224,8 @@ export class DeliveryDispatcher {
   }
 
   /**
-   * Requeues the delivery's events without counting an attempt. A delivery whose outcome a
-   * transaction has written is left open until the transaction is durable.
+   * Requeues the delivery's events without counting an attempt. Does nothing if a transaction has
+   * written the delivery's outcome; the delivery then ends when that transaction is durable.
    */
   giveBack(delivery: Delivery): void {
     if (delivery.isSettledInTransaction) return;
@@ -249,8 +254,8 @@ export class DeliveryDispatcher {
   }
 
   /**
-   * Revokes those buffered events of a stuck member that other members can take. The rest stay,
-   * because they would only be sent to the same member again.
+   * Takes unstarted events back from a member that has stopped responding, if other members consume
+   * their partitions. The rest stay, because they would only be sent to the same member again.
    */
   relieveStuckMember(member: GroupMember): void {
     const others = member.waiting.filter(({ spans, retries }) => {
@@ -265,7 +270,10 @@ export class DeliveryDispatcher {
     else this.requestPump(group);
   }
 
-  /** Requeues the buffered events of all members that support revocations. */
+  /**
+   * Requeues the events that were sent but not started, for all members that let the server take
+   * deliveries back.
+   */
   #recallBuffered(group: Group): void {
     for (const member of group.members.values()) {
       if (member.handlers !== undefined && !member.isReturning) continue;
@@ -292,7 +300,7 @@ export class DeliveryDispatcher {
     this.takeBack(member, own, "Its consumer had no room for it");
   }
 
-  /** Removes the events of one partition from the group's open deliveries, after a seek. */
+  /** Removes the events of one partition from the group's outstanding deliveries, after a seek. */
   revokePartition(group: Group, at: GroupPartition, reason: string): void {
     const { number } = at.partition;
     for (const delivery of Array.from(this.open)) {
@@ -332,8 +340,9 @@ export class DeliveryDispatcher {
   }
 
   /**
-   * Reconciles the open deliveries after a rollback, which has requeued all of their events. An
-   * event that a handler is running is taken out of the queue again; other deliveries are revoked.
+   * Reconciles the outstanding deliveries after a rollback, which has requeued all of their events.
+   * An event that a handler is running is taken out of the queue again; other deliveries are
+   * revoked.
    */
   rebuilt(view: ReadView): void {
     for (const delivery of Array.from(this.open)) {
@@ -395,7 +404,9 @@ export class DeliveryDispatcher {
     this.requestPump(group);
   }
 
-  /** Counts a delivery that is already open toward the limits of its group. */
+  /**
+   * Counts the events of an existing delivery as running, for the concurrency limits of its group.
+   */
   count(delivery: Delivery): void {
     const { limiter } = delivery.group;
     delivery.keys = limiter && delivery.events.map(({ bytes }) => limiter.adopt(bytes));
@@ -437,7 +448,10 @@ export class DeliveryDispatcher {
     return delivery;
   }
 
-  /** Creates a delivery and charges it to the member's credits. send() passes it to the member. */
+  /**
+   * Creates a delivery and counts its events toward the member's limit on unacknowledged events.
+   * send() passes it to the member.
+   */
   assign(member: GroupMember, content: DeliveryContent): Delivery {
     const delivery = new Delivery({ group: member.group, member }, content, this.#hooks);
     const { events } = delivery;
@@ -462,19 +476,24 @@ export class DeliveryDispatcher {
     for (const { offset } of events) if (offset >= member.offset) member.offset = offset + 1;
     this.#listener.delivered(events.length);
     if (member.handlers !== undefined) {
-      // Start a retry's timeout immediately, because this event may be why the member hangs.
+      // If the member is suspected of hanging, start a retry's timeout immediately. The retried
+      // event may be the cause of the hang, and would not time out while it is only buffered.
       if (member.hangSuspicion.isActive && delivery.attempt > 1) this.start(delivery);
       else member.buffered.push(delivery);
       this.#startNext(member);
     }
     if (!member.subscriber.deliver(delivery)) member.isBlocked = true;
-    // An in-process consumer needs the event's bytes later, when a handler takes it, so keep them.
+    // Release the events' bytes, except for an in-process consumer (`handlers` is undefined), which
+    // needs them when a handler takes the event.
     if (member.handlers !== undefined) delivery.releaseBytes();
     if (member.isWatching) this.#listener.done(delivery);
     else if (member.credits <= 0) this.#makeWatchOnly(member);
   }
 
-  /** Makes a private subscriber watch-only if it has never responded to a delivery. */
+  /**
+   * If the member of an ephemeral group has never responded to a delivery, makes it watch-only: its
+   * events count as acknowledged when they are sent.
+   */
   #makeWatchOnly(member: GroupMember): void {
     if (!member.group.ephemeral || member.hasAnswered) return;
     member.isWatching = true;
@@ -497,7 +516,8 @@ export class DeliveryDispatcher {
     // Start nothing for a member that has left, because its buffered deliveries go back to the
     // queue.
     if (group.members.get(member.id) !== member) return;
-    // Assume that the handlers of a stuck member start nothing, since it would have responded.
+    // Mark nothing as started for a member that has been silent since a timeout. If one of its
+    // handlers had become free, it would have responded.
     if (member.isStuck && (member.isReturning || member.hangSuspicion.isActive)) return;
     while (buffered.size > 0 && member.inProgress + member.occupied < handlers) {
       this.start(buffered.shift() as Delivery);
@@ -511,7 +531,8 @@ export class DeliveryDispatcher {
   #timedOut(delivery: Delivery): void {
     const { member } = delivery;
     if (member === undefined && delivery.isUnconfirmed && !delivery.isSettling) {
-      // Requeue the event without counting a failure, because it may never have reached a handler.
+      // The delivery was restored from a lease written before sending, so it may never have reached
+      // a handler. Requeue the event without counting a failure.
       this.#listener.stopped(delivery);
       return this.giveBack(delivery);
     }
@@ -528,8 +549,9 @@ export class DeliveryDispatcher {
   }
 
   /**
-   * Suspects for a while that the member's handler hangs, so that its buffered events do not time
-   * out too. The period doubles each time that the member stays silent.
+   * Starts a period in which the member's handler is assumed to hang. Its buffered events then do
+   * not count as started, so they do not time out too. The period doubles each time that the member
+   * stays silent.
    */
   #suspectHang(member: GroupMember): void {
     const { hangSuspicion: doubt, group } = member;

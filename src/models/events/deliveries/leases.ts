@@ -42,7 +42,10 @@ export class LeaseStore {
     this.#dispatcher = options.dispatcher;
   }
 
-  /** Schedules a lease for a delivery that a handler has started. */
+  /**
+   * Schedules the write of a lease row, which reserves a started delivery for its consumer across a
+   * restart.
+   */
   started(delivery: Delivery): void {
     if (delivery.member?.isReturning !== true || !isSingleEventDelivery(delivery)) return;
     this.#unleased.push(delivery);
@@ -83,8 +86,9 @@ export class LeaseStore {
         const delivery = this.#dispatcher.createUnassigned(group, content);
         delivery.knownId = lease.id;
         delivery.leaseKey = key;
-        // Keep a cancelled delivery for the reconnect time plus one acknowledgement timeout. Its
-        // consumer does not claim it on reconnecting, but keeps extending its lease.
+        // Count a cancelled delivery as running for the reconnect time plus one acknowledgement
+        // timeout. Its consumer does not list it when it reconnects, so only the next lease
+        // extension shows that the handler still runs.
         this.#dispatcher.cancelledWork.keep(
           delivery,
           CONSUMER_RECONNECT_TIMEOUT_MS + delivery.ackTimeoutMs,

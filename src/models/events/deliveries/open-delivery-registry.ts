@@ -1,6 +1,6 @@
 /**
- * Keeps the open deliveries (assigned to a consumer and not yet settled or requeued) and their ids.
- * An id is created on demand, because consumers in the database's own process do not need one.
+ * Keeps the open deliveries (assigned to a consumer, without an outcome and not requeued) and their
+ * ids. An id is created on demand, because consumers in the database's own process do not need one.
  */
 import type { Random } from "../../../ports/random.ts";
 import {
@@ -44,7 +44,7 @@ export class OpenDeliveryRegistry {
     return this.#byId.get(id);
   }
 
-  /** Verifies and decodes a delivery id, whether or not its delivery is still open. */
+  /** Verifies and decodes a delivery id, even if its delivery has ended. */
   decodeId(id: string): DeliveryIdFields | undefined {
     return decodeDeliveryId(this.key, id);
   }

@@ -24,8 +24,9 @@ export interface UrgentEventAllowance {
 }
 
 /**
- * Returns whether urgent events may overtake prefetched events in this group. A group with limits
- * is excluded because it prefetches nothing, unless a member requests a number of credits.
+ * Returns whether urgent events may overtake prefetched events in this group. A group with
+ * concurrency or rate limits is excluded because it prefetches nothing, unless a member sets its
+ * own prefetch limit.
  */
 export function allowsPriorityOvertaking(group: Group): boolean {
   return group.topic.priorities.length > 0 && !group.ephemeral && !group.isLimited;
@@ -44,8 +45,9 @@ export function lowerPriorityPrefetches(member: GroupMember, now: number): reado
 }
 
 /**
- * Returns the extra capacity of each member whose buffered events are less urgent than a queued
- * event. The most recently active member comes first.
+ * Returns how many urgent events each member may receive beyond its prefetch limit, for the members
+ * whose buffered events are less urgent than a queued event. The most recently active member comes
+ * first.
  */
 export function urgentEventAllowances(group: Group, now: number): UrgentEventAllowance[] {
   const rooms = Array.from(group.members.values()).flatMap(
@@ -55,7 +57,8 @@ export function urgentEventAllowances(group: Group, now: number): UrgentEventAll
 }
 
 /**
- * Returns the deliveries that were assumed to be started, although the free handler took `urgent`.
+ * Returns the less urgent deliveries that the dispatcher marked as started when a handler became
+ * free, although that handler took `urgent` instead.
  */
 export function deliveriesWronglyMarkedStarted(
   member: GroupMember,
@@ -71,7 +74,7 @@ export function deliveriesWronglyMarkedStarted(
 }
 
 function urgentAllowanceOf(member: GroupMember, now: number): UrgentEventAllowance | undefined {
-  // Never exceed credits that a consumer requested explicitly, because it relies on that limit.
+  // Never exceed a prefetch limit that a consumer set explicitly, because it relies on that limit.
   if (!member.takesByPriority || !member.isPaced) return undefined;
   if (member.isStuck || member.isBlocked || member.buffered.size === 0) return undefined;
   const priority = urgentPriority(member, now);

@@ -31,7 +31,10 @@ import type { DeliverySender } from "./start-records.ts";
 const WRITE_AGAIN_MS = 1000;
 /** The maximum number of deliveries that one run makes before it yields to the event loop. */
 const DELIVERIES_PER_RUN = 64;
-/** The delay before an ordered group checks again whether overdue events have fired. */
+/**
+ * The delay before an ordered group checks again whether the overdue events that it waits for have
+ * reached its queue.
+ */
 const FIRING_WAIT_MS = 10;
 
 /** The methods of `Dispatcher` that the pump uses. */
@@ -87,8 +90,8 @@ export class DeliveryPump {
     const mayOvertake = allowsPriorityOvertaking(group);
     if (mayOvertake) this.#recallOvertaken(group, now);
     this.#serveAvailable(group, now);
-    // Send urgent events beyond the members' prefetch limits last, after the members with free
-    // credits, which are less busy, were served.
+    // Exceed prefetch limits for urgent events only now, so that members below their limits, which
+    // are less busy, get those events first.
     if (mayOvertake && !group.pumpScheduled) this.#serveUrgent(group, now);
     if (group.heldBack.length > 0) void this.#storeStarts(group);
   }
@@ -109,14 +112,15 @@ export class DeliveryPump {
       const groupCapacity = group.limiter?.capacity() ?? Number.POSITIVE_INFINITY;
       if (groupCapacity <= 0) return;
       const memberCapacity = Math.min(member.credits, groupCapacity);
-      // A stuck member gets events only from partitions that no other member serves.
+      // A member that has been silent since a timeout gets events only from partitions that no
+      // responsive member consumes.
       const partitions = member.isStuck
         ? member.partitions.filter((at) => !group.isServed(at))
         : member.partitions;
       const draft = this.#compose(member, partitions, { now, room: memberCapacity });
       if (draft.hasParked && !this.#park(group, draft)) {
-        // Parking failed, but the selected events have left their queues and must still be
-        // delivered.
+        // The write that sets aside (parks) events whose keys are at their limits failed. Still
+        // send the events selected for delivery, because they have left their queues.
         if (!draft.isEmpty) this.#handOut(member, draft);
         return;
       }
@@ -200,8 +204,8 @@ export class DeliveryPump {
   }
 
   /**
-   * Adds events from the partitions to the delivery being built: retries and parked events first,
-   * then by due time.
+   * Adds events from the partitions to the delivery being built. Retries and events that waited for
+   * a per-key limit (parked events) come first, then queued events by due time.
    */
   #fill(
     draft: DeliveryBatchBuilder,
@@ -231,8 +235,8 @@ export class DeliveryPump {
     draft.fill();
     const { awaited } = draft;
     if (awaited?.isBehind === true) this.request(group);
-    // Check the partition again shortly. Its overdue events normally wake the group when they fire,
-    // but not if they were cancelled.
+    // The group waits for this partition's overdue events, so check it again shortly. They normally
+    // wake the group when they are queued, but not if they were cancelled.
     else if (awaited !== undefined) this.#alarm.setAfter(awaited, FIRING_WAIT_MS);
     return draft;
   }
@@ -269,8 +273,9 @@ export class DeliveryPump {
 }
 
 /**
- * Passes the keys that have capacity again to each partition's own list, so that a partition does
- * not search through the keys of the other partitions.
+ * Passes the event keys that may be below their per-key limits again to each partition that has
+ * waiting events with them, so that a partition does not search through the keys of the other
+ * partitions.
  */
 function distributeReadyKeys({ limiter, partitions }: Group): void {
   if (limiter === undefined || limiter.ready.size === 0) return;

@@ -25,14 +25,15 @@ export interface DeliverySender {
 }
 
 /**
- * Holds the delivery back for storeDeliveryStarts() if its start must be stored first. Returns
- * false if the delivery can be sent immediately.
+ * Queues the delivery for storeDeliveryStarts() and returns true if it must be durably counted
+ * toward the group's limits before it is sent. Returns false if it can be sent immediately.
  */
 export function deferSendUntilStartStored(delivery: Delivery, member: GroupMember): boolean {
   const { group, events } = delivery;
   if (group.limiter === undefined || events.length === 0) return false;
-  // An ordered group always waits for the write, which also makes the outcome of the key's previous
-  // event durable. Otherwise a crash would repeat that event out of order.
+  // An ordered group always waits for a durable write before sending, because that also makes the
+  // outcome of the key's previous event durable. Otherwise a crash would repeat that event out of
+  // order.
   const isOrdered = group.order !== undefined;
   if (!isOrdered && !group.limiter.storesStarts && !needsLease(delivery)) return false;
   delivery.heldBackEvents = events.length;
@@ -42,8 +43,8 @@ export function deferSendUntilStartStored(delivery: Delivery, member: GroupMembe
 }
 
 /**
- * Stores the starts of the group's held-back deliveries, and sends them once that is durable. If
- * the write fails, requeues them and returns false.
+ * Stores the rate limit counts and leases for the deliveries that wait in `group.heldBack`, and
+ * sends the deliveries once that is durable. If the write fails, requeues them and returns false.
  */
 export async function storeDeliveryStarts(
   shard: Shard,
@@ -80,7 +81,10 @@ export async function storeDeliveryStarts(
   return isStored;
 }
 
-/** Refunds the rate limit for a held-back delivery that will not be sent. */
+/**
+ * Stops counting a delivery toward the rate limit, because it was waiting to be sent and now will
+ * not be.
+ */
 export function refundDeliveryRateLimit(delivery: Delivery): void {
   delivery.member?.releaseHeldBack(delivery, { isSent: false });
   for (const key of delivery.keys ?? []) delivery.group.limiter?.refund(key);
@@ -106,7 +110,8 @@ export function storeRateLimitRefunds(shard: Shard, groups: Iterable<Group>): vo
 }
 
 /**
- * Returns whether the delivery occupies a concurrency slot and its handler would survive a crash.
+ * Returns whether a lease must be stored for the delivery: it counts toward a concurrency limit,
+ * and its handler would keep running if the server crashed.
  */
 export function needsLease(delivery: Delivery): boolean {
   const { limits } = delivery.group;

@@ -22,18 +22,27 @@
 export const INITIAL_PREFETCH_EVENTS = 4;
 /** How long events may wait in a consumer's buffer. It is enough to hide a network round trip. */
 const BUFFER_MS = 50;
-/** The throughput ratios that a larger and a smaller window must reach in order to be kept. */
+/**
+ * The throughput, relative to that of the previous window size, that a doubled window (GAIN_MIN) or
+ * a halved window (LOSS_MAX) must reach in order to be kept.
+ */
 const GAIN_MIN = 1.25;
 const LOSS_MAX = 0.9;
 /** The number of full windows that are acknowledged before a window size is evaluated. */
 const TRIAL_WINDOWS = 3;
-/** The maximum number of measurements between trials. The pause doubles after each failed trial. */
+/**
+ * The maximum pause, in throughput measurements, before another window size is tried. The pause
+ * doubles each time that a tried size is reverted.
+ */
 const REST_MAX = 64;
 /** The longest time that all events of one delivery should take to handle. */
 const DELIVERY_MS_MAX = 500;
 /** The maximum adaptive batch size. Larger deliveries would only add latency. */
 const BATCH_MAX = 500;
-/** The initial batch size is the requested credits divided by this number. */
+/**
+ * The initial batch size is the prefetch limit that the consumer requested (its credits) divided by
+ * this number.
+ */
 const CREDITS_FOR_A_BATCH = 1000;
 
 export class AdaptivePrefetchWindow {
@@ -45,7 +54,10 @@ export class AdaptivePrefetchWindow {
   /** The number of events acknowledged since `#since`, during which the window was always full. */
   #events = 0;
   #since: number | undefined;
-  /** The window to revert to if the current trial fails, and its throughput in events per ms. */
+  /**
+   * The window size to revert to if the size being tried is no better, and its throughput in events
+   * per ms.
+   */
   #kept: number;
   #keptRate = 0;
   #trial: "up" | "down" | undefined;
@@ -54,8 +66,9 @@ export class AdaptivePrefetchWindow {
   #resting = 0;
 
   /**
-   * `first` is the initial window. `batch` and `credits` are the values that the consumer
-   * requested, if any. A consumer that requests very many credits is assumed to be fast.
+   * `first` is the initial window size. `batch` and `credits` are the batch size and prefetch limit
+   * that the consumer requested, if any. A consumer with a very high limit is assumed to be fast,
+   * and starts with larger batches.
    */
   constructor(options: {
     readonly first?: number;
@@ -76,7 +89,7 @@ export class AdaptivePrefetchWindow {
     );
   }
 
-  /** The number of events that the consumer may hold. */
+  /** The maximum number of unacknowledged events that the consumer may have. */
   get window(): number {
     return this.#window;
   }
@@ -104,7 +117,8 @@ export class AdaptivePrefetchWindow {
     this.#events += events;
     if (this.#events < this.#window) return;
     const elapsedMs = Math.max(now - this.#since, 0.01);
-    // Measure several windows, because handlers that start together also finish in bursts.
+    // Keep measuring until several windows' worth of events are acknowledged. Handlers that start
+    // together also finish in bursts, which would distort a shorter measurement.
     if (elapsedMs > BUFFER_MS && this.#events < TRIAL_WINDOWS * this.#window) return;
     this.#evaluate(elapsedMs, this.#events / elapsedMs);
     this.#since = now;
@@ -132,7 +146,10 @@ export class AdaptivePrefetchWindow {
     if (!this.#isBatchFixed) this.#batch = 1;
   }
 
-  /** Evaluates a completed measurement, and starts, continues or reverts a trial. */
+  /**
+   * Uses the measured throughput to keep or revert the window size being tried, or to try a new
+   * size.
+   */
   #evaluate(elapsedMs: number, rate: number): void {
     if (elapsedMs <= BUFFER_MS) {
       this.#trial = undefined;

@@ -9,12 +9,16 @@ import { RateLimitWindow } from "./rate-window.ts";
 import type { ClockReading } from "./rate-window.ts";
 
 /**
- * For a rate whose period is at most this long, starts are not stored, which saves a sync before
- * each delivery. Instead, the group waits for one period after a restart.
+ * For a rate limit whose period is at most this long, the start times of events are not stored,
+ * which saves a disk sync before each delivery. Instead, the group waits for one period after a
+ * restart.
  */
 const UNSTORED_MS_MAX = 1000;
 
-/** Returns whether the starts that count toward this rate are stored on disk. */
+/**
+ * Returns whether the start times of the events that count toward this rate limit are stored on
+ * disk.
+ */
 export function isRateLimitUsagePersisted(rate: RateLimit | undefined): boolean {
   return rate !== undefined && rate.perMs > UNSTORED_MS_MAX;
 }
@@ -33,7 +37,7 @@ export class ConcurrencyAndRateLimiter implements AlarmTarget {
     this.#onOpen = onOpen;
   }
 
-  /** Changes the limits. Recent starts also count toward the new rate. */
+  /** Changes the limits. Recently started events also count toward the new rate limit. */
   change({ concurrency, rate }: ConcurrencyAndRateLimits, now: number): void {
     this.#concurrency = concurrency ?? Number.POSITIVE_INFINITY;
     if (rate === undefined) this.#window = undefined;
@@ -87,7 +91,8 @@ export class ConcurrencyAndRateLimiter implements AlarmTarget {
   }
 
   /**
-   * Stores the recent starts if they have changed and the rate's period is long enough to need it.
+   * Stores the start times of recent events if they have changed and the rate limit's period
+   * exceeds UNSTORED_MS_MAX.
    */
   store(tx: Transaction, row: Key, time: ClockReading): void {
     const window = this.#window;

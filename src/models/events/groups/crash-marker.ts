@@ -45,7 +45,10 @@ export interface CrashMarker extends DeliveryIdFields {
 export interface TrackedCrashMarker extends CrashMarker {
   /** The marker's index among the fixed-size records of the file. */
   readonly place: number;
-  /** The value of Shard.written when the handler started the event. */
+  /**
+   * The value of Shard.written when the handler started the event, to detect whether anything was
+   * written since.
+   */
   readonly written: number;
   /**
    * Whether the crash marker of the handler's next event already records this event's

@@ -19,7 +19,8 @@ export interface DeadLetterIndexEntry {
 export interface ErrorPatternStats {
   count: number;
   /**
-   * The earliest time of death since the count was last 0. That dead letter may have been deleted.
+   * The earliest time at which an event became a dead letter with this pattern, since `count` was
+   * last 0. That dead letter may have been deleted.
    */
   firstAt: number;
   lastAt: number;

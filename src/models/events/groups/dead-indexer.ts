@@ -1,4 +1,7 @@
-/** Adds dead letters stored by earlier versions to the index by time of death (dead-index.ts). */
+/**
+ * Adds dead letters stored by earlier CronosDB releases to the index by time of death
+ * (dead-index.ts).
+ */
 import { isCronosError } from "../../../base/errors.ts";
 import type { Key } from "../../../base/key.ts";
 import type { Clock } from "../../../ports/clock.ts";

@@ -90,8 +90,8 @@ export function countDeadLetters(view: ReadView, topic: Topic, groupId: number):
 }
 
 /**
- * Returns whether this shard owns the dead letter's partition, which may still be being copied
- * here.
+ * Returns whether this shard owns the dead letter's partition. It also has rows of partitions that
+ * are still being copied here, which it does not own yet.
  */
 function isHeld(topic: Topic, key: Key): boolean {
   return !topic.isDivided || topic.partitionAt(readDeadLetterKey(key).partition) !== undefined;

@@ -20,11 +20,17 @@ import type { LocatedEventBytes } from "../messages/stored-event.ts";
 
 /** A delivery of several events has at most this many bytes. */
 const DELIVERY_BYTES = 512 * 1024;
-/** The limits on the events that are parked together, since one operation copies them all. */
+/**
+ * The limits on the events that are set aside (parked) at once because their keys are at their
+ * limits. One operation copies them all into separate rows.
+ */
 export const PARK_BATCH_EVENTS_MAX = 1000;
 export const PARK_BATCH_BYTES_MAX = 4 * 1024 * 1024;
 
-/** The events that were taken out of the queues: to be delivered, or to be parked. */
+/**
+ * The events that were taken out of the queues: to be delivered, or to be set aside (parked)
+ * because their keys are at their limits.
+ */
 export interface EventsToDeliverOrPark extends DeliveryContent {
   readonly parked: EventsToPark;
   readonly isEmpty: boolean;
@@ -77,7 +83,10 @@ export class DeliveryBatchBuilder implements EventsToDeliverOrPark {
     }
   }
 
-  /** Takes an event that was parked and whose key is below its limit, if nothing was taken yet. */
+  /**
+   * If the delivery is still empty, adds an event that was set aside (parked) and whose key is
+   * below its limit again.
+   */
   addParked(at: GroupPartition): void {
     const limiter = this.#limiter;
     if (limiter === undefined) return;
@@ -88,8 +97,8 @@ export class DeliveryBatchBuilder implements EventsToDeliverOrPark {
       if (retry === undefined) return;
       if (this.#followsQueued(at, retry)) {
         at.parked.giveBack(retry);
-        // Take only the first queued event, because the queued events after it are later than the
-        // parked event.
+        // A requeued event precedes the one that was set aside (parked), so deliver it first. Take
+        // only that one, because the other queued events come after the parked event.
         const span = must(at.take(1));
         if (this.#addEvents(at, span)) this.spans.push({ at, span });
         this.#isFull = true;
@@ -120,8 +129,8 @@ export class DeliveryBatchBuilder implements EventsToDeliverOrPark {
   }
 
   /**
-   * Returns whether an event earlier than the parked event is queued, which happens after a
-   * requeue.
+   * Returns whether the queue has an event that precedes `parked`, an event set aside for its key's
+   * limit. That happens after a requeue.
    */
   #followsQueued(at: GroupPartition, parked: RetryRowRef): boolean {
     if (at.nextOffset > parked.offset) return false;
@@ -157,17 +166,17 @@ export class DeliveryBatchBuilder implements EventsToDeliverOrPark {
       // Read the newest state, so that an event is not delivered while its cancellation is being
       // stored.
       const block = at.block(this.#shard.tip, offset);
-      // Skip an event that no longer exists. It counts as finished together with the rest of
-      // `span`.
+      // Skip an event that no longer exists. It stays in the event range (`span`), and is marked as
+      // finished with it.
       if (block === undefined || at.isPassedOver(block, offset)) {
         at.passOver();
         continue;
       }
       const bytes = block.event(offset - block.firstOffset);
       const isTooLarge = this.events.length > 0 && this.#bytes + bytes.length > DELIVERY_BYTES;
-      // If a single-event delivery already covers cancelled events, leave this event for the next
-      // delivery. Together they would form a batch, which has no lease and whose id does not
-      // survive a restart.
+      // If a delivery limited to one event has already taken cancelled events from the queue, leave
+      // this event for the next delivery. Together they would count as a batch, which has no lease
+      // and whose id does not survive a restart.
       const followsCancelled = this.#countMax === 1 && this.spans.length > 0;
       if (isTooLarge || followsCancelled) {
         this.#isFull = true;

@@ -33,7 +33,10 @@ export interface DeliveryIdFields {
   readonly groupId: number;
   readonly moves: number;
   readonly partition: number;
-  /** The sequence number in the fired log, or NO_SEQUENCE for a retry. */
+  /**
+   * The event's sequence number in the partition's log of due events (the fired log), or
+   * NO_SEQUENCE for a retry.
+   */
   readonly sequence: number;
   readonly offset: number;
   readonly attempt: number;

@@ -20,8 +20,8 @@ import type { UnfinishedSequenceRange } from "../topics/position.ts";
 type SpanState = "queued" | "out" | "settled";
 
 /**
- * A range of consecutive events of the fired log in the same state. Adjacent finished ("settled")
- * ranges may be merged.
+ * A range of events that are consecutive in the log of due events (the fired log) and have the same
+ * state. Adjacent finished ("settled") ranges may be merged.
  */
 export interface GroupEventRange {
   sequence: number;
@@ -44,16 +44,23 @@ export class EventRangeList {
   #queued: GroupEventRange | undefined;
   #queuedEvents = 0;
   #outEvents = 0;
-  /** The number of finished ranges after the head, and the number of their events. */
+  /**
+   * The number of finished ranges that follow the oldest unfinished range, and the number of their
+   * events.
+   */
   #settledSpans = 0;
   #settledEvents = 0;
   /** The sequence number before which all events are finished. */
   #sequence = 0;
   #offset = 0;
-  /** The sequence number up to which the fired log was read. */
+  /**
+   * The sequence number up to which the log of due events (the fired log) was read into this list.
+   */
   #read = 0;
 
-  /** Discards all ranges and continues at this position of the fired log. */
+  /**
+   * Discards all ranges and continues at this position of the log of due events (the fired log).
+   */
   reset(sequence: number, offset: number): void {
     this.#head = this.#tail = this.#queued = undefined;
     this.#queuedEvents = this.#outEvents = this.#settledSpans = this.#settledEvents = 0;
@@ -65,7 +72,10 @@ export class EventRangeList {
     return this.#sequence;
   }
 
-  /** The offset that follows the last event of the fully finished prefix of the fired log. */
+  /**
+   * The offset that follows the last event before `sequence`, the point up to which all events are
+   * finished.
+   */
   get offset(): number {
     return this.#offset;
   }
@@ -82,7 +92,7 @@ export class EventRangeList {
     return this.#outEvents;
   }
 
-  /** The number of finished events after the head. */
+  /** The number of finished events that follow the oldest unfinished event. */
   get settledEvents(): number {
     return this.#settledEvents;
   }

@@ -12,7 +12,7 @@ export interface CachedBlockOwner {
 
 export class GroupBlockCache {
   readonly #bytesMax: number;
-  /** The size of each holder's block, oldest first. */
+  /** The size in bytes of the block that each owner caches, oldest first. */
   readonly #holders = new Map<CachedBlockOwner, number>();
   #bytes = 0;
 

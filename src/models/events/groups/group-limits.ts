@@ -24,7 +24,10 @@ export interface PerKeyDeliveryLimits extends ConcurrencyAndRateLimits {
   readonly onDead?: "block" | "continue";
 }
 
-/** Returns the per-key tag if dead letters block their keys, and undefined otherwise. */
+/**
+ * Returns the name of the tag that holds an event's ordering key, if a dead letter blocks later
+ * events with the same key. Otherwise returns undefined.
+ */
 export function keyTagIfDeadLettersBlock({ perKey }: GroupLimits): string | undefined {
   return perKey?.ordered === true && perKey.onDead !== "continue" ? perKey.tag : undefined;
 }

@@ -32,11 +32,12 @@ import { EventRangeList } from "./event-range-list.ts";
 import type { GroupEventRange } from "./event-range-list.ts";
 import type { GroupWithRowWatcher } from "./row-watcher.ts";
 
-/** The maximum number of fired events that are read ahead into the in-memory queue. */
+/** The maximum number of due events that are read ahead into the in-memory queue. */
 export const QUEUED_EVENTS_MAX = 4096;
 /**
- * The maximum number of fired log reads (a few ms each) in one fill(). A limit is needed because
- * the group may skip most of the events that are read.
+ * The maximum number of reads of the log of due events (the fired log) in one fill(); each takes a
+ * few ms. The group may skip most of the events that are read, so filling the queue could otherwise
+ * take very long.
  */
 const READS_PER_FILL = 4;
 
@@ -59,13 +60,16 @@ export class GroupPartition implements AlarmTarget, GroupPartitionState, CachedB
   #offsetMin = 0;
   #dueMin = 0;
   /**
-   * The offset at which the minimum due time (`#dueMin`) stops applying: from there on, events are
-   * delivered whatever their due time.
+   * A seek to a time skips the events due before `#dueMin`, but only below this offset. From here
+   * on, events are delivered whatever their due time.
    */
   #dueMinEnd = Number.POSITIVE_INFINITY;
   /** The number of queued events that were cancelled, and will be skipped when they are reached. */
   #cancelled = 0;
-  /** The sequence number after the last event that was finished, moved to a retry row or parked. */
+  /**
+   * The sequence number after the last event that was finished, moved to a retry row, or set aside
+   * (parked) for its key's limit.
+   */
   #finishedEnd = 0;
   #block: EventBlock | undefined;
   /** The value of the partition's `rewrites` when `#block` was read, to detect a stale block. */
@@ -126,13 +130,16 @@ export class GroupPartition implements AlarmTarget, GroupPartitionState, CachedB
     return this.#spans.sequence;
   }
 
-  /** The offset that follows the last event before `settledSequence` in the fired log. */
+  /**
+   * The offset that follows the last event before `settledSequence`, the point up to which the
+   * group has dealt with all due events.
+   */
   get committedOffset(): number {
     return this.#spans.offset;
   }
 
   /**
-   * The number of fired events that wait for a delivery or a retry. Events that the group skips are
+   * The number of due events that wait for a delivery or a retry. Events that the group skips are
    * included until it reaches them.
    */
   get waiting(): number {
@@ -148,8 +155,8 @@ export class GroupPartition implements AlarmTarget, GroupPartitionState, CachedB
   }
 
   /**
-   * Yields the ranges of the fired log that the group has not finished, in order, including
-   * cancelled and skipped events.
+   * Yields the sequence number ranges of the due events that the group has not finished, in order,
+   * including cancelled and skipped events.
    */
   *unsettled(): Generator<{ readonly sequence: number; readonly count: number }> {
     for (const span of this.#spans) if (span.state !== "settled") yield span;
@@ -163,12 +170,18 @@ export class GroupPartition implements AlarmTarget, GroupPartitionState, CachedB
     return this.#spans.queuedEvents > 0 || this.isBehind || this.retries.hasWork;
   }
 
-  /** Whether the queue is empty although the fired log has unread events, so fill() is needed. */
+  /**
+   * Whether the queue is empty although the log of due events (the fired log) has unread events, so
+   * fill() is needed.
+   */
   get isBehind(): boolean {
     return this.#spans.queuedEvents === 0 && this.#spans.read < this.partition.durableSequence;
   }
 
-  /** Reads more of the fired log if the queue is at most half full. See `isBehind`. */
+  /**
+   * Reads more events from the log of due events (the fired log) if the queue is at most half full.
+   * See `isBehind`.
+   */
   fill(view: ReadView): void {
     const to = this.partition.durableSequence;
     for (let reads = 0; reads < READS_PER_FILL && this.#spans.read < to; reads++) {
@@ -178,7 +191,10 @@ export class GroupPartition implements AlarmTarget, GroupPartitionState, CachedB
     this.#moveHead();
   }
 
-  /** Queues events whose firing has just become durable, if everything before them was read. */
+  /**
+   * Queues events that have just been durably recorded as due, if all earlier due events were read.
+   * Otherwise fill() reads them later.
+   */
   offer(dueSpans: readonly FiredSpan[]): void {
     const { read, queuedEvents } = this.#spans;
     if (dueSpans[0]?.sequence === read && queuedEvents <= QUEUED_EVENTS_MAX / 2) {
@@ -198,14 +214,18 @@ export class GroupPartition implements AlarmTarget, GroupPartitionState, CachedB
     return this.#spans.firstQueued()?.offset ?? Number.POSITIVE_INFINITY;
   }
 
-  /** Whether a requeued event precedes an event that is already finished, retrying or parked. */
+  /**
+   * Whether a requeued event precedes an event that is already finished, waits for a retry, or was
+   * set aside (parked) for its key's limit.
+   */
   get hasQueuedGap(): boolean {
     return (this.#spans.firstQueued()?.sequence ?? Number.POSITIVE_INFINITY) < this.#finishedEnd;
   }
 
   /**
-   * Returns whether the queue is empty but may still receive events that are due by `due`, because
-   * they have yet to fire, become durable or be read.
+   * Returns whether the queue is empty but may still receive events that are due by `due`. Such
+   * events have yet to be written durably to the log of due events (the fired log), or to be read
+   * from it.
    */
   mayStillQueue(due: number): boolean {
     const { queuedEvents, read } = this.#spans;
@@ -233,7 +253,7 @@ export class GroupPartition implements AlarmTarget, GroupPartitionState, CachedB
     this.#spans.giveBack(span);
   }
 
-  /** Undoes take() for all but the first `count` events of the span. */
+  /** Undoes take() for all but the first `count` events of the range. */
   shorten(span: GroupEventRange, count: number): void {
     this.#spans.shorten(span, count);
   }
@@ -271,8 +291,8 @@ export class GroupPartition implements AlarmTarget, GroupPartitionState, CachedB
   }
 
   /**
-   * Returns whether to skip the event: it was removed, or the group finished it before a
-   * reschedule.
+   * Returns whether to skip the event: it was removed, or it is the rescheduled copy of an event
+   * that this group had already finished.
    */
   isPassedOver(block: EventBlock, offset: number): boolean {
     return block.isGone(offset - block.firstOffset) || this.#leftOut.has(offset);
@@ -302,8 +322,8 @@ export class GroupPartition implements AlarmTarget, GroupPartitionState, CachedB
   }
 
   /**
-   * Takes the event from the retries or the parked events, or returns undefined if it is in
-   * neither.
+   * Takes the event from the retries or from the events set aside (parked) for a per-key limit.
+   * Returns undefined if it waits in neither.
    */
   pickRow(view: ReadView, offset: number): RetryRowRef | undefined {
     return this.retries.pick(view, offset) ?? this.parked.pick(view, offset);
@@ -413,13 +433,14 @@ export class GroupPartition implements AlarmTarget, GroupPartitionState, CachedB
     const eventsMax = Math.max(1, QUEUED_EVENTS_MAX - queuedEvents);
     const dueSpans = readFiredLog(view, this.partition, { from: read, to, eventsMax });
     for (const dueSpan of dueSpans) this.#append(dueSpan);
-    // Treat a missing part of the fired log as finished, because retention removes only events that
-    // the group has finished or that are older than the group.
+    // If the log of due events (the fired log) has no entries in this range, treat the range as
+    // finished. Retention removed them, and it removes only events that the group has finished or
+    // that are older than the group.
     if (dueSpans.length === 0) this.#appendFinished(view, to);
   }
 
   /**
-   * Queues a range of fired events. Those before the group's start position are added as already
+   * Queues a range of due events. Those before the group's start position are added as already
    * finished.
    */
   #append(dueSpan: FiredSpan): void {

@@ -46,8 +46,8 @@ export interface GroupRow {
   /** The concurrency and rate limits, if the group has any. */
   readonly limits?: GroupLimits;
   /**
-   * Whether all dead letters are indexed by time of death. Rows of earlier versions lack this
-   * field.
+   * Whether all dead letters are indexed by time of death. Rows written by earlier CronosDB
+   * releases lack this field.
    */
   readonly indexed?: boolean;
 }
@@ -86,7 +86,7 @@ export interface Subscriber {
   dropped?(delivery: Delivery): void;
   /**
    * Called when a transaction stored the delivery's outcome, or it was acknowledged automatically
-   * for a watch-only member.
+   * because the member only watches events and never responds.
    */
   settled?(delivery: Delivery): void;
 }
@@ -94,14 +94,17 @@ export interface Subscriber {
 export interface GroupMemberOptions {
   readonly id: string;
   readonly group: Group;
-  /** The partition whose keys the member consumes, or undefined for all partitions. */
+  /**
+   * The partition to consume, together with those that hold the same keys at other priorities, or
+   * undefined for all partitions.
+   */
   readonly partition: number | undefined;
   readonly subscriber: Subscriber;
   /** The maximum number of events in a delivery. If undefined, it adapts to the member's speed. */
   readonly batchSize: number | undefined;
   /**
-   * The number of events that the member may hold. If undefined, it adapts to the member's speed,
-   * up to `creditsMax`.
+   * The maximum number of unacknowledged events that the member may have. If undefined, it adapts
+   * to the member's speed, up to `creditsMax`.
    */
   readonly credits: number | undefined;
   readonly creditsMax: number;
@@ -132,10 +135,11 @@ export class GroupMember {
   readonly takesByPriority: boolean;
   readonly isBrief: boolean;
   readonly pace: AdaptivePrefetchWindow;
-  /** The member's open deliveries, in the order in which they were sent. */
+  /** The member's deliveries that await an outcome, in the order in which they were sent. */
   readonly deliveries = new Set<Delivery>();
   /**
-   * The deliveries assumed to wait in the member's buffer. Unused if the member reports its starts.
+   * The deliveries assumed to wait in the consumer's buffer for a free handler. Unused if the
+   * consumer itself reports when it starts each delivery.
    */
   readonly buffered = new Fifo<Delivery>();
   /** The number of deliveries that the member's handlers are running. */
@@ -143,10 +147,14 @@ export class GroupMember {
   /** The number of handlers that are still busy with revoked events, as reported by the member. */
   occupied = 0;
   /**
-   * The number of handlers that are busy with cancelled events, known before the member reports it.
+   * The number of handlers that are busy with cancelled events. Unlike `occupied`, the server
+   * counts these itself, without waiting for the member's report.
    */
   cancelledWork = 0;
-  /** The number of assigned events that wait for their starts to be stored (start-records.ts). */
+  /**
+   * The number of events assigned to the member that are not sent until they are durably counted
+   * toward the group's limits (start-records.ts).
+   */
   heldBackEvents = 0;
   /**
    * Whether the member let a delivery time out and has been silent since. Others are served first.
@@ -166,8 +174,8 @@ export class GroupMember {
    */
   lowestPriority = Number.POSITIVE_INFINITY;
   /**
-   * The time from which `Balancer` measures the member's silence before it lets the member hold
-   * more events.
+   * The monotonic time from which `DeliveryBalancer` measures how long the member has not
+   * responded, before it raises the member's prefetch limit.
    */
   allowedAt: number | undefined;
   /** Whether the member has ever acknowledged, rejected or extended a delivery. */
@@ -187,8 +195,8 @@ export class GroupMember {
   #seenChanges = -1;
   #heldEvents = 0;
   /**
-   * The number of events requested but not yet received, or Infinity if the member does not
-   * request.
+   * The number of events requested with want() but not yet received, or Infinity if the member
+   * receives events without requesting them.
    */
   #wanted: number;
   readonly #limit: number | undefined;
@@ -208,8 +216,8 @@ export class GroupMember {
     this.#wanted = options.handlers === undefined ? 0 : Number.POSITIVE_INFINITY;
     const { ackTimeoutMs } = options.group.topic.settings;
     const { creditsMax: windowMax, batchSize: batch } = options;
-    // A consumer that can reconnect asks for more credits itself, so it starts with one event per
-    // handler.
+    // A consumer that can reconnect asks for a higher prefetch limit itself, so it starts with one
+    // event per handler.
     const first = options.isReturning ? { first: options.handlers ?? 1 } : {};
     this.pace = new AdaptivePrefetchWindow({
       windowMax,
@@ -237,8 +245,8 @@ export class GroupMember {
   }
 
   /**
-   * Whether statistics count this member. A subscription to a divided topic has a member on each
-   * shard, and only one of them is counted.
+   * Whether statistics count this member. If a topic is divided among shards, a subscription has a
+   * member on each of them, and only one is counted.
    */
   get isCounted(): boolean {
     return this.partition !== undefined || this.group.topic.partitionAt(0) !== undefined;
@@ -266,8 +274,7 @@ export class GroupMember {
   }
 
   /**
-   * Whether the number of events that the member may hold adapts to its speed, because it requested
-   * no fixed credits.
+   * Whether the member's prefetch limit adapts to its speed, because it requested no fixed limit.
    */
   get isPaced(): boolean {
     return this.#limit === undefined;
@@ -305,8 +312,8 @@ export class GroupMember {
   }
 
   /**
-   * Records that a delivery no longer waits for its start to be stored. If it is not sent, its
-   * events are requested again.
+   * Records that a delivery no longer waits for the write that counts it toward the group's limits.
+   * If it is not sent, its event count is added back to the number that the member requests.
    */
   releaseHeldBack(delivery: Delivery, { isSent }: { readonly isSent: boolean }): void {
     const events = delivery.heldBackEvents;
@@ -327,7 +334,7 @@ export class GroupMember {
     this.updateAvailability();
   }
 
-  /** Adds to the number of events that the member holds. `events` may be negative. */
+  /** Adds to the member's count of unacknowledged events. `events` may be negative. */
   hold(events: number): void {
     this.#heldEvents += events;
     if (events > 0) this.#wanted -= events;
@@ -341,7 +348,8 @@ export class GroupMember {
   updateAvailability(): void {
     const { available } = this.group;
     available.delete(this);
-    // A member that has left still releases its events, but must not become available again.
+    // Do not add a member that has left the group. This method is still called for it when its
+    // remaining deliveries end.
     if (this.group.members.get(this.id) !== this) return;
     if (this.credits > 0 && !this.#isBlocked) available.add(this);
   }
@@ -395,7 +403,10 @@ export class Group {
   /** Whether deliveries to the group are paused. */
   isPaused: boolean;
   limits: GroupLimits;
-  /** Enforces the limits. It is undefined if the group has no limits and no parked events. */
+  /**
+   * Enforces the concurrency and rate limits. It is undefined if the group has no limits, and no
+   * events that an earlier per-key limit set aside (parked).
+   */
   limiter: GroupDeliveryLimiter | undefined;
   /** Keeps the events of each key in order. It exists only if `perKey.ordered` is set. */
   order: PerKeyEventOrderIndex | undefined;
@@ -408,11 +419,14 @@ export class Group {
    */
   readonly heldBack: Delivery[] = [];
   /**
-   * Whether the write that `heldBack` deliveries wait for has failed, which suspends deliveries
-   * until the next try.
+   * Whether the write that counts deliveries toward the group's limits has failed, which suspends
+   * deliveries until the next try.
    */
   isWriteFailing = false;
-  /** The timer for the next check of this group by `Balancer`. */
+  /**
+   * The timer for the next check by `DeliveryBalancer` of whether to redistribute events among the
+   * members.
+   */
   balanceTimer: Timer | undefined;
 
   constructor(name: string, topic: Topic, row: GroupRow) {
@@ -438,7 +452,7 @@ export class Group {
     return Object.keys(this.limits).length > 0;
   }
 
-  /** Returns whether a member that is not stuck consumes the partition. */
+  /** Returns whether a responsive member (see `isStuck`) consumes the partition. */
   isServed(at: GroupPartition): boolean {
     for (const member of this.members.values()) {
       if (!member.isStuck && member.partitions.includes(at)) return true;
@@ -479,8 +493,8 @@ export interface DeliveryHooks {
 export class Delivery implements AlarmTarget {
   readonly group: Group;
   /**
-   * The member that holds the delivery. Some deliveries have none; see delivery-lookup.ts and
-   * leases.ts.
+   * The member that received the delivery. It is undefined if the delivery was recreated, for
+   * example for a late response (delivery-lookup.ts) or after a restart (leases.ts).
    */
   member: GroupMember | undefined;
   readonly attempt: number;
@@ -498,11 +512,14 @@ export class Delivery implements AlarmTarget {
   /** Whether the delivery is open: it has no stored outcome and was not returned to the queue. */
   isOpen = true;
   /**
-   * The number of events while the delivery waits for its start to be stored (start-records.ts),
-   * and 0 otherwise.
+   * The delivery's event count while sending waits for the write that counts it toward the group's
+   * limits (start-records.ts), and 0 otherwise.
    */
   heldBackEvents = 0;
-  /** Whether the delivery was restored from a lease but may never have reached its consumer. */
+  /**
+   * Whether the delivery was restored from a lease that was stored before sending, so that it may
+   * never have reached its consumer.
+   */
   isUnconfirmed = false;
   /** Whether the handler has extended the lease. */
   isExtended = false;

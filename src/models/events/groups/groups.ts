@@ -116,8 +116,8 @@ export class GroupRegistry {
   }
 
   /**
-   * Returns the group, creating it if needed. In a divided topic, all shards must use the same
-   * `id`.
+   * Returns the group, creating it if needed. If the topic is divided among shards, all of them
+   * must use the same `id`.
    */
   ensure(
     tx: Transaction,
@@ -206,8 +206,8 @@ export class GroupRegistry {
   }
 
   /**
-   * Clamps positions that lie beyond the end of their partition, which earlier versions allowed, so
-   * that no future event is skipped.
+   * Clamps group positions that lie beyond the end of their partition, so that no future event is
+   * skipped. Earlier CronosDB releases allowed such positions.
    */
   clampPositions(tx: Transaction, topic: Topic): void {
     for (const group of this.of(topic).values()) {
@@ -409,8 +409,8 @@ function startPosition(
   if (target === "latest") return { ...start, ...positionAt(view, partition, end) };
   if ("resume" in target) {
     const { sequence = 0, offsetMin = 0 } = target.resume.get(partition.number) ?? {};
-    // Resume no later than the end of the fired log. Events that were sent may have been lost
-    // since, if fsync-mode allows that.
+    // Resume no later than the end of the log of due events (the fired log). The client's position
+    // can lie beyond it, because some fsync modes let a crash lose events that were already sent.
     const location = positionAt(view, partition, Math.min(sequence, end));
     return { ...start, ...location, offsetMin: Math.min(offsetMin, partition.nextOffset) };
   }
@@ -433,7 +433,10 @@ function clampPosition(end: number, position: StoredGroupPosition): StoredGroupP
   };
 }
 
-/** Returns the sequence number together with the offset that follows the previous fired event. */
+/**
+ * Returns the group position at `sequence` in the log of due events (the fired log): that number,
+ * and the offset that follows the preceding event.
+ */
 function positionAt(view: ReadView, partition: Partition, sequence: number) {
   const range = { from: sequence - 1, to: sequence, eventsMax: 1 };
   const [last] = readFiredLog(view, partition, range);

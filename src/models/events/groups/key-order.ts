@@ -59,7 +59,10 @@ export class PerKeyEventOrderIndex implements EventRowWatcher {
   readonly #deps: PerKeyOrderDependencies;
   readonly #entries = new Map<Key, Entry>();
   readonly #queues = new Map<string, KeyQueue>();
-  /** The parked events that may be able to start, by partition. nextParked() verifies them. */
+  /**
+   * The events that were set aside (parked) to wait for their key and may now be able to start, by
+   * partition. nextParked() verifies them.
+   */
   readonly #candidates = new Map<number, EventOrderHeap<Entry>>();
   #isStale = true;
 
@@ -118,7 +121,10 @@ export class PerKeyEventOrderIndex implements EventRowWatcher {
     return (first === undefined || !eventSortsBefore(first, event)) && this.limiter.admits(key);
   }
 
-  /** Returns the partition's earliest parked event that may start now. */
+  /**
+   * Returns the partition's earliest event that was set aside (parked) to wait for its key and may
+   * start now.
+   */
   nextParked(at: GroupPartition): (EventSortKey & { readonly row: Key }) | undefined {
     this.#refresh();
     const candidates = this.#candidates.get(at.partition.number);
@@ -134,7 +140,8 @@ export class PerKeyEventOrderIndex implements EventRowWatcher {
   }
 
   /**
-   * Returns how many events wait behind this row, or undefined unless it is the first of its key.
+   * Returns how many events with the same ordering key wait behind this row's event, or undefined
+   * if it is not the first of them.
    */
   countBehind(row: Key): number | undefined {
     this.#refresh();

@@ -21,7 +21,10 @@ import { readEventTag } from "../messages/read-event-tag.ts";
 
 /** The minimum number of per-key limiters at which the idle ones are discarded. */
 const SWEEP_GATES_MIN = 1024;
-/** Longer tag values are shortened, because they become part of row keys. */
+/**
+ * The length above which an event's key (a tag value) is shortened, because it becomes part of row
+ * keys.
+ */
 const KEY_CHARACTERS_MAX = 100;
 
 export interface LimiterHooks {
@@ -34,14 +37,20 @@ export interface LimiterHooks {
   isParked(key: string): boolean;
   /** Called when the limits may allow a delivery again. */
   onOpen(): void;
-  /** In an ordered group, called instead of adding the key to `ready`. */
+  /**
+   * Called in an ordered group when an event with this key may be able to start again. Other groups
+   * add the key to the limiter's `ready` set.
+   */
   onKeyOpen?(key: string): void;
   /** Returns the wall-clock time before which no event of the key may start, if there is one. */
   postponedUntil?(key: string): number | undefined;
 }
 
 export class GroupDeliveryLimiter {
-  /** The keys with parked events that may have capacity again. `DeliveryPump` consumes this set. */
+  /**
+   * The keys that have events set aside (parked) and may be below their limits again.
+   * `DeliveryPump` consumes this set.
+   */
   readonly ready = new Set<string>();
   readonly #hooks: LimiterHooks;
   readonly #groupLimiter: ConcurrencyAndRateLimiter;
@@ -49,11 +58,14 @@ export class GroupDeliveryLimiter {
   #tag: Buffer | undefined;
   readonly #keyLimiters = new Map<string, ConcurrencyAndRateLimiter>();
   #keyLimitersMax = SWEEP_GATES_MIN;
-  /** The keys whose rows store() must write, or delete if their idle limiters were discarded. */
+  /**
+   * The event keys whose rate limit rows store() must write, or delete if the key's limiter was
+   * discarded as idle.
+   */
   readonly #unstored = new Set<string>();
   /**
-   * The monotonic time before which nothing starts after a restart, because starts that were not
-   * stored may still count toward a rate.
+   * The monotonic time before which no event starts after a restart. The usage of rate limits with
+   * short periods is not stored, so the previous process may have used them up.
    */
   #closedUntil = Number.NEGATIVE_INFINITY;
 
@@ -68,7 +80,7 @@ export class GroupDeliveryLimiter {
     return this.#limits;
   }
 
-  /** Whether starts must be stored before handlers get their events. */
+  /** Whether the rate limit usage must be stored before handlers get their events. */
   get storesStarts(): boolean {
     return (
       isRateLimitUsagePersisted(this.#limits.rate) ||
@@ -77,7 +89,8 @@ export class GroupDeliveryLimiter {
   }
 
   /**
-   * Changes the limits. Recent starts still count, so redeclaring a rate grants no extra starts.
+   * Changes the limits. Recently started events still count, so setting the same rate limit again
+   * does not reset it.
    */
   change(limits: GroupLimits): void {
     const { now } = this.#hooks.time();
@@ -136,7 +149,7 @@ export class GroupDeliveryLimiter {
     this.#changed(key);
   }
 
-  /** Refunds a recent start whose event never reached a consumer. */
+  /** Stops counting a recent event toward the rate limits, because it never reached a consumer. */
   refund(key: string | undefined): void {
     this.#groupLimiter.refund();
     if (key === undefined) return;
@@ -152,7 +165,8 @@ export class GroupDeliveryLimiter {
   }
 
   /**
-   * Counts an already delivered event as running, without using the rate. Returns the event's key.
+   * Counts an already delivered event toward the concurrency limits, but not the rate limits.
+   * Returns the event's key.
    */
   adopt(event: Uint8Array): string | undefined {
     const key = this.keyOf(event);
@@ -170,7 +184,10 @@ export class GroupDeliveryLimiter {
     if (key !== undefined) this.#limiterOfKey(key).end();
   }
 
-  /** Updates whether the key is ready, after its parked events or its capacity changed. */
+  /**
+   * Triggers another try to deliver the events that were set aside (parked) for this key, after
+   * they or the key's capacity changed.
+   */
   recheckKey(key: string): void {
     if (this.#limits.perKey?.ordered === true) {
       this.#hooks.onKeyOpen?.(key);
@@ -184,7 +201,7 @@ export class GroupDeliveryLimiter {
     this.#hooks.onOpen();
   }
 
-  /** Stores the recent starts of the group and of the keys that changed. */
+  /** Stores the rate limit usage of the whole group, and of each key whose usage changed. */
   store(tx: Transaction, prefix: Key): void {
     const time = this.#hooks.time();
     this.#groupLimiter.store(tx, prefix, time);
@@ -197,7 +214,10 @@ export class GroupDeliveryLimiter {
     if (this.#unstored.size > 0) tx.onApplied(() => this.#unstored.clear());
   }
 
-  /** Loads the starts that store() wrote, and returns the keys of the rows that have expired. */
+  /**
+   * Loads the rate limit usage that store() wrote, and returns the keys of the rows that have
+   * expired.
+   */
   restore(view: ReadView, prefix: Key): Key[] {
     const time = this.#hooks.time();
     const stale: Key[] = [];

@@ -46,8 +46,8 @@ export class OrderedDeliveryBuilder implements EventsToDeliverOrPark {
   awaited: GroupPartition | undefined;
   readonly #sources: OrderedDeliveryBuilderOptions;
   /**
-   * The keys of the events that were selected for parking, which `PerKeyEventOrderIndex` does not
-   * know about yet.
+   * The keys of the events that this builder chose to set aside (park). Their rows are not written
+   * yet, so `PerKeyEventOrderIndex` does not know about them.
    */
   readonly #parkedKeys = new Set<string | undefined>();
   #parkedBytes = 0;
@@ -142,7 +142,10 @@ export class OrderedDeliveryBuilder implements EventsToDeliverOrPark {
     }
   }
 
-  /** Selects, parks or skips a queued event. Returns false if the event must stay in its queue. */
+  /**
+   * Adds a queued event to the delivery, sets it aside (parks it) if it cannot start, or skips it
+   * if it was removed. Returns false if the event must stay in its queue.
+   */
   #addQueued(queued: Queued): boolean {
     const { shard, order, own } = this.#sources;
     const { at, partition, offset } = queued;
@@ -152,8 +155,8 @@ export class OrderedDeliveryBuilder implements EventsToDeliverOrPark {
       this.spans.push({ at, span: must(at.take(1)) });
       return true;
     }
-    // If the delivery already covers cancelled events, leave this event queued. An ordered event
-    // needs a lease, and only a delivery of a single event gets one.
+    // If the delivery has already taken cancelled events from the queue, leave this event queued.
+    // Together they would count as a batch, which gets no lease, and an ordered event needs one.
     if (!this.isEmpty) return false;
     const bytes = block.event(offset - block.firstOffset);
     const key = order.limiter.keyOf(bytes);

@@ -12,13 +12,19 @@ import { readRetryRow } from "./retry-queue.ts";
 import type { FailedEvent } from "./retry.ts";
 import { encodeFailedEvent } from "./retry.ts";
 
-/** The events that were taken out of the queues in order to be parked. */
+/**
+ * The events that were taken out of the queues to be set aside (parked) until their keys are below
+ * their limits.
+ */
 export interface EventsToPark {
   readonly spans: readonly DequeuedEventRange[];
   readonly retries: readonly DequeuedRetry[];
 }
 
-/** Parks the events in one operation. If the write fails, requeues them and throws. */
+/**
+ * Moves the events into separate rows, where they wait for their per-key limits, in one operation.
+ * If the write fails, requeues them and throws.
+ */
 export function parkEvents(shard: Shard, group: Group, { spans, retries }: EventsToPark): void {
   const touched = new Set(spans.map(({ at }) => at));
   try {

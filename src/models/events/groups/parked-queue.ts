@@ -13,14 +13,17 @@ import { parkedEventsPrefix, prefixUpperBound } from "../topics/rows.ts";
 import type { GroupWithRowWatcher } from "./row-watcher.ts";
 
 export class ParkedEventQueue implements RetryOrParkedQueue {
-  /** The group whose key order is notified of changes. The owning GroupPartition sets it. */
+  /**
+   * The group whose per-key ordering index (`order`) is notified when rows change. The owning
+   * GroupPartition sets it.
+   */
   group: GroupWithRowWatcher = {};
   readonly #prefix: Key;
   readonly #end: Key;
   /** The number of undelivered events for each key. */
   readonly #waiting = new Map<string, number>();
   #rows = 0;
-  /** The parked events that are currently delivered, by row key. */
+  /** The events of this queue that were delivered and await an outcome, by row key. */
   readonly #inFlight = new Map<Key, RetryRowRef>();
   /** The row key of each parked event, by offset. */
   readonly #rowsByOffset = new OffsetMap<Key>();
@@ -33,12 +36,12 @@ export class ParkedEventQueue implements RetryOrParkedQueue {
     this.#end = prefixUpperBound(this.#prefix);
   }
 
-  /** The number of parked events that are not currently delivered. */
+  /** The number of events in this queue that wait to be delivered. */
   get waiting(): number {
     return this.#rows - this.#inFlight.size;
   }
 
-  /** The number of parked events that are currently delivered. */
+  /** The number of events of this queue that were delivered and await an outcome. */
   get out(): number {
     return this.#inFlight.size;
   }
@@ -60,7 +63,8 @@ export class ParkedEventQueue implements RetryOrParkedQueue {
   }
 
   /**
-   * Returns the first ready key that has events and is below its limit. Skipped keys are unmarked.
+   * Returns the first key passed to markReady() that has waiting events and is below its limit. The
+   * keys before it are removed from the ready list.
    */
   nextReady(limiter: { admits(key: string): boolean }): string | undefined {
     for (let key = this.#ready.peek(); key !== undefined; key = this.#ready.peek()) {

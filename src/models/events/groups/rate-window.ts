@@ -39,11 +39,12 @@ export class RateLimitWindow {
     return this.#limit;
   }
 
-  /** Changes the limit. Starts within the old window also count in the new window. */
+  /** Changes the limit. Events that started within the old window also count in the new window. */
   change(limit: RateLimit, now: number): void {
     this.capacity(now);
     this.#limit = limit;
-    // Cap the last entry, whose end may lie further ahead than the whole new period.
+    // Cap the last entry's end time. It was set a hundredth of the old period ahead, which may be
+    // longer than the whole new period.
     const last = this.#entries.at(-1);
     if (last !== undefined) last.end = Math.min(last.end, now + this.#entryMs);
   }

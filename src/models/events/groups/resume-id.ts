@@ -31,7 +31,10 @@ export interface PartitionResumePosition {
 export interface ResumePosition {
   readonly topicId: number;
   readonly firstPartition: number;
-  /** If true, the partitions are not consecutive: they share their keys and differ in priority. */
+  /**
+   * If true, `partitions` lists the partitions that hold the same event keys as `firstPartition`,
+   * one per priority, instead of consecutively numbered partitions.
+   */
   readonly isOfKeys: boolean;
   /** The position in each partition, ordered by partition number. */
   readonly partitions: readonly PartitionResumePosition[];
@@ -101,7 +104,8 @@ function bytesOf(value: number): number {
 }
 
 /**
- * Merges the resume ids of two shards of a divided topic, taking each partition's later position.
+ * Merges the resume ids from two shards that each hold some of a topic's partitions, taking each
+ * partition's later position.
  */
 export function mergeResumeIds(key: Buffer, first: string, second: string): string {
   const one = decodeResumeId(key, first);

@@ -15,10 +15,15 @@ import type { GroupWithRowWatcher } from "./row-watcher.ts";
  */
 const QUEUED_RETRIES_MAX = 1024;
 const QUEUED_BYTES_MAX = 4 * 1024 * 1024;
-/** Rows are read again when the clock was set back by more than this. */
+/**
+ * If the clock was set back by more than this, the retry rows are read from the start again,
+ * because new retries sort before those already read.
+ */
 const CLOCK_STEP_MS = 1000;
 
-/** A reference to the row of a failed or parked event. */
+/**
+ * A reference to the row of an event that failed, or was set aside (parked) for a per-key limit.
+ */
 export interface RetryRowRef {
   readonly key: Key;
   readonly offset: number;
@@ -35,15 +40,15 @@ export function readRetryRow(view: ReadView, { key }: RetryRowRef): FailedEvent 
 export interface RetryOrParkedQueue {
   /** Returns the row key of the event at `offset`, or undefined if it has no row. */
   find(offset: number): Key | undefined;
-  /** Returns whether the row's event is currently delivered. */
+  /** Returns whether the row's event was delivered and awaits an outcome. */
   isOut(row: Key): boolean;
   /** Takes the event at `offset`. Returns undefined if it is not waiting here. */
   pick(view: ReadView, offset: number): RetryRowRef | undefined;
   rows(view: ReadView): Iterable<{ readonly offset: number; readonly value: Uint8Array }>;
   giveBack(retry: RetryRowRef): void;
   /**
-   * Records that the row of a taken event was deleted, because the event got an outcome or was
-   * parked.
+   * Records that the row of an event taken from this queue was deleted, because the event got an
+   * outcome or was moved to a new row to wait for its key's limit.
    */
   settled(retry: RetryRowRef): void;
   /**
@@ -54,7 +59,10 @@ export interface RetryOrParkedQueue {
 }
 
 export class RetryQueue implements RetryOrParkedQueue {
-  /** The group whose key order is notified of changes. The owning GroupPartition sets it. */
+  /**
+   * The group whose per-key ordering index (`order`) is notified when rows change. The owning
+   * GroupPartition sets it.
+   */
   group: GroupWithRowWatcher = {};
   readonly #prefix: Key;
   readonly #end: Key;
@@ -81,7 +89,7 @@ export class RetryQueue implements RetryOrParkedQueue {
     return this.#rows - this.#inFlight;
   }
 
-  /** The number of retries that are currently delivered. */
+  /** The number of retries that were delivered and await an outcome. */
   get out(): number {
     return this.#inFlight;
   }

@@ -16,7 +16,10 @@ export interface EventRowWatcher {
   invalidate(): void;
 }
 
-/** The part of a group that its queues use. Only an ordered group has a watcher. */
+/**
+ * The part of a group through which its queues report changed rows. `order` is set only if the
+ * group delivers each key's events in order.
+ */
 export interface GroupWithRowWatcher {
   readonly order?: EventRowWatcher | undefined;
 }

@@ -16,7 +16,7 @@ export class SuspectedHangTracker implements AlarmTarget {
     return this.#onOver !== undefined;
   }
 
-  /** Starts a period of suspicion and returns its length in ms. */
+  /** Starts a period in which the handler is assumed to hang, and returns its length in ms. */
   begin(firstMs: number, onOver: () => void): number {
     this.#onOver = onOver;
     return firstMs * 2 ** Math.min(this.#times++, DOUBLINGS_MAX);

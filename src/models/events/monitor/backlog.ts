@@ -48,7 +48,8 @@ export function partitionBacklog(tip: ReadView, at: GroupPartition): Omit<Backlo
 }
 
 /**
- * Reads the due time of the next pending event. `partition.nextDue` may refer to a cancelled event.
+ * Reads the due time of the next scheduled event from the store, because the cached
+ * `partition.nextDue` may refer to a cancelled event.
  */
 export function readNextDueTime(tip: ReadView, partition: Partition): number | undefined {
   if (partition.pending === 0) return undefined;
@@ -57,7 +58,7 @@ export function readNextDueTime(tip: ReadView, partition: Partition): number | u
 }
 
 /**
- * Returns the backlog of a topic without groups, in which all fired events wait for a first group.
+ * Returns the backlog of a topic without groups, in which all due events wait for a first group.
  */
 export function backlogWithoutGroups(tip: ReadView, partitions: readonly Partition[]): Backlog {
   let waiting = 0;
@@ -85,7 +86,8 @@ function oldestOf(tip: ReadView, at: GroupPartition): number | undefined {
 }
 
 /**
- * Returns the due time of the first event in these ranges of the fired log that was not cancelled.
+ * Returns the due time of the first uncancelled event in these ranges of the log of due events (the
+ * fired log).
  */
 function firstDue(
   tip: ReadView,

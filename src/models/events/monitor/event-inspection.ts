@@ -87,7 +87,10 @@ export function inspectStoredEvent(
   return { event, bytes, dueAt: due, state, groups };
 }
 
-/** Reads the event from its block or, after retention, from a retry, parked or dead letter row. */
+/**
+ * Reads the event from its block or, if retention has removed it there, from the copy in a group's
+ * retry, parked or dead letter row.
+ */
 function storedOf(
   tip: ReadView,
   { partition, offset, block }: FiredEvent,

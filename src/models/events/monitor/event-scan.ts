@@ -25,7 +25,10 @@ const SLICE_WORK = 4096;
 const READ_WORK = 8;
 const READ_BYTES_PER_WORK = 1024;
 const STATE_WORK = 8;
-/** The cost of determining an event's state if that requires a search in the fired log. */
+/**
+ * The cost, counted toward SLICE_WORK, of determining an event's state by searching the log of due
+ * events (the fired log).
+ */
 const SEARCHED_STATE_WORK = 100;
 
 export const eventStates = [
@@ -38,8 +41,9 @@ export const eventStates = [
 ] as const satisfies readonly EventState[];
 
 /**
- * The order of a scan. `oldest` and `newest` sort by time, and `any` is the fastest. `life` follows
- * the life cycle, so that an event that changes state during the scan is not missed.
+ * The order of a scan. `oldest` and `newest` sort by time, and `any` is the fastest. `life` visits
+ * the states in the order in which events pass through them, so that an event that changes state
+ * during the scan is not missed.
  */
 export type ScanOrder = "oldest" | "newest" | "any" | "life";
 
@@ -70,7 +74,7 @@ export interface EventScanMatch {
 export interface EventScanProgress {
   /** The number of events that were examined. */
   readonly scanned: number;
-  /** The cursor for the next slice, or undefined if the scan is complete. */
+  /** The cursor for the next scanEventSlice() call, or undefined if the scan is complete. */
   readonly next: ScanCursor | undefined;
 }
 
@@ -79,8 +83,8 @@ export interface EventScanSliceRequest {
   readonly open: Iterable<Delivery>;
   readonly cursor: ScanCursor;
   /**
-   * Receives a match. If it returns false, the slice ends, and the next slice begins with that
-   * event.
+   * Receives a match. If it returns false, scanEventSlice() returns, and its next call begins with
+   * that event.
    */
   readonly take: (found: EventScanMatch, behind: ScanCursor) => boolean;
 }
@@ -141,9 +145,9 @@ function walksOf({
 }: EventScanQuery): readonly EventTraversalKind[] {
   const wants = (...any: readonly EventState[]): boolean => any.some((each) => states.has(each));
   const when = (is: boolean, ...names: readonly EventTraversalKind[]) => (is ? names : []);
-  // Read the blocks directly only with a content filter, or for a bulk change, which would
-  // otherwise rewrite a block once for each event. Blocks do not record event states, so this is
-  // slow if many events match.
+  // Scan block by block instead of in time order only with a content filter, or for a bulk change,
+  // which would otherwise rewrite a block once for each event. Blocks do not record event states,
+  // so each match needs a lookup, which is slow if many events match.
   const isEverything = order === "life" && from === 0 && to > KEY_U48_MAX;
   const byBlocks = isEverything || (matches !== undefined && (order === "any" || order === "life"));
   if (wants("acknowledged")) {
@@ -155,7 +159,7 @@ function walksOf({
         : timed;
     // Also visit the retry, parked and dead letter rows. They hold the only copy of an event that
     // retention removed, or that was cancelled or rescheduled while it was a dead letter in another
-    // group. A redrive turns such a row into a retry.
+    // group. Once such a dead letter is redriven, the copy is in a retry row.
     return [...stored, "retries", "parked", ...when(wants("dead"), "dead")];
   }
   const pending = when(wants("pending"), byBlocks ? "blocks" : "pending");
@@ -179,8 +183,8 @@ class ScanFilter {
   readonly #scan: EventScanQuery;
   readonly #states: FiredEventStateReader;
   /**
-   * Whether the scan visits all events in blocks. Retry, parked and dead letter rows then report
-   * only the events that were removed from their blocks.
+   * Whether the scan visits every event that is stored in a block. To avoid duplicates, a copy in a
+   * retry, parked or dead letter row is then reported only if the event was removed from its block.
    */
   readonly #meetsAll: boolean;
 
@@ -231,8 +235,8 @@ class ScanFilter {
       this.#firstKey(event, (at, offset) => existingDeadLetterKey(this.#tip, at, offset));
     if (event.key !== key) return undefined;
     const { partition, offset } = event;
-    // Skip the search in the fired log if there is only one group, whose row already determines the
-    // event's state.
+    // Skip the search in the log of due events (the fired log) if there is only one group, whose
+    // row already determines the event's state.
     const isAlone = this.#groups.length === 1 && !this.#meetsAll;
     if (!isAlone) this.work += SEARCHED_STATE_WORK;
     const stored = isAlone

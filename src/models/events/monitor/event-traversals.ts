@@ -28,7 +28,8 @@ import { firedEventRanges, pendingEventRanges, firedSequenceAtTime } from "./tim
 import type { TimedEventRange, TimeTraversalPosition } from "./time-traversals.ts";
 
 /**
- * The longest assumed delay between an event's due time and its firing, while the database runs.
+ * The longest assumed delay between an event's due time and its release to consumers (its firing),
+ * while the database runs.
  */
 const FIRING_MS_MAX = 60_000;
 
@@ -117,7 +118,10 @@ export function traverseEvents(
   });
 }
 
-/** Returns a time by which all events due before `to` had fired, allowing for server downtime. */
+/**
+ * Returns a time by which all events due before `to` had been released to consumers (fired),
+ * allowing for server downtime.
+ */
 function firingEnd(view: ReadView, { topic, to }: EventTraversalOptions): number {
   if (to > KEY_U48_MAX) return to;
   let latest = to;
@@ -157,7 +161,10 @@ function* runSteps(
   }
 }
 
-/** Walks each partition's blocks, newest first. The time in the positions is always 0. */
+/**
+ * Yields the events of each partition's blocks, newest first. This order does not use time, so the
+ * time field of each step's position is 0.
+ */
 function* blockSteps(
   view: ReadView,
   how: EventTraversalOptions,
@@ -170,7 +177,8 @@ function* blockSteps(
     const end = partition.blocksPrefix + encodeKeyU48(before);
     for (const [key, row] of view.range(partition.blocksPrefix, end, { reverse: true })) {
       const block = new EventBlock(row, firstOffsetFromBlockKey(key));
-      // Collect the events first, because a block is read efficiently only from the front.
+      // Collect the block's events before yielding them in reverse, because a block is read
+      // efficiently only from the front.
       const events = Array.from(
         { length: Math.min(block.count, before - block.firstOffset) },
         (_, k) => {

@@ -31,7 +31,10 @@ export function existingDeadLetterKey(
   return view.get(key) === undefined ? undefined : key;
 }
 
-/** Returns the number of retries and parked events, including the currently delivered ones. */
+/**
+ * Returns the number of retries and of events set aside (parked) for a per-key limit, including
+ * those that consumers currently have.
+ */
 export function retryAndParkedCount({ retries, parked }: GroupPartition): number {
   return retries.waiting + retries.out + parked.waiting + parked.out;
 }

@@ -1,7 +1,8 @@
 /**
- * Maps times to sequence numbers in a partition's fired log. Each lookup is a binary search over
- * rows, and a client that polls a timeline asks for nearly the same times again, so the results are
- * cached. They stay valid because shard time never goes back.
+ * Maps times to sequence numbers in a partition's log of due events (the fired log). Each lookup is
+ * a binary search over rows, and a client that polls a timeline asks for nearly the same times
+ * again, so the results are cached. They stay valid because the shard's clock never goes back, so
+ * no entry is added for a past time.
  */
 import type { ReadView } from "../../../store/base-tree.ts";
 import { firstFiredSequence } from "../topics/fired-log.ts";

@@ -1,4 +1,7 @@
-/** Creates a topic's tallies (in-memory counts of index rows) when they are first needed. */
+/**
+ * Creates the in-memory counters of a topic's scheduled events and dead letters when they are first
+ * needed.
+ */
 import type { ReadView } from "../../../store/base-tree.ts";
 import { DeadLetterCounts } from "../groups/dead-counts.ts";
 import { decodeDeadLetterIndexEntry } from "../groups/dead-index.ts";
@@ -15,8 +18,8 @@ export interface IncrementalRowCounter {
 }
 
 /**
- * Returns a counter of pending events for each partition's due index. All of them add to one
- * histogram.
+ * Returns one counter per partition, which counts its scheduled events by due time. All of them add
+ * to one histogram.
  */
 export function pendingEventCounters(topic: Topic): readonly IncrementalRowCounter[] {
   const sums = dueTimeHistogramOf(topic) ?? new DueTimeHistogram();

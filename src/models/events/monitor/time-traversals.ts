@@ -18,17 +18,24 @@ import { firstSequenceFiredSince } from "../topics/fired-search.ts";
 import type { Partition } from "../topics/partition.ts";
 
 /**
- * A position in time order. `order` is a pending event's offset or a fired event's sequence number.
+ * A position in time order. `order` breaks ties: it is the offset of an event that is still
+ * scheduled, or else the event's sequence number in the log of due events.
  */
 export type TimeTraversalPosition = readonly [time: number, partition: number, order: number];
 
 /** Events with the same time, consecutive offsets and consecutive `order` values. */
 export interface TimedEventRange extends DueSpan {
   readonly partition: Partition;
-  /** The due time of pending events, or the firing time of fired events. */
+  /**
+   * The due time if the events are still scheduled, or else the time at which they were released to
+   * consumers (fired).
+   */
   readonly time: number;
   readonly order: number;
-  /** The events' entry in the fired log, or undefined if they are pending. */
+  /**
+   * The events' entry in the log of due events (the fired log), or undefined if they are still
+   * scheduled.
+   */
   readonly fired: FiredSpan | undefined;
 }
 

@@ -20,8 +20,8 @@ import { retryAndParkedCount, sampleRetryAndParkedDueTimes } from "./failed-rows
 import { dueTimeHistogramOf } from "./incremental-counters.ts";
 
 /**
- * The maximum number of due index rows that are read to count exactly the histogram intervals that
- * straddle a bin edge.
+ * The maximum number of rows of the due-time index that one timeline reads. They are needed for
+ * exact counts where an interval of the in-memory histogram straddles a bin edge.
  */
 const CUT_ROWS_MAX = 4096;
 
@@ -38,7 +38,10 @@ export interface TimelineInput {
   readonly topic: Topic;
   readonly groups: readonly Group[];
   readonly edges: readonly number[];
-  /** The sequence number in the fired log at each bin edge, by partition. */
+  /**
+   * For each partition, the sequence number that its log of due events (the fired log) had reached
+   * at each bin edge.
+   */
   readonly sequences: ReadonlyMap<number, readonly number[]>;
 }
 
@@ -82,8 +85,8 @@ class TimelineReader {
     const { topic, edges } = this.#source;
     const bins = this.#bins();
     const cut = dueTimeHistogramOf(topic)?.addTo(edges, bins) ?? [];
-    // Read the earliest intervals first, because only CUT_ROWS_MAX rows may be read and the bins
-    // are narrowest there.
+    // Recount from stored rows the histogram intervals that straddle a bin edge. Only CUT_ROWS_MAX
+    // rows may be read, so start with the earliest intervals, where the bins are narrowest.
     for (const slot of cut.sort((a, b) => a.from - b.from)) {
       let { count } = slot;
       const read = this.#bins();
