@@ -2,7 +2,7 @@
  * The events model of one shard. It connects topics, publishing, firing, groups and deliveries, and
  * keeps their in-memory state consistent with the shard's rows.
  *
- *   publish ─▶ blocks + due index ─(due time)─▶ fired log ─▶ groups ─▶ deliveries ─▶ settled
+ *   publish ─▶ blocks + due index ─(due time)─▶ fired log ─▶ groups ─▶ deliveries ─▶ outcomes
  *
  * The stages are implemented in publish.ts, firing.ts, groups.ts, dispatcher.ts and
  * delivery-outcome-writer.ts; schedules in schedule-runner.ts; the loading and moving of topics in
@@ -76,7 +76,10 @@ export interface EventsModelOptions {
   readonly topicDefaults: TopicSettings;
   readonly tickMs: number;
   readonly wheelSize: number;
-  /** The maximum credits of a subscription. */
+  /**
+   * The upper limit of a subscription's flow-control credits, which bound its unacknowledged
+   * events.
+   */
   readonly creditsMax: number;
   /**
    * The file that records the events in progress for crash recovery, or undefined for an in-memory
@@ -84,16 +87,20 @@ export interface EventsModelOptions {
    */
   readonly marks?: FileWriter | undefined;
   /**
-   * Lowers the limit on the bytes of events that the next startup reads to rebuild the dedup index.
+   * Overrides the limit on the bytes of events whose ids are indexed only in memory. The next
+   * startup must read those events again to rebuild the dedup index.
    */
   readonly unreachedBytesMax?: number | undefined;
-  /** Returns whether this is the meta shard. It may be omitted if there is only one shard. */
+  /**
+   * Returns whether this is the meta shard, which creates topics and stores job batches. It may be
+   * omitted if there is only one shard.
+   */
   readonly isMeta?: () => boolean;
 }
 
 /** The events that a publish added to a namespace, as needed for quota checks. */
 export interface PublishQuotaUsage {
-  /** The state as the running operation sees it. */
+  /** The stored data, including the writes of the running operation. */
   readonly view: ReadView;
   readonly namespaceId: number;
   /** The number of added events that are not due yet. */
@@ -343,7 +350,9 @@ export class EventsModel implements DerivedState {
     this.#outcomeWriter.settle(delivery, outcome).catch(() => undefined);
   }
 
-  /** Builds the in-memory state from the rows and starts firing. */
+  /**
+   * Builds the in-memory state from the stored data, and starts firing events as they become due.
+   */
   start(): void {
     const left = this.inWork.load();
     this.#load(this.#shard.tip);
@@ -388,7 +397,10 @@ export class EventsModel implements DerivedState {
     this.dedup.close();
   }
 
-  /** Stores the events of `list` (see EventList); the outcome is valid until the next publish. */
+  /**
+   * Stores the events of `list`. The returned object is reused, so it is valid only until the next
+   * publish.
+   */
   publish(tx: Transaction, list: EventList, how: PublisherOptions): PublishOutcome {
     const outcome = this.#publisher.publish(tx, list, how);
     this.#reportStored(tx, how.namespaceId);
@@ -410,7 +422,10 @@ export class EventsModel implements DerivedState {
     return publishReplacingSameIds(tx, this.#replacement, events);
   }
 
-  /** Scans for events that `list` would replace but that the dedup index does not list. */
+  /**
+   * Scans for events that `list` would replace but that the dedup index does not list, because
+   * their id was published too often.
+   */
   findUnindexed(list: EventList, namespaceId: number): Promise<EventLocation[]> {
     return findUnindexedEventsToReplace(this.#replacement, list, namespaceId);
   }
@@ -421,7 +436,10 @@ export class EventsModel implements DerivedState {
     return { catalog, changes, publish, successors: this.#successors, open: this.dispatcher.open };
   }
 
-  /** Schedules firing for events added to the partition's due index, the earliest due at `due`. */
+  /**
+   * Ensures that the partition wakes up by `due`, the earliest due time of newly added pending
+   * events.
+   */
   expect(partition: Partition, due: number): void {
     this.#firing.expect(partition, due);
   }

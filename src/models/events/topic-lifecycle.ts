@@ -57,10 +57,10 @@ export class TopicLifecycle {
   }
 
   /**
-   * Stops all work on a topic, so that its rows no longer change and can move to another shard.
-   * Consumers get leases for their events and are asked to resubscribe. `away` is stored as
-   * Topic.away. Returns the remaining lease time in ms of each delivery in progress, by delivery
-   * id.
+   * Stops all work on a topic, so that its data no longer changes and can move to `targetShard`,
+   * which is stored as Topic.away. Deliveries that can outlive the move are stored as leases, and
+   * consumers are asked to resubscribe. Returns the remaining lease time in ms of each delivery in
+   * progress, by delivery id.
    */
   closeTopic(topic: Topic, targetShard: number): Map<string, number> {
     const { shard, clock, catalog, groups, dispatcher, settler } = this.#parts;
@@ -70,7 +70,8 @@ export class TopicLifecycle {
     shard.run((tx) => {
       tx.useReserve();
       for (const delivery of leased) putLease(tx, delivery);
-      // Store the positions of ephemeral groups, which are normally kept only in memory.
+      // Store the positions of ephemeral groups, so that they move with the topic. They are
+      // normally kept only in memory.
       for (const { ephemeral, partitions } of groups.of(topic).values()) {
         if (!ephemeral) continue;
         for (const at of partitions.values()) tx.put(at.key, encodeGroupPosition(at.position()));
@@ -97,7 +98,8 @@ export class TopicLifecycle {
   }
 
   /**
-   * Reopens a closed topic from its rows. `hasIds` is true if the dedup index already has its ids.
+   * Loads a topic from storage and resumes work on it, after it was stopped for a move between
+   * shards. `hasIds` is true if this shard's dedup index already has its event ids.
    */
   openTopic(ref: TopicRef, row: TopicRow, hasIds: boolean): void {
     const { shard, alarm, catalog, groups, firing, schedules, dedup, retention } = this.#parts;
@@ -170,7 +172,10 @@ export class TopicLifecycle {
     }
   }
 
-  /** Ends the timers, watchers and subscriptions of a topic that was deleted or closed. */
+  /**
+   * Ends the timers, watchers and subscriptions of a topic that was deleted or is moving to another
+   * shard.
+   */
   unloadTopic(topic: Topic): void {
     const { alarm, groups, consumers, schedules, history, results } = this.#parts;
     schedules.forgetTopic(topic.id);

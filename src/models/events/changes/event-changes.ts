@@ -43,14 +43,17 @@ import type { Topic } from "../topics/topic.ts";
 /** One operation of a bulk change accepts no more events once it reaches either limit. */
 const CHANGED_EVENTS = 1024;
 const CHANGED_BYTES = 256 * 1024;
-/** The cost of reading a block or the state of a fired event, counted toward CHANGED_EVENTS. */
+/**
+ * Reading a block or the state of a fired event counts as this many events toward an operation's
+ * limit, CHANGED_EVENTS.
+ */
 const LOOKUP_EVENTS = 3;
 const SLICE_EVENTS = 256;
 
 interface ChangeRun {
   readonly change: EventChange;
   readonly pause: EventLoopYield;
-  /** The changes that are durable so far. */
+  /** The numbers of events, by former state, that the operations completed so far have handled. */
   readonly counts: EventCountsByState;
 }
 
@@ -137,7 +140,10 @@ export class CancelRescheduleService {
     return counts;
   }
 
-  /** Returns the ids that changeAll() would count as unknown. */
+  /**
+   * Returns those of `ids` for which the topic has no known event. changeAll() counts them as
+   * `unknown`.
+   */
   async unknownIds(topic: TopicRef, ids: readonly string[]): Promise<readonly string[]> {
     const wanted = this.#resolveSelector({ topic, ids });
     if (wanted instanceof EventCountsByState) return ids;
@@ -173,9 +179,9 @@ export class CancelRescheduleService {
   }
 
   /**
-   * Limits the dedup index entries of an id whose events are being replaced. Removes the entries of
-   * acknowledged events, except for the last REPLACED_ENTRIES_PER_ID_MAX entries. The id stays
-   * known through the new event.
+   * Keeps an id that is replaced repeatedly from piling up entries in the dedup index. Removes the
+   * entries of its acknowledged events, but spares the last REPLACED_ENTRIES_PER_ID_MAX of
+   * `places`. The replacing event gets its own entry, so duplicates are still detected.
    */
   dropReplaced(tx: Transaction, topic: Topic, { id, places }: ReplacedEvents): void {
     if (places.length <= REPLACED_ENTRIES_PER_ID_MAX) return;
@@ -196,7 +202,10 @@ export class CancelRescheduleService {
     return this.#someRemembered(ref, id, () => true);
   }
 
-  /** Returns the original event whose receipt a duplicate with this id would get. */
+  /**
+   * Returns the creation time and location of the oldest event with this id that deduplication
+   * still remembers. Publishing a duplicate returns that event's receipt.
+   */
   originOf(ref: TopicRef, id: Buffer): EventCreationOrder | undefined {
     let oldest: EventCreationOrder | undefined;
     this.#someRemembered(ref, id, (origin) => {
@@ -266,8 +275,8 @@ export class CancelRescheduleService {
     const known = newestEventLocation(durable, places);
     if (known !== undefined && places.length === 1 && !hasMore) return known;
     const open = places.filter(isOpen);
-    // Fall back to any unfinished event, because for a retrying or parked event, retention may have
-    // left only the id in the block.
+    // Fall back to any unfinished event if no complete one is found. While an event waits for a
+    // retry or for its key's limit, retention may reduce its entry in the block to the id.
     const newestOpen = newestEventLocation(durable, open) ?? open[0];
     if (newestOpen !== undefined || !hasMore) return newestOpen ?? known;
     return this.#reads.run(async (view, pause) => {
@@ -325,8 +334,8 @@ export class CancelRescheduleService {
       const changed = await this.#shard.execute((tx) => {
         // The topic may have been deleted meanwhile, and its rows with it.
         if (this.#catalog.find(topic.ref) !== topic) return new EventCountsByState();
-        // Use the disk reserve, because cancelling must work on a full disk, and its history note
-        // may take more space than the short event that is removed.
+        // Allow the use of reserved disk space. Cancelling must work on a full disk, but the
+        // history entry that it writes may be larger than the event that it removes.
         if (how.change.kind === "cancel") tx.useReserve();
         const step = new ChangeStep(tx, how.change, this.#hooks);
         let next = at;

@@ -99,7 +99,10 @@ function* searchAll(view: ReadView, topic: Topic, matches: EventMatcher): EventS
   }
 }
 
-/** Scans the fired events that some group may not have finished, or all if there is no group. */
+/**
+ * Scans the fired events that some consumer group may not have finished. If the topic has no
+ * permanent group, scans all fired events.
+ */
 function* scanFired(
   view: ReadView,
   partition: Partition,
@@ -131,7 +134,8 @@ function* scanRetries(
 ): EventSearchGenerator {
   let examined = 0;
   for (const group of partition.positions) {
-    // Yield the events in offset order, so that each block is written once.
+    // Collect the matches and yield them in offset order, so that the caller rewrites each block of
+    // events only once.
     const offsets = new OffsetSet();
     for (const { offset, value } of group.rowsIn(view)) {
       const { event } = decodeFailedEvent(value);

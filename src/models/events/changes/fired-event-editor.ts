@@ -65,7 +65,10 @@ export class FiredEventEditor {
     return this.#bytes;
   }
 
-  /** Adds the event unless it is finished, and returns its state. */
+  /**
+   * Adds the event to those that store() will change, unless it is finished. Returns its current
+   * state.
+   */
   add(location: EventLocation): EventState {
     const change = this.#states.find(location);
     const state = this.#states.combinedState(change);

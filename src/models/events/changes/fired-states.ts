@@ -23,8 +23,8 @@ export function eventStateAt(
   open: Iterable<Delivery>,
   location: EventLocation,
 ): EventState {
-  // Check this first, because searching the fired log is slow for an overdue event that has not
-  // fired yet.
+  // Check for a pending event first. Otherwise an overdue event that has not fired yet would cause
+  // a slow, futile search of the log of fired events.
   if (isPending(view, location)) return "pending";
   const states = new FiredEventStateReader(view, open);
   return states.combinedState(states.find(location));
@@ -42,12 +42,15 @@ export function isPending(view: ReadView, { partition, offset }: EventLocation):
 export class FiredEventStateReader {
   readonly #view: ReadView;
   readonly #open: Iterable<Delivery>;
-  /** The open delivery of each event, by group and offset. It is built on the second lookup. */
+  /**
+   * The delivery in progress for each event, by group and offset. The first holderOf() call scans
+   * the deliveries instead, and the second builds this map.
+   */
   #holders: Map<GroupPartitionState, Map<number, Delivery>> | undefined;
   #holderRequests = 0;
   /**
-   * The block and fired log entry of the previous lookup, cached because lookups often come in
-   * offset order.
+   * The block and the entry in the log of fired events that the previous find() read. Lookups often
+   * come in offset order, so the next one can reuse them.
    */
   #last: Omit<FiredEvent, "offset"> | undefined;
 
@@ -57,7 +60,7 @@ export class FiredEventStateReader {
     this.#open = open;
   }
 
-  /** Reads the event's block and its entry in the fired log, if they still exist. */
+  /** Reads the event's block and its entry in the log of fired events, if they still exist. */
   find({ partition, offset }: EventLocation): FiredEvent {
     const view = this.#view;
     const last = this.#last?.partition === partition ? this.#last : undefined;
@@ -74,7 +77,7 @@ export class FiredEventStateReader {
     return { partition, offset, block, span };
   }
 
-  /** Returns the event's combined state across all stored groups. */
+  /** Returns the event's combined state across all consumer groups except ephemeral ones. */
   combinedState(event: FiredEvent): EventState {
     const states: EventState[] = [];
     for (const group of event.partition.positions) {
@@ -89,13 +92,14 @@ export class FiredEventStateReader {
     const state = group.whereIs(this.#view, event);
     if (state !== "out") return state;
     const holder = this.holderOf(group, event.offset);
-    // If no consumer holds the event, a late acknowledgement for it is being stored.
+    // The group counts the event as delivered. If no consumer has it any more, an acknowledgement
+    // that arrived late is being stored, so report it as acknowledged.
     if (holder === undefined || holder.isAcknowledged) return "acknowledged";
     if (holder.startedAt !== undefined) return "running";
     return holder.attempt > 1 ? "retrying" : "ready";
   }
 
-  /** Returns the group's open delivery that contains the event, if there is one. */
+  /** Returns the group's delivery in progress that contains the event, if there is one. */
   holderOf(group: GroupPartitionState, offset: number): Delivery | undefined {
     if (this.#holderRequests++ === 0) return findHolder(this.#open, group, offset);
     this.#holders ??= holdersOf(this.#open);

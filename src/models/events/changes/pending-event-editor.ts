@@ -31,7 +31,10 @@ export type EventChange =
 export interface PendingEventEditorHooks {
   /** Returns the wall-clock time in Unix milliseconds. */
   wallNow(): number;
-  /** Called after events with the due time `due` were added to the due index. */
+  /**
+   * Called after events were rescheduled to the future time `due`, so that a timer can be set to
+   * fire them.
+   */
   onScheduled(partition: Partition, due: number): void;
   /** Called when events that fired immediately have become durable. */
   onFired(partition: Partition, spans: readonly FiredSpan[]): void;
@@ -85,7 +88,10 @@ export class PendingEventEditor {
     return this.#bytes;
   }
 
-  /** Adds the event and returns true if it is pending. Nothing is written until store(). */
+  /**
+   * If the event is pending, adds it to the events to change and returns true. Nothing is written
+   * until store().
+   */
   add({ partition, offset }: EventLocation): boolean {
     let edits = this.#partitions.get(partition);
     if (edits === undefined) {
@@ -138,7 +144,10 @@ export class PendingEventEditor {
     return edits.lastEdit;
   }
 
-  /** Records the entry of the due index that contains the event. Returns false if there is none. */
+  /**
+   * Finds the entry that contains the event in the index of pending events, and adds it to the
+   * entries to rewrite. Returns false if there is none.
+   */
   #findSpan(
     edits: PartitionEdits,
     event: { readonly due: number; readonly offset: number },
@@ -172,7 +181,10 @@ export class PendingEventEditor {
     putPartitionCheckpoint(tx, partition);
   }
 
-  /** Rewrites the affected entries of the due index without the changed events. */
+  /**
+   * Removes the changed events from the index of pending events, by splitting each affected range
+   * of offsets around them.
+   */
   #shortenSpans({ partition, spans }: PartitionEdits, offsets: Float64Array): void {
     for (const span of spans.values()) {
       const { due, offset, count } = span;
@@ -209,7 +221,10 @@ export class PendingEventEditor {
     });
   }
 
-  /** Adds rescheduled events to the due index, or to the fired log if they are already due. */
+  /**
+   * Adds rescheduled events to the index of pending events or, if they are already due, to the log
+   * of fired events.
+   */
   #move(
     partition: Partition,
     spans: readonly DueSpan[],

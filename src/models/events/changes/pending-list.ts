@@ -78,8 +78,8 @@ class PageReader {
       for (let offset = span.offset; offset < span.offset + span.count; offset++) {
         if (this.#items.length >= this.#range.limit) this.#isFull = true;
         if (this.#items.length >= end || this.#isFull) return;
-        // Look up the block again for each span, because another partition may use the same
-        // offsets.
+        // Look up the block again at the start of each range of events. The cached block may cover
+        // the same offsets but belong to another partition.
         if (offset === span.offset || block === undefined || offset >= block.endOffset) {
           block = findBlock(view, partition, offset);
         }

@@ -1,5 +1,5 @@
 /**
- * Merges the due indexes of several partitions in the order of (due time, partition, offset),
+ * Merges the pending events of several partitions in the order of (due time, partition, offset),
  * starting after a position. A position identifies the last event that was returned, so it stays
  * valid while events fire or are added.
  */
@@ -10,7 +10,10 @@ import { dueSpanKey, decodeDueSpan, findDueSpan } from "../topics/due-index.ts";
 import type { Partition } from "../topics/partition.ts";
 import type { DueSpan } from "../topics/due-span.ts";
 
-/** The position of an event in due-time order. In a replay, `due` holds the schedule time. */
+/**
+ * The position of an event in the order of (due time, partition, offset). A replay sorts by the
+ * time that the publisher requested, and puts that time in `due`.
+ */
 export interface DueOrderPosition {
   readonly due: number;
   readonly partition: number;
@@ -27,7 +30,7 @@ interface Cursor {
   span: DueSpanWithPartition;
 }
 
-/** Returns whether `a` sorts before `b`. The spans must not overlap. */
+/** Returns whether the event range `a` sorts before `b`. The ranges must not overlap. */
 function isEarlier(a: DueSpanWithPartition, b: DueSpanWithPartition): boolean {
   if (a.due !== b.due) return a.due < b.due;
   if (a.partition !== b.partition) return a.partition.number < b.partition.number;
@@ -39,7 +42,7 @@ export function positionBeforeDueTime(from: number): DueOrderPosition {
   return { due: from, partition: -1, offset: -1 };
 }
 
-/** Returns the part of the span that follows the position. */
+/** Returns the range of events without those at or before the position `after`. */
 function cutAfter(span: DueSpanWithPartition, after: DueOrderPosition): DueSpanWithPartition {
   if (span.due !== after.due || span.partition.number !== after.partition) return span;
   const skipped = Math.max(0, after.offset + 1 - span.offset);
@@ -47,8 +50,8 @@ function cutAfter(span: DueSpanWithPartition, after: DueOrderPosition): DueSpanW
 }
 
 /**
- * Yields the spans that follow the position `after`, trimming the first span if necessary. The
- * generator must be consumed within one tick of the event loop.
+ * Yields the ranges of pending events that follow the position `after`, trimming the first range if
+ * necessary. The generator must be consumed within one tick of the event loop.
  */
 export function* mergeDueIndexes(
   view: ReadView,
@@ -89,7 +92,10 @@ function openCursor(
   return { rows, span: cutAfter({ partition, ...decodeDueSpan(row.value) }, after) };
 }
 
-/** Returns the key at which to start reading the partition's spans that follow the position. */
+/**
+ * Returns the key at which to start reading the partition's index of pending events, to get those
+ * that follow `after`.
+ */
 function startKey(view: ReadView, partition: Partition, after: DueOrderPosition): Key {
   const { due } = after;
   if (partition.number > after.partition) return dueSpanKey(partition, due, 0);

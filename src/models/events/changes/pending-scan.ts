@@ -15,8 +15,8 @@ import type { Partition } from "../topics/partition.ts";
 import type { EventMatcher } from "./select.ts";
 
 /**
- * The numbers of due index rows and of events read before the scan lets the event loop run (about 1
- * ms of work).
+ * The numbers of index rows and of events that the scan reads before it lets the event loop run
+ * (about 1 ms of work).
  */
 const ROWS_PER_STEP = 1024;
 const EVENTS_PER_STEP = 2048;
@@ -45,7 +45,8 @@ export function* scanPendingEvents(
 }
 
 /**
- * Adds offsets from the due index to the set. If the set fills up, returns the key to resume at.
+ * Adds the offsets of pending events to `into.offsets`. If that set fills up, returns the index key
+ * to resume at.
  */
 function* collect(
   view: ReadView,

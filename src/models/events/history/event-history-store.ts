@@ -20,8 +20,8 @@ import type { EventHistoryEntry, TimedEventHistoryEntry } from "../topics/histor
 
 const DAY_MS = 86_400_000;
 /**
- * A generation (up to a day of history notes) is deleted this long after its first note, when its
- * last note is a week old.
+ * History entries are deleted in groups (generations) that cover up to a day. A group is kept this
+ * long after its first entry, so that even its last entry is kept for a week.
  */
 const GENERATION_KEPT_MS = 8 * DAY_MS;
 const GENERATION_ENTRIES_MAX = 50_000;
@@ -29,7 +29,10 @@ const GENERATIONS_MAX = 8;
 /** The maximum encoded id length. Earlier versions accepted ids that are too long for a row key. */
 const ID_KEY_LENGTH_MAX = 1024;
 
-/** The state of a topic's newest generation. After a restart, its notes are counted from 0. */
+/**
+ * The group of history entries (generation) that a topic is currently filling. After a restart, its
+ * entries are counted from 0.
+ */
 interface NewestGeneration {
   readonly begunAt: number;
   notes: number;
@@ -41,7 +44,10 @@ interface TopicIdentity {
 
 export class EventHistoryStore {
   readonly #newest = new WeakMap<TopicIdentity, NewestGeneration>();
-  /** The last note's time and counter. The counter orders the notes within one millisecond. */
+  /**
+   * The time and counter of the last stored history entry. The counter orders the entries within
+   * one millisecond.
+   */
   #last = { time: 0, number: 0 };
 
   put(
@@ -63,7 +69,7 @@ export class EventHistoryStore {
     );
   }
 
-  /** Returns up to `limit` of the newest notes about the id, oldest first. */
+  /** Returns up to `limit` of the newest history entries of the event id, oldest first. */
   read(
     view: ReadView,
     topic: TopicIdentity,
@@ -84,13 +90,16 @@ export class EventHistoryStore {
     return notes.toReversed();
   }
 
-  /** Returns when the topic's oldest generation expires, or Infinity if it has none. */
+  /** Returns when the topic's oldest history entries expire, or Infinity if it has none. */
   expiresAt(view: ReadView, topic: TopicIdentity): number {
     const oldest = generationFrom(view, topic, 0);
     return oldest === undefined ? Number.POSITIVE_INFINITY : oldest + GENERATION_KEPT_MS;
   }
 
-  /** Deletes the generations that have expired at `now`. */
+  /**
+   * Deletes the topic's history entries that have expired at `now`, in whole groups of up to a day
+   * (generations).
+   */
   expire(tx: Transaction, topic: TopicIdentity, now: number): void {
     deleteBefore(tx, topic, Math.max(0, now - GENERATION_KEPT_MS + 1));
   }
@@ -117,7 +126,10 @@ function deleteBefore(tx: Transaction, topic: TopicIdentity, begunAt: number): v
   tx.deleteRange(prefix, prefix + encodeKeyU48(begunAt));
 }
 
-/** Returns the start times of the topic's generations, oldest first. */
+/**
+ * Returns the start times of the topic's generations (groups of up to a day of history entries),
+ * oldest first.
+ */
 function generationsOf(view: ReadView, topic: TopicIdentity): number[] {
   const all: number[] = [];
   for (let at = generationFrom(view, topic, 0); at !== undefined;) {

@@ -16,7 +16,7 @@ import { EventHistoryStore } from "./event-history-store.ts";
 import { RecentAckBuffer } from "./recent-acks.ts";
 import { TopicWatcherRegistry } from "./topic-watchers.ts";
 
-/** The maximum number of notes stored within WINDOW_MS, across all topics. */
+/** The maximum number of history entries stored within WINDOW_MS, across all topics. */
 const WINDOW_ENTRIES_MAX = 1000;
 const WINDOW_MS = 200;
 const ERROR_CHARACTERS_MAX = 300;
@@ -30,7 +30,9 @@ export class EventHistory implements HistoryRecorder {
   readonly #onStored: () => void;
   #window = { from: Number.NEGATIVE_INFINITY, notes: 0 };
 
-  /** `onStored` is called for each stored note, so that retention can schedule its expiry. */
+  /**
+   * `onStored` is called for each stored history entry, so that retention can schedule its expiry.
+   */
   constructor({ shard, clock }: { shard: Shard; clock: Clock }, onStored: () => void) {
     this.#onStored = onStored;
     this.#shard = shard;

@@ -1,7 +1,7 @@
 /**
- * Notifies watchers when the events of a topic fire or settle. Watchers neither consume nor
- * acknowledge events. In a busy topic they receive a sample, and the remaining notices are only
- * counted.
+ * Notifies watchers when the events of a topic fire, are acknowledged, fail or are changed.
+ * Watchers neither consume nor acknowledge events. In a busy topic they receive a sample, and the
+ * remaining notices are only counted.
  */
 import type { Clock } from "../../../ports/clock.ts";
 import type { Shard } from "../../../shard/shard.ts";
@@ -80,7 +80,10 @@ export class TopicWatcherRegistry {
     if (watched !== undefined && this.#consumeNoticeBudget(watched, 1) === 1) send(watched, notice);
   }
 
-  /** Sends the same notice for each event of the span, as far as the rate limit allows. */
+  /**
+   * Notifies the topic's watchers of `what` for each event in a range of offsets, as far as the
+   * rate limit allows.
+   */
   notifySpan(
     partition: Partition,
     span: { offset: number; count: number },
@@ -110,8 +113,8 @@ export class TopicWatcherRegistry {
         ids.push(eventIdOf(block.event(at - block.firstOffset)));
       }
     } catch {
-      // Ignore a damaged row: the delivery path reports it, and a watcher must not disturb that
-      // path.
+      // Ignore a block that cannot be read. Delivering its events reports the damage, and notifying
+      // a watcher must not make deliveries fail.
     }
     return ids;
   }

@@ -147,8 +147,8 @@ export class EventEncoder {
       this.#unsigned(value);
       return;
     }
-    // Encode a negative number as a 64-bit varint. EventList checks the range later for all
-    // callers.
+    // Encode a negative number as a 64-bit two's complement varint. Values out of range are not
+    // rejected here, because EventList validates the encoded event.
     let rest = BigInt.asUintN(64, BigInt(value));
     while (rest >= 0x80n) {
       this.bytes[this.length++] = Number(rest & 0x7fn) | 0x80;

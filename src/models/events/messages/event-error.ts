@@ -52,7 +52,10 @@ const messages: readonly string[] = [
   `priority must be from -${PRIORITY_MAX} to ${PRIORITY_MAX}`,
 ];
 
-/** Returns the error code for an error number. Only a payload, which can be split, is TOO_LARGE. */
+/**
+ * Returns the error code for an `eventErrorNumber`. Only an oversized payload gets TOO_LARGE,
+ * because the caller can split it; all others get INVALID_ARGUMENT.
+ */
 export function eventErrorCode(error: number): ErrorCode {
   return error === eventErrorNumber.payloadTooLarge ? "TOO_LARGE" : "INVALID_ARGUMENT";
 }

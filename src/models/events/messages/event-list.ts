@@ -102,7 +102,8 @@ export class EventList {
 
   /**
    * Fills the list from a PublishBatchRequest. Throws INVALID_ARGUMENT if the request is not valid
-   * protobuf. A malformed event inside the request only gets an error number.
+   * protobuf. A malformed event inside the request does not throw, but is marked in the `error`
+   * array.
    */
   scanBatch(bytes: Uint8Array): void {
     this.#reset(asBuffer(bytes), true);
@@ -122,8 +123,8 @@ export class EventList {
   }
 
   /**
-   * Fills the list from objects. An invalid event only gets an error number. If `now` (Unix ms) is
-   * given, a schedule time that looks like seconds is an error too.
+   * Fills the list from objects. An invalid event does not throw, but is marked in the `error`
+   * array. If `now` (Unix ms) is given, a schedule time that looks like seconds is an error too.
    */
   encodeAll(events: readonly (EventFields | DelayedEventFields)[], now = 0): void {
     if (!Array.isArray(events)) {
@@ -147,8 +148,8 @@ export class EventList {
   }
 
   /**
-   * Returns the error for event `i`. If its object is passed, the error uses that object's field
-   * names.
+   * Returns the error that explains why event `i` is invalid. If the original `event` object is
+   * passed, the message uses its field names instead of the protobuf names.
    */
   refusal(i: number, event?: EventFields | DelayedEventFields): CronosError {
     const malformed = this.#malformed.get(i);
@@ -216,10 +217,11 @@ export class EventList {
 
   #scanMeta(start: number, end: number): void {
     if (isShortEntry(this.bytes, start, end)) {
-      // In a short entry the tags and lengths are ASCII, so the whole entry can be validated as
-      // text.
+      // Validate the whole entry as UTF-8 in one call. Its protobuf tags and lengths are all bytes
+      // below 0x80, which are valid ASCII.
       this.#checkText(start, end);
-      // Most keys differ from partition_key in length, so this check avoids parsing the entry.
+      // Only the key "partition_key" matters below, so skip parsing an entry whose key has another
+      // length, as most do.
       if (this.bytes[start + 1] !== partitionKeyBytes.length) return;
     }
     const reader = this.#metaReader.over(this.bytes, start, end);
@@ -248,7 +250,10 @@ export class EventList {
     if (this.#isForeign && !isUtf8(this.bytes, start, end)) this.#isText = false;
   }
 
-  /** Sets the error number of event i and, if there is none, its hashes. */
+  /**
+   * Validates event `i` and stores the result in `error`. For a valid event, also computes its id
+   * and partitioning hashes.
+   */
   #check(i: number): void {
     const idStart = this.idStart[i] as number;
     const idEnd = this.idEnd[i] as number;
@@ -337,7 +342,10 @@ export class EventList {
   }
 }
 
-/** Returns whether a meta entry has exactly the form `0a n key 12 m value`, as nearly all do. */
+/**
+ * Returns whether a meta entry is just a key followed by a value, each shorter than 128 bytes, as
+ * nearly all are. Its bytes are then `0x0a length key 0x12 length value`.
+ */
 function isShortEntry(bytes: Uint8Array, start: number, end: number): boolean {
   if (end - start < 4 || bytes[start] !== 0x0a) return false;
   const keyBytes = bytes[start + 1] as number;

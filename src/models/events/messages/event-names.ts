@@ -46,7 +46,10 @@ const otherQueueHints: ReadonlyMap<string, string> = new Map([
   }),
 ]);
 
-/** The publish options that are errors as event fields if their value is true. */
+/**
+ * The options of publish() that callers may put on the event by mistake. An event that sets one of
+ * them to true is rejected.
+ */
 const options: ReadonlySet<string> = new Set(["replace", "allowDuplicate"]);
 
 /** A cache of extra field names that were already found to be harmless. */

@@ -91,8 +91,8 @@ const rules: Readonly<Record<number, Rule>> = {
 };
 
 /**
- * The errors that get the detail `isLimit`. Their code is INVALID_ARGUMENT, but they fail a RESP
- * transaction as other exceeded limits do.
+ * The errors that report an exceeded size limit. Their code is INVALID_ARGUMENT, so they are marked
+ * with `details.isLimit`, which makes them fail a Redis transaction like other limit errors.
  */
 const limits: ReadonlySet<number> = new Set([
   eventErrorNumber.idTooLong,
@@ -100,7 +100,10 @@ const limits: ReadonlySet<number> = new Set([
   eventErrorNumber.metaTooLarge,
 ]);
 
-/** Returns the error that corresponds to the error number of an event with well-typed fields. */
+/**
+ * Builds the error for an event object that failed validation with the `eventErrorNumber` in
+ * `error`. The event's fields must have the right types.
+ */
 export function invalidEventError(
   error: number,
   event: EventFields | DelayedEventFields,

@@ -79,7 +79,8 @@ export class ProtobufFieldReader {
   #readVarint(): number {
     let low = 0;
     let at = this.#at;
-    // 28 bits fit in a small integer; the rest continues in doubles.
+    // Decode 28 bits at a time, which fit JavaScript's 32-bit bitwise operators. Longer values are
+    // combined with floating-point arithmetic.
     for (let shift = 0; shift < 28; shift += 7) {
       if (at >= this.#limit) this.#malformed("an unfinished varint");
       const byte = this.#bytes[at++] as number;

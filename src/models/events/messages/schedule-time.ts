@@ -38,8 +38,8 @@ export function withScheduleTime(event: Uint8Array, at: number): Buffer {
 }
 
 /**
- * The due time of an event that waits for something other than the clock, such as the children of
- * its batch: the last day of the year 9999. As a pending event it takes no memory, and can be
- * found, cancelled and moved like any other.
+ * The placeholder due time (the last day of the year 9999) of an event that waits for something
+ * other than the clock, such as the other events of its batch. This makes it an ordinary pending
+ * event, which takes no memory and can be found, cancelled and rescheduled.
  */
 export const INDEFINITE_DUE_TIME = Date.UTC(9999, 11, 31);

@@ -28,8 +28,8 @@ const SINCE = 100;
 const INTENDED_AT = 101;
 
 /**
- * The placeholder due time of successors: replacement events that wait for a running event with
- * their id. No other event has this time, so the due index lists them.
+ * The placeholder due time of replacement events that wait for a running event with their id. No
+ * other event has this time, so looking it up in the index of pending events finds exactly these.
  */
 export const WAITING_REPLACEMENT_DUE_TIME = INDEFINITE_DUE_TIME + 1;
 
@@ -72,7 +72,11 @@ export function readUnfinishedSameIdEvents(
   });
 }
 
-/** Applies the debounce options. Returns the Event message to store and its real due time. */
+/**
+ * Applies the debounce options. Returns the Event message to store and its intended due time, `at`.
+ * If the event must wait for a running one (`isSuccessor`), the message has a placeholder time
+ * instead.
+ */
 export function applyDebounce(
   event: Uint8Array,
   predecessors: readonly UnfinishedSameIdEvent[],
@@ -99,7 +103,8 @@ function timesOf({ bytes, start, end, createdAt, due }: StoredEventBytes) {
   const times = { since: createdAt, at: due, isSuccessor: false };
   const reader = new ProtobufFieldReader().over(bytes, start, end);
   while (reader.next()) {
-    // Validate the values, because a gRPC client can send these fields too.
+    // Ignore values that are not valid times. The debounce fields are internal, but a gRPC client
+    // could send fields with the same numbers.
     const { field, wireType, varint } = reader;
     if (wireType !== 0 || !(varint >= 1 && varint <= INDEFINITE_DUE_TIME)) continue;
     if (field === SINCE) times.since = varint;

@@ -17,8 +17,8 @@ import { deleteEarliestDueSpans, decodeDueSpan } from "../topics/due-index.ts";
 import type { Partition } from "../topics/partition.ts";
 
 /**
- * The limits on the due index rows and events that one operation fires. The rest fire in the next
- * tick.
+ * The maximum numbers of event ranges and of events that one operation fires. The rest fire in the
+ * next tick of the event loop.
  */
 const SPANS_MAX = 2048;
 const EVENTS_MAX = 16_384;
@@ -43,7 +43,10 @@ export class DueEventScheduler {
     this.#onFired = options.onFired;
   }
 
-  /** Sets the partition's alarm to the due time of newly added events, if that is earlier. */
+  /**
+   * Moves the partition's wake-up time to `due`, the due time of newly added events, unless it
+   * already wakes up by then.
+   */
   expect(partition: Partition, due: number): void {
     if (due >= partition.nextDue) return;
     partition.nextDue = due;
@@ -94,8 +97,8 @@ export class DueEventScheduler {
       partition.nextDue = before;
     });
     if (spans.length === 0) return;
-    // Use the disk reserve: events must still fire on a full disk, because only acknowledged events
-    // can be removed.
+    // Allow the use of reserved disk space. Events must fire even on a full disk, because their
+    // space is freed only after they are delivered and acknowledged.
     tx.useReserve();
     deleteEarliestDueSpans(tx, partition, spans);
     const fired = appendFiredLog(tx, partition, { spans });

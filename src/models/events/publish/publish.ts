@@ -41,7 +41,7 @@ export interface PublishHooks {
    * Called when the operation that added events to the partition is applied, before it is durable.
    */
   onPublished(partition: Partition, got: { events: number; bytes: number }): void;
-  /** Called after events were added to the due index. The earliest is due at `dueMin`. */
+  /** Called after events that are not due yet were stored. The earliest is due at `dueMin`. */
   onScheduled(partition: Partition, dueMin: number): void;
   /** Called when events that fired immediately have become durable. */
   onFired(partition: Partition, spans: readonly FiredSpan[]): void;
@@ -140,7 +140,7 @@ class PartitionBatch implements EventBlockInput {
     this.eventBytes += (this.#list.end[item] as number) - (this.#list.start[item] as number);
   }
 
-  /** Returns the list index of the event that gets the offset nextOffset + k. */
+  /** Returns the index in the EventList of this partition's k-th new event. */
   item(k: number): number {
     return this.#items[k] as number;
   }
@@ -189,7 +189,10 @@ export class Publisher {
   #wallNow = 0;
   /** The partition that all events of the current publish must use, if the caller fixed one. */
   #fixedPartition: number | undefined;
-  /** An event found by the last duplicate check that has the same id, but whose id has expired. */
+  /**
+   * An event with the same id that the last duplicate check found, but whose deduplication window
+   * has ended.
+   */
   #expired: LocatedEvent | undefined;
 
   constructor(catalog: TopicCatalog, dedup: DedupIndex, hooks: PublishHooks) {
@@ -206,8 +209,9 @@ export class Publisher {
     const { outcome } = this;
     outcome.reset(list.count);
     this.#fixedPartition = how.partition;
-    // Cap the time at `tx.now`, because the clock advances during an operation. An event whose
-    // recorded firing time precedes its due time could not be found in the fired log.
+    // Cap the time at `tx.now`, which is recorded as the firing time, because the clock advances
+    // during an operation. Otherwise an event could be logged as fired before its due time, and
+    // searches of that log, which start at the due time, would miss it.
     this.#wallNow = Math.min(this.#hooks.wallNow(), tx.now);
     try {
       this.#assign(tx, list, how);
@@ -228,7 +232,8 @@ export class Publisher {
     const { outcome } = this;
     let topic: Topic | undefined;
     let topicItem = -1;
-    // A transaction that is only being prepared must leave no entries in the index.
+    // A transaction that is only being prepared is a trial run. When it is undone, its ids must be
+    // removed from the in-memory dedup index again.
     const isTrial = tx.atFinish !== undefined;
     for (let i = 0; i < list.count; i++) {
       outcome.duplicate[i] = 0;
@@ -251,8 +256,8 @@ export class Publisher {
         }
         this.#assignOffset(tx, list, i, topic);
         if (knownIds === "allow") {
-          // Index the event as a repeat, so that later duplicates still get the original's
-          // location.
+          // Add an index entry that duplicate checks ignore, so that later duplicates still get the
+          // original event's location.
           const partition = outcome.partition[i] as number;
           const offset = outcome.offset[i] as number;
           this.#dedup.addRepeat([hash1, hash2], tx, { partition, offset });
@@ -279,9 +284,10 @@ export class Publisher {
     const priority = list.priority[i] as number;
     const first = priority === 0 ? 0 : this.#catalog.ensurePriority(tx, topic, priority);
     const { partitions } = topic.settings;
-    // With an ordered group, events without a partition key all go to one partition, because only
-    // offsets record the order within a millisecond. The last partition sorts after the events that
-    // were distributed before the group became ordered.
+    // If a consumer group needs ordered delivery, put all events without a partition key in one
+    // partition, because only offsets record their order within a millisecond. Use the last
+    // partition, so that they sort after events that were spread over all partitions before
+    // ordering was enabled.
     const usesLastPartition = topic.hasOrderedGroup && list.hasPartitionKey[i] === 0;
     const placement = usesLastPartition ? partitions - 1 : (list.placement[i] as number);
     const number = this.#fixedPartition ?? first + (placement % partitions);
@@ -296,7 +302,8 @@ export class Publisher {
     const at = list.at[i] as number;
     outcome.partition[i] = number;
     outcome.offset[i] = partition.nextOffset + share.count;
-    // The wall clock decides what fires now, because shard time may be ahead after a clock step.
+    // Use the wall clock to decide whether the event fires now. `tx.now` never goes back, so after
+    // the clock was set back it would fire events early.
     if (at <= this.#wallNow) share.add(i, Math.max(at, tx.now), true);
     else share.add(i, at, false);
   }
@@ -331,20 +338,24 @@ export class Publisher {
   }
 
   /**
-   * Removes the index entry of an expired id. A frequently reused id would otherwise pile up
-   * entries.
+   * Removes the dedup index entry of an event whose deduplication window has ended. A frequently
+   * reused id would otherwise pile up entries.
    */
   #retire(tx: Transaction, hashes: readonly [number, number], expired: LocatedEvent): void {
     const [hash1, hash2] = hashes;
     const location = { partition: expired.partition.number, offset: expired.offset };
     if (!this.#dedup.remove(hash1, hash2, location.partition, location.offset)) return;
-    // Keep an unfinished event in the index as a repeat, so that lookups by id still find it. Its
-    // id can have expired if `dedupTtlMs` is 0.
+    // Give an unfinished event an index entry that duplicate checks ignore, so that lookups by id
+    // still find it. Its deduplication window can have ended before it finishes if `dedupTtlMs` is
+    // 0.
     if (eventCompletionStateOf(tx, expired) !== "finished")
       this.#dedup.addRepeat(hashes, tx, location);
   }
 
-  /** Returns the times of the event at this location, if it makes event `i` a duplicate. */
+  /**
+   * Returns the creation and schedule times of the event at this location if event `i` is a
+   * duplicate of it, and undefined otherwise.
+   */
   #findSame(
     tx: Transaction,
     list: EventList,
@@ -354,7 +365,8 @@ export class Publisher {
     const idStart = list.idStart[i] as number;
     const idEnd = list.idEnd[i] as number;
     if (offset >= partition.nextOffset) {
-      // The candidate is an earlier event of this list, or is left over from an undone publish.
+      // Nothing is stored at this offset yet. The dedup index entry refers to an earlier event of
+      // this same request, or is left over from an undone publish.
       const share = this.#partitionBatches.get(partition);
       const k = offset - partition.nextOffset;
       if (share === undefined || k >= share.count) return undefined;
@@ -368,7 +380,8 @@ export class Publisher {
     const order = list.bytes.compare(bytes, stored.idStart, stored.idEnd, idStart, idEnd);
     if (order !== 0) return undefined;
     if (isIdInDedupWindow(tx, { partition, offset, stored }, this.#wallNow)) {
-      // If retention removed the event, only its id and due time remain.
+      // Fall back to the due time if retention removed the event, because then only its id and due
+      // time remain.
       return { createdAt, at: readScheduleTime(bytes, stored.start, stored.end) || stored.due };
     }
     this.#expired = { partition, offset, stored };
@@ -376,8 +389,8 @@ export class Publisher {
   }
 
   /**
-   * The second pass of a publish: writes the block and its due index or fired log entries, and
-   * updates the partition's counters.
+   * The second pass of a publish: writes one partition's events as a block, records each as pending
+   * or fired, and updates the partition's counters.
    */
   #store(tx: Transaction, share: PartitionBatch): void {
     const { outcome } = this;
@@ -409,11 +422,12 @@ export class Publisher {
     assert(count > 0, "A share of a publish must hold events");
   }
 
-  /** Puts the events that are due later into the due index. */
+  /** Adds the events that are not due yet to the index of pending events. */
   #schedule(tx: Transaction, share: PartitionBatch, first: number): void {
     const { partition, count, dueMin } = share;
-    // One due index row covers the batch only if no event fires now. Equal due times do not ensure
-    // that, since shard time may lead the wall clock.
+    // One index row can cover all the events only if they share a due time and none fires now.
+    // Check both: an event that fires now gets the due time `tx.now`, which may be ahead of the
+    // wall clock and so equal that of a pending event.
     const isOneSpan = share.sameDue && share.dueNow === 0;
     if (isOneSpan) putDueSpan(tx, partition, { due: share.due(0), offset: first, count });
     else {

@@ -74,7 +74,7 @@ export async function findUnindexedEventsToReplace(
   return locations;
 }
 
-/** Publishes the list and cancels the events whose ids it repeats. */
+/** Publishes the list, and cancels the unfinished events that have the same ids. */
 export function publishReplacingSameIds(
   tx: Transaction,
   deps: ReplacementDependencies,
@@ -113,8 +113,9 @@ export function publishReplacingSameIds(
 }
 
 /**
- * Returns the events as they are to be stored, and the running events that must not be cancelled.
- * The given list gets the real due times, for the receipts.
+ * Applies the debounce options. Returns the events to store, and the running events that must not
+ * be cancelled. Also writes the debounced due times to `events.list`, so that the publish receipts
+ * report them.
  */
 function withDebounce(tx: Transaction, deps: ReplacementDependencies, events: ReplacementRequest) {
   const { list, namespaceId, debounce = {} } = events;

@@ -56,8 +56,9 @@ export class WaitingReplacementTracker implements AlarmTarget {
   }
 
   /**
-   * Checks whether the replacement event that waits under this id can become due. The check runs in
-   * a later tick, when in-memory deliveries and stored rows agree.
+   * Queues a check of whether the replacement event with this id must still wait for a running
+   * event. The check runs in a later tick, when the deliveries in memory agree with the stored
+   * data.
    */
   check(topic: Topic, id: string): void {
     if (this.#unchecked.push({ topic, id }) === 1) this.#deps.alarm.setAfter(this, 0);

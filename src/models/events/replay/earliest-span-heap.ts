@@ -32,7 +32,7 @@ export class EarliestSpanHeap {
   #bound: PartitionDueSpan | undefined;
   #isOrdered = false;
 
-  /** Keeps at least `keptMax` spans, at most twice as many. */
+  /** Keeps at least the `keptMax` earliest event ranges, and at most twice as many. */
   constructor(keptMax: number) {
     this.#keptMax = keptMax;
   }
@@ -41,7 +41,10 @@ export class EarliestSpanHeap {
     return this.#size;
   }
 
-  /** The span after which later spans were dropped, or undefined if none were dropped. */
+  /**
+   * The cutoff: event ranges later than this one were dropped to limit memory. Undefined if none
+   * were dropped.
+   */
   get bound(): PartitionDueSpan | undefined {
     return this.#bound;
   }
@@ -59,14 +62,17 @@ export class EarliestSpanHeap {
     this.#put(this.#size++, span);
   }
 
-  /** Returns the number of spans that are due before `time`. */
+  /** Returns the number of event ranges that are due before `time`. */
   countBefore(time: number): number {
     let count = 0;
     for (let i = 0; i < this.#size; i++) if ((this.#due[i] as number) < time) count++;
     return count;
   }
 
-  /** Drops the spans after `next`, if there is one, and puts the others in order. */
+  /**
+   * Drops the event ranges that start after the position `next`, if it is given, and arranges the
+   * rest as a min-heap.
+   */
   order(next: DueOrderPosition | undefined): void {
     if (next !== undefined) this.#dropBehind(next);
     for (let at = (this.#size >> 1) - 1; at >= 0; at--) this.#sink(at, this.#span(at));
@@ -74,12 +80,12 @@ export class EarliestSpanHeap {
     this.#bound = undefined;
   }
 
-  /** Returns the earliest span of an ordered set. */
+  /** Returns the earliest event range. Call order() first. */
   peek(): PartitionDueSpan | undefined {
     return this.#size === 0 ? undefined : this.#span(0);
   }
 
-  /** Removes the earliest span of an ordered set. */
+  /** Removes and returns the earliest event range. Call order() first. */
   pop(): PartitionDueSpan | undefined {
     assert(this.#isOrdered, "Spans must be in order before they are taken");
     const first = this.peek();
@@ -128,7 +134,7 @@ export class EarliestSpanHeap {
     this.#size = kept;
   }
 
-  /** Drops all but the earliest `keptMax` spans. */
+  /** Drops all but the earliest `keptMax` event ranges. */
   #keepNearest(): void {
     const kept = this.#keptMax;
     let low = 0;
@@ -144,7 +150,10 @@ export class EarliestSpanHeap {
     this.#bound = this.#span(kept - 1);
   }
 
-  /** Partitions [low, high] around its middle span, and returns that span's final index. */
+  /**
+   * The partition step of quickselect: splits [low, high] around its middle element, and returns
+   * that element's final index.
+   */
   #partitionAround(low: number, high: number): number {
     const pivot = this.#span((low + high) >>> 1);
     this.#move(high, (low + high) >>> 1);

@@ -39,7 +39,10 @@ export class ReplayRange {
     return this.#topic.partition(number);
   }
 
-  /** Returns the part of the span that lies within the replay's offsets, if any. */
+  /**
+   * Trims a range of events to the offsets that the replay covers. Returns undefined if none
+   * remain.
+   */
   cut(partition: Partition, span: DueSpan): DueSpan | undefined {
     const start = Math.max(span.offset, this.#startOffset);
     const end = Math.min(span.offset + span.count, this.#ends.get(partition) ?? 0);

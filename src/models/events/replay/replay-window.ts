@@ -35,13 +35,18 @@ import { readScheduleTime } from "../messages/schedule-time.ts";
 
 export interface ReplayWindowLimits {
   /**
-   * The number of event ranges to keep while the fired log is read. Up to twice as many are held
-   * temporarily.
+   * The number of earliest event ranges to keep while the log of fired events is read. Up to twice
+   * as many are in memory temporarily.
    */
   readonly spansMax: number;
-  /** The number of event ranges at which a window is large enough to stop reading the fired log. */
+  /**
+   * The number of event ranges that is enough for one window (the next portion of a replay), so
+   * that reading the log of fired events can stop.
+   */
   readonly spansMin: number;
-  /** The maximum number of event ranges that one window takes from the due index. */
+  /**
+   * The maximum number of ranges of pending events in one window (the next portion of a replay).
+   */
   readonly pendingMax: number;
 }
 
@@ -57,10 +62,14 @@ export const defaultReplayWindowLimits: ReplayWindowLimits = Object.freeze({
  */
 const SPANS_PER_STEP = 2048;
 
-/** Events with consecutive offsets and the same schedule time, which is called `due`. */
+/**
+ * A range of events with consecutive offsets and the same schedule time. The `due` field holds that
+ * schedule time.
+ */
 export interface ReplayEventRange extends PartitionDueSpan {
   /**
-   * Whether the span came from the due index, so that its events may have been rescheduled since.
+   * Whether the events had not fired when the range was read, so that they may have been
+   * rescheduled since.
    */
   readonly isPending: boolean;
 }
@@ -72,7 +81,7 @@ export class ReplayWindow {
   /** The position at which the next window starts, or undefined if this is the last window. */
   readonly next: DueOrderPosition | undefined;
   readonly #fired: EarliestSpanHeap;
-  /** The ranges of pending events from the due index, in replay order. */
+  /** The ranges of events that have not fired yet, in replay order. */
   readonly #pending: readonly PartitionDueSpan[];
   #pendingAt = 0;
   /** The events that were rescheduled to a later time after the window was built. */
@@ -92,12 +101,15 @@ export class ReplayWindow {
     return this.#earliest() === undefined;
   }
 
-  /** Adds an event that was moved to a later time, unless the next window will have it. */
+  /**
+   * Adds an event that was rescheduled to a later time, unless that time is past this window's end,
+   * where a later window finds it.
+   */
   addMoved(span: PartitionDueSpan): void {
     if (this.next === undefined || !startsAfter(span, this.next)) this.#moved.push(span);
   }
 
-  /** Removes and returns the earliest span. */
+  /** Removes and returns the earliest range of events. */
   take(): ReplayEventRange | undefined {
     const span = this.#earliest();
     if (span === undefined) return undefined;
@@ -137,8 +149,8 @@ export interface ReplayWindowContext {
 }
 
 /**
- * Builds the window that follows `after`. The generator often yields to let the event loop run, so
- * `view` must be a snapshot.
+ * Builds the next portion (window) of the replay, which follows the position `after`. Writes can
+ * happen whenever the generator yields to the event loop, so `view` must be a snapshot.
  */
 export function* buildNextReplayWindow(
   view: ReadView,
@@ -164,7 +176,10 @@ export function* buildNextReplayWindow(
   return new ReplayWindow({ fired, pending }, next);
 }
 
-/** The state of a window while zones (sections of the fired log) are being read into it. */
+/**
+ * The state of a ReplayWindow under construction, while sections (zones) of the log of fired events
+ * are read.
+ */
 interface ZoneReading {
   readonly range: ReplayRange;
   readonly fired: EarliestSpanHeap;
@@ -173,8 +188,9 @@ interface ZoneReading {
 }
 
 /**
- * Reads zones (sections of the fired log) until the window is large enough. Returns the position up
- * to which the collected events are complete, or undefined if nothing was left out.
+ * Collects events from sections (zones) of the log of fired events until there are enough for a
+ * ReplayWindow. Returns the position up to which no event is missing, or undefined if nothing was
+ * left out.
  */
 function* readZones(
   view: ReadView,
@@ -197,9 +213,9 @@ function* readZones(
 }
 
 /**
- * Adds the events of one zone (a section of the fired log) that follow `after`, and narrows the
- * zone's time range to the exact bounds. Returns the number of steps since the generator last
- * yielded.
+ * Collects the events that follow `reading.after` from one section (zone) of the log of fired
+ * events, and narrows the zone's time bounds to the times found. Returns the number of event ranges
+ * examined since the generator last yielded.
  */
 function* readZone(
   view: ReadView,
@@ -232,7 +248,10 @@ function* readZone(
   return steps;
 }
 
-/** Adds the part of a span that is in the range and after the position. */
+/**
+ * Adds to `fired` those events of `found.span` that the replay covers and that follow the position
+ * `after`.
+ */
 function addSpan(
   { range, fired, after }: ZoneReading,
   found: {
@@ -261,13 +280,19 @@ function addSpan(
   if (count > 0) fired.add({ due, partition: number, offset, count });
 }
 
-/** Returns the spans of a fired log row, with schedule times in place of due times. */
+/**
+ * Returns the event ranges in one row of the log of fired events, with `due` set to the time that
+ * the publisher requested. That differs from the stored due time for events published late.
+ */
 function scheduledSpans(view: ReadView, partition: Partition, row: Row): Iterable<DueSpan> {
   const spans = decodeFiredRowSpans(row);
   return firedRowMinScheduleTime(row) === 0 ? spans : lateSpans(view, partition, spans);
 }
 
-/** Yields the spans of events that were published late, reading each event's own schedule time. */
+/**
+ * Regroups events into ranges by the schedule time in each event's message. This is needed for
+ * events published after that time, because their stored due time is the time of publishing.
+ */
 function* lateSpans(
   view: ReadView,
   partition: Partition,

@@ -21,8 +21,9 @@ import type { ReplayRange } from "./replay-range.ts";
 import { sequenceFromFiredLogKey } from "../topics/rows.ts";
 
 /**
- * The bounds for the initial number of event ranges in a zone (a section of the fired log). One
- * zone of every partition should fit in a replay window.
+ * A zone (a section of the log of fired events) initially holds ALL_ZONE_SPANS event ranges divided
+ * by the number of partitions, but at least ZONE_SPANS_MIN. The aim is that one zone of every
+ * partition fits in a ReplayWindow.
  */
 const ZONE_SPANS_MIN = 64;
 const ALL_ZONE_SPANS = 65_536;
@@ -31,7 +32,10 @@ const ROWS_PER_STEP = 1024;
 
 export interface FiredLogZoneLimits {
   readonly zonesMax: number;
-  /** The maximum number of event ranges in a zone before any zones are merged. */
+  /**
+   * The initial limit on the event ranges in a zone (a section of the log of fired events). Merging
+   * zones doubles their size.
+   */
   readonly zoneSpansMax: number;
 }
 
@@ -42,7 +46,10 @@ export const defaultFiredLogZoneLimits: FiredLogZoneLimits = Object.freeze({
 
 export interface FiredLogZone {
   readonly partition: Partition;
-  /** The range of sequence numbers that the zone covers. */
+  /**
+   * The section of the log of fired events that the zone covers, as sequence numbers. `end` is
+   * exclusive.
+   */
   readonly start: number;
   end: number;
   /** The inclusive bounds of the schedule times in the zone. */
@@ -53,9 +60,9 @@ export interface FiredLogZone {
 
 export class FiredLogZoneMap {
   readonly #range: ReplayRange;
-  /** The zones of each partition, ordered by sequence number. */
+  /** The sections (zones) of each partition's log of fired events, in log order. */
   readonly #zones = new Map<Partition, FiredLogZone[]>();
-  /** The sequence number up to which each partition's fired log was read. */
+  /** The sequence number up to which each partition's log of fired events was read. */
   readonly #read = new Map<Partition, number>();
   readonly #zonesMax: number;
   #zoneSpans: number;
@@ -68,7 +75,10 @@ export class FiredLogZoneMap {
     this.#zoneSpans = Math.min(limits.zoneSpansMax, Math.max(ZONE_SPANS_MIN, share));
   }
 
-  /** Extends the zones with the rows that fired since the last call. */
+  /**
+   * Reads the rows added to the log of fired events since the last call, and assigns them to
+   * sections (zones).
+   */
   *extend(view: ReadView): Generator<undefined, void> {
     let limit = ROWS_PER_STEP;
     for (const partition of this.#range.partitions) {
@@ -88,7 +98,10 @@ export class FiredLogZoneMap {
     }
   }
 
-  /** Discards the zones that end before `time`, and returns the others sorted by start time. */
+  /**
+   * Discards the log sections (zones) whose events are all scheduled before `time`, and returns the
+   * others sorted by their earliest schedule time.
+   */
   inOrder(time: number): FiredLogZone[] {
     const left: FiredLogZone[] = [];
     for (const [partition, zones] of this.#zones) {
@@ -123,7 +136,10 @@ export class FiredLogZoneMap {
     zone.spans += scheduledFrom > 0 ? end - sequenceFromFiredLogKey(row[0]) : spans.length;
   }
 
-  /** Returns the zone to which the row belongs, starting a new zone if the last is full. */
+  /**
+   * Returns the log section (zone) to add the row to: the partition's last one, or a new one if
+   * that is full.
+   */
   #open(partition: Partition, [key]: Row): FiredLogZone {
     let zones = this.#zones.get(partition);
     if (zones === undefined) this.#zones.set(partition, (zones = []));
@@ -161,8 +177,9 @@ export class FiredLogZoneMap {
 }
 
 /**
- * Returns the sequence number of the first row that fired at `time` or later. Earlier rows can be
- * skipped, because no event fires before its schedule time and rows are ordered by shard time.
+ * Returns the sequence number of the first event that fired at `time` or later. A replay from
+ * `time` can start there, because the log is in firing order and no event fires before its schedule
+ * time.
  */
 function firstFiredFrom(view: ReadView, partition: Partition, time: number): number {
   const high = time <= 0 ? 0 : partition.nextSequence;

@@ -28,7 +28,7 @@ import type { ReplayWindowContext, ReplayEventRange, ReplayWindow } from "./repl
 import { buildNextReplayWindow, defaultReplayWindowLimits } from "./replay-window.ts";
 import { FiredLogZoneMap } from "./replay-zones.ts";
 
-/** The limits on the events and bytes that are read ahead in one slice. */
+/** The maximum numbers of events and bytes that are read ahead of the consumer. */
 const SLICE_EVENTS = 256;
 const SLICE_BYTES = 256 * 1024;
 
@@ -66,8 +66,8 @@ export class EventReplayIterator implements AsyncIterableIterator<ReplayedEvent>
   #nextOffset = 0;
   #slice: ReplayedEvent[] = [];
   /**
-   * The schedule time of the event that was read ahead. A replay with a `speed` reads only one
-   * event ahead.
+   * The schedule time of the last event read. A replay with a `speed` reads one event at a time,
+   * and computes its delay from this time.
    */
   #sliceTime = 0;
   #sliceAt = 0;
@@ -223,13 +223,19 @@ export class EventReplayIterator implements AsyncIterableIterator<ReplayedEvent>
     this.#sliceAt = 0;
   }
 
-  /** Handles an event that was rescheduled after the window was built. */
+  /**
+   * Handles an event that was rescheduled after the replay queued it: queues it again if its new
+   * time is later and within the replayed range.
+   */
   #moved({ partition, due: before }: ReplayEventRange, offset: number, due: number): void {
     if (due <= before || due >= this.#plan.range.to) return;
     this.#window?.addMoved({ partition, due, offset, count: 1 });
   }
 
-  /** Returns the span that contains the next event, or undefined at the end of the window. */
+  /**
+   * Returns the event range that contains the next event, or undefined if the current ReplayWindow
+   * is used up.
+   */
   #currentSpan(): ReplayEventRange | undefined {
     const span = this.#span;
     if (span !== undefined && this.#nextOffset < span.offset + span.count) return span;

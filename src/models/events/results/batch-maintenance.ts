@@ -38,8 +38,8 @@ import {
 import type { CrossShardOutbox, BatchChildrenCheckRequest } from "./outbox.ts";
 
 /**
- * The time in the key of a task that checks a batch's unfinished children. It is 0, so that the
- * task is due immediately.
+ * The due time of a sweep: the task that checks a batch's unfinished child events. It is 0, so that
+ * the task runs immediately.
  */
 const SWEEP_AT = 0;
 const EXPIRY_CHECK_MS = { min: 60_000, max: 86_400_000 };
@@ -122,8 +122,9 @@ export class BatchMaintenanceRunner implements AlarmTarget {
   }
 
   /**
-   * For one chunk of the batch's children, asks their topics' shards to check those that have no
-   * recorded outcome. Returns false after the last chunk.
+   * Sends check requests for those child events in one chunk of the batch that have no recorded
+   * outcome. Each request goes to the shard of the children's topic. Returns whether more chunks
+   * follow.
    */
   #sweep(tx: Transaction, batch: BatchRow, chunk: number): boolean {
     const { namespaceId, number, lastTopicId } = batch;
@@ -142,8 +143,9 @@ export class BatchMaintenanceRunner implements AlarmTarget {
   }
 
   /**
-   * Checks a batch's children on their topic's shard: reports missing children, and cancels the
-   * rest if asked.
+   * Checks a batch's child events on their topic's shard. Reports as cancelled those that are gone
+   * or that finished without being counted. If `sweep.cancels` is set, also cancels the unfinished
+   * ones.
    */
   sweepTopic(tx: Transaction, topic: Topic | undefined, sweep: BatchChildrenCheckRequest): void {
     const { changes, stateOf, outbox } = this.#deps;
@@ -152,8 +154,8 @@ export class BatchMaintenanceRunner implements AlarmTarget {
     for (const [index, id] of sweep.children) {
       const key = batchRowKeys.link(topic?.id ?? 0, id);
       const isLinked = readJsonRow<BatchNumberAndChildIndex>(tx, key)?.[0] === number;
-      // Skip a child whose link to the batch is gone: it has already ended, and the message that
-      // reports this is in flight.
+      // Skip a child event if the row that links it to the batch is gone although its topic was not
+      // deleted. The child has already ended, and the message that tells the batch is on its way.
       if (!isLinked && topic !== undefined && topic.id <= lastTopicId) continue;
       const state = topic && isLinked ? stateOf(tx, topic, id) : undefined;
       if (topic === undefined || state === undefined || !isUnfinished(state)) {
@@ -167,8 +169,8 @@ export class BatchMaintenanceRunner implements AlarmTarget {
   }
 
   /**
-   * Replies whether a batch's join event is still known. This runs on the shard of the join's
-   * topic.
+   * Replies whether a batch's join event (which runs after all its children) still exists or its id
+   * is still remembered. This runs on the shard of that event's topic.
    */
   probe(tx: Transaction, topic: Topic | undefined, join: { id: string; number: number }): void {
     const { changes, stateOf, outbox } = this.#deps;

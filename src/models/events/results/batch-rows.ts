@@ -39,7 +39,10 @@ export interface BatchRow extends BatchState {
   readonly namespaceId: number;
   readonly id: string;
   readonly cancelsRest: boolean;
-  /** The highest topic id when the batch was stored. Newer topics contain none of its children. */
+  /**
+   * The highest topic id when the batch was stored. A topic with a higher id was created later, so
+   * it has none of the batch's events even if its name matches.
+   */
   readonly lastTopicId?: number | undefined;
   /**
    * The event that runs after all children have ended. `at` is the earliest time at which it may be

@@ -95,7 +95,8 @@ export class BatchCoordinator {
   }
 
   /**
-   * Stores a batch, or returns false if it exists. Throws ALREADY_EXISTS if an event's id is known.
+   * Stores a batch and publishes its events. Returns false if the batch already exists. Throws
+   * ALREADY_EXISTS if the id of one of its events is in use.
    */
   start(tx: Transaction, batch: NewBatch): boolean {
     const { namespaceId, id, children, join } = batch;
@@ -121,8 +122,8 @@ export class BatchCoordinator {
       const topics = this.#publish(tx, chunk, how);
       for (const [at, child] of chunk.entries()) {
         const key = batchRowKeys.link(must(topics.get(child.topic)).id, child.id);
-        // Reject an id that is already linked to a batch, because a topic without deduplication
-        // accepts an id twice.
+        // Reject an id that already belongs to a batch. The publish above does not catch this if
+        // the topic has deduplication turned off.
         if (tx.get(key) !== undefined) throw idInUse(child);
         tx.put(
           key,
@@ -154,7 +155,10 @@ export class BatchCoordinator {
     this.#store(tx, { ...batch, ...counts, lastTopicId: this.#deps.catalog.lastTopicId(tx) });
   }
 
-  /** Reports the event's end to its batch, if the event is a child that was not counted yet. */
+  /**
+   * Reports a finished event's outcome to its batch. Does nothing if the event belongs to no batch
+   * or was already counted.
+   */
   count(tx: Transaction, event: { topicId: number; id: string }, end: BatchChildOutcome): void {
     const key = batchRowKeys.link(event.topicId, event.id);
     const link = readJsonRow<BatchNumberAndChildIndex>(tx, key);
@@ -167,8 +171,9 @@ export class BatchCoordinator {
   }
 
   /**
-   * Asks the batches with children in this topic to check them again. Deleting the topic, or moving
-   * or deleting a group, can skip children, which then count as cancelled.
+   * Asks the batches with child events in this topic to check them again. Deleting the topic or a
+   * consumer group, or moving a group's position, can end children without a delivery. The check
+   * counts those as cancelled.
    */
   recheck(tx: Transaction, topic: Topic): void {
     if (topic.jobs.hasBatches !== true) return;
@@ -222,8 +227,8 @@ export class BatchCoordinator {
   #release(tx: Transaction, topic: Topic, join: { id: string; at: number }): void {
     const { changes, clock } = this.#deps;
     const locations = changes.locationsOf(topic, join.id, tx);
-    // Reschedule the join event only if it still has its placeholder due time. An operator may have
-    // cancelled it, or run it early.
+    // Make the batch's final (join) event due only if it still has its placeholder due time. An
+    // operator may have cancelled it, or run it early.
     const held = locations.filter(({ partition, offset }) => {
       return findStoredEvent(tx, partition, offset)?.due === INDEFINITE_DUE_TIME;
     });

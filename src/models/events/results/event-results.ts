@@ -59,7 +59,7 @@ export interface EventResultStoreDependencies extends Omit<
   readonly isMeta: OutboxDependencies["isMeta"];
   readonly groups: GroupRegistry;
   readonly open: Iterable<Delivery>;
-  /** Publishes Event messages, regardless of known ids and quotas. */
+  /** Publishes encoded events without checking for duplicate ids or quotas. */
   republish(tx: Transaction, topic: TopicRef, events: readonly Uint8Array[]): void;
   warn(message: string): void;
 }
@@ -120,8 +120,9 @@ export class EventResultStore {
   }
 
   /**
-   * Works like acknowledged() for a retry, parked event or dead letter. Retention may already have
-   * removed such an event, and an empty result row then records its success.
+   * Works like acknowledged() for an event that was a retry, a dead letter or waiting for its key's
+   * limit. Retention may already have removed the original event. An empty result row is then
+   * written, so that find() still reports its success.
    */
   acknowledgedLate(tx: Transaction, group: Group, event: Omit<Acknowledged, "count">): void {
     this.acknowledged(tx, group, { ...event, count: 1 });
@@ -167,7 +168,8 @@ export class EventResultStore {
   }
 
   /**
-   * Rechecks batches and waiters, because events of the topic may have ended without a delivery.
+   * Makes batches, and callers that wait for results, check their events again. Call it when events
+   * of the topic may have ended without a delivery.
    */
   recheckTopic(tx: Transaction, topic: Topic): void {
     this.batches.recheck(tx, topic);
@@ -259,8 +261,8 @@ export class EventResultStore {
   }
 
   /**
-   * Copies a dead letter to the dead-letter topic. A failure is only logged, because the same
-   * operation settles other deliveries and must not be undone.
+   * Copies a dead letter to the dead-letter topic. A failure is only logged, because throwing would
+   * undo the operation, which also stores the outcomes of other deliveries.
    */
   #forward(tx: Transaction, { jobs, name, namespaceId }: Topic, failed: FailedEvent): void {
     const topic = jobs.deadLetterTopic;

@@ -17,14 +17,16 @@ import {
 } from "../topics/rows.ts";
 import type { BatchRow, BatchChildOutcome } from "./batch-rows.ts";
 
-/** A message to the meta shard, which has the rows of all batches. */
+/**
+ * A message about the batch `number`, sent to the shard that stores all batches (the meta shard).
+ */
 export type BatchOutboxMessage = { readonly number: number } & (
   | { readonly kind: "ended"; readonly index: number; readonly end: BatchChildOutcome }
   /**
    * Requests a check of the batch's unfinished children, which may have ended without a delivery.
    */
   | { readonly kind: "recheck" }
-  /** The reply to a "probe" message. */
+  /** The reply to a "probe" message: whether the batch's final (join) event is still known. */
   | { readonly kind: "probed"; readonly isKnown: boolean }
 );
 
@@ -38,15 +40,18 @@ export type TopicOutboxMessage = { readonly namespaceId: number; readonly topic:
         readonly id: string;
         readonly event: string;
       }
-    /** Makes a batch's join event due. */
+    /** Makes a batch's final (join) event due, now that all its child events have ended. */
     | { readonly kind: "release"; readonly id: string; readonly at: number }
-    /** Asks whether a batch's join event is still known. */
+    /**
+     * Asks whether a batch's final (join) event is still known. If it is not, the batch is deleted.
+     */
     | { readonly kind: "probe"; readonly id: string; readonly number: number }
     | ({ readonly kind: "sweep" } & BatchChildrenCheckRequest)
   );
 
 /**
- * A request to check the children of a batch that are not counted yet. See batch-maintenance.ts.
+ * A request to check those child events of a batch that have no recorded outcome yet. See
+ * batch-maintenance.ts.
  */
 export interface BatchChildrenCheckRequest extends Pick<BatchRow, "number" | "lastTopicId"> {
   readonly children: readonly (readonly [index: number, id: string])[];
@@ -57,13 +62,13 @@ export type OutboxMessage = BatchOutboxMessage | TopicOutboxMessage;
 
 export interface OutboxDependencies {
   readonly catalog: TopicCatalog;
-  /** Returns whether this is the meta shard or the only shard. */
+  /** Returns whether this shard stores the batches: it is the meta shard, or the only shard. */
   readonly isMeta: () => boolean;
   readonly receive: (tx: Transaction, message: OutboxMessage) => void;
 }
 
 export class CrossShardOutbox {
-  /** Called when a row was added. */
+  /** Called when a message was stored for later delivery. */
   onAdded = (): void => {};
   readonly #deps: OutboxDependencies;
   #last: number | undefined;
@@ -76,8 +81,9 @@ export class CrossShardOutbox {
     const { catalog, isMeta, receive } = this.#deps;
     const ref = "topic" in message ? topicRef(message.namespaceId, message.topic) : undefined;
     const isHere = ref === undefined || catalog.find(ref)?.isWhole !== false;
-    // Only the meta shard handles messages directly. Other shards store them, because a prepared
-    // cross-shard transaction may be using the topic.
+    // Handle a local message immediately only on the meta shard. Other shards queue even messages
+    // to their own topics, because a cross-shard transaction that is prepared but not yet committed
+    // may be using the topic.
     if (isHere && isMeta()) return receive(tx, message);
     this.#last = (this.#last ?? eventOffsetFromKeySuffix(lastOutboxKey(tx) ?? encodeKeyU48(0))) + 1;
     tx.put(outboxPrefix + encodeKeyU48(this.#last), encodeJsonRowValue(message));

@@ -20,8 +20,8 @@ import { allBlocksPrefix, prefixUpperBound } from "../topics/rows.ts";
 import { Topic } from "../topics/topic.ts";
 
 /**
- * The delay before the next search, per id that the last search found. Without it, a short
- * `dedupTtlMs` would make every retention run search a large backlog.
+ * The delay before the next search for ids that must stay indexed, per id that the last search
+ * found. Without it, a short `dedupTtlMs` would make every retention run search a large backlog.
  */
 const WAIT_MS_PER_ID = 1;
 
@@ -45,7 +45,8 @@ export class ExpiredDedupIdRemover {
   }
 
   /**
-   * Drops the segments that are older than every topic's `dedupTtlMs`. `now` is wall-clock time.
+   * Drops the segments of the dedup index that are older than every topic's `dedupTtlMs`, after
+   * indexing their still needed ids again. `now` is wall-clock time.
    */
   async dropExpired(now: number): Promise<void> {
     let ttlMs = 0;
@@ -74,8 +75,8 @@ export class ExpiredDedupIdRemover {
 }
 
 /**
- * Returns the topic's partitions that have rows on this shard. This includes a topic that is closed
- * for a move, because it is reopened if the move fails.
+ * Returns the topic's partitions that have data on this shard. It does so even while the topic is
+ * moving to another shard, because its ids are needed here again if the move fails.
  */
 function partitionsIn(view: ReadView, topic: Topic): readonly Partition[] {
   if (topic.away === undefined) return topic.partitions;

@@ -28,7 +28,8 @@ import {
 const OPERATION_EVENTS = 4096;
 const OPERATION_BYTES = 4 * 1024 * 1024;
 /**
- * The minimum interval between checks of a block that a retry, parked event or dead letter needs.
+ * The minimum interval between attempts to delete a block that is kept because one of its events is
+ * a retry, a dead letter or waiting for its key's limit.
  */
 const CHECK_INTERVAL_MS_MIN = 3_600_000;
 
@@ -46,7 +47,8 @@ export interface IdOnlyBlockRemovalResult {
   /** Whether more blocks can be examined immediately. */
   readonly hasMore: boolean;
   /**
-   * The time of the next work, or Infinity if there is none until events are published or removed.
+   * The time at which the next block must be examined, or Infinity if there is none until events
+   * are published or removed.
    */
   readonly nextAt: number;
 }
@@ -68,8 +70,9 @@ export function idOnlyBlockExpiryTime(
   }
   for (const group of partition.positions) {
     if (group.ephemeral || !group.hasRowsIn(view, offsets)) continue;
-    // Round the next check's time up to the interval, so that scheduling it again after a restart
-    // overwrites the same row.
+    // Round the time of the next check up to a multiple of the interval. The time is part of the
+    // check's row key, so scheduling it again after a restart overwrites that row instead of adding
+    // one.
     const intervalMs = Math.max(dedupTtlMs, CHECK_INTERVAL_MS_MIN);
     return now - (now % intervalMs) + intervalMs;
   }
@@ -77,8 +80,8 @@ export function idOnlyBlockExpiryTime(
 }
 
 /**
- * Schedules another check of the block at `at`, unless removeExpiredIdOnlyBlocks() has yet to scan
- * it.
+ * Schedules an attempt to delete the block at `at`. Does nothing for a block so new that the
+ * regular scan of removeExpiredIdOnlyBlocks() will still reach it.
  */
 export function scheduleIdOnlyBlockExpiry(
   tx: Transaction,
@@ -94,9 +97,9 @@ export function scheduleIdOnlyBlockExpiry(
 }
 
 /**
- * Removes blocks that have neither events nor needed ids. It examines the blocks whose checks are
- * due, and a batch of blocks starting at offset `from`. A block that still has events is left to
- * removeFiredEvents().
+ * Deletes blocks that contain only event ids, once those ids are no longer needed. It examines the
+ * blocks whose scheduled recheck is due, and a limited number of blocks from offset `from` on. A
+ * block that still has events is left to removeFiredEvents().
  */
 export function removeExpiredIdOnlyBlocks(
   tx: Transaction,
@@ -129,7 +132,10 @@ export function removeExpiredIdOnlyBlocks(
   return { ...progress, bytes, nextAt };
 }
 
-/** Returns the id-only blocks to examine, by first offset, and the due check rows that it read. */
+/**
+ * Returns the candidates for deletion (blocks that contain only ids, keyed by first offset), the
+ * row keys of the scheduled rechecks that were due, and where and when to continue.
+ */
 function blocksToExamine(
   view: ReadView,
   partition: Partition,

@@ -79,7 +79,10 @@ function restoreBlocks(shard: Shard, partition: Partition): void {
   restore();
 }
 
-/** Writes an id-only block for each row's event, like the blocks that retention leaves. */
+/**
+ * For each failed or waiting event in `rows`, writes a block that contains only its id, like the
+ * blocks that retention leaves.
+ */
 function putIdBlocks(tx: Transaction, partition: Partition, rows: readonly Row[]): void {
   // Use the disk reserve, because this runs at startup and the database must open on a full disk.
   tx.useReserve();

@@ -69,10 +69,15 @@ export class RetentionRunner implements AlarmTarget {
     Partition,
     { readonly offset: number; readonly dedupTtlMs: number }
   >();
-  /** The time of each partition's last scan that left unexpired finish times. */
+  /**
+   * When each partition's records of event finish times were last scanned without all of them
+   * having expired. The next scan waits `dedupTtlMs` from then.
+   */
   readonly #timesKeptAt = new WeakMap<Partition, number>();
   #running: Promise<unknown> = Promise.resolve();
-  /** Whether touch() was called since the last automatic run began. */
+  /**
+   * Whether more data may have become removable (see touch()) since the last automatic run began.
+   */
   #isTouched = false;
   /** Whether an automatic run is in progress. */
   #isWoken = false;
@@ -173,8 +178,9 @@ export class RetentionRunner implements AlarmTarget {
     partition: Partition,
     run: { readonly options: RetentionRunOptions; readonly result: Result },
   ): Promise<void> {
-    // Remove only the events that are finished at this moment. Following a consumer event by event
-    // would rewrite the same block repeatedly.
+    // Fix the upper bound now, so that only events that are already finished are removed. Otherwise
+    // the loop could chase an active consumer, and rewrite the same block for each event that it
+    // finishes.
     const rule = {
       ...this.#rule(topic, run.options),
       sequenceMax: firstSequenceNeededByGroups(partition),
@@ -192,7 +198,10 @@ export class RetentionRunner implements AlarmTarget {
     }
   }
 
-  /** Removes expired id-only blocks. Each block is scanned once, and again after a restart. */
+  /**
+   * Deletes the blocks that contain nothing but expired event ids. The scan resumes where the last
+   * run stopped, and starts over after a restart.
+   */
   async #removeIds(topic: Topic, partition: Partition, result: Result): Promise<void> {
     const { dedupTtlMs } = topic.settings;
     const now = this.#clock.now();
@@ -213,7 +222,8 @@ export class RetentionRunner implements AlarmTarget {
   }
 
   /**
-   * Removes expired finish times. It scans once per `dedupTtlMs`, so each row is read about twice.
+   * Deletes the records of when events finished, once deduplication no longer needs them. They last
+   * `dedupTtlMs` and are scanned once per `dedupTtlMs`, so each is read about twice.
    */
   async #removeFinishTimes(topic: Topic, partition: Partition, result: Result): Promise<void> {
     const { dedupTtlMs } = topic.settings;

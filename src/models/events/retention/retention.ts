@@ -37,7 +37,7 @@ const OPERATION_BYTES = 4 * 1024 * 1024;
 
 /** The conditions under which events that all groups have finished are removed. */
 export interface RetentionRule {
-  /** The wall-clock time in Unix ms. Shard time may be ahead of it. */
+  /** The wall-clock time in Unix ms. Unlike `tx.now`, it goes back when the clock is set back. */
   readonly now: number;
   /** Events that fired at or before this time (Unix ms) are removed. 0 disables the age limit. */
   readonly firedBefore: number;
@@ -54,13 +54,13 @@ export interface RetentionRule {
 export interface EventRemovalResult {
   readonly events: number;
   readonly bytes: number;
-  /** The firing time of the oldest row that is too recent to be removed. */
+  /** The firing time of the oldest event that was kept because it is too recent. */
   readonly youngAt: number | undefined;
 }
 
 /**
- * Returns the sequence number before which no group needs the partition's fired events any more, or
- * 0 for no groups.
+ * Returns the sequence number of the first fired event that a permanent consumer group still needs.
+ * Returns 0 if there is no such group, so that all events are kept.
  */
 export function firstSequenceNeededByGroups(partition: Partition): number {
   let settled = Number.POSITIVE_INFINITY;
@@ -120,15 +120,16 @@ export function removeFiredEvents(
     if (removed < spans.length) break;
   }
   if (removal.events === 0) return { events: 0, bytes: 0, youngAt };
-  // Use the disk reserve, because the partition's checkpoint row, written below, may be larger than
-  // a few small removed events.
+  // Allow the use of reserved disk space, so that removal works on a full disk. The checkpoint
+  // written below may take more space than a few small events free.
   tx.useReserve();
   tx.onUndone(() => {
     partition.bytes = bytesBefore;
   });
   for (const cut of cuts) trimFiredRow(tx, partition, cut);
   removal.store();
-  // The checkpoint preserves the next sequence number, even if the fired log is now empty.
+  // Store the partition's counters. If the log of fired events is now empty, a restart could not
+  // otherwise recover the next sequence number.
   putPartitionCheckpoint(tx, partition);
   return { events: removal.events, bytes: bytesBefore - partition.bytes, youngAt };
 }
@@ -175,7 +176,8 @@ class FiredEventRemover {
   }
 
   /**
-   * Returns the entry for the block that contains `offset`, or undefined if the block was deleted.
+   * Returns the BlockRemoval for the block that contains `offset`, creating it if needed, or
+   * undefined if the block was deleted.
    */
   #removalAt(offset: number): BlockRemoval | undefined {
     if (this.#last?.holds(offset) === true) return this.#last;
@@ -197,7 +199,10 @@ class FiredEventRemover {
 class BlockRemoval {
   readonly #block: EventBlock;
   readonly #neededUntil: () => number;
-  /** The cached result of `#neededUntil`, computed once all events of the block are removed. */
+  /**
+   * The time until which the block's event ids must be kept. It is computed once all events of the
+   * block are removed.
+   */
   #keepIdsUntil: number | undefined;
   /** The number of live events in the block before this removal. */
   readonly #events: number;

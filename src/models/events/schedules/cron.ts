@@ -39,14 +39,14 @@ export interface CronRule {
   readonly cron: string;
   /** The IANA name of the time zone. It has no effect on an @every line. */
   readonly timeZone: string;
-  /** The bounds of the instants in Unix ms. `startAt` is inclusive and `endAt` is exclusive. */
+  /** The bounds of the run times in Unix ms. `startAt` is inclusive and `endAt` is exclusive. */
   readonly startAt?: number | undefined;
   readonly endAt?: number | undefined;
 }
 
 /** The maximum length of a cron line. */
 export const CRON_CHARACTERS_MAX = 256;
-/** The maximum number of instants in one preview. */
+/** The maximum number of upcoming run times in one preview. */
 export const CRON_PREVIEW_INSTANTS_MAX = 1000;
 
 /** The capacity of the LRU cache of compiled lines. */
@@ -155,7 +155,10 @@ function parse(cron: string, timeZone: string): Cron {
   return pattern;
 }
 
-/** Checks rules that croner does not check or accepts wrongly. */
+/**
+ * Throws INVALID_ARGUMENT for mistakes that the croner library would miss: a wrong type, length or
+ * number of fields, or an invalid @every line.
+ */
 function checkLine(cron: unknown): void {
   if (typeof cron !== "string") throw invalidLine(cron, "Must be a string");
   if (cron.length > CRON_CHARACTERS_MAX) {

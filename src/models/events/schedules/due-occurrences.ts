@@ -15,20 +15,24 @@
 import { lastCronInstant, nextCronInstant } from "./cron.ts";
 import type { ScheduleDefinition } from "./schedule.ts";
 
-/** An occurrence of a `skip` schedule that is this late is dropped. */
+/**
+ * An occurrence that is this late counts as missed, and a schedule with `missed: "skip"` drops it.
+ */
 export const OCCURRENCE_MISSED_AFTER_MS = 1000;
 /**
- * A schedule that is overdue by this much is not treated as having missed runs. The clock had not
- * been set, as on a board without a battery, and showed 1970.
+ * The longest believable downtime: ten years. A schedule that is overdue by this much does not
+ * catch up on its runs, because it was presumably stored while the clock was unset and showed 1970,
+ * as on a board without a battery.
  */
 export const PLAUSIBLE_DOWNTIME_MS_MAX = 10 * 366 * 86_400_000;
 /**
- * The limits on the occurrences and payload bytes of one step, which always publishes at least one.
+ * The limits on the missed occurrences and payload bytes that one operation publishes while
+ * catching up. It always publishes at least one occurrence.
  */
 export const OCCURRENCES_PER_STEP_MAX = 100;
 export const PAYLOAD_BYTES_PER_STEP_MAX = 4 * 1024 * 1024;
 
-/** A schedule and its next instant. */
+/** A schedule and the time of its next run. */
 interface ScheduleWithNextRun extends ScheduleDefinition {
   readonly nextAt?: number | undefined;
 }
@@ -36,7 +40,10 @@ interface ScheduleWithNextRun extends ScheduleDefinition {
 export interface DueOccurrences {
   /** The occurrences to publish, oldest first. */
   readonly occurrences: readonly number[];
-  /** The following instant. It is at or before `now` if another step is needed. */
+  /**
+   * The time of the first run after `occurrences`. It is at or before `now` if there are more
+   * missed runs to catch up on.
+   */
   readonly next: number | undefined;
 }
 
@@ -46,8 +53,8 @@ export function dueOccurrences(schedule: ScheduleWithNextRun, now: number): DueO
   if (nextAt === undefined || nextAt > now) return { occurrences: [], next: nextAt };
   const isClockSet = now - nextAt < PLAUSIBLE_DOWNTIME_MS_MAX;
   if (schedule.missed === "fire-all" && isClockSet) return everyMissed(schedule, nextAt, now);
-  // Never go back before `nextAt`, which may be later than the rule's last instant if the time
-  // zone's rules changed since it was stored.
+  // Take the most recent run time, but none before the stored `nextAt`. The computed time can be
+  // earlier if the time zone's rules changed after `nextAt` was stored.
   const newest = Math.max(nextAt, lastCronInstant(schedule, now) ?? nextAt);
   const isDropped = schedule.missed === "skip" && now - newest >= OCCURRENCE_MISSED_AFTER_MS;
   return { occurrences: isDropped ? [] : [newest], next: nextCronInstant(schedule, now) };

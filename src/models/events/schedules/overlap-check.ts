@@ -18,7 +18,10 @@ import type { Topic } from "../topics/topic.ts";
 
 /** A group without workers for this long is abandoned. An ordinary deployment takes less time. */
 export const GROUP_ABANDONED_AFTER_MS = 10 * 60_000;
-/** Shorter absences cause no warning, because workers that restart or poll are briefly absent. */
+/**
+ * A group must have had no worker for this long before a warning is logged, because workers that
+ * restart or poll are briefly absent.
+ */
 const ABSENT_MS = 60_000;
 /**
  * The minimum time between warnings about one group or topic, which may have thousands of
@@ -53,7 +56,10 @@ interface Warning {
 
 export class ScheduleOverlapChecker {
   readonly #options: ScheduleOverlapCheckerOptions;
-  /** The time at which the database was opened. Workers could not connect earlier. */
+  /**
+   * The time at which the database was opened. A worker's absence is counted from then at the
+   * earliest, since it could not connect before.
+   */
   readonly #openedAt: number;
   readonly #warnedAt = {
     skips: new WeakMap<Group | Topic, number>(),
@@ -90,7 +96,8 @@ export class ScheduleOverlapChecker {
     if (behind.length === 0 && this.#msSince(this.#openedAt) >= ABSENT_MS) {
       this.#warn(tx, skipsWithoutGroup(run));
     }
-    // Warn immediately if another group has finished the run, since the process may be short-lived.
+    // If another group has finished the run, warn at once about groups without workers, because a
+    // short-lived process may exit before ABSENT_MS has passed.
     const absentMsMin = isDoneElsewhere ? 0 : ABSENT_MS;
     for (const group of behind) {
       const isStopped = group.isPaused || this.#absentMs(group) >= absentMsMin;

@@ -48,7 +48,9 @@ export interface PastRun {
   readonly publishedAt?: number;
 }
 
-/** Appends the notes, which must be oldest first, to the history of the schedule with this key. */
+/**
+ * Appends run outcomes, which must be oldest first, to the history of the schedule with this key.
+ */
 export function recordPastRuns(tx: Transaction, key: Key, notes: readonly StoredPastRun[]): void {
   if (notes.length === 0) return;
   const prefix = schedulePastRunsPrefix(key);

@@ -75,7 +75,8 @@ export class ScheduleClockCorrector implements AlarmTarget {
         });
       });
     } catch (error) {
-      // If the write was rolled back, reloading the rows queues the schedules again.
+      // Nothing needs to be queued again here. If the write was applied and then rolled back, all
+      // schedules are reloaded, which queues them for a check.
       waitMs = onError(error);
     }
     if (this.#unchecked.size > 0) alarm.set(this, clock.now() + waitMs);
@@ -85,8 +86,8 @@ export class ScheduleClockCorrector implements AlarmTarget {
    * Checks one batch. Returns the keys that were checked and the next runs that were recomputed.
    */
   #correctBatch(tx: Transaction): { readonly keys: Key[]; readonly places: NextScheduleRun[] } {
-    // Shard time is the highest wall-clock time so far, so it is ahead only if the clock was set
-    // back.
+    // `tx.now` is the highest wall-clock time seen so far, so it is ahead of the clock only if the
+    // clock was set back.
     const isSetBack = tx.now > this.#options.clock.now();
     const keys: Key[] = [];
     const nextRuns: NextScheduleRun[] = [];

@@ -18,7 +18,10 @@ import { nextCronInstant } from "./cron.ts";
 import { OCCURRENCE_MISSED_AFTER_MS, dueOccurrences } from "./due-occurrences.ts";
 import type { ScheduleProgress, StoredSchedule } from "./schedule.ts";
 
-/** A range of instants that all ran, from `ranFrom` (inclusive) to `until` (exclusive). */
+/**
+ * A time range in which every occurrence was published, from `ranFrom` (inclusive) to `until`
+ * (exclusive).
+ */
 interface Span {
   readonly ranFrom: number;
   readonly until: number;
@@ -37,7 +40,8 @@ export function correctProgressForClock(
   if (schedule.paused || (nextAt !== undefined && nextAt <= now)) return progress;
   const first = nextCronInstant(schedule, now);
   if (first === nextAt) return progress;
-  // Only a change of the time zone database can make the next instant later.
+  // If the recomputed run time is later than the stored one, just adopt it. The cause is a change
+  // of the time zone database, since a clock that was set back can only make it earlier.
   const isLater = nextAt !== undefined && nextAt < (first ?? Infinity);
   if (first === undefined || isLater) return { ...progress, nextAt: first };
   const until = nextAt ?? endOf(schedule);
@@ -71,7 +75,8 @@ export function advanceSchedule(
 }
 
 /**
- * Returns the progress from before the clock was set back, if the clock has jumped forward again.
+ * If the clock was set back and has now jumped forward to its former time, returns the progress
+ * from before it was set back. Otherwise returns the current progress.
  */
 function progressAfterClockReturn(schedule: StoredSchedule, now: number): ScheduleProgress {
   const { progress } = schedule;
@@ -87,8 +92,9 @@ function progressAfterClockReturn(schedule: StoredSchedule, now: number): Schedu
 }
 
 /**
- * Merges two ranges if they touch. Otherwise returns the later range; deduplication by event id
- * still protects the earlier range.
+ * Merges two time ranges of published occurrences if they touch. Otherwise returns only the later
+ * range, and relies on deduplication by event id to keep the earlier occurrences from running
+ * twice.
  */
 function mergeRanges(a: Span, b: Span = a): Span {
   const [early, late] = a.until <= b.until ? [a, b] : [b, a];
@@ -97,7 +103,7 @@ function mergeRanges(a: Span, b: Span = a): Span {
   return { ranFrom, until: late.until };
 }
 
-/** Returns the exclusive upper bound of the schedule's instants. */
+/** Returns the exclusive upper bound of the schedule's run times. */
 function endOf({ endAt = KEY_U48_MAX }: StoredSchedule): number {
   return endAt;
 }

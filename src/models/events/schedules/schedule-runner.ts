@@ -70,7 +70,7 @@ export interface ScheduleRunnerOptions {
   readonly clock: Pick<Clock, "now" | "onSetBack">;
   /** Runs an operation; resolves when it is durable. */
   readonly execute: (operation: (tx: Transaction) => void) => Promise<void>;
-  /** Publishes the events as part of the operation, except those whose id is known. */
+  /** Publishes the events as part of the operation, and skips those with a duplicate id. */
   readonly publish: (
     tx: Transaction,
     events: readonly OccurrenceEvent[],
@@ -78,7 +78,10 @@ export interface ScheduleRunnerOptions {
   ) => OccurrencePublishOutcome;
   /** Returns whether a schedule must wait for its previous event, `id`. See overlap-check.ts. */
   readonly isUnfinished: (tx: Transaction, key: Key, id: string) => boolean;
-  /** Returns whether the topic is moving or has moved, so that its local rows must not be used. */
+  /**
+   * Returns whether the topic is moving or has moved to another shard, in which case its schedules
+   * must not run here.
+   */
   readonly isClosed?: (topicId: number) => boolean;
   /** Called with the number of published occurrences once they are durable. */
   readonly onPublished: (runs: number) => void;
@@ -98,7 +101,9 @@ export interface ScheduleRunnerOptions {
 class ScheduleAlarmEntry implements AlarmTarget {
   readonly key: Key;
   nextAt: number | undefined;
-  /** Whether the schedule is waiting or running, in which case its alarm must not be set. */
+  /**
+   * Whether the schedule is queued to run or is running, in which case its alarm must not be set.
+   */
   isAwake = false;
   /**
    * The time at which the alarm fired. Lateness is measured at this time, so waiting in the queue
@@ -125,7 +130,10 @@ export class ScheduleRunner {
   readonly #waiting = new Set<ScheduleAlarmEntry>();
   #running = 0;
   readonly #corrector: ScheduleClockCorrector;
-  /** The subscription to backward clock steps. It exists only while there are schedules. */
+  /**
+   * The listener that is told when the wall clock is set back. It exists only while there are
+   * schedules.
+   */
   #watch: Timer | undefined;
 
   constructor(options: ScheduleRunnerOptions) {
@@ -155,7 +163,10 @@ export class ScheduleRunner {
     return keys.filter((key) => prefixes.has(key.slice(0, length))).length;
   }
 
-  /** Starts correcting stored instants that may be too late. Call it once, after load(). */
+  /**
+   * Starts recomputing the stored next run times, which are wrong if the clock was set back or the
+   * time zone database changed. Call it once, after load().
+   */
   start(): void {
     this.#corrector.wake();
   }
@@ -219,7 +230,7 @@ export class ScheduleRunner {
     return isDeleted;
   }
 
-  /** Stops running the schedules of a topic that was deleted or closed. */
+  /** Stops running the schedules of a topic that was deleted or is moving to another shard. */
   forgetTopic(topicId: number): void {
     const prefix = schedulesPrefix(topicId);
     for (const key of this.#entries.keys()) if (key.startsWith(prefix)) this.#forget(key);
@@ -247,8 +258,8 @@ export class ScheduleRunner {
   }
 
   /**
-   * Sets the entry's alarm, unless the entry was removed, or is awake and will set it after its
-   * run.
+   * Sets the schedule's alarm to `at`, or cancels it for undefined. Does nothing if the schedule
+   * was removed, or is queued or running, since the end of a run sets the alarm.
    */
   #sleep(entry: ScheduleAlarmEntry, at: number | undefined): void {
     if (entry.isAwake || this.#entries.get(entry.key) !== entry) return;

@@ -20,7 +20,7 @@ import {
 } from "../messages/event-error.ts";
 
 /**
- * What happens to instants that passed while the database was not running; see dueOccurrences().
+ * What happens to runs whose time passed while the database was not running; see dueOccurrences().
  */
 export type MissedPolicy = "skip" | "fire-once" | "fire-all";
 
@@ -75,11 +75,14 @@ export interface ScheduleProgress {
   readonly nextAt?: number | undefined;
   readonly runs: number;
   /**
-   * Every occurrence from this instant until `nextAt` was published. Rows of early versions lack
-   * it.
+   * Every occurrence from this time until `nextAt` was published. Schedules stored by early
+   * CronosDB versions lack this field.
    */
   readonly ranFrom?: number | undefined;
-  /** The occurrences published before the clock was set back, and the latest time known then. */
+  /**
+   * Set after the clock was set back. The occurrences in [ranFrom, until) were already published
+   * and must not run again. `at` is the highest time that the clock had reached.
+   */
   readonly ahead?:
     | { readonly ranFrom: number; readonly until: number; readonly at: number }
     | undefined;
@@ -112,7 +115,10 @@ export interface OccurrencePublishOutcome {
   readonly offset: ArrayLike<number>;
 }
 
-/** The maximum length of a schedule name. It leaves space for the instant in the event id. */
+/**
+ * The maximum length of a schedule name. It leaves space for the timestamp in the event id,
+ * `<name>@<time>`.
+ */
 export const SCHEDULE_NAME_CHARACTERS_MAX = 100;
 /** The maximum jitter: one day. */
 export const JITTER_MS_MAX = 86_400_000;

@@ -48,7 +48,8 @@ export interface ScheduleRef {
 type DefinitionRow = Omit<ScheduleDefinition, "payload"> & { readonly payload: string };
 
 /**
- * The suffix of a progress row's key. Schedule keys end in 00 01, so it cannot cause a collision.
+ * Appended to a schedule's key to form the key of its progress row. Schedule keys end in the bytes
+ * 00 01, so the result is never another schedule's key.
  */
 const progressSuffix = encodeKeyU8(0);
 const progressEnding: Key = `\x00\x01${progressSuffix}`;
@@ -142,7 +143,7 @@ export function readNextScheduleRun([key, value]: Row): NextScheduleRun | undefi
   };
 }
 
-/** Publishes events as part of the operation, except those whose id is known. */
+/** Publishes events as part of the operation, and skips those with a duplicate id. */
 type PublishOccurrences = (events: readonly OccurrenceEvent[]) => OccurrencePublishOutcome;
 
 interface PublishDueOptions {
@@ -217,7 +218,8 @@ export function publishDueOccurrences(
 }
 
 /**
- * Returns a note for the instants missed between `nextAt` and `end`, unless the clock was wrong.
+ * Returns one history entry for all runs missed between `nextAt` and `end`. Returns none if no run
+ * was missed, or if the gap comes from a clock that was unset or set back.
  */
 function missedBefore(end: number, { nextAt: at = end, ahead }: ScheduleProgress): StoredPastRun[] {
   const isMissed = at < end && end - at < PLAUSIBLE_DOWNTIME_MS_MAX && ahead === undefined;
@@ -244,8 +246,8 @@ export function publishManualRun(
   const schedule = getStored(tx, key, name);
   const { progress } = schedule;
   const runs = progress.runs + 1;
-  // Try higher numbers until the event id is new. It is taken only if a schedule of this name was
-  // deleted in the same millisecond.
+  // Try higher numbers until the event id is unused. The id contains the time and the run count, so
+  // it collides only if a schedule of this name ran and was deleted in the same millisecond.
   for (let number = runs; ; number++) {
     const event = createManualRunEvent(schedule, { now, number });
     const { published, partition, offset } = publish([event]);

@@ -163,7 +163,10 @@ export class TimingWheel<T> {
     return due;
   }
 
-  /** Removes the slots before `tick`, makes it the base and fills the ring from the overflow. */
+  /**
+   * Advances the ring to start at `tick`. Moves the entries of the passed slots to `due`, and moves
+   * the entries that now fit in the ring out of the overflow heap.
+   */
   #advance(tick: number, due: Entry<T>[]): void {
     const slots = this.#ring.length;
     const from = this.#slotOf(this.#baseTick);
@@ -211,7 +214,8 @@ export class TimingWheel<T> {
     entry.slot = slot;
     entry.index = entries.push(entry) - 1;
     this.#occupied.set(slot);
-    // Math.min preserves NaN, which means that the minimum must be recomputed.
+    // Update the slot's cached earliest time. If it is NaN (marked for recomputation), Math.min
+    // keeps it NaN.
     this.#earliest[slot] = Math.min(this.#earliest[slot] ?? NaN, entry.at);
   }
 

@@ -38,7 +38,7 @@ export interface EventBlockInput {
 
 /** A set of live events with consecutive positions and the same due time. */
 export interface BlockEventRange {
-  /** The position of the span's first event in the block. */
+  /** The index of the range's first event within the block. */
   readonly position: number;
   readonly count: number;
   readonly due: number;

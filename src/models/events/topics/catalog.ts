@@ -49,8 +49,8 @@ export class TopicCatalog {
   /** The settings of newly created topics. A change does not affect existing topics. */
   defaults: TopicSettings;
   /**
-   * The lowest group id that this shard assigns. It is set only on shards other than the meta
-   * shard, which cannot create topics.
+   * The lowest group id that this shard assigns. It is undefined on the meta shard, the only shard
+   * that can create topics.
    */
   firstGroupId: number | undefined;
   /** Called before an operation is refused because the topic is on another shard or is moving. */
@@ -112,7 +112,10 @@ export class TopicCatalog {
     throw new CronosError("NOT_FOUND", `Topic ${topicRefName(ref)} does not exist`);
   }
 
-  /** Returns whether the topic is open on this shard, or would be created here. */
+  /**
+   * Returns whether this shard currently serves the topic or, if it does not exist, would create
+   * it.
+   */
   isLocal(ref: TopicRef): boolean {
     const topic = this.find(ref);
     return topic === undefined ? this.firstGroupId === undefined : topic.away === undefined;
@@ -128,7 +131,9 @@ export class TopicCatalog {
     throw topicMovedError(topicRefName(ref));
   }
 
-  /** Works like findOpen(), but also throws if the topic is divided among shards. */
+  /**
+   * Works like findOpen(), but also throws if some of the topic's partitions are on other shards.
+   */
   findWhole(ref: TopicRef): Topic | undefined {
     const topic = this.findOpen(ref);
     if (topic?.isDivided !== true) return topic;
@@ -151,8 +156,8 @@ export class TopicCatalog {
   }
 
   /**
-   * Returns the topic for a subscription, creating it provisionally if needed. See
-   * `ProvisionalTopicState`.
+   * Returns the topic for a subscription. A missing topic is created as provisional, and `awaited`
+   * says whether it is removed when its last consumer leaves. See `ProvisionalTopicState`.
    */
   ensureProvisional(tx: Transaction, ref: TopicRef, awaited: ProvisionalTopicState): Topic {
     const topic = this.findOpen(ref);
@@ -248,7 +253,8 @@ export class TopicCatalog {
   }
 
   /**
-   * Replaces a topic's row and object when a move closes or opens it. It may be new to this shard.
+   * Stores `row` and replaces the in-memory Topic with one built from it, at the start or end of a
+   * move between shards. The topic need not exist on this shard yet.
    */
   replace(tx: Transaction, ref: TopicRef, row: TopicRow): Topic {
     const before = this.find(ref);
@@ -283,7 +289,10 @@ export class TopicCatalog {
     tx.put(catalogCountersKey, encodeJsonRowValue({ ...counters, nextGroupId }));
   }
 
-  /** Reloads all topics from their rows. A topic that still exists here keeps its object. */
+  /**
+   * Reloads all topics from storage. An existing Topic object is updated in place, unless the topic
+   * or its partitions changed shards.
+   */
   load(view: ReadView): void {
     const known = new Map(Array.from(this.topics(), (topic) => [topic.id, topic]));
     this.#topics.clear();

@@ -1,4 +1,7 @@
-/** Cleans up the rows of a divided topic after this shard has gained or lost partitions. */
+/**
+ * Deletes leftover data of a topic whose partitions are spread over several shards, after this
+ * shard has gained or lost some of them.
+ */
 import { encodeKeyU32, readKeyU16 } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import { partitionOffsetByRowPrefix, prefixUpperBound } from "./rows.ts";

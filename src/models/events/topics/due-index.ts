@@ -11,14 +11,14 @@ import type { Partition } from "./partition.ts";
 import { offsetFromDueIndexKey, timeFromDueIndexKey } from "./rows.ts";
 import type { DueSpan } from "./due-span.ts";
 
-/** A scratch buffer for the value of a due span's row. */
+/** A scratch buffer for the value of an index row: its number of events. */
 const countBytes = Buffer.alloc(4);
 
 export function dueSpanKey(partition: Partition, due: number, offset: number): Key {
   return partition.duesPrefix + encodeKeyU48(due) + encodeKeyU48(offset);
 }
 
-/** Writes the row of a due span. */
+/** Adds a range of events with one due time to the index of pending events. */
 export function putDueSpan(tx: Transaction, partition: Partition, span: DueSpan): void {
   countBytes.writeUInt32LE(span.count, 0);
   const key = dueSpanKey(partition, span.due, span.offset);
@@ -33,8 +33,9 @@ export function deleteDueSpan(tx: Transaction, partition: Partition, span: DueSp
 }
 
 /**
- * Deletes the given spans, which must be the first in the index. The deleted range begins at the
- * start of the index, so that the memtable can merge successive deletions.
+ * Deletes the given event ranges, which must be the earliest in the index. The deleted key range
+ * always begins at the start of the index, so that successive deletions overlap and the memtable
+ * can merge them.
  */
 export function deleteEarliestDueSpans(
   tx: Transaction,

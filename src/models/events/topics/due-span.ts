@@ -2,7 +2,7 @@
 import { TimeHistogram } from "./time-histogram.ts";
 
 /**
- * A range of events with consecutive offsets and the same due time, in the due index or about to
+ * A range of events with consecutive offsets and the same due time that are pending or about to
  * fire.
  */
 export interface DueSpan {
@@ -13,7 +13,8 @@ export interface DueSpan {
 }
 
 /**
- * A range of events in the fired log, whose sequence numbers are consecutive like their offsets.
+ * A range of events that have fired. Their sequence numbers (positions in firing order) are
+ * consecutive, like their offsets.
  */
 export interface FiredSpan extends DueSpan {
   /** The sequence number of the first event. */

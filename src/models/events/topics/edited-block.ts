@@ -19,15 +19,15 @@ export type BlockChange =
   | { readonly kind: "cancel" }
   | {
       readonly kind: "reschedule";
-      /** The new schedule time. */
+      /** The new schedule time, as the caller requested it. */
       readonly at: number;
-      /** The new due time. */
+      /** The new due time: `at`, or the current time if `at` has passed. */
       readonly due: number;
     };
 
 /** A new block that replaces a range of the old block's events. */
 export interface ReplacementBlock extends EventBlockInput {
-  /** The position of the piece's first event in the old block. */
+  /** The index that this block's first event had in the old block. */
   readonly first: number;
   readonly sameDue: boolean;
   /** The encoded size of the new block. */

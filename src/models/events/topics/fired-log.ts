@@ -23,8 +23,9 @@ const SPANS_AT = 16;
 const SPAN_BYTES = 16;
 
 /**
- * Appends the spans to the fired log as one row, and returns them with their sequence numbers. Pass
- * the smallest schedule time as `scheduledFrom` if any schedule time differs from its due time.
+ * Appends ranges of events to the log of fired events as one row, and returns them with their
+ * sequence numbers. If any event was scheduled for a time that had already passed, pass the
+ * earliest such time as `scheduledFrom`.
  */
 export function appendFiredLog(
   tx: Transaction,
@@ -58,7 +59,8 @@ export function appendFiredLog(
 }
 
 /**
- * Trims a row to its last `keep` spans, minus their first `skip` events. Deletes it if `keep` is 0.
+ * Removes events from the start of a log row. It keeps the last `keep` event ranges, without the
+ * first `skip` events of the first one. Deletes the row if `keep` is 0.
  */
 export function trimFiredRow(
   tx: Transaction,
@@ -107,7 +109,10 @@ export function firedRowTime([, value]: Row): number {
   return asBuffer(value).readUIntLE(0, 6);
 }
 
-/** Returns the row's smallest schedule time, or 0 if its schedule times equal its due times. */
+/**
+ * Returns the earliest schedule time of the row's events if any was published after its schedule
+ * time, and 0 if all schedule times equal the stored due times.
+ */
 export function firedRowMinScheduleTime([, value]: Row): number {
   return asBuffer(value).readUIntLE(6, 6);
 }
@@ -118,7 +123,7 @@ export function firedRowFirstEvent([, value]: Row): Pick<DueSpan, "due" | "offse
   return { due: bytes.readUIntLE(SPANS_AT, 6), offset: bytes.readUIntLE(SPANS_AT + 6, 6) };
 }
 
-/** Returns the row's span that contains the offset `wanted`, if there is one. */
+/** Returns the event range in this log row that contains the offset `wanted`, if there is one. */
 export function findSpanInFiredRow([key, value]: Row, wanted: number): FiredSpan | undefined {
   const bytes = asBuffer(value);
   let sequence = sequenceFromFiredLogKey(key);
@@ -133,7 +138,7 @@ export function findSpanInFiredRow([key, value]: Row, wanted: number): FiredSpan
   return undefined;
 }
 
-/** Decodes the spans of a fired log row. */
+/** Decodes the event ranges in one row of the log of fired events. */
 export function decodeFiredRowSpans([key, value]: Row): FiredSpan[] {
   const bytes = asBuffer(value);
   const spans: FiredSpan[] = [];
@@ -148,8 +153,8 @@ export function decodeFiredRowSpans([key, value]: Row): FiredSpan[] {
 }
 
 /**
- * Returns the spans with sequence numbers in [from, to), trimmed to that range. It stops after the
- * row with which it has at least `eventsMax` events.
+ * Returns the ranges of fired events with sequence numbers in [from, to). It reads whole rows, and
+ * stops once it has at least `eventsMax` events.
  */
 export function readFiredLog(
   view: ReadView,
@@ -189,7 +194,10 @@ export function firedRowKeyForSequence(
   return key;
 }
 
-/** Returns the part of a span with from <= sequence < to. */
+/**
+ * Trims an event range to the sequence numbers in [from, to). Returns undefined if no event
+ * remains.
+ */
 function cutSpan(span: FiredSpan, from: number, to: number): FiredSpan | undefined {
   const skip = Math.max(0, from - span.sequence);
   const count = Math.min(span.count, to - span.sequence) - skip;

@@ -1,6 +1,6 @@
 /**
- * Finds an event in the fired log, given only its offset and due time. This takes a search, because
- * the log is in firing order.
+ * Finds an event in the log of fired events, given only its offset and due time. This takes a
+ * search, because the log is keyed by firing order and not by offset.
  */
 import { encodeKeyU48 } from "../../../base/key.ts";
 import type { ReadView, Row } from "../../../store/base-tree.ts";
@@ -15,13 +15,16 @@ import type { Partition } from "./partition.ts";
 import { sequenceFromFiredLogKey } from "./rows.ts";
 import type { FiredSpan } from "./due-span.ts";
 
-/** The number of rows that are read sequentially before the search skips ahead. */
+/** The number of log rows that are read one by one before a binary search skips ahead. */
 const ROWS_BEFORE_SKIP = 2;
 const FIRST_REACH = 16;
 
 type FiredEventKey = Pick<FiredSpan, "due" | "offset">;
 
-/** Returns the span of the fired log that contains the event, or undefined if it has not fired. */
+/**
+ * Returns the entry (a range of events) that contains the event in the log of fired events, or
+ * undefined if it has not fired.
+ */
 export function findFiredSpan(
   view: ReadView,
   partition: Partition,
@@ -33,7 +36,8 @@ export function findFiredSpan(
   const from = firstSequenceFiredSince(view, partition, { ...log, time: event.due });
   const found = searchBacklog(view, partition, { event, from });
   if (found !== undefined) return found;
-  // Fall back to a full scan, because after a clock step the due times may be in any order.
+  // Fall back to reading every row from `from` on. The search above assumes that events fired in
+  // due-time order, which may be false after the system clock was changed.
   for (const row of view.range(partition.firedPrefix + encodeKeyU48(from), partition.firedEnd)) {
     const span = findSpanInFiredRow(row, event.offset);
     if (span !== undefined) return span;
@@ -42,8 +46,8 @@ export function findFiredSpan(
 }
 
 /**
- * Returns the fired log entry that contains `offset`, looking only at the entry `near` and at the
- * row that holds the entry after it.
+ * Looks for `offset` in the log of fired events, but only in the entry `near` and in the row that
+ * has the next entry. Returns the entry that contains it, or undefined.
  */
 export function findFiredSpanNear(
   view: ReadView,

@@ -13,8 +13,9 @@ export interface GroupPartitionState {
    */
   offer(spans: readonly FiredSpan[]): void;
   /**
-   * The sequence number before which all events are acknowledged or copied to retry, parked or dead
-   * letter rows, or were skipped.
+   * The sequence number before which the group no longer needs the log of fired events. Each
+   * earlier event was acknowledged, skipped, or copied to its own row as a retry, a dead letter or
+   * an event that waits for its key's limit.
    */
   readonly settledSequence: number;
   /** The number of fired events that wait for a delivery or a retry. */
@@ -31,15 +32,26 @@ export interface GroupPartitionState {
    * position.
    */
   leaveOut(tx: Transaction, event: FiredEventLocation, offset: number): void;
-  /** Yields the rows of the group's retries and parked events. */
+  /**
+   * Yields the stored rows of the group's events that wait for a retry or for their key's limit.
+   */
   rowsIn(view: ReadView): Iterable<{ readonly offset: number; readonly value: Uint8Array }>;
-  /** Returns whether any event in [offset, end) is a retry, a parked event or a dead letter. */
+  /**
+   * Returns whether any event in [offset, end) waits for a retry or for its key's limit, or is a
+   * dead letter.
+   */
   hasRowsIn(view: ReadView, offsets: { readonly offset: number; readonly end: number }): boolean;
-  /** Returns the encoded event from its retry or parked row, or undefined if it has neither. */
+  /**
+   * Returns the group's stored copy of an event that waits for a retry or for its key's limit, or
+   * undefined for any other event.
+   */
   eventOfRow(view: ReadView, offset: number): Uint8Array | undefined;
 }
 
-/** The location of a fired event. `span` is undefined if the event was removed from its block. */
+/**
+ * A fired event's offset, and its entry (`span`) in the log of fired events. `span` is undefined if
+ * the event was cancelled or removed by retention.
+ */
 export interface FiredEventLocation {
   readonly span: FiredSpan | undefined;
   readonly offset: number;

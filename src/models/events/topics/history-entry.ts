@@ -24,10 +24,10 @@ export type EventHistoryEntry =
   | AttemptHistoryEntry
   | { readonly kind: "cancelled" }
   | { readonly kind: "moved"; readonly from: number; readonly to: number }
-  /** A change of a dead letter. */
+  /** A dead letter was sent for delivery again ("redriven") or deleted ("purged"). */
   | { readonly kind: "redriven" | "purged"; readonly group: string };
 
-/** A note together with its time in Unix ms. */
+/** A history entry together with its time in Unix ms. */
 export type TimedEventHistoryEntry = EventHistoryEntry & { readonly time: number };
 
 export interface EventWithHistoryEntry {

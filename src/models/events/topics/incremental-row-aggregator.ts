@@ -14,7 +14,7 @@ import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView, Row } from "../../../store/base-tree.ts";
 import { prefixUpperBound } from "./rows.ts";
 
-/** The number of rows in one slice (about a millisecond of work). */
+/** The number of rows that one readNextSlice() call reads (about a millisecond of work). */
 const SLICE_ROWS = 1024;
 
 /** The direction of a change: 1 if an item was added, and -1 if it was removed. */
@@ -42,7 +42,7 @@ export class IncrementalRowAggregator<Item, Kept extends RowSumAccumulator<Item>
     return this.#next === undefined;
   }
 
-  /** Counts the next slice of rows. */
+  /** Adds up to SLICE_ROWS more rows to the sums. `tip` must be the shard's newest state. */
   readNextSlice(tip: ReadView): void {
     if (this.#next === undefined) return;
     let rows = 0;

@@ -1,7 +1,7 @@
 /**
- * Runs reads that span many ticks of the event loop. Each read has its own snapshot, which pins
- * pages of the base tree, so a read must not outlive the database or wait for anything but its own
- * computation.
+ * Runs reads that take many ticks of the event loop. Each read has its own snapshot, which keeps
+ * storage pages from being reused. So a read must end before the database closes, and must not wait
+ * for anything but its own computation.
  */
 import { CronosError } from "../../../base/errors.ts";
 import type { Clock } from "../../../ports/clock.ts";
@@ -48,7 +48,10 @@ export class LongReadRunner {
     if (this.#running > 0) await new Promise<void>((resolve) => (this.#onIdle = resolve));
   }
 
-  /** Yields to the event loop, then throws if closing. Work without a snapshot may use it too. */
+  /**
+   * Yields to the event loop, then throws CLOSED if the database is closing. It may also be called
+   * outside run().
+   */
   async pause(): Promise<void> {
     await new Promise<void>((resolve) => this.#clock.soon(resolve));
     this.checkOpen();

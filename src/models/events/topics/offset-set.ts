@@ -5,7 +5,10 @@
  */
 import { assert } from "../../../base/assert.ts";
 
-/** The offsets per chunk (512 bytes). Blocks are seldom larger, so sparse sets waste little. */
+/**
+ * The number of offsets per chunk of the bitmap (512 bytes). A stored block seldom has more events
+ * than this, and small chunks waste little memory in a sparse set.
+ */
 const CHUNK_OFFSETS = 4096;
 /** The number of chunks at which the set is full (32 MiB). */
 const CHUNKS_MAX = 65_536;

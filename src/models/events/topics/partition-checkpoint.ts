@@ -17,9 +17,9 @@ import {
 } from "./rows.ts";
 
 /**
- * A checkpoint of a partition's counters. It is written by every operation that cancels or removes
- * events. Later publishes are found in the blocks from offset `counted` on, and later firings in
- * the fired log.
+ * A checkpoint of a partition's counters, written by every operation that cancels or removes
+ * events. Publishing and firing write none: a restart recovers their effects from the blocks at
+ * offset `counted` and above, and from the log of fired events.
  */
 interface PartitionRow {
   readonly counted: number;

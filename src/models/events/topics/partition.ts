@@ -51,7 +51,7 @@ export class Partition implements AlarmTarget {
    * A counter that grows when blocks are rewritten, so that readers can invalidate cached blocks.
    */
   rewrites = 0;
-  /** A lower bound of the due times in the due index, or Infinity if the index is empty. */
+  /** A lower bound of the due times of the pending events, or Infinity if there are none. */
   nextDue = Number.POSITIVE_INFINITY;
   /** The state of each consumer group in this partition. */
   readonly positions = new Set<GroupPartitionState>();

@@ -24,7 +24,8 @@ export interface StoredGroupPosition {
   readonly offsetMin: number;
   readonly dueMin: number;
   /**
-   * `dueMin` applies only below this offset. Rows of earlier versions lack it, and have no limit.
+   * Events due before `dueMin` are skipped only if their offset is below this one. Positions stored
+   * by earlier CronosDB versions lack it, and apply `dueMin` to all offsets.
    */
   readonly dueMinEnd?: number | undefined;
   readonly gaps: readonly UnfinishedSequenceRange[];

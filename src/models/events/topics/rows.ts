@@ -145,7 +145,10 @@ export const perTopicPrefixes: readonly Key[] = [
   bulkTaskProgressPrefix,
 ];
 
-/** The row kinds that belong to a partition, each with the position of its number in the key. */
+/**
+ * Maps the key prefix of each kind of per-partition row to the byte position of the partition
+ * number in its keys.
+ */
 export const partitionOffsetByRowPrefix: ReadonlyMap<Key, number> = new Map([
   ...[partitionPrefix, allBlocksPrefix, duePrefix, dedupIndexedOffsetPrefix, firedPrefix].map(
     (each) => {
@@ -200,7 +203,7 @@ export function firstOffsetFromBlockKey(key: Key): number {
   return readKeyU48(key, PARTITION_KEY_LENGTH);
 }
 
-/** Returns the key prefix of the partition's due index. */
+/** Returns the key prefix of the partition's index of pending events by due time. */
 export function dueIndexPrefix(topicId: number, partition: number): Key {
   return duePrefix + encodeKeyU32(topicId) + encodeKeyU16(partition);
 }
@@ -295,7 +298,10 @@ export function readDeadLetterKey(key: Key): {
   };
 }
 
-/** Returns the key prefix of the topic's retries, parked events or dead letters, for all groups. */
+/**
+ * Returns the key prefix of the topic's retries, parked events (which wait for their key's limit)
+ * or dead letters, for all groups.
+ */
 export function failedEventRowsPrefix(rows: "retries" | "parked" | "dead", topicId: number): Key {
   const prefixes = { retries: retryPrefix, parked: parkedKind, dead: deadLetterPrefix };
   return prefixes[rows] + encodeKeyU32(topicId);
@@ -333,7 +339,7 @@ export function dedupSegmentKey(segmentId: number): Key {
   return dedupSegmentPrefix + encodeKeyU32(segmentId);
 }
 
-/** Returns the key prefix of the segment's pages. */
+/** Returns the key prefix of the pages of one segment of the dedup index. */
 export function dedupPagesPrefix(segmentId: number): Key {
   return dedupPagePrefix + encodeKeyU32(segmentId);
 }
@@ -387,20 +393,26 @@ export function skippedEventsPrefix(topicId: number, groupId: number, partition?
   return partition === undefined ? prefix : prefix + encodeKeyU16(partition);
 }
 
-/** Returns the key prefix of the group's parked events, in one partition or in all. */
+/**
+ * Returns the key prefix of the group's events that wait for a per-key limit (parked events), in
+ * one partition or in all.
+ */
 export function parkedEventsPrefix(topicId: number, groupId: number, partition?: number): Key {
   const prefix = parkedKind + encodeKeyU32(topicId) + encodeKeyU32(groupId);
   return partition === undefined ? prefix : prefix + encodeKeyU16(partition);
 }
 
-/** Returns the key prefix of the recent starts that count toward the group's rate limits. */
+/**
+ * Returns the key prefix of the rows that record recently started events, which count toward the
+ * group's rate limits.
+ */
 export function rateLimitWindowsPrefix(topicId: number, groupId: number): Key {
   return ratePrefix + encodeKeyU32(topicId) + encodeKeyU32(groupId);
 }
 
 /**
- * Returns the key prefix of the rows that record which dead letters block their keys, in one
- * partition or in all.
+ * Returns the key prefix of the rows that mark dead letters as blocking later events with the same
+ * ordering key, in one partition or in all.
  */
 export function blockingDeadLettersPrefix(
   topicId: number,
@@ -438,12 +450,12 @@ export function decodeJsonRowValue<T>(value: Uint8Array): T {
   return JSON.parse(text) as T;
 }
 
-/** Returns the key prefix of the partition's fired log. */
+/** Returns the key prefix of the partition's log of fired events. */
 export function firedEventLogPrefix(topicId: number, partition: number): Key {
   return firedPrefix + encodeKeyU32(topicId) + encodeKeyU16(partition);
 }
 
-/** Returns the first sequence number of the fired log row with this key. */
+/** Reads the first event's sequence number from a row key of the log of fired events. */
 export function sequenceFromFiredLogKey(key: Key): number {
   return readKeyU48(key, PARTITION_KEY_LENGTH);
 }

@@ -34,8 +34,8 @@ export class TimeHistogram {
   }
 
   /**
-   * Adds the counts to the bins between the edges. Intervals that straddle an edge are not added,
-   * but are returned.
+   * Adds the histogram's counts to `bins`, where bin i covers the times from edges[i] to edges[i +
+   * 1]. Intervals that straddle an edge are returned instead of added.
    */
   addTo(edges: readonly number[], bins: number[]): HistogramInterval[] {
     const cut: HistogramInterval[] = [];
@@ -67,7 +67,10 @@ export class TimeHistogram {
   }
 }
 
-/** Returns the index of the last ascending edge at or before `time`, or -1 if there is none. */
+/**
+ * Returns the index of the last bin boundary at or before `time`, or -1 if there is none. `edges`
+ * must be ascending.
+ */
 export function binIndexOf(edges: readonly number[], time: number): number {
   let low = 0;
   let high = edges.length;

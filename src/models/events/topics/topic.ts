@@ -69,7 +69,8 @@ export interface FailurePolicy {
 /** The topic settings that the job features (retry policies, dead-letter topics, batches) use. */
 export interface TopicJobSettings extends FailurePolicy {
   /**
-   * Set once the topic has had an event of a batch. Other topics skip the lookup of batch links.
+   * Set once the topic has had an event of a batch. Until then, finishing an event skips the check
+   * of whether it belongs to a batch.
    */
   readonly hasBatches?: true;
 }
@@ -86,7 +87,10 @@ export interface TopicRow extends TopicSettings {
   readonly awaited?: ProvisionalTopicState;
   /** Set while the topic is on another shard or is moving. See Topic.away. */
   readonly away?: number | undefined;
-  /** `homes`, `held` and `keyless` store the corresponding fields of `Topic`. */
+  /**
+   * The shard of each partition (`homes`), this shard's partition numbers (`held`), and whether ids
+   * alone determine partitions (`keyless`). See the fields of `Topic`.
+   */
   readonly homes?: readonly number[] | undefined;
   readonly held?: readonly number[] | undefined;
   readonly keyless?: boolean | undefined;
@@ -131,13 +135,17 @@ export class Topic {
   isPaused: boolean;
   awaited: ProvisionalTopicState | undefined;
   /**
-   * Set if the topic is closed on this shard, and so has no partitions or groups here. On the meta
-   * shard, the value is the shard that has the topic's events. See docs/design/shards.md.
+   * Set while the topic is on another shard or is moving, and so has no partitions or groups here.
+   * On the meta shard, which lists all topics, the value is the shard that has the topic's events.
+   * See docs/design/shards.md.
    */
   readonly away: number | undefined;
-  /** The shard of each partition of a divided topic. Only the meta shard has this list. */
+  /**
+   * The shard of each partition, if the partitions are spread over several shards. Only the meta
+   * shard has this list.
+   */
   homes: readonly number[] | undefined;
-  /** The ascending numbers of this shard's partitions, if the topic is divided. */
+  /** The ascending numbers of this shard's partitions, if other shards have the rest. */
   readonly held: readonly number[] | undefined;
   /**
    * Whether the topic has several partitions and no event ever had a partition_key, so that an
@@ -145,10 +153,14 @@ export class Topic {
    */
   isKeyless: boolean;
   /**
-   * Whether a group of the topic has `perKey.ordered`. The `Groups` class keeps this up to date.
+   * Whether a consumer group of the topic requires ordered delivery (`perKey.ordered`).
+   * GroupRegistry keeps this up to date.
    */
   hasOrderedGroup = false;
-  /** Whether the topic was opened after a move, so that its counters started on another shard. */
+  /**
+   * Whether the topic was loaded after a move between shards, so that its counters include activity
+   * on another shard.
+   */
   hasArrived = false;
   /** Whether the topic is about to move to another shard, which suspends its deliveries. */
   isLeaving = false;
@@ -185,7 +197,7 @@ export class Topic {
     return this.held !== undefined;
   }
 
-  /** Whether all partitions of the topic are open on this shard. */
+  /** Whether this shard currently serves all partitions of the topic. */
   get isWhole(): boolean {
     return this.away === undefined && this.held === undefined;
   }
@@ -203,8 +215,8 @@ export class Topic {
   }
 
   /**
-   * Returns the given partition and its counterparts for the other priorities, which share its
-   * keys.
+   * Returns the partitions that receive the same partition keys as partition `number`: one for each
+   * priority, including that partition itself.
    */
   withSameKeys(number: number): readonly Partition[] {
     const { partitions } = this.settings;
