@@ -45,8 +45,8 @@ import type { RoutedBucketCall, BucketShardDependencies } from "./bucket-shard-s
 
 const RETRY_MS = 5;
 /**
- * The longest time that a transaction waits for a move before it reports the conflict. Without the
- * wait, it would use up its retries during the move.
+ * The longest time that a transaction waits for a bucket move to end before it reports the conflict
+ * that the move caused. Without the wait, the client would use up its retries during the move.
  */
 const CONFLICT_MS_MAX = 250;
 
@@ -60,7 +60,10 @@ export interface RoutedBucketContext {
 export class BucketCallRouter {
   readonly host: BucketShardDependencies;
   readonly #server: BucketShardServer;
-  /** The number of writes to bucket parts that each transaction has completed. */
+  /**
+   * The number of successful write calls to shards, per transaction. abortIfPartial() compares it
+   * to detect work that was only partly applied.
+   */
   readonly #writes = new WeakMap<object, number>();
 
   constructor(host: BucketShardDependencies) {
@@ -159,8 +162,8 @@ export class BucketCallRouter {
   }
 
   /**
-   * Runs a call on one shard's part of the bucket. Rejects with bucketMovedError() if the target is
-   * out of date.
+   * Runs a call on the bucket's documents on one shard. Rejects with bucketMovedError() if the
+   * bucket definition in `target` is out of date.
    */
   async send<Name extends DocumentCallName>(
     target: RoutedBucketContext,
@@ -244,16 +247,16 @@ export class BucketCallRouter {
     const isWrite = isWriteCall(call.name) && call.mode !== "trial" && call.mode !== "receipt";
     try {
       await branches.service.call(address.process, "enlist", address, shard, isWrite);
-      // Wait for this process's link to the shard. After a change of leader, the coordinator's
-      // process may have reconnected first.
+      // Wait for this process's own link to the shard. After a change of leader, it may still be
+      // down although the coordinator's process has already reconnected.
       if (this.host.links.linkToken(shard) === undefined) await this.host.links.whenUp(shard);
       const transaction = { ...address, isIsolated: parts.buckets.locks.isIsolated(own) };
       const result = await this.#server.call(shard, { ...call, transaction }, context);
       if (isWrite) this.#writes.set(own, (this.#writes.get(own) ?? 0) + 1);
       return result;
     } catch (thrown) {
-      // Abort explicitly: the coordinator may still reach the shard, and would commit the
-      // transaction without this call.
+      // If this process has lost its link to the shard, abort the transaction explicitly. The
+      // coordinator may still reach the shard, and would otherwise commit without this call.
       const isDown = this.host.links.linkToken(shard) === undefined;
       const error = isDown
         ? transactionAbortedError(`shard ${shard} was not running`)

@@ -30,8 +30,8 @@ import type { CopiedDocument } from "./copy-writer.ts";
 import type { BucketShardDependencies } from "./bucket-shard-server.ts";
 
 /**
- * The number of rows per pull. A target indexes them in one operation, which blocks its other
- * clients.
+ * The number of rows that a target shard fetches from a source at a time. The target indexes them
+ * in one operation, which blocks its other clients.
  */
 const PIECE_ROWS = 1_000;
 
@@ -148,8 +148,8 @@ function rowsFor(bucket: Bucket, target: number): MovingRowSelection {
     accepts: (key, row) => {
       return !key.startsWith(head) || shardOfDocument(layout, asBuffer(row)) === target;
     },
-    // Forward no range deletions. Only dropping the bucket deletes a range, and that cancels the
-    // move.
+    // Forward no range deletions to the target shard. Only dropping the bucket deletes a range of
+    // its rows, and that cancels the move.
     partsOf: () => [],
   };
 }

@@ -20,8 +20,8 @@ const MOVED_BYTES_MAX = 1024 ** 3;
  */
 const PINNED_AFTER_TRANSACTION_MS = 10 * 60_000;
 /**
- * Above this many buckets, the counts per shard are computed once per balancer round instead of for
- * each new bucket.
+ * Above this many buckets, the number of buckets on each shard is cached for a load balancer round
+ * instead of being recounted for each new bucket.
  */
 const RECOUNTED_MAX = 500;
 
@@ -43,7 +43,8 @@ export class BucketLoadReporter implements MovableUnitProvider {
   #counts: number[] | undefined;
 
   /**
-   * `placer` exists only on the meta shard. Other shards only reply to requests for their loads.
+   * `placer` may be called only on the meta shard, which alone has a BucketPlacer. On other shards,
+   * this class only replies to requests for their loads.
    */
   constructor(host: BucketShardDependencies, placer: () => BucketPlacer) {
     this.#host = host;

@@ -21,7 +21,10 @@ const PAUSE_MS = 500;
 const WAITING_MAX = 1_000;
 
 export interface BucketPlacerDependencies {
-  /** Returns the shards that own hash slots both now and in the shard plan. */
+  /**
+   * Returns the shards that own hash slots now and will still own some after the planned
+   * resharding.
+   */
   readonly owners: () => readonly number[];
   readonly loadBalancer: LoadBalancer;
 }
@@ -82,8 +85,8 @@ export class BucketPlacer {
       if (shards.every((shard) => shard === META_SHARD || owners.includes(shard))) return undefined;
       return { key, shards: key ? owners : [this.#host.loadBalancer.leastLoadedOf(owners)] };
     };
-    // Wait for the queued moves first. One that began under the previous plan may still put a
-    // bucket on a drained shard.
+    // Wait for the queued moves first. One that began before the drain was requested may still put
+    // a bucket on a shard that is being drained.
     await this.#last;
     for (;;) {
       const bucket = this.buckets.find((each) => choose(placementOf(each)) !== undefined);

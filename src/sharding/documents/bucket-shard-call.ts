@@ -61,7 +61,8 @@ export function runBucketCallOnLocalShard(
     const request = { ...call.request, newIds };
     const idCheck = "documents" in request ? newIds.expect(request.documents) : undefined;
     const run = () => runInMode(host, context, { ...call, request });
-    // Check backpressure again: an exclusive transaction may have begun during the _id lookup.
+    // After an asynchronous _id lookup, wait again until the shard accepts writes. An exclusive
+    // transaction, which blocks other writers, may have begun meanwhile.
     return idCheck instanceof Promise ? idCheck.then(() => context.room()).then(run) : run();
   });
 }

@@ -63,7 +63,10 @@ export interface RoutedBucketCall<
   readonly transaction?: TransactionAddress | undefined;
 }
 
-/** The caller assigns an id to each call. A cursor has the id of the call that opened it. */
+/**
+ * The RPCs that run document calls and read their cursors. The caller assigns an id to each call,
+ * and a cursor has the id of the call that opened it.
+ */
 interface Calls {
   run(id: number, call: unknown): unknown;
   more(cursor: number): unknown;
@@ -94,8 +97,8 @@ export class BucketShardServer {
    */
   readonly #cursors = createPerShardArray(() => new Map<number, OpenCursor>());
   /**
-   * Returns a cached read context for a namespace. A new session would wait for all writes in
-   * flight when it resolves the namespace.
+   * Returns a read context for a namespace. Contexts are cached, because a new session would wait
+   * for all writes in flight when it resolves the namespace.
    */
   readonly #readerIn: (namespace: string) => SessionCallContext;
   /** The calls in progress, by process. */
@@ -154,8 +157,8 @@ export class BucketShardServer {
       close: () => service.notify(shard, "close", id),
     });
     if (!isInterrupted || call.mode !== undefined) return cursor as DocumentResultOf<Name>;
-    // The shard finished before the interrupt arrived. Fail anyway, because the remaining stages
-    // may take long.
+    // The shard finished before the interrupt arrived. Fail anyway, because the pipeline stages
+    // that remain to run in this process may take long.
     cursor.close();
     throw mqlError("Interrupted", "operation was interrupted");
   }
@@ -261,7 +264,8 @@ export class BucketShardServer {
       isOpen = !cursor.isExhausted;
       return { documents, isOpen };
     } finally {
-      // Compare the cursor itself, because a caller that has restarted reuses its ids.
+      // Close a finished or failed cursor only if `id` still refers to it, because a caller that
+      // has restarted reuses its ids.
       if (!isOpen && this.#cursors[from]?.get(id)?.cursor === cursor) this.#close(from, id);
     }
   }

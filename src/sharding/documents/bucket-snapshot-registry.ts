@@ -100,8 +100,8 @@ export class BucketSnapshotRegistry {
   }
 
   /**
-   * Returns the snapshot and lets the shard key changes that it has blocked continue. The caller
-   * must release the view. Throws if the snapshot was dropped.
+   * Hands the snapshot to its read, and unblocks the shard key changes that were waiting for that.
+   * The caller must release the returned `view`. Throws if the snapshot was dropped.
    */
   use(id: string): BucketShardSnapshot {
     if (!this.#unused.has(id)) throw snapshotLost();

@@ -57,15 +57,15 @@ const definitions = bucketDefinitionRange();
 
 export class CatalogReplicator {
   /**
-   * Whether any bucket has had a placement since this process started. Only the meta shard sets
-   * this.
+   * Whether any bucket has been assigned to shards since this process started, in which case
+   * definitions are sent to the other shards. Only the meta shard sets this.
    */
   wasSent = false;
   readonly #host: DocumentShardDependencies;
   readonly #service: ShardRpcClient<Calls>;
   /**
-   * The definitions that the meta shard has sent or, on another shard, that were received but are
-   * not stored yet.
+   * Bucket definitions by row key. On the meta shard, these are the definitions sent to the other
+   * shards. Elsewhere, they are those received but not yet stored.
    */
   readonly #rows: Rows = new Map();
   #scopes: readonly WatchedScope[] = [];
@@ -138,8 +138,9 @@ export class CatalogReplicator {
       const old = this.#host.shard.tip.get(key);
       const row = operation.get(key);
       const placed = row !== undefined && isPlaced(row) ? Buffer.from(row) : undefined;
-      // Skip buckets without a placement. Also skip a change that only records which indexed fields
-      // contain arrays on this shard, because it would make transactions on other shards conflict.
+      // Skip buckets that were never assigned to shards. Also skip a change that only records which
+      // indexed fields contain arrays on this shard, because sending it would make transactions on
+      // other shards conflict.
       if ((!placed && !isPlaced(old)) || isSameBucketDefinition(old, row)) return;
       (rows ??= new Map()).set(key, placed);
     };
@@ -220,7 +221,8 @@ export class CatalogReplicator {
     parts.changes.follow(tx, this.#scopes);
     tx.useReserve();
     tx.onApplied(() => {
-      // These rows bypassed the quotas, so usage must be measured again.
+      // The definitions were stored without quota accounting, so have the namespaces' usage
+      // measured again.
       if (this.#rows.size > 0) namespaces.touch();
       this.#rows.clear();
       this.#isStoring = false;

@@ -35,7 +35,10 @@ export class ChangeHistoryStarter {
   readonly #host: BucketShardDependencies;
   readonly #outbox: ChangeStreamOutbox;
   readonly #service: ShardRpcClient<Calls>;
-  /** The scopes whose history the meta shard is still collecting. */
+  /**
+   * The watched scopes whose change history the meta shard is still collecting. Each promise
+   * resolves to the number of the first change that counts as new.
+   */
   readonly #begun = new Map<WatchedScope, Promise<number>>();
   /** For each scope, resolves when this shard's handover of its recent changes is durable. */
   readonly #handovers = new Map<WatchedScope, Promise<void>>();
@@ -83,7 +86,8 @@ export class ChangeHistoryStarter {
   async #store(scope: WatchedScope, shards: readonly number[]): Promise<number> {
     const { shard, parts } = this.#host;
     const bytesMax = BYTES_MAX / shards.length;
-    // Writes that are in progress, or that arrive before the shards reply, count as new changes.
+    // Choose the time from which changes count as new rather than as history. Writes that are in
+    // progress, or that arrive before the shards reply, count as new.
     const { pendingSince = shard.now + 1 } = parts.changes;
     shard.notBefore(pendingSince);
     const handed = shards.map((each) => this.#service.call(each, "handOver", scope, bytesMax));

@@ -28,8 +28,8 @@ import type { DocumentShardDependencies } from "./document-shard-dependencies.ts
 
 const BATCH_BYTES = 1024 * 1024;
 /**
- * The longest time that a write waits for the meta shard. It is then acknowledged anyway, and its
- * changes are sent later.
+ * The longest time that a write waits for the meta shard to store its change events. The write is
+ * then acknowledged anyway, and its events are sent later.
  */
 const WAIT_MS_MAX = 2_000;
 
@@ -87,7 +87,8 @@ export class ChangeStreamOutbox {
   /** Resolves when the meta shard has all changes that are in the log now. */
   async send(): Promise<void> {
     if (this.#host.links.own === META_SHARD) return;
-    // Yield first, so that the other operations of the same record are sent in the same batch.
+    // Yield first, so that the changes of all operations in the same log record are sent in one
+    // batch.
     await Promise.resolve();
     for (const end = this.#logged; this.#sent < end;) {
       await (this.#sending ??= this.#sendBatch().finally(() => (this.#sending = undefined)));
@@ -140,8 +141,8 @@ export class ChangeStreamOutbox {
       const remove = (tx: Transaction): void => {
         for (const [number] of batch) tx.delete(changeLogRowKey(number));
       };
-      // If the deletion fails, the rows are sent again after a restart, and the meta shard ignores
-      // them.
+      // Delete the changes that were sent. A failure is harmless: they are sent again after a
+      // restart, and the meta shard ignores duplicates.
       shard.execute(remove).catch(() => {});
     }
     assert(end > this.#sent, "Each batch must advance the outbox");

@@ -84,8 +84,8 @@ export class BucketCopyWriter {
   }
 
   /**
-   * Updates `#waiting` reversibly, because the operation is undone and retried if a prepared
-   * transaction holds one of its rows.
+   * Updates `#waiting`, and reverts the update if `tx` is undone. That happens before a retry when
+   * a prepared transaction has locked one of the rows that `tx` uses.
    */
   #changeWaiting(tx: Transaction, source: number, [idKey, document]: CopiedDocument): void {
     const before = this.#waiting.get(idKey)?.get(source);

@@ -191,7 +191,10 @@ class CrossShardPipeline implements ForeignCollectionReader {
     for (const { score, document } of found) yield wrapDocumentWithScore(score, document);
   }
 
-  /** Other buckets are read with the pipeline's collation, not with their own. */
+  /**
+   * The request options for reading other buckets, which use the pipeline's collation instead of
+   * their own.
+   */
   get #options(): Omit<BaseBucketRequest, "bucket"> {
     const { asked, bucket } = this.#compiled;
     const collation = asked.collation ?? bucket?.settings.collation ?? simple;
@@ -245,7 +248,10 @@ class CrossShardPipeline implements ForeignCollectionReader {
     }
   }
 
-  /** Each shard runs the $merge stage on its share of the documents. */
+  /**
+   * Writes a batch of results to the output bucket of $merge. Each of its shards runs the stage on
+   * the documents that belong there.
+   */
   async #merge(
     context: SessionCallContext,
     end: PipelineOutputSpec,

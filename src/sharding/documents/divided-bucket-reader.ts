@@ -55,8 +55,8 @@ export class DividedBucketReader {
   }
 
   /**
-   * Returns the shards that can have matching documents. There is always at least one, so that the
-   * request is validated.
+   * Returns the shards that can have matching documents. If nothing can match, it still returns one
+   * shard, so that this shard validates the request.
    */
   shardsOf(
     { bucket }: RoutedBucketContext,
@@ -81,7 +81,9 @@ export class DividedBucketReader {
     return node !== undefined && byId.valuesOf(node, spec && collationOf(spec))?.length === 1;
   }
 
-  /** Sends a call to each shard of shardsOf(). */
+  /**
+   * Sends a call to each shard that can have matching documents, and returns one promise per shard.
+   */
   scatter<Name extends DocumentCallName>(
     target: RoutedBucketContext,
     name: Name,

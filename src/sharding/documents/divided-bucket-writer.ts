@@ -43,7 +43,10 @@ type SingleWriteRequest = Omit<UpdateOrDeleteRequest, "isMulti">;
 export class DividedBucketWriter {
   readonly #routes: BucketCallRouter;
   readonly #reads: DividedBucketReader;
-  /** The tail of the queue of sorted writes that are waiting to retry, by bucket id. */
+  /**
+   * The last queued write of each bucket, by bucket id. Single-document writes with a sort order
+   * are queued when they compete for the same first match.
+   */
   readonly #queueTails = new Map<number, Promise<unknown>>();
 
   constructor(routes: BucketCallRouter, reads: DividedBucketReader) {
@@ -111,8 +114,9 @@ export class DividedBucketWriter {
       }
       if (found === undefined) return this.#upsert(target, shards, call);
       const owner = shardOfDocument(placementOf(target.bucket), found);
-      // Restrict the write to this document: if another client takes it, the next match in sort
-      // order may be on another shard.
+      // Restrict a sorted write to the document that was found. If another client changes it first,
+      // the shard must not pick its own next match, because the next in sort order may be on
+      // another shard.
       const only = isSorted && { ids: [documentIdOf(found)], filter: stillSorted(request, found) };
       const narrowed = { ...call, request: { ...call.request, ...only } };
       const result = await this.#send(target, owner, withoutUpsert(narrowed));
@@ -175,8 +179,9 @@ export class DividedBucketWriter {
   }
 
   /**
-   * Sends a write to one shard, and follows the redirects of an upsert. Upserts with equal filters
-   * start on the same shard, so that they cannot both insert.
+   * Sends a write to one shard, and resends an upsert if that shard's error names another shard for
+   * the document. Upserts with equal filters start on the same shard, so that they cannot both
+   * insert.
    */
   async #upsert<Name extends SingleName>(
     target: RoutedBucketContext,

@@ -36,7 +36,7 @@ import { transactWithRetries } from "./document-transactions.ts";
 
 /**
  * The maximum number of documents in one transaction of an ordered insert. Up to about this size, a
- * prepared transaction holds individual rows instead of ranges.
+ * prepared transaction locks individual rows instead of whole key ranges.
  */
 const STEP_DOCUMENTS = 1_000;
 const STEP_BYTES = 4 * 1024 * 1024;
@@ -45,7 +45,7 @@ const STEP_BYTES = 4 * 1024 * 1024;
 type Groups = ReadonlyMap<number, readonly number[]>;
 type Outcome = readonly [positions: readonly number[], result: InsertResult];
 
-/** Rolls back a transaction in which a document has failed. */
+/** Thrown to roll back an insert's transaction when one of its documents could not be inserted. */
 class InsertStoppedError extends Error {
   readonly at: FailedStatement;
 
@@ -73,8 +73,8 @@ export function insertIntoDividedBucket(
   }
   const repeats = isDividedByNonIdKey(target.bucket) ? repeatedIds(documents) : new Map();
   if (request.isOrdered !== false || request.isAtomic === true) {
-    // A repeated _id stops an ordered or atomic insert. It goes to the shard of the earlier
-    // document, which reports the duplicate.
+    // Send a document that repeats an _id to the shard of the earlier document with that _id. That
+    // shard reports the duplicate, which stops an ordered or atomic insert.
     for (const [at, earlier] of repeats) owners[at] = must(owners[earlier]);
   }
   return new DividedInsert(routes, target, { request, owners }).run(repeats);
@@ -144,8 +144,9 @@ class DividedInsert {
     if (isAtomic && target.context.transaction === undefined) {
       return mergeResults(await this.#transact(groups));
     }
-    // A client's transaction continues after a duplicate key error, so a trial run finds duplicates
-    // before anything is written.
+    // Find duplicates with a trial run before an atomic insert writes anything. A client's
+    // transaction continues after a duplicate key error, and would keep what the other shards had
+    // inserted.
     if (isAtomic) await allSettledOrThrow(this.#send(target, groups, "trial"));
     return mergeResults(await this.#routes.writeToParts(target, () => this.#send(target, groups)));
   }
@@ -202,9 +203,10 @@ class DividedInsert {
   }
 
   /**
-   * Returns the position at which the next step of an ordered insert ends. A step is limited to one
-   * shard in a client's transaction, which cannot undo a step, and in a watched bucket, whose
-   * change streams would report the step's documents shard by shard.
+   * Returns the end position of the next group of documents that an ordered insert writes together.
+   * A group is limited to one shard in a client's transaction, which cannot undo a single group,
+   * and in a watched bucket, whose change streams would report the group shard by shard instead of
+   * in order.
    */
   #stepEnd(start: number, limit: number): number {
     const owners = this.#owners;

@@ -21,7 +21,10 @@ import type { DocumentShardDependencies } from "./document-shard-dependencies.ts
  * has moved.
  */
 const TRIES_MAX = 100;
-/** How long the shards remember a conflict in order to give the client's retry priority. */
+/**
+ * How long a coordinator stays open after a conflict. Meanwhile, the shards remember the conflict
+ * and give the client's retry priority.
+ */
 const RETRY_MS_MAX = 5_000;
 
 const awaitingRetry = new WeakMap<Session, { coordinator: CrossShardCoordinator; timer: Timer }>();

@@ -65,9 +65,9 @@ export class DuplicateIdLookupService {
   }
 
   /**
-   * Returns the reservation for the ids that were generated in a transaction. Such ids need no
-   * lookup. But the client learns them before the commit and could insert one on another shard,
-   * which makes the commit fail.
+   * Returns the reservation for the _ids that this shard generated in a transaction. They need no
+   * lookup on other shards, but the client learns them before the commit and could insert one
+   * elsewhere. That revokes the reservation and makes the commit fail.
    */
   generatedFor(transaction: InteractiveTransaction): IdReservation {
     return getOrCreate(this.#generatedFor, transaction, () => {
@@ -119,7 +119,10 @@ export class DuplicateIdLookupService {
     return Promise.all([sent, isDurable || shard.tipDurable()]).then(() => taken);
   }
 
-  /** Reads the rows in the transaction, so that its commit checks that they are still absent. */
+  /**
+   * Returns which of the requested documents exist on this shard. They are read in the caller's
+   * transaction, so that its commit checks that the others are still absent.
+   */
   async findInTransaction(
     from: number,
     lookup: TransactionalIdLookup,
@@ -145,7 +148,10 @@ export class DuplicateIdLookupService {
     return { taken, changes: parts.buckets.uncommitted.take(transaction, absent) };
   }
 
-  /** Makes the transaction's commit wait while a read of the bucket takes its snapshots. */
+  /**
+   * Records that the transaction adds an _id to the bucket, which makes its commit wait while a
+   * read of the bucket takes its snapshots.
+   */
   announceArrival({ process, client, id }: TransactionBranchAddress, bucketId: number): void {
     this.#host.branches.find(process, client)?.hold(idInsertLockName(bucketId, id));
   }

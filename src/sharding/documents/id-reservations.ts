@@ -57,7 +57,10 @@ export class IdReservation {
     return rows;
   }
 
-  /** Returns the state of the row. A new row gets the state `initial`. */
+  /**
+   * Adds a document's row key to the reservation with the state `initial`, unless it is already
+   * included. Returns its state.
+   */
   add(row: Key, initial: IdReservationState = "undecided"): IdReservationState {
     assert(!this.#isClosed, "A closed reservation must not be used, because it cannot be revoked");
     const state = this.#states.get(row);

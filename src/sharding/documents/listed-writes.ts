@@ -25,8 +25,8 @@ import type { MultiShardCall } from "./snapshot-reads.ts";
 const LIST_IDS = 5_000;
 const LIST_BYTES = 1024 * 1024;
 /**
- * The maximum number of rounds. Another round is needed only if another client has moved one of the
- * documents.
+ * The maximum number of times that documents are located and then written. Another round is needed
+ * only if another client has moved one of them to a different shard in between.
  */
 const ROUNDS_MAX = 1_000;
 
@@ -74,7 +74,10 @@ export class MultiDocumentWriteByIds<Name extends "update" | "delete"> {
     return this.#results.some(hasChangedDocuments);
   }
 
-  /** Returns the ids of the matches on each shard. The snapshots end before anything is written. */
+  /**
+   * Returns the ids of the matching documents, in batches for each shard. All ids are read at once,
+   * so that the snapshots are released before anything is written.
+   */
   async #list(query: Omit<FindRequest, "bucket">): Promise<IdList[][]> {
     const bucket = this.#target.bucket.name;
     const request = { ...query, bucket, projection: onlyId, maxTimeMs: this.#timeLeft() };

@@ -36,8 +36,8 @@ import type { DocumentShardDependencies } from "./document-shard-dependencies.ts
 import type { BucketShardDependencies } from "./bucket-shard-server.ts";
 
 /**
- * How long new calls are paused while a long write finishes. After that, calls resume for
- * `DRAIN_PAUSE_MS` before the next attempt.
+ * How long a move pauses new calls on the bucket while it waits for running writes to finish. If
+ * they take longer, calls resume for `DRAIN_PAUSE_MS` before the next attempt.
  */
 const DRAIN_MS_MAX = 500;
 const DRAIN_PAUSE_MS = 2_000;
@@ -223,6 +223,7 @@ function replace(
   );
   catalog.save(tx, bucket);
   tx.useReserve();
-  // The moved rows bypassed the quotas, so usage must be measured again.
+  // When the move ends, have the namespaces' usage measured again, because the moved rows bypassed
+  // quota accounting.
   if (bucket.placement?.move === undefined) tx.onApplied(() => namespaces.touch());
 }

@@ -34,8 +34,8 @@ export class ReplicaDocumentReader {
     const clock = shardParts.queryClock;
     const catalog = {
       hasRemoteBuckets: true,
-      // Refreshes the replica as a side effect, because both the sender and the receiver of every
-      // call read this property.
+      // Always true. Reading it refreshes the replica: both the sender and the receiver of every
+      // call check this property, so both are refreshed before the call runs.
       get isCurrent(): boolean {
         engine.refresh("keys");
         return true;

@@ -21,8 +21,8 @@ import { ShardPipelineInputs } from "./shard-inputs.ts";
 import { routePipeline, pipelineUsesOtherShards } from "./cross-shard-pipeline.ts";
 
 /**
- * `beforeInsert` runs before each insert or upsert, and can create a missing bucket on another
- * shard.
+ * Creates the document calls that route to a bucket's shards. `beforeInsert` runs before each
+ * insert or upsert, and can create a missing bucket on another shard.
  */
 export function createRoutedDocumentCalls(
   routes: BucketCallRouter,

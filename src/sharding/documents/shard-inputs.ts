@@ -7,7 +7,10 @@ import type { DocumentCursor, MaybePromise } from "../../engine/documents/docume
 import type { PendingRemoteReads } from "../../engine/documents/time-sliced-reader.ts";
 import type { PausableIterable, Pausable } from "../../mql/steps.ts";
 
-/** The size of the first read, which fits in the batch that arrived with the cursor. */
+/**
+ * The number of documents in the first read from a cursor. They fit in the batch that arrived when
+ * the cursor was opened, so the read needs no round trip.
+ */
 const FIRST_DOCUMENTS = 100;
 const BATCH_DOCUMENTS = 5_000;
 const BATCH_BYTES = 1024 * 1024;
@@ -41,8 +44,8 @@ export class ShardPipelineInputs implements PendingRemoteReads {
   }
 
   /**
-   * Pauses the pipeline until `work` has finished. The work starts after the current time slice, so
-   * that readers are never nested.
+   * Pauses the pipeline until `work` has finished, and returns its result. The work starts after
+   * the pipeline's current time slice, so that one time-sliced reader never runs inside another.
    */
   *wait<T>(work: () => MaybePromise<T>): Pausable<T> {
     const outcomes: PromiseSettledResult<T>[] = [];

@@ -28,8 +28,8 @@ export interface StatementBatch {
   readonly links: Map<number, object | undefined>;
   lastShard: number | undefined;
   /**
-   * Resolves when the syncs that were started during the batch have finished. It stays rejected if
-   * a write was lost.
+   * Resolves when all waits for durability that were started during the batch have finished. It
+   * stays rejected if a write was lost.
    */
   synced: Promise<void> | undefined;
 }
@@ -38,7 +38,10 @@ export class ShardWriteBatcher {
   readonly #host: BatcherDependencies;
   readonly #service: ShardRpcClient<Calls>;
   readonly #open = new Map<object, StatementBatch>();
-  /** The pending syncs of unacknowledged batches, by session. */
+  /**
+   * For each session with batches whose client asked for no acknowledgement, a promise that
+   * resolves when those batches are durable or have failed.
+   */
   readonly #unsynced = new Map<object, Promise<void>>();
   /** The contexts of the batches that run on this shard, by calling process and batch id. */
   readonly #served = createPerShardArray(() => new Map<number, SessionCallContext>());
@@ -56,7 +59,10 @@ export class ShardWriteBatcher {
     host.links.onDown((other) => this.#served[other]?.clear());
   }
 
-  /** Implements Documents.batching(). */
+  /**
+   * Runs the task's statements as one batch and, if the client wants an acknowledgement, waits
+   * until they are durable. Implements Documents.batching().
+   */
   run<T>(context: SessionCallContext, { run, isAcknowledged }: WriteBatchTask<T>): MaybePromise<T> {
     const batch = { id: ++this.#lastId, links: new Map(), lastShard: undefined, synced: undefined };
     let result: MaybePromise<T> | undefined;
@@ -88,8 +94,9 @@ export class ShardWriteBatcher {
   }
 
   /**
-   * Returns the syncs that a statement on `shard` must await. The previous shard is synced if
-   * changes are watched, so that change streams keep the batch's order. `shard` itself is synced if
+   * Returns the promise, if any, that the batch's next statement must await before it runs on
+   * `shard`. If changes are watched, it waits until the writes on the previously used shard are
+   * durable, so that change streams keep the batch's order. It also waits for those on `shard` if
    * its leader is about to change.
    */
   switchTo(batch: StatementBatch, shard: number): Promise<void> | undefined {

@@ -64,7 +64,9 @@ interface Calls {
 
 export class ShardedDocumentService implements DocumentRouter {
   readonly calls: RoutableDocumentOperations;
-  /** Only the meta shard has a placer. */
+  /**
+   * Decides which shards store each bucket, and moves buckets. Undefined except on the meta shard.
+   */
   readonly placer: BucketPlacer | undefined;
   readonly #host: BucketShardDependencies & BucketPlacerDependencies;
   readonly #routes: BucketCallRouter;
@@ -113,7 +115,10 @@ export class ShardedDocumentService implements DocumentRouter {
     return this.#host.catalog.hasRemoteBuckets;
   }
 
-  /** Returns the number of buckets that have a part on the shard. Runs on the meta shard. */
+  /**
+   * Returns the number of buckets that are stored wholly or partly on the shard. Runs on the meta
+   * shard.
+   */
   countOn(shard: number): number {
     const { buckets } = must(this.placer);
     return buckets.filter((bucket) => placementOf(bucket).shards.includes(shard)).length;
@@ -191,8 +196,8 @@ export class ShardedDocumentService implements DocumentRouter {
   }
 
   /**
-   * Chooses the shard for a new bucket. Returns undefined for the meta shard, which needs no
-   * placement.
+   * Returns a layout that puts a new bucket on the least loaded shard. Returns undefined if that is
+   * the meta shard, where buckets are stored by default.
    */
   newLayout(): BucketShardLayout | undefined {
     const shard = this.#host.loadBalancer.leastLoadedShard();

@@ -42,7 +42,8 @@ export function readShardsAtSnapshot<Name extends DocumentCallName>(
   const { shards, call } = read;
   if (shards.length === 1 || !needsCoordinatedSnapshots(routes, target))
     return readShardsIndependently(routes, target, read);
-  // An interrupt of this call must also reach the reads that start later, after an await.
+  // Track the shard reads with their own tracker, so that interrupting this call also interrupts
+  // those that start later, after an await.
   const interruptions = new InterruptibleOperationTracker();
   const run = async (checkInterrupt: () => void): Promise<DocumentResultOf<Name>[]> => {
     for (let tries = 1; ; tries++) {
@@ -66,8 +67,8 @@ export function readShardsAtSnapshot<Name extends DocumentCallName>(
 }
 
 /**
- * Reads each part independently, without coordinated snapshots. If a read fails, the other cursors
- * are closed.
+ * Reads from each shard independently, without coordinated snapshots. If a read fails, the cursors
+ * that the others opened are closed.
  */
 export async function readShardsIndependently<Name extends DocumentCallName>(
   routes: BucketCallRouter,
@@ -86,8 +87,8 @@ export async function readShardsIndependently<Name extends DocumentCallName>(
 }
 
 /**
- * Blocks shard key changes on the highest-numbered shard, and then takes the snapshots of the
- * others. See bucket-snapshot-registry.ts.
+ * Takes a snapshot on each shard. The highest-numbered shard goes first, because its snapshot
+ * blocks shard key changes while the others are taken. See bucket-snapshot-registry.ts.
  */
 async function takeSnapshots(
   routes: BucketCallRouter,

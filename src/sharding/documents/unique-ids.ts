@@ -86,7 +86,10 @@ export class UniqueIdEnforcer {
     this.#deps = { host, lookups, service };
   }
 
-  /** Returns false during a rolling upgrade, while a shard of the bucket runs version 0.2.0. */
+  /**
+   * Returns whether all shards of the bucket offer _id lookups. That is false during a rolling
+   * upgrade, while one of them runs version 0.2.0.
+   */
   isSupported(bucket: Bucket): boolean {
     const { links } = this.#deps.host;
     return !placementOf(bucket).shards.some((shard) => links.lacksService(shard, SERVICE));
@@ -143,8 +146,9 @@ class IdCheck implements IdUniquenessCheck {
       throw new CronosError(code, message, { details: { ...details, holder: state } });
     }
     assert(state !== "asking", "A call must not write while it waits for the other shards");
-    // Undo the write, and rerun it after the _id was looked up on the other shards. An atomic
-    // context skips this: it is always a trial run, which cannot wait and is undone anyway.
+    // If the _id still needs a lookup on the other shards, throw to undo the write and rerun it
+    // after the lookup. An atomic context skips this: it is always a trial run, which cannot wait
+    // and is undone anyway.
     if (state === "undecided" && !context.isAtomic) {
       throw new DocumentLockedError(new RowsLockedError((run) => this.#decide().then(run)));
     }
@@ -164,8 +168,9 @@ class IdCheck implements IdUniquenessCheck {
   }
 
   /**
-   * Starts the lookup when no prepared transaction holds the rows, because a transaction that is
-   * already prepared would not revoke the reservation.
+   * Looks the _ids up on the other shards once no prepared transaction has locked their rows. Such
+   * a transaction may insert one of them, and is past the point where it would revoke this call's
+   * reservation.
    */
   #askWhenFree(rows: readonly Key[]): Promise<void> {
     const { held } = this.#deps.host;
@@ -194,8 +199,8 @@ class IdCheck implements IdUniquenessCheck {
   async #find(shard: number, rows: readonly Key[]): Promise<readonly Key[]> {
     const { host, service } = this.#deps;
     for (let tries = 0; tries < TRIES_MAX; tries++) {
-      // Wait only if the link is down. A leader that is handing over its shard waits for this
-      // write, and still replies until then.
+      // Wait for the shard only if its link is down, not during a leader handover. The old leader
+      // keeps replying, and waits for this write to finish before it hands over.
       if (host.links.linkToken(shard) === undefined) await host.links.whenUp(shard);
       if (host.links.lacksService(shard, SERVICE)) return [];
       try {

@@ -30,8 +30,9 @@ export class CommittedChangeApplier {
   /** The ids of the transactions whose changes are being applied one by one. */
   readonly #inSteps = new Set<string>();
   /**
-   * The topics with a bulk cancel or reschedule in progress. Rescheduling republishes fired events,
-   * which must not wait for the transaction's own lock on the offsets.
+   * The ids of the topics with a bulk cancel or reschedule in progress. Publishes to them skip the
+   * lock on the topic's offsets: rescheduling republishes events that were already due, and would
+   * wait for its own transaction's lock.
    */
   readonly #changing = new Set<number | undefined>();
 

@@ -12,8 +12,8 @@ import type { TopicLocation } from "./topic-location.ts";
 const notNow = { ok: false, error: "", delayMs: 0, isPostponed: true } as const;
 
 /**
- * The deliveries of a take, or undefined if the topic moved first and the take must be routed
- * again.
+ * The deliveries that a poll returned, or undefined if the topic moved first and the poll must be
+ * routed again.
  */
 type Taken = readonly EncodedDelivery[] | undefined;
 
@@ -104,7 +104,8 @@ class CrossShardEventPoll implements EventPollHandle {
       if (taken.length < this.#options.count) taken.push(delivery);
       else {
         const scope = { shard: shards[at] as number, namespaceId };
-        // If this call fails, the event is redelivered after its acknowledgement timeout.
+        // Hand the excess event back to its shard. If this call fails, the event is redelivered
+        // after its acknowledgement timeout.
         calls.call(scope, "settleEncoded", [delivery.deliveryId, notNow]).catch(() => {});
       }
     }

@@ -62,7 +62,10 @@ export class CrossShardSubscription implements EncodedEventSubscription {
   readonly #byShard = new Map<number, ShardSubscription>();
   readonly #queue: DeliveryQueue;
   #joining: Promise<void> | undefined;
-  /** The combined member state from the shards that have closed the topic for a move. */
+  /**
+   * This consumer's state, such as its unacknowledged deliveries, merged from the shards that have
+   * stopped serving the topic for a move. It is passed on when resubscribing.
+   */
   #moved: MemberStateForTopicMove | undefined;
   #topicId: number | undefined;
   #isOver = false;
@@ -128,8 +131,8 @@ export class CrossShardSubscription implements EncodedEventSubscription {
   }
 
   /**
-   * Whether this process subscribes directly on the topic's shards. A meta shard of the previous
-   * software version must route the subscription itself.
+   * Whether this process subscribes directly on the topic's shards. If the meta shard still runs an
+   * older CronosDB release, it must route the subscription instead.
    */
   get #isDirect(): boolean {
     return !this.#deps.places.runsEarlierRelease(META_SHARD);
@@ -166,7 +169,8 @@ export class CrossShardSubscription implements EncodedEventSubscription {
   async #subscribeOnShards(options: EncodedSubscribeOptions): Promise<void> {
     const topic = this.#topic();
     const { moved } = options;
-    // Without a link to the meta shard, this process knows no topics.
+    // Fail if the link to the meta shard is down, because this process then cannot know where any
+    // topic is.
     if (!this.#deps.links.linkToken(META_SHARD)) throw shardDownError(META_SHARD);
     if (this.#isDirect && this.#topicId !== undefined && topic?.id !== this.#topicId) {
       return this.#end(`Topic ${options.topic} was deleted`);
@@ -239,8 +243,9 @@ export class CrossShardSubscription implements EncodedEventSubscription {
   }
 
   /**
-   * Saves the state of a per-shard subscription that a move has closed, and schedules one rejoin. A
-   * move closes the topic on both its source and its target before either reopens it.
+   * Saves the state of a per-shard subscription that a topic move has ended, and schedules
+   * resubscribing. Once per move is enough, because both the source and the target shard stop
+   * serving the topic before either resumes.
    */
   #hasMoved(shardSubscription: ShardSubscription, member: MemberStateForTopicMove): void {
     const before = this.#moved;
@@ -268,8 +273,9 @@ export class CrossShardSubscription implements EncodedEventSubscription {
 
   #lost(shard: number): void {
     const { heldIds, resumeId } = this.#request.options;
-    // End the subscription if the consumer passed `heldIds` or `resumeId`. Such a consumer
-    // reconnects by itself, and knows best which events its handlers have received.
+    // End the subscription if the consumer passed `heldIds` (its unacknowledged deliveries) or
+    // `resumeId`. Such a consumer reconnects by itself, and knows best which events its handlers
+    // have received.
     const comesBack = heldIds !== undefined || resumeId !== undefined;
     if (comesBack || this.#isOver || this.#deps.links.isClosed) {
       return this.#end(`The process of shard ${shard} has ended`, { isPassing: true });
@@ -287,7 +293,8 @@ export class CrossShardSubscription implements EncodedEventSubscription {
     this.#isOver = true;
     this.#queue.close();
     const { service } = this.#deps.streams;
-    // If the topic is moving, the subscription must also be closed on the new shard.
+    // Repeat until all per-shard subscriptions are closed, because a topic move may meanwhile open
+    // one on the new shard.
     for (const left = new Set<ShardSubscription>(); ;) {
       while (this.#joining !== undefined) await this.#joining;
       const shardSubscriptions = [...this.#byShard.values()].filter(

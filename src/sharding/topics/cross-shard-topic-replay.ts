@@ -109,7 +109,8 @@ export class CrossShardTopicReplay<Event> implements AsyncIterator<Event, undefi
     const begun = this.#begun;
     const now = begun && model.catalog.byId(begun.topic.id);
     if (now === undefined || (now === begun?.topic && now.homes === begun.homes)) return;
-    // A follower keeps reloading its catalog, so compare the locations by value.
+    // On a follower, compare the partitions' shards by value. It keeps reloading its catalog, so a
+    // new topic object does not mean that the topic has moved.
     if (
       isCopy === true &&
       String(shardOfEachPartition(now)) === String(begun && shardOfEachPartition(begun.topic))

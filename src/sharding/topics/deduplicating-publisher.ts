@@ -47,7 +47,8 @@ export interface DeduplicatingPublisherDependencies extends Pick<
 interface PublishQueue {
   requests: number;
   /**
-   * `admitted` and `sent` resolve when the newest request has passed that stage. Neither rejects.
+   * `admitted` resolves when the newest request no longer waits for earlier requests with the same
+   * ids, and `sent` when it has been sent to the shards. Neither rejects.
    */
   admitted: Promise<unknown>;
   sent: Promise<unknown>;
@@ -187,8 +188,8 @@ export class DeduplicatingPublisher {
   }
 
   /**
-   * Routes each id that several shards know to the shard with its oldest event, which must provide
-   * the receipt.
+   * For each id that several shards know, sets its target in `shards` to the shard with its oldest
+   * event, because a duplicate must get that event's receipt.
    */
   async #chooseOldest(topic: Topic, items: readonly Item[], shards: Map<number, number>) {
     const ids = packEventIds(items.map(({ id }) => id));

@@ -20,7 +20,8 @@ const READ_BYTES = 256 * 1024;
 /** The delay after which the shards of a divided topic learn how many handlers are busy. */
 const SHARE_MS = 20;
 /**
- * A delivery that has waited this long for credits is returned to its shard for other consumers.
+ * A delivery that has waited this long for its consumer to have capacity (credits) is returned to
+ * its shard, so that other consumers can get it.
  */
 const CREDITS_MS_MAX = 500;
 
@@ -57,13 +58,16 @@ interface Queued {
 }
 
 export class DeliveryQueue {
-  /** The resume id that follows everything the subscriber has received. */
+  /** The id with which the subscriber can resume after the last delivery that it has received. */
   passedId: string | undefined;
   readonly #deps: DeliveryQueueDependencies;
   readonly #queue = new Fifo<Queued>();
   /** The entries of `#queue`, by delivery id. */
   readonly #queued = new Map<string, Queued>();
-  /** The shared credit window, which exists while the subscription spans several shards. */
+  /**
+   * Enforces the consumer's limit on unacknowledged events (its credits) across shards. It exists
+   * only while the subscription spans several shards.
+   */
   #window: SharedCreditWindow | undefined;
   #hadWindow = false;
   #timer: Timer | undefined;
@@ -126,9 +130,9 @@ export class DeliveryQueue {
   }
 
   /**
-   * Assigns the consumer's unacknowledged deliveries to their shards, before new per-shard
-   * subscriptions are opened. `homeOf` is undefined if there will be only one shard. Returns the
-   * ids in delivery order.
+   * Records which shard has each of the consumer's unacknowledged deliveries, before new per-shard
+   * subscriptions are opened. `homeOf` maps a delivery id to its shard, and is undefined if there
+   * will be only one. Returns the ids in delivery order.
    */
   rearrange(heldIds: readonly string[], homeOf?: (id: string) => number): readonly string[] {
     const { group, credits, handlers = 1 } = this.#deps.options;
@@ -136,8 +140,8 @@ export class DeliveryQueue {
     const ordered = [...new Set([...(this.#window?.ids ?? []), ...held])].filter((id) =>
       held.has(id),
     );
-    // A subscriber without a group may never acknowledge, so its credits are unlimited. See
-    // Member.isWatching.
+    // Do not limit the unacknowledged events of a subscriber without a group, because it may never
+    // acknowledge any. See Member.isWatching.
     const bound = group && credits ? credits : Infinity;
     this.#window = homeOf && (this.#window ?? new SharedCreditWindow({ credits: bound, handlers }));
     this.#hadWindow ||= homeOf !== undefined;

@@ -32,7 +32,10 @@ import { shardOfPartition } from "./topic-location.ts";
 export interface DirectEventCallDependencies extends Omit<TopicStreamDependencies, "namespaceId"> {
   readonly calls: TopicCallDispatcher;
   readonly router: PublishRouter;
-  /** Throws if this process's copy of the users may be out of date. */
+  /**
+   * Throws if this process's copy of the user accounts, against which permissions are checked, may
+   * be out of date.
+   */
   readonly checkCurrent: () => void;
 }
 
@@ -69,8 +72,8 @@ export class DirectToShardEventCalls {
   }
 
   /**
-   * cancel() and reschedule() are used by RESP commands whose topic left this shard after they were
-   * routed.
+   * cancel() and reschedule() forward the call to the meta shard for routing. Redis protocol
+   * commands use them if their topic left this shard after they were routed here.
    */
   async cancel(...args: TopicCallArguments<"cancel">) {
     return this.#deps.calls.route(this.scope.namespaceId(), "cancel", args);
@@ -98,8 +101,8 @@ export class DirectToShardEventCalls {
   ): Promise<EncodedEventSubscription> {
     const { isVisible } = this.scope;
     this.#deps.checkCurrent();
-    // The warning about a mistyped topic suggests another topic. It is omitted for restricted
-    // users, because only the meta shard can filter the suggestion by permissions.
+    // Omit the warning about a mistyped topic name if the user may not see all topics. The warning
+    // suggests another topic, and only the meta shard can filter that suggestion by permissions.
     const wanted = { options, subscriber, events: this, isWarned: isVisible === undefined };
     return CrossShardSubscription.open(this.streamParts, wanted);
   }

@@ -21,13 +21,22 @@ export interface DividedTopicShardCalls {
    * deduplicate.
    */
   known(topicId: number, ids: PackedEventIds): readonly number[] | undefined;
-  /** Returns, for each id, the event whose receipt a duplicate would get on this shard. */
+  /**
+   * Returns, for each id, the creation order of the original event on this shard, whose receipt a
+   * duplicate publish would get. The entry is undefined if there is none.
+   */
   origins(topicId: number, ids: PackedEventIds): readonly (EventCreationOrder | undefined)[];
   /** The ids that have no event on this shard. */
   unknownIds(topicId: number, ids: readonly string[]): readonly string[];
-  /** Returns the topic's groups by name, without private groups. */
+  /**
+   * Returns the topic's consumer groups by name, except the ephemeral groups that belong to a
+   * single subscriber.
+   */
   groups(topicId: number): ReadonlyMap<string, GroupIdentity>;
-  /** Creates the group if it is missing, without positions in the partitions. */
+  /**
+   * Creates the consumer group with the given identity if it is missing, without setting its read
+   * positions in the partitions.
+   */
   putGroup(topicId: number, name: string, group: GroupIdentity): void;
   /** Throws if a new group's name looks like a typo. See GroupAdmin.refuseMistyped(). */
   refuseMistyped(topicId: number, name: string): void;
@@ -46,7 +55,8 @@ export function serveDividedTopicShardCalls({
   };
   return links.offer<DividedTopicShardCalls>("topic parts", {
     known: async (_from, topicId, { bytes, ends }) => {
-      // Queue behind the publishes that are waiting for backpressure, so that their ids are seen.
+      // If backpressure is delaying earlier publishes, wait behind them, so that the duplicate
+      // check sees their ids.
       const backpressure = shard.backpressure();
       if (backpressure !== undefined) await backpressure;
       const { ref, settings } = open(topicId);

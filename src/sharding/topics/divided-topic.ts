@@ -58,7 +58,10 @@ export interface DividedTopicDependencies {
   ): Promise<TopicCallResult<Name>>;
 }
 
-/** An instance serves one call, during which the topic must not move. */
+/**
+ * Runs one events API call on the shards of a divided topic. Each call uses a new instance, and the
+ * topic must not move during the call.
+ */
 export class DividedTopicFanOut {
   readonly #topic: Topic;
   readonly #deps: DividedTopicDependencies;
@@ -124,8 +127,8 @@ export class DividedTopicFanOut {
   }
 
   /**
-   * Asks only one shard, which validates the query and returns nothing. A divided topic has no
-   * group limits, so no key is blocked.
+   * Returns an empty page, because only a group's limits can block a key and a divided topic has no
+   * such limits. One shard is still asked, to validate the query.
    */
   listBlockedKeys(...args: TopicCallArguments<"listBlockedKeys">) {
     return this.#deps.on(shardOfPartition(this.#topic), "listBlockedKeys", args);
@@ -218,8 +221,8 @@ export class DividedTopicFanOut {
     const sums = (await awaitAllWrites(requests)).reduce((sum, each) =>
       sumFields(sum, [each], changes),
     );
-    // An older software version cannot list its unknown ids. In that case, estimate their number by
-    // assuming that each id is on at most one shard.
+    // `unknown` counts the ids that no shard has. Shards on an older release cannot list the ids
+    // that they lack, so it is then estimated by assuming that each id is on at most one shard.
     return { ...sums, unknown: unknown ?? Math.max(0, sums.unknown - repeats) };
   }
 
@@ -259,8 +262,8 @@ export class DividedTopicFanOut {
   }
 
   /**
-   * Returns the ids that each shard should look up. Narrowing them matters, because an id that is
-   * not in a shard's index costs a scan.
+   * Groups event ids by the shards that may have them. This avoids sending every id to every shard,
+   * where each id that is missing from the index costs a scan.
    */
   async #locate(ids: readonly string[]): Promise<Map<number, string[]>> {
     const topic = this.#topic;

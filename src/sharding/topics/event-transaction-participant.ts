@@ -42,8 +42,8 @@ export interface EventChangeRequest {
   readonly client: number;
   readonly changes: readonly ShardTopicChange[];
   /**
-   * Whether the transaction already holds locks, and so must not wait for events. See
-   * TransactionBranch.tryClaim().
+   * Whether the transaction already holds key locks. It then must not wait for events that others
+   * have locked, which could deadlock. See TransactionBranch.tryClaim().
    */
   readonly isLocked: boolean;
   /** Whether the results should be sent to the caller with applied(). */
@@ -60,11 +60,14 @@ export interface EventChangeReply {
 
 export interface EventChangeCalls {
   /**
-   * Adds all changes to this shard's part of the transaction. If that fails, the transaction cannot
-   * commit.
+   * Registers the changes to run on this shard when the transaction commits. If that fails, the
+   * transaction cannot commit.
    */
   atCommit(request: EventChangeRequest): EventChangeReply;
-  /** Returns the result that the last change will have, and locks its topic. */
+  /**
+   * Predicts the result of the request's last change with a dry run, and locks its topic so that
+   * the commit gives the same result.
+   */
   foresee(request: EventChangeRequest): EventChangeReply;
   isKnown(topic: TopicRef, id: string): boolean;
   /** Sends the results to the coordinator once the changes are durable. */
@@ -106,8 +109,8 @@ export class EventTransactionParticipant {
     const { branch, transaction, id } = this.#branchOf(from, request);
     const replyTo = request.wantsResults === true ? from : undefined;
     try {
-      // Lock the events, except on the meta shard, which always commits directly instead of
-      // preparing.
+      // Lock the affected events for the time between prepare and commit. The meta shard needs no
+      // such locks, because it always commits directly instead of preparing.
       const isMeta = this.#deps.links.own === META_SHARD;
       if (!isMeta) for (const change of request.changes) this.#hold(branch, change);
       transaction.atCommit((tx) => this.#commit(tx, { id, replyTo, changes: request.changes }));
@@ -148,7 +151,10 @@ export class EventTransactionParticipant {
     for (const id of ids ?? []) branch.hold(eventLockName(topic.id, String(id)));
   }
 
-  /** Throws CONFLICT unless the change belongs on this shard. */
+  /**
+   * Returns the change's topic, if it exists. Throws CONFLICT if the change does not belong on this
+   * shard, for example because the topic has moved.
+   */
   #topicOf(change: ShardTopicChange): Topic | undefined {
     const {
       model: { catalog },

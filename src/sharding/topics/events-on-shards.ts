@@ -36,8 +36,8 @@ const onMeta = createApiFromOperations<NamespaceEventsApi, MetaShardEventRouter,
 );
 
 /**
- * The other processes support only the direct calls. Their gateways forward all other requests to
- * the meta shard.
+ * Builds the events API of a process other than the meta shard's. It supports only the methods of
+ * DirectToShardEventCalls; that process's gateways forward all other requests to the meta shard.
  */
 const onOthers = createApiFromOperations<NamespaceEventsApi, DirectToShardEventCalls>(
   eventOperations,
@@ -65,7 +65,10 @@ export function createNonMetaShardEventsApi(
   return scoped(onOthers(router), router, (other) => createNonMetaShardEventsApi(deps, other));
 }
 
-/** Adds the members that are not operations. */
+/**
+ * Completes `events` with the members that the `eventOperations` table does not define, such as
+ * inNamespace().
+ */
 function scoped(
   events: NamespaceEventsApi,
   router: DirectToShardEventCalls,

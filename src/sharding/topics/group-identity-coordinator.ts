@@ -34,7 +34,10 @@ interface Calls {
   sought(topicId: number, group: string): void;
 }
 
-/** Callers must keep the topic from moving while they use these methods. */
+/**
+ * Creates and removes consumer groups consistently on all shards of a divided topic. Callers must
+ * keep the topic from moving while they use these methods.
+ */
 export class GroupIdentityCoordinator {
   readonly #deps: GroupIdentityDependencies;
   readonly #service: ShardRpcClient<Calls>;
@@ -93,8 +96,8 @@ export class GroupIdentityCoordinator {
   }
 
   /**
-   * Equalizes the group's seek count after a seek, which each shard counts only for its own
-   * partitions.
+   * Raises the group's count of seeks to the same value on all shards, because delivery ids contain
+   * it. Each shard counts only the seeks on its own partitions.
    */
   syncSeekCount(topic: Topic, name: string): Promise<void> {
     this.#agreed.get(topic)?.delete(name);

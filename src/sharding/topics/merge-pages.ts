@@ -15,7 +15,10 @@ export interface SortedShardPage<Item, Place extends SortablePosition> {
   readonly end: Place | undefined;
 }
 
-/** Merges the pages. The result ends at the earliest end of an input page, or when it is full. */
+/**
+ * Merges the shards' pages in sort order until the result is full. It never goes past the earliest
+ * end of an input page, because that shard's later items are not known yet.
+ */
 export function mergePages<Item, Place extends SortablePosition>(
   pages: readonly SortedShardPage<Item, Place>[],
   size: { readonly limit: number | undefined; readonly bytesOf: (item: Item) => number },

@@ -39,8 +39,8 @@ export interface EventRouterDependencies
 }
 
 /**
- * The longest single wait on another shard. An abort signal cannot reach another process, so the
- * wait must time out.
+ * The longest single wait for an event's result on another shard. An abort signal cannot reach
+ * another process, so an abandoned wait ends only by timing out.
  */
 const REMOTE_WAIT_MS_MAX = 5_000;
 
@@ -65,7 +65,8 @@ export class MetaShardEventRouter extends DirectToShardEventCalls {
 
   async deleteTopic(name: string) {
     const isElsewhere = this.#find(name)?.isWhole === false;
-    // Deliver the outboxes first, so that finished children of batches are not counted as deleted.
+    // First deliver the queued messages between shards (the outboxes). They may report that jobs of
+    // a batch have finished, which would otherwise be counted as deleted.
     if (isElsewhere) await this.#deps.outboxes.catchUp();
     const wasThere = await this.local.deleteTopic(name);
     // Wait until all processes know of the deletion, so that none routes a new topic of this name
@@ -98,8 +99,8 @@ export class MetaShardEventRouter extends DirectToShardEventCalls {
 
   async setFailurePolicy(...[name, policy]: TopicCallArguments<"setFailurePolicy">) {
     const target = policy.deadLetterTopic;
-    // During a rolling upgrade, bring the topic and its dead letter topic to the same shard. The
-    // older software version has no outbox for sending dead letters between shards.
+    // During a rolling upgrade, bring the topic and its dead letter topic to the same shard,
+    // because the older release cannot send dead letters between shards.
     for (const each of target && this.#deps.places.isUpgrading ? [name, target] : []) {
       const topic = this.#find(each);
       if (topic !== undefined) await this.#deps.placer.gather(topic);
@@ -117,8 +118,8 @@ export class MetaShardEventRouter extends DirectToShardEventCalls {
   }
 
   /**
-   * Delivers the outboxes first, so that a client that has seen a child finish finds it counted in
-   * the batch.
+   * Returns a job batch. The queued messages between shards (the outboxes) are delivered first, so
+   * that a job that the client has seen finish is counted as finished.
    */
   async getBatch(...args: TopicCallArguments<"getBatch">) {
     await this.#deps.outboxes.catchUp();
@@ -132,8 +133,8 @@ export class MetaShardEventRouter extends DirectToShardEventCalls {
   }
 
   /**
-   * Waits for an event's result. A topic move waits only for the individual reads, and interrupts
-   * the waiting between them.
+   * Waits for an event's result by alternately reading it and waiting for a change. A topic move is
+   * delayed only by the reads, and interrupts the waits.
    */
   result(...[name, id, options = {}]: TopicCallArguments<"result">) {
     const read = () => this.at(name, "result", [name, id]);
@@ -237,8 +238,9 @@ export class MetaShardEventRouter extends DirectToShardEventCalls {
   }
 
   /**
-   * Returns a routed replay. The local replay `own` has validated the options, and reports the
-   * error if the topic does not exist.
+   * Returns a replay that reads from the topic's shards. Creating the local replay `own` has
+   * already validated the options. If the topic does not exist, `own` is used instead, to report
+   * the error.
    */
   #replay<Event>(
     own: AsyncIterable<Event>,
@@ -281,8 +283,8 @@ export class MetaShardEventRouter extends DirectToShardEventCalls {
   }
 
   /**
-   * Collects a listing from all shards, in the meta shard's order of topics. The parts of a divided
-   * topic are not merged.
+   * Collects a listing from all shards, in the meta shard's order of topics. The entries that
+   * several shards return for one divided topic are not merged.
    */
   async #list<Name extends Listing>(name: Name, args: TopicCallArguments<Name>) {
     type Item = TopicCallResult<Name>[number];

@@ -58,8 +58,8 @@ export function selectMovingTopicRows({ topicId, part }: MovingTopic): MovingRow
     },
     partsOf: ([start, end]) => {
       if (part === undefined || start.length >= numberAt(start) + 2) return [[start, end]];
-      // The range covers a whole group. Narrow it, because the target may have other partitions of
-      // that group.
+      // The deleted range covers all partitions of a consumer group. Narrow it to the moving
+      // partitions, because the target shard may have that group's rows for other partitions.
       return narrowed(start) ?? [];
     },
   };

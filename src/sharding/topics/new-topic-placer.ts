@@ -32,13 +32,13 @@ const WAIT_MS_MAX = 2_000;
  */
 const TRIES_MAX = 5;
 /**
- * Above this many topics, the counts per shard are computed once a second instead of for each new
- * topic.
+ * Above this many topics, the number of topics on each shard is recounted once a second instead of
+ * for each new topic.
  */
 const COUNTED_TOPICS_MAX = 500;
 /**
- * Above this many queued moves, each is followed by a pause, because a move takes time proportional
- * to the number of topics in the database.
+ * Above this many queued moves, each is followed by a pause that lets other work run. A move takes
+ * time proportional to the number of topics in the database.
  */
 const UNPAUSED_MOVES_MAX = 8;
 const PAUSE_MS_PER_TOPIC = 0.02;
@@ -76,8 +76,8 @@ export class NewTopicPlacer {
   }
 
   /**
-   * Whether new topics are placed by load. They are not during an upgrade, because the previous
-   * software version cannot create topics on other shards.
+   * Whether new topics go to the least loaded shard. This is off during a rolling upgrade, because
+   * the older release can create topics only on the meta shard.
    */
   get isOn(): boolean {
     return this.#deps.loadBalancer.mode() !== "off" && !this.#deps.places.isUpgrading;
@@ -107,7 +107,8 @@ export class NewTopicPlacer {
     for (const ref of this.isOn ? refs : []) {
       const isRemoved = host.namespaces.pathOf(topicRefNamespaceId(ref)) === undefined;
       if (isRemoved || !isUnassignedTopic(model.catalog.find(ref))) continue;
-      // Errors are ignored, because the caller's next step fails in the same way and reports them.
+      // Ignore a failure to create the topic. The publish or configureTopic() that follows fails in
+      // the same way, and reports the error.
       tryOrUndefined(() => this.#create(ref, settings));
     }
     await this.settled(refs);

@@ -1,6 +1,7 @@
 /**
- * Delivers the messages of this shard's outbox (models/events/results/outbox.ts). One transaction
- * deletes their rows and applies them on their shards, so each takes effect exactly once.
+ * Delivers the messages that this shard has stored for other shards (its outbox, see
+ * models/events/results/outbox.ts). One transaction deletes the messages here and applies them on
+ * their target shards, so each takes effect exactly once.
  */
 import { must } from "../../base/assert.ts";
 import { isCronosError } from "../../base/errors.ts";
@@ -26,7 +27,9 @@ import type { TopicLocationDirectory } from "./topic-location-directory.ts";
 import type { TopicRoutingDependencies } from "./topic-dependencies.ts";
 
 const ROUND = { messages: 1_000, bytes: 1024 * 1024 } as const;
-/** How long a read waits for outbox messages in flight. */
+/**
+ * The longest time that catchUp() delays a read while queued messages between shards are delivered.
+ */
 const CATCH_UP_MS_MAX = 2_000;
 /**
  * The lock that keeps a delivery transaction from resending the messages of an earlier one that is
@@ -53,8 +56,9 @@ export class OutboxSender {
   #round: Promise<void> | undefined;
   #isAwake = false;
   /**
-   * The maximum number of messages in the next delivery transaction. It adapts, because a small
-   * message can cause a large write.
+   * The maximum number of messages in the next delivery transaction. A small message can cause a
+   * large write, so the limit drops to 1 if a transaction is too large, and doubles after each
+   * success.
    */
   #limit: number = ROUND.messages;
 
@@ -126,8 +130,8 @@ export class OutboxSender {
     found.topics = { names, ready: async () => links.whenUp(META_SHARD) };
     try {
       for (;;) {
-        // Build the lock plan directly, because this transaction uses no keys.
-        // RuntimeDiscoveredLocks.addTo() would lock all keys after a few restarts.
+        // Build the lock plan by hand, with only topic locks. RuntimeDiscoveredLocks.addTo() would
+        // lock all keys after a few retries, although this transaction uses none.
         const plan = new LockPlan(coordinator);
         plan.addShard(links.own);
         plan.addTopics(found.topics);
@@ -156,8 +160,8 @@ export class OutboxSender {
     for (const [key, value] of rows) {
       const message = decodeJsonRowValue<OutboxMessage>(value);
       const namespaceId = "topic" in message ? message.namespaceId : GLOBAL_TOPIC_NAMESPACE_ID;
-      // Drop a "copy" message for a removed namespace, because applying it would create a topic
-      // there.
+      // Drop a "copy" message, which publishes an event, if its namespace was removed. Applying it
+      // would create a topic in that namespace.
       const isOrphan = message.kind === "copy" && host.namespaces.pathOf(namespaceId) === undefined;
       if (!isOrphan) changes.add({ kind: "message", namespaceId, message });
       tx.checkRow(key);

@@ -21,7 +21,10 @@ import { isUnassignedTopic, shardOfPartition } from "./topic-location.ts";
 import type { TopicLocation } from "./topic-location.ts";
 import type { TopicCallGate } from "./topic-call-gate.ts";
 
-/** A shard number, or a topic whose events the meta shard must check for duplicates. */
+/**
+ * Where events are sent: directly to the shard with this number or, if it is a topic, through the
+ * meta shard, which checks that topic for duplicate ids.
+ */
 type Target = number | TopicLocation;
 
 export interface PublishRouterDependencies {
@@ -41,8 +44,8 @@ export interface PublishSender {
 export class PublishRouter {
   readonly #deps: PublishRouterDependencies;
   /**
-   * The number of requests that the meta shard is checking, by topic id. Later requests must not
-   * overtake them.
+   * The number of publishes that the meta shard is checking for duplicate ids, by topic id.
+   * Meanwhile, later publishes to the topic take the same route, so that they cannot overtake.
    */
   readonly #checking = new Map<number, number>();
   /**

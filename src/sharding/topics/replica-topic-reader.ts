@@ -29,7 +29,7 @@ import type { TopicCallScope } from "./topic-call-gate.ts";
  */
 export type TopicPartitions = readonly [topicId: number, partitions: readonly number[] | undefined];
 
-/** The parts of topics that each shard has. */
+/** The topics and partitions that each shard has, by shard number. */
 type Shares = ReadonlyMap<number, readonly TopicPartitions[]>;
 
 /**
@@ -62,7 +62,7 @@ export class ReplicaTopicReader {
   }
 
   /**
-   * Returns whether this process's replica has all of these topics open, with exactly these
+   * Returns whether this process's replica currently serves all of these topics, with exactly these
    * partitions.
    */
   has(shares: readonly TopicPartitions[]): boolean {
@@ -112,8 +112,8 @@ export class ReplicaTopicReader {
   }
 
   /**
-   * Returns a check that rejects unless the replicas have these topics (by default, all topics) at
-   * their current locations.
+   * Returns a function that rejects unless each of these topics (by default, all topics) is on the
+   * replicas of the shards that the catalog now assigns it to.
    */
   #checkOf(topics: Topics): () => Promise<void> {
     const known = topics?.filter((topic) => topic !== undefined);

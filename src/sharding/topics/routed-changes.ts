@@ -76,9 +76,15 @@ export class TransactionTopicChangeRouter implements ChangesDeferredToCommit {
   readonly #isUpgrading: boolean;
   readonly #names: TopicLockRequest["names"];
   readonly #added: PendingTopicChange[] = [];
-  /** Changes that are not sent, but whose topics must also be ready at commit. */
+  /**
+   * Changes that are not sent to any shard, but whose topics the commit also waits for, for example
+   * while they move.
+   */
   readonly #mentioned: TopicChange[] = [];
-  /** The keys of the name rows of the batches that this transaction creates. */
+  /**
+   * The job batches that this transaction creates, each identified by the key of the row for its
+   * name.
+   */
   readonly #batches = new Set<Key>();
   readonly #awaited: { shard: number; link: unknown; name: string; heard: Promise<true> }[] = [];
   #bytes = 0;
@@ -212,7 +218,8 @@ export class TransactionTopicChangeRouter implements ChangesDeferredToCommit {
     const sent = Array.from(shares, async ([shard, own]) => {
       if (this.#isLocked) await this.#coordinator.join(shard);
       const answer = this.#call(shard, "atCommit", own);
-      // Do not wait for the reply, so that the prepare request can follow immediately.
+      // Unless the transaction holds key locks, do not wait for the shard's reply, so that the
+      // prepare request can follow immediately.
       if (!this.#isLocked) return void answer.catch(() => {});
       const name = `${shard} ${(await answer).id}`;
       if (!own.some(([{ wantsResult }]) => wantsResult)) return undefined;
@@ -252,8 +259,9 @@ export class TransactionTopicChangeRouter implements ChangesDeferredToCommit {
   }
 
   /**
-   * Waits for the shards' results. Offsets are assigned only when a shard finishes the transaction,
-   * so they can be lost if its process stops.
+   * Waits for the shards to send the results of the committed changes. A shard assigns event
+   * offsets only when it applies the commit, so the results are lost if its process stops. This
+   * then throws an unknown-outcome error.
    */
   async #results(): Promise<void> {
     const { clock, links } = this.#deps;

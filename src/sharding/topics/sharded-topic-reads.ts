@@ -328,7 +328,8 @@ function runsOf(topics: readonly Topic[]): Topic[][] {
 }
 
 /**
- * Merges the shards' pages of dead letters. The result ends at the earliest end of an input page.
+ * Merges the shards' pages of dead letters. The result stops at the earliest end of an input page,
+ * because that shard's later items are not known yet.
  */
 export function mergeDeadLetterPages(
   pages: readonly DeadLetterPage[],

@@ -50,7 +50,9 @@ export class ShardedTopicService {
    * DirectToShardEventCalls.
    */
   readonly events: NamespaceEventsApi;
-  /** Only the meta shard has a placer. */
+  /**
+   * Decides which shards store each topic, and starts moves. Undefined except on the meta shard.
+   */
   readonly placer: TopicPlacer | undefined;
   readonly places: TopicLocationDirectory;
   readonly counts: EventStatisticsAggregator["read"];
@@ -138,7 +140,11 @@ export class ShardedTopicService {
     return new TransactionTopicChangeRouter(this.#changing, coordinator, found);
   };
 
-  /** Whether a write must go through `events`, instead of straight into this shard's model. */
+  /**
+   * Returns whether a write to the topic must use the routed `events` API instead of this shard's
+   * model, because the topic is not wholly here, is locked or moving, or has yet to be assigned a
+   * shard.
+   */
   isAway(ref: TopicRef): boolean {
     const { model, links, heldTopics } = this.#deps;
     const topic = model.catalog.find(ref);
@@ -148,7 +154,10 @@ export class ShardedTopicService {
     return !topic.isWhole || this.#routes.held(topic.id) !== undefined;
   }
 
-  /** Applies isAway() to the topic of a delivery. */
+  /**
+   * Returns whether a call on this delivery must use the routed `events` API, as isAway() decides
+   * for its topic.
+   */
   isDeliveryRemote(deliveryId: string): boolean {
     const topic = this.places.byId(decodeUnverifiedTopicPartition(deliveryId)?.topicId ?? 0);
     if (topic === undefined) return this.#deps.links.own !== META_SHARD;

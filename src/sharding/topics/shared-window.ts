@@ -64,9 +64,9 @@ export class SharedCreditWindow {
   }
 
   /**
-   * Returns the number of handlers that are unavailable to the shard, so that its acknowledgement
-   * timeouts run only for deliveries in progress. `occupied` handlers are busy with revoked
-   * deliveries.
+   * Returns how many of the consumer's handlers the shard must treat as busy with other work, so
+   * that it runs acknowledgement timeouts only for deliveries that a handler has started.
+   * `occupied` is the number still busy with revoked deliveries.
    */
   occupiedFor(shard: number, occupied: number): number {
     let free = this.#handlers - occupied;

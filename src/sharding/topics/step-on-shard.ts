@@ -14,8 +14,8 @@ export async function runTaskStepOnShard(
   step: (shard: number, task: BulkTaskRow) => Promise<Step>,
 ): Promise<Step> {
   const homes = topic?.homes;
-  // The task starts over if partitions have moved, because its cursor is then invalid. Events that
-  // it has already changed no longer match.
+  // Restart the task if partitions have moved, because its cursor is then invalid. Events that it
+  // has already changed no longer match its filter, so only a dry run must reset its counts.
   const counts = task.dryRun === true ? { scanned: 0, matched: 0, sample: [] } : {};
   const anew = { ...task, ...atStart, ...counts, parts: homes && { homes, done: 0 } };
   const own = String(task.parts?.homes) === String(homes) ? task : anew;

@@ -26,8 +26,8 @@ export interface TopicCallScope {
   readonly topics: () => readonly (TopicLocation | undefined)[] | undefined;
   readonly isPublish?: boolean;
   /**
-   * Whether the call may block indefinitely. A move does not wait for such a call, which ends when
-   * its topic is closed.
+   * Whether the call may block indefinitely, like a long poll. A move does not wait for such a
+   * call, which ends when the old shard stops serving the topic.
    */
   readonly isWait?: boolean;
 }
@@ -109,7 +109,8 @@ export class TopicCallGate {
   }
 
   /**
-   * Runs the work that ahead() has queued, when the topic is open again but calls are still paused.
+   * Runs the work that ahead() has queued. It is called at the end of a move, when the shards serve
+   * the topic again but other calls are still paused.
    */
   async runAhead(): Promise<void> {
     await Promise.all(this.#hold?.first.splice(0).map((work) => work()) ?? []);

@@ -50,7 +50,10 @@ export interface TopicChangeOptions {
 export type TopicChange = (Exclude<DeferredEventOperation, { kind: "batch" }> | JobBatchChange) &
   TopicChangeOptions;
 
-/** One of the steps that create a batch, or a message from a shard's outbox. */
+/**
+ * One of the steps that create a job batch, or a message that one shard has queued for another (in
+ * its outbox).
+ */
 export type JobBatchChange =
   | ({ readonly kind: "children"; readonly topic: string } & NewBatchChildren)
   | { readonly kind: "join"; readonly event: AnyEventInput }
@@ -72,8 +75,8 @@ export type ShardTopicChange = TopicChange & {
 };
 
 /**
- * Returns the change's topic, or undefined if it refers to a delivery id or belongs on the meta
- * shard.
+ * Returns the name of the change's topic. Returns undefined if the change has only a delivery id,
+ * or has no topic and so runs on the meta shard.
  */
 export function topicNameOfChange(change: TopicChange): string | undefined {
   if ("event" in change) return change.event.topic;
@@ -151,8 +154,8 @@ function publishCallOf(change: TopicChange): PublishCall | undefined {
 }
 
 /**
- * Returns the changes that create a batch: the children of each topic, the join event, and the
- * batch's record on the meta shard.
+ * Returns the changes that create a job batch: one for the child jobs in each topic, one for the
+ * event that follows them (the join event), and one for the batch's record on the meta shard.
  */
 export function changesToCreateJobBatch(
   { id, children, join, onFailure }: BatchInput,

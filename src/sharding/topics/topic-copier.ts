@@ -43,7 +43,10 @@ import type { CopyProgress, CopiedRowBatch } from "../moves/row-sender.ts";
 import { selectMovingTopicRows } from "./moving-topic.ts";
 import type { MovingTopic } from "./moving-topic.ts";
 
-/** How long a move waits for deliveries that it would have to revoke. */
+/**
+ * How long a move waits for consumers to acknowledge the deliveries that cannot survive it and
+ * would have to be revoked.
+ */
 const QUIET_MS_MAX = 1_000;
 const QUIET_POLL_MS = 5;
 /**
@@ -57,7 +60,7 @@ const GROUP_IDS_PER_SHARD = 2 ** 25;
 export interface TopicCreationData {
   readonly ref: TopicRef;
   readonly row: TopicRow;
-  /** The key for delivery ids, which all shards share. */
+  /** The secret key with which delivery ids are verified. All shards share it. */
   readonly key: Buffer;
 }
 
@@ -70,7 +73,7 @@ export interface TopicAssignment extends Pick<TopicRow, "id" | "homes" | "held" 
 type NamedGroups = ReadonlyMap<string, GroupRow>;
 
 export interface TopicCopyCalls {
-  /** Opens a topic that has no rows anywhere yet. */
+  /** Creates a new, empty topic on this shard and starts serving it. */
   create(topic: TopicCreationData): void;
   /** Makes this shard the source of a move. */
   send(moving: MovingTopic): void;
@@ -82,20 +85,25 @@ export interface TopicCopyCalls {
    */
   quiet(topicId: number): boolean;
   /**
-   * Closes the topic, and returns each delivery's remaining time. See TopicLifecycle.closeTopic().
+   * Stops serving the topic on this shard. Returns the ms left to acknowledge each outstanding
+   * delivery, by delivery id. See TopicLifecycle.closeTopic().
    */
   close(topicId: number): ReadonlyMap<string, number>;
   /** Makes this shard the target of a move, and begins the copy. */
   receive(source: number, moving: MovingTopic, topic: TopicCreationData | undefined): void;
-  /** Copies one piece. `isFinal` is set once the source has closed the topic. */
+  /**
+   * Copies the next batch of the topic's rows from `source`. `isFinal` is set once the source has
+   * stopped serving the topic.
+   */
   pull(source: number, isFinal: boolean): CopyProgress & { readonly state: TopicRow };
   /**
-   * Adds the groups that the target lacks. A move of only some partitions calls this after it has
-   * closed the topic.
+   * Adds the consumer groups that the target shard lacks. A move of only some partitions does not
+   * copy groups, so it calls this after close().
    */
   addGroups(topicId: number, groups: NamedGroups): void;
   /**
-   * Restores the deliveries' remaining times, as returned by close(), once the topic is open again.
+   * Restores the time left to acknowledge each delivery, as returned by close(), once the topic is
+   * served again.
    */
   giveTimes(times: ReadonlyMap<string, number>): void;
   /**
@@ -112,8 +120,8 @@ export class TopicCopier {
   /** Whether this shard is sending only some partitions of a topic. */
   #sendsPartitions = false;
   /**
-   * The id of the topic that is arriving or leaving. Its event ids are fully indexed, so reopening
-   * it needs no rebuild.
+   * The id of the topic that is moving to or from this shard. Its event ids are already in the
+   * deduplication index, which needs no rebuild when the topic is served again.
    */
   #moving: number | undefined;
   /** The topic whose deliveries were stopped. */
@@ -135,7 +143,8 @@ export class TopicCopier {
       store: (tx, row) => this.#storeRow(tx, row),
       rebuild: (piece, row) => this.#indexIds(piece, row),
     });
-    // Interrupt the move after a rollback, which may have undone the closing of the topic.
+    // Interrupt the move if this shard rolls back its state, because it may then serve the topic
+    // again although the move had stopped that.
     shard.attach({ rebuild: () => this.#interrupt() });
     links.onDown((other) => other === META_SHARD && this.#interrupt());
     this.service = links.offer<TopicCopyCalls>("topic copies", {
@@ -161,15 +170,18 @@ export class TopicCopier {
       },
       giveTimes: (_from, times) => times.forEach((ms, id) => model.responses.giveTime(id, ms)),
       keep: (...[, whose, topics, moving]) => {
-        // Ignore the call if this directory belongs to another shard or database. It is about to be
-        // refused, and must not be modified.
+        // Ignore the call if this process's data directory belongs to another shard or database.
+        // Such a directory is about to be refused, and must not be modified.
         const isMeant = isDeepStrictEqual(readShardIdentity(shard.tip), whose);
         return isMeant ? this.#keep(topics, moving) : undefined;
       },
     });
   }
 
-  /** Keeps the given partitions of a topic whose rows are here, and removes the others. */
+  /**
+   * Makes this shard serve exactly the partitions that `kept` assigns to it, and deletes the rows
+   * of the others. The topic's rows must already be on this shard.
+   */
   settle(topic: Topic, kept: TopicAssignment, row: TopicRow = topic.row): void {
     const { model, shard, links } = this.#deps;
     const { homes, held } = kept;
@@ -190,8 +202,8 @@ export class TopicCopier {
     const { model, shard } = this.#deps;
     const { catalog, groups } = model;
     model.lifecycle.openTopic(topic.ref, row, this.#moving === topic.id);
-    // Some groups may have been created by an earlier shard with this number, so skip past their
-    // ids.
+    // Advance this shard's group id counter past the topic's groups, so that no id is reused. A
+    // removed shard with the same number may have allocated them from the same range.
     const first = catalog.firstGroupId ?? Infinity;
     for (const { id } of groups.of(catalog.get(topic.ref)).values()) {
       if (id < first || id >= first + GROUP_IDS_PER_SHARD) continue;
@@ -337,7 +349,10 @@ export class TopicCopier {
     await this.#deps.shard.execute(operation);
   }
 
-  /** Opens the topics synchronously, because calls for them may directly follow on the link. */
+  /**
+   * Starts serving the assigned `topics` and removes all others, except `moving`. It does so
+   * synchronously, because the next message on the link may be a call for one of them.
+   */
   #keep(topics: readonly TopicAssignment[], moving: number | undefined): Promise<void> {
     const { model, shard } = this.#deps;
     const byId = new Map(topics.map((each) => [each.id, each]));
@@ -348,8 +363,8 @@ export class TopicCopier {
       else this.settle(topic, kept);
     }
     for (const { ifMissing } of topics) if (ifMissing !== undefined) this.#create(ifMissing);
-    // End this shard's role in a move, unless it is the move that the meta shard is still running.
-    // After a reconnect, this shard takes no part in that one either.
+    // End this shard's role in a move, unless the meta shard is still running that move. Losing the
+    // link to the meta shard clears `#moving`, so the role always ends after a reconnect.
     if (moving === undefined || moving !== this.#moving) this.end();
     return shard.tipDurable();
   }

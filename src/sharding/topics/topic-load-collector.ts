@@ -13,7 +13,10 @@ const bufferedCounters = /^(?:events|scheduleRuns|documents|indexKeys)/;
 
 interface MetricsBatch {
   readonly counts: ReadonlyMap<EngineCounter, number>;
-  /** The number of events for each firing lag in ms. */
+  /**
+   * A histogram of how late events fired after their due time: the number of events for each delay
+   * in ms.
+   */
   readonly lags: ReadonlyMap<number, number>;
 }
 
@@ -87,7 +90,10 @@ export class TopicLoadCollector {
     });
   }
 
-  /** Returns the topics that have received events since the last call. Runs on the meta shard. */
+  /**
+   * Returns and resets the publish counts of the topics that have received events since the last
+   * call. Runs on the meta shard.
+   */
   take(): TopicPublishCount[] {
     const published = [...this.#published.values()];
     this.#published.clear();

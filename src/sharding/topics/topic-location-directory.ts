@@ -27,8 +27,9 @@ type Hold = readonly [topicId: number, what: PausedCallKind] | undefined;
 
 interface Calls {
   /**
-   * Replaces all topic locations. `key` is the key for delivery ids. The previous software version
-   * omits it, so the receiver replies with upgraded() only if it is present.
+   * Replaces all topic locations. `key` is the shared secret for delivery ids. A meta shard on an
+   * older release omits it and has no upgraded() call, so the receiver calls upgraded() only if
+   * `key` is present.
    */
   all(locations: readonly TopicLocation[], key?: Uint8Array): void;
   upgraded(): void;
@@ -36,10 +37,16 @@ interface Calls {
   remove(topicId: number): void;
   hold(hold: Hold): void;
   drained(topicId: number): void;
-  /** Makes subscriptions rejoin the moving topic, which these shards have closed and reopened. */
+  /**
+   * Makes the receiver's subscriptions resubscribe to the moving topic. `shards` are the move's
+   * source and target, which have ended those subscriptions.
+   */
   rejoin(shards: readonly number[]): void;
   ping(): void;
-  /** Resolves when the caller knows the topic, if it exists. */
+  /**
+   * Waits until a topic that is being created has been announced to all processes, so that the
+   * caller knows its location if it exists.
+   */
   announced(ref: TopicRef): void;
 }
 
@@ -76,8 +83,8 @@ export class TopicLocationDirectory {
       hold: (_from, hold) => (hold === undefined ? routes.release() : routes.hold(...hold)),
       drained: (_from, topicId) => routes.drained(topicId),
       rejoin: async (_from, shards) => {
-        // Ping the shards first, because their "moved" messages travel on other links and may not
-        // have arrived yet.
+        // Ping the shards before resubscribing. Their "moved" messages use other links than this
+        // call and may still be in flight, but arrive before the ping replies.
         await Promise.allSettled(shards.map((each) => this.#service.call(each, "ping")));
         await routes.runAhead();
       },
@@ -121,8 +128,8 @@ export class TopicLocationDirectory {
   }
 
   /**
-   * Returns whether a shard still runs the previous software version. Either this shard or `shard`
-   * must be the meta shard.
+   * Returns whether `shard` still runs an older CronosDB release, during a rolling upgrade. Either
+   * this shard or `shard` must be the meta shard.
    */
   runsEarlierRelease(shard: number): boolean {
     const { links, isCopy } = this.#deps;
@@ -131,8 +138,8 @@ export class TopicLocationDirectory {
   }
 
   /**
-   * Whether some node runs the previous software version. Such a node could become the leader of
-   * any shard.
+   * Whether some node still runs an older CronosDB release. Every node counts, because it could
+   * become the leader of any shard.
    */
   get isUpgrading(): boolean {
     return this.#deps.links.olderNode !== undefined || this.runsEarlierRelease(META_SHARD);

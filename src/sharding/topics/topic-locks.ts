@@ -19,8 +19,9 @@ export function eventLockName(topicId: number, id: string): Key {
 }
 
 /**
- * Returns the name of the lock on a topic's next offsets. It is outside of topicLockRange(),
- * because it also blocks schedules and calls that have already begun.
+ * Returns the name of the lock that reserves a topic's next event offsets. It lies outside of
+ * topicLockRange(), whose locks delay only new calls, because it must also block publishes by
+ * schedules and by calls that have already begun.
  */
 export function offsetsLockName(topicId: number): Key {
   return `${eventsPrefix}\xff${encodeKeyU32(topicId)}`;

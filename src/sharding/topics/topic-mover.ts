@@ -73,7 +73,10 @@ export class TopicMover {
   readonly #deps: TopicMoverDependencies;
   #last: Promise<unknown> = Promise.resolve();
   #moving: number | undefined;
-  /** The time left for each delivery, once the topic is closed. */
+  /**
+   * The ms left to acknowledge each outstanding delivery, by delivery id. It is saved when a move
+   * stops the topic, and restored afterwards.
+   */
   readonly #times = new Map<string, number>();
   /** Shards that have confirmed, over their present link, that they have all their topics. */
   readonly #complete = new Set<number>();
@@ -120,8 +123,8 @@ export class TopicMover {
   }
 
   /**
-   * Creates a new topic on the shard that its row names. A shard that misses this call creates the
-   * topic in keep().
+   * Creates a new topic on shard `to`, to which the catalog already assigns it. If the call is
+   * lost, that shard creates the topic when it next receives its list of topics in keep().
    */
   createOn(to: number, topicId: number): void {
     const { model, shard, routes, places, copies } = this.#deps;
@@ -225,7 +228,10 @@ export class TopicMover {
     return this.#deps.copies.service.call(to, "pull", from, isFinal);
   }
 
-  /** Resolves with the row of the closed topic when the target has all of it. */
+  /**
+   * Copies the remaining data after the source has stopped serving the topic. Resolves with the
+   * topic's catalog row when the target has everything.
+   */
   async #copyRest(sourceMove: SourceMove): Promise<TopicRow> {
     const { topicId, from, to } = sourceMove;
     const { service } = this.#deps.copies;
@@ -258,8 +264,8 @@ export class TopicMover {
     const { model, shard, routes, places, copies } = this.#deps;
     const topic = model.catalog.byId(topicId);
     if (topic === undefined) return;
-    // For a divided topic, keep the meta shard's flag, because only it knows whether any event had
-    // a partition key.
+    // For a divided topic, take `keyless` from the meta shard instead of the move's source, because
+    // only the meta shard knows whether any event had a partition key.
     const keyless = topic.homes === undefined ? given.keyless : topic.isKeyless;
     const homes = new Set(all).size > 1 ? all : undefined;
     const row = { ...given, keyless, homes, held: undefined, away: all[0] };
@@ -305,7 +311,11 @@ export class TopicMover {
     for (const shard of shardsOfTopic(location)) void this.#sendTopics(shard);
   }
 
-  /** Sends a shard its list of topics. Resolves after the first attempt; onUp sends it again. */
+  /**
+   * Sends a shard the list of topics that it should have. Resolves after the first attempt. A
+   * failure is retried in the background, and a shard that is down gets the list when it
+   * reconnects.
+   */
   async #sendTopics(shard: number): Promise<void> {
     const { links, routes, copies, model, shard: meta } = this.#deps;
     const notify = async (): Promise<void> => {

@@ -35,7 +35,10 @@ export interface TopicPlacerDependencies extends TopicRoutingDependencies {
   readonly host: NewTopicPlacerDependencies["host"];
   readonly outboxes: { flushAll(): Promise<void> };
   readonly loadBalancer: LoadBalancer;
-  /** Returns the shards that own hash slots both now and in the shard plan. */
+  /**
+   * Returns the shards that own hash slots now and will still own some after the planned
+   * resharding.
+   */
   readonly owners: () => readonly number[];
 }
 
@@ -43,13 +46,14 @@ export class TopicPlacer {
   readonly newTopics: NewTopicPlacer;
   readonly #deps: TopicPlacerDependencies;
   /**
-   * The ids of the topics that have bindings. They are remembered because a binding can leave its
+   * The ids of the topics that must stay on the meta shard because a binding (a consumer inside
+   * that process) reads them. Checking group members is not enough, because a binding can leave its
    * group temporarily.
    */
   readonly #bound = new Set<number>();
   /**
-   * The ids of the topics that the balancer must not divide, because they would be consolidated
-   * again.
+   * The ids of the topics that some call has needed on a single shard. The balancer must not divide
+   * them, because the next such call would undo that.
    */
   readonly #consolidated = new Set<number>();
   /** Moves that calls wait for, by topic and target. */

@@ -1,5 +1,5 @@
 /**
- * Runs subscriptions, takes, replays and watches (together called *streams*) on the shard of their
+ * Runs subscriptions, polls, replays and watches (together called *streams*) on the shard of their
  * topic, on behalf of any process. The requesting process assigns each stream an id, and the stream
  * ends when the link to that process closes.
  */
@@ -43,8 +43,9 @@ export type TopicStreamMessage =
   | readonly ["deliver", delivery: EncodedDelivery, resumeId: string | undefined]
   | readonly ["revoked", deliveryId: string, reason: string]
   /**
-   * "holds" lists the initial deliveries, and "dropped" reports one that has ended. Both are sent
-   * only if the subscription spans several shards.
+   * "holds" lists the unacknowledged deliveries that the subscription starts with, and "dropped"
+   * reports one that is no longer outstanding. Both are sent only if the subscription spans several
+   * shards.
    */
   | readonly ["holds", deliveryIds: readonly string[]]
   | readonly ["dropped", deliveryId: string]
@@ -55,8 +56,8 @@ export type TopicStreamMessage =
 interface SubscriptionAddress extends TopicStreamAddress, Pick<EncodedEventSubscriber, "origin"> {
   readonly isShared: boolean;
   /**
-   * Whether the subscriber's process routes to each shard itself. The previous software version
-   * omits this, and relies on the meta shard to route.
+   * Whether the subscriber's process routes to each shard itself. A process on an older CronosDB
+   * release omits this, and relies on the meta shard to route.
    */
   readonly isDirect?: boolean;
 }
@@ -67,7 +68,10 @@ export interface TopicStreamCalls {
     options: EncodedSubscribeOptions,
   ): Record<"resumeId" | "warning", string | undefined> & { readonly subscriptionId: string };
   order(id: number, order: SubscriptionCommand): void;
-  /** Takes events. Returns undefined if the topic was closed for a move before any arrived. */
+  /**
+   * Polls the topic for events. Returns undefined if this shard stopped serving the topic for a
+   * move before any arrived.
+   */
   take(
     address: TopicStreamAddress,
     options: EventPollOptions,
