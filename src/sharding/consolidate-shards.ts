@@ -41,8 +41,8 @@ import { ShardingRuntime } from "./sharding-runtime.ts";
  */
 const POLL_MS = 50;
 /**
- * The number of polls (two seconds) for which shard 0 may be unwritable. A flush may free space on
- * a full disk.
+ * The number of polls (two seconds) for which shard 0 may be unwritable before the consolidation
+ * fails. This gives a flush time to free space on a full disk.
  */
 const UNWRITABLE_POLLS_MAX = 40;
 /**
@@ -55,8 +55,9 @@ const FAILURES_MAX = 20;
 type OpenShard = (path: string, options: ShardOpenOptions) => Promise<Engine>;
 
 /**
- * Rejects with LOCKED, DISK_FULL or UNAVAILABLE, with CORRUPTION if the shards do not belong
- * together, and with ALREADY_EXISTS if a divided bucket has duplicate ids.
+ * Moves the data of all shards in `dataDir` to shard 0, and removes the other shards. Rejects with
+ * LOCKED, DISK_FULL or UNAVAILABLE, with CORRUPTION if the shards do not belong together, and with
+ * ALREADY_EXISTS if a bucket that is divided among shards has duplicate ids.
  */
 export async function consolidateShards(
   dataDir: string,
@@ -83,8 +84,8 @@ export async function consolidateShards(
     engines.set(META_SHARD, meta);
     const { shard: metaShard } = meta.shardParts;
     await checkShardsExist(disk, dataDir, storedShardCount(metaShard.tip));
-    // List the shards again, because only the directory lock keeps others from adding or removing a
-    // shard.
+    // List the shards again now that the directory is locked. Until then, another process could add
+    // or remove a shard.
     const further = await listNonMetaShards(disk, dataDir);
     for (const shard of further) {
       engines.set(shard, await openShard(shardDirectory(dataDir, shard), own));

@@ -1,6 +1,6 @@
 /**
- * Implements the library's open(). Its transact() is synchronous, so it needs all data on one
- * shard.
+ * Implements the library's open(), which first merges all shards into one. The library's transact()
+ * is synchronous, so it cannot wait for other shards.
  */
 import { RealDisk } from "../ports/real-disk.ts";
 import type { Engine } from "../engine/engine.ts";

@@ -34,8 +34,9 @@ export interface ReplicaReconcilerDependencies {
 export class ReplicaReconciler {
   readonly #deps: ReplicaReconcilerDependencies;
   /**
-   * The monotonic time in ms since which each replica has been down, by peer name. It is not
-   * stored, because a new leader may itself have been disconnected.
+   * The monotonic time in ms since which each replica has been down, by peer name. It is kept only
+   * in memory: a new leader starts counting afresh, because it may itself have been the
+   * disconnected node.
    */
   #downSince = new Map<string, number>();
   #reported = new Set<string>();
@@ -115,8 +116,8 @@ export class ReplicaReconciler {
     let holders = this.#next(before);
     if (holders === undefined) return;
     await shards.balancer.change((plan) => {
-      // Compute the holders again, because `before` may lack an operator's change that was not
-      // durable yet.
+      // Compute the assignment of shards to nodes again from the latest plan, because `before` may
+      // lack an operator's change that was not durable yet.
       holders = this.#next(plan);
       return holders === undefined ? plan : { ...plan, holders };
     });

@@ -32,7 +32,7 @@ export interface ShardStatus {
   readonly shard: number;
   readonly isUp: boolean;
   readonly slots: number;
-  /** The number of hash slots that the shard will have when the plan is reached. */
+  /** The number of hash slots that the shard will have when all planned moves are complete. */
   readonly plannedSlots: number;
   readonly topics: number;
   /** The number of keys. It is absent while the shard is down. */
@@ -73,15 +73,19 @@ export interface ShardAdminDependencies {
   /** `leaders` and `replicas` exist only in a cluster. */
   readonly leaders?: LeaderReconciler | undefined;
   readonly replicas?: ReplicaReconciler | undefined;
-  /** Stores a changed plan once that is safe. By default it is stored immediately. */
+  /**
+   * Replaces the way a change to the shard plan is stored, so that it can be delayed until it is
+   * safe. By default it is stored immediately.
+   */
   readonly change?: (change: (plan: ShardPlan) => ShardPlan) => Promise<void>;
 }
 
 export class ShardAdminService {
   readonly #deps: ShardAdminDependencies;
   /**
-   * Whether the last change was a bucket move. This selects the problem that status() reports,
-   * which the caller reads as the result of that change.
+   * Whether the operator's last change was a bucket move. If so, status() reports the error of the
+   * last bucket move instead of the last topic move, because the caller reads it as the result of
+   * that change.
    */
   #wasBucketMove = false;
 

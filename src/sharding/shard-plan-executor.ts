@@ -3,7 +3,7 @@
  * topics and buckets, then keys and ordered maps, then points. It stores only the plan and the slot
  * maps, and resumes from them after a restart. Keys move in these steps:
  *
- *   hold commands ─▶ store the transitional map ─▶ drain its sources ─▶ store the settled map
+ *   pause commands ─▶ store a map with old and new owners ─▶ move the keys ─▶ store the final map
  */
 import { toCronosError } from "../base/errors.ts";
 import type { ShardRpcClient } from "../cluster/shard-link-manager.ts";
@@ -43,11 +43,11 @@ interface Movers {
 }
 
 export class ShardPlanExecutor {
-  /** Called when the plan has changed, and when it is reached. */
+  /** Called when the shard plan has changed, and when the data has finished moving to match it. */
   onChange: () => void = () => {};
   /** The error message of the last failed attempt, while hash slots cannot move. */
   problem: string | undefined;
-  /** The number of failed attempts since the plan was last reached. */
+  /** The number of consecutive failed attempts to move the data as the shard plan requires. */
   failures = 0;
   readonly #own: LocalShardServices;
   readonly #keys: KeyMover;
@@ -66,8 +66,9 @@ export class ShardPlanExecutor {
     this.#topics = topics;
     this.#buckets = buckets;
     this.#service = own.links.offer<Calls>("balancer", {
-      // Reply only when this shard's writes are durable. Its identity row must be on disk before
-      // the slot map refers to the shard, so that it survives a crash.
+      // Reply only when this shard's writes are durable. The row with its database id and shard
+      // number must be on disk before the slot map lists the shard, or after a crash its directory
+      // would be refused as empty.
       ready: () => own.shard.tipDurable(),
       hold: () => own.routes.hold(),
     });
@@ -110,8 +111,8 @@ export class ShardPlanExecutor {
   /** Resolves when all data is where the plan assigns it, or when the shard is closed. */
   async whenReached(): Promise<void> {
     while (!this.#own.links.isClosed && this.isMoving) await (this.#working ??= this.#work());
-    // Ignore a failure: stale reads then go to the leaders, and the next start stores the slot
-    // map's version again.
+    // Record that the moves are complete, and ignore a failure. Until the next start records it,
+    // stale reads are served by the leaders instead of local replicas.
     await this.#storeReachedVersion().catch(() => {});
   }
 

@@ -101,7 +101,10 @@ export interface ShardingRuntimeOptions extends Omit<
 export interface ShardStatistics {
   readonly keys: number;
   readonly diskBytes: number;
-  /** The number of prepared transactions that are waiting for another shard's decision. */
+  /**
+   * The number of transactions that this shard has prepared in a two-phase commit, and whose
+   * outcome it is waiting for.
+   */
   readonly prepared: number;
   /** The reason why the shard refuses writes, if it does. */
   readonly notWritable: string | undefined;
@@ -143,14 +146,14 @@ export class ShardingRuntime implements CrossShardServices {
   /** Forwards the line protocol writes of this process's clients to the meta shard. */
   readonly writes: PointWriteForwarder;
   readonly health: ShardHealthMonitor;
-  /** The balancer is active only on the meta shard. */
+  /** Moves data to the shards that the shard plan assigns. It is active only on the meta shard. */
   readonly balancer: ShardPlanExecutor;
   readonly loadBalancer: LoadBalancer;
   readonly locator: ShardLocator;
   readonly verifier: ShardVerifier;
   /**
-   * Called before another shard changes its leader. It waits for the calls that the protocols have
-   * sent to that shard.
+   * Called before another shard changes its leader. It resolves when the calls that this process's
+   * protocol servers have forwarded to that shard are finished.
    */
   onLeaving = async (_shard: number): Promise<void> => {};
   readonly #own: LocalShardServices;
@@ -159,7 +162,10 @@ export class ShardingRuntime implements CrossShardServices {
   readonly #ends: ShardRollbackDetector | undefined;
   readonly #service: ShardRpcClient<Calls>;
 
-  /** The links are not opened until start(), so callers can still register services on them. */
+  /**
+   * The links to the other shards are not opened until start(), so callers can still register
+   * services on them.
+   */
   constructor(engine: ShardEngine, options: ShardingRuntimeOptions) {
     const { shard, clock, random, series } = engine.shardParts;
     const links = new ShardLinkManager({ ...options, clock, time: shard });
@@ -336,8 +342,8 @@ export class ShardingRuntime implements CrossShardServices {
   }
 
   /**
-   * Prepares a handover of this shard: the other shards finish their calls to it, and hold new
-   * calls for the next leader.
+   * Prepares this shard for a change of leader: the other shards finish their calls to it, and
+   * delay new calls until the next leader is up.
    */
   async prepareHandover(): Promise<void> {
     const calls = this.links.others.map((other) => this.#service.call(other, "leaving"));

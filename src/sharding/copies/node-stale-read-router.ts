@@ -55,7 +55,10 @@ export class NodeStaleReadRouter {
   readonly #topics: ReplicaTopicReader;
   readonly #service: ShardRpcClient<Calls>;
 
-  /** The links are not opened until start(), so callers can still register services on them. */
+  /**
+   * The links to this node's other replicas are not opened until start(), so callers can still
+   * register services on them.
+   */
   constructor(engine: Engine, options: NodeStaleReadRouterOptions) {
     const { series, topics, ...own } = engine.shardParts;
     const refusal: ShardLinkManagerDependencies["refusal"] = (name, args) => {
@@ -65,7 +68,8 @@ export class NodeStaleReadRouter {
     // Use a dummy shard clock. Links between replicas never cause writes, so they need not exchange
     // the shards' times.
     const time = { now: 0, notBefore: () => {} };
-    // A follower's main clock never fires timers, so the links use the query clock.
+    // Give the links the clock that queries use, because they need timers and a follower's main
+    // clock never fires any.
     const clock = own.queryClock;
     const links = new ShardLinkManager({ ...options, clock, time, refusal, mayBeAbsent: true });
     this.#engine = engine;

@@ -52,9 +52,15 @@ export function unwrapOutcome<T>(outcome: AttemptOutcome<T>): T {
 }
 
 export interface CrossShardRunOptions {
-  /** Returns the keys that are known in advance. It is called again after each restart. */
+  /**
+   * Returns the locks that the transaction is known to need before it runs. It is called again each
+   * time the transaction restarts.
+   */
   readonly plan: () => LockPlan;
-  /** The locks discovered by an enclosing transaction, if the caller handles its restarts. */
+  /**
+   * The locks that an enclosing transaction has turned out to need so far. A caller that restarts
+   * that transaction itself passes them here.
+   */
   readonly found?: RuntimeDiscoveredLocks | undefined;
   /** The session that the operations use. Default: the coordinator's. */
   readonly session?: Session;
@@ -108,8 +114,8 @@ export class CrossShardKeyRunner {
   /** The owning shard of each header row, and of each prefix of field or element rows. */
   readonly #owners = new Map<Key, number>();
   /**
-   * The random seed of the next operation. A rerun must pick the same random members, or it would
-   * need different unfetched rows each time.
+   * The random seed of the next operation. It stays the same when an operation such as SPOP is
+   * rerun after a fetch. Otherwise each rerun would pick other members, and need another fetch.
    */
   #seed: number;
 
@@ -190,8 +196,9 @@ export class CrossShardKeyRunner {
   }
 
   /**
-   * Sends the collected writes to the transaction's branches. `isLast` means that the transaction
-   * does nothing else, so shards that were only read may be released early.
+   * Sends the collected writes to the shards that own the rows, as part of the transaction.
+   * `isLast` means that the transaction does nothing else, so shards that were only read may
+   * release their locks early.
    */
   async flush({ isLast = false } = {}): Promise<void> {
     const coordinator = this.#coordinator;
@@ -214,7 +221,10 @@ export class CrossShardKeyRunner {
     await allSettledOrThrow([sent, ...left]);
   }
 
-  /** The shards that may have a key. */
+  /**
+   * Returns the shards that may have the key whose header row is `name`. If the full key is known,
+   * it also records the key's owner and that the key must be locked.
+   */
   #locate(name: Key): readonly number[] {
     const { map } = this.#coordinator;
     const { tail } = parseHeaderRowKey(name);
@@ -251,7 +261,8 @@ export class CrossShardKeyRunner {
     this.#owners.set(name, owner);
     if (owner === shard) return;
     if (this.#coordinator.isLocked) throw transactionAbortedError(abortReasonLocksNeeded);
-    // Move the key now for the client's retry. If this fails, the retry reports the error.
+    // Start moving the key to its new shard, so that the client's retry finds it there. If the move
+    // fails, the retry reports the error.
     const keys = [must(this.found.keys.get(name))];
     this.#coordinator.fetch(owner, parseHeaderRowKey(name).namespaceId, keys).catch(() => {});
     throw transactionAbortedError(abortReasonSlotsMoved);

@@ -26,8 +26,8 @@ import { LockPlan } from "./several-keys.ts";
 import { runInCrossShardTransaction } from "./cross-shard-key-runner.ts";
 
 /**
- * The longest time for which later waiters on a key are blocked while the first waiter's process,
- * told that the key has an element, has not answered.
+ * How long a shard waits for an answer after telling the first blocked client's process that a key
+ * has an element. The other clients blocked on that key are not served meanwhile.
  */
 const OFFER_MS_MAX = 2_000;
 const RETRY_MS = 100;
@@ -36,7 +36,9 @@ const cancelled = new Error("The wait has ended");
 export interface BlockedCommandCaller {
   /** The session in which the blocking command runs. */
   readonly session: Session;
-  /** Keys that an attempt uses besides the awaited one, such as the destination of BLMOVE. */
+  /**
+   * The keys that the command uses besides those it waits for, such as the destination of BLMOVE.
+   */
   readonly otherKeys: readonly Key[];
   readonly isWrite: boolean;
   /**
@@ -51,9 +53,15 @@ interface Watcher extends Pick<KeyWaitRequest<unknown>, "keys" | "type" | "notic
   readonly isWrite: boolean;
 }
 
-/** In these calls, `id` identifies a wait within the caller's process. */
+/**
+ * The calls between processes for blocking commands. `id` identifies a blocked command within its
+ * client's process.
+ */
 interface Calls {
-  /** Registers a watcher. The call returns when the watcher is removed. */
+  /**
+   * Adds a placeholder for a blocked command (a watcher) to the wait queues of its keys. The call
+   * returns when the watcher is removed.
+   */
   watch(id: number, watcher: Watcher): void;
   unwatch(id: number): void;
   offer(id: number, key: Key): void;
@@ -139,8 +147,8 @@ export class CrossShardBlockingCommands {
   }
 
   /**
-   * Registers the wait on the current owners of its keys. Watchers whose keys have not moved keep
-   * their queue positions.
+   * Queues the blocked command on the shards that now own its keys. It keeps its queue position on
+   * each shard whose share of the keys is unchanged.
    */
   #route(wait: Wait): void {
     const { routes, links } = this.#host;
@@ -215,9 +223,9 @@ export class CrossShardBlockingCommands {
   }
 
   /**
-   * Tries to take an element in a transaction. The keys listed before `offered` are locked too: if
-   * one transaction has filled several keys, their offers have arrived once the locks are granted,
-   * and the earliest key wins.
+   * Tries to take an element in a transaction, after a shard has reported the key `offered` as
+   * ready. The keys that the command lists before it are locked too. If one transaction has filled
+   * several keys, all have been reported once the locks are granted, so the first listed key wins.
    */
   async #attempt(wait: Wait, offered: Key): Promise<unknown> {
     const { session, request } = wait;

@@ -51,7 +51,10 @@ export class RuntimeDiscoveredLocks {
     return this.usesAllKeys || isStarving ? plan.addAll() : plan;
   }
 
-  /** Whether the transaction that has failed with this error should begin again. */
+  /**
+   * Returns whether the transaction that has failed with this error should begin again, and counts
+   * the attempt.
+   */
   restartsAfter(error: unknown): boolean {
     if (!isCronosError(error)) return false;
     const isConflict = error.code === "CONFLICT" && (this.keys.size > 0 || this.usesMeta);

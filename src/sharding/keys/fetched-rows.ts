@@ -56,15 +56,15 @@ export class FetchedRowsView implements ReadView {
   readonly #local: ReadView;
   readonly #values = new Map<Key, Uint8Array | undefined>();
   /**
-   * The fetched field or element rows, by row prefix. Headers are read first, so a prefix that is
-   * missing here has no rows.
+   * The fetched field or element rows, by row prefix. Fetching a key's header adds its prefix, and
+   * headers are read first, so a prefix that is missing here has no rows.
    */
   readonly #bodies = new Map<Key, Body>();
   readonly #missedNames = new Set<Key>();
   readonly #missed = new Map<Body, Map<Key, RowRequest>>();
   #bytes = 0;
 
-  /** `local` has the rows of other models, such as namespaces. */
+  /** `local` serves reads of the rows that do not belong to keys, such as namespace rows. */
   constructor(local: ReadView) {
     this.#local = local;
   }

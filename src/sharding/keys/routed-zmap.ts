@@ -15,8 +15,8 @@ export interface OrderedMapRoutingContext {
   readonly namespace: string;
   readonly run: CoordinatorRunner;
   /**
-   * Opens a separate coordinator for a watch. A watch can last indefinitely, so slot map changes
-   * must not wait for it.
+   * Opens a separate coordinator for a watch. Unlike `run`, it does not make slot map changes wait
+   * for the call, because a watch can last indefinitely.
    */
   readonly apart: () => Promise<CrossShardCoordinator>;
 }

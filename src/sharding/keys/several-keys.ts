@@ -18,7 +18,10 @@ import type { ShardPlacement } from "../../engine/layout/placement.ts";
 
 /** The conditions that a transaction which changes events waits for before it is retried. */
 export interface TopicLockRequest {
-  /** The topic locks to claim, by shard. See BranchBeginRequest.names. */
+  /**
+   * The names of the topic locks that the retry takes when it begins, by shard. See
+   * BranchBeginRequest.names.
+   */
   readonly names: Map<number, StoredKeyRangeSet>;
   /** Resolves when the transaction's topics have stopped moving. */
   readonly ready: () => Promise<void>;
@@ -97,7 +100,10 @@ export class LockPlan {
     this.#holdsMeta = true;
   }
 
-  /** Begins the transaction: see CrossShardCoordinator.lock(). */
+  /**
+   * Begins the transaction and takes the planned locks. For an EXEC, it returns whether a watched
+   * key has changed. See CrossShardCoordinator.lock().
+   */
   async lock(purpose?: "exec"): Promise<boolean> {
     if (this.#topics !== undefined) await this.#topics.ready();
     const locks = new Map<number, KeyLockRequest>();

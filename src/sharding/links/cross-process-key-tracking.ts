@@ -46,7 +46,8 @@ export class CrossProcessKeyTracking implements RemoteCachingClients {
     tracking.others = this;
     links.onUp(() => {
       this.toggled();
-      // Invalidate everything, because changes were missed while the link was down.
+      // Invalidate all keys that tracking clients have cached, because the other process's changes
+      // were missed while the link to it was down.
       tracking.allChanged();
     });
     links.onDown((other) => this.#tracked.delete(other));

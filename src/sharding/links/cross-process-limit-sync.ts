@@ -18,8 +18,8 @@ type Held = LimitSubject["elsewhere"];
 type Counts = readonly (readonly [LimitName, number])[];
 
 /**
- * A process's usage of the limits of one subject. `taken` and `refused` are the amounts admitted
- * and rejected since its previous report.
+ * How much one process has used of the limits that apply to one `LimitSubject`. `taken` and
+ * `refused` are the amounts admitted and rejected since the process's previous report.
  */
 interface UsageReport extends Held {
   readonly subject: string;
@@ -60,7 +60,8 @@ export class CrossProcessLimitSync {
       for (const [name, each] of held ?? []) held?.set(name, { ...each, connections: 0 });
       this.#receive(other, []);
     });
-    // Moves bypass storage accounting, so measure again when a move has finished.
+    // Measure storage usage again when hash slots have finished moving, because data that moves
+    // between shards bypasses storage accounting.
     own.routes.onChange(() => void (own.routes.map.isMoving || limits.measureAgain()));
     limits.onChange(() => {
       this.#reported = new WeakMap();

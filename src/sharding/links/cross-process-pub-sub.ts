@@ -28,7 +28,10 @@ interface ProxySubscribers {
 export class CrossProcessPubSub {
   readonly #pubsub: PubSub;
   readonly #service: ShardRpcClient<Calls>;
-  /** The proxy subscribers, by process and then by kind and name. */
+  /**
+   * The local subscribers that stand in for those of other processes, by process and then by
+   * subscription kind and name.
+   */
   readonly #proxies: Map<string, ProxySubscribers>[];
 
   constructor(links: ShardLinkManager, pubsub: PubSub) {
@@ -70,8 +73,8 @@ export class CrossProcessPubSub {
     const known = this.#proxies[from];
     const { all } = known?.get(`${kind} ${name}`) ?? { all: [] as PubSubSubscriber[] };
     for (let left = change; left > 0; left--) {
-      // Only the first proxy forwards a message. The remote process delivers it to all its
-      // subscribers.
+      // Of the proxies that stand in for one process's subscribers, only the first forwards a
+      // message. That process then delivers it to all of them.
       const send = (message: PubSubMessage): void => this.#service.notify(from, "message", message);
       const standIn = { isRemote: true, receive: all.length === 0 ? send : ignore };
       all.push(standIn);

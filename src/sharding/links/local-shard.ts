@@ -93,14 +93,18 @@ export function isOutcomeUnknown(error: unknown): boolean {
 }
 
 /**
- * Converts an unknown outcome into an abort. This is valid only before the decision, when a lost
- * reply means that the transaction will not commit.
+ * Converts the error of a call whose outcome is unknown into a "transaction aborted" error. This is
+ * valid only before the deciding shard is asked to commit, because until then a lost reply means
+ * that the transaction will not commit.
  */
 export function convertUnknownOutcomeToAbort(error: unknown): unknown {
   return isOutcomeUnknown(error) ? transactionAbortedError(abortReasonProcessDown) : error;
 }
 
-/** A statement that finds its transaction ended cannot tell which of these happened. */
+/**
+ * The reason given to a statement whose transaction has already ended. It lists several causes,
+ * because the actual one is not known there.
+ */
 export const abortReasonAlreadyEnded =
   "it was aborted, or its client or one of its shards has disconnected";
 export const abortReasonProcessDown = "a process of the database has ended or does not answer";

@@ -82,13 +82,13 @@ export interface MetaRowReplicatorDependencies {
 
 export class MetaRowReplicator {
   /**
-   * Resolves when this process has all rows. Rejects if its directory is empty or belongs to
-   * another shard or database.
+   * Resolves when this process has its copy of the meta shard's shared rows, such as users and
+   * namespaces. Rejects if its directory is empty or belongs to another shard or database.
    */
   readonly ready: Promise<void>;
   /**
-   * The error with which this process refuses all clients while its copy of the rows may be out of
-   * date.
+   * The error with which this process refuses all clients while its copy of the meta shard's users,
+   * namespaces and other shared rows may be out of date.
    */
   outdatedError: CronosError | undefined;
   readonly #own: LocalShardServices;
@@ -125,8 +125,8 @@ export class MetaRowReplicator {
   }
 
   /**
-   * Returns a function that sends the operation's changes to copied rows, if it has any. See
-   * CrossShardHooks.copying().
+   * If the operation changes rows that all shards keep a copy of, returns a function that sends
+   * those changes to them. See CrossShardHooks.copying().
    */
   copying(operation: OperationTransaction): (() => Promise<void>) | undefined {
     if (this.#own.links.own !== META_SHARD) return undefined;
@@ -200,8 +200,9 @@ export class MetaRowReplicator {
 
   #receive(changes: readonly Change[]): void {
     const { shard, routes, namespaces } = this.#own;
-    // Reload the namespaces afterwards if an existing path changes. One transaction can remove a
-    // path and assign it to another namespace.
+    // Note whether an existing namespace row changes, so that the namespaces are reloaded
+    // afterwards. Its path may now mean another namespace, because one transaction can remove a
+    // path and reassign it.
     const isReplaced = changes.some(
       ([key]) => key.startsWith(namespaceRowPrefix) && shard.tip.get(key),
     );
@@ -264,8 +265,8 @@ export class MetaRowReplicator {
         for (const [tail] of rowsWithPrefix(tx, keyCountPrefix)) {
           const space = new Keyspace(readKeyU32(tail, 0));
           const id = baseNamespaceId(space.namespaceId);
-          // Keep ids from `nextId` on: a transaction can write keys of a new namespace before the
-          // namespace's row arrives.
+          // Keep the keys of namespace ids from `nextId` on, which are new, not purged. A
+          // transaction can write such keys before the namespace's row arrives from the meta shard.
           if (id === globalNamespaceId || id >= nextId || known.has(id)) continue;
           if (this.outdatedError !== undefined) return;
           removeKeysInNamespace(tx, space);

@@ -44,12 +44,13 @@ export class KeyNotificationDelayer {
   readonly #held = new Map<string, Promise<unknown>>();
   readonly #releases = createPerShardArray(() => new Map<number, () => void>());
   /**
-   * The held keys that have not been sent to each shard yet, grouped by the promise that releases
-   * them.
+   * For each shard, the keys whose notifications it has yet to be asked to delay, grouped by the
+   * promise that ends the delay.
    */
   readonly #unsent = createPerShardArray(() => new Map<Promise<void>, string[]>());
   /**
-   * The links that have rejected a call, because they are closed or their peer runs version 0.2.0.
+   * The links on which no more delays are requested. They have rejected a call, because they are
+   * closed or their peer runs version 0.2.0.
    */
   readonly #unsupported = new WeakSet<object>();
   #lastId = 0;
@@ -127,8 +128,8 @@ export class KeyNotificationDelayer {
     const releases = this.#releases[from];
     const released = new Promise<void>((resolve) => releases?.set(id, resolve));
     const own = awaitWithTimeout(this.#own.clock, HOLD_MS_MAX, released);
-    // A hold ends only after the earlier holds on its keys, which keeps each key's notifications in
-    // order.
+    // End this delay only after the earlier delays on the same keys, which keeps each key's
+    // notifications in order.
     const ended = Promise.all(new Set([own, ...names.map((name) => this.#held.get(name))]));
     for (const name of names) this.#held.set(name, ended);
     await ended;
@@ -144,8 +145,8 @@ export class KeyNotificationDelayer {
 }
 
 /**
- * Returns the name under which a key is held. It is the same in all numbered databases of a
- * namespace, because MOVE and COPY cross them.
+ * Returns the name under which a key's notification delays are tracked. It is the same in all
+ * numbered databases of a namespace, because MOVE and COPY cross them.
  */
 function nameOf(namespaceId: number, key: Key): string {
   return `${baseNamespaceId(namespaceId)} ${key}`;

@@ -61,7 +61,10 @@ export class RetryingTaskRunner {
     this.#problems.delete(task);
   }
 
-  /** Wakes the suspended tasks. They retry, or exit if the shard is closed. */
+  /**
+   * Wakes the tasks that were suspended after an internal error or corruption. They retry, or exit
+   * if the shard is closed.
+   */
   resume(): void {
     for (const resume of this.#suspended.splice(0)) resume();
   }

@@ -17,7 +17,10 @@ interface Calls {
 export class ShardHealthMonitor {
   readonly #own: LocalShardServices;
   readonly #service: ShardRpcClient<Calls>;
-  /** The last reply of each shard. `#requestedAt` has the start time of each unanswered poll. */
+  /**
+   * Each shard's last reply: the reason why it refuses writes, or undefined. `#requestedAt` has the
+   * start time of each unanswered poll.
+   */
   readonly #replies = new Map<number, string | undefined>();
   readonly #requestedAt = new Map<number, number>();
   #timer: Timer | undefined;

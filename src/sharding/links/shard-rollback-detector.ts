@@ -30,8 +30,8 @@ const REPORT_MS_MAX = 2_000;
 
 interface LogEnd {
   /**
-   * The time at which the shard was created, or at which a repair accepted its data loss. Reports
-   * with an earlier time are obsolete.
+   * The time at which the shard was created, or at which a repair accepted its data loss. Log
+   * positions that were reported with an earlier `since` are obsolete.
    */
   readonly since: number;
   readonly index: number;
@@ -39,8 +39,9 @@ interface LogEnd {
 
 export interface RollbackDetectionState extends Pick<LogEnd, "since"> {
   /**
-   * The shard that refused this shard, and the log's end at that time. The end is stored because
-   * every start appends records, which could eventually hide the gap.
+   * The peer that found this shard to be an older copy, and this shard's last log index at that
+   * time. The index is stored because every start appends records, so the log could eventually grow
+   * long enough to pass the check.
    */
   readonly refused?: readonly [by: number, index: number];
 }
@@ -58,9 +59,12 @@ interface Calls {
 }
 
 export class ShardRollbackDetector implements LinkHandshake {
-  /** Rejects when this shard or a peer turns out to be an older copy. It never resolves. */
+  /**
+   * Rejects when the directory of this shard or of a peer turns out to have been replaced by an
+   * older copy. It never resolves.
+   */
   readonly failed: Promise<never>;
-  /** The error that is set if this shard itself is the older copy. */
+  /** The error that is set if this shard's own directory was replaced by an older copy. */
   refusal: CronosError | undefined;
   readonly #own: LocalShardServices;
   readonly #service: ShardRpcClient<Calls>;
@@ -114,8 +118,8 @@ export class ShardRollbackDetector implements LinkHandshake {
   admits(other: number, greeting: unknown): boolean {
     const { links, shard } = this.#own;
     const { identity, own: theirs, yours, isRefused } = greeting as Greeting;
-    // A shard with the wrong identity is refused by meta-row-replicator.ts. Its stored positions
-    // refer to other logs, so they are not compared.
+    // Skip the check if a directory belongs to another shard or database, because its stored
+    // positions refer to other logs. meta-row-replicator.ts refuses such a shard.
     if (haveIdentityMismatch([links.own, this.#identity], [other, identity])) return true;
     const own = this.#endFor(other);
     const storedEnd = this.#storedEndOf(other);
@@ -129,8 +133,8 @@ export class ShardRollbackDetector implements LinkHandshake {
       return false;
     }
     if (isRefused || this.refusal !== undefined) return false;
-    // Give a new shard a later time than the peer has stored for its number, so that the log
-    // position of a removed shard with that number becomes obsolete.
+    // A new shard may reuse the number of a removed one, whose log position the peer still stores.
+    // Choose a later creation time than the stored one, so that the peer discards that position.
     const since = own?.since ?? Math.max(shard.now, (yours?.since ?? 0) + 1);
     if (own === undefined || readRollbackDetectionState(shard.tip).refused?.[0] === other) {
       void this.#store(shardLogEndKeyPrefix, { since });
@@ -175,7 +179,10 @@ export class ShardRollbackDetector implements LinkHandshake {
     return row && decodeJsonRowValue<LogEnd>(row);
   }
 
-  /** Stores a row synchronously, so that it precedes any write that arrives on the new link. */
+  /**
+   * Writes a row in this tick, so that it precedes any write from a shard that has just connected.
+   * Resolves when the row is durable or the write has failed.
+   */
   async #store(key: Key, value: LogEnd | RollbackDetectionState): Promise<void> {
     const { shard } = this.#own;
     try {

@@ -19,8 +19,8 @@ const STEP_MAPS = 256;
 type Dependencies = Pick<LocalShardDependencies, "shard" | "clock">;
 
 /**
- * Deletes the ordered maps that `isDropped` selects. It is called inside the deleting operation,
- * and may throw to stop the scan.
+ * Deletes the ordered maps that `isDropped` selects. That callback runs inside the deleting
+ * operation, and may throw to stop the scan.
  */
 export async function dropOrderedMaps(
   { shard, clock }: Dependencies,

@@ -27,8 +27,9 @@ export class MovingKeyElementStager {
   readonly #begun = new WeakMap<TransactionBranch, Key>();
 
   /**
-   * Removes the elements of keys whose header never arrived. Prepared transactions must already
-   * have their locks, because one of them may contain the header.
+   * Removes the elements of partly moved keys whose header row never arrived. Prepared transactions
+   * must have retaken their locks first, so that the removal waits for any that may still write the
+   * header.
    */
   constructor(own: LocalShardServices) {
     this.#own = own;
@@ -56,14 +57,17 @@ export class MovingKeyElementStager {
     await shard.tipDurable();
   }
 
-  /** Deletes the marker row. Must be called in the transaction that stores the header. */
+  /**
+   * Deletes the row that marks the key as partly moved. Must be called in the transaction that
+   * stores the key's header.
+   */
   end(tx: Transaction, name: Key): void {
     tx.delete(partlyMigratedKeyPrefix + name);
   }
 
   /**
-   * Queues for the key's lock, directly after its current holder, and then deletes the elements if
-   * the marker still exists.
+   * Queues for the key's lock, directly after its current holder, and then deletes the key's
+   * elements if it is still marked as partly moved.
    */
   #removeIfLeft(name: Key): void {
     const { shard, locks } = this.#own;

@@ -31,7 +31,10 @@ import type { ShardPlacement } from "../../engine/layout/placement.ts";
 /** The maximum number of keys in one move transaction. Clients that use these keys wait for it. */
 const STEP_KEYS = 256;
 const STEP_BYTES = 1024 * 1024;
-/** The number of rows that a drain scans before it yields to the event loop. */
+/**
+ * The number of rows that the background search for keys to move scans before it yields to the
+ * event loop.
+ */
 const SCAN_ROWS = 1024;
 
 type NamespacedKey = readonly [namespaceId: number, key: Key];
@@ -110,7 +113,10 @@ export class KeyMover {
     );
   }
 
-  /** Makes a source send all keys that it no longer owns, and resolves when none are left. */
+  /**
+   * Makes shard `source` send all keys that it no longer owns to their new owners, and resolves
+   * when none are left.
+   */
   drain(source: number): Promise<void> {
     return this.#service.call(source, "drain", this.#host.routes.map.version);
   }
@@ -163,8 +169,8 @@ export class KeyMover {
   }
 
   /**
-   * Returns the leading keys that fit into one transaction. A key above the limit moves alone, so
-   * that no other key waits for it.
+   * Returns the leading keys that fit into one transaction. A key that is too large for one moves
+   * alone, so that no other key stays locked while it is copied.
    */
   #nextStep(keys: readonly NamespacedKey[]): readonly NamespacedKey[] {
     const { tip } = this.#host.shard;

@@ -51,8 +51,9 @@ export class OrderedMapMover {
   readonly #own: LocalShardServices;
   readonly #service: ShardRpcClient<Calls>;
   /**
-   * Transfers the rows. With each piece, the source sends a commit stamp that is later than all its
-   * writes.
+   * Copies the rows of ordered maps between shards. With each batch, the source shard sends a
+   * commit stamp that is later than all its writes, so that the new owner can continue with later
+   * stamps.
    */
   readonly #rows: RowMover<StoredPlacement, Uint8Array>;
   readonly #arrivals = new Map<number, Promise<void>>();
@@ -74,8 +75,8 @@ export class OrderedMapMover {
       lastWrite: async ({ version }) => {
         await routes.whenVersion(version);
         routes.check(version);
-        // Wait for transactions that were routed by the previous placement, because they may still
-        // write.
+        // Wait for transactions that were routed with the previous slot map, because they may still
+        // write to the moving maps.
         await own.locks.whenReleased();
         await own.shard.tipDurable();
       },
@@ -104,7 +105,10 @@ export class OrderedMapMover {
     });
   }
 
-  /** Records the move on the meta shard, so that finish() can find its copies after a restart. */
+  /**
+   * Records the planned placement on the meta shard, so that after a restart finish() knows which
+   * shards may have copies of ordered maps to remove.
+   */
   async begin(next: ShardPlacement): Promise<void> {
     if (!next.maps.isMoving) return;
     await this.#own.shard.execute((tx) => {
@@ -113,7 +117,11 @@ export class OrderedMapMover {
     });
   }
 
-  /** Implements DataMoveSteps.copy() on the meta shard. */
+  /**
+   * Makes the future owners copy their ordered maps while the current owners still serve them.
+   * Returns true when no further round is needed. Implements DataMoveSteps.copy() on the meta
+   * shard.
+   */
   async copyAhead(next: ShardPlacement, round: number): Promise<boolean> {
     const { owners, isMoving } = next.maps;
     if (!isMoving) return true;
@@ -175,7 +183,8 @@ export class OrderedMapMover {
     const { routes, links, shard } = this.#own;
     const { map } = routes;
     await links.whenUp(source);
-    // Retry once from the start, because the source may have lost the state of the copy.
+    // If resuming the earlier copy fails, copy once more from the start, because the source shard
+    // may have lost track of its progress.
     const stamp = await this.#pull(source, map).catch(() => this.#pull(source, map));
     await executeWithoutQuotas(shard, (tx) => {
       tx.useReserve();
@@ -207,8 +216,8 @@ export class OrderedMapMover {
     next: ShardPlacement,
     check: () => void,
   ): Promise<IncomingRowTransfer<StoredPlacement>> {
-    // A copy first deletes the local rows of the incoming maps, which would destroy the source's
-    // data.
+    // A copy first deletes the local rows of the incoming maps. If this shard were also the source,
+    // that would destroy the data.
     assert(source !== this.#own.links.own, "A shard must not copy ordered maps from itself");
     const isComing = moving(next, source, this.#own.links.own);
     return this.#rows.begin(source, next.toJSON(), (checkCopy) => {

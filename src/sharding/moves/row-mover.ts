@@ -3,9 +3,9 @@
  * RowMover per model, and can be a source and a target.
  *
  *   begin()       the target removes the remains of earlier copies; the source follows its log
- *   pull()        the target stores the next piece (row-sender.ts)
- *   final pull()  once calls are held or rejected: the source stops at its last write
- *   end()         both forget the copy; the model has switched and drops the old rows, or gives up
+ *   pull()        the target stores the next batch of rows, or *piece* (row-sender.ts)
+ *   final pull()  once client calls are paused or rejected: the source stops at its last write
+ *   end()         both forget the copy; the rows have their new owner, or the move was given up
  *
  * Progress is only in memory: after a restart, a lost link or any error the copy begins again.
  */
@@ -18,8 +18,8 @@ import { applyCopiedRowBatch, RowSender } from "./row-sender.ts";
 import type { CopyProgress, MovingRowSelection, CopiedRowBatch } from "./row-sender.ts";
 
 /**
- * Describes to RowMover how a model's rows move. `What` selects the data to move. `State` is extra
- * data that is sent with each piece.
+ * Describes to RowMover how a data model's rows move. `What` selects the data to move. `State` is
+ * extra data that is sent with each batch of rows.
  */
 export interface RowMoveAdapter<What, State> {
   /** The name of the model's service on the links between processes. */
@@ -31,13 +31,19 @@ export interface RowMoveAdapter<What, State> {
   /** Resolves when the rows cannot change any more, and their last change is durable. */
   lastWrite(what: What): Promise<void>;
   /**
-   * Stores a piece on the target, if its rows must be transformed. By default they are stored
-   * unchanged.
+   * Stores a batch of copied rows on the target shard, if they must be transformed. By default they
+   * are stored unchanged.
    */
   apply?(tx: Transaction, piece: CopiedRowBatch, copy: IncomingRowTransfer<What>): void;
-  /** Stores `state` on the target, in the same operation as the piece. */
+  /**
+   * Stores the source's result of stateOf() on the target shard, in the same operation as the batch
+   * of rows that it came with.
+   */
   store?(tx: Transaction, state: State): void;
-  /** Updates the model's in-memory state on the target, once the piece is durable. */
+  /**
+   * Updates the data model's in-memory state on the target shard, once a batch of copied rows is
+   * durable.
+   */
   rebuild?(piece: CopiedRowBatch, state: State): void;
 }
 
@@ -45,7 +51,10 @@ export interface RowMoveAdapter<What, State> {
 export interface IncomingRowTransfer<What> {
   readonly source: number;
   readonly what: What;
-  /** Steps run one after another, because pieces must be stored in order. */
+  /**
+   * The promise of the transfer's latest step. The next step waits for it, because batches of rows
+   * must be stored in order.
+   */
   lastStep: Promise<unknown>;
 }
 
@@ -116,7 +125,10 @@ export class RowMover<What, State> {
     return copy;
   }
 
-  /** Resolves when the next piece is durable on this shard. */
+  /**
+   * Fetches the next batch of rows from the source shard and stores it. Resolves with the copy's
+   * progress once the batch is durable.
+   */
   pull(
     copy: IncomingRowTransfer<What>,
     options: PullOptions,
@@ -150,7 +162,8 @@ export class RowMover<What, State> {
       check();
       return work(check);
     });
-    // Abandon the transfer after an error, because the source does not send a piece twice.
+    // Abandon the transfer after an error, because a batch of rows may have been lost, and the
+    // source does not send one twice.
     copy.lastStep = done.catch(() => isCurrent() && this.#incoming.delete(copy.source));
     return done;
   }

@@ -13,30 +13,33 @@ import type { Shard } from "../../shard/shard.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 
 /**
- * The size limit for a piece's changed rows, and separately for its scanned rows. The last value
- * may exceed it.
+ * The size limit for each of the two parts of a batch: rows that are resent because they changed,
+ * and rows that are scanned for the first time. The last value may exceed it.
  */
 const PART_BYTES = 512 * 1024;
 /** The estimated overhead of a row, in addition to its value. */
 const ROW_BYTES = 128;
-/** The maximum number and total size of the log records that are read for one piece. */
+/** The maximum number and total size of the log records that are read for one batch of rows. */
 const READ_RECORDS = 4_096;
 const READ_BYTES = 8 * 1024 * 1024;
 /** Reading the log pauses while this many changes are waiting to be sent. */
 const CHANGES_MAX = 16_384;
 /**
- * The sender should send twice as many bytes as clients write. When it falls this many bytes behind
- * that rate, it reports `isOutrun`.
+ * To catch up, the sender should send twice as many bytes as clients write. When it falls this many
+ * bytes behind that rate, it reports that the copy may never finish (`isOutrun`).
  */
 const OUTRUN_BYTES = 4 * 1024 * 1024;
 
 export type KeyRange = readonly [start: Key, end: Key];
 
-/** The rows of a model that move. */
+/** Selects the rows of a data model that move to another shard. */
 export interface MovingRowSelection {
   /** The key ranges that contain the moving rows, in ascending order. */
   readonly ranges: readonly KeyRange[];
-  /** The maximum number of changed rows in a piece, and separately of scanned rows. */
+  /**
+   * The maximum number of rows in each part of a batch: those resent because they changed, and
+   * those scanned for the first time.
+   */
   readonly pieceRows: number;
   has(key: Key): boolean;
   /** Filters the rows by value. A changed row that is no longer accepted is sent as a deletion. */
@@ -46,7 +49,10 @@ export interface MovingRowSelection {
    * next row.
    */
   skip?(key: Key): Key;
-  /** The parts of a deleted range that the target must delete. */
+  /**
+   * Given a range that was deleted on the source shard, returns the subranges that the target shard
+   * must delete.
+   */
   partsOf(deleted: KeyRange): readonly KeyRange[];
 }
 
@@ -103,15 +109,16 @@ export class RowSender {
   }
 
   /**
-   * Returns the next piece, reading the log at most up to the durable record `until`. Throws
-   * OUT_OF_RANGE if the log has been trimmed too far.
+   * Returns the next batch of rows to send, reading the log at most up to the durable record
+   * `until`. Throws OUT_OF_RANGE if the log has been trimmed too far.
    */
   async next(until: number): Promise<CopiedRowBatch> {
     assert(until <= this.#shard.durableIndex, "Only durable records may be copied");
     if (this.#changed.size + this.#deleted.length < CHANGES_MAX) await this.#readLog(until);
     const deleted = this.#deleted.splice(0, this.#moving.pieceRows);
     const rows: PieceRow[] = [];
-    // Send all range deletions first, because a late deletion would remove newer rows.
+    // Send rows only when no range deletion is left in the queue, because a deletion sent later
+    // would remove newer rows on the target.
     if (this.#deleted.length === 0) {
       let bytes = this.#readChanged(rows);
       // Add scanned rows only if the changed rows left room, because two values of the maximum size

@@ -4,6 +4,9 @@
  *
  *   begin ─▶ copy and follow ─▶ hold calls ─▶ switch ─▶ drop the source's rows
  *     └─────────────┴───────────────┴─ on failure ────▶ drop the copy
+ *
+ * The copy follows the source's log to pick up changes. Client calls are paused (held) while the
+ * rows switch to their new owner.
  */
 import type { LocalShardServices } from "../links/local-shard.ts";
 
@@ -16,7 +19,10 @@ export interface DataMoveSteps<Placed> {
    * enough to copy while client calls are paused.
    */
   copy(round: number): Promise<boolean>;
-  /** Makes new calls wait. This is the last step that can cancel the move. */
+  /**
+   * Pauses new client calls on the moving data, and returns its new placement. This is the last
+   * step whose failure cancels the move.
+   */
   hold(): Promise<Placed>;
   /** Stores the new owner durably. It may be repeated. */
   switchTo(placed: Placed): Promise<void>;

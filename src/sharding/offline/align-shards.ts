@@ -32,7 +32,7 @@ import { storedShardCount } from "../../engine/layout/rows.ts";
 import { awaitWithTimeout } from "../../ports/sleep.ts";
 import type { StoppedShard } from "./stopped-shards.ts";
 
-/** The timeout for closing the connections, in case a server hangs. */
+/** The timeout for closing the NATS connections, in case a NATS server hangs. */
 const CLOSE_MS_MAX = 250;
 
 export interface AlignShardsDependencies extends Pick<
@@ -51,7 +51,8 @@ type InTime = NonNullable<ApplyLogDependencies["inTime"]>;
 type Connected = StoppedShard & DetachConnection;
 
 /**
- * Aligns the shards and returns the log position of each. Throws UNAVAILABLE or INVALID_ARGUMENT.
+ * Applies the shards' logs up to mutually consistent positions, and returns the position of each.
+ * Throws UNAVAILABLE or INVALID_ARGUMENT.
  */
 export async function alignShardsToConsistentCut(
   shards: readonly StoppedShard[],
@@ -105,8 +106,8 @@ async function reachCut(
 ): Promise<ShutdownPosition[]> {
   const { disk } = deps;
   const meta = must(shards[META_SHARD]);
-  // Erase the previously recorded log positions first. An interrupted flush leaves a store that
-  // reports its old position but has newer run files.
+  // Erase the previously recorded log positions first. After an interrupted flush, a store would
+  // still seem to match them: it reports its old position, but has files with newer data.
   await nodeStateFile(disk, meta.path).write({ log: meta.logMadeAt });
   const reaching = shards.map(async ({ path, base, log, logMadeAt }, shard) => {
     const stopped = await applyClusterLogUpTo(path, must(cut[shard]), {

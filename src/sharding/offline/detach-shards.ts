@@ -1,8 +1,8 @@
 /**
- * Converts the directory of a cluster node with several shards into a standalone database, at a
- * consistent cut of the logs (align-shards.ts). Shard 0 is converted last: until then it stores the
- * cut, and no server opens it. A detached shard cannot advance to another cut, so an interrupted
- * run resumes at the same cut.
+ * Converts the directory of a cluster node with several shards into a standalone database, at
+ * mutually consistent positions in the shards' logs (align-shards.ts). Shard 0 is converted last:
+ * until then it stores these positions, and no server opens it. A converted shard cannot apply more
+ * of the cluster's log, so an interrupted run resumes with the same positions.
  */
 import { must } from "../../base/assert.ts";
 import { CronosError } from "../../base/errors.ts";
@@ -23,8 +23,8 @@ export interface DetachShardsOptions extends Omit<DetachOptions, "connect"> {
 }
 
 /**
- * Detaches all shards that are not standalone yet. Throws INVALID_ARGUMENT if no consistent cut is
- * available.
+ * Detaches all shards that are not standalone yet. Throws INVALID_ARGUMENT if they cannot be
+ * brought to mutually consistent log positions.
  */
 export async function detachShardsFromCluster(
   dataDir: string,
@@ -50,8 +50,8 @@ export async function detachShardsFromCluster(
 }
 
 /**
- * Returns each shard's recorded log position, or undefined if a shard is not at the recorded cut.
- * Standalone shards need no position.
+ * Returns the log position at which each shard stopped, or undefined unless all are at the mutually
+ * consistent positions that shard 0 has recorded. Standalone shards need no position.
  */
 function recordedEnds(
   shards: readonly StoppedShard[],

@@ -41,7 +41,7 @@ export class LoadBalancer {
   mode: () => BalancerMode = () => "on";
   readonly #deps: LoadBalancerDependencies;
   readonly #kinds: MovableUnitProvider[] = [];
-  /** The load of each shard in the last round. */
+  /** The operations per second on each shard's topics and buckets, as last measured. */
   #loads: ReadonlyMap<number, number> = new Map();
   /**
    * The ids of the topics and buckets whose move has failed. They are skipped until no other move
@@ -103,7 +103,8 @@ export class LoadBalancer {
 
   async #round(): Promise<void> {
     const { links } = this.#deps;
-    // A shard that does not answer would look idle, so the round is skipped.
+    // Skip this round of balancing if the measurement fails, because a shard that does not answer
+    // would look idle.
     const units = await this.#measure().catch(() => undefined);
     if (units !== undefined && !links.isClosed) {
       this.#loads = loadsByShard(units);

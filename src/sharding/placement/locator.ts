@@ -33,8 +33,8 @@ export function createShardLocator(deps: LocatorDependencies): ShardLocator {
   const ask = async (shard: number): Promise<void> => {
     if (links.own === META_SHARD) processes.set(shard, await service.call(shard, "process"));
   };
-  // Ignore a failure. A process of the previous software version lacks this call, and clients then
-  // do not connect to it directly.
+  // Ask each shard that connects for its endpoint, and ignore a failure. A process that runs an
+  // older CronosDB release lacks this call, and clients then do not connect to it directly.
   links.onUp((shard) => void ask(shard).catch(() => {}));
   links.onDown((shard) => processes.delete(shard));
   return {

@@ -25,10 +25,11 @@ export interface MovableUnit {
   /** Operations per second: events published, documents read or written. */
   readonly load: number;
   mayMove(): boolean;
-  /** Moves the unit to shard `to`. Rejects if the move fails. */
+  /** Moves this shard's part of the topic or bucket to shard `to`. Rejects if the move fails. */
   move(to: number): Promise<void>;
   /**
-   * Returns a part of the unit that has about this load and can move separately, if there is one.
+   * Returns a subset of this topic or bucket that has about the given load and can move separately,
+   * if there is one.
    */
   part?(load: number): MovableUnit | undefined;
 }
@@ -40,8 +41,8 @@ export function loadsByShard(units: readonly MovableUnit[]): Map<number, number>
 }
 
 /**
- * Returns the next move, if any. `targets` are the shards that may receive units, and `skipped` has
- * the ids of units that must not move.
+ * Returns the topic or bucket to move next and its destination, if any. `targets` are the possible
+ * destination shards, and `skipped` has the ids of the `units` that must not move.
  */
 export function chooseNextMove(
   units: readonly MovableUnit[],

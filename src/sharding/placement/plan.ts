@@ -20,8 +20,8 @@ export interface ShardPlan extends ReplicaAssignment {
   /** The intended owner of each hash slot. This map never has slots in transit. */
   readonly map: SlotMap;
   /**
-   * The highest number of shards that the cluster has had. Their logs remain, so drained shards
-   * keep running.
+   * The highest number of shards that the cluster has had. That many keep running, even those that
+   * no longer own hash slots, because their logs remain.
    */
   readonly kept: number;
   /** The nodes that should lead no shard. If `replicas` is set, they store only the meta shard. */
@@ -57,7 +57,7 @@ export function withShardCount(plan: ShardPlan, count: number): ShardPlan {
 
 /**
  * Removes the cluster settings from the plan of a database that was detached or restored from a
- * cluster, so that drained shards can be removed.
+ * cluster. They would keep shards that own no hash slots from being removed.
  */
 export function withoutClusterSettings(plan: ShardPlan): ShardPlan {
   const isAlone = plan.kept === 1 && plan.replicas === undefined;
@@ -69,7 +69,10 @@ export function withReplicaCount(plan: ShardPlan, count: ReplicaCount): ShardPla
   return { ...plan, replicas: undefined, holders: undefined };
 }
 
-/** Returns a plan in which `count` more shards own hash slots. Drained shards are reused first. */
+/**
+ * Returns a plan in which `count` more shards own hash slots. Existing shards that own none are
+ * reused first.
+ */
 export function withAddedShards(plan: ShardPlan, count: number): ShardPlan {
   const { owners } = plan.map;
   const free = shardNumbers(SHARDS_MAX).filter((shard) => !owners.includes(shard));

@@ -3,9 +3,9 @@
  * processes.
  *
  *   meta shard ── body ──▶ any process: known series only ── points ──▶ their owners
- *        └─ other bodies: parses them, uses the outbox, and sends the series ids to all processes
+ *        └─ other bodies: parses them, queues the points, and sends the series ids to all processes
  *
- * A body that a client has sent to another process is *held* and parsed in that process.
+ * A request body that a client has sent to another process is kept (*held*) and parsed there.
  *
  * A process stores nothing unless it can parse the whole body, so errors and new series are always
  * handled by the meta shard.
@@ -52,8 +52,9 @@ interface Body extends Omit<LineIngestInput, "report"> {
 
 interface Calls {
   /**
-   * Parses and stores a body. Returns undefined, without storing anything, if it has a line that
-   * this process cannot resolve.
+   * Parses and stores the line protocol of one write request, and returns the numbers of points
+   * read and stored. Returns undefined, without storing anything, if a line cannot be parsed with
+   * this process's cached series.
    */
   read(body: Body, heldId?: number): Pick<WriteReport, "read" | "stored"> | undefined;
   learn(generation: string, lesson: LineParserMetadata): void;
@@ -78,10 +79,11 @@ export class LineProtocolDistributor {
   readonly #deps: LineDistributorDependencies;
   readonly #service: ShardRpcClient<Calls>;
   /**
-   * The ids of the databases whose last locally parsed body had no new series and no unusual lines.
+   * The ids of the databases whose writes may be parsed in other processes, because the last
+   * request parsed here had no new series and no lines that needed the full parser.
    */
   readonly #stableDatabases = new Set<number>();
-  /** The number of bodies that each process is parsing. */
+  /** The number of write requests that each process is parsing. */
   readonly #load: number[] = [];
   readonly #held = new Map<number, Uint8Array>();
   #lastHeld = 0;
@@ -100,8 +102,8 @@ export class LineProtocolDistributor {
   }
 
   /**
-   * Writes a body in the least busy process if possible, and otherwise calls `writeHere`. See
-   * LineWriteOffloader.
+   * Has the least busy process parse and store a request's line protocol if possible, and otherwise
+   * calls `writeHere`. See LineWriteOffloader.
    */
   async write(source: LineIngestInput, writeHere: () => Promise<void>): Promise<void> {
     const { database, report } = source;
@@ -115,7 +117,10 @@ export class LineProtocolDistributor {
     await this.#broadcastSeries(source);
   }
 
-  /** Writes a body whose bytes another process holds. Returns false if nothing was stored. */
+  /**
+   * Has the process that received a write request, and still has its lines, parse and store them.
+   * Returns false if nothing was stored.
+   */
   async writeHeld(source: LineIngestInput, held: RemoteWriteBodyRef): Promise<boolean> {
     const isCalm = this.#mayBypass(source) && this.#stableDatabases.has(source.database.id);
     if (isCalm && (await this.#writeElsewhere(source, held))) return true;
@@ -137,7 +142,8 @@ export class LineProtocolDistributor {
     const { spread, bypass, links, shard } = this.#deps;
     if (!spread.allowsDirectWrites) return false;
     const areUp = spread.map.shards.every((each) => {
-      // A shard that is being handed over still has its link, so check whenUp() too.
+      // A shard that is changing its leader still has its link, so also check that whenUp() has
+      // nothing to wait for.
       return links.linkToken(each) !== undefined && links.whenUp(each) === undefined;
     });
     return areUp && shard.isCurrent && shard.cause === undefined && bypass.allows(policy.id);
@@ -146,8 +152,8 @@ export class LineProtocolDistributor {
   async #writeElsewhere(source: LineIngestInput, held?: RemoteWriteBodyRef): Promise<boolean> {
     const { spread, writer } = this.#deps;
     const { generation } = writer;
-    // Drain the outbox first, so that points that were acknowledged earlier cannot overwrite these
-    // points.
+    // First wait until the points queued for their shards (the outbox) are delivered. This write
+    // bypasses that queue, so those older points could otherwise overwrite it.
     const isDrained = await spread.outbox.drained()?.catch(() => false);
     if (isDrained === false || generation !== writer.generation) return false;
     if (!this.#mayBypass(source)) return false;
@@ -166,7 +172,8 @@ export class LineProtocolDistributor {
 
   #leastBusy(): number {
     const loadOf = (process: number): number => this.#load[process] ?? 0;
-    // The meta shard wins ties, because sending the body to another process costs a copy.
+    // Prefer the meta shard when loads are equal, because it already has the request's body, and
+    // sending that to another process costs a copy.
     return this.#deps.spread.map.shards.reduce((best, each) => {
       return loadOf(each) < loadOf(best) ? each : best;
     }, META_SHARD);
@@ -185,8 +192,8 @@ export class LineProtocolDistributor {
 }
 
 /**
- * Parses bodies with cached series ids, and sends the points to their shards. Every process has
- * one.
+ * Parses the line protocol of write requests with cached series ids, and sends the points to their
+ * shards. Every process has one.
  */
 class BodyReader {
   readonly #deps: LineDistributorDependencies;
@@ -197,7 +204,8 @@ class BodyReader {
   constructor(deps: LineDistributorDependencies) {
     this.#deps = deps;
     deps.links.onDown((shard) => {
-      // A restarted meta shard reuses generation numbers, so the cache must be cleared.
+      // Clear the cached series ids. A restarted meta shard reuses the generation numbers that
+      // identify its catalog's state, so outdated ids could look valid.
       if (shard === META_SHARD) this.#known = undefined;
     });
   }

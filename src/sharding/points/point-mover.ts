@@ -2,11 +2,11 @@
  * Moves time series points to the shards that a slot map assigns, while clients use them. Runs on
  * the meta shard.
  *
- *   store the transitional map ─▶ copy the points ─▶ store the settled map ─▶ sources drop them
+ *   store the transitional map ─▶ copy the points ─▶ store the final map ─▶ sources drop them
  *
- * During the move, new points go to both shards. Each piece is copied in sequence with the outbox's
- * deliveries, so it never overwrites a newer value. Copying twice is harmless, so after a restart
- * the copy starts over.
+ * During the move, new points go to both shards. Each batch is copied between two deliveries from
+ * the queue of new points (the outbox), so it never overwrites a newer value. Copying twice is
+ * harmless, so after a restart the copy starts over.
  */
 import { allSettledOrThrow } from "../../engine/common/all-settled-or-throw.ts";
 import { encodeJsonBytes } from "../../models/series/catalog/catalog-rows.ts";
@@ -22,7 +22,7 @@ import { pointCleanupSlotMapKey, decodeSlotMap } from "../../engine/layout/rows.
 import type { SeriesModels } from "../../engine/series/state/series-models.ts";
 import { seriesHashSlot } from "../../engine/series/points/point-calls.ts";
 
-/** The maximum number of series in one piece of the copy. */
+/** The maximum number of series whose points are copied in one batch. */
 const PIECE_SERIES = 1_024;
 
 interface CopyTask {
@@ -30,8 +30,8 @@ interface CopyTask {
   readonly measurement: Measurement;
   readonly policy: RetentionPolicy;
   /**
-   * The series ids to copy, in ascending order. If undefined, all series are copied, and each piece
-   * waits for running deletes.
+   * The series ids to copy, in ascending order. If undefined, all moving series are copied, and
+   * each batch waits for running deletes.
    */
   readonly only: Uint32Array | undefined;
 }
@@ -53,8 +53,8 @@ export class PointMover {
   hasReached(wanted: SlotMap): boolean {
     const { points, spread } = this.#models;
     const isClean = this.#shard.tip.get(pointCleanupSlotMapKey) === undefined;
-    // A move to a single shard is complete only when the outbox of points is empty too, because an
-    // unsharded database never delivers it.
+    // A move to a single shard is complete only when the queue of points to deliver to shards (the
+    // outbox) is empty too, because an unsharded database never processes that queue.
     return spread.map.hasReached(wanted) && isClean && points.isSpread === wanted.shards.length > 1;
   }
 
@@ -73,8 +73,9 @@ export class PointMover {
     await spread.whenReachable(next.shards);
     await spread.outbox.betweenRounds(() => {
       return this.#shard.execute((tx) => {
-        // Points that predate shard groups are assigned to groups now, while this shard still has
-        // all time windows.
+        // Assign shard groups (InfluxDB's time ranges) to points that were stored before the
+        // catalog tracked them. Do it before the move, while this shard still has the time windows
+        // of all points.
         catalog.initializeShardGroups(tx, () => storage.windows());
         spread.setMap(tx, next);
       });
@@ -133,8 +134,9 @@ export class PointMover {
         ids = this.#movingIds(what).filter((id) => id >= next);
         generation = index.generation;
       }
-      // Also stop if the move has ended, which can happen while points are copied on behalf of a
-      // DELETE. The source shard gets no new points after that.
+      // Stop if nothing is left to copy or the move has ended. A copy made for a DELETE can outlast
+      // the move, and would then read outdated points, because the source shard no longer gets
+      // writes.
       if (ids.length === 0 || !this.#policyExists(what) || !spread.map.isMoving) return false;
       const seriesIds = ids.subarray(0, PIECE_SERIES);
       const reached = await this.#copyPiece(
@@ -187,8 +189,9 @@ export class PointMover {
         service.call(source, "keepOnly", spread.map.toJSON()),
       );
     }
-    // Empty the outbox before deleting the `pointCleanupSlotMapKey` row. Without that row, a single
-    // shard opens as an unsharded database, which never delivers the outbox.
+    // Deliver all points queued for shards (the outbox) before deleting the
+    // `pointCleanupSlotMapKey` row. Without that row, a single shard opens as an unsharded
+    // database, which never processes that queue.
     while (spread.map.shards.length === 1 && spread.isInUse)
       await spread.outbox.betweenRounds(() => {});
     await this.#shard.execute((tx) => {

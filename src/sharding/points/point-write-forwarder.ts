@@ -40,8 +40,8 @@ interface Written {
 interface Calls {
   write(sender: Sender, request: LineWriteRequest): Written;
   /**
-   * Requests a write of lines that the sender holds. Returns undefined if nothing was stored and
-   * the sender must send the lines.
+   * Requests a write without sending its lines, which the sender keeps under `heldId` to parse them
+   * itself. Returns undefined if nothing was stored and the sender must send the lines.
    */
   offer(sender: Sender, request: LineWriteRequest, heldId: number): Written | undefined;
 }

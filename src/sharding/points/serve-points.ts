@@ -68,8 +68,8 @@ export function servePointShardCalls(
     await shard.tipDurable();
     return answer;
   };
-  // A call keeps running after its link has closed. These queues keep calls on the next link from
-  // overtaking it.
+  // These queues run calls in order of arrival. A call keeps running after its link has closed, so
+  // one that is sent after a reconnect could otherwise overtake it.
   const changes = new SerialQueue();
   const cleanings = new SerialQueue();
   return links.offer<PointShardRpcMethods>("points", {
@@ -97,8 +97,8 @@ export function servePointShardCalls(
 }
 
 /**
- * Applies outbox deliveries in order. Like store(), it returns promises that resolve when the
- * writes are durable.
+ * Applies, in order, the writes and removals of points that the meta shard has queued for this
+ * shard in its outbox. Like store(), it returns promises that resolve when the writes are durable.
  */
 async function apply(
   deliveries: readonly KeyedOutboxEntry[],
@@ -108,8 +108,9 @@ async function apply(
   const { shard, models } = deps;
   const applied = (): Key => {
     const key = keyFromBytes(shard.tip.get(lastAppliedOutboxEntryKey) ?? new Uint8Array());
-    // Ignore a stored position at or beyond `end`. It means that a repair has truncated the meta
-    // shard's log, so outbox keys are being reused.
+    // Ignore the key of the last applied entry if it is at or beyond `end`, the end of the meta
+    // shard's delivery queue. A repair has then truncated the meta shard's log, and new entries are
+    // reusing old keys.
     return key < end ? key : "";
   };
   let before: Key = "";
@@ -121,8 +122,8 @@ async function apply(
     const operation = (tx: Transaction): void => {
       if (applied() < before) throw new CronosError("UNAVAILABLE", "A write of points was lost");
       if (key <= applied()) return;
-      // Use the disk reserve: the deliveries are already committed, and block later drops that
-      // would free space.
+      // Use the reserved disk space if necessary. The meta shard has already committed this entry,
+      // and refusing it would block the drops queued behind it, which would free space.
       tx.useReserve();
       tx.put(lastAppliedOutboxEntryKey, keyToBytes(key));
       if (entry.kind === "points") write(tx, entry.batch, deps);

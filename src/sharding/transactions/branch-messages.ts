@@ -20,8 +20,8 @@ export interface BranchBeginRequest {
    */
   readonly claimsAll?: boolean;
   /**
-   * The lock names of events and documents to wait for along with `lock`. An earlier attempt passed
-   * them to Branch.hold() and found them taken.
+   * The lock names of events and documents to wait for along with `lock`. An earlier attempt of the
+   * transaction needed them (see TransactionBranch.hold()) and found them locked.
    */
   readonly names?: StoredKeyRangeSet | undefined;
   /**
@@ -39,7 +39,10 @@ export interface BranchCommitRequest {
   readonly among?: "writers" | "readers" | undefined;
   /** Whether the transaction is read-only and has a consistent snapshot of all shards. */
   readonly isAligned?: boolean;
-  /** The commit stamp with the highest priority among the prepared shards. */
+  /**
+   * The highest-priority commit stamp that the other shards returned when they prepared. This shard
+   * uses it if it outranks its own. See `commitStampPriorities`.
+   */
   readonly stamp?: PrioritizedCommitStamp | undefined;
 }
 

@@ -43,14 +43,16 @@ import {
 import type { PreparedTransactionStore } from "./prepared.ts";
 import { allDocumentRowsRange, DocumentReadWriteSet } from "./document-read-write-set.ts";
 
-/** How long a branch keeps its lock without a message from the coordinator. */
+/**
+ * How long a transaction keeps its key lock on this shard without a message from its coordinator.
+ */
 const LOCK_MS_MAX = 10_000;
 const allKeys: KeyLockRequest = { names: undefined, isWrite: true };
 
 export interface TransactionBranchDependencies extends CommandAdmissionDependencies {
   readonly prepared: PreparedTransactionStore;
   readonly decisions: CommitDecisionStore;
-  /** The branches that are open, by the ids of their transactions. */
+  /** This shard's parts (branches) of the transactions in progress, by transaction id. */
   readonly open: Map<string, TransactionBranch>;
 }
 
@@ -70,7 +72,7 @@ interface OpenTransaction extends Omit<BranchBeginRequest, "lock">, TransactionA
 
 const bySession = new WeakMap<Session, TransactionBranch>();
 
-/** Returns the branch of a session whose command was routed to this shard. */
+/** Returns the `TransactionBranch` that wraps a session whose command was routed to this shard. */
 export function transactionBranchOf(session: Session): TransactionBranch {
   return must(bySession.get(session));
 }
@@ -88,16 +90,16 @@ export class TransactionBranch {
   /** Called when the client has disconnected. */
   onClose: (() => void) | undefined;
   /**
-   * Handles TransactionBranchCalls.enlist(). It is set only on the branch in the coordinator's
-   * process.
+   * Adds a shard to the client's transaction, for TransactionBranchCalls.enlist(). It is set only
+   * in the coordinator's process.
    */
   onEnlist: ((id: string, shard: number, isWrite: boolean) => void) | undefined;
   readonly #host: TransactionBranchDependencies;
   readonly #coordinator: number;
   #open: OpenTransaction | undefined;
   /**
-   * The rows of the last transaction, if it had a conflict. The next transaction is then a retry
-   * with priority.
+   * The document rows that the client's last transaction used, if it failed with a conflict. The
+   * next transaction then counts as its retry, and has priority over other writers.
    */
   #failedRows: ReadWriteSet | undefined;
 
@@ -115,7 +117,7 @@ export class TransactionBranch {
 
   /**
    * Throws if a forwarded call belongs to a transaction that has ended here. A rollback can
-   * overtake a call that waits, which would then be committed alone.
+   * overtake a waiting call, whose writes would then be committed outside of any transaction.
    */
   checkTransaction(id: string | undefined): void {
     if (id !== undefined && id !== this.#open?.id) throw ended();
@@ -154,8 +156,8 @@ export class TransactionBranch {
     open.lock = wanted && locks.take(wanted);
     await open.lock?.granted;
     this.#stillOpen(open);
-    // Lock the documents and events now. Waiting for them later, with locks on lower-numbered
-    // shards, could deadlock.
+    // Lock the documents and events now, because locks must be taken from the highest shard down.
+    // Waiting for them later, while holding locks on lower-numbered shards, could deadlock.
     if (open.claimsAll === true || open.isExclusive === true)
       await this.#claim(open, allKeysReadWriteSet);
     else if (open.names !== undefined) await this.#claim(open, open.rows);
@@ -188,8 +190,9 @@ export class TransactionBranch {
   }
 
   /**
-   * Makes a retry wait for prepared transactions on its rows, and then renews its snapshot. The
-   * preceding retry gives up its priority when it prepares, before its writes are visible.
+   * If this transaction retries one that had a conflict, waits for prepared transactions on the
+   * same rows, and then renews the snapshot. Retries take turns, but the one ahead ends its turn
+   * when it prepares, before its writes are visible.
    */
   async #awaitPredecessor(open: OpenTransaction): Promise<void> {
     const rows = this.#failedRows;
@@ -213,8 +216,8 @@ export class TransactionBranch {
   }
 
   /**
-   * Adds a lock name or range. Other transactions that use it wait while this transaction is
-   * prepared.
+   * Adds a lock name, or the range from `name` to `end`, to the transaction's write set. Other
+   * transactions that use it wait while this transaction is prepared.
    */
   hold(name: Key, end?: Key): void {
     if (end === undefined) this.#open?.rows.writes.put(name);
@@ -222,9 +225,9 @@ export class TransactionBranch {
   }
 
   /**
-   * Locks the names passed to hold() without waiting, because a transaction that has key locks
-   * could deadlock. Returns the names if they are not free; the transaction must then restart and
-   * lock them in begin().
+   * Tries to lock the names passed to hold(). It does not wait, because waiting while holding key
+   * locks could deadlock. Returns the names if they are not free; the transaction must then restart
+   * and lock them in begin().
    */
   tryClaim(): StoredKeyRangeSet | undefined {
     const open = must(this.#open);
@@ -257,9 +260,9 @@ export class TransactionBranch {
   }
 
   /**
-   * Prepares the transaction, which promises to commit if the commit-point shard `decider` does.
-   * Rejects with CONFLICT if validation fails. It yields to retries with priority only if it
-   * `holdsNothing` on any shard, because they may need its locks.
+   * Prepares the transaction: this shard promises to commit if `commitPointShard` does. Rejects
+   * with CONFLICT if validation fails. It lets retried transactions with priority go first only if
+   * it has no locks on any shard (`holdsNothing`), because they may need those locks.
    */
   prepare(
     commitPointShard: number,
@@ -308,8 +311,8 @@ export class TransactionBranch {
     const isAlone = among === undefined && open.lock === undefined;
     const isInDoubt = (): boolean => open.inDoubtReads?.affect(transaction, open.rows) === true;
     if (isAlone && (transaction.hasWrites || request.isAligned === true || !isInDoubt())) {
-      // The commit must wait for prepared transactions that hold rows which this transaction has
-      // read. Nothing is ever prepared on the meta shard.
+      // Make the commit wait for prepared transactions that have locked rows which this transaction
+      // has read. The meta shard skips this, because no transaction is ever prepared there.
       if (transaction.hasWrites && links.own !== META_SHARD) {
         const needed = requiredKeyLocksOf(transaction);
         transaction.checkAtCommit(() => {
@@ -323,7 +326,8 @@ export class TransactionBranch {
     if (among === "writers") transaction.atCommit((tx) => decisions.commit(tx, open.id));
     const { hasWrites } = transaction;
     const { place } = await this.#end(request, (operation, _open, lock) => {
-      // A read-only branch writes no record, so it succeeds even on a full disk.
+      // Write no log record if the transaction only read on this shard, so that it succeeds even on
+      // a full disk.
       if (hasWrites) locks.asHolder(lock, () => shard.run(operation));
       const durable = hasWrites
         ? shard.tipDurable()
@@ -389,8 +393,9 @@ export class TransactionBranch {
   }
 
   /**
-   * Collects the document rows that the transaction has used. The meta shard skips this, because
-   * nothing is ever prepared there.
+   * Collects the document rows that the transaction has used, to check them against prepared
+   * transactions. The meta shard skips this: it always decides a two-phase commit, so nothing is
+   * prepared there.
    */
   #recordRows(): void {
     if (this.#host.links.own === META_SHARD) return;

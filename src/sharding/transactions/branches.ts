@@ -1,6 +1,6 @@
 /**
- * Keeps this shard's transaction branches (branch.ts) for the clients of all processes, and serves
- * the calls that coordinators make to them.
+ * Keeps this shard's part of each client's transaction (a branch, see branch.ts) for the clients of
+ * all processes, and serves the calls that transaction coordinators make to them.
  */
 import type { ShardRpcClient } from "../../cluster/shard-link-manager.ts";
 import type { Key } from "../../base/key.ts";
@@ -41,14 +41,20 @@ export interface KeyWatchRequest extends Pick<KeyOperationRequest, "namespace" |
   readonly key: Key;
 }
 
-/** Identifies a transaction's branch on any shard. */
+/**
+ * Identifies a transaction on any of its shards, by its coordinator's process and client number and
+ * its own id.
+ */
 export interface TransactionBranchAddress {
   readonly process: number;
   readonly client: number;
   readonly id: string;
 }
 
-/** In these calls, `client` identifies a coordinator within its process. */
+/**
+ * The calls that drive one shard's part of a transaction. `client` identifies the transaction's
+ * coordinator within its process.
+ */
 export interface TransactionBranchCalls {
   begin(client: number, request: BranchBeginRequest): boolean;
   keepAlive(client: number): void;
@@ -56,8 +62,8 @@ export interface TransactionBranchCalls {
   /** Returns when an entry of an ordered map has changed, or the client has disconnected. */
   watch(client: number, request: KeyWatchRequest): void;
   /**
-   * Makes the commit fail unless the namespaces have these ids after the commit-time operations
-   * that were queued so far.
+   * Adds a check that fails the commit unless the namespaces have these ids. It runs at commit,
+   * after the operations that were deferred to the commit so far.
    */
   assume(client: number, namespaces: readonly ExpectedNamespaceResolution[]): void;
   prepare(
@@ -78,8 +84,8 @@ export interface TransactionBranchCalls {
    */
   moved(id: string): void;
   /**
-   * Commits or aborts a prepared transaction. If `isCommitted` is undefined, the shard asks the
-   * commit-point shard.
+   * Commits or aborts a prepared transaction. If `isCommitted` is undefined, the receiver asks the
+   * shard whose commit decides the outcome.
    */
   finish(id: string, isCommitted: boolean | undefined): void;
   /** Fetches those of the keys that are still on their former shards. */
@@ -92,7 +98,7 @@ export interface TransactionBranchCalls {
 export class TransactionBranchServer {
   readonly service: ShardRpcClient<TransactionBranchCalls>;
   readonly #host: TransactionBranchDependencies;
-  /** The branches, by process and client. */
+  /** Each client's session and transaction state on this shard, by process and client number. */
   readonly #all: Map<number, TransactionBranch>[];
   /**
    * Maps a session's context objects to its process and client, to attribute operations. See
@@ -145,7 +151,8 @@ export class TransactionBranchServer {
   }
 
   /**
-   * Returns a client's branch, and creates it on first use. Local clients pass their own session.
+   * Returns a client's session and transaction state on this shard, and creates it on first use.
+   * Local clients pass their own session.
    */
   of(process: number, client: number, session?: Session): TransactionBranch {
     const known = this.find(process, client);

@@ -28,10 +28,11 @@ export interface CommandKeyUsage {
   /** Other numbered databases in which the command uses the same keys. */
   readonly databases?: readonly number[];
   /**
-   * The header rows to add to the lock that the transaction already holds. See discovered-locks.ts.
+   * More keys, named by their header rows, to add to the lock that the transaction already holds.
+   * See discovered-locks.ts.
    */
   readonly further?: readonly Key[];
-  /** The entries of the namespace's ordered map. */
+  /** The entries that the command uses in the namespace's ordered map. */
   readonly entries?: OrderedMapEntryKeys | undefined;
   readonly isWrite: boolean;
   /** The version of the slot map with which the command was routed. */
@@ -55,8 +56,8 @@ export interface CommandAdmissionDependencies extends LocalShardServices {
 export interface TransactionAdmissionState extends Pick<BranchBeginRequest, "id" | "version"> {
   lock: KeyLock | undefined;
   /**
-   * Whether hash slots were moving when the snapshot was taken, so that keys may arrive which it
-   * lacks.
+   * Whether hash slots were moving when the transaction took its snapshot. If so, the snapshot
+   * lacks any keys that move to this shard later.
    */
   mayMiss: boolean;
   /** The source shards whose ordered maps had not arrived when the snapshot was taken. */
@@ -83,7 +84,10 @@ export class CommandAdmission {
     this.#open = open;
   }
 
-  /** This shard's number, and the slot map that the branch uses. */
+  /**
+   * This shard's number, and the slot map for the client's commands: the one under which its
+   * transaction took its lock, or else the current one.
+   */
   get routing(): { readonly own: number; readonly map: ShardPlacement } {
     const open = this.#open;
     const { routes, links } = this.#host;
@@ -171,8 +175,8 @@ export class CommandAdmission {
   }
 
   /**
-   * Adds keys to the lock, or aborts. No keys can be added after the slot map has changed, because
-   * they may have moved.
+   * Adds keys to the transaction's lock, or aborts the transaction if that needs waiting. No keys
+   * can be added after the slot map has changed, because they may have moved.
    */
   #extend(lock: KeyLock, names: readonly Key[], version: number): void {
     const { locks, routes } = this.#host;
@@ -199,8 +203,8 @@ export class CommandAdmission {
   }
 
   /**
-   * Aborts if one of the keys arrived after the snapshot was taken, because it would appear not to
-   * exist.
+   * Aborts the transaction if one of the keys moved to this shard after the snapshot was taken,
+   * because the key would appear not to exist.
    */
   #checkInSnapshot(names: readonly Key[] | undefined): void {
     const { transaction } = this.#session;

@@ -23,11 +23,14 @@ import { abortReasonProcessDown, transactionAbortedError } from "../links/local-
 import type { TransactionBranchDependencies } from "./branch.ts";
 import { applyPreparedWrites, DryRunExecutor } from "./prepared-writes.ts";
 
-/** How long a slow process can delay the writes of the others, in each try. */
+/**
+ * The longest time for which a shard delays acknowledging writes while it waits for the other
+ * shards to take their snapshots, in each successive attempt.
+ */
 const DELAYS_MS = [100, 400, 1_600];
 /**
- * The fraction of the write delay within which all shards must take their snapshots. It is below 1
- * because clocks run at slightly different rates.
+ * All shards must take their snapshots within this fraction of the time for which they delay
+ * acknowledging writes (`DELAYS_MS`). It is below 1 because clocks run at slightly different rates.
  */
 const USABLE_PART = 0.9;
 
@@ -37,8 +40,8 @@ type Taken = ReadonlyMap<number, readonly InDoubt[]>;
 
 interface Calls {
   /**
-   * Adds a transaction to the meta shard's next round. Returns the shards on which it got the
-   * consistent snapshot.
+   * Includes a transaction the next time that the meta shard has all shards take snapshots. Returns
+   * the shards on which it got the consistent snapshot.
    */
   join(id: string): readonly number[];
   take(round: number, ids: readonly string[], delayMs: number): readonly InDoubt[];
@@ -51,7 +54,10 @@ interface Calls {
 
 /** One shard's state in a round of taking snapshots on all shards. */
 interface Part {
-  /** The round's own snapshot, which stays readable after the member transactions end. */
+  /**
+   * A separate snapshot of the same state that the transactions in `members` got. It stays readable
+   * after they end.
+   */
   readonly state: InteractiveTransaction;
   readonly members: readonly InteractiveTransaction[];
 }
@@ -63,8 +69,8 @@ type Host = Pick<
 
 export class CrossShardSnapshotService {
   /**
-   * Delays the acknowledgement of writes while a round takes its snapshots. See
-   * CrossShardHooks.copying().
+   * Delays the acknowledgement of writes until all shards have taken their snapshots. It is
+   * undefined at other times. See CrossShardHooks.copying().
    */
   delay: (() => Promise<void>) | undefined;
   readonly #host: Host;
@@ -87,8 +93,9 @@ export class CrossShardSnapshotService {
       end: (_from, round) => this.#end(round),
     });
     host.links.onDown((shard) => {
-      // End all snapshot rounds, but keep delaying acknowledgements until the timeout. The meta
-      // shard may not have noticed the lost link, and may still rely on that delay.
+      // If the link to the meta shard is lost, release the snapshots taken for it, but keep
+      // delaying write acknowledgements until the timeout. The meta shard may not have noticed the
+      // loss, and may still rely on that delay.
       if (shard === META_SHARD) for (const round of this.#parts.keys()) this.#end(round);
     });
   }
@@ -188,8 +195,8 @@ export class CrossShardSnapshotService {
     const { state } = this.#partOf(round);
     const { current } = this.#host.shard;
     const found = ids.filter((id) => !state.lacks(commitDecisionPrefix + id));
-    // Wait until the decisions are durable, because readers on other shards would not learn of a
-    // rollback here.
+    // Wait until these commits are durable before reporting them. If a failed write undid them
+    // here, readers on other shards would not learn of it.
     const isDurable = found.every((id) => current.get(commitDecisionPrefix + id) !== undefined);
     if (!isDurable) await state.pending?.settled;
     return found;

@@ -51,7 +51,7 @@ export interface CoordinatorDependencies extends LocalShardServices {
   readonly snapshots: CrossShardSnapshotService;
   /** Whether any documents are outside of the meta shard. */
   hasRemoteBuckets(): boolean;
-  /** Returns an id that no process has used before. */
+  /** Returns a transaction id that no process has used before. */
   newId(): string;
   newClient(): number;
 }
@@ -88,16 +88,16 @@ export interface LockOptions extends Pick<BranchBeginRequest, "purpose"> {
 export class CrossShardCoordinator implements TransactionControl {
   /** The coordinator's id within this process. */
   readonly client: number;
-  /** The client's branch on the local shard. */
+  /** The client's session and transaction state on the local shard. */
   readonly branch: TransactionBranch;
   readonly #host: CoordinatorDependencies;
   readonly #service: ShardRpcClient<TransactionBranchCalls>;
-  /** The shards on which the client may have a branch. */
+  /** The shards that may keep a session for this client, which close() must notify. */
   readonly #reached = new Set<number>();
   #open: CrossShardTransaction | undefined;
   /**
-   * The shards on which the last transaction had a conflict. The next transaction waits for retry
-   * priority there.
+   * The shards on which the last transaction had a conflict. The next transaction counts as its
+   * retry, and begins on them first, waiting for its turn to have priority over other writers.
    */
   readonly #conflictShards = new Set<number>();
   #isClosed = false;
@@ -175,8 +175,8 @@ export class CrossShardCoordinator implements TransactionControl {
   }
 
   /**
-   * Records that close() must close a branch on this shard. Must be called before anything is sent
-   * to the branch.
+   * Records that close() must close the client's session on `shard`. Must be called before anything
+   * is sent to that session.
    */
   reach(shard: number): void {
     if (this.#isClosed) throw transactionAbortedError(abortReasonAlreadyEnded);
@@ -229,8 +229,9 @@ export class CrossShardCoordinator implements TransactionControl {
 
   /**
    * Begins an interactive transaction with a snapshot on every shard. `aligns` makes the snapshots
-   * consistent, which costs a round trip. Document queries need that, because they read too much to
-   * pass validation while others write.
+   * mutually consistent, which costs a round trip but spares a read-only transaction the validation
+   * at commit. Document queries need that, because they read too much to pass validation while
+   * others write.
    */
   begin(wantsExclusive = false, aligns = this.#host.hasRemoteBuckets()): Promise<void> {
     const { links, routes, snapshots } = this.#host;
@@ -287,15 +288,17 @@ export class CrossShardCoordinator implements TransactionControl {
     const open = this.#open;
     const { links, routes } = this.#host;
     if (open?.isLocked !== true || open.links.has(shard)) return;
-    // The transaction must not wait for a shard while it holds locks, so it restarts.
+    // Restart the transaction if the shard is not up or the slot map has changed. It must not wait
+    // for a shard while it holds locks.
     if (links.whenUp(shard) !== undefined || open.map !== routes.map)
       throw transactionAbortedError(abortReasonLocksNeeded);
     await this.#beginOn(open, shard, { lock: { names: [], isWrite: open.hasWriteLocks } });
   }
 
   /**
-   * Validates and ends the branches on all shards except `writers`. This is serializable once the
-   * transaction holds all its locks, and lets a single writer commit without preparing.
+   * Validates the transaction's reads and ends it on all shards except `writers`. This is
+   * serializable once the transaction holds all its locks, and lets a single writing shard commit
+   * without a two-phase commit.
    */
   async releaseReaders(writers: Pick<ReadonlySet<number>, "has">): Promise<void> {
     const open = this.#open;
@@ -370,8 +373,9 @@ export class CrossShardCoordinator implements TransactionControl {
       if (token !== undefined && open.hasWrites) this.use(META_SHARD, true);
       const committed = await open.commit(token);
       for (const hook of open.hooks) hook();
-      // Wait for the session's pending writes outside of the transaction, and ignore their loss. It
-      // would otherwise turn the reply into an error, although the transaction is committed.
+      // Wait for the session's pending writes outside of the transaction, and ignore their failure.
+      // Left pending, such a failure would turn the commit's reply into an error, although the
+      // transaction is committed.
       if (open.hasWrites) await this.branch.session.settled()?.catch(() => {});
       return committed;
     } catch (error) {
@@ -392,7 +396,10 @@ export class CrossShardCoordinator implements TransactionControl {
     return { stamp: await this.#service.call(META_SHARD, "stampOf", token) };
   }
 
-  /** Closes the client's branches on all shards, which rolls back any open transaction. */
+  /**
+   * Closes the client's state on all shards that it has used, which rolls back any open
+   * transaction.
+   */
   close(): void {
     this.#isClosed = true;
     this.#open?.abandon();

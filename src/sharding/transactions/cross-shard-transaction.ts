@@ -62,7 +62,10 @@ export class CrossShardTransaction {
   readonly map: ShardPlacement;
   /** Whether the transaction took its locks when it began. */
   readonly isLocked: boolean;
-  /** The shards with an open branch, each with the link on which the branch began. */
+  /**
+   * The shards on which the transaction is in progress, each with a token for the connection on
+   * which it began there. A different token later reveals a reconnect.
+   */
   readonly links = new Map<number, object>();
   /** The shards that take part in the commit. */
   readonly used = new Set<number>();
@@ -93,7 +96,9 @@ export class CrossShardTransaction {
     this.#keptAliveAt = host.clock.monotonic();
   }
 
-  /** Begins the branch on a shard. For an EXEC, it returns whether a watched key has changed. */
+  /**
+   * Begins the transaction on one shard. For an EXEC, it returns whether a watched key has changed.
+   */
   beginOn(shard: number, how: BranchBeginOptions): Promise<boolean> {
     const link = this.#host.links.linkToken(shard);
     if (link === undefined) throw shardDownError(shard);
@@ -102,13 +107,16 @@ export class CrossShardTransaction {
     return this.#service.call(shard, "begin", this.#client, request);
   }
 
-  /** Returns whether the shard has a branch, and its link has stayed up since the branch began. */
+  /**
+   * Returns whether the transaction is in progress on the shard, and the link to the shard has
+   * stayed up since it began there.
+   */
   isIntact(shard: number): boolean {
     const link = this.links.get(shard);
     return link !== undefined && link === this.#host.links.linkToken(shard);
   }
 
-  /** Resets the idle timeouts of all branches, unless that was done recently. */
+  /** Resets the transaction's idle timeout on all its shards, unless that was done recently. */
   keepAlive(): void {
     const { links, clock } = this.#host;
     const now = clock.monotonic();
@@ -120,14 +128,14 @@ export class CrossShardTransaction {
     }
   }
 
-  /** Validates and ends the branch on a shard that was only read. */
+  /** Validates and ends the transaction on a shard where it has only read. */
   releaseReader(shard: number): Promise<CommitResult> {
     this.used.delete(shard);
     const call = this.#service.call(shard, "commit", this.#client, { among: "readers" });
     return this.#endBranch(shard, call);
   }
 
-  /** Keeps a commit that is still preparing from reaching its decision. */
+  /** Makes a two-phase commit that is still in its prepare phase abort instead of committing. */
   abandon(): void {
     this.#isAbandoned = true;
   }
@@ -137,7 +145,10 @@ export class CrossShardTransaction {
     for (const shard of this.links.keys()) this.#rollBackBranch(shard);
   }
 
-  /** Commits on the shards that were used, and rolls back the other branches. */
+  /**
+   * Commits on the shards that the transaction has used, and rolls back on those where it has only
+   * begun.
+   */
   commit(token: Key | undefined): Promise<CommitResult> {
     const shards = [...this.used].sort((a, b) => b - a);
     const lost = shards.find((shard) => !this.isIntact(shard));
@@ -146,7 +157,10 @@ export class CrossShardTransaction {
     return this.#commitOn(shards, token);
   }
 
-  /** `shards` must be in descending order. */
+  /**
+   * Commits on `shards`, which must be in descending order. It uses two phases if there are several
+   * shards and the transaction has writes.
+   */
   async #commitOn(shards: number[], token: Key | undefined): Promise<CommitResult> {
     const commit = (
       shard: number,
@@ -202,8 +216,8 @@ export class CrossShardTransaction {
   }
 
   /**
-   * Sends the outcome to the prepared shards. A shard that misses it asks for it, so errors other
-   * than failed assertions are ignored.
+   * Sends the outcome to the prepared shards. Errors other than failed assertions are ignored,
+   * because a shard that misses the outcome asks the deciding shard for it.
    */
   async #finish(shards: readonly number[], isCommitted: boolean | undefined) {
     const calls = shards.map((shard) => this.#service.call(shard, "finish", this.id, isCommitted));
@@ -220,8 +234,8 @@ export class CrossShardTransaction {
     const stamps: (PrioritizedCommitStamp | undefined)[] = [];
     let preparedCount = 0;
     const prepare = async (shard: number): Promise<void> => {
-      // The commit-point shard locks last. Locks must be taken from the highest shard down to avoid
-      // deadlocks.
+      // The shard whose commit decides the outcome locks last, so it must have the lowest number:
+      // locks are taken from the highest shard down to avoid deadlocks.
       assert(shard > commitPointShard, "The lowest shard of a transaction must decide");
       const holdsNothing = !this.isLocked && shard === shards[0];
       const call = this.#service.call(
@@ -250,8 +264,8 @@ export class CrossShardTransaction {
   }
 
   /**
-   * Waits until a preparing shard has its locks, but not for its disk. Returns false if the prepare
-   * has failed.
+   * Waits until a preparing shard has its locks, without waiting for its writes to be durable.
+   * Returns false if the prepare has failed.
    */
   async #holdsLocks(shard: number, prepared: Promise<void>): Promise<boolean> {
     const isPrepared = prepared.then(
@@ -263,7 +277,10 @@ export class CrossShardTransaction {
     return (await reply.catch(() => false)) || isPrepared;
   }
 
-  /** Awaits a call that ends the shard's branch, whether it succeeds or fails. */
+  /**
+   * Awaits a prepare or commit call, and records a conflict if it reports one. Either way, the
+   * transaction then no longer counts as open on that shard.
+   */
   async #endBranch<T>(shard: number, call: Promise<T>): Promise<T> {
     try {
       return await call;

@@ -22,7 +22,7 @@ interface Calls {
 }
 
 export interface CommitDecisionCallbacks {
-  /** Rolls back the transaction's local branch, so that it can no longer commit. */
+  /** Rolls back this shard's part of the transaction, so that it can no longer commit. */
   abort(id: string): void;
   /** Returns the ids of the transactions that are prepared on this shard. */
   prepared(): readonly string[];
@@ -54,8 +54,8 @@ export class CommitDecisionStore {
   }
 
   /**
-   * Asks the commit-point shard whether the transaction has committed. If it has not, it never
-   * will.
+   * Asks the shard that decides the transaction whether it has committed. If it has not, that shard
+   * aborts it, so the answer is final.
    */
   outcomeOf(id: string, commitPointShard: number): Promise<boolean> {
     return this.#service.call(commitPointShard, "outcome", id);

@@ -42,8 +42,8 @@ export class DocumentReadWriteSet implements ReadWriteSet {
   }
 
   /**
-   * A sink that records rows as written. Statistics are left out, because their changes are sums
-   * and commute.
+   * A sink that records rows as written. A bucket's document and byte totals are left out, because
+   * transactions only add to them, which works in any order.
    */
   get writing(): WriteSink {
     return documentRows(this.writes, () => {});

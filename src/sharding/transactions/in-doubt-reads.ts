@@ -12,7 +12,10 @@ import type { KeyLockRequest } from "./key-locks.ts";
 import { requiredKeyLocksOf } from "./lock-names.ts";
 import type { PreparedTransactionStore } from "./prepared.ts";
 
-/** Records which rows are prepared. It must be created before the snapshot is taken. */
+/**
+ * Records which rows are locked by prepared transactions, to tell later whether a snapshot may have
+ * missed their writes. It must be created before the snapshot is taken.
+ */
 export class InDoubtReadDetector {
   readonly #prepared: PreparedTransactionStore;
   readonly #locks: readonly KeyLockRequest[];
@@ -33,9 +36,9 @@ export class InDoubtReadDetector {
 
   /** Returns whether the transaction may have read rows that a prepared transaction writes. */
   affect(transaction: InteractiveTransaction, rows: ReadWriteSet): boolean {
-    // Assume an in-doubt read if the transaction has moved to a newer snapshot and more
-    // transactions were prepared since the locks were recorded. Its snapshot moves if it waits for
-    // retry priority or runs long.
+    // Return true conservatively if its snapshot was renewed and more transactions were
+    // prepared since the constructor ran, because their locks were not recorded. A snapshot is
+    // renewed if the transaction waits for its turn as a retry, or runs long.
     const hasMovedOn = transaction.readVersion > this.#index;
     if (hasMovedOn && this.#prepared.count > this.#preparedCount) return true;
     if (this.#held.some((each) => readWriteSetsConflict(each, rows))) return true;

@@ -154,7 +154,10 @@ export class KeyLockTable {
     this.require({ names: written.names && [...written.names], isWrite: true });
   }
 
-  /** Throws RowsLockedError unless the keys are free. It is for operations, which cannot wait. */
+  /**
+   * Throws RowsLockedError unless the keys are free. It is for synchronous operations, which cannot
+   * wait; the error lets the caller rerun them under the lock.
+   */
   require(request: KeyLockRequest): void {
     if (request.names?.length === 0 || this.isFree(request)) return;
     throw new RowsLockedError((run) => this.withLock(request, run));

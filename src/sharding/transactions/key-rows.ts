@@ -1,6 +1,6 @@
 /**
- * The owner's side of keys/cross-shard-key-runner.ts: reads and writes rows of keys for another
- * process.
+ * Reads and writes the rows of this shard's keys for a command that runs in another process. See
+ * keys/cross-shard-key-runner.ts.
  */
 import { keyAfterPrefix, readKeyU32 } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
@@ -18,8 +18,8 @@ import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView, Row } from "../../store/base-tree.ts";
 
 /**
- * The amount of element data that is sent with a header, so that a small key needs only one round
- * trip.
+ * The number of bytes of a collection's elements that are sent along with its header row, so that a
+ * small collection needs only one round trip.
  */
 export const ELEMENT_READ_AHEAD_BYTES = 1024;
 /** The size limit of a reply. The caller repeats the requests that did not fit. */

@@ -16,7 +16,7 @@ import type { InteractiveTransaction } from "../../shard/interactive.ts";
 const STRIPE_BITS = 6;
 /**
  * The number of leading bytes of an entry's key that are hashed. Row keys keep at least this many
- * bytes unchanged.
+ * bytes of a long key unchanged, so a key and its row select the same lock.
  */
 const HASHED_BYTES_MAX = 256;
 const KEY_AT = new ZMapKeyspace(0).start.length;
@@ -69,8 +69,9 @@ export class LockNameCollector extends AffectedKeyCollector {
 }
 
 /**
- * The priorities of a transaction's commit stamps on different shards. The client gets the stamp
- * with the highest priority.
+ * Ranks the commit stamps that a transaction gets on its shards. A shard that stores the stamp in
+ * an ordered map outranks one that only writes to a map. The client gets the stamp with the highest
+ * priority.
  */
 export const commitStampPriorities = { none: 0, writesMap: 1, stampsMap: 2 } as const;
 

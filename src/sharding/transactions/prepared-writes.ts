@@ -47,8 +47,8 @@ export interface PreparedTransactionHeader {
   readonly held?: StoredReadWriteSet;
   readonly figures?: readonly StatisticsChange[];
   /**
-   * The kind and argument size of each deferred call. The arguments are stored between the head and
-   * the mutations.
+   * The kind and argument size of each call that Transaction.atFinish() has deferred until the
+   * writes are applied. The arguments are stored between this header and the mutations.
    */
   readonly calls?: readonly (readonly [kind: string, bytes: number])[];
 }
@@ -152,7 +152,10 @@ export function readPreparedTransactionHeader(row: Uint8Array): PreparedTransact
   return decodeJsonRowValue<PreparedTransactionHeader>(row.subarray(LENGTH_BYTES, headEnd(row)));
 }
 
-/** Applies the mutations. Returns the calls of Transaction.atFinish(), in their order. */
+/**
+ * Applies the writes that are stored in a prepared transaction's row. Returns the calls that it
+ * deferred with Transaction.atFinish(), in their order.
+ */
 export function applyPreparedWrites(
   tx: Transaction,
   row: Uint8Array,

@@ -47,8 +47,8 @@ export interface PreparedTransaction {
 export interface PreparedTransactionCallbacks {
   readonly finishers: PreparedCommitHandlers;
   /**
-   * Called when a recovered transaction that held rows commits, in place of the hooks that were
-   * lost in the restart.
+   * Called when a transaction that had locked document rows and was prepared before a restart
+   * commits. It replaces the transaction's commit callbacks, which the restart has lost.
    */
   readonly onRecovered: () => void;
 }
@@ -58,10 +58,16 @@ interface Entry extends PreparedTransaction {
   readonly hooks: readonly (() => void)[];
   readonly hold: RowLock | undefined;
   readonly timer: Timer;
-  /** The version of the namespaces at the time the quotas counted the transaction. */
+  /**
+   * The version of the namespaces when the transaction was prepared and counted against quotas. If
+   * it differs at the end, quota usage is measured again.
+   */
   readonly version: number;
   isAsking: boolean;
-  /** The decision, once it is known here. */
+  /**
+   * Whether the transaction has committed or aborted, or undefined until this shard learns the
+   * outcome.
+   */
   isCommitted: boolean | undefined;
   finishing: Promise<void> | undefined;
 }
@@ -109,8 +115,9 @@ export class PreparedTransactionStore {
   }
 
   /**
-   * Runs the commit operation as a trial and stores its writes. The transaction is prepared when
-   * the result resolves. If this throws synchronously, the caller still owns the lock.
+   * Runs the commit operation without applying its writes, and stores them in a row for later. The
+   * transaction is prepared when the result resolves. If this throws synchronously, the caller
+   * still owns the lock.
    */
   add(promised: PreparedTransaction, operation: (tx: Transaction) => void): Promise<void> {
     const { shard } = this.#own;
@@ -150,8 +157,8 @@ export class PreparedTransactionStore {
   finish(id: string, isCommitted: boolean): Promise<void> | undefined {
     const entry = this.#entries.get(id);
     if (entry === undefined) return undefined;
-    // Keep the first report of the outcome. Both the coordinator and the commit-point shard may
-    // send one.
+    // Keep the first report of the outcome. Both the coordinator and the shard that decides the
+    // transaction may send one.
     entry.isCommitted ??= isCommitted;
     assert(entry.isCommitted === isCommitted, () => `The decision on ${id} must not change`);
     assert(this.#own.locks.isHeld(entry.lock), "A prepared transaction must hold its lock");
@@ -164,8 +171,8 @@ export class PreparedTransactionStore {
   }
 
   /**
-   * Asks the commit-point shard for the outcome until it replies, and then finishes the
-   * transaction.
+   * Asks the shard that decides the transaction for the outcome until it replies, and then commits
+   * or aborts the transaction here.
    */
   resolve(id: string): void {
     const entry = this.#entries.get(id);

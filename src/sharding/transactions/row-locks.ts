@@ -29,22 +29,25 @@ export interface RowLock {
 
 export interface QueuedRowLock extends RowLock {
   /**
-   * Resolves when the claim is granted, and is undefined if that was immediate. On timeout the
-   * claim is released, and this rejects with UNAVAILABLE.
+   * Resolves when the lock request is granted, and is undefined if that was immediate. On timeout
+   * the request is withdrawn, and this rejects with UNAVAILABLE.
    */
   readonly granted: Promise<void> | undefined;
 }
 
 interface Waiter {
   readonly footprint: ReadWriteSet;
-  /** Ends the wait. It is undefined once the claim is granted. */
+  /**
+   * Ends the wait for the rows, with an error if one is given. It is undefined once the lock
+   * request is granted.
+   */
   end: ((error?: CronosError) => void) | undefined;
 }
 
 export class RowLockTable {
   readonly #clock: Clock;
   readonly #holds = new Set<RowLock>();
-  /** The waiting and granted claims, oldest first. */
+  /** The waiting and granted requests to use rows (see claim()), oldest first. */
   readonly #claims = new Set<Waiter>();
   #isUnchecked = false;
   #isClosed = false;
@@ -57,12 +60,18 @@ export class RowLockTable {
     return this.#holds.size === 0;
   }
 
-  /** Whether nothing is prepared and no claim on specific rows is granted. */
+  /**
+   * Whether no rows are locked, either by a prepared transaction or by a granted claim() request.
+   * Requests for all rows do not count.
+   */
   get isIdle(): boolean {
     return this.isEmpty && (this.#claims.size === 0 || !this.isClaimed(allKeysReadWriteSet));
   }
 
-  /** Returns whether another granted claim on specific rows conflicts with `own`. */
+  /**
+   * Returns whether `own` conflicts with the rows that another caller of claim() has been granted.
+   * Requests for all rows do not count.
+   */
   isClaimed(own: ReadWriteSet): boolean {
     for (const { footprint, end } of this.#claims) {
       const isOther = end === undefined && footprint !== own && footprint !== allKeysReadWriteSet;
@@ -142,13 +151,19 @@ export class RowLockTable {
     if (!footprint.isEmpty) this.require(footprint);
   }
 
-  /** Throws RowsLockedError unless the rows are free. It is for operations, which cannot wait. */
+  /**
+   * Throws RowsLockedError unless the rows are free. It is for synchronous operations, which cannot
+   * wait; the error lets the caller rerun them once the rows are free.
+   */
   require(footprint: ReadWriteSet): void {
     if (!this.isFree(footprint))
       throw new RowsLockedError((run) => this.#withClaim(footprint, run));
   }
 
-  /** Rejects all waiting claims, so that background work cannot keep the database from closing. */
+  /**
+   * Rejects all requests that are waiting for rows, so that background work cannot keep the
+   * database from closing.
+   */
   close(): void {
     this.#isClosed = true;
     for (const { end } of this.#claims) end?.(undecided());
