@@ -46,7 +46,10 @@ export function nodeStoresShard(
   return nodesStoringShard(assignment, shard)?.includes(node) ?? true;
 }
 
-/** Returns the shards among the first `count` that the node must run. */
+/**
+ * Returns the numbers of the shards that the node must store and run, in a cluster of `count`
+ * shards.
+ */
 export function shardsStoredBy(
   assignment: ReplicaAssignment,
   node: string,

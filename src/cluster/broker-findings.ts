@@ -9,7 +9,10 @@ import { LOG_RETAINED_BYTES_MAX } from "../shard/flusher.ts";
 export interface ObservedBrokerState {
   /** The servers, in the order of --cluster. */
   readonly servers: readonly BrokerServerStatus[];
-  /** The streams of each shard, starting with its log and its lease. */
+  /**
+   * The NATS streams of each shard: its log, its leader lease and, if it exists, the stream for
+   * oversized records.
+   */
   readonly streams: readonly StreamReplicationStatus[];
 }
 
@@ -45,8 +48,8 @@ export interface StreamReplicationStatus {
   /** Whether a majority of the servers report that the stream does not exist. */
   readonly isMissing?: boolean;
   /**
-   * The copies, starting with the stream leader's. Only that leader knows them, so the list is
-   * empty without one.
+   * The stream's copies, starting with that of the NATS server that leads the stream. Only that
+   * server knows them, so the list is empty while the stream has no leader.
    */
   readonly copies: readonly StreamReplicaStatus[];
 }
@@ -203,8 +206,9 @@ function unreachableServers(facts: ObservedBrokerState): BrokerDiagnostic | unde
     return state === "offline" && !explained.includes(server);
   });
   const names = unreachable.map(({ address, problem }) => `${address} (${problem ?? ""})`);
-  // Offline copies have a server name but no address. Report them only if all addresses are
-  // reachable, so that no server is listed twice.
+  // If every address in --cluster is reachable, list the servers whose stream copies are offline
+  // instead. Those are known only by name, not by address, so combining both lists could show a
+  // server twice.
   if (names.length === 0) names.push(...new Set(offline.map(({ server }) => server)));
   if (names.length === 0) return undefined;
   const advice =
@@ -248,7 +252,10 @@ function noLeader({ streams }: ObservedBrokerState): BrokerDiagnostic | undefine
   };
 }
 
-/** Returns the servers whose outdated copies are already explained by another finding. */
+/**
+ * Returns the names of the NATS servers that are no longer in --cluster or are cut off from the
+ * others. They have their own findings, so their offline stream copies need no further report.
+ */
 function explainedServers(facts: ObservedBrokerState): string[] {
   const cutOff = facts.servers.flatMap(({ says, isCutOff }) => (says && isCutOff ? says.name : []));
   return [...formerServers(facts), ...cutOff];

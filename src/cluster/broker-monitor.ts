@@ -29,7 +29,10 @@ interface Varz {
   readonly jetstream?: { readonly config?: { readonly sync_always?: unknown } };
 }
 
-/** Returns undefined if no NATS server responds at the URL. */
+/**
+ * Fetches a NATS server's name, sync setting and streams. Returns undefined if no NATS server
+ * responds at the URL.
+ */
 export async function fetchNatsMonitorStatus(
   url: string,
   timeoutMs: number,
@@ -67,7 +70,7 @@ export function lastStreamSequenceOnServer(
   return copies.length === 1 ? copies[0]?.state?.last_seq : undefined;
 }
 
-/** Returns undefined if the request fails or times out. */
+/** Fetches and parses the JSON at `url`. Returns undefined if the request fails or times out. */
 async function readJson(url: string, timeoutMs: number): Promise<unknown> {
   const abort = new AbortController();
   const timer = new RealClock().after(timeoutMs, () => abort.abort());

@@ -61,8 +61,8 @@ export function shardLogNames({ shard, shardCount }: BrokerConnectionOptions): s
 }
 
 /**
- * Queries each server over a separate connection. `connection` is used only if no server accepts a
- * new one.
+ * Builds the report by querying each NATS server over a separate connection. `connection` is used
+ * only if no server accepts a new one.
  */
 export async function collectBrokerReport(
   connection: NatsConnection,
@@ -92,10 +92,11 @@ export async function collectBrokerReport(
     const isCutOff = agrees === false && led.some((view) => view !== undefined);
     return { ...server, isCutOff, syncsAlways: seen?.syncsAlways };
   });
-  // Use the sequences from the monitoring ports. A stream's leader knows only its own sequence, and
-  // may report a stalled copy as current.
+  // Add each stream copy's last sequence number from its server's monitoring port. The NATS server
+  // that leads a stream knows only its own number, and may report a stalled copy as current.
   const streams = names.flatMap((stream, at): StreamReplicationStatus | [] => {
-    // Leave out a missing "-parts" stream, because it is created only with the first large record.
+    // Leave out a missing "-parts" stream. It stores the pieces of oversized records, and is
+    // created only with the first such record.
     if (stream.endsWith("-parts") && led[at] === undefined) return [];
     const view = led[at] ?? {
       ...agreed[at],

@@ -48,8 +48,8 @@ export interface BrokerStorageMonitor {
   /** The size of the logs of all other shards. */
   otherLogsBytes(): Promise<number>;
   /**
-   * Notifies all shards that a message was rejected when the logs had a combined size of
-   * `logsBytes`.
+   * Notifies all shards that NATS rejected a message for lack of storage when their logs had a
+   * combined size of `logsBytes`.
    */
   reportFull(logsBytes: number): void;
   onFull(listener: (logsBytes: number) => void): void;
@@ -89,8 +89,9 @@ export class NatsStorageMonitor implements BrokerStorageMonitor {
       ...monitors.map((url) => fetchNatsFreeStorageBytes(url, this.#timeoutMs)),
     ]);
     const known = Math.min(inAccount, ...monitored);
-    // Skip probing for free space if the stream has max_bytes, because the servers reserve that
-    // space. Also skip it with a single server, which recovers from being full.
+    // Skip probing for free space if the stream has max_bytes, because the NATS servers reserve
+    // that space. Also skip it with a single NATS server, which unlike a cluster recovers from
+    // running out of storage.
     if (config.max_bytes > 0) return Math.min(known, config.max_bytes - state.bytes);
     if (config.num_replicas === 1 || monitored.some(Number.isFinite)) return known;
     return Math.min(known, await this.#freeOnServers(inAccount < Infinity));
@@ -115,8 +116,8 @@ export class NatsStorageMonitor implements BrokerStorageMonitor {
 
   async #logsBytes(shards: readonly string[]): Promise<number> {
     const names = shards.flatMap((shard) => [shard, `${shard}-parts`]);
-    // Ignore failures, so that another shard's leaderless stream does not prevent trimming this
-    // log.
+    // Count a stream that cannot be read as empty. Otherwise an outage of another shard's stream
+    // would fail this measurement, and so prevent trimming this shard's log.
     const streams = await Promise.allSettled(names.map((name) => this.#streamOf(name)));
     return streams.reduce((sum, each) => {
       return sum + (each.status === "fulfilled" ? each.value.state.bytes : 0);
@@ -124,8 +125,9 @@ export class NatsStorageMonitor implements BrokerStorageMonitor {
   }
 
   /**
-   * Estimates the free space from the last probe and the current size of the logs. Probes lag,
-   * because the servers exchange their usage only every 10 s.
+   * Estimates the free bytes on the NATS servers as the limit that the last probe found, minus the
+   * current size of the logs. A probe alone would be outdated, because the servers exchange their
+   * usage only every 10 s.
    */
   async #freeOnServers(hasAccountLimit: boolean): Promise<number> {
     const logsBytes = await this.#logsBytes(shardLogNames(this.#options));

@@ -17,9 +17,9 @@ export interface CatchUpDependencies {
 }
 
 /**
- * Returns false if the leader responded but this node did not catch up in time. The last known
- * leader is asked even if its lease seems to have expired, because a stalled follower may have
- * missed the renewals.
+ * Waits until this node has the leader's newest record. Returns false if the leader responded but
+ * this node did not catch up in time. The last known leader is asked even if its lease seems to
+ * have expired, because a stalled follower may have missed the renewals.
  */
 export async function catchUpWithLeader(
   node: { readonly lastLeader: string | undefined; readonly index: number },

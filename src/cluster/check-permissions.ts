@@ -39,7 +39,10 @@ interface Probe {
   readonly isOptional?: boolean;
 }
 
-/** Throws INVALID_ARGUMENT if the node cannot work, and warns of other missing permissions. */
+/**
+ * Checks the NATS user's permissions. Throws INVALID_ARGUMENT if a required one is missing, and
+ * only warns about optional ones.
+ */
 export async function checkNatsPermissions(
   connection: NatsConnection,
   peerOptions: NatsPeerMessagingOptions,
@@ -77,8 +80,8 @@ function nodeProbes(peerOptions: NatsPeerMessagingOptions): Probe[] {
     ...own.map((subject): Probe => ({ operation: "subscription", subject })),
     { operation: "publish", subject: `${heartbeatSubject}.${probeName}` },
     { operation: "publish", subject: `${heartbeatSubject}.${probeName}.streams` },
-    // This probe is optional, because the NATS permission `allow_responses` denies it but permits
-    // real replies.
+    // Only warn if publishing to a reply subject is denied. A NATS user with `allow_responses`
+    // fails this probe, but may still reply to real requests.
     { operation: "publish", subject: `${inbox}.${probeName}`, isOptional: true },
   ];
 }
@@ -93,8 +96,8 @@ function streamProbes(peerOptions: NatsPeerMessagingOptions, version: string): P
   const streams = shards.map((shard) => streamNameOf(shard, peerOptions));
   const log = streamNameOf(peerOptions.shard, peerOptions);
   const needed = [
-    // Do not probe appends on nats-server 2.9. It replicates a message before rejecting it, and its
-    // copies diverge easily.
+    // Do not probe the permission to append on nats-server 2.9. That version would replicate the
+    // probe message before rejecting it, and its stream copies diverge easily.
     ...(natsVersionWarning(version) === undefined
       ? shards.map((shard) => logSubjectOf(shard, peerOptions))
       : []),
@@ -138,7 +141,8 @@ async function deniedOf(connection: NatsConnection, probes: readonly Probe[]): P
     // the first flush.
     await connection.flush();
   } catch {
-    // The connection was lost. Start anyway, since later violations are logged.
+    // The connection was lost during the check. Let the node start anyway, since permission
+    // violations are also logged when they occur later.
   }
   state.isDone = true;
   return probes.filter(({ operation, subject }) => violations.has(`${operation} ${subject}`));

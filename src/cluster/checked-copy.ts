@@ -1,6 +1,7 @@
 /**
- * Copies rows from other nodes, after verifying that each source's history matches the log. A node
- * may have diverged without knowing it yet, and its rows must not be copied.
+ * Copies a shard's data from other nodes, after verifying that the shared log contains each source
+ * node's newest record. A node may have applied records that the log has lost without knowing it
+ * yet, and its data must not be copied.
  */
 import { CronosError } from "../base/errors.ts";
 import { streamHasRecord } from "../log/jetstream/local-history.ts";
@@ -12,7 +13,7 @@ import type { ClusterNodeOptions } from "./node-options.ts";
 import { newestRecordOfPage } from "./row-pages.ts";
 
 export interface RowCopyPeerSelector {
-  /** Returns the node to ask for the next page. Throws if there is none. */
+  /** Returns the node to ask for the next page of rows. Throws if there is none. */
   next(): string;
   /**
    * Returns the highest record index of any node. It is used for pages from older software
@@ -24,7 +25,8 @@ export interface RowCopyPeerSelector {
 type CopyDependencies = Pick<ClusterNodeOptions, "base" | "copyPlace" | "peers" | "log" | "clock">;
 
 /**
- * Copies all rows, resuming an interrupted copy. It also updates `history` to match the new rows.
+ * Copies all rows from other nodes, resuming an interrupted copy. It also sets `history`, which
+ * tracks this node's newest log record, to the source node's newest record.
  */
 export async function copyVerifiedRows(
   { base, copyPlace, peers, log, clock }: CopyDependencies,
@@ -41,9 +43,9 @@ export async function copyVerifiedRows(
     const node = sources.next();
     const page = await peers.request(node, question);
     const mark = newestRecordOfPage(page);
-    // When the source node changes, restart the copy if the pages so far include records that the
-    // log has lost. Checking the last page is enough, because all pages from one node share a
-    // history.
+    // When the source node changes, restart the copy if the rows copied so far include writes that
+    // the log has lost. Checking the newest record of the last page is enough, because all pages
+    // from one node derive from the same sequence of records.
     if (node !== source && hasPages && (await isLost(history.newest))) {
       await copyPlace.write(initialRowCopyProgress);
       throw new CronosError("UNAVAILABLE", "The rows copied so far include lost records");

@@ -7,7 +7,10 @@ import type { LeaderServices } from "./node-options.ts";
 import { sendNodeRequest } from "./node-request.ts";
 import type { PeerMessaging } from "./peers.ts";
 
-/** The time limit for the leader's preparation. The handover proceeds even if it is exceeded. */
+/**
+ * The time limit for the outgoing leader's prepare() call. The handover proceeds even if it is
+ * exceeded.
+ */
 const PREPARE_MS_MAX = 2_000;
 
 export interface OutgoingLeader {
@@ -17,13 +20,17 @@ export interface OutgoingLeader {
   readonly leader: LeaderServices | undefined;
   /** Returns the index of the leader's newest record. */
   readonly index: () => number;
-  /** The time that a candidate has to become ready. Its response may take the same time again. */
+  /**
+   * The time that a candidate has to catch up with the leader. The leader waits twice as long, to
+   * allow for the delivery of the response.
+   */
   readonly timeoutMs: number;
 }
 
 /**
- * Returns `to`, or else the most advanced node that is ready. Throws INVALID_ARGUMENT if `to` is
- * not a candidate, and UNAVAILABLE if no candidate becomes ready.
+ * Returns the next leader's name: `to` if given, or else the node with the most records that is
+ * ready to lead. Throws INVALID_ARGUMENT if `to` is not a candidate, and UNAVAILABLE if no
+ * candidate becomes ready.
  */
 export async function chooseNextLeader(
   own: OutgoingLeader,

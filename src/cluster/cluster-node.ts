@@ -158,14 +158,14 @@ export class ClusterNode {
     return this.#lease.claim.epoch;
   }
 
-  /** The newest record that this node has. */
+  /** The index of the newest log record that this node has. */
   get index(): LogIndex {
     return this.#term.log?.head ?? this.#rows.replica.index;
   }
 
   /**
-   * The state of the local data. `isWhole` means that the node has all rows and that they match the
-   * log's history.
+   * The state of the local replica. `isWhole` means that its data is complete and has been verified
+   * against the log. `isFull` means that its disk is full.
    */
   get storage(): { readonly isWhole: boolean; readonly isFull: boolean } {
     return { isWhole: this.#rows.isWhole && this.#rows.isChecked, isFull: this.#disk.isFull };
@@ -258,7 +258,7 @@ export class ClusterNode {
 
   /**
    * Makes the leader, whichever node that is, retain the log after the given record. The default is
-   * the last flushed record. Throws UNAVAILABLE while this node is copying rows.
+   * the last flushed record. Throws UNAVAILABLE while this node is copying another node's data.
    */
   holdLog(after: number = this.#options.base.appliedIndex): LogRetentionHandle {
     this.#assertCopyable();
@@ -328,8 +328,8 @@ export class ClusterNode {
     const { base, peers } = this.#options;
     peers.onBroadcast((bytes) => {
       const heartbeat = this.#members.receive(bytes);
-      // Read the lease now, or forwarded clients would wait for the next tick to reach the new
-      // leader.
+      // When another node announces its takeover, read the lease at once. The lease determines
+      // where clients are forwarded, so they would otherwise wait for the next periodic poll.
       const isNewLeader = heartbeat?.role === "taking over" && heartbeat.node !== this.lastLeader;
       if (isNewLeader && !this.#election.leads)
         void this.#guard(() => this.#election.maintainLease());
@@ -383,8 +383,8 @@ export class ClusterNode {
 
   #become(role: NodeRole): void {
     if (role === this.#role) return;
-    // While the node has no usable rows, run its servers on an empty placeholder, so that it still
-    // forwards clients and reports its status.
+    // While the node has no usable data, run its client-facing servers on an empty placeholder
+    // replica, so that it still forwards clients to the leader and reports its status.
     if (!roleHasNoServableData(role)) this.#stopForwarding?.();
     else if (!roleHasNoServableData(this.#role))
       this.#stopForwarding = this.#servers.serve(emptyFollowerRows);
@@ -470,7 +470,10 @@ export class ClusterNode {
     }
   }
 
-  /** The interval until the next tick. It is shortened if the lease can be claimed sooner. */
+  /**
+   * The delay until the next heartbeat and lease check. A follower shortens it if it may try to
+   * acquire the lease sooner.
+   */
   get #tickMs(): number {
     const dueMs = Math.ceil(this.#election.delayMs - this.#lease.freeForMs);
     return this.#role === "following" && dueMs > 0 ? Math.min(dueMs, TICK_MS) : TICK_MS;
@@ -486,8 +489,8 @@ export class ClusterNode {
     const { name, base, peers, addresses = {} } = this.#options;
     const { index, lagMs } = this;
     const isJoining = !this.#rows.mayBeCopied;
-    // A node that is copying rows does not know yet which records it needs, so it reports 0, which
-    // makes the leader retain the whole log.
+    // Report the record after which this node needs the log. A node that is copying another node's
+    // data does not know that yet, so it reports 0, which makes the leader retain the whole log.
     const applied = this.#rows.mustCopy ? 0 : this.#logRetention.oldest(base.appliedIndex);
     const about = { role: this.#reportedRole, lagMs, addresses, isFull: this.#disk.isFull };
     const is = { isJoining, leads: this.#election.leads, differing: this.check.differing };

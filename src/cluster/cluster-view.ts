@@ -3,7 +3,7 @@
 /** The role of a node. A "diverged" node has records that the log has lost, and serves no data. */
 export type NodeRole = "joining" | "diverged" | "following" | "taking over" | "leading" | "stopped";
 
-/** Whether a node in this role has no rows that it could serve. */
+/** Whether a node in this role has no usable copy of the data. */
 export function roleHasNoServableData(role: NodeView["role"]): boolean {
   return role === "joining" || role === "diverged";
 }

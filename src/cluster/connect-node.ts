@@ -188,8 +188,9 @@ function loginAdvice(problem: string): string {
 }
 
 /**
- * Returns advice for a mismatch in `handshake_first`. Both sides then wait for each other, or TLS
- * receives plain text.
+ * Returns advice if the error suggests that --cluster-tls-first does not match the NATS setting
+ * `handshake_first`, or else "". With such a mismatch, both sides wait for each other, or the TLS
+ * handshake receives plain text.
  */
 function handshakeAdvice(problem: string, tls: NatsTlsOptions | undefined): string {
   if (tls?.isFirst === true) {

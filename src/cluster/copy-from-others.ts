@@ -1,10 +1,11 @@
-/** Finds another node that has the rows, and copies them to a joining node. */
+/** Finds another node that has the shard's data, and copies that data to a joining node. */
 import { CronosError } from "../base/errors.ts";
 import type { ClusterMembers } from "./members.ts";
 import type { ReplicaDataManager } from "./replica-data-manager.ts";
 
 /**
- * The number of heartbeat intervals for which a joining node waits for a source before it fails.
+ * The number of heartbeat intervals for which a joining node waits for a node to copy from before
+ * it fails.
  */
 const SOURCE_WAIT_TICKS = 25;
 
@@ -16,7 +17,8 @@ export interface JoiningNode {
 }
 
 /**
- * Throws UNAVAILABLE if no other node has the rows, and CLOSED if this node closes during the copy.
+ * Copies the shard's data from other nodes. Throws UNAVAILABLE if none of them has usable data, and
+ * CLOSED if this node closes during the copy.
  */
 export async function copyRowsFromPeers(
   rows: ReplicaDataManager,

@@ -31,9 +31,12 @@ const PAUSE_MS_MAX = 1_000;
 export interface RowCopyProgress {
   /** The key at which to resume, or undefined once all ranges are copied. */
   readonly next: Key | undefined;
-  /** The first record that the rows need from the log; undefined before the first page. */
+  /**
+   * The index of the first log record to replay over the copied rows, or undefined before any rows
+   * are copied.
+   */
   readonly from: number | undefined;
-  /** The record that must be applied before the rows are consistent. */
+  /** The index up to which the log must be replayed before the copied rows are consistent. */
   readonly wholeFrom: number;
 }
 
@@ -44,11 +47,11 @@ export interface RowCopyOptions {
   readonly base: BaseTree;
   readonly file: RowCopyProgressFile;
   /**
-   * Sends a request to a node that has the rows, possibly a different node each time. Throws
-   * UNAVAILABLE if that fails.
+   * Requests a page of rows from a node that has the shard's data, possibly a different node each
+   * time. Throws UNAVAILABLE if that fails.
    */
   readonly ask: (question: Buffer) => Promise<Buffer>;
-  /** The newest record that any node is known to have. */
+  /** Returns the index of the newest log record that any node is known to have. */
   readonly newestIndex: () => number;
 }
 
@@ -83,8 +86,9 @@ export async function copyRows(options: RowCopyOptions): Promise<RowCopyProgress
 type SendRequest = RowCopyOptions["ask"];
 
 /**
- * Wraps `ask` so that requests take only half of the time. The source node also serves clients, and
- * its pages pass through the NATS servers that store the log.
+ * Wraps `ask` to pause after each request for as long as the request took, up to PAUSE_MS_MAX. That
+ * limits the load on the source node, which also serves clients, and on the NATS servers, which
+ * carry the responses and also store the log.
  */
 export function throttleRequests(clock: Clock, ask: SendRequest): SendRequest {
   return async (question) => {

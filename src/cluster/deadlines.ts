@@ -5,7 +5,7 @@
 import { NATS_REQUEST_TIMEOUT_MS } from "../log/jetstream/shard-stream.ts";
 
 export interface ClusterTimeouts {
-  /** How long the lease is valid after a claim or a renewal. */
+  /** How long the leader lease is valid after it is acquired or renewed. */
   readonly leaseMs: number;
   /** How long a NATS server or another node may take to answer a simple request. */
   readonly timeoutMs: number;
@@ -17,8 +17,8 @@ export const defaultClusterTimeouts: ClusterTimeouts = {
 };
 
 /**
- * Returns how long a client waits for a leader. It covers the lease, a NATS election and a
- * takeover.
+ * Returns how long a client waits for a leader. That is long enough for the old lease to expire,
+ * the NATS servers to hold an election, and a new leader to take over.
  */
 export function leaderWaitTimeoutMs({
   leaseMs,

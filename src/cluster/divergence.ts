@@ -1,8 +1,8 @@
 /**
- * Handles a node that has records which the log stream has lost. Its rows may be the only copy of
- * acknowledged writes. While there is no other leader, the node leaves its rows untouched, so that
- * the cluster can be rebuilt from them. Once another node leads, this node saves a copy of its rows
- * and joins the new history.
+ * Handles a node that has applied records which the NATS log stream has lost. Its data may be the
+ * only copy of acknowledged writes. While there is no other leader, the node leaves that data
+ * untouched, so that the cluster can be rebuilt from it. Once another node leads, this node saves
+ * its data in a separate directory and copies the cluster's current data.
  */
 import { assert } from "../base/assert.ts";
 import { CronosError } from "../base/errors.ts";
@@ -26,7 +26,8 @@ export class ReplicaDivergenceHandler {
 
   /**
    * Call this each time the node is found to have records that the log stream has lost. If another
-   * node leads, it saves the local rows in a separate directory, and marks them to be copied again.
+   * node leads, it saves the local data in a separate directory, and marks the replica to be
+   * replaced by a copy from another node.
    */
   async handle(cause: CronosError): Promise<void> {
     const rows = this.#rows;
@@ -42,7 +43,7 @@ export class ReplicaDivergenceHandler {
         "The node rejects requests and keeps its rows, from which the cluster can be rebuilt";
       return this.#report(cause, state);
     }
-    // All rows must have been flushed, because setAside() copies only the base tree.
+    // No rows may be left in memory, because setAside() saves only the on-disk tree.
     assert(rows.replica.store.frozenCount === 0, "Rows must be on disk before they are set aside");
     const directory = await this.#options.setAside();
     const state = `The node keeps its rows in ${directory} and copies those of ${leader}`;

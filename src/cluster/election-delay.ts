@@ -11,8 +11,8 @@ const RANK_DELAY_MS = 300;
 /** A leader that has sent no heartbeat for this long is assumed to have stopped or stalled. */
 const SILENT_MS = 1_500;
 /**
- * The extra time for a leader that still sends heartbeats, since renewals can be late on a busy
- * machine.
+ * How much longer to wait before taking the expired lease of a leader that still sends heartbeats,
+ * since renewals can be late on a busy machine.
  */
 const LATE_MS = 4_000;
 /**

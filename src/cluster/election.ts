@@ -56,7 +56,10 @@ export class Election {
     return electionDelayMs(this.#lease, this.#deps.members, this.#deps.node.index);
   }
 
-  /** Records an epoch that was found in the log. The next claim will have a higher epoch. */
+  /**
+   * Records a leader epoch that was found in the log, so that this node uses a higher one when it
+   * next acquires the lease.
+   */
   observeEpoch(epoch: number): void {
     this.#epochSeen = Math.max(this.#epochSeen, epoch);
   }

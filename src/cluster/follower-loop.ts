@@ -17,7 +17,10 @@ export interface FollowerLoopDependencies {
   readonly rows: ReplicaDataManager;
   readonly servers: FollowerServerLifecycle;
   readonly gate: FollowerApplyPauser;
-  /** Called when the rows have been verified to match the history of the log stream. */
+  /**
+   * Called when the local replica has been verified to contain only records that are also in the
+   * log stream.
+   */
   readonly onChecked: () => void;
   readonly onEpoch: (epoch: number) => void;
 }
@@ -35,7 +38,11 @@ export class FollowerLoop {
     this.#deps = deps;
   }
 
-  /** Resolves after stop(), or when the rows must be copied. Throws if they have diverged. */
+  /**
+   * Applies log records until stop() is called, or until a needed record turns out to be trimmed,
+   * so that the data must be copied from another node. Throws if the node has records that the log
+   * has lost.
+   */
   async run(): Promise<void> {
     const { clock, log: stream } = this.#options;
     const { rows, servers, gate, onChecked, onEpoch } = this.#deps;
@@ -64,8 +71,9 @@ export class FollowerLoop {
         for (const record of await source.next()) {
           await follower.backpressure();
           for (let held; (held = gate.before(record.index));) await held;
-          // The node's history must already include this record, or a flush could write rows that
-          // are newer than the saved history.
+          // `history` tracks the newest record seen, and is saved before each flush to detect lost
+          // records later. It must already include this record, or a flush could write data that
+          // the saved history does not cover.
           assert(record.index <= (history.newest?.index ?? 0), "Rows must not pass their history");
           follower.apply(record);
           gate.applied();
@@ -74,7 +82,8 @@ export class FollowerLoop {
       }
     } catch (error) {
       if (!isCronosError(error, "OUT_OF_RANGE")) throw error;
-      // The next record has been trimmed from the log, so the rows must be copied again.
+      // The next record has been trimmed from the log, so the replica cannot catch up and must be
+      // copied from another node.
       await rows.discard();
     } finally {
       this.follower = this.#source = undefined;

@@ -58,7 +58,8 @@ export function planLeadershipHandOvers(
       evening.push({ leader, to: least });
     }
   }
-  // Do not balance while a shard has no leader, because the loads are then unknown.
+  // While a shard has no leader, return only the required handovers and skip those that balance
+  // load, because it is unknown how many shards each node will lead.
   if (!busy.every((shard) => leaders.some((leader) => leader.shard === shard))) return needed;
   return [...needed, ...evening.sort((a, b) => loadOf(b.leader.node) - loadOf(a.leader.node))];
 }

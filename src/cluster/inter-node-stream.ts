@@ -30,8 +30,8 @@ export type InterNodeFrameKind = (typeof interNodeFrameKinds)[number];
 export interface InterNodeFrame {
   readonly kind: InterNodeFrameKind;
   /**
-   * The sequence number: how many frames were sent before this one, not counting kinds that may be
-   * lost.
+   * The sequence number: how many "data", "end", "credit" and "return" frames were sent before this
+   * one.
    */
   readonly place: number;
   readonly payload: Uint8Array;
@@ -44,7 +44,8 @@ export interface ConnectionEndpoints {
   readonly localAddress?: string | undefined;
   readonly localPort?: number | undefined;
   /**
-   * The user and settings of a connection that an earlier listener has suspended, as a JSON value.
+   * The authenticated user and session settings, as a JSON value, if another listener suspended
+   * this connection so that it can be resumed elsewhere.
    */
   readonly clientState?: object | undefined;
 }
@@ -100,7 +101,10 @@ export class InterNodeStream extends Duplex implements ConnectionEndpoints {
   #sent = 0;
   #received = 0;
   #creditBytes = WINDOW_BYTES;
-  /** The number of received bytes for which no credit was sent yet. */
+  /**
+   * The number of received bytes that have not yet been granted back to the sender as flow-control
+   * credit.
+   */
   #unreported = 0;
   #isReading = false;
   #sendRest: (() => void) | undefined;
@@ -311,8 +315,8 @@ function isCounted(kind: InterNodeFrameKind): boolean {
 }
 
 /**
- * Decodes a client connection that was handed back. Malformed data gives undefined, which simply
- * closes the connection.
+ * Decodes the session state and unread bytes of a forwarded client connection that the other node
+ * has handed back. Malformed data gives undefined, which simply closes the connection.
  */
 function readReturned(bytes: Buffer): SuspendedClient | undefined {
   const end = bytes.indexOf("\n");

@@ -35,31 +35,44 @@ import type { LeaseClaim, ClockReading, BackgroundLeaseRenewer } from "./lease-c
  * speeds.
  */
 const CLOCK_DRIFT_FACTOR = 1.1;
-/** A gap of this length between successful polls indicates that the lease stream had no leader. */
+/**
+ * A gap of this length between successful polls indicates that the lease's NATS stream was
+ * unavailable, because no NATS server was leading it.
+ */
 const SILENCE_MS = 1_000;
 /**
- * If the lease stream's last sequence stays below that of a known claim for this long, the claim
- * counts as lost. A shorter time may only mean that one server lags.
+ * If the NATS stream ends before the newest known lease record for this long, NATS is assumed to
+ * have lost that record. A shorter time may only mean that one NATS server lags.
  */
 const LOST_MS = 3_000;
 const RELEASE_TRIES = 2;
-/** Older claims are purged after every this many claims, since only the last one matters. */
+/**
+ * Each time this many lease records (claims) have been written, the older ones are purged, since
+ * only the last one matters.
+ */
 const KEPT_CLAIMS = 64;
 
-/** A claim that this node has observed, with its sequence number in the stream. */
+/**
+ * A lease record (claim) that this node has observed, with its sequence number in the NATS stream.
+ */
 interface SeenClaim extends LeaseClaim {
   readonly sequence: number;
-  /** The monotonic time at which this node first saw the claim. */
+  /** The monotonic time at which this node first saw the lease record. */
   readonly seenAt: number;
 }
 
 export interface LeaderLeaseOptions {
-  /** The stream of claims. */
+  /**
+   * The NATS stream that stores a record (claim) for each acquisition, renewal and release of the
+   * lease.
+   */
   readonly stream: ShardStream;
   readonly clock: Clock;
   readonly random: Random;
   readonly node: string;
-  /** Returns the id of the database in the node's rows, or undefined while it is unknown. */
+  /**
+   * Returns the database id that is stored in the node's replica, or undefined while it is unknown.
+   */
   readonly databaseId?: (() => string | undefined) | undefined;
   readonly deadlines?: ClusterTimeouts | undefined;
   readonly standIn?: BackgroundLeaseRenewer | undefined;
@@ -71,13 +84,18 @@ export class LeaderLease implements Leadership {
   readonly #deadlines: ClusterTimeouts;
   #seen: SeenClaim;
   /**
-   * The time at which this process sent its latest successful claim, or undefined if it holds none.
+   * The time at which this process sent its latest successful request to acquire or renew the
+   * lease, or undefined if it has no lease.
    */
   #granted: ClockReading | undefined;
-  /** Whether the term has ended, so that the lease must be taken again instead of renewed. */
+  /**
+   * Whether this node's term as leader has ended, so that the lease must be acquired again instead
+   * of renewed.
+   */
   #hasEnded = true;
   /**
-   * The number of calls of end(). It is used to ignore claims that were sent in an earlier term.
+   * The number of calls of end(). It is used to ignore late confirmations of lease writes that were
+   * sent before the lease was given up.
    */
   #ends = 0;
   /**
@@ -85,10 +103,14 @@ export class LeaderLease implements Leadership {
    */
   #answered: { readonly since: number; readonly last: number };
   /**
-   * The monotonic time since which the stream has appeared to end before the newest known claim.
+   * The monotonic time since which the NATS stream has appeared to end before the newest lease
+   * record that this node has seen.
    */
   #shortSince: number | undefined;
-  /** Resolves when the last claim that was sent has been answered or has timed out. */
+  /**
+   * Resolves when the latest request to acquire or renew the lease has been answered or has timed
+   * out.
+   */
   #sending: Promise<unknown> | undefined;
 
   constructor(options: LeaderLeaseOptions) {
@@ -116,12 +138,12 @@ export class LeaderLease implements Leadership {
     return clock.monotonic() - monotonic < leaseMs && clock.now() - wall < leaseMs;
   }
 
-  /** The newest claim that is known. */
+  /** The newest lease record that this node has seen. */
   get claim(): LeaseClaim {
     return this.#seen;
   }
 
-  /** The time since this node first saw the newest claim. */
+  /** The time since this node first saw the newest lease record. */
   get ageMs(): number {
     return this.#options.clock.monotonic() - this.#seen.seenAt;
   }
@@ -152,7 +174,10 @@ export class LeaderLease implements Leadership {
     return this.isGiven && this.#seen.node === this.#options.node;
   }
 
-  /** Polls the stream for a newer claim. Throws UNAVAILABLE if the stream does not respond. */
+  /**
+   * Polls the NATS stream for a newer lease record. Throws UNAVAILABLE if the stream does not
+   * respond.
+   */
   async poll(): Promise<void> {
     const { stream, clock } = this.#options;
     const known = this.#seen.sequence;
@@ -163,11 +188,11 @@ export class LeaderLease implements Leadership {
     if (lastSequence < known) return this.#endsEarly(last);
     if (lastSequence <= this.#seen.sequence && this.#shortSince === undefined) return;
     const message = await stream.get(lastSequence, "leader");
-    // The claim was purged or is not readable yet, so leave it to the next poll.
+    // The lease record was purged or is not readable yet, so leave it to the next poll.
     if (message === null) return;
     const claim = decodeLeaseClaim(message.data);
-    // Reset if the known sequence now has another process's claim: the stream has then lost claims
-    // and grown to the same length again.
+    // Reset if the last seen sequence number now holds another process's lease record. That means
+    // that the NATS stream has lost records and then grown to the same length again.
     const { sequence, process } = this.#seen;
     if (lastSequence === sequence && claim.process !== process) this.#reset();
     this.#shortSince = undefined;
@@ -180,14 +205,16 @@ export class LeaderLease implements Leadership {
   }
 
   /**
-   * Resets the state after the servers have lost claims. They may have lost records too, so a
-   * leader must take over the log again.
+   * Gives up the lease and forgets its stream position after the NATS servers have lost stored
+   * lease records. They may have lost log records too, so a leader must repeat its takeover of the
+   * log.
    */
   #reset(): void {
     this.end();
     this.#process = newProcess(this.#options.random);
     this.#shortSince = undefined;
-    // Restart the expiry timer, because another node may hold the lease through a lost claim.
+    // Restart the wait for the lease to expire, because one of the records that NATS lost may have
+    // granted the lease to another node.
     this.#seen = { ...this.#seen, sequence: 0, seenAt: this.#options.clock.monotonic() };
   }
 
@@ -213,7 +240,9 @@ export class LeaderLease implements Leadership {
     return !this.#hasEnded && this.isOurs && (await this.#write(this.#seen.epoch));
   }
 
-  /** Whether this process made the newest known claim, even if that claim has expired. */
+  /**
+   * Whether this process wrote the newest known lease record, even if the lease has since expired.
+   */
   get isOurs(): boolean {
     return this.#seen.process === this.#process;
   }
@@ -225,10 +254,12 @@ export class LeaderLease implements Leadership {
    */
   async release(to = ""): Promise<void> {
     this.end();
-    // Wait for a renewal in flight. While the servers store it, they reject other claims but do not
-    // return it yet.
+    // Before handing the lease over, wait for any renewal in flight. While the NATS servers are
+    // storing it, they would reject the release as a conflict, and polling would not show the
+    // renewal yet.
     if (to !== "") await this.#sending;
-    // Retry, because a renewal that was in flight may take the sequence number first.
+    // Retry the release, because a renewal that was in flight may be stored first, at the stream
+    // position that the release expected.
     for (let tries = 0; this.isOurs && tries < RELEASE_TRIES; tries++) {
       const { epoch: last, holdMs } = this.#seen;
       const isStored = await this.#publish({ ...noClaim, node: to, epoch: last, holdMs });
@@ -247,8 +278,8 @@ export class LeaderLease implements Leadership {
   }
 
   /**
-   * Whether the lease may be renewed. It is false while leadership claims seem to be missing from
-   * the NATS stream.
+   * Whether the lease may be renewed. It is false while stored lease records seem to be missing
+   * from the NATS stream.
    */
   get #isRenewable(): boolean {
     return !this.#hasEnded && this.isOurs && this.#shortSince === undefined;
@@ -273,8 +304,8 @@ export class LeaderLease implements Leadership {
   }
 
   /**
-   * Records a successful claim. The lease counts from when the claim was sent, however late the
-   * response is.
+   * Records that the lease was acquired or renewed. Its duration counts from when the request was
+   * sent, however late the response is.
    */
   #grant(sent: ClockReading): void {
     assert(!this.#hasEnded, "A lease that has ended must be taken again");
@@ -293,18 +324,19 @@ export class LeaderLease implements Leadership {
     const sending = awaitWithTimeout(clock, this.#deadlines.timeoutMs, writing);
     this.#sending = sending.catch(() => undefined);
     const isStored = (await sending) === true;
-    // If the claim is not confirmed, read the stream to learn what was stored: another node's
-    // claim, or this claim if only the response was lost.
+    // If the write is not confirmed, read the stream to learn what was stored: another node's lease
+    // record, or this one if only the response was lost.
     if (!isStored) await this.poll().catch(() => undefined);
     return isStored;
   }
 
-  /** Publishes a claim, and returns whether it is known to be stored. */
+  /** Appends a lease record to the NATS stream, and returns whether it is known to be stored. */
   async #publish(given: LeaseClaim): Promise<boolean> {
     const { stream, databaseId } = this.#options;
     const claim = { ...given, database: databaseId?.() ?? this.#seen.database };
-    // Do not publish while the stream appears to have lost claims. A matching sequence number would
-    // then not prove that this node has seen the previous claim.
+    // Do not publish while the NATS stream appears to have lost lease records. Their sequence
+    // numbers could be reused, so the expected-sequence check would no longer prove that this node
+    // has seen the preceding record.
     if (this.#shortSince !== undefined) return false;
     assert(claim.epoch >= this.#seen.epoch, "The epoch of the lease must never go back");
     const sequence = this.#seen.sequence + 1;

@@ -19,7 +19,10 @@ import type { ReplicaDataManager } from "./replica-data-manager.ts";
 
 /** The interval at which a leader with a full disk tries to hand over. */
 const FULL_DISK_RETRY_MS = 10_000;
-/** How long a leader that steps down gracefully waits for appends with an unknown outcome. */
+/**
+ * How long a leader that steps down gracefully waits to learn whether its pending log appends were
+ * stored.
+ */
 const CLOSE_MS_MAX = 10_000;
 
 export interface LeaderTermDependencies {
@@ -34,7 +37,10 @@ export interface LeaderTermDependencies {
   readonly isServing: () => boolean;
   /** Returns whether the node is shutting down. */
   readonly isRetired: () => boolean;
-  /** Returns whether the node is cut off, or has not seen a valid lease for a long time. */
+  /**
+   * Returns whether the node is isolated from the cluster, or has not seen a valid lease for a long
+   * time.
+   */
   readonly isLeaseUnreachable: () => boolean;
   /** Makes the node's main loop call end(). */
   readonly interrupt: () => void;
@@ -65,8 +71,8 @@ export class LeaderTerm {
   }
 
   /**
-   * Opens the log and the database. Returns false if the node's rows are too old for the log.
-   * The caller must call end() whatever the outcome.
+   * Opens the log and the database. Returns false if the node needs records that have been trimmed
+   * from the log. The caller must call end() whatever the outcome.
    */
   async begin(epoch: Epoch, stream: ShardStream): Promise<boolean> {
     const { clock, random } = this.#options;
@@ -74,8 +80,8 @@ export class LeaderTerm {
     const { replica, history } = rows;
     const log = await openJetstreamLog({ stream, clock, random, epoch, onEnd, history });
     this.log = log;
-    // The log no longer goes back to these rows. The follower will detect that and copy them
-    // again.
+    // Give up if the next record that this replica needs has been trimmed from the log. The node
+    // then becomes a follower, detects the gap, and copies another node's data.
     if (replica.index + 1 < log.first) return false;
     this.leader = await this.#options.lead(log, {
       epoch,
@@ -120,8 +126,8 @@ export class LeaderTerm {
   async end(): Promise<void> {
     const { clock } = this.#options;
     const { leader, log } = this;
-    // A graceful handover first answers the requests in flight. Otherwise another node may already
-    // be the leader, so the lease ends at once.
+    // In a planned handover, keep the lease until the requests in flight are answered. In any other
+    // case another node may already be the leader, so give up the lease at once.
     const isGraceful = this.isEnding && this.#lease.isHeld;
     if (!isGraceful) this.#lease.end();
     else if (leader !== undefined && this.#successor === undefined) {
@@ -153,13 +159,14 @@ export class LeaderTerm {
     const { clock, peers } = this.#options;
     const next = this.#successor;
     this.#successor = undefined;
-    // If the lease has expired and is unreachable, end it only locally. Trying to release it would
-    // delay the start of the follower.
+    // If the lease has expired and its NATS stream is unreachable, give it up only locally. Trying
+    // to publish the release would delay this node's return to the follower role.
     if (this.#deps.isLeaseUnreachable() && !this.#lease.isHeld) return this.#lease.end();
     const wasOurs = this.#lease.isOurs;
     await this.#lease.release(next);
     if (next === undefined || !wasOurs) return;
-    // Notify the successor, which would otherwise notice only at its next tick.
+    // Tell the successor that the lease was handed to it. It would otherwise notice only when it
+    // next polls the lease.
     const taking = sendNodeRequest(peers, next, { kind: "lead" });
     await awaitWithTimeout(clock, this.#deps.timeoutMs, taking).catch(() => undefined);
   }

@@ -1,8 +1,14 @@
-/** The format of a claim, which is a message in the lease stream (leader-lease.ts). */
+/**
+ * The format of a claim: a NATS message that acquires, renews or releases the leader lease
+ * (leader-lease.ts).
+ */
 import { epoch } from "../base/ids.ts";
 import type { Epoch } from "../base/ids.ts";
 
-/** The duration of claims from earlier versions, which do not state one. */
+/**
+ * The lease duration assumed for lease records from older CronosDB releases, which do not state
+ * one.
+ */
 const OLD_HOLD_MS = 5_000;
 
 export interface LeaseClaim {
@@ -16,8 +22,8 @@ export interface LeaseClaim {
   readonly epoch: Epoch;
   readonly holdMs: number;
   /**
-   * The id of the database. It is absent in a new database's first seconds and in claims of older
-   * software versions.
+   * The id of the database. It is absent in a new database's first seconds and in lease records
+   * from older CronosDB releases.
    */
   readonly database?: string | undefined;
 }
@@ -28,7 +34,10 @@ export interface ClockReading {
   readonly wall: number;
 }
 
-/** A claim of this process, as exchanged between the main thread and the lease renewal thread. */
+/**
+ * Identifies a lease record that this process wrote. The main thread and the lease renewal thread
+ * exchange these.
+ */
 export interface LeaseRenewal extends Pick<LeaseClaim, "process" | "epoch"> {
   readonly sequence: number;
   readonly sent: ClockReading;
@@ -41,7 +50,10 @@ export interface BackgroundLeaseRenewer {
    * lease ends.
    */
   beat(held: LeaseRenewal | undefined): void;
-  /** Returns the newest renewal that the other thread has made since the last call, if any. */
+  /**
+   * Returns the newest lease renewal that the background thread has made since the last call, if
+   * any.
+   */
   renewed(): LeaseRenewal | undefined;
 }
 

@@ -26,8 +26,9 @@ export class LeaseRenewerThread implements BackgroundLeaseRenewer {
     getOptions: () => LeaseRenewerOptions,
     warn?: (message: string) => void,
   ) {
-    // The port is polled and has no listener, because after a stall renewals must be read before
-    // any other event.
+    // renewed() polls the port synchronously instead of using a listener. After the event loop was
+    // blocked, the worker's renewals must be read before any other event handler finds the lease
+    // expired.
     const { port1, port2 } = new MessageChannel();
     this.#port = port1;
     this.#getOptions = getOptions;

@@ -11,7 +11,7 @@ import { accountInfoSubject, permissionsAdvice } from "./check-permissions.ts";
 const REPEAT_MS = 60_000;
 const ERRORS_MAX = 20;
 
-/** Resolves when the connection is closed. */
+/** Logs the connection's disconnects, reconnects and errors, and resolves when it is closed. */
 export async function logNatsConnectionStatus(
   connection: Pick<NatsConnection, "status" | "getServer" | "closed">,
   clock: Clock,

@@ -25,7 +25,10 @@ export type StoreFileChunk =
   | { readonly kind: "file"; readonly path: string }
   | { readonly kind: "bytes"; readonly bytes: Uint8Array };
 
-/** The store contains all records up to `min`, and no data of records after `max`. */
+/**
+ * The log position of a copy of the store: it includes the writes of all records up to `min`, and
+ * none of records after `max`.
+ */
 export interface AppliedIndexRange {
   readonly min: number;
   readonly max: number;
@@ -36,7 +39,10 @@ export type StoreFileChunks = AsyncGenerator<StoreFileChunk, AppliedIndexRange>;
 export class LogRetentionTracker {
   readonly #holds = new Set<{ readonly after: number }>();
 
-  /** Retains the records that follow `after`. Returns a function that releases the hold. */
+  /**
+   * Keeps the log records that follow `after` from being trimmed, until the returned function is
+   * called.
+   */
   add(after: number): () => void {
     const hold = { after };
     this.#holds.add(hold);

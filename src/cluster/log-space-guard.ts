@@ -22,11 +22,11 @@ import type { Clock } from "../ports/clock.ts";
 import type { BrokerStorageMonitor } from "./broker-storage-monitor.ts";
 
 /**
- * After messages have been rejected for this long, the log is no longer retained even for slow
- * nodes and their backups.
+ * After writes have been rejected for lack of NATS storage for this long, the log is trimmed even
+ * if slow nodes or their backups still need it.
  */
 const URGENT_AFTER_MS = 10_000;
-/** A log below this size is not considered the cause of full servers. */
+/** A log below this size is not considered the reason why the NATS servers are out of storage. */
 const BYTES_MIN = 1024 * 1024;
 /**
  * Free space is measured every MEASURE_MS, and whenever an eighth of it (at least SENT_BYTES_MIN)
@@ -64,15 +64,21 @@ export class LogSpaceGuard {
   #sentBytesMax = SENT_BYTES_MIN;
   /** The bytes sent since the last measurement began. */
   #sentBytes = 0;
-  /** The bytes of records that may still be sent. */
+  /**
+   * How many more bytes of log records may be sent before only the reserved part of the NATS
+   * storage is left.
+   */
   #allowedBytes = Infinity;
   #unansweredBytes = 0;
   /**
-   * The source of an unhandled rejection. "here" means that this class rejected a record to protect
-   * the reserve.
+   * Who rejected a message for lack of space since the last attempt to free some: the NATS servers,
+   * or this class ("here") to keep the reserved storage free.
    */
   #refusedBy: "servers" | "here" | undefined;
-  /** The monotonic times of the first and the last rejection in the current burst. */
+  /**
+   * The monotonic times of the first and the last out-of-storage rejection in the current burst of
+   * them.
+   */
   #refusals = { first: 0, last: -Infinity };
   #isBusy = false;
   #hasWarned = false;
@@ -82,15 +88,18 @@ export class LogSpaceGuard {
     deps.brokerSpace?.onFull((logsBytes) => this.#onFullReport(logsBytes));
   }
 
-  /** Wraps a stream in order to count sent bytes, enforce the reserve and observe rejections. */
+  /**
+   * Wraps a stream in order to count the bytes sent, reject log records that would use the reserved
+   * storage, and notice when NATS is out of storage.
+   */
   watch(stream: ShardStream): ShardStream {
     return {
       name: stream.name,
       dataBytesMax: stream.dataBytesMax,
       isClosed: () => stream.isClosed(),
       publish: (sequence, fence, data) => {
-        // Only records have a fence number, so lease claims and fence messages are never rejected
-        // here.
+        // Reject only log records, which are the messages with `fence > 0`. Lease updates and a new
+        // leader's takeover marker (fence message) may use the reserved storage.
         if (fence > 0 && data.length > this.#allowedBytes) return this.#refuse(stream);
         return this.#count(data.length, stream.publish(sequence, fence, data));
       },
@@ -160,15 +169,16 @@ export class LogSpaceGuard {
     const { own, others } = applied();
     const isUrgent = isRefused && this.#refusals.last - this.#refusals.first >= URGENT_AFTER_MS;
     const needed = Math.min(own, ...(isUrgent ? [] : others));
-    // Keep the records that a backup on this node needs, unless messages are already being
-    // rejected.
+    // Keep the records that a backup on this node needs, unless writes are already being rejected
+    // for lack of storage.
     await this.#trim((isRefused ? needed : held(needed)) + 1);
     await this.#measure();
   }
 
   async #measure(): Promise<{ readonly bytes: number; readonly freeBytes: number }> {
-    // Assume that the stream's reported size includes only the messages that are answered by now.
-    // It may lack those in flight or sent during the request.
+    // Count only the messages that NATS has already answered as included in the stream size
+    // requested below. That size may lack messages that are in flight or are sent during the
+    // request.
     const countedBytes = this.#sentBytes - this.#unansweredBytes;
     const { bytes } = await this.#deps.stream.state();
     const freeBytes = await this.#freeBytes(bytes);
@@ -191,8 +201,9 @@ export class LogSpaceGuard {
     const logsBytes = await this.#logsBytes(bytes);
     if (logsBytes < BYTES_MIN) return;
     this.#fullAtBytes ??= logsBytes;
-    // Notify the other shards. One of their logs may occupy the space without noticing, because its
-    // small lease claims still fit.
+    // Tell the other shards that NATS is out of storage, so that they trim their logs too. The
+    // shard whose log occupies the space may not notice by itself, because its small lease renewals
+    // still fit.
     this.#deps.brokerSpace?.reportFull(logsBytes);
     this.#warn(`are full, with ${inMb(logsBytes)} in the logs`);
   }
@@ -218,7 +229,8 @@ export class LogSpaceGuard {
     const { stream, clock } = this.#deps;
     const log = this.#deps.log();
     if (log !== undefined) return log.trim(logIndex(before));
-    // Full servers reject lease claims, so there may be no leader. Purge the stream directly.
+    // This node is not the leader, which normally trims the log. There may be none, because NATS
+    // servers that are out of storage also reject lease writes, so purge the stream directly.
     const tail = await readStreamTail(stream, clock);
     const runs = await loadRecordSequenceMapFromTail(stream, clock, tail);
     if (runs === undefined || tail.head === undefined) return undefined;

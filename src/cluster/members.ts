@@ -16,9 +16,9 @@ const SILENT_MS = 2_500;
 const KEPT_MS = 3_600_000;
 
 /**
- * Raise this level in a software version that writes rows or makes calls that the previous version
- * cannot handle. Such features stay disabled while any node has a lower level (see
- * Links.olderNode).
+ * Raise this level in a CronosDB release that writes rows or makes calls that older releases cannot
+ * handle. Such features stay disabled while any node reports a lower level (see
+ * ShardLinkManager.olderNode).
  */
 const FEATURE_LEVEL = 1;
 
@@ -33,8 +33,8 @@ export interface Heartbeat {
    */
   readonly applied: number;
   /**
-   * Whether the node's rows are unusable, because it is copying them or has not verified them
-   * against the log.
+   * Whether the node's data is unusable, because it is still being copied from another node or has
+   * not been verified against the log.
    */
   readonly isJoining: boolean;
   /** Whether the node is the leader or is taking over. */
@@ -45,7 +45,10 @@ export interface Heartbeat {
   readonly addresses?: ClientAddresses;
   /** Whether the node's disk is full. */
   readonly isFull?: boolean;
-  /** The nodes whose rows the sender knows to differ (see replica-consistency-checker.ts). */
+  /**
+   * The nodes whose data the sender knows to differ from the majority's (see
+   * replica-consistency-checker.ts).
+   */
   readonly differing?: readonly string[];
   /** The sender's FEATURE_LEVEL. Version 0.1.0 does not send it. */
   readonly featureLevel?: number | undefined;
@@ -137,7 +140,8 @@ export class ClusterMembers {
 
   /** The newest record that any other node has reported. */
   get newestIndex(): number {
-    // Ignore joining nodes, whose rows may belong to a different history.
+    // Ignore joining nodes. Their data is not verified yet, so their index may count records that
+    // the log has lost.
     const indexes = Array.from(this.#members.values(), (each) => (each.isJoining ? 0 : each.index));
     return Math.max(0, ...indexes);
   }
@@ -151,7 +155,10 @@ export class ClusterMembers {
     return logIndex(applied.length === 0 ? 1 : Math.min(...applied) + 1);
   }
 
-  /** The record after which the log is needed, for each other running node with usable rows. */
+  /**
+   * For each other running node with usable data, the index of the record after which it still
+   * needs the log.
+   */
   get appliedOfLive(): readonly number[] {
     return this.live.filter(({ isJoining }) => !isJoining).map(({ applied }) => applied);
   }

@@ -33,8 +33,8 @@ import { LeaderLease } from "./leader-lease.ts";
 /** The interval at which the lease is renewed, or polled while another node holds it. */
 const TICK_MS = 1_000;
 /**
- * The move is retried because each other node may fence the stream once, before it notices that it
- * lacks the rows.
+ * The maximum number of attempts to move the log. Each other node may interrupt the move once by
+ * starting a takeover, before it notices that it lacks the data to lead.
  */
 const ATTEMPTS_MAX = 5;
 
@@ -42,7 +42,7 @@ export interface MoveLogOptions {
   /** The local log to move. Its records are not changed or removed. */
   readonly own: SegmentLog;
   readonly stream: ShardStream;
-  /** The stream of the lease. */
+  /** The NATS stream that stores the leader lease. */
   readonly leases: ShardStream;
   readonly node: string;
   readonly deadlines?: ClusterTimeouts | undefined;
@@ -101,7 +101,7 @@ async function renew(
   }
 }
 
-/** Appends what the stream does not have yet. */
+/** Appends the local log records that the cluster's stream does not have yet. */
 async function append(lease: LeaderLease, options: MoveLogOptions): Promise<void> {
   const { own, stream, clock, random } = options;
   const { epoch } = lease.claim;
@@ -130,12 +130,15 @@ function appendRecord(log: Log, { body, ...record }: LogRecord): Promise<void> {
   return log.append({ ...record, chunks: [body] });
 }
 
-/** Returns the position after which the log starts in the stream. */
+/**
+ * Returns the index and checksum that precede the local log's oldest record. The cluster's stream
+ * continues from them.
+ */
 async function logStartPosition(own: SegmentLog): Promise<RecordIndexAndCrc> {
   const { first } = own;
   if (first > own.head) {
-    // Append an empty record to a fully trimmed log, because only a record can carry the log's time
-    // into the stream.
+    // Append an empty record to a fully trimmed log, because only a record can carry the log's
+    // latest timestamp into the cluster's stream.
     const { headTime: time, headEpoch: epoch } = own;
     await own.append({ index: first, time, epoch, chunks: [] });
   }

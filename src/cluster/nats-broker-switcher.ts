@@ -11,7 +11,10 @@ import type { BrokerConnectionOptions } from "./broker-report.ts";
 import type { BrokerSwitcher } from "./switch-broker.ts";
 import { hasQuorum } from "./reported-stream-state.ts";
 
-/** `preference` must be the object with which the connection was created. */
+/**
+ * Creates the switcher for `connection`. It selects a server by changing `preference` and
+ * reconnecting, so `preference` must be the object with which the connection was created.
+ */
 export function createNatsBrokerSwitcher(
   connection: NatsConnection,
   options: BrokerConnectionOptions,

@@ -12,8 +12,9 @@ import type { LeaseRenewerConnection } from "./stall-watchdog.ts";
  */
 export interface LeaseRenewerOptions extends ShardStreamSettings, Omit<NatsOptions, "credentials"> {
   /**
-   * The servers, starting with the one that the main thread uses. The thread connects to that
-   * server, so that the lease expires if it is cut off.
+   * The NATS servers, starting with the one that the main thread uses. The renewal thread connects
+   * only to that one, so that it cannot keep the lease alive while the main thread's server is
+   * isolated.
    */
   readonly servers: readonly [string, ...string[]];
   readonly login: NatsCredentials | undefined;

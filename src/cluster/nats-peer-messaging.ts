@@ -22,8 +22,8 @@ import type { ResponseChunk } from "./response-chunker.ts";
 import type { PeerMessaging } from "./peers.ts";
 
 /**
- * The factor by which the timeout is extended, because answering a transfer involves requests to
- * further nodes.
+ * The factor by which the request timeout is extended, because a node that is asked to transfer
+ * leadership must query further nodes before it answers.
  */
 const ANSWER_TIMEOUTS = 5;
 /**
@@ -70,7 +70,8 @@ export class NatsPeerMessaging implements PeerMessaging {
   }
 
   broadcast(heartbeat: Uint8Array): void {
-    // Copy the bytes, because passing a view to another thread would copy its whole buffer.
+    // Keep the heartbeat for the lease renewal thread to repeat. Copy its bytes, because passing a
+    // view to that thread would clone the whole underlying buffer.
     this.lastHeartbeat = { subject: this.#subject, data: new Uint8Array(heartbeat) };
     // Losing a heartbeat while disconnected is harmless, because the next one follows within a
     // second.

@@ -1,7 +1,7 @@
 /**
- * The file `node` marks a data directory as belonging to a cluster node, which has local rows but
- * no local log. It identifies the log stream, and records whether a clean shutdown has written all
- * rows to disk.
+ * The file `node` marks a data directory as belonging to a cluster node, which stores its data
+ * locally and its log in NATS. It identifies the log stream, and records whether a clean shutdown
+ * has written all data to disk.
  */
 import type { LogPosition } from "../log/segments/segment-format.ts";
 import type { Disk } from "../ports/disk.ts";
@@ -9,8 +9,9 @@ import { createStateFile } from "./state-file.ts";
 import type { StateFile } from "./state-file.ts";
 
 /**
- * The tolerance when comparing creation times. Nodes that start together all request the stream,
- * each with its own time, and a server may report a different one of those times after a restart.
+ * The tolerance when comparing a NATS stream's creation times. Nodes that start together all ask to
+ * create the stream, each request has its own timestamp, and a NATS server may report a different
+ * one of them after a restart.
  */
 const MADE_WITHIN_MS = 60_000;
 
@@ -18,8 +19,8 @@ export interface StoredNodeState {
   /** The creation time of the log stream (see isSameStreamCreationTime()). */
   readonly log: string;
   /**
-   * The position at the last clean shutdown. It is absent while the node runs and after a crash,
-   * when some rows may be only in the log.
+   * The log position at the last clean shutdown. It is absent while the node runs and after a
+   * crash, when some writes may be only in the log.
    */
   readonly stopped?: ShutdownPosition;
   /**
@@ -36,7 +37,10 @@ export interface StoredNodeState {
 }
 
 export interface ShutdownPosition {
-  /** The newest record in the rows. Its `chain` is 0 if the log was unreachable. */
+  /**
+   * The position of the newest log record in the local data. Its running checksum, `chain`, is 0 if
+   * the log was unreachable.
+   */
   readonly position: LogPosition;
   /** The newest record in the log at shutdown, or undefined if the log was unreachable. */
   readonly newest?: number | undefined;

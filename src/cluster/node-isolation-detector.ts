@@ -14,8 +14,8 @@ import type { Clock } from "../ports/clock.ts";
 import type { ClusterMembers } from "./members.ts";
 
 /**
- * The time after which a node counts as cut off. It is long enough to connect to another NATS
- * server, or for the last remaining node to take the lease.
+ * How long a node must appear isolated before it counts as cut off from the cluster. That is long
+ * enough to connect to another NATS server, or for the last remaining node to take the lease.
  */
 const ISOLATION_MS = 2_000;
 /**
@@ -60,7 +60,8 @@ export class NodeIsolationDetector {
   /** Updates the state. The node must call this on each tick. */
   update({ hasLeader, isInMinority = false }: Contact): void {
     const now = this.#clock.monotonic();
-    // Count at most one tick, because a stalled process has not read the heartbeats in its sockets.
+    // Count at most one tick of elapsed time. After a stall, the process has not yet read the
+    // heartbeats waiting in its sockets, and would wrongly conclude that it is isolated.
     const passedMs = Math.min(now - this.#updatedAt, this.#tickMs);
     this.#updatedAt = now;
     const { all } = this.#members;

@@ -23,11 +23,11 @@ import type { StateFile } from "./state-file.ts";
 export interface LeaderServices {
   /** Does work in advance that shortens the coming handover. The leader keeps serving. */
   prepare?(): Promise<void>;
-  /** Writes the rows that are in memory to the base tree. */
+  /** Writes the rows that are in memory to the on-disk tree. */
   flush?(): Promise<void>;
-  /** Returns the durable rows, for comparing replicas. */
+  /** Returns a view of the data that includes only durable writes, for comparing replicas. */
   durableRows?(): DurableReadView | undefined;
-  /** Closes the services, the shard and the log. The replica's base tree stays open. */
+  /** Closes the services, the shard and the log. The replica's on-disk tree stays open. */
   close(): Promise<void>;
 }
 
@@ -37,17 +37,17 @@ export interface ClusterNodeOptions {
   readonly clock: Clock;
   readonly random: Random;
   readonly log: ShardStream;
-  /** The stream of the lease (leader-lease.ts). */
+  /** The NATS stream that stores the leader lease (leader-lease.ts). */
   readonly leases: ShardStream;
   readonly standIn?: BackgroundLeaseRenewer | undefined;
   /** Whether most NATS servers are unreachable. */
   readonly brokers?: { readonly isInMinority: boolean };
-  /** Reads the database id from the rows, so that lease claims can include it. */
+  /** Reads the database id from the replica's data, so that lease records can include it. */
   readonly databaseIdOf?: (rows: ReadView) => string | undefined;
   readonly peers: PeerMessaging;
   readonly brokerSpace?: BrokerStorageMonitor | undefined;
   readonly deadlines?: ClusterTimeouts | undefined;
-  /** The node's base tree. Closing the node does not close it. */
+  /** The on-disk tree that stores the node's data. Closing the node does not close it. */
   readonly base: BaseTree;
   readonly copyPlace: RowCopyProgressFile;
   /**
@@ -55,14 +55,20 @@ export interface ClusterNodeOptions {
    * newest-record-tracker.ts).
    */
   readonly historyFile: StateFile<RecordIdentity>;
-  /** Saves a copy of the base tree before it is replaced, and resolves with the copy's location. */
+  /**
+   * Saves a copy of the node's on-disk data before another node's data replaces it, and resolves
+   * with the copy's location.
+   */
   readonly setAside: () => Promise<string>;
   readonly memtableBytesMax: number;
   readonly disk?: DiskSpaceProbe | undefined;
   /** Where clients reach this node. */
   readonly addresses?: ClientAddresses;
   readonly lead: (log: Log, parts: LeaderShardOptions) => Promise<LeaderServices>;
-  /** Starts a server on the follower's rows. Closing that server does not delay a takeover. */
+  /**
+   * Starts the server that handles clients while the node is a follower, reading from its replica.
+   * Closing that server does not delay a takeover.
+   */
   readonly follow?: (rows: FollowerSnapshotSource) => Promise<LeaderServices>;
   /** Receives the replica at a clean shutdown, so that it can be saved for the next start. */
   readonly onRowsLeft?: (replica: Replica, history: LocalRecordHistory) => Promise<void>;

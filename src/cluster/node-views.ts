@@ -17,8 +17,8 @@ export function buildNodeViews(
     // Show the leader at the newest index. It has all records, even if its last heartbeat is older
     // than a follower's.
     const index = leads === true && isLive && name === leader ? newest : other.index;
-    // Show a node that claims to lead without the lease as paused. Its last heartbeat may predate
-    // another node's takeover.
+    // Show a node as paused if its heartbeat says that it leads but it does not hold the lease.
+    // That heartbeat may predate another node's takeover.
     const shown = role === "leading" && name !== leader ? "paused" : role;
     const recordsBehind = Math.max(0, newest - index);
     const about = { index, recordsBehind, lagMs, addresses, isFull };

@@ -17,7 +17,10 @@ const electingCode = 10008;
 /** The highest number of copies that JetStream allows. */
 const REPLICAS = 5;
 const BYTES_MIN = 1024 * 1024;
-/** The search ends when its bounds differ by no more than this factor. */
+/**
+ * The binary search for the amount of free space ends when its bounds differ by no more than this
+ * factor.
+ */
 const PRECISION = 1.1;
 
 export interface BrokerStorageProbeOptions {
@@ -36,7 +39,8 @@ export async function probeBrokerFreeBytes(
   probe: BrokerStorageProbeOptions,
   enoughBytes: number,
 ): Promise<number | undefined> {
-  // Probe the smallest size first, in case the stream is actually created.
+  // Probe the smallest size first. The request to create a stream is meant to fail, but if it
+  // succeeds, the stream reserves that much storage.
   const hasSome = await fits(probe, BYTES_MIN);
   if (hasSome !== true) return hasSome === false ? 0 : undefined;
   const hasEnough = await fits(probe, enoughBytes);

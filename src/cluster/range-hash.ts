@@ -19,7 +19,10 @@ export interface RangeHash {
   readonly next?: Key;
 }
 
-/** Throws CORRUPTION when a row cannot be read. */
+/**
+ * Hashes the rows from `start` until ROWS_MAX or BYTES_MAX is reached. Throws CORRUPTION when a row
+ * cannot be read.
+ */
 export function hashRange(view: ReadView, start: Key): RangeHash {
   const hash = createHash("sha256");
   let rows = 0;

@@ -20,7 +20,8 @@ export async function removeClusterNatsStreams(
 ): Promise<string[]> {
   const connection = await connectNatsCluster(connectionOptions.servers, connectionOptions);
   try {
-    // `checkAPI` would require a permission that nodes do not otherwise need.
+    // Turn off the NATS client's `checkAPI`, which would require a permission that nodes do not
+    // otherwise need.
     const options = { timeout: REQUEST_MS, checkAPI: false };
     const { streams } = await jetstreamManager(connection, options);
     const names = Array.from({ length: SHARDS_MAX }, (_, shard) => {

@@ -20,13 +20,16 @@ import type { PeerMessaging } from "./peers.ts";
 import { hashRange } from "./range-hash.ts";
 
 /**
- * The interval between ranges in the background check. It covers about 700 MB or 3 million rows per
- * hour.
+ * The background check compares one key range per interval of this length, which covers about 700
+ * MB or 3 million rows per hour.
  */
 const RANGE_EVERY_MS = 5_000;
 const POLL_MS = 2;
 
-/** A node's durable rows. The view is valid only in the current tick of the event loop. */
+/**
+ * A node's data as of the durable log record `index`. The view is valid only in the current tick of
+ * the event loop.
+ */
 export interface DurableReadView {
   readonly index: number;
   readonly view: ReadView;
@@ -47,10 +50,11 @@ export interface ReplicaCheckerDependencies {
   readonly peers: PeerMessaging;
   readonly members: Pick<ClusterMembers, "live">;
   readonly timeoutMs: number;
-  /** Returns the leader's rows, or undefined if this node is not the leader. */
+  /** Returns a view of this node's data, or undefined if it is not the leader. */
   readonly rows: () => DurableReadView | undefined;
   /**
-   * Returns the follower's rows, or undefined unless this node is a follower with complete rows.
+   * Returns a view of this node's data, or undefined unless it is a follower with a complete
+   * replica.
    */
   readonly followed: () => DurableReadView | undefined;
   readonly leader: () => string | undefined;
@@ -71,8 +75,8 @@ export class ReplicaConsistencyChecker {
 
   constructor(deps: ReplicaCheckerDependencies) {
     this.#deps = deps;
-    // A follower is paused for up to two timeouts: one for pausing all followers, and one for the
-    // hashes.
+    // Let a follower stay paused for up to two request timeouts: one while the leader pauses all
+    // followers, and one while it collects their hashes.
     const { clock, timeoutMs, followed } = deps;
     this.gate = new FollowerApplyPauser(clock, 2 * timeoutMs, () => followed()?.index ?? -1);
     this.#rangeAt = deps.clock.monotonic() + RANGE_EVERY_MS;
@@ -210,8 +214,8 @@ export class ReplicaConsistencyChecker {
 }
 
 /**
- * Prefixes a response with "=" to distinguish it from older software versions, which answer every
- * request with their node name.
+ * Prefixes a response with "=" to distinguish it from the responses of older CronosDB releases,
+ * which answer every request with their node name.
  */
 async function withResponsePrefix(answer: () => Promise<string | number>): Promise<string> {
   return `=${await answer()}`;

@@ -17,8 +17,8 @@ import { NewestRecordTracker } from "./newest-record-tracker.ts";
 import type { ClusterNodeOptions } from "./node-options.ts";
 
 /**
- * The interval between flushes. If the cluster's log is lost, a node's disk lacks only the newest
- * writes.
+ * The interval between flushes to disk. It is short, so that if the cluster's log is lost, a node's
+ * disk lacks only the newest writes.
  */
 const PERSIST_MS = 3_000;
 
@@ -26,7 +26,7 @@ export class ReplicaDataManager {
   readonly history: NewestRecordTracker;
   readonly #options: ClusterNodeOptions;
   replica: Replica;
-  /** Whether the rows matched the history of the log stream at the last check. */
+  /** Whether the last check found that the local data matches the records in the log stream. */
   isChecked = false;
   #mustCopy: boolean;
   #wholeFrom = 0;
@@ -54,7 +54,10 @@ export class ReplicaDataManager {
     return this.#mustCopy;
   }
 
-  /** The record that must be applied before copied rows are consistent. */
+  /**
+   * The index up to which the log must be applied before data copied from another node is
+   * consistent.
+   */
   get wholeFrom(): number {
     return this.#wholeFrom;
   }
@@ -63,12 +66,12 @@ export class ReplicaDataManager {
     return !this.#mustCopy && this.replica.index >= this.#wholeFrom;
   }
 
-  /** Whether other nodes and backups may copy the base tree. */
+  /** Whether other nodes and backups may copy this node's on-disk data. */
   get mayBeCopied(): boolean {
     return this.isChecked && !this.#mustCopy;
   }
 
-  /** Marks the rows as unusable, so that all of them are copied again from another node. */
+  /** Marks the local data as unusable, so that all of it is copied again from another node. */
   async discard(): Promise<void> {
     await this.#options.copyPlace.remove();
     this.#mustCopy = true;
@@ -86,7 +89,10 @@ export class ReplicaDataManager {
     this.#mustCopy = false;
   }
 
-  /** Removes the copy's progress file once the base tree includes record `wholeFrom`. */
+  /**
+   * Completes a copy from another node by removing its progress file, once the data on disk is
+   * consistent, which it is from record `wholeFrom` on.
+   */
   async finishCopy(): Promise<void> {
     const { base, copyPlace } = this.#options;
     if (this.#mustCopy || this.#wholeFrom === 0 || base.appliedIndex < this.#wholeFrom) return;
@@ -109,8 +115,8 @@ export class ReplicaDataManager {
     const now = this.#options.clock.monotonic();
     const last = this.#persisted;
     if (index === last.index || now < last.at + PERSIST_MS || this.#isPersisting) return;
-    // Skip the flush while frozen memtables are still waiting for the disk. One more small memtable
-    // would only make writers wait.
+    // Skip the flush while earlier in-memory write buffers (frozen memtables) are still queued for
+    // the disk. Queuing one more small buffer would only make writers wait.
     if (owner?.flush === undefined || this.replica.store.frozenCount > 0) return;
     this.#isPersisting = true;
     this.#persisted = { index, at: now };

@@ -29,8 +29,8 @@ export class ReplicaLagTracker {
 
   leaderIsAt(index: number): void {
     this.#update();
-    // A lower index replaces the target, because the log has then lost records and may never reach
-    // it.
+    // Set the index that the follower must reach if there is none, or if the leader now reports a
+    // lower one. In that case the log has lost records, and the old target may never be reached.
     if (index < (this.#target?.index ?? Infinity)) {
       this.#target = { index, at: this.#clock.monotonic() };
     }

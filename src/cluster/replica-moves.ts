@@ -20,14 +20,18 @@ export interface ReplicaPlacementGoals {
   readonly stored: number;
   readonly drained: readonly string[];
   readonly pinned: readonly (readonly [shard: number, node: string])[];
-  /** Whether a handover is running. Clients wait for it, so no competing move is started. */
+  /**
+   * Whether a leadership handover is running. Clients wait for it, so no replica move that could
+   * slow it down is started.
+   */
   readonly isHandingOver?: boolean;
   /** Returns whether the replica has been down long enough to be replaced. */
   readonly isLost: (shard: number, node: string) => boolean;
 }
 
 /**
- * Returns the holders after the next step. They equal `wishes.holders` if nothing can be done now.
+ * Returns the nodes that should store each shard after the next step. They equal `goals.holders` if
+ * nothing can be done now.
  */
 export function planReplicaAssignment(
   running: readonly ShardReplica[],
@@ -65,15 +69,16 @@ class ReplicaMovePlanner {
     if (this.#goals.isHandingOver === true) return this.#holders;
     const isMoving = copyable.some((shard) => this.#of(shard).length > replicas);
     if (isMoving || copyable.some((shard) => this.#moveOnRequest(shard))) return this.#holders;
-    // Rebalance only while all holders run. A stopped node's zone is unknown, and its replicas may
-    // soon be replaced.
+    // Rebalance only while every node that stores a replica is running. A stopped node's zone is
+    // unknown, and its replicas may soon be replaced.
     if (this.#holders.flat().every((node) => this.#nodes.has(node))) this.#improve(copyable);
     return this.#holders;
   }
 
   /**
-   * Whether the meta shard has just failed over. The old leader has probably died, but its replicas
-   * appear current until their heartbeats expire.
+   * Whether the meta shard has just failed over. The old leader's node has probably died, but its
+   * replicas appear up to date until their heartbeats expire, so no other replica may be removed
+   * yet.
    */
   get #isAfterFailover(): boolean {
     const leading = [...this.#nodes.values()].filter(({ role }) => role === "leading");
@@ -169,7 +174,8 @@ class ReplicaMovePlanner {
   }
 
   /**
-   * Returns whether a replica must be replaced. Draining a node that is down skips the usual delay.
+   * Returns whether a replica must be replaced: it has been down for too long, or its node is both
+   * down and being drained.
    */
   #isLost(shard: number, node: string): boolean {
     const { drained, isLost } = this.#goals;

@@ -113,13 +113,19 @@ export class ReplicaPeerEndpoint {
     });
   }
 
-  /** The dependencies that this shard's Links need while this process is the leader. */
+  /**
+   * The dependencies that ShardLinkManager needs to connect to the other shards while this process
+   * is the leader.
+   */
   get linkParts(): Pick<ShardLinkManagerDependencies, "network" | "addressOf" | "olderNode"> {
     const olderNode = (): string | undefined => this.#deps.node.olderNode;
     return { network: this.network, addressOf: String, olderNode };
   }
 
-  /** The meta shard's cluster view, reconstructed from the roster for processes of other shards. */
+  /**
+   * The cluster's status as the meta shard sees it. Processes of other shards reconstruct it from
+   * the heartbeats of that shard's replicas.
+   */
   get metaView(): ClusterView {
     const replicas = this.roster.replicas.filter(({ shard }) => shard === META_SHARD);
     const nodes = replicas.map(({ node: name, role, index, mongo, isFull = false }) => {
@@ -135,7 +141,10 @@ export class ReplicaPeerEndpoint {
     return this.#announced.assignment;
   }
 
-  /** Announces the assignment of the durable plan. Only the leader of the meta shard calls this. */
+  /**
+   * Sets the assignment of replicas to nodes that this process announces in its heartbeats. Only
+   * the leader of the meta shard calls this, with an assignment that is already durable.
+   */
   announce({ replicas, holders }: ReplicaAssignment): void {
     const { epoch, index, holdsLease } = this.#deps.node;
     if (holdsLease) this.#announced = { epoch, index, assignment: { replicas, holders } };
@@ -150,8 +159,8 @@ export class ReplicaPeerEndpoint {
   }
 
   /**
-   * Returns the node from which to read a shard: this node if it has the rows, and otherwise
-   * preferably a follower.
+   * Returns the node from which to read a shard: this node if it has the shard's data, and
+   * otherwise preferably a follower.
    */
   sourceOf(shard: number): string {
     const { name } = this.#deps;
@@ -172,8 +181,8 @@ export class ReplicaPeerEndpoint {
   }
 
   /**
-   * Calls ClusterNode.holdLog() in the process of another shard, and renews the hold until it is
-   * released.
+   * Keeps another shard's log from being trimmed, by calling ClusterNode.holdLog() in that shard's
+   * process. The request expires there, so it is renewed until release() is called.
    */
   async holdLog(
     shard: number,
@@ -238,8 +247,9 @@ export class ReplicaPeerEndpoint {
   }
 
   /**
-   * Whether this replica is up to date and knows that the shard is assigned to its node. The second
-   * condition prevents two replicas from each leaving because the other exists.
+   * Whether this replica is up to date and knows that the shard is assigned to its node. Without
+   * the second condition, two replicas could both delete themselves, each counting on the other to
+   * keep the data.
    */
   get #isCurrent(): boolean {
     const { shard, name, node } = this.#deps;
@@ -265,14 +275,14 @@ export class ReplicaPeerEndpoint {
   }
 
   /**
-   * Returns whether this replica can be deleted. Being removed from the plan is not enough, because
-   * the remaining holders may have failed since.
+   * Returns whether this replica can be deleted. Being unassigned is not enough: `wanted` assigned
+   * replicas must also be up to date, because they may have failed since the assignment changed.
    */
   #isSurplus(holders: readonly string[], wanted: number): boolean {
     const { shard, name, node } = this.#deps;
     if (this.#isStopping || holders.includes(name) || this.#holds.size > 0) return false;
-    // Keep a follower's rows until they have been compared with the log, because they may include
-    // records that the log has lost.
+    // Keep a follower's data until it has been compared with the log, because it may include writes
+    // that the log has lost.
     const mayGo = node.role === "joining" || (node.role === "following" && node.storage.isWhole);
     const current = this.roster.replicas.filter((each) => {
       return each.shard === shard && each.isCurrent === true && holders.includes(each.node);
@@ -296,8 +306,9 @@ export class ReplicaPeerEndpoint {
   async #readStore(id: string, piece: number): Promise<ReplicaResponse> {
     const { shard, name, readStore } = this.#deps;
     const hold = this.#holds.get(id);
-    // Serve only the expected next piece, because reading would start over at the first file after
-    // a restart or after the backup's hold on the log has expired.
+    // Serve a chunk of the store's files only if it is the next one in order. A restart or an
+    // expired backup session loses the read position, and the backup would otherwise silently
+    // receive the first file again.
     if (hold?.piecesRead === piece) {
       hold.piecesRead++;
       const next = await (hold.store ??= must(readStore)()).next();

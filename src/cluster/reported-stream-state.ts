@@ -10,13 +10,13 @@ import { isStreamMissing } from "../log/jetstream/ensure-stream.ts";
 import type { StreamReplicationStatus, StreamReplicaStatus } from "./broker-findings.ts";
 
 /**
- * A server counts as silent after this time. Healthy servers answer the stream's leader once a
- * second.
+ * A NATS server counts as inactive if it has not answered the stream's leader for this long.
+ * Healthy servers answer once a second.
  */
 const SILENT_NS = 2_500_000_000;
 /**
- * The number of messages by which a current copy may lag, since some are always in flight under
- * load.
+ * The number of messages by which a stream's copy may lag and still count as up to date, since some
+ * are always in flight under load.
  */
 const LAG_MAX = 8;
 

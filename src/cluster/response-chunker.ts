@@ -8,8 +8,8 @@ import type { Clock, Timer } from "../ports/clock.ts";
 /** The size of a chunk. Together with its headers, it fits the default `max_payload` of NATS. */
 export const RESPONSE_CHUNK_BYTES = 1000 * 1000;
 /**
- * The maximum number of unfinished responses. A node fetches one at a time, so any excess has been
- * abandoned.
+ * The maximum number of partly fetched responses to keep. A node fetches one response at a time, so
+ * beyond this number the oldest is assumed to be abandoned, and is dropped.
  */
 const KEPT_MAX = 4;
 const KEPT_MS = 10_000;

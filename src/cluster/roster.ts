@@ -1,7 +1,7 @@
 /**
  * The roster lists the running processes of a sharded cluster, one for each replica. Every process
- * periodically broadcasts its state. The order of writes does not depend on the roster, but the
- * removal of a replica does.
+ * periodically broadcasts its state. The roster plays no part in ordering writes, but it is used to
+ * decide when a replica can safely be deleted.
  */
 import type { Clock, Timer } from "../ports/clock.ts";
 import { nodeStoresShard } from "./assignment.ts";
@@ -20,13 +20,13 @@ export interface ShardReplica {
   readonly role: NodeRole;
   /** The epoch of the shard's leader, as known to this replica. */
   readonly epoch: number;
-  /** The newest record that the replica has. */
+  /** The index of the newest log record that the replica has. */
   readonly index: number;
-  /** The nodes that this replica knows to have differing rows for the shard. */
+  /** The nodes whose copy of the shard this replica knows to differ from the majority's. */
   readonly differing?: readonly string[];
   /**
-   * Whether the replica is assigned to its node, has all rows and keeps up with the leader. Older
-   * software versions omit this field.
+   * Whether the replica is assigned to its node, has complete data and keeps up with the leader.
+   * Older CronosDB releases omit this field.
    */
   readonly isCurrent?: boolean;
   /** Whether the replica's disk is full. */
@@ -115,8 +115,8 @@ export function shardCountOf(replicas: readonly ShardReplica[] = []): number {
 }
 
 /**
- * Returns a shard that has a leader and is assigned to `node`, but whose rows that node lacks.
- * Returns undefined if there is none, or if the node is not on the roster.
+ * Returns a shard that has a leader and is assigned to `node`, but whose data that node lacks.
+ * Returns undefined if there is none, or if the node has no running replica.
  */
 export function findShardMissingOnNode(
   replicas: readonly ShardReplica[],

@@ -61,7 +61,7 @@ export function encodeRowPage(base: BaseTree, question: Buffer, seen?: RecordInd
 }
 
 export interface RowPage {
-  /** The first record that the page's rows do not fully include. */
+  /** The index of the first log record whose writes may be missing from the page's rows. */
   readonly from: LogIndex;
   /** The first key of the next page, or undefined for the last page. */
   readonly next: Key | undefined;
@@ -85,8 +85,8 @@ export function applyRowPage(page: Buffer, rows: Memtable): RowPage {
 }
 
 /**
- * Returns the newest record that the page's rows may include. Throws CORRUPTION if the page is
- * damaged.
+ * Returns the index and checksum of the newest log record whose writes the page may include, if the
+ * sender stated it. Throws CORRUPTION if the page is damaged.
  */
 export function newestRecordOfPage(page: Buffer): RecordIndexAndCrc | undefined {
   const { record, chain } = decodePage(page);

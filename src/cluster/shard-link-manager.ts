@@ -17,9 +17,15 @@ import type { CausalClock } from "./shard-link.ts";
 import { SHARDS_MAX } from "./slot-map.ts";
 
 const REDIAL_MS = 50;
-/** The first redials are fast, because requests wait for the link during a handover. */
+/**
+ * The first attempts to reconnect come quickly, because requests wait for the connection during a
+ * leadership handover.
+ */
 const FAST_REDIAL = { failures: 40, ms: 10 };
-/** With `mayBeAbsent`, redialling slows down after this many consecutive failures. */
+/**
+ * If some shards may never have a process (`mayBeAbsent`), reconnecting slows to one attempt per
+ * `ms` after this many consecutive failures.
+ */
 const SLOW_REDIAL = { failures: 130, ms: 1_000 };
 const DELIVERY_MS_MAX = 2_000;
 /** How long requests wait for a process to restart after it has exited. */
@@ -37,8 +43,8 @@ export interface ShardLinkManagerDependencies {
   /** Whether some shards may permanently have no process. */
   readonly mayBeAbsent?: boolean;
   /**
-   * Returns an error if this process must not make the given call. A refused notice is dropped
-   * silently.
+   * Returns an error if this process must not make the given call. A one-way message that is
+   * refused is dropped silently.
    */
   readonly refusal?: (name: string, args: readonly unknown[]) => CronosError | undefined;
 }
@@ -186,16 +192,16 @@ export class ShardLinkManager {
   }
 
   /**
-   * Returns a token for the current link, or undefined if there is none. No message was lost while
-   * the token stays the same.
+   * Returns an object that identifies the current connection to a shard, or undefined if there is
+   * none. As long as the same object is returned, no message has been lost.
    */
   linkToken(shard: number): object | undefined {
     return shard === this.own ? this : this.#links[shard];
   }
 
   /**
-   * Returns a promise to await before a request if the process is starting. It also resolves on a
-   * timeout, when the process is still down.
+   * If the shard's process is starting, returns a promise to await before sending it a request. The
+   * promise resolves when the process connects, or on a timeout even if it is still down.
    */
   whenUp(shard: number): Promise<void> | undefined {
     const isNew = this.#outages[shard] === undefined && this.linkToken(shard) === undefined;

@@ -55,7 +55,7 @@ export interface ShardLinkDependencies {
    * details.
    */
   describe(error: unknown): CronosError;
-  /** Called with the error if handling a notice throws. */
+  /** Called with the error if the handler of a one-way message (notice) throws. */
   failed(error: unknown): void;
   /** Called once, before the calls in progress fail. */
   closed(): void;

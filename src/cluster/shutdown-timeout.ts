@@ -9,8 +9,9 @@ import type { Clock } from "../ports/clock.ts";
 import { sleep, awaitWithTimeout } from "../ports/sleep.ts";
 
 /**
- * The number of consecutive unanswered probes after which the node gives up. Probes are counted
- * instead of time, so that a stall of this process counts only once.
+ * The number of consecutive unanswered probes after which a stopping node gives up on the NATS
+ * servers. Probes are counted instead of time, so that a stall of this process counts as only one
+ * failure.
  */
 const UNANSWERED_MAX = 3;
 const PAUSE_MS = 200;
@@ -46,8 +47,8 @@ export class ShutdownTimeout {
     const { clock, leases, timeoutMs, giveUp } = this.#options;
     for (let unanswered = 0; this.#state === "watching";) {
       if (unanswered === UNANSWERED_MAX) return giveUp();
-      // During an election the servers reject requests at once, so wait a full timeout after a
-      // failure too.
+      // Wait a full timeout after a failed probe too. During an election the NATS servers reject
+      // requests at once, which would otherwise use up all attempts immediately.
       const answer = leases.state().catch(() => sleep(clock, timeoutMs));
       const isAnswered = (await awaitWithTimeout(clock, timeoutMs, answer)) !== undefined;
       unanswered = isAnswered ? 0 : unanswered + 1;

@@ -133,7 +133,10 @@ export class SlotMap {
     return !this.isMoving && String(this.ranges) === String(wanted.ranges);
   }
 
-  /** Returns the map with the same owners and no sources, for when all keys have moved. */
+  /**
+   * Returns a map with the same slot owners and no moves in progress, for use once all keys have
+   * moved.
+   */
   settled(): SlotMap {
     return this.#withOwners((slot) => this.ownerOf(slot));
   }

@@ -54,8 +54,8 @@ export class StallWatchdog {
   }
 
   /**
-   * Records that the main thread is running. `held` is its claim, or undefined if it holds no
-   * lease.
+   * Records that the main thread is running. `held` identifies its newest lease record, and is
+   * undefined if it holds no lease.
    */
   beat(held: LeaseRenewal | undefined): void {
     const { clock, processorMs } = this.#deps;
@@ -82,7 +82,8 @@ export class StallWatchdog {
           connection ??= await connect();
           await this.#renew(connection, beat).catch(() => undefined);
         }
-        // Exclude the processor time that this thread has just used for the renewal.
+        // Read the processor time again, so that this thread's own work on the renewal does not
+        // make a hung main thread look busy.
         last = { ...now, processorMs: processorMs() };
         await sleep(clock, Math.max(RENEW_MS / 2, now.at + RENEW_MS - clock.monotonic()));
       }
@@ -100,9 +101,9 @@ export class StallWatchdog {
     if (newest === null || this.#beat !== beat) return;
     const { process, epoch } = decodeLeaseClaim(newest.data);
     if (process !== held.process || epoch !== held.epoch) return;
-    // Compute the send time as the main thread's last clock reading plus the time since that
-    // reading arrived, because the threads' clocks cannot be compared. The result is slightly
-    // early, which is safe.
+    // Compute the renewal's send time as the main thread's last clock reading plus the time since
+    // that reading arrived, because the threads' clocks cannot be compared. The result is slightly
+    // early, which is safe: the lease only ends sooner.
     const passedMs = clock.monotonic() - beat.at;
     const sent = { monotonic: held.sent.monotonic + passedMs, wall: held.sent.wall + passedMs };
     const sequence = lastSequence + 1;

@@ -7,7 +7,10 @@ import type { Disk } from "../ports/disk.ts";
 import { nodeStateFile } from "./node-file.ts";
 import type { ShutdownPosition } from "./node-file.ts";
 
-/** Throws INVALID_ARGUMENT if the node that owns `dataDir` is running or was killed. */
+/**
+ * Returns the log position that was saved at the node's clean shutdown. Throws INVALID_ARGUMENT if
+ * the node that owns `dataDir` is running or was killed.
+ */
 export async function readShutdownPosition(disk: Disk, dataDir: string): Promise<ShutdownPosition> {
   const state = await nodeStateFile(disk, dataDir).read();
   if (state?.stopped === undefined) throw notStoppedError(dataDir);

@@ -71,7 +71,8 @@ async function repair(
   { admin, warn }: StreamReconcilerDependencies,
 ): Promise<void> {
   const spare = up.filter((name) => copies.every(({ server }) => server !== name)).length;
-  // A new, empty copy can vote, so add one only while all remaining copies have every record.
+  // Add a copy of the stream only while all surviving copies have every record. A new, empty copy
+  // votes in NATS elections, and could otherwise help elect a leader that lacks records.
   const isSound = copies.every(({ server, state }) => state === "current" || isLost(server));
   const lost = copies.filter(({ server }) => isLost(server));
   if (spare === 0 || !isSound || 2 * lost.length >= copies.length) return;

@@ -20,7 +20,10 @@ export interface BrokerSwitcher {
   readonly servers: readonly string[];
   /** Returns the server that the connection uses, or undefined if the connection is closed. */
   current(): string | undefined;
-  /** Returns whether the connection reaches a leader of the lease stream that has a quorum. */
+  /**
+   * Returns whether the connection reaches the NATS server that leads the lease's stream, and that
+   * server is in contact with a majority.
+   */
   answers(): Promise<boolean>;
   /** Checks a server over a new connection. */
   probe(server: string): Promise<BrokerState>;
@@ -52,11 +55,11 @@ export async function switchBrokerWhenIsolated(
     const better = servers.find((server, at) => server !== current && states[at] === "answers");
     const unreachable = states.filter((state) => state === "unreachable").length;
     onMinority(better === undefined && unreachable > servers.length / 2);
-    // Stay if the connection works again: an election may have ended meanwhile, or the NATS client
-    // may have switched servers by itself.
+    // Do not switch if no other server works, or if this connection works again: an election may
+    // have ended meanwhile, or the NATS client may have switched servers by itself.
     if (better === undefined || (await brokers.answers())) continue;
-    // Probe again. The other server may be a cut-off stream leader that had not noticed the
-    // partition at the first probe.
+    // Probe the chosen NATS server again before switching. It may be an isolated stream leader that
+    // passed the first probe only because it had not noticed the partition yet.
     if ((await brokers.probe(better)) !== "answers" || brokers.current() !== current) continue;
     warn?.(`NATS server ${current} cannot reach the streams: switching to ${better}, which can`);
     await brokers.moveTo(better).catch(() => undefined);

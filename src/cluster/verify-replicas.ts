@@ -1,4 +1,7 @@
-/** A step of `cronosdb cluster verify`: compares the ranges of all shards for about a second. */
+/**
+ * Implements one step of `cronosdb cluster verify`. A step compares key ranges between the replicas
+ * of each shard for about a second, and returns a token from which to continue.
+ */
 import { CronosError } from "../base/errors.ts";
 import type { Key } from "../base/key.ts";
 import type { Clock } from "../ports/clock.ts";
@@ -26,7 +29,7 @@ export interface ReplicaVerification {
 export interface VerifyReplicasDependencies {
   readonly clock: Clock;
   readonly shardCount: number;
-  /** Returns the nodes that should have the rows of a shard. */
+  /** Returns the nodes that should have a replica of the shard. */
   readonly nodesOf: (shard: number) => readonly string[];
   readonly compare: (shard: number, start: Key) => Promise<RangeComparison>;
 }
@@ -47,8 +50,8 @@ export function nodesExpectedToHoldShard(
 }
 
 /**
- * Runs one step. Throws INVALID_ARGUMENT for a malformed `after`, and UNAVAILABLE if a shard cannot
- * be compared.
+ * Compares the replicas for about STEP_MS, continuing from the token `after`. Throws
+ * INVALID_ARGUMENT for a malformed token, and UNAVAILABLE if a shard cannot be compared.
  */
 export async function verifyReplicas(
   deps: VerifyReplicasDependencies,

@@ -165,8 +165,9 @@ export class AppendQueue {
   }
 
   /**
-   * Resolves stored appends from the front of the queue only. An append that follows an unconfirmed
-   * one may have landed in the sequences after another writer's fence, which readers skip.
+   * Resolves stored appends from the front of the queue only. A stored append behind an unconfirmed
+   * one may not count: if another writer's takeover message (fence) took the earlier position,
+   * readers skip the messages directly after it.
    */
   #resolveStoredAppends(): void {
     for (let oldest = this.#entries[0]; oldest !== undefined && isStored(oldest);) {
@@ -193,8 +194,9 @@ export class AppendQueue {
       if (failure !== undefined) this.#fail(failure);
       if (this.#entries.every((entry) => entry.sending === undefined)) break;
       await sleep(this.#options.clock, backoffMs(backoff, retries));
-      // Do not resend while messages seem lost. Another writer could refill the stream, and our
-      // sequence condition would then match by accident.
+      // Do not resend while NATS seems to have lost acknowledged messages. Another writer could
+      // refill the stream to the same length, and our expected-sequence check would then pass by
+      // accident.
       if (this.#missingSince !== undefined) continue;
       for (const entry of this.#entries) {
         if (isStored(entry)) continue;
@@ -217,15 +219,16 @@ export class AppendQueue {
   }
 
   /**
-   * Reads the stream and resolves the in-doubt appends that were stored. Returns an error if the
-   * remaining appends cannot succeed.
+   * Reads the stream to find out which unconfirmed appends were stored, and resolves those. Returns
+   * an error if the remaining appends cannot succeed.
    */
   async #checkStream(): Promise<CronosError | undefined> {
     for (;;) {
       const oldest = this.#entries[0];
       if (oldest?.sending === undefined) return undefined;
-      // Treat a failed request like a missing message, and check again later. Ask only the leader,
-      // because after a partition another replica may have a message that the majority lacks.
+      // Treat a failed request like a missing message, and check again later. Ask only the NATS
+      // server that leads the stream, because after a partition another server may have a message
+      // that the majority lacks.
       const message = await this.#options.stream
         .get(oldest.record.sequence, "leader")
         .catch(() => null);
@@ -238,8 +241,9 @@ export class AppendQueue {
   }
 
   /**
-   * Checks why a record is missing. Returns an error if the stream has lost messages, or if another
-   * writer has trimmed the sequence, so that its outcome can never be determined.
+   * Checks why a sent record is not in the stream. Returns an error if the stream has lost
+   * messages, or if another writer has trimmed past the record's position, so that it can never be
+   * known whether the record was stored.
    */
   async #checkMissingRecord({ sequence }: OutgoingRecord): Promise<CronosError | undefined> {
     const state = await this.#options.stream.state().catch(() => undefined);

@@ -4,8 +4,8 @@
  */
 
 /**
- * The default cluster's prefix omits the name, for compatibility with versions without cluster
- * names.
+ * The name used if none is configured. It is left out of stream names and subjects, for
+ * compatibility with CronosDB releases that had no cluster names.
  */
 export const defaultClusterName = "default";
 
@@ -29,8 +29,9 @@ export function clusterPrefixOf({ clusterName = defaultClusterName }: ClusterNam
 }
 
 /**
- * Returns the prefix of reply subjects, which is per cluster because replies also contain data. The
- * default cluster keeps NATS's default, which existing permissions allow.
+ * Returns the prefix of NATS reply subjects. Replies contain data too, so each named cluster has
+ * its own prefix to which permissions can be restricted. The default cluster keeps "_INBOX", which
+ * existing permissions allow.
  */
 export function inboxPrefixOf({ clusterName = defaultClusterName }: ClusterNameOptions): string {
   return clusterName === defaultClusterName

@@ -176,8 +176,9 @@ function tlsOptions(chosenHost: () => string, tls: NatsTlsOptions = {}) {
   const checkIdentity = (name: string, certificate: PeerCertificate): Error | undefined => {
     const problem = checkServerIdentity(name, certificate);
     const host = chosenHost();
-    // A match on the host name is also accepted: discovered servers are checked against a
-    // configured server's name, and earlier versions accepted only "localhost" for an IP address.
+    // Accept a certificate that matches `name` even when connecting to an IP address. Discovered
+    // servers are checked against a configured server's name, and older CronosDB releases accepted
+    // only a "localhost" certificate for an IP address.
     if (problem === undefined || isIP(host) === 0) return problem;
     if (new X509Certificate(certificate.raw).checkIP(host) !== undefined) return undefined;
     const names = certificate.subjectaltname ?? "no address";

@@ -1,7 +1,7 @@
 /**
- * Finds the stream of a shard, or creates it. While the servers elect a leader, of JetStream or of
- * this stream, they drop requests or reply that they are unavailable. Both requests can be sent
- * any number of times, so they are repeated until the election is over.
+ * Finds the NATS stream of a shard, or creates it. While the NATS servers elect a leader, of
+ * JetStream or of this stream, they drop requests or reply that they are unavailable. The lookup
+ * and the creation are both idempotent, so they are repeated until the election is over.
  */
 import { JetStreamApiCodes, JetStreamApiError } from "@nats-io/jetstream";
 import type { StreamAPI, StreamInfo } from "@nats-io/jetstream";

@@ -32,8 +32,10 @@ import { epoch, logIndex } from "../../base/ids.ts";
 import type { Epoch, LogIndex } from "../../base/ids.ts";
 
 /**
- * The number of sequences that a fence voids, including its own, and also the limit on messages in
- * flight. This is part of the format: a writer that used another number would not be fenced.
+ * The number of stream positions that a writer's takeover message (fence) reserves and that readers
+ * skip, including its own. It is also the limit on messages in flight, so that a deposed writer's
+ * appends can land only in those positions. It is part of the format: all writers must use the same
+ * number.
  */
 export const SEQUENCES_PER_FENCE = 16;
 export const WRITER_ID_BYTES = 16;

@@ -29,7 +29,8 @@ const aheadBytesMax = 16 * 1024 * 1024;
 const feedCountMin = 200;
 
 /**
- * Fetches one message. Throws OUT_OF_RANGE if it was purged, CORRUPTION for a hole, or UNAVAILABLE.
+ * Fetches one message. Throws OUT_OF_RANGE if it was purged, CORRUPTION if it is missing without
+ * having been purged, or UNAVAILABLE.
  */
 export function fetchMessage(
   stream: ShardStream,
@@ -44,8 +45,8 @@ export function fetchMessage(
 }
 
 /**
- * Yields the messages `from` to `to` in order. Long ranges use a feed and fall back to single
- * requests.
+ * Yields the messages `from` to `to` in order. Long ranges use a bulk reader (MessageFeed), and
+ * whatever it does not deliver is fetched with one request per message.
  */
 export async function* fetchMessages(
   stream: ShardStream,
@@ -63,15 +64,16 @@ export async function* fetchMessages(
 }
 
 /**
- * Returns whether an error may be transient: no reply, or a lagging server reported a purged
- * message.
+ * Returns whether a read error may be transient: there was no reply, or the message was purged,
+ * which happens when its sequence came from a lagging NATS server.
  */
 export function isTransientReadError(error: unknown): boolean {
   return isCronosError(error, "UNAVAILABLE") || isCronosError(error, "OUT_OF_RANGE");
 }
 
 /**
- * Reads a range through a feed. Stops early on a gap or a stall, so the caller must fetch the rest.
+ * Reads a range through a bulk reader (MessageFeed). Stops early on a gap or a stall, so the caller
+ * must fetch the rest.
  */
 async function* feedMessages(
   stream: ShardStream,

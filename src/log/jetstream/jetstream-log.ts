@@ -59,7 +59,8 @@ export interface JetstreamLogOptions {
   /** The index and checksum after which the log starts, if the stream has no records yet. */
   readonly begin?: RecordIndexAndCrc;
   /**
-   * The records that this node has applied. If set, opening fails unless the stream continues them.
+   * Tracks the records that this node has applied. If set, opening fails if the stream has lost or
+   * replaced any of them.
    */
   readonly history?: LocalRecordHistory;
 }
@@ -83,8 +84,8 @@ export async function openJetstreamLog(options: JetstreamLogOptions): Promise<Je
   const runs = await loadRecordSequenceMap(stream, clock, tail.fence);
   const own = history?.newest;
   const found = own && (await compareHistoryWithStream(own, { stream, clock, tail, runs }));
-  // Fail if the stream lacks records that this node has. A lagging server cannot be the cause,
-  // because the reply included the fence that we just wrote.
+  // Fail if the stream lacks records that this node has. A lagging NATS server cannot be the cause,
+  // because the reply included the takeover message (fence) that we just wrote.
   if (own && found === "shorter")
     throw streamEndsEarlyError(stream, own.index, lastRecordIndexAndCrc(tail).index);
   if (tail.head !== undefined && found !== "trimmed") history?.add(recordIdentityOf(tail.head));
@@ -101,7 +102,10 @@ class JetstreamLog implements JetstreamBackedLog {
   #queue: AppendQueue;
   /** The newest durable record; time and epoch are 0 when there is none. */
   #head: { readonly index: number; readonly time: number; readonly epoch: Epoch };
-  /** Crc of the newest durable record, and of the newest one that was appended. */
+  /**
+   * `#headCrc` is the checksum of the newest durable record. `#tipCrc` is that of the newest
+   * appended record, which may still be in flight.
+   */
   #headCrc: number;
   #tipCrc: number;
   #tipIndex: number;
@@ -168,8 +172,9 @@ class JetstreamLog implements JetstreamBackedLog {
   }
 
   /**
-   * Appends are already durable on a quorum. This only saves the identity of the node's newest
-   * record, which must reach the disk before the rows do.
+   * Saves the index and checksum of the node's newest record, which must reach the disk before that
+   * record's data does. The appends themselves need no sync, because a majority of the NATS servers
+   * already has them.
    */
   async sync(): Promise<void> {
     await this.#options.history?.save();
@@ -181,8 +186,9 @@ class JetstreamLog implements JetstreamBackedLog {
     const first = logIndex(Math.min(before, this.#head.index));
     if (first <= this.#runs.first) return;
     const sequence = this.#runs.sequenceOf(first);
-    // Purges are unconditional. If the servers have lost our records, a purge would remove the next
-    // writer's records, so skip it. The next append reports the loss.
+    // Skip the purge if the stream no longer has our newest record. NATS has then lost records, and
+    // since a purge cannot be made conditional, it could remove those that a newer writer stored in
+    // their place. The next append reports the loss.
     if (!(await this.#hasOwnHead())) return;
     await this.#options.stream.purgeBefore(sequence);
     if (first > this.#runs.first) this.#runs.trim(first);
@@ -193,8 +199,8 @@ class JetstreamLog implements JetstreamBackedLog {
     if (this.#broken === undefined) return;
     if (isPermanentFailure(this.#broken)) throw this.#broken;
     const { stream, clock, random } = this.#options;
-    // Reuse the same writer id across attempts, so that we recognize a fence from an attempt with
-    // an unknown outcome.
+    // Reuse the same writer id across attempts, so that we recognize our own takeover message
+    // (fence) if an earlier attempt stored it without getting a reply.
     this.#claim ??= {
       epoch: this.#options.epoch,
       writer: random.bytes(WRITER_ID_BYTES),
@@ -242,7 +248,10 @@ class JetstreamLog implements JetstreamBackedLog {
     this.#queue.giveUp();
   }
 
-  /** Returns whether the stream has our newest record, which proves that it shares our history. */
+  /**
+   * Returns whether the stream has our newest durable record. Checksums are chained, so that also
+   * proves that the earlier records match ours.
+   */
   async #hasOwnHead(): Promise<boolean> {
     const crc = this.#headCrc;
     const { stream } = this.#options;
@@ -290,9 +299,10 @@ class JetstreamLog implements JetstreamBackedLog {
   }
 
   /**
-   * Breaks the log permanently unless the stream ends at our head. A failed append may have been
-   * stored anyway, if one server reported a full disk but a majority had space. The shard has
-   * rolled that record back and the stream cannot remove it, so the shard must reload the log.
+   * Fails the log permanently unless the stream ends at our newest acknowledged record. A failed
+   * append may have been stored anyway, if one NATS server reported a full disk but a majority had
+   * space. The shard has rolled that record back and the stream cannot remove it, so the shard must
+   * reload the log.
    */
   #assertSameHead(tail: ClaimedStreamTail): void {
     const { stream } = this.#options;

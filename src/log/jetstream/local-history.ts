@@ -21,32 +21,35 @@ import type { RecordIndexAndCrc, StreamTail } from "./stream-tail.ts";
 
 /** Identifies a record that a node has received, by index and checksum. */
 export interface RecordIdentity extends RecordIndexAndCrc {
-  /** The sequence of the fence under which the record was written, if known. */
+  /** The stream sequence of the takeover message (fence) of the record's writer, if known. */
   readonly fence?: number;
 }
 
 /**
- * The node's own record history, as the stream's readers and writers use it
- * (cluster/newest-record-tracker.ts).
+ * Tracks the newest log record that a node has received, so that records lost from the stream can
+ * be detected. cluster/newest-record-tracker.ts implements it.
  */
 export interface LocalRecordHistory {
   /**
-   * The newest record that the node has received, if any. The node's rows contain nothing newer.
+   * The newest record that the node has received, if any. The node's data contains no newer writes.
    */
   readonly newest: RecordIdentity | undefined;
   /**
-   * Must be called with each record before it is applied. Throws if the record has a different
-   * history.
+   * Must be called with each record before it is applied. Throws if its checksums conflict with the
+   * newest record received so far.
    */
   add(record: RecordIdentity & { readonly chain: number }): void;
-  /** Resolves when `newest` is on disk. The rows on disk must not get ahead of it. */
+  /**
+   * Writes `newest` to disk. That must complete before the data of the records up to `newest` is
+   * flushed.
+   */
   save(): Promise<void>;
 }
 
 /**
  * The result of comparing the node's newest record with the stream. "shorter" means that the stream
- * ends before the record, possibly because a lagging server replied. "trimmed" means that the
- * stream begins after the record, so the rows must be copied from another node.
+ * ends before the record, possibly because a lagging NATS server replied. "trimmed" means that the
+ * stream begins after the record, so the node must copy another node's data.
  */
 export type StreamHistoryComparison = "same" | "shorter" | "trimmed";
 
@@ -58,8 +61,8 @@ export interface StreamWithTailState {
 }
 
 /**
- * Compares the node's newest record with the stream. Throws an error that hasDiverged() recognizes
- * if the histories definitely differ, or UNAVAILABLE.
+ * Compares the node's newest record with the stream. Throws an error that isDivergedHistoryError()
+ * recognizes if the stream has definitely lost or replaced that record, or UNAVAILABLE.
  */
 export async function compareHistoryWithStream(
   own: RecordIdentity,
@@ -68,8 +71,8 @@ export async function compareHistoryWithStream(
   const { stream, clock, tail, runs } = seen;
   const end = lastRecordIndexAndCrc(tail);
   if (end.index < own.index) {
-    // Fail if the stream has a fence that is newer than the missing record. A server that only lags
-    // would lack that fence too.
+    // The missing record is lost if the stream has a later writer's takeover message (fence). A
+    // NATS server that only lags would lack that message too.
     if (tail.fenceSequence > (own.fence ?? Infinity))
       throw streamEndsEarlyError(stream, own.index, end.index);
     return "shorter";

@@ -14,7 +14,9 @@ import { decodeFence } from "./fence.ts";
 import type { WriterFence } from "./fence.ts";
 import type { ShardStream, StreamMessage } from "./shard-stream.ts";
 
-/** A decoded record with its stream sequence and the sequence of its fence. */
+/**
+ * A decoded record with its own stream sequence and that of its writer's takeover message (fence).
+ */
 export interface StreamRecord extends DecodedRecord {
   readonly sequence: number;
   readonly fence: number;
@@ -57,12 +59,17 @@ export function findRecordChainError(
   return describeRecordChainMismatch(record, { index: before.record.index, crc: before.crc });
 }
 
-/** Returns whether the message claims to be a fence; decodeFenceMessage() verifies it. */
+/**
+ * Returns whether the message looks like a writer's takeover message (fence). decodeFenceMessage()
+ * verifies it.
+ */
 export function isFenceMessage(message: StreamMessage): boolean {
   return message.fence === 0 && message.data.length > 0;
 }
 
-/** Decodes a message as a fence. Throws CORRUPTION if it is not a valid fence. */
+/**
+ * Decodes a writer's takeover message (fence). Throws CORRUPTION if the message is not a valid one.
+ */
 export function decodeFenceMessage(stream: ShardStream, message: StreamMessage): WriterFence {
   const fence = isFenceMessage(message) ? decodeFence(message.data) : undefined;
   if (fence === undefined || fence.sequence !== message.sequence) {

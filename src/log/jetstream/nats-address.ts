@@ -26,8 +26,9 @@ export function parseNatsAddress(text: string): NatsAddress | undefined {
   if (parts === null) return undefined;
   const [, protocol, first = "", second, place = ""] = parts;
   const isToken = first !== "" && second === undefined;
-  // A token requires a scheme. Otherwise a password that contains a comma could be split into two
-  // valid addresses, and its first half would be displayed.
+  // Accept a token only after nats:// or tls://. Address lists are split at commas, so
+  // "user:12,34@host" would otherwise parse as two valid addresses, and the first half of the
+  // password would be displayed as a port.
   if (isToken && protocol === undefined) return undefined;
   try {
     const name = decodeURIComponent(first);

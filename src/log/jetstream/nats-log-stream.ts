@@ -1,5 +1,6 @@
 /**
- * Opens a shard's two JetStream streams: one for the log, and one for the parts of large records.
+ * Opens a shard's two JetStream streams: one for the log, and one for the pieces of records that
+ * are too large for a single message.
  */
 import { jetstreamManager } from "@nats-io/jetstream";
 import type { NatsConnection } from "@nats-io/transport-node";

@@ -1,2 +1,5 @@
-/** The NATS header that holds the sequence of the fence under which a record was written. */
+/**
+ * The NATS header that identifies a record's writer, by the stream sequence of that writer's
+ * takeover message (fence).
+ */
 export const fenceSequenceHeaderName = "Cronosdb-Fence";

@@ -165,7 +165,8 @@ export class NatsShardStream implements ShardStream {
     try {
       return await request();
     } catch (error) {
-      // Warn here, because callers assume that UNAVAILABLE means an election and retry silently.
+      // Warn once if the stream no longer exists. Callers would not report it, because they take
+      // UNAVAILABLE for a NATS election and retry silently.
       if (isStreamMissing(error) && !this.#wasMissing) {
         this.#wasMissing = true;
         this.#warn?.(missingStreamsMessage([this.name]));

@@ -1,4 +1,7 @@
-/** Reads records from a stream in order, verifying each checksum and the chain between them. */
+/**
+ * Reads records from a stream in order, verifying each record's own checksum and the checksum that
+ * links it to its predecessor.
+ */
 import { CronosError } from "../../base/errors.ts";
 import { logIndex } from "../../base/ids.ts";
 import type { LogIndex } from "../../base/ids.ts";

@@ -28,15 +28,15 @@ const retryDelayMs = 100;
 
 /** The consecutive records between one fence (a writer's takeover message) and the next. */
 export interface FencedRecordRange {
-  /** The stream sequence of the fence message that starts this run of records. */
+  /** The stream sequence of the writer's takeover message (fence) that precedes these records. */
   readonly sequence: number;
-  /** The index of the first record after the fence. */
+  /** The index of the first record after the writer's takeover message. */
   readonly nextIndex: LogIndex;
 }
 
 /**
- * Holds a stream's runs (the records between two fences), oldest first, and the oldest index that
- * has not been trimmed.
+ * Maps record indexes to stream sequences. It keeps one range of records (a run) per writer
+ * takeover, oldest first, and the oldest index that has not been trimmed.
  */
 export class RecordSequenceMap {
   #runs: FencedRecordRange[];
@@ -51,7 +51,7 @@ export class RecordSequenceMap {
     return this.#first;
   }
 
-  /** The run to which new records are appended. */
+  /** The newest writer's range of records, to which new records are appended. */
   get newest(): FencedRecordRange {
     return must(this.#runs.at(-1), "A stream that was taken over has a fence");
   }
@@ -60,7 +60,7 @@ export class RecordSequenceMap {
     return this.#runs.length;
   }
 
-  /** Returns the run (the records between two fences) that contains record `index`. */
+  /** Returns the range of records between two writer takeovers that contains record `index`. */
   runOf(index: LogIndex): FencedRecordRange {
     return must(
       this.#runs.findLast((run) => run.nextIndex <= index),
@@ -73,19 +73,20 @@ export class RecordSequenceMap {
   }
 
   /**
-   * Returns the index of the run's last record, or undefined for the newest run, which still grows.
+   * Returns the index of the last record in the range `run`, or undefined for the newest range,
+   * which still grows.
    */
   lastOf(run: FencedRecordRange): LogIndex | undefined {
     const next = this.#runs[this.#runs.indexOf(run) + 1];
     return next === undefined ? undefined : logIndex(next.nextIndex - 1);
   }
 
-  /** Starts a run for a newly placed fence. */
+  /** Starts a new range of records after a writer has taken over the stream. */
   add(run: FencedRecordRange): void {
     this.#runs.push(run);
   }
 
-  /** Drops the runs that end before `first`, after their records were purged. */
+  /** Drops the ranges that end before record `first`, after their records were purged. */
   trim(first: LogIndex): void {
     const oldest = this.runOf(first);
     this.#runs = this.#runs.slice(this.#runs.indexOf(oldest));
@@ -94,8 +95,8 @@ export class RecordSequenceMap {
 }
 
 /**
- * Loads the mapping from record indexes to sequences for a reader, even if the newest fence was
- * trimmed. Returns undefined for a new stream.
+ * Loads the mapping from record indexes to stream sequences for a reader, even if the newest
+ * writer's takeover message (fence) was trimmed. Returns undefined for a new stream.
  */
 export async function loadRecordSequenceMapFromTail(
   stream: ShardStream,
@@ -109,8 +110,9 @@ export async function loadRecordSequenceMapFromTail(
 }
 
 /**
- * Loads the mapping from record indexes to sequences, by following the links from the newest fence
- * to the oldest one that has not been trimmed.
+ * Loads the mapping from record indexes to stream sequences. Each writer's takeover message (fence)
+ * links to the previous one, and these links are followed back to the oldest that has not been
+ * trimmed.
  */
 export async function loadRecordSequenceMap(
   stream: ShardStream,
@@ -119,7 +121,8 @@ export async function loadRecordSequenceMap(
 ): Promise<RecordSequenceMap> {
   const oldest = await oldestMessage(stream, clock);
   const fences = [newest];
-  // Stop at a fence without a head record, because no records precede it.
+  // Walk back through the takeover messages (fences) until one has no records before it, or its
+  // predecessor was trimmed.
   for (let fence = newest; fence.headSequence > 0 && fence.previous >= oldest.sequence;) {
     fence = decodeFenceMessage(stream, await fetchMessage(stream, clock, fence.previous));
     fences.unshift(fence);
@@ -128,10 +131,11 @@ export async function loadRecordSequenceMap(
     sequence,
     nextIndex,
   }));
-  // Nothing was ever trimmed: the log starts with the first fence that was read.
+  // If the stream still begins with a takeover message (fence), it was never trimmed. The log then
+  // starts after the oldest fence collected above.
   if (isFenceMessage(oldest)) return new RecordSequenceMap(runs, must(fences[0]).nextIndex);
-  // The stream was trimmed. If the oldest record's fence was purged, derive its run from the
-  // record.
+  // The stream was trimmed. If that removed the takeover message (fence) before the oldest record,
+  // reconstruct the start of that writer's range from the record itself.
   const record = decodeRecordMessage(stream, oldest);
   if (must(runs[0]).sequence !== record.fence) runs.unshift(runOfRecord(record));
   return new RecordSequenceMap(runs, record.record.index);

@@ -12,7 +12,10 @@ import type { CronosError } from "../../base/errors.ts";
 /** A raw stored message. message.ts decodes it. */
 export interface StreamMessage {
   readonly sequence: number;
-  /** Sequence of the fence that the writer of a record held; 0 in fences and fillers. */
+  /**
+   * For a log record, the stream sequence of its writer's takeover message (fence). It is 0 in
+   * fences and in the empty filler messages after them.
+   */
   readonly fence: number;
   readonly data: Buffer;
 }
@@ -42,7 +45,10 @@ export interface StreamState {
  */
 export const NATS_REQUEST_TIMEOUT_MS = 1_000;
 
-/** A feed that is silent for this long is abandoned. A healthy idle feed replies every 2 s. */
+/**
+ * A MessageFeed (a bulk reader) that is silent for this long is abandoned. A healthy one gets a
+ * reply every 2 s even when the stream is idle.
+ */
 export const FEED_SILENCE_MS_MAX = 6_000;
 
 /** Reads a stream's messages in batches as they arrive. */

@@ -23,14 +23,18 @@ export function encodeSplitMessageRef(sequences: readonly number[]): Buffer {
 }
 
 /**
- * Returns whether a message is a valid reference. A corrupt one fails later, when read as a record.
+ * Returns whether a message is a valid reference to the pieces of an oversized record. A corrupt
+ * reference gives false, and fails later when it is decoded as a record.
  */
 export function isSplitMessageRef({ data }: Pick<StreamMessage, "data">): boolean {
   if (data.length <= HEADER_BYTES || data.readUInt32LE(4) !== MAGIC) return false;
   return data.length % SEQUENCE_BYTES === 0 && data.readUInt32LE(0) === crc32(data.subarray(4));
 }
 
-/** Returns the sequences of the parts. The caller must check isSplitMessageRef() first. */
+/**
+ * Returns the stream sequences of the pieces of an oversized record. The caller must check
+ * isSplitMessageRef() first.
+ */
 export function decodeSplitMessageRef(bytes: Buffer): number[] {
   const sequences: number[] = [];
   for (let at = HEADER_BYTES; at < bytes.length; at += SEQUENCE_BYTES) {

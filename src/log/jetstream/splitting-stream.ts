@@ -81,12 +81,16 @@ export class MessageSplittingStream implements ShardStream {
 
   async #store(sequence: number, data: Uint8Array): Promise<Buffer | PublishOutcome> {
     const stored = await this.#parts.store(sequence, data);
-    // Remove the parts that were already stored, or they would keep the servers full.
+    // If NATS refused a piece of the split message, remove the pieces that were already stored, or
+    // they would keep using up its storage.
     if ("kind" in stored && stored.kind === "refused") await this.#trimParts(0);
     return stored;
   }
 
-  /** Trims parts and ignores failures, because the next trim removes any leftovers. */
+  /**
+   * Removes the stored pieces of split messages that were refused or precede `before`. Failures are
+   * ignored, because the next trim removes any leftovers.
+   */
   #trimParts(before: number): Promise<void> {
     return this.#parts.trim(before).catch(() => undefined);
   }

@@ -13,12 +13,15 @@ import { decodeSplitMessageRef, encodeSplitMessageRef } from "./split-message-re
 import type { PublishOutcome, ShardStream, StreamMessage, StreamState } from "./shard-stream.ts";
 
 /**
- * The maximum size of a part. It is small so that lease renewals on the same connection are not
- * delayed.
+ * The maximum size of one piece of a split message. It is small so that lease renewals on the same
+ * connection are not delayed.
  */
 const PART_BYTES_MAX = 1024 * 1024;
 
-/** Opens the stream of parts lazily, because most databases never need it. */
+/**
+ * Opens the stream that stores the pieces of oversized messages. It is opened lazily, because most
+ * databases never need it.
+ */
 export interface MessagePartStreamOpener {
   /** Opens the stream, creating it if needed. Throws UNAVAILABLE or INVALID_ARGUMENT. */
   open(): Promise<ShardStream>;
@@ -31,10 +34,16 @@ export class MessagePartStore {
   #stream: ShardStream | undefined;
   #existed: Promise<boolean> | undefined;
   #bytes = 0;
-  /** The sequences of the parts stored so far for each message, so that a retry can resume. */
+  /**
+   * For each split message, the stream sequences of the pieces stored so far, so that a retry can
+   * resume.
+   */
   readonly #stored = new WeakMap<Uint8Array, number[]>();
   readonly #references = new WeakMap<Uint8Array, Buffer>();
-  /** Maps each leftover part of a refused message to the log sequence of that message. */
+  /**
+   * The pieces left over from split messages that NATS refused midway. It maps each piece's
+   * sequence to its message's sequence in the log.
+   */
   readonly #abandoned = new Map<number, number>();
 
   constructor(source: MessagePartStreamOpener, clock: Clock) {
@@ -43,20 +52,21 @@ export class MessagePartStore {
   }
 
   /**
-   * The size of the parts stream at the last write or trim. It is cached so that a takeover need
-   * not wait.
+   * The total size of the stored pieces of split messages, as of the last write or trim. It is
+   * cached so that a new leader's takeover need not wait for another NATS request.
    */
   get bytes(): number {
     return this.#bytes;
   }
 
   /**
-   * Stores `data` in parts. Resolves with the reference to publish, or with the failure. Never
-   * rejects.
+   * Splits `data` into pieces and stores them. Resolves with a reference to them, which is
+   * published in the log in place of `data`, or with the failure. Never rejects.
    */
   async store(sequence: number, data: Uint8Array): Promise<Buffer | PublishOutcome> {
-    // Reuse the reference from an earlier attempt. It may already have been published, so this
-    // attempt must not report a refusal.
+    // If an earlier attempt stored all pieces, reuse its reference to them. That reference may
+    // already be in the log, so this attempt must not report a refusal, which would mean that the
+    // message was definitely not stored.
     const reference = this.#references.get(data);
     if (reference !== undefined) return reference;
     let stream: ShardStream;
@@ -101,7 +111,10 @@ export class MessagePartStore {
     return { ...reference, data: Buffer.concat(parts) };
   }
 
-  /** Removes the parts of messages before `before`, which the log must have purged. */
+  /**
+   * Removes the pieces of the split messages whose log sequence is below `before`. The log must
+   * already have purged those messages.
+   */
   async trim(before: number): Promise<void> {
     if (this.#stream === undefined && !(await (this.#existed ??= this.#source.exists()))) return;
     const stream = await this.#open();

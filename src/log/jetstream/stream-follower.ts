@@ -37,7 +37,10 @@ import type { MessageFeed, ShardStream, StreamMessage } from "./shard-stream.ts"
 import { lastRecordIndexAndCrc, readStreamTail } from "./stream-tail.ts";
 
 const RETRY_MS = 200;
-/** How long a stream that ends before the wanted record is attributed to a lagging server. */
+/**
+ * How long the stream may appear to end before the wanted record, as on a lagging NATS server,
+ * before the records count as lost.
+ */
 const BEHIND_MS_MAX = 10_000;
 
 export interface StreamFollowerOptions {
@@ -49,18 +52,24 @@ export interface StreamFollowerOptions {
    */
   readonly from: LogIndex;
   /**
-   * The records that this node has applied. If set, following fails unless the stream continues
-   * them.
+   * Tracks the records that this node has applied. If set, following fails if the stream has lost
+   * or replaced any of them.
    */
   readonly history?: LocalRecordHistory | undefined;
-  /** Called when the stream is confirmed to continue the node's history. */
+  /**
+   * Called when the start position is found and the stream is confirmed to match the records that
+   * this node has applied.
+   */
   readonly onFound?: () => void;
 }
 
-/** The sequence of the next expected message, and the fence and record that it must follow. */
+/**
+ * The sequence of the next expected message, and the record and the writer's takeover message
+ * (fence) that it must follow.
+ */
 interface FollowPosition {
   sequence: number;
-  /** Sequence of the newest fence; 0 before the first. */
+  /** The stream sequence of the newest writer's takeover message (fence), or 0 before the first. */
   fence: number;
   index: number;
   before: StreamRecord | undefined;
@@ -73,7 +82,10 @@ export class StreamFollower {
   #position: FollowPosition | undefined;
   #feed: MessageFeed | undefined;
   #behindSince: number | undefined;
-  /** The stream's last sequence at the time when the feed last reported that it was idle. */
+  /**
+   * The stream's last sequence at the time when the NATS consumer last reported that it had no new
+   * messages.
+   */
   #endAtQuiet = 0;
   #mustFind = false;
   #isClosed = false;
@@ -85,9 +97,9 @@ export class StreamFollower {
   }
 
   /**
-   * Returns the next records in order, or an empty array if the stream is idle or no server
-   * replied. Throws CORRUPTION, or OUT_OF_RANGE if the records were trimmed, in which case the rows
-   * must be copied from another node.
+   * Returns the next records in order, or an empty array if the stream is idle or no NATS server
+   * replied. Throws CORRUPTION, or OUT_OF_RANGE if the records were trimmed, in which case the node
+   * must copy another node's data.
    */
   async next(): Promise<readonly LogRecord[]> {
     const { clock } = this.#options;
@@ -136,8 +148,9 @@ export class StreamFollower {
   }
 
   /**
-   * Reopens an idle feed that has not delivered the messages which existed at the previous idle
-   * check. After failures, nats-server 2.9.10 sometimes keeps reporting that there is nothing new.
+   * Recreates a NATS consumer that reports no new messages although it has not delivered those that
+   * existed at the previous check. After failures, nats-server 2.9.10 sometimes gets stuck in that
+   * state.
    */
   #checkIdleFeed(stream: ShardStream, followPosition: FollowPosition): void {
     if (this.#isClosed) return;
@@ -149,8 +162,8 @@ export class StreamFollower {
       // messages were lost or this server is lagging.
       this.#mustFind ||= lastSequence < sequence - 1;
     });
-    // The check runs in the background, and a failure can be ignored because it reveals nothing
-    // new.
+    // Ignore a failure of this background request. It is repeated the next time that no messages
+    // arrive.
     looked.catch(() => undefined);
   }
 
@@ -160,8 +173,8 @@ export class StreamFollower {
   }
 
   /**
-   * Searches for the start position, but stops waiting on close(). A takeover waits for the
-   * follower to stop, and the search can take as long as an election.
+   * Searches for the start position, but stops waiting on close(). The search can take as long as a
+   * NATS election, and this node cannot become the leader until its follower has stopped.
    */
   #findUnlessClosed(): Promise<FollowPosition | undefined> {
     return new Promise((resolve, reject) => {
@@ -229,8 +242,8 @@ export class StreamFollower {
   }
 
   /**
-   * Throws if a gap in the feed was caused by a trim. Messages lost in transit are simply read
-   * again.
+   * Throws if a gap in the received messages was caused by trimming the log. Messages lost in
+   * transit are simply read again.
    */
   async #assertKept(stream: ShardStream, followPosition: FollowPosition): Promise<void> {
     const { firstSequence } = await stream.state();
@@ -250,13 +263,15 @@ function follow(
 ): StreamRecord | undefined {
   const { sequence } = message;
   followPosition.sequence++;
-  // Skip the void sequences after a fence, which never hold records.
+  // Skip the positions that are reserved after a writer's takeover message (fence). They never hold
+  // valid records.
   if (followPosition.fence > 0 && sequence < followPosition.fence + SEQUENCES_PER_FENCE)
     return undefined;
   if (isFenceMessage(message)) {
     const fence = decodeFenceMessage(stream, message);
-    // If the stream starts after the wanted record, as for a migrated database, report the record
-    // as trimmed, so that the earlier rows are copied from another node.
+    // If the stream starts after the wanted record, as for a database migrated from a standalone
+    // server, report the record as trimmed. This node then copies the earlier data from another
+    // node.
     if (fence.headSequence === 0 && fence.nextIndex > followPosition.index) {
       throw trimmedError(stream, followPosition.index, fence.nextIndex);
     }

@@ -27,21 +27,29 @@ import type { ShardStream, StreamMessage } from "./shard-stream.ts";
 export interface StreamTail {
   readonly firstSequence: number;
   readonly lastSequence: number;
-  /** Sequence of the newest fence; 0 in a new stream. */
+  /** The stream sequence of the newest writer's takeover message (fence), or 0 in a new stream. */
   readonly fenceSequence: number;
-  /** The newest fence; undefined in a new stream, or when it was trimmed away. */
+  /**
+   * The newest writer's takeover message (fence). It is undefined in a new stream, or if it was
+   * trimmed.
+   */
   readonly fence: WriterFence | undefined;
   /** The newest record; undefined when there was none yet. */
   readonly head: StreamRecord | undefined;
 }
 
-/** The index and checksum of a record, which the next record must chain to. */
+/**
+ * The index and checksum of a record. The next record includes this checksum, which links the two.
+ */
 export interface RecordIndexAndCrc {
   readonly index: number;
   readonly crc: number;
 }
 
-/** Returns the newest record's index and checksum. Without records, the fence provides them. */
+/**
+ * Returns the newest record's index and checksum. If the stream has no records, they come from the
+ * newest takeover message (fence), which states where the log starts.
+ */
 export function lastRecordIndexAndCrc({
   head,
   fence,
@@ -50,7 +58,10 @@ export function lastRecordIndexAndCrc({
   return { index: (fence?.nextIndex ?? 1) - 1, crc: fence?.headCrc ?? 0 };
 }
 
-/** Reads the stream's newest record and newest fence. Throws CORRUPTION or UNAVAILABLE. */
+/**
+ * Reads the stream's newest record and the newest writer's takeover message (fence). Throws
+ * CORRUPTION or UNAVAILABLE.
+ */
 export async function readStreamTail(stream: ShardStream, clock: Clock): Promise<StreamTail> {
   const { firstSequence, lastSequence } = await stream.state();
   const bounds = { firstSequence, lastSequence };
@@ -72,7 +83,7 @@ export async function readStreamTail(stream: ShardStream, clock: Clock): Promise
   return { ...bounds, fenceSequence: head.fence, fence, head };
 }
 
-/** Returns the stream sequence of record `index`, given the fence under which it was written. */
+/** Returns the stream sequence of record `index`, given its writer's takeover message (fence). */
 export function streamSequenceOfRecord(
   fence: { readonly sequence: number; readonly nextIndex: number },
   index: number,
@@ -92,12 +103,16 @@ async function readNewest(
   return newest;
 }
 
-/** Verifies the chain of records among the newest messages, and returns the last record. */
+/**
+ * Verifies that each record among the newest messages follows its predecessor by index and
+ * checksum, and returns the last record.
+ */
 function verifyRecords(stream: ShardStream, newest: readonly StreamMessage[]): StreamRecord {
   let head: StreamRecord | undefined;
   const fence = newest.at(-1)?.fence ?? 0;
   for (const message of newest) {
-    // Skip the sequences directly after the fence, which never hold records.
+    // Skip the positions that are reserved after the writer's takeover message (fence). They never
+    // hold valid records.
     if (message.sequence < fence + SEQUENCES_PER_FENCE) continue;
     const record = decodeRecordMessage(stream, message);
     const problem = head === undefined ? undefined : findRecordChainError(record, head);
@@ -127,7 +142,10 @@ async function headOfFence(
   return head;
 }
 
-/** Returns the fence that the newest record names, unless it was trimmed away. */
+/**
+ * Returns the takeover message (fence) of the newest record's writer, or undefined if it was
+ * trimmed.
+ */
 async function fenceOfHead(
   stream: ShardStream,
   clock: Clock,

@@ -34,11 +34,14 @@ const backoff = { firstMs: 20, maxMs: 250 };
 
 export interface StreamTakeoverRequest {
   readonly epoch: Epoch;
-  /** A random id that is unique to this takeover, by which the writer recognizes its fence. */
+  /**
+   * A random id that is unique to this takeover, by which the writer recognizes its own takeover
+   * message (fence).
+   */
   readonly writer: Uint8Array;
   /**
-   * If set, another writer's fence after this sequence fails the takeover, even without a higher
-   * epoch.
+   * If set, the takeover fails if another writer has taken over after this stream sequence, even
+   * without a higher epoch.
    */
   readonly expectedFence: number | undefined;
   /**
@@ -48,14 +51,17 @@ export interface StreamTakeoverRequest {
   readonly begin?: RecordIndexAndCrc | undefined;
 }
 
-/** The tail of a stream that was taken over: its newest fence is the caller's. */
+/**
+ * The end of a stream that the caller has taken over: the newest takeover message (fence) is the
+ * caller's.
+ */
 export interface ClaimedStreamTail extends StreamTail {
   readonly fence: WriterFence;
 }
 
 /**
- * Places our fence and resolves with the new tail. Throws FENCED, UNAVAILABLE, CORRUPTION or
- * DISK_FULL.
+ * Makes the caller the only writer by publishing a takeover message (fence), and resolves with the
+ * stream's new end. Throws FENCED, UNAVAILABLE, CORRUPTION or DISK_FULL.
  */
 export async function takeOverStream(
   stream: ShardStream,
@@ -105,8 +111,8 @@ function assertNotFenced(
   claim: StreamTakeoverRequest & { readonly placedAt: number },
 ): void {
   const epochInLog = Math.max(tail.fence?.epoch ?? 0, tail.head?.record.epoch ?? 0);
-  // If the tail includes our fence's sequence but ends with another fence, a newer writer has taken
-  // over.
+  // The newest takeover message (fence) is not ours. Its writer has won if it came after our own
+  // fence or the expected one, or if it has a higher epoch.
   const isOvertaken =
     (claim.placedAt > 0 && tail.lastSequence >= claim.placedAt) ||
     epochInLog > claim.epoch ||
@@ -131,8 +137,8 @@ export function writerFencedError(
 }
 
 /**
- * Publishes our fence. Returns false if that was not confirmed; the next tail read shows the
- * outcome.
+ * Publishes our takeover message (fence). Returns false if that was not confirmed; reading the end
+ * of the stream again then shows whether it was stored.
  */
 async function placeFence(
   stream: ShardStream,
@@ -157,8 +163,8 @@ async function placeFence(
 }
 
 /**
- * Publishes the missing fillers after a fence. Returns whether the first one was confirmed as
- * stored.
+ * Fills the remaining positions that are reserved after a takeover message (fence) with empty
+ * messages. Returns whether the first one was confirmed as stored.
  */
 async function fillVoid(stream: ShardStream, tail: StreamTail): Promise<boolean> {
   const nothing = new Uint8Array(0);
