@@ -11,7 +11,8 @@ import { contextWithParentSpan } from "../ports/trace-context.ts";
 import { endSpan, spanTimestampNow, startSpan } from "../ports/tracing.ts";
 
 /**
- * The maximum number of append spans under one parent span. A streaming request may write for days.
+ * The maximum number of "log append" trace spans under one request's span. Without a limit, a
+ * streaming request that writes for days would keep adding spans.
  */
 export const APPEND_SPANS_PER_PARENT_MAX = 100;
 
@@ -37,7 +38,10 @@ export class BatchTraceSpans {
     this.#waiting.set(span, spanTimestampNow());
   }
 
-  /** Records that a sync which covers the record has just finished. */
+  /**
+   * Records the start and end time of the log sync (write and fsync) that has just put the record
+   * on disk.
+   */
   synced(durationMs: number): void {
     const end = spanTimestampNow();
     this.#sync ??= { start: end - durationMs, end };

@@ -11,7 +11,10 @@ import type { MutationArena } from "../log/mutation-arena.ts";
 import type { StoreSavepoint } from "../store/store.ts";
 import type { BatchTraceSpans } from "./batch-spans.ts";
 
-/** The log position and the time that a batch is assigned when it is sealed. */
+/**
+ * The log position and the time that a batch is assigned when it is sealed, that is, closed to
+ * further operations.
+ */
 export interface SealedBatchPosition {
   readonly index: LogIndex;
   readonly time: number;
@@ -34,14 +37,14 @@ export interface PendingWrites {
 export class GroupCommitBatch implements PendingWrites {
   state: PendingWrites["state"] = "pending";
   readonly arena: MutationArena;
-  /** Settles when the batch is durable or lost. */
+  /** Resolves when the batch is durable, and rejects if a failed log append discards it. */
   readonly settled: Promise<void>;
   /** The number of operations that wrote to this batch. */
   operations = 0;
   seal: SealedBatchPosition | undefined;
   /** The result of this batch's append, which may arrive before the results of earlier batches. */
   appended: "durable" | CronosError | undefined;
-  /** The sampled trace spans that wait for this batch, if there are any. */
+  /** The trace spans of the requests that wait for this batch, if any of them are being traced. */
   spans: BatchTraceSpans | undefined;
   /**
    * Functions that copy the batch's changes to other shards (see CrossShardHooks.copying()). They

@@ -61,7 +61,10 @@ export class CommitHistory implements WriteSink {
   #older = new Generation();
   #newer = new Generation();
   #version = 0;
-  /** The highest version whose writes may have been discarded. */
+  /**
+   * The sequence number of the newest operation whose writes may have been dropped from the history
+   * to save memory.
+   */
   #floor = 0;
 
   constructor(bytesMax = HISTORY_BYTES_MAX) {
@@ -74,7 +77,8 @@ export class CommitHistory implements WriteSink {
   }
 
   /**
-   * Opens a reader that has seen every operation up to `seen`, which must be the latest version.
+   * Opens a reader that detects writes made after the operation with the sequence number `seen`,
+   * which must be the latest operation.
    */
   open(seen: number): CommitHistoryReader {
     this.#readers++;

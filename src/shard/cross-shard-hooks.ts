@@ -7,8 +7,9 @@ import type { OperationTransaction } from "./operation.ts";
 import type { Transaction } from "./transaction.ts";
 
 /**
- * The handlers for calls of Transaction.atFinish(), by kind. They may run after a restart, and must
- * not fail, because the transaction is already committed.
+ * The functions that run the calls stored by Transaction.atFinish() when a cross-shard commit is
+ * applied, keyed by the call's `kind`. They may run after a restart, and must not fail, because the
+ * transaction is already committed.
  */
 export type PreparedCommitHandlers = Record<string, (tx: Transaction, argument: Buffer) => void>;
 
@@ -16,8 +17,8 @@ export interface CrossShardHooks {
   /** Checks each operation before its writes are applied. Throws RowsLockedError to undo it. */
   check(operation: OperationTransaction): void;
   /**
-   * Throws RowsLockedError while any documents are locked. Call it before work that is expensive to
-   * undo.
+   * Throws RowsLockedError while a cross-shard transaction has locked any documents. Call it before
+   * work that is expensive to undo.
    */
   requireDocuments?(): void;
   /**

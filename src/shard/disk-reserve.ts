@@ -46,7 +46,7 @@ export interface DiskReserveOptions {
   readonly flush: () => Promise<void>;
   /** Moves open transactions to newer snapshots where possible. */
   readonly moveOn: () => Promise<void>;
-  /** Called when `cause` is set or cleared. */
+  /** Called when the disk becomes full or stops being full. */
   readonly onChange: () => void;
 }
 
@@ -68,7 +68,10 @@ const BASE_FACTOR_MIN = 1.1;
  */
 const FLUSH_BYTES_MIN = 512 * 1024;
 const FLUSH_FRACTION_MIN = 1 / 64;
-/** The DISK_FULL error mentions a snapshot only if it pins at least this many bytes. */
+/**
+ * The DISK_FULL error mentions an open snapshot only if it keeps at least this many bytes from
+ * being reused.
+ */
 const PINNED_BYTES_REPORTED_MIN = 1024 * 1024;
 const almostFull = ", which is almost full";
 
@@ -107,7 +110,7 @@ interface SpaceMeasurement {
   readonly baseBytes: number;
 }
 
-/** Returns the smallest amount of free space that is considered useful. */
+/** Returns how much space must be free before a full disk accepts all writes again. */
 function usefulBytesMin({ reserveBytes }: SpaceMeasurement): number {
   return reserveBytes / 8;
 }
@@ -138,12 +141,18 @@ export class DiskReserve {
     return this.#cause;
   }
 
-  /** The limit on the log that is retained for its readers, or undefined while space is ample. */
+  /**
+   * The maximum number of log bytes to keep for readers that lag behind while disk space is low. It
+   * is undefined while space is ample.
+   */
   get logHeldBytesMax(): number | undefined {
     return this.#logHeldBytesMax;
   }
 
-  /** Returns the running measurement if the write budget is spent. Writers must wait for it. */
+  /**
+   * Returns a promise for the running disk measurement if more was written than the last
+   * measurement allowed. Writers must wait for it.
+   */
   backpressure(): Promise<void> | undefined {
     return this.#budgetBytes < 0 ? this.#checking : undefined;
   }
@@ -177,7 +186,10 @@ export class DiskReserve {
     }
   }
 
-  /** Aborts snapshots that make the base tree grow into the reserve. Call this during a flush. */
+  /**
+   * Aborts open snapshots if the pages that they keep from being reused make the base tree grow
+   * into the reserved disk space. Call this during a flush.
+   */
   keepReserve(): void {
     const space = this.#measurement;
     if (space === undefined) return;
@@ -191,7 +203,8 @@ export class DiskReserve {
   }
 
   /**
-   * Measures the free space and updates `cause`. If space is low, it flushes and measures again.
+   * Measures the free space and decides whether the disk is full. If space is low, it first
+   * flushes, which trims the log, and measures again.
    */
   check(): Promise<void> {
     this.#checking ??= this.#check().finally(() => {
@@ -255,7 +268,8 @@ export class DiskReserve {
   }
 
   /**
-   * Aborts the snapshot that pins the most if that frees `missingBytes`. Returns whether it did.
+   * Aborts the snapshot that keeps the most disk space from being reused, if that frees at least
+   * `missingBytes`. Returns whether it did.
    */
   #abortLargestSnapshot(missingBytes: number): boolean {
     const { snapshots } = this.#options;

@@ -49,7 +49,7 @@ export interface MemtableFlusherOptions {
   readonly onProgress?: () => void;
   readonly onFlush?: ((durationMs: number) => void) | undefined;
   readonly onFlushError?: ((cause: CronosError) => void) | undefined;
-  /** Called when `cause` is set or cleared. */
+  /** Called when repeated flush failures start or stop blocking writes. */
   readonly onCause?: () => void;
 }
 
@@ -75,7 +75,8 @@ export class MemtableFlusher {
   }
 
   /**
-   * Retains the log from the index that `from` returns. Returns a function that releases the hold.
+   * Keeps the log records from index `from()` onwards from being trimmed. Returns a function that
+   * lifts this protection.
    */
   hold(from: () => LogIndex): () => void {
     // Wrap `from`, so that each call adds its own entry to the set even if the same function is
@@ -85,7 +86,10 @@ export class MemtableFlusher {
     return () => void this.#holds.delete(first);
   }
 
-  /** Starts flushing the frozen, durable memtables, unless a flush is already running. */
+  /**
+   * Starts flushing the frozen (read-only) memtables whose log records are durable, unless a flush
+   * is already running.
+   */
   start(): void {
     if (this.#running === undefined && this.#options.store.frozenCount > 0) void this.#start();
   }
@@ -100,7 +104,10 @@ export class MemtableFlusher {
     await this.#flushingLayer?.catch(() => this.#running);
   }
 
-  /** Flushes the memtables that are frozen and durable now. Throws if the flush fails. */
+  /**
+   * Flushes the frozen (read-only) memtables whose log records are durable by now. Throws if the
+   * flush fails.
+   */
   async flush(): Promise<void> {
     // Let a running flush finish and then flush again, because it may have started before the
     // newest memtable was frozen.
@@ -185,7 +192,8 @@ export class MemtableFlusher {
   }
 
   /**
-   * Returns the first record that must stay in the log because it is unflushed, held or retained.
+   * Returns the index of the first record that must stay in the log: because it is not flushed yet,
+   * a reader still needs it, or it is within the newest `logKeptBytes`.
    */
   async #firstNeeded(applied: LogIndex): Promise<LogIndex> {
     const first = Math.min(applied + 1, ...Array.from(this.#holds, (from) => from()));

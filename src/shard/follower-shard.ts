@@ -22,7 +22,10 @@ import { Shard } from "./shard.ts";
 import type { Transaction } from "./transaction.ts";
 import type { WriteSink } from "./write-overlay.ts";
 
-/** The pause after a refresh is REFRESH_COST_FACTOR times its duration, within these bounds. */
+/**
+ * After moving to a newer snapshot, the shard waits REFRESH_COST_FACTOR times as long as that took
+ * before it moves again, within these bounds.
+ */
 const REFRESH_MS_MIN = 5;
 const REFRESH_MS_MAX = 5_000;
 const REFRESH_COST_FACTOR = 20;
@@ -30,13 +33,13 @@ const REFRESH_COST_FACTOR = 20;
 /** The size limit for an operation's writes, which are always undone on a follower. */
 const OPERATION_BYTES_MAX = 32 * 1024 * 1024;
 
-/** The rows that a follower has replicated. */
+/** Provides snapshots of the data that a follower has replicated from the leader. */
 export interface FollowerSnapshotSource {
-  /** The index of the newest record that the rows include. */
+  /** The index of the newest log record that was applied to the follower's data. */
   readonly index: LogIndex;
-  /** True if the node has no readable rows yet. */
+  /** True if the follower has no replicated data to read yet. */
   readonly isEmpty?: boolean;
-  /** Returns a snapshot of the rows as of `index`. */
+  /** Returns a snapshot of the follower's data as of log record `index`. */
   snapshot(): Snapshot;
 }
 

@@ -25,7 +25,10 @@ export interface FollowerLogApplierOptions {
   readonly replica: Replica;
   readonly clock: Clock;
   readonly disk?: DiskSpaceProbe | undefined;
-  /** The node's position and checksum in the log, which are saved before each flush. */
+  /**
+   * Saves how far this node has applied the log, with the log's checksum at that position. It is
+   * called before each flush.
+   */
   readonly history?: { save(): Promise<void> } | undefined;
   readonly onFlushError?: ((cause: CronosError) => void) | undefined;
 }
@@ -54,7 +57,7 @@ export class FollowerLogApplier {
     return this.#options.replica.index;
   }
 
-  /** The shard time of the newest applied record, or 0 if this follower has applied none. */
+  /** The timestamp of the newest applied log record, or 0 if this follower has applied none. */
   get time(): number {
     return this.#time;
   }
@@ -81,7 +84,8 @@ export class FollowerLogApplier {
       record.index === replica.index + 1,
       () => `Record ${record.index} must be the one after ${replica.index}`,
     );
-    // The body's buffer is reused after this call, so the rows need a copy.
+    // Copy the record's body, because the decoded rows point into it and its buffer is reused after
+    // this call.
     decodeMutations(Buffer.from(record.body), store);
     replica.index = record.index;
     this.#time = record.time;
@@ -107,7 +111,10 @@ export class FollowerLogApplier {
     return this.#flusher.idle();
   }
 
-  /** Waits for a running flush. The replica stays open for its next owner. */
+  /**
+   * Stops accepting records and waits for a running flush. The replica stays open, so that the node
+   * can keep using it, for example as the leader.
+   */
   async close(): Promise<void> {
     this.#isClosed = true;
     await this.#flusher.close();

@@ -32,8 +32,8 @@ export class MemtableFreezePolicy {
   /** Call this once for each record. If it returns true, the caller must freeze the memtable. */
   isDue(store: ActiveMemtable, recordBytes: number): boolean {
     const { activeBytes, activeRowBytes, activeKeys, activeJumps } = store;
-    // Judge the average row size without overwritten values, because a sorted set rewrites its
-    // counts for every member.
+    // Leave overwritten values out of the average row size. A sorted set rewrites its count rows
+    // for every added member, which would make small rows look large.
     const areSmall = activeRowBytes < activeKeys * SMALL_ROW_BYTES;
     const areSorted = activeJumps * SORTED_RUN_KEYS <= activeKeys;
     const limit = areSmall && !areSorted ? this.#bytesMax : this.#earlyBytes;

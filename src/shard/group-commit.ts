@@ -26,7 +26,10 @@ import type { RequestTraceSpan } from "./batch-spans.ts";
 import { GroupCommitBatch } from "./batch.ts";
 import type { SealedBatchPosition } from "./batch.ts";
 
-/** A batch of this size is worth its own write, so it is sealed even while others are in flight. */
+/**
+ * A batch of this size is worth its own write, so it is sealed (closed and sent to the log) even
+ * while earlier records are still being appended.
+ */
 const SEAL_BYTES = 256 * 1024;
 /** Callers must wait when SEALED_SOFT_MAX records are pending, and are rejected at SEALED_MAX. */
 const SEALED_SOFT_MAX = 1024;
@@ -35,8 +38,8 @@ const SEALED_MAX = 4096;
 /** Callbacks for the life cycle of a batch, in the order in which they are called. */
 export interface BatchEvents {
   /**
-   * Called when a batch is sealed. Marks the store's newest state as the state after record
-   * `index`.
+   * Called when a batch is closed to further operations and becomes log record `index`. Returns
+   * that index, the record's time, and a savepoint of the store's newest state.
    */
   seal(index: LogIndex, batch: GroupCommitBatch): SealedBatchPosition;
   /** Called when the record is durable, before its hooks run and its callers resume. */
@@ -57,17 +60,23 @@ export interface GroupCommitOptions {
 
 export class GroupCommit {
   /**
-   * The size limit of one operation. It is half a record, so that the open batch plus one more
-   * operation always fits into a record.
+   * The size limit of one operation. It is half of the largest log record, so that the batch being
+   * collected plus one more operation always fits into a record.
    */
   readonly operationBytesMax: number;
-  /** An open batch above this size is sealed before the next operation. */
+  /**
+   * If the batch being collected exceeds this size, it is closed and the next operation starts a
+   * new one.
+   */
   readonly #openBytesMax: number;
   readonly #options: GroupCommitOptions;
   readonly #log: Log;
   readonly #events: BatchEvents;
   #open = new GroupCommitBatch(new MutationArena());
-  /** The sealed batches, oldest first. The first `#inFlight` of them are in flight. */
+  /**
+   * The batches that take no more operations and are not durable yet, oldest first. The first
+   * `#inFlight` of them are being appended to the log, and the rest are queued.
+   */
   readonly #sealed: GroupCommitBatch[] = [];
   #inFlight = 0;
   #tipIndex: LogIndex;
@@ -90,12 +99,15 @@ export class GroupCommit {
     return this.#open;
   }
 
-  /** Index of the newest sealed record, durable or not. */
+  /**
+   * The log index of the newest batch that was closed to further operations, whether it is durable
+   * or not.
+   */
   get tipIndex(): LogIndex {
     return this.#tipIndex;
   }
 
-  /** Index of the record that the open batch will be. */
+  /** The log index that the batch now collecting operations will get. */
   get nextIndex(): LogIndex {
     return logIndex(this.#tipIndex + 1);
   }
@@ -110,7 +122,10 @@ export class GroupCommit {
     return this.#written;
   }
 
-  /** The number of records that are sealed but not yet durable. */
+  /**
+   * The number of records that are queued for the log or being appended, and so are not durable
+   * yet.
+   */
   get sealedCount(): number {
     return this.#sealed.length;
   }
@@ -125,7 +140,10 @@ export class GroupCommit {
     return this.#hasCapacity(SEALED_SOFT_MAX) ? undefined : this.#waitForCapacity();
   }
 
-  /** Ensures that one more operation fits into the open batch, or throws OVERLOADED. */
+  /**
+   * Ensures that one more operation fits into the current batch, by starting a new batch if needed.
+   * Throws OVERLOADED if too many records are waiting for the log.
+   */
   ensureCapacity(): void {
     if (!this.#hasCapacity(SEALED_MAX)) {
       throw new CronosError(
@@ -137,7 +155,8 @@ export class GroupCommit {
   }
 
   /**
-   * Counts an operation that wrote to the open batch, and seals the batch now or soon if it is due.
+   * Counts an operation that wrote to the current batch. If the batch is ready for the log, closes
+   * it now or at the end of this tick.
    */
   wrote(): void {
     this.#open.operations++;
@@ -157,7 +176,10 @@ export class GroupCommit {
     if (newest !== undefined) (newest.spans ??= new BatchTraceSpans()).add(span);
   }
 
-  /** Seals the open batch now; does nothing when it is empty. */
+  /**
+   * Closes the current batch to further operations and queues it as the next log record. Does
+   * nothing if the batch is empty.
+   */
   seal(): void {
     const batch = this.#open;
     if (batch.empty) return;
@@ -168,7 +190,7 @@ export class GroupCommit {
     this.#appendWaiting();
   }
 
-  /** Resolves when every sealed batch is durable or lost. */
+  /** Resolves when every batch that was queued for the log has become durable or has failed. */
   async settled(): Promise<void> {
     while (this.#sealed.length > 0) await this.#sealed.at(-1)?.settled.catch(() => {});
   }
@@ -231,8 +253,8 @@ export class GroupCommit {
   }
 
   /**
-   * Settles batches in log order, because a log may reject a later append before an earlier one
-   * resolves.
+   * Reports the results of finished appends to their batches, oldest first. The order is enforced
+   * here because a log may reject a later append before an earlier one resolves.
    */
   #settleOldest(): void {
     for (;;) {

@@ -11,7 +11,10 @@ export interface InteractiveTransactionOptions {
   readonly onTimeout?: (timeoutMs: number) => void;
   /** The number of rows that advanceSnapshot() compares before it yields to the event loop. */
   readonly stepRows?: number;
-  /** The retry priority from a failed earlier attempt. It is released when the transaction ends. */
+  /**
+   * The priority over conflicting transactions that this one gets as the retry of a failed attempt.
+   * It is released when the transaction ends.
+   */
   readonly turn?: RetryPriority | undefined;
 }
 

@@ -68,8 +68,9 @@ export class InteractiveTransaction implements Transaction {
   /** While this is true, reads are not checked for conflicts at commit. */
   snapshotReads = false;
   /**
-   * Provides the commit stamp in advance, so that the transaction can read its own values that
-   * contain the stamp. It is only set if no other commit can come before this one.
+   * Provides the commit stamp (the 10-byte position of the commit) in advance, so that the
+   * transaction can read its own values that contain the stamp. It is only set if no other commit
+   * can come before this one.
    */
   earlyStamp: (() => Uint8Array) | undefined;
   /** Whether the commit failed because of a row that the transaction read but did not write. */
@@ -166,8 +167,9 @@ export class InteractiveTransaction implements Transaction {
   }
 
   /**
-   * The priority of another transaction's retry that this commit must wait for. It is undefined if
-   * the commit would fail anyway.
+   * The priority of a retried transaction that reads rows which this one writes. This commit must
+   * wait until that priority ends. It is undefined if there is none, or if the commit would fail
+   * anyway.
    */
   get blockingRetry(): RetryPriority | undefined {
     const turn = this.#host.turns.findBlocking(() => this.#written(), this.#priority);
@@ -236,7 +238,10 @@ export class InteractiveTransaction implements Transaction {
     this.reserve(key, value.length).set(value);
   }
 
-  /** The caller must fill the returned buffer before its next call on the transaction. */
+  /**
+   * Writes a row of `length` bytes and returns its buffer, which the caller must fill before its
+   * next call on the transaction.
+   */
   reserve(key: Key, length: number): Buffer {
     return this.#rows.reserve(key, length);
   }
@@ -253,7 +258,10 @@ export class InteractiveTransaction implements Transaction {
     this.#rows.modify(key, merge, heldBytes);
   }
 
-  /** See Transaction. The writes of `run` are not visible to reads before commit(). */
+  /**
+   * Defers `run` to the commit, so reads before commit() do not see its writes. See
+   * Transaction.atCommit().
+   */
   atCommit(run: (tx: Transaction) => void, heldBytes = SMALL_ROW_BYTES): void {
     this.#use();
     this.#size.addWrite(heldBytes);
@@ -265,8 +273,9 @@ export class InteractiveTransaction implements Transaction {
   }
 
   /**
-   * See Transaction. Reads stay in the read set after a rollback, because the caller may act on the
-   * error. An internal error ends the whole transaction.
+   * Calls `run` and undoes its writes if it throws (see Transaction.savepoint()). Its reads are
+   * still checked at commit, because the caller may act on the error. An internal error ends the
+   * whole transaction.
    */
   savepoint<T>(run: () => T): T {
     this.#use();

@@ -1,7 +1,7 @@
 /**
- * Tracks writes that consist of several operations with other work in between, such as a large
- * request with points. Closing the database waits until they are complete. Writes of unbounded
- * duration call checkTime(), which stops them after a grace period.
+ * Tracks writes that consist of several operations with other work in between, such as a request
+ * that writes many time series points. Closing the database waits until they are complete. Writes
+ * of unbounded duration call checkTime(), which stops them after a grace period.
  */
 import { CronosError } from "../base/errors.ts";
 import type { Clock } from "../ports/clock.ts";

@@ -52,7 +52,9 @@ export class OperationTransaction implements Transaction {
     return this.#arena !== undefined;
   }
 
-  /** Starts an operation whose bytes go into `arena`. */
+  /**
+   * Starts an operation. Its writes are encoded into `arena`, the buffer of the next log record.
+   */
   begin(arena: MutationArena, now: ShardTimeMs): void {
     this.#arena = arena;
     this.#mark = arena.mark();
@@ -219,13 +221,14 @@ export class OperationTransaction implements Transaction {
   }
 
   /**
-   * Returns the arena for a write of `bytes`. Throws before allocating if the limit would be
-   * exceeded.
+   * Returns the log record buffer for a write of `bytes`. Throws before allocating if the
+   * operation's size limit would be exceeded.
    */
   #writing(bytes: number): MutationArena {
     const arena = this.#running();
     const after = arena.byteLength - this.#startBytes + bytes + MUTATION_OVERHEAD_BYTES_MAX;
-    // The negation also rejects NaN, from a value without a length, which would corrupt the batch.
+    // Use `!(a <= b)` rather than `a > b` to reject NaN too. A value without a length produces NaN,
+    // and would corrupt the batch.
     if (!(after <= this.#bytesMax)) throw invalidWriteSizeError(after, this.#bytesMax);
     return arena;
   }

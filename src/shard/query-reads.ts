@@ -9,8 +9,8 @@ import type { ReadConflict, KeyRange, ReadSet, ConflictFilter } from "./commit-h
 import type { TrackedQuery, ReadAndCommitViews } from "./transaction.ts";
 
 /**
- * The maximum number of writes that one commit tests, at a few microseconds each. Any further write
- * counts as a conflict.
+ * The maximum number of concurrent writes for which one commit tests whether they affect a query's
+ * result, at a few microseconds each. Any further write counts as a conflict.
  */
 const TESTS_MAX = 5_000;
 

@@ -17,7 +17,10 @@ export interface ReadSetComparisonInput {
   readonly ranges: readonly KeyRange[];
   readonly before: ReadView;
   readonly after: ReadView;
-  /** Finds writes since `before`. If it is given, keys and ranges without writes are skipped. */
+  /**
+   * Returns a conflict if any of `reads` was written since the state `before`. If it is given, keys
+   * and ranges without writes are not compared.
+   */
   readonly conflict?: (reads: ReadSet) => ReadConflict | undefined;
   /** The number of rows to compare in one step. */
   readonly stepRows?: number | undefined;
@@ -84,7 +87,10 @@ export class ReadSetComparison {
     return undefined;
   }
 
-  /** Compares a range, or the next part of it. */
+  /**
+   * Compares the next rows of a range in the old and the new state, and returns a key that differs,
+   * if any.
+   */
   #changedIn(range: KeyRange): Key | undefined {
     this.#rowsLeft--;
     if (this.#start === undefined) {

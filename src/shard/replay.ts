@@ -1,7 +1,7 @@
 /**
  * Replays the log when a shard opens. Records that the replica does not have yet are decoded into
  * the memtable, which is flushed as often as in normal operation. Rows that do not fit on the disk
- * stay in memory, as they did before the restart, where a deletion can still remove them.
+ * stay in the memtable, as they did before the restart, so that a deletion can still remove them.
  */
 import { missingFileError } from "../base/missing-file-error.ts";
 import { logIndex } from "../base/ids.ts";
@@ -29,7 +29,8 @@ export async function replayLogIntoReplica(
     throw missingFileError(`Log starts at record ${log.first}, but ${state}`, "the base tree");
   }
   for await (const record of log.read(from)) {
-    // The body's buffer is reused for the next record, so the rows need a copy.
+    // Copy the record's body, because the decoded rows point into it and its buffer is reused for
+    // the next record.
     decodeMutations(Buffer.from(record.body), store);
     replica.index = record.index;
     if (!freezeRule.isDue(store, record.body.length)) continue;

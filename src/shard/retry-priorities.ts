@@ -21,7 +21,10 @@ import type { WriteSink } from "./write-overlay.ts";
 
 /** The maximum number of retry priorities at a time. Further retries run without priority. */
 const PRIORITIES_MAX = 256;
-/** The maximum number of other transactions' priorities that one commit waits for. */
+/**
+ * The maximum number of times that one commit waits for a retried transaction that has priority
+ * over it.
+ */
 export const RETRY_PRIORITY_WAITS_MAX = 3;
 /**
  * A retry priority expires when its transaction is idle for IDLE_MS_MAX, and at the latest after
@@ -156,10 +159,14 @@ interface PriorityState {
 export class RetryPriorityRegistry {
   readonly #clock: Clock;
   /**
-   * The exclusive priority that has begun, if any. No other priority is active at the same time.
+   * The active priority that covers all keys and so blocks all other writes, if any. No other
+   * priority is active at the same time.
    */
   exclusive: RetryPriority | undefined;
-  /** All waiting and begun priorities, oldest first. */
+  /**
+   * All retry priorities, both active ones and those that wait for an earlier one to end, oldest
+   * first.
+   */
   readonly #priorities = new Map<RetryPriority, PriorityState>();
 
   constructor(clock: Clock) {
@@ -167,7 +174,8 @@ export class RetryPriorityRegistry {
   }
 
   /**
-   * Returns a priority for a retry with the given footprint, or undefined if there are too many.
+   * Returns a priority for a retry on the keys that its failed attempt read and wrote
+   * (`footprint`), or undefined if too many priorities exist.
    */
   take(footprint: ReadWriteSet, idleMsMax = IDLE_MS_MAX): RetryPriority | undefined {
     if (this.#priorities.size >= PRIORITIES_MAX) return undefined;

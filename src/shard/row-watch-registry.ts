@@ -21,7 +21,8 @@ export interface WatchedRange {
 
 export interface RowWatchHandle {
   /**
-   * Whether any watched range was written since the watch began, even if that write was later lost.
+   * Whether any watched range was written since the watch began, even if a failed log append later
+   * undid that write.
    */
   readonly isTouched: boolean;
   /** Removes the watch. It is safe to call more than once. */

@@ -14,8 +14,8 @@ import type { Replica } from "./replica.ts";
  */
 export interface Leadership {
   /**
-   * Whether the node holds the lease. It is read for every reply, so it must be cheap, and it must
-   * be correct immediately after a pause.
+   * Whether the node holds the leader lease. It is read for every reply, so it must be cheap, and
+   * it must be correct immediately after the process was paused.
    */
   readonly isHeld: boolean;
 }
@@ -23,7 +23,10 @@ export interface Leadership {
 export interface ShardOptions {
   readonly log: Log;
   readonly base: BaseTree;
-  /** An open replica on `base`, which a cluster node keeps across changes of its role. */
+  /**
+   * The node's already open copy of the shard's data, stored in `base`. A cluster node keeps it
+   * open when it changes between follower and leader.
+   */
   readonly replica?: Replica | undefined;
   /** The lease of a cluster node. If omitted, the node is always the leader. */
   readonly leadership?: Leadership | undefined;
@@ -50,7 +53,10 @@ export interface ShardOptions {
   readonly onRefused?: () => void;
   /** Called after a memtable was written to the base tree. */
   readonly onFlush?: (durationMs: number) => void;
-  /** The number of bytes that a snapshot may pin before it is aborted. Tests lower it. */
+  /**
+   * The bytes of disk space that a snapshot may keep from being reused before it is aborted. Tests
+   * lower it.
+   */
   readonly pinnedBytesMax?: number;
   /** Called when a snapshot or its transaction is aborted for pinning too much disk space. */
   readonly onSnapshotEnded?: (why: CronosError) => void;
@@ -68,7 +74,10 @@ export interface LeaderShardOptions {
 
 export interface ShardStats {
   readonly memtableBytes: number;
-  /** The number of records that are sealed but not yet durable. */
+  /**
+   * The number of records that are queued for the log or being appended, and so are not durable
+   * yet.
+   */
   readonly inFlight: number;
   /** The number of open interactive transactions. */
   readonly transactions: number;
@@ -78,7 +87,7 @@ export interface ShardStats {
   readonly snapshotPinnedBytes: number;
 }
 
-/** State that a model derives from rows. */
+/** In-memory state that a data model (see models/) computes from the stored rows. */
 export interface DerivedState {
   /**
    * Rebuilds the state from the rows. It is called after a failed append has rolled writes back.

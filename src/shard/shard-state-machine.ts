@@ -31,7 +31,10 @@ export class ShardStateMachine {
   /** Whether the last call of onStateChange reported the shard as read-only. */
   #isReportedReadOnly = false;
   #recovery: Timer | undefined;
-  /** Whether the derived state does not match the rows because rebuilding it has failed. */
+  /**
+   * Whether the data models' in-memory state is out of step with the stored rows, because
+   * rebuilding it after a rollback has failed.
+   */
   #derivedIsStale = false;
 
   constructor(options: ShardOptions, storage: ShardStorage) {

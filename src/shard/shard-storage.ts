@@ -21,7 +21,7 @@ import type { ShardOptions } from "./shard-options.ts";
 const MEMORY_FACTOR_MAX = 8;
 
 export interface ShardStorageCallbacks {
-  /** Seals the open batch and flushes all memtables. */
+  /** Sends the pending writes to the log, and writes all memtables to the base tree. */
   readonly flush: () => Promise<void>;
   /** Moves open transactions to newer snapshots where possible. */
   readonly advanceSnapshots: (leastAgeMs?: number) => Promise<void>;
@@ -101,7 +101,8 @@ export class ShardStorage {
   /** Throws OVERLOADED if the memtables exceed their limit. */
   checkMemory(): void {
     const bytes = this.memtableBytes;
-    // The limit is waived on a full disk, where only a deletion can free memory.
+    // Waive the limit on a full disk. Memtables cannot be flushed then, so only a deletion can free
+    // memory, and it must not be rejected.
     if (bytes > this.#memoryBytesMax && !this.isDiskFull) {
       throw memoryFullError(bytes, this.#memoryBytesMax);
     }
@@ -113,8 +114,8 @@ export class ShardStorage {
   }
 
   /**
-   * Ends record `index`, freezes the memtable if that is due, and returns a handle to the store's
-   * resulting state.
+   * Called after the last write of log record `index`. Freezes the memtable for flushing if that is
+   * due, and returns a savepoint of the store's resulting state.
    */
   endRecord(index: LogIndex, recordBytes: number): StoreSavepoint {
     const isDue = this.#replica.freezeRule.isDue(this.#store, recordBytes);
@@ -137,7 +138,10 @@ export class ShardStorage {
     this.#durableView = this.#store.view(this.#durableMark);
   }
 
-  /** Stops the background work, and leaves the replica ready for its next owner. */
+  /**
+   * Stops disk checks and flushes, and stores the durable log index in the replica, so that the
+   * node can continue from there in its next role.
+   */
   async close(): Promise<void> {
     await this.disk?.close();
     await this.flusher.close();

@@ -210,15 +210,18 @@ export class Shard {
     return this.#status.cause;
   }
 
-  /** Registers derived state that must be rebuilt when the tip is rolled back. */
+  /**
+   * Registers a data model's in-memory state, to be rebuilt when a failed log append rolls writes
+   * back.
+   */
   attach(derived: DerivedState): void {
     this.#status.attach(derived);
   }
 
   /**
-   * Runs an operation synchronously against the tip. Its writes join the open batch, and onDurable
-   * hooks and tipDurable() signal when they are durable. If the operation throws, it is undone.
-   * Hooks must not throw.
+   * Runs an operation synchronously against the newest state. Its writes join the batch for the
+   * next log record, and onDurable hooks and tipDurable() signal when they are durable. If the
+   * operation throws, it is undone. Hooks must not throw.
    *
    * Throws READ_ONLY or DISK_FULL while the log cannot be appended to, OVERLOADED if the log or the
    * base tree is too far behind, and CLOSED after close().
@@ -335,14 +338,18 @@ export class Shard {
     return this.#commits.newest?.settled ?? alreadyDurable;
   }
 
-  /** Traces the wait for tipDurable() as a child of `span`. run() does this for the active span. */
+  /**
+   * Adds the wait for pending writes to become durable to the trace, as a child of `span`. run()
+   * does this for the active trace span.
+   */
   traceWait(span: RequestTraceSpan | undefined): void {
     if (span !== undefined) this.#commits.traceWait(span);
   }
 
   /**
-   * The writes that must become durable before data from the tip may be returned, if there are any.
-   * This is cheap, so a caller can read it after each of many operations and wait only once.
+   * The writes that must become durable before data from the newest state may be returned to a
+   * client, if there are any. This is cheap, so a caller can read it after each of many operations
+   * and wait only once.
    */
   get pending(): PendingWrites | undefined {
     return this.#commits.newest;
@@ -359,7 +366,10 @@ export class Shard {
     return this.#storage.snapshot();
   }
 
-  /** Starts an interactive transaction on a snapshot of the tip. */
+  /**
+   * Starts an interactive transaction on a snapshot of the newest state, including writes that are
+   * not durable yet.
+   */
   begin(options: InteractiveTransactionOptions = {}): InteractiveTransaction {
     assert(!this.#operation.running, "A transaction must not begin inside an operation");
     if (!this.isCurrent) throw notLeaderError();
@@ -376,9 +386,9 @@ export class Shard {
   }
 
   /**
-   * Retains the log from the index that `from` returns, which is called before each trim. Returns a
-   * function that releases the hold. A log larger than LOG_RETAINED_BYTES_MAX is trimmed
-   * regardless.
+   * Keeps the log records from index `from()` onwards from being trimmed; `from` is called before
+   * each trim. Returns a function that lifts this protection. A log larger than
+   * LOG_RETAINED_BYTES_MAX is trimmed regardless.
    */
   holdLog(from: () => LogIndex): () => void {
     return this.#storage.flusher.hold(from);
@@ -415,7 +425,8 @@ export class Shard {
   }
 
   /**
-   * Rolls back interactive transactions, which could block other writes, and waits for long writes.
+   * Rolls back interactive transactions, which could block other writes, and waits for running
+   * writes that span several operations (long-writes.ts).
    */
   finishWrites(): Promise<void> {
     this.#transactions.end(closedError());

@@ -30,7 +30,7 @@ export const SNAPSHOT_PINNED_BYTES_MAX = 1024 * 1024 * 1024;
 export interface OpenSnapshotStats {
   /** The age of the oldest snapshot. */
   readonly ageMs: number;
-  /** The largest number of bytes that any one snapshot pins. */
+  /** The most disk space that any one snapshot keeps from being reused. */
   readonly pinnedBytes: number;
 }
 
@@ -76,15 +76,18 @@ export class SnapshotTracker {
     };
   }
 
-  /** Aborts the snapshots that pin more than the limit. Call this during a flush. */
+  /**
+   * Aborts the snapshots that keep more than `pinnedBytesMax` of disk space from being reused. Call
+   * this during a flush.
+   */
   abortTooLarge(): void {
     const { pinnedBytesMax = SNAPSHOT_PINNED_BYTES_MAX } = this.#options;
     while (this.stats.pinnedBytes > pinnedBytesMax) this.abortLargest("");
   }
 
   /**
-   * Aborts the snapshot that pins the most, or returns false if none pins anything. `state`
-   * describes the disk in the error message.
+   * Aborts the snapshot that keeps the most disk space from being reused, or returns false if none
+   * keeps any. `state` describes the disk in the error message.
    */
   abortLargest(state: string): boolean {
     const largest = this.#largest();

@@ -13,7 +13,10 @@ import type { ReadView } from "../store/base-tree.ts";
 import type { GroupCommit } from "./group-commit.ts";
 import type { Transaction } from "./transaction.ts";
 
-/** The key of the version offset. It shares its prefix with the rows in engine/layout/rows.ts. */
+/**
+ * The key of the row that stores the version offset, which is added to the log index in commit
+ * stamps. It shares its prefix with the rows in engine/layout/rows.ts.
+ */
 const versionOffsetKey: Key = `X${encodeKeyU8(11)}`;
 const VERSION_BYTES = 6;
 
@@ -25,7 +28,8 @@ export class CommitStampGenerator {
   readonly #shard: { readonly tip: ReadView };
   readonly #commits: Pick<GroupCommit, "nextIndex" | "open">;
   /**
-   * False once the offset row is known to be absent. Most shards have none, and read it only once.
+   * False once the row at `versionOffsetKey` is known to be absent. Most shards have no such row,
+   * and so look for it only once.
    */
   #mayHaveOffset = true;
   #given: Uint8Array | undefined;

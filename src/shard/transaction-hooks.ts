@@ -29,7 +29,10 @@ export class TransactionHooks {
     };
   }
 
-  /** Runs the deferred writes in the operation of the commit, and passes the hooks on to it. */
+  /**
+   * Runs the atCommit() callbacks in `tx`, the operation that commits the transaction, and
+   * registers the `applied` and `durable` hooks on it.
+   */
   applyTo(tx: Transaction): void {
     for (const run of this.atCommit) run(tx);
     for (const run of this.applied) tx.onApplied(run);

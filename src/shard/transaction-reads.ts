@@ -37,7 +37,10 @@ export interface TransactionSnapshot {
   readonly pending: PendingWrites | undefined;
   /** The monotonic time at which the snapshot was taken. */
   readonly takenAt: number;
-  /** Whether a flush has happened since, so that the snapshot pins disk space and memory. */
+  /**
+   * Whether a flush has happened since the snapshot was taken. The snapshot then keeps replaced
+   * disk pages and flushed memtables from being freed.
+   */
   readonly isBehind: boolean;
   /** Returns a conflict if anything in the read set was written since the snapshot. */
   conflict(reads: ReadSet, isConflict?: ConflictFilter): ReadConflict | undefined;
@@ -88,7 +91,10 @@ export class TransactionReadTracker implements ReadSet {
    * part.
    */
   readonly #assumptions: (readonly [Key, RowPrecondition])[] = [];
-  /** Whether the snapshot must be kept because the reads differ, or may differ, in newer states. */
+  /**
+   * Whether the transaction must stay on its snapshot, because rows that it has read differ, or may
+   * differ, in newer states.
+   */
   #isPinned = false;
   #isReleased = false;
   /** The comparison that advanceSnapshot() is running, if any. */
@@ -116,8 +122,9 @@ export class TransactionReadTracker implements ReadSet {
   }
 
   /**
-   * Pins the current snapshot and disables advanceSnapshot(). This is needed when a read bypasses
-   * the read set.
+   * Keeps the transaction on its current snapshot by disabling advanceSnapshot(). This is needed
+   * after a read that is not recorded in the read set, because that read cannot be compared with a
+   * newer state.
    */
   pin(): void {
     this.#isPinned = true;
@@ -130,8 +137,8 @@ export class TransactionReadTracker implements ReadSet {
   }
 
   /**
-   * Switches to a snapshot of the newest state and pins it. Returns false if the transaction has
-   * already read something or has ended.
+   * Switches to a snapshot of the newest state and disables advanceSnapshot(). Returns false if the
+   * transaction has already read something or has ended.
    */
   renew(): boolean {
     if (!this.#isUnused) return false;
@@ -170,7 +177,10 @@ export class TransactionReadTracker implements ReadSet {
     for (const [key, { correct }] of this.#assumptions) correct?.(tx, tx.get(key));
   }
 
-  /** Throws CONFLICT when something that was read has been written since, or was lost. */
+  /**
+   * Throws CONFLICT if something that was read has been written since, or was undone by a failed
+   * log append.
+   */
   check(): void {
     if (this.#snapshot.pending?.state === "lost") throw readOfLostWritesError();
     const conflict = this.#conflict();
@@ -200,7 +210,10 @@ export class TransactionReadTracker implements ReadSet {
     return seen.conflict(this) ?? this.queries.conflict(seen.conflict, states);
   }
 
-  /** Returns the read set in the form that a retry priority needs. */
+  /**
+   * Returns the keys and ranges that were read, so that a retry of the transaction can get priority
+   * on them.
+   */
   toKeySet(): KeyRangeSet {
     const area = new KeyRangeSet();
     for (const key of this.#readKeys()) area.put(key);
@@ -262,7 +275,8 @@ export class TransactionReadTracker implements ReadSet {
     // Give up if the transaction ends, pins its snapshot or starts a scan in the meantime.
     const shouldContinue = () => this.#comparison === comparison && this.scans === 0;
     try {
-      // Switch only to durable data, so that a failed append cannot abort an unrelated transaction.
+      // Wait until the new snapshot's data is durable before switching to it. Otherwise a failed
+      // append of unrelated writes would abort this transaction.
       await after.pending?.settled;
       while (shouldContinue() && !comparison.isDone) {
         if (comparison.step() !== undefined) this.pin();

@@ -28,7 +28,7 @@ import type { WriteSink } from "./write-overlay.ts";
 /** The modify() functions that are applied to one row at commit. */
 interface DeferredMerges {
   readonly merges: RowMergeFunction[];
-  /** The result of applying the merges to the row as it is in the snapshot `seenIn`. */
+  /** The result of applying the modify() functions to the row as it is in the snapshot `seenIn`. */
   value: Uint8Array | undefined;
   seenIn: ReadView;
 }
@@ -53,7 +53,10 @@ export class TransactionRowView {
    */
   undoLog: TransactionHook[] | undefined;
   readonly #overlay = new WriteOverlay();
-  /** The merges that are applied at commit, after the overlay's writes. */
+  /**
+   * The pending modify() functions of each key. They run at commit, after the buffered puts and
+   * deletes.
+   */
   readonly #changes = new Map<Key, DeferredMerges>();
   /** The key that the last get() added to the read set. */
   #keyAdded: Key | undefined;
@@ -73,7 +76,7 @@ export class TransactionRowView {
     return this.#overlay.size + this.#changes.size > 0;
   }
 
-  /** Returns whether the key was put or deleted. Deferred merges do not count. */
+  /** Returns whether the key was put or deleted. Pending modify() calls do not count. */
   isWritten(key: Key): boolean {
     return this.#overlay.lookup(key) !== undefined;
   }
@@ -96,8 +99,9 @@ export class TransactionRowView {
     if (this.#settings.snapshotReads && assumption.correct === undefined) return;
     this.#size.add(key.length + READ_OVERHEAD_BYTES);
     const dropCorrection = this.#reads.assume(key, assumption);
-    // On a rollback to a savepoint, keep the `holds` check, because the read still counts. Drop
-    // `correct`, because the write that it would correct is undone.
+    // On a rollback to a savepoint, still check the row's condition (`holds`) at commit, because
+    // the read still counts. Drop the `correct` callback, because the write that it would correct
+    // is undone.
     const holds = this.#settings.snapshotReads ? undefined : assumption.holds;
     this.undoLog?.push(() => dropCorrection(holds));
   }
@@ -119,7 +123,10 @@ export class TransactionRowView {
     };
   }
 
-  /** Reads a row without its deferred merges. If `isChecked`, the key joins the read set. */
+  /**
+   * Reads a row without applying its pending modify() calls. If `isChecked`, the key is checked for
+   * conflicts at commit.
+   */
   read(
     key: Key,
     isChecked = !this.#settings.snapshotReads,
@@ -228,13 +235,19 @@ export class TransactionRowView {
     };
   }
 
-  /** Sends the writes to `sink`. A key with deferred merges is reported as a deletion. */
+  /**
+   * Sends the writes to `sink`. A key with pending modify() calls, whose final value is not known
+   * yet, is reported as a deletion.
+   */
   reportWrites(sink: WriteSink): void {
     this.#overlay.replayInto(sink);
     for (const key of this.#changes.keys()) sink.delete(key);
   }
 
-  /** Applies the writes, and then the deferred merges, in the operation of the commit. */
+  /**
+   * Applies the buffered writes, and then the pending modify() calls, to `tx`, the operation that
+   * commits the transaction.
+   */
   applyTo(tx: Transaction): void {
     this.#overlay.replayInto(tx);
     for (const [key, changes] of this.#changes) {
@@ -256,7 +269,8 @@ export class TransactionRowView {
   }
 
   /**
-   * Recomputes the merged value if the transaction has moved to a newer snapshot.
+   * Recomputes the result of a key's pending modify() calls if the transaction has moved to a newer
+   * snapshot.
    */
   #recompute(key: Key, changes: DeferredMerges): void {
     const { view } = this.#reads.snapshot;
@@ -274,7 +288,10 @@ export class TransactionRowView {
     });
   }
 
-  /** Turns the deferred merges of a key into an ordinary write, because the key is being read. */
+  /**
+   * Runs a key's pending modify() calls now and buffers the result as an ordinary write, because
+   * the key is being read.
+   */
   #materialize(key: Key): void {
     const changes = this.#changes.get(key);
     if (changes === undefined) return;
@@ -289,7 +306,10 @@ export class TransactionRowView {
     else this.reserve(key, value.length).set(value);
   }
 
-  /** Runs a merge provisionally, so that its errors are thrown now rather than at commit. */
+  /**
+   * Returns the provisional result of a modify() function, so that its errors are thrown now rather
+   * than at commit.
+   */
   #preview(
     key: Key,
     merge: RowMergeFunction,

@@ -29,8 +29,8 @@ export interface RowPrecondition {
   /** Returns whether the row meets the condition at commit. If not, the commit has a conflict. */
   readonly holds: (row: Uint8Array | undefined) => boolean;
   /**
-   * Corrects writes that were computed from other parts of the row, given the row's actual value.
-   * It runs at commit, before the transaction's own writes.
+   * Corrects writes that were computed from parts of the row that the condition does not cover,
+   * given the row's value at commit. It runs before the transaction's own writes are applied.
    */
   readonly correct?: (tx: Transaction, row: Uint8Array | undefined) => void;
 }
@@ -41,15 +41,22 @@ export interface ReadAndCommitViews {
   readonly after: ReadView;
 }
 
-/** A reader whose result depends on only some of the changes to the rows that it reads. */
+/**
+ * A query in a transaction. A concurrent write to a row that it has read is a conflict only if the
+ * write may change its result.
+ */
 export interface TrackedQuery {
   /** Whether the result may differ because another transaction has written this row. */
   affects(key: Key, states: ReadAndCommitViews): boolean;
-  /** The rows that determine the result, whichever rows are read to find it. */
+  /**
+   * The key range of the rows that determine the query's result, even if the query read other rows,
+   * such as index entries, to find it.
+   */
   readonly scope?: KeyRange;
   /**
-   * Whether this query's rows decide which rows other queries read. After any write to those rows,
-   * the full scopes of the other queries are checked.
+   * Whether this query's rows decide which rows the transaction's other queries read. If those rows
+   * were written concurrently, the commit checks each query's whole `scope` for conflicts, not just
+   * the rows that it read.
    */
   readonly guidesPlans?: boolean;
 }
@@ -68,10 +75,14 @@ export interface ConflictCheckedView extends ReadView {
    */
   readonly forQuery?: ((query: TrackedQuery) => ReadView) | undefined;
   /**
-   * Checks the row at commit even during snapshot reads. Use it when a write depends on the row.
+   * Checks the row for conflicts at commit, even if `snapshotReads` has turned such checks off. Use
+   * it when a write depends on the row.
    */
   checkRow?(key: Key): void;
-  /** Calls `run` and checks all its reads at commit, even during snapshot reads. */
+  /**
+   * Calls `run` and checks all its reads for conflicts at commit, even if `snapshotReads` has
+   * turned such checks off.
+   */
   checked?<T>(run: () => T): T;
 }
 
@@ -106,9 +117,9 @@ export interface Transaction extends ConflictCheckedView {
    */
   atCommit(run: (tx: Transaction) => void, heldBytes?: number): void;
   /**
-   * Stores a call that runs when a prepared commit is applied. It is for writes that depend on that
-   * later moment, such as sequence numbers. The method exists only while a commit is being
-   * prepared. See PreparedCommitHandlers.
+   * Stores a call that runs in the second phase of a cross-shard commit, when the prepared writes
+   * are applied. It is for writes that depend on that later moment, such as sequence numbers. The
+   * method exists only while such a commit is being prepared. See PreparedCommitHandlers.
    */
   atFinish?(kind: string, argument: Uint8Array): void;
   /**
@@ -129,13 +140,13 @@ export interface Transaction extends ConflictCheckedView {
    */
   onApplied(run: () => void): void;
   /**
-   * Registers a hook that restores derived state if the operation is undone. The newest hook runs
-   * first.
+   * Registers a hook that restores the caller's in-memory state if the operation is undone. The
+   * newest hook runs first.
    */
   onUndone(run: () => void): void;
   /**
-   * Registers a hook that runs once the operation's record is durable. It does not run if the
-   * record is lost.
+   * Registers a hook that runs once the operation's log record is durable. It does not run if
+   * appending the record fails.
    */
   onDurable(run: () => void): void;
 }

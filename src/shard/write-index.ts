@@ -59,7 +59,7 @@ export class BufferedWriteIndex {
     addDeletedRange(this.#hidden, start, end);
   }
 
-  /** Returns an immutable image of the writes so far. */
+  /** Returns an immutable snapshot of the writes so far. */
   image(): LayerSnapshot {
     const entries = this.#entries.capture();
     const hidden = this.#hidden.size === 0 ? undefined : this.#hidden.capture();

@@ -12,7 +12,7 @@ import { LayeredView } from "../store/layered-view.ts";
 import type { MemtableLayer } from "../store/layered-view.ts";
 import { BufferedWriteIndex } from "./write-index.ts";
 
-/** Marks an entry of `ends` that is not a deleteRange. */
+/** Takes the place of a range's end key for a write that affects a single key. */
 const single = Symbol("single key");
 type End = Key | undefined | typeof single;
 
@@ -42,7 +42,7 @@ export class WriteOverlay {
   #keys: Key[] = [];
   #values: (Uint8Array | undefined)[] = [];
   #ends: End[] = [];
-  /** The index of the first `#indexedCount` writes. */
+  /** An ordered lookup structure over the first `#indexedCount` writes. */
   #index: BufferedWriteIndex | undefined;
   #indexedCount = 0;
   #longScans = 0;

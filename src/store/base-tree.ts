@@ -77,8 +77,8 @@ export interface BaseTreeStats {
   /** The free space inside the files that new rows can use, excluding space that snapshots pin. */
   readonly bytesReusable: number;
   /**
-   * The number of rows. In run files, overwritten rows are counted more than once until the next
-   * merge.
+   * The number of rows. A tree of sorted run files (runs/) counts an overwritten row once per file
+   * until the files are merged.
    */
   readonly rows: number;
 }

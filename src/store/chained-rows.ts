@@ -1,7 +1,7 @@
 /** Concatenates several scans. Each scan is opened only when the previous one is exhausted. */
 import type { RangeScanOptions, Row } from "./base-tree.ts";
 
-/** Opens one part of a chained scan, which returns at most `limit` rows. */
+/** Opens one of the scans to concatenate. That scan returns at most `limit` rows. */
 export type ScanOpener = (limit: number) => Iterable<Row>;
 
 const finished: IteratorResult<Row, undefined> = { done: true, value: undefined };
@@ -12,7 +12,10 @@ export class ChainedRowIterator implements IterableIterator<Row> {
   #rows: Iterator<Row> | undefined = undefined;
   #left: number;
 
-  /** `parts` come in the direction of the scan, and are closed when it ends. */
+  /**
+   * `parts` yields the scans to concatenate, in the order in which they are read. It is closed when
+   * the iteration ends.
+   */
   constructor(parts: Iterator<ScanOpener>, { limit }: RangeScanOptions) {
     this.#parts = parts;
     this.#left = limit ?? Number.POSITIVE_INFINITY;

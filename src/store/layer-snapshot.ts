@@ -17,6 +17,9 @@ export interface LayerSnapshot {
    */
   lookup(key: Key): ValueOrTombstone | undefined;
   openCursor(reverse: boolean): LayerEntryCursor;
-  /** Records that a scan with this layer on top found nothing but tombstones in `gap`. */
+  /**
+   * Records that a scan with this layer on top found only deleted rows in the key range `gap`, so
+   * that later scans can skip it.
+   */
   addGap(gap: RowKeyRange, tombstones: number): void;
 }

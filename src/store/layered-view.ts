@@ -177,8 +177,8 @@ class LayeredScan implements TombstoneObserver {
       if (gaps?.has(key) !== true) continue;
       const { start, end } = this.#span;
       const rest = this.#reverse ? { start, end: `${key}\0` } : { start: key, end };
-      // Count a skipped gap (a known run of tombstones) as half of SKIP_RANGE_TOMBSTONES_MIN, so
-      // that two consecutive gaps are recorded as one.
+      // Count a skipped range of deleted rows as half of the tombstones needed to record a new
+      // range. Two consecutive ranges then reach that threshold and are recorded as one.
       this.#tombstones += SKIP_RANGE_TOMBSTONES_MIN / 2;
       return this.#jump(this.#sources.slice(upper), gaps.skip(rest, this.#reverse));
     }

@@ -31,15 +31,16 @@ import type { DeletedRanges, RowKeyRange } from "./range-tombstones.ts";
 /** The estimated memory of a deleted range: two short strings on the heap and their tree slots. */
 const RANGE_BYTES = 480;
 /**
- * A run of tombstones found in an older image is recorded (tombstone-skip-ranges.ts) only if at
- * most this many writes per tombstone have happened since. Checking more writes would cost more
- * than scanning the tombstones again.
+ * When a scan of an older snapshot finds consecutive tombstones, the memtable records their range
+ * for later scans to skip (tombstone-skip-ranges.ts), but only if at most this many writes per
+ * tombstone have happened since. Each of those writes must be checked against the range, and
+ * checking more would cost more than scanning the tombstones again.
  */
 const WRITES_PER_TOMBSTONE = 128;
 /**
- * The minimum number of entries for which a range deletion records a gap
- * (tombstone-skip-ranges.ts). Every put searches the gaps, so deleting a small hash should not add
- * one. A later scan can still add it.
+ * A range deletion that removes at least this many entries is recorded as a range for scans to skip
+ * (tombstone-skip-ranges.ts). Every put searches those ranges, so deleting a small Redis hash
+ * should not add one. A later scan can still add it.
  */
 const SWEPT_ROWS_MIN = 32;
 
@@ -171,14 +172,14 @@ export class Memtable {
     });
   }
 
-  /** Returns an immutable image of the current state. */
+  /** Returns an immutable snapshot of the current state. */
   image(): MemtableSnapshot {
     return (this.#snapshot ??= new MemtableSnapshot(this, this.#hidden, this.#gaps));
   }
 
   /**
-   * Marks the entries in a range as removed. It skips parts that are known to be deleted, because
-   * models repeatedly delete growing ranges with the same start.
+   * Marks the entries in a key range as removed. It skips subranges that are already known to be
+   * deleted, because data models repeatedly delete growing ranges with the same start.
    */
   #sweep({ start, end }: RowKeyRange): void {
     const { rows } = this;
@@ -203,5 +204,5 @@ export class Memtable {
   }
 }
 
-/** The image of a memtable that nothing was written to. */
+/** The snapshot of a memtable that nothing was written to. */
 export const emptyMemtableSnapshot = new Memtable().image();

@@ -29,15 +29,15 @@ export interface LayerEntryCursor {
 /** Observes the sequences of consecutive tombstones in a scan. */
 export interface TombstoneObserver {
   /**
-   * Called when the scan reaches a tombstone in `source`. It may move sources past further deleted
-   * rows.
+   * Called when the scan reaches a tombstone in `source`. It may move the scan's cursors past
+   * further deleted rows.
    */
   pass(key: Key, source: LayerEntryCursor): void;
   /** Called when the scan reaches a live row, and with undefined at the end of the scan. */
   endAt(row: Key | undefined): void;
 }
 
-/** A source without the entries that deleted ranges of newer layers hide. */
+/** Wraps a layer's cursor and skips the entries that range deletions in newer layers cover. */
 export class RangeDeletionFilter implements LayerEntryCursor {
   readonly #source: LayerEntryCursor;
   readonly #hidden: readonly DeletedRanges[];
@@ -81,8 +81,8 @@ export class RangeDeletionFilter implements LayerEntryCursor {
   }
 
   /**
-   * Each iteration seeks past a hidden range to the next entry, so visible ranges without entries
-   * cost nothing.
+   * Moves to the next entry that no newer layer's range deletion covers. Each iteration seeks past
+   * a deleted range straight to an entry, so empty stretches between deleted ranges cost nothing.
    */
   #skipHidden(): void {
     for (;;) {
@@ -113,7 +113,10 @@ export class MergedRowIterator implements IterableIterator<Row> {
   #left: number;
   #sources: LayerEntryCursor[] | undefined = undefined;
 
-  /** `open` gives the sources, newest first, each at its first entry in the scan's direction. */
+  /**
+   * `open` returns one cursor per layer, newest layer first, each at its first entry in the scan's
+   * direction.
+   */
   constructor(
     open: () => LayerEntryCursor[],
     options: RangeScanOptions,

@@ -98,8 +98,9 @@ export function treeFloor<V>(root: TreeNode<V>, key: Key): V | undefined {
   const at = lowerBound(node.keys, key);
   if (node.keys[at] === key) return node.values[at];
   if (at > 0) return node.values[at - 1];
-  // After deletions a separator can be lower than its leaf's first key, so the floor may be in the
-  // previous leaf.
+  // All keys in this leaf are greater than `key`, so use the last value of the previous leaf. This
+  // happens after deletions, which can leave a leaf's lower bound in its parent below the leaf's
+  // first key.
   while (left?.children !== undefined) left = left.children[left.children.length - 1];
   return left?.values[left.values.length - 1];
 }

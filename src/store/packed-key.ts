@@ -10,8 +10,8 @@ import type { Key } from "../base/key.ts";
 import { keyBytesMax } from "./base-tree.ts";
 
 /**
- * Longer range bounds are truncated to this length. They still sort between the same rows, and
- * equal no row's key.
+ * Range bounds longer than this are truncated to it. It is one byte more than the longest row key,
+ * so a truncated bound still sorts between the same rows and equals no row's key.
  */
 const PACKED_BYTES_MAX = keyBytesMax + 1;
 const SIGN = -0x80000000;

@@ -40,7 +40,7 @@ interface Route extends RowKeyRange {
   readonly isRouted: boolean;
 }
 
-/** Two views that are read as one. */
+/** Reads the views of two trees as one, choosing the tree by the key's prefix. */
 class RoutedView implements ReadView {
   readonly #routes: readonly Route[];
   readonly #main: ReadView;
@@ -171,7 +171,7 @@ function isRouted(routes: readonly Route[], key: Key): boolean {
   return false;
 }
 
-/** Returns the routes that overlap a key range, clipped to that range. */
+/** Splits a key range into the subranges that each of the two trees stores, in key order. */
 function partsWithin(routes: readonly Route[], { start, end }: RowKeyRange): Route[] {
   const parts: Route[] = [];
   for (const route of routes) {

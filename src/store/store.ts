@@ -124,12 +124,12 @@ export class Store {
   readonly #base: BaseTree;
   #active = new Memtable();
   /**
-   * The frozen layers, newest first. States captured by mark() share this array, so it is replaced
-   * instead of modified.
+   * The read-only memtables that wait to be flushed, newest first. States captured by mark() share
+   * this array, so it is replaced instead of modified.
    */
   #frozen: readonly FrozenLayer[] = [];
   #version = 0;
-  /** Version of the newest layer whose flush has begun. */
+  /** The sequence number of the last write in the newest memtable whose flush has begun. */
   #flushedVersion = 0;
   #flushing: Promise<void> | undefined = undefined;
   #snapshotCount = 0;
@@ -157,7 +157,10 @@ export class Store {
     return this.#active.rows.keys.count;
   }
 
-  /** The number of keys in the active memtable that were not inserted near the previous key. */
+  /**
+   * The number of keys in the active memtable that were not inserted near the previous key. It is
+   * low if keys are written in sorted order.
+   */
   get activeJumps(): number {
     return this.#active.rows.order.jumps;
   }
@@ -237,8 +240,9 @@ export class Store {
   snapshot(mark: StoreSavepoint): TreeSnapshot {
     const { top, layers } = this.#checked(mark);
     const base = this.#base.snapshot();
-    // Give the snapshot its own layer objects. A flush empties the shared ones, and the pinned base
-    // tree would not have their rows.
+    // Give the snapshot its own references to the frozen memtables. A flush empties the shared
+    // layer objects, and the snapshot's older view of the base tree would not have the flushed
+    // rows.
     const held = layers.map((layer) => new MemtableLayer(layer.image));
     this.#snapshotCount++;
     return new StoreSnapshot(new LayeredView(top, held, base), base, () => {

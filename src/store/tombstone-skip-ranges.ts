@@ -18,11 +18,14 @@ import {
 } from "./range-tombstones.ts";
 import type { DeletedRanges, RowKeyRange } from "./range-tombstones.ts";
 
-/** The minimum number of tombstones in a gap. Stepping over fewer is cheaper than a seek. */
+/**
+ * The minimum number of consecutive tombstones that are recorded as a range for scans to skip.
+ * Stepping over fewer is cheaper than a seek.
+ */
 export const SKIP_RANGE_TOMBSTONES_MIN = 8;
 /**
- * The maximum number of gaps. Beyond it all are discarded, since most are then fragments left by
- * puts.
+ * The maximum number of recorded ranges of deleted rows. Beyond it all are discarded, since most
+ * are then small fragments of ranges that puts have split.
  */
 const GAPS_MAX = 16_384;
 
@@ -53,7 +56,10 @@ export class TombstoneSkipRanges {
     return this.#ranges.size > 0 && isKeyInDeletedRange(this.#ranges.floor(key), key);
   }
 
-  /** Removes a newly written key from the gap that contains it, if any. */
+  /**
+   * Splits the recorded range of deleted rows around a newly written key, if a range contains it,
+   * so that scans do not skip the key.
+   */
   exclude(key: Key): void {
     if (!this.has(key)) return;
     const after = `${key}\0`;

@@ -30,8 +30,8 @@ import { initialMemoryMapBytes } from "./map-size.ts";
 import { latin1KeyEncoder, RowCodec } from "./row-codec.ts";
 
 /**
- * An LMDB database whose reads return only a value's stored size. The value is then taken from the
- * codec.
+ * An LMDB database whose reads return only a value's stored size. The caller then gets the value
+ * itself from RowCodec.take().
  */
 export type RowDatabase = Database<Buffer | number, Key>;
 
@@ -41,8 +41,8 @@ export type RowDatabase = Database<Buffer | number, Key>;
  */
 const readersMax = 4096;
 /**
- * The maximum number of commits that snapshots may pin, each of which takes a reader slot. The
- * remaining slots are for other reads and for writes.
+ * The maximum number of LMDB commits that snapshots may keep readable. Each takes a slot in LMDB's
+ * reader table, and the remaining slots are for other reads and for writes.
  */
 export const pinnedCommitsMax = readersMax - 64;
 
@@ -54,8 +54,8 @@ export const pinnedCommitsMax = readersMax - 64;
 const descriptorsMin = 32;
 
 /**
- * Format 2 has the same layout as format 1. The new number locks out older versions, which would
- * not find the renamed log and would open the database without its records.
+ * Format 2 has the same layout as format 1. The new number locks out older CronosDB releases, which
+ * look for the log under its former name and would open the database without the log's records.
  */
 const formatVersion = 2;
 const formatBefore = 1;

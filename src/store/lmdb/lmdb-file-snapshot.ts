@@ -23,14 +23,17 @@ const READS_MAX = 1000;
 
 interface Commit {
   readonly meta: LmdbMetaPage;
-  /** The meta page, up to its last field. */
+  /**
+   * The raw bytes of LMDB's meta page, the header that describes a commit, without the unused rest
+   * of the page.
+   */
   readonly bytes: Buffer;
 }
 
 export class LmdbFileSnapshot {
   /**
-   * The last log record applied to the pinned commit has an index between `appliedMin` and
-   * `appliedMax`.
+   * The last log record that this snapshot contains has an index between `appliedMin` and
+   * `appliedMax`. Only bounds are known, because a writer may commit while the snapshot is opened.
    */
   readonly appliedMin: number;
   readonly appliedMax: number;
@@ -74,14 +77,14 @@ export class LmdbFileSnapshot {
     }
   }
 
-  /** The size of the file as of the pinned commit. */
+  /** The size of LMDB's file as of the commit that this snapshot reads. */
   get byteLength(): number {
     const { pageBytes, lastPage } = this.#commit.meta;
     return pageBytes * (lastPage + 1);
   }
 
   /**
-   * Yields the file's contents as of the pinned commit, in pieces that reuse one buffer.
+   * Yields the file's contents as of this snapshot's commit, in pieces that reuse one buffer.
    * `pieceBytes` must be a multiple of the page size.
    */
   async *bytes(pieceBytes: number): AsyncGenerator<Buffer, void> {
@@ -95,8 +98,8 @@ export class LmdbFileSnapshot {
         piece.writeBigUInt64LE(BigInt(page), page * meta.pageBytes);
       }
       yield piece.subarray(0, count);
-      // Stop at a short read, which is valid: LMDB never writes final pages that it allocated and
-      // freed again.
+      // Stop at a short read. An intact file can be shorter than its page count, because LMDB never
+      // writes trailing pages that it allocated and freed again.
       if (count < piece.length) return;
     }
   }

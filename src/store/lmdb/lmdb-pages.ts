@@ -32,7 +32,7 @@ export interface PageFile {
 
 /** Returns whether the tree under `root` refers to a page beyond the end of the file. */
 export function refersToMissingPage(file: PageFile, root: bigint, depth = 0): boolean {
-  // An empty tree has no root: all bits are set.
+  // LMDB marks an empty tree by a root page number with all bits set.
   if (root === 0xffff_ffff_ffff_ffffn) return false;
   if (root >= file.pages) return true;
   if (depth === depthMax) return false;

@@ -65,7 +65,10 @@ export class LmdbRowIterator implements IterableIterator<Row> {
     return { done: false, value: createUnreadableRow(key, () => codec.corruption(key)) };
   }
 
-  /** Returns the next row's key and stored size. The codec holds the value until the next read. */
+  /**
+   * Returns the next row's key and stored size. Its value can be fetched with RowCodec.take() until
+   * the next read.
+   */
   nextStored(): { readonly key: Key; readonly size: number } | undefined {
     this.#pin?.check();
     try {

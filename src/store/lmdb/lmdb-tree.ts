@@ -61,8 +61,9 @@ import { FlushSliceWriter } from "./slice-writer.ts";
 const sliceRowsMin = 1000;
 const sliceRowsMax = 8000;
 /**
- * The free disk space required per row for a commit above the minimum size. Each row may make LMDB
- * copy one page, and these copies may use a sixteenth of the free space.
+ * The free disk space that a flush needs per row to commit more than `sliceRowsMin` rows at once.
+ * Each row may make LMDB copy one 4 KiB page, and these copies may use a sixteenth of the free
+ * space.
  */
 const freeBytesPerRow = 16 * 4096;
 const cacheBytesMax = 128 * 1024 * 1024;
@@ -256,7 +257,8 @@ export class LmdbTree implements BaseTree {
   async #commit(batch: () => void): Promise<void> {
     const { rows, file } = this.#environment;
     checkMemoryMapCanGrow(file, readMemoryMapUsage(this.#environment));
-    // Pin the current state, because after a failed commit only an existing read transaction works.
+    // Open a read transaction before writing, because after a failed commit only an existing read
+    // transaction can serve reads.
     const before = this.#hold();
     try {
       await withRealTimers(() => rows.batch(batch));

@@ -12,8 +12,8 @@ import { readAddressSpace } from "../../ports/address-space.ts";
 import type { AddressSpaceUsage } from "../../ports/address-space.ts";
 
 /**
- * The minimum size is generous to make growth rare, because pages of the old and the new map both
- * count as resident memory.
+ * The minimum size of LMDB's memory map. It is generous to make growth rare: LMDB keeps the old map
+ * when it adds a larger one, and the pages of both count as resident memory.
  */
 const mapBytesMin = 2 ** 30;
 const headroomFactor = 4;

@@ -70,7 +70,7 @@ async function copyRows(from: string, to: string): Promise<void> {
   }
 }
 
-/** Copies the next slice of rows, and returns whether there may be more. */
+/** Copies the next batch of rows in one transaction, and returns whether there may be more. */
 function copySlice(
   source: LmdbEnvironment,
   target: LmdbEnvironment,
@@ -92,8 +92,8 @@ function copySlice(
 }
 
 /**
- * Returns the intact stored value that a lookup finds. If damage has left two rows with one key,
- * that row is the newer one, because writes follow the same path as lookups.
+ * Looks `key` up and returns its stored value if that is intact. If damage has left two rows with
+ * one key, a lookup finds the newer one, because writes descend the tree along the same path.
  */
 function newestStored(source: LmdbEnvironment, key: Key): Buffer | undefined {
   const size = source.rows.get(key);

@@ -9,14 +9,14 @@ export class ReplacedPageCounter {
   #bytes = 0;
   /** The previous result of replacedPageBytes(). */
   #seen: number;
-  /** The pinned commits, oldest first. */
+  /** One entry for each open snapshot, oldest first. */
   readonly #held = new Set<PinnedPages>();
 
   constructor(environment: LmdbEnvironment) {
     this.#seen = replacedPageBytes(environment);
   }
 
-  /** The total number of bytes replaced so far. */
+  /** The total size of the pages that commits have replaced with new copies so far. */
   get bytes(): number {
     return this.#bytes;
   }
@@ -28,13 +28,16 @@ export class ReplacedPageCounter {
     this.#seen = seen;
   }
 
-  /** The number of bytes that all snapshots together pin. */
+  /** The size of the replaced pages that LMDB cannot reuse because of open snapshots. */
   get pinnedBytes(): number {
     const [oldest] = this.#held;
     return oldest?.pinnedBytes ?? 0;
   }
 
-  /** Starts counting the pages that a snapshot of the newest commit pins. */
+  /**
+   * Starts counting the pages that are replaced from now on, which a snapshot of the newest commit
+   * keeps from being reused.
+   */
   hold(): PinnedPages {
     const held = new PinnedPages(this);
     this.#held.add(held);
@@ -46,7 +49,7 @@ export class ReplacedPageCounter {
   }
 }
 
-/** The pages that one snapshot pins. */
+/** Measures the replaced pages that LMDB cannot reuse while one snapshot is open. */
 export class PinnedPages {
   readonly #replaced: ReplacedPageCounter;
   readonly #bytesBefore: number;

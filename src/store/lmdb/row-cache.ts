@@ -32,7 +32,10 @@ const POSITION_MAX = 2 ** 31 - 4 * ENTRY_WORDS_MAX;
 const FIRST_RING_WORDS = 64 * 1024;
 /** Sizes the hash table so that it has one slot for every 64 bytes of the ring buffer. */
 const RING_WORDS_PER_BUCKET = 128;
-/** Copies of values are cut from buffers of this size. */
+/**
+ * The size, in 32-bit words, of the pooled buffers into which get() copies the values that it
+ * returns.
+ */
 const SLAB_WORDS = 8 * 1024;
 /** Up to this length, copying in a loop is faster than creating a view for set(). */
 const LOOP_WORDS_MAX = 64;
@@ -40,13 +43,16 @@ const NO_ROW = -1;
 
 export interface RowChange {
   readonly key: Key;
-  /** The hash of the packed key. */
+  /** The key's hash, as computed by packKey(). */
   readonly hash: number;
   readonly entry: ValueOrTombstone;
 }
 
 export class RowCache {
-  /** The maximum length of the ring. It is a power of two, as is the current length. */
+  /**
+   * The maximum length, in 32-bit words, of the ring buffer that stores the entries. It is a power
+   * of two, as is the current length.
+   */
   readonly #wordsMax: number;
   #ring = new Int32Array(0);
   #ringBytes = new Uint8Array(0);
@@ -59,7 +65,10 @@ export class RowCache {
   #slab = new Int32Array(0);
   #slabUsed = 0;
 
-  /** `bytesMax` limits the size of the ring. A limit of 0 disables the cache. */
+  /**
+   * `bytesMax` limits the size of the ring buffer that stores the entries. A limit of 0 disables
+   * the cache.
+   */
   constructor(bytesMax: number) {
     this.#wordsMax = Math.floor(2 ** Math.floor(Math.log2(bytesMax / 4)));
   }
@@ -176,7 +185,10 @@ export class RowCache {
     return left < words ? this.#head + left : this.#head;
   }
 
-  /** Doubles the ring. It has never wrapped at this point, so all positions stay valid. */
+  /**
+   * Doubles the ring buffer and its hash table. The buffer wraps around only once it has its
+   * maximum size, so the positions of existing entries stay valid.
+   */
   #grow(): void {
     const words = Math.min(this.#wordsMax, Math.max(FIRST_RING_WORDS, 2 * this.#ring.length));
     const ring = new Int32Array(words);

@@ -26,8 +26,8 @@ export const rowChecksumBytes = 4;
 /** Up to this length, a JavaScript loop is faster than a native call. */
 const loopBytesMax = 32;
 /**
- * Views are cached up to this length. For longer values, the checksum costs far more than a new
- * view.
+ * Views of lmdb-js's read buffer are reused for values up to this length. For longer values, the
+ * checksum costs far more than creating a new view.
  */
 const viewBytesMax = 2048;
 
@@ -141,7 +141,8 @@ export class RowCodec {
   }
 
   #nameOf(damage: StorageDamage): string | undefined {
-    // Prevent recursion, because looking up a name may run into another damaged row.
+    // Prevent recursion: finding a readable name for a damaged row reads other rows, which may be
+    // damaged too.
     if (this.#isNaming) return undefined;
     this.#isNaming = true;
     try {

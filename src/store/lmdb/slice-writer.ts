@@ -19,7 +19,7 @@ import type { RowCache, RowChange } from "./row-cache.ts";
 import { rowChecksumBytes } from "./row-codec.ts";
 
 const SLICE_BYTES_MAX = 1024 * 1024;
-/** The cost of opening a cursor for a deleted range, counted in rows. */
+/** Opening a cursor for a range deletion counts as this many rows towards a commit's row limit. */
 const RANGE_ROWS = 4;
 
 export class FlushSliceWriter {
@@ -27,7 +27,7 @@ export class FlushSliceWriter {
   readonly #cache: RowCache;
   readonly #mutations: Iterator<Mutation>;
   #next: IteratorResult<Mutation, unknown>;
-  /** The remainder of a range deletion that the previous slice did not finish. */
+  /** The remainder of a range deletion that did not fit into the previous commit. */
   #rangeLeft: RowKeyRange | undefined = undefined;
   #rowsLeft = 0;
   #bytes = 0;
@@ -35,7 +35,10 @@ export class FlushSliceWriter {
   #changes: RowChange[] = [];
   /** The buffer for one commit's encoded values. LMDB reads from it until that commit has ended. */
   readonly #memory = Buffer.allocUnsafeSlow(SLICE_BYTES_MAX).buffer;
-  /** The smallest and the largest key of the slice; "" while it has none. */
+  /**
+   * The smallest and the largest key that the current commit writes, or "" if it has written none
+   * yet.
+   */
   #first: Key = "";
   #last: Key = "";
 
@@ -58,7 +61,10 @@ export class FlushSliceWriter {
     return key <= this.#last && key >= this.#first;
   }
 
-  /** Writes the next slice. Call this inside a batch, after the previous slice has committed. */
+  /**
+   * Writes the mutations of the flush's next commit (a slice), at most `rowsMax` rows. Call this
+   * inside an lmdb-js batch, after the previous slice has committed.
+   */
   putSlice(rowsMax: number): void {
     this.#rowsLeft = rowsMax;
     this.#bytes = 0;

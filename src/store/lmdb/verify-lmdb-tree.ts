@@ -88,7 +88,8 @@ async function countRows(
         damaged.push({ key, stored: codec.takeStored(size) });
         report(codec.corruption(key));
       }
-      // This lookup overwrites the codec's buffer, so it must come after the value was taken.
+      // Count rows that are out of order or that a lookup misses. The lookup overwrites the shared
+      // read buffer, so it must come after the value was checked above.
       if (key <= last || environment.rows.get(key) === undefined) misplaced++;
       last = key;
       const first = key.charCodeAt(0);

@@ -27,11 +27,11 @@ import type { TreeNode } from "../ordered-tree.ts";
 const sliceRows = 2048;
 
 export interface MemoryTreeFaults {
-  /** Overrides the number of rows per slice. */
+  /** Overrides the number of rows that write() applies before it yields to the event loop. */
   readonly sliceRows?: number;
   /**
-   * Runs before each slice of a write, numbered from 0. It may wait, or throw a simulated disk
-   * error.
+   * Runs before each batch of rows (slice) that write() applies, numbered from 0. It may wait, or
+   * throw a simulated disk error.
    */
   readonly beforeSlice?: (slice: number) => Promise<void> | void;
 }

@@ -1,4 +1,7 @@
-/** A growing Int32Array whose parts are addressed by position. Position 0 means "none". */
+/**
+ * An append-only Int32Array that grows as needed. Index 0 is never allocated, so callers can use it
+ * to mean "none".
+ */
 export class GrowableInt32Array {
   /** The backing array. append() may replace it, so read this field again afterwards. */
   words: Int32Array;

@@ -11,8 +11,8 @@ import { GrowableInt32Array } from "./growable-int32-array.ts";
 /** A hash table slot has two words: a key's hash and its id. At most half of the slots are used. */
 const SLOT_WORDS = 2;
 /**
- * Keys that need more probes than this go into a Map. The hash function is public, so a client
- * could choose colliding keys.
+ * Keys that need more probes than this go into an overflow Map. This keeps lookups fast even if a
+ * client chooses colliding keys, which it can because the hash function is public.
  */
 const PROBES_MAX = 64;
 

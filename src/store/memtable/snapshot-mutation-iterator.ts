@@ -1,6 +1,6 @@
 /**
- * Converts a memtable image to the mutations of a flush: range deletions first, then entries in key
- * order.
+ * Converts a memtable snapshot to the mutations of a flush: range deletions first, then entries in
+ * key order.
  */
 import type { Mutation } from "../base-tree.ts";
 import type { MemtableSnapshot } from "../memtable.ts";
@@ -10,7 +10,10 @@ import type { DeletedRanges, RowKeyRange } from "../range-tombstones.ts";
 import { KeyIdRangeCursor } from "./memtable-entry-cursor.ts";
 import { DELETED_ROW_MARKER } from "./versioned-rows.ts";
 
-/** Returns all mutations of the image. `onMutation` is called before each mutation is yielded. */
+/**
+ * Returns all mutations of a memtable snapshot. `onMutation` is called before each mutation is
+ * yielded.
+ */
 export function iterateSnapshotMutations(
   image: MemtableSnapshot,
   onMutation?: () => void,

@@ -192,8 +192,8 @@ export class SortedKeyIndex {
   }
 
   /**
-   * Recomputes a node's shared key prefix, and the four key bytes cached in each slot, after a
-   * split. Its narrower bounds may share more bytes.
+   * Recomputes the prefix that all keys of a node share, and the four key bytes after it that each
+   * slot caches. A split narrows the node's key range, so the prefix may have become longer.
    */
   #extendPrefix(node: number, slotWords: number): void {
     const { words } = this.nodes;

@@ -15,23 +15,29 @@ import { KeyHashTable } from "./key-hash-table.ts";
 import { ValueArena } from "./value-arena.ts";
 import { GrowableInt32Array } from "./growable-int32-array.ts";
 
-/** The offsets of a state's words, relative to a key id or to a version. */
+/**
+ * A row's state is three 32-bit words: its version, and its value's address and length. These are
+ * their offsets from a key id in the key list, or from a version in the history array.
+ */
 const VERSION = -3;
 const ADDRESS = -2;
 const LENGTH = -1;
 const STATE_WORDS = 3;
 
-/** The marker for a deleted key. */
+/** Stored in place of the value's length when a key is deleted. */
 export const DELETED_ROW_MARKER = -1;
 /**
- * The marker for a key that a range deletion has removed. It reads like DELETED, but the flush can
- * skip the key.
+ * Stored in place of the value's length when a range deletion has removed the key. It reads like
+ * DELETED_ROW_MARKER, but a flush skips the key, because it writes the range deletion itself.
  */
 export const RANGE_DELETED_ROW_MARKER = -2;
 /** The marker for a key that had not been written yet at the version being read. */
 export const UNWRITTEN_ROW_MARKER = -3;
 
-/** A reader caches a lookup that had to follow more than this many versions. */
+/**
+ * If a reader has to step back through more than this many versions of a key to find the one that
+ * it sees, it caches the result.
+ */
 const FOLLOWED_MAX = 32;
 
 /** The estimated overhead of a row in the base tree, in addition to its key and value. */
@@ -55,7 +61,8 @@ export class VersionedRows {
   readonly #history: GrowableInt32Array;
   readonly #values: ValueArena;
   /**
-   * The newest version that a reader may hold. States written after it can be overwritten in place.
+   * The newest version that a snapshot may read. No snapshot sees values written after it, so those
+   * can be overwritten without a history entry.
    */
   #pinned: number;
   /** The value address that the last call of lengthOf() found. */
@@ -105,8 +112,8 @@ export class VersionedRows {
   }
 
   /**
-   * Returns the length of a key's value or a negative marker, as of the reader's version. Without a
-   * reader, it uses the newest version.
+   * Returns the length of a key's value as of the reader's version, or a negative marker if the key
+   * is deleted or not yet written. Without a reader, it uses the newest version.
    */
   lengthOf(id: number, reader?: VersionedReadState): number {
     let { words } = this.keys.list;

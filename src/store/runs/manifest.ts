@@ -30,7 +30,7 @@ const checksumBytes = 4;
 
 export interface Manifest {
   readonly appliedIndex: LogIndex;
-  /** The next run id. Neither it nor any higher id has been used. */
+  /** The id for the next run file. Neither it nor any higher id has been used. */
   readonly nextId: number;
   readonly partitions: RunTreePartitionSet;
 }

@@ -13,13 +13,19 @@ import type { PartitionRun } from "./partitions.ts";
 /** The percentage of deleted bytes at which a whole partition is merged. */
 const garbagePercentMax = 25;
 
-/** The minimum number of runs in a tier for a merge. */
+/** The minimum number of similarly sized run files (a tier) that are merged into one. */
 const tierRuns = 4;
 
-/** A run joins the tier of the newer runs if it is at most this many times their total size. */
+/**
+ * A run file is merged together with the adjacent newer files only if it is at most this many times
+ * their total size.
+ */
 const tierFactor = 2;
 
-/** Smaller runs are rounded up to this size, so that they all fall into one tier. */
+/**
+ * Smaller run files are treated as having this size, so that they all count as similar in size and
+ * are merged together.
+ */
 const tierBytesMin = 256 * 1024;
 
 /** The runs to merge, as the index range [from, to) of the partition's entries. */
@@ -44,7 +50,8 @@ function hasGarbage(entries: readonly PartitionRun[]): boolean {
     puts += run.info.puts;
     tombstones += run.info.tombstones;
   }
-  // Always merge a partition without rows, since its tombstones and deleted ranges are useless.
+  // Always merge a partition without rows. Its tombstones and deleted ranges have nothing left to
+  // hide, and the merge removes them.
   if (puts === 0) return true;
   garbageBytes += (tombstones * bytes) / puts;
   return garbageBytes * 100 >= bytes * garbagePercentMax;

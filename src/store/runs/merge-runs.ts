@@ -23,7 +23,10 @@ export interface MergeInput {
   readonly entries: readonly PartitionRun[];
   /** Whether the partition has older runs than these. */
   readonly hasOlder: boolean;
-  /** Deleted ranges of newer runs, which hide rows as well. */
+  /**
+   * The range deletions of runs that are newer than the merged ones. The merge also drops the rows
+   * that these cover.
+   */
   readonly newerHidden: readonly DeletedRanges[];
 }
 

@@ -97,7 +97,8 @@ export function deletedRangesOf(entries: readonly PartitionRun[]): DeletedRanges
 }
 
 /**
- * Returns the entry for a run, with the counts of its data that the deleted ranges in `sets` hide.
+ * Returns `run` together with the numbers of its rows and bytes that the range deletions in `sets`
+ * cover.
  */
 export function makePartitionRun(run: SortedRunFile, sets: readonly DeletedRanges[]): PartitionRun {
   if (sets.length === 0 || run.entryCount === 0) return { run, hiddenRows: 0, hiddenBytes: 0 };

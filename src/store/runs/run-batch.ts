@@ -54,7 +54,10 @@ interface PartitionPlan {
   readonly prefix: Key;
   /** The existing runs that are kept. */
   readonly entries: readonly PartitionRun[];
-  /** The deleted ranges that the new run must store because they hide rows of the kept runs. */
+  /**
+   * The range deletions that the new run file must store, because they cover rows in the
+   * partition's remaining older files.
+   */
   readonly ranges: readonly DeletedRange[];
   hasNewRun: boolean;
   /** The new run, once it is durable. */
@@ -172,7 +175,10 @@ export class RunBatchWriter {
     return writer;
   }
 
-  /** Starts finishing the open run in the background. */
+  /**
+   * Starts completing and syncing the run file that is being written. It waits only if `syncsMax`
+   * files are then being synced.
+   */
   async #finishRun(): Promise<void> {
     const open = this.#open;
     if (open === undefined) return;
@@ -227,8 +233,8 @@ function planRanges(
 }
 
 /**
- * Drops the runs whose rows are all deleted. A run with deleted ranges is kept while older runs
- * remain.
+ * Returns the runs without those whose rows are all within `deleted`. A run that stores range
+ * deletions is kept while older runs remain, because those deletions still apply to them.
  */
 function withoutCovered(
   entries: readonly PartitionRun[],

@@ -93,8 +93,9 @@ export class BloomFilterBuilder {
   }
 
   /**
-   * Sets the filter's bits, at about 15 ns per key. It yields the same array after each batch, so
-   * that the caller can let the event loop run.
+   * Sets the filter's bits, at about 15 ns per key. It yields the bit array after each batch of
+   * keys, so that the caller can let the event loop run. The array is complete after the last
+   * batch.
    */
   *fill(): IterableIterator<Uint8Array> {
     const { blocks } = this;

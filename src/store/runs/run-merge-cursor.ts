@@ -44,7 +44,7 @@ export class RunMergeCursor {
     this.#leaves = leavesOf(run);
   }
 
-  /** The value's bytes, valid until the source moves; null for a tombstone. */
+  /** The value's bytes, valid until the cursor moves; null for a tombstone. */
   get value(): Buffer | null {
     return must(this.#page).view(this.#entry);
   }

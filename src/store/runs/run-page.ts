@@ -124,8 +124,8 @@ export class RunPage {
   find(target: Key): number {
     let low = 0;
     let high = Math.ceil(this.count / groupEntries);
-    // A prefix that both search bounds share with the target is shared by all keys between them,
-    // and can be skipped.
+    // Track how many leading bytes the keys at the two search bounds share with the target. All
+    // keys between them share at least the smaller count, so comparisons can skip those bytes.
     let lowCommon = 0;
     let highCommon = 0;
     while (low < high) {
@@ -232,8 +232,9 @@ export class RunPage {
   }
 
   /**
-   * Returns the length of the common prefix of `target` and the current entry, which must be the
-   * first of its group. The first `known` bytes are assumed to match.
+   * Returns the length of the common prefix of `target` and the current entry's key. The entry must
+   * be the first of its prefix-compression group, which stores its whole key. The first `known`
+   * bytes are assumed to match.
    */
   #sharedWith(target: Key, known: number): number {
     const { bytes } = this;
@@ -245,8 +246,9 @@ export class RunPage {
   }
 
   /**
-   * Returns whether the current entry sorts before `target`. It must be the first of its group and
-   * share `common` bytes with `target`.
+   * Returns whether the current entry sorts before `target`. It must be the first of its
+   * prefix-compression group, which stores its whole key, and share exactly `common` leading bytes
+   * with `target`.
    */
   #isBefore(target: Key, common: number): boolean {
     if (common === target.length) return false;

@@ -366,9 +366,10 @@ async function reconcileFiles(
   // Remove temporary manifests that were never renamed.
   for (const name of left) if (!leftRuns.includes(name)) await disk.remove(`${directory}/${name}`);
   if (leftRuns.length === 0) return;
-  // The previous process may have exited because the directory sync for this manifest failed. The
+  // Write the manifest again before removing the run files that it does not list. The previous
+  // process may have exited because the directory sync after renaming this manifest failed. The
   // rename then stays visible, but no later sync makes it durable, so a power loss would bring back
-  // the older manifest, which needs these files. Writing the manifest again prevents that.
+  // the older manifest, which needs these files.
   await saveManifest(files, manifest, 0);
   for (const name of leftRuns) await disk.remove(`${directory}/${name}`);
 }

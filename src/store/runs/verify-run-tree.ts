@@ -27,8 +27,8 @@ export interface RunTreeVerificationReport {
 }
 
 /**
- * Verifies the tree in `directory`. The tree may be absent only if `appliedIndex`, the applied
- * index of its store, is 0.
+ * Verifies the tree in `directory`. The tree may be absent only if `appliedIndex`, the index of the
+ * last log record that its store has flushed, is 0.
  */
 export async function verifyRunTree(
   disk: Disk,
