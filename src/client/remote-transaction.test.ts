@@ -247,28 +247,20 @@ for (const step of ["begin", "write", "commit"] as const) {
 }
 
 for (const mode of ["database", "remote"] as const) {
-  test(`${mode}: an async helper that is not awaited is stored completely or not at all`, async (t) => {
+  test(`${mode}: the commit waits for all calls of a helper that is not awaited`, async (t) => {
     const { database, remote } = await serveDatabase(t);
     const db: Database = mode === "remote" ? remote : createLibraryDatabase(database);
-    const save = (ids: readonly number[]) => {
-      return db.transact(async (tx) => {
-        const insert = async (_id: number) => tx.bucket("lines").insert({ _id });
-        const insertAll = async () => {
-          for (const id of ids) await insert(id);
-        };
-        await tx.keys().increment("orders");
-        // This handler stands in for a process that logs unhandled rejections.
-        insertAll().catch(() => {});
-      });
-    };
-    await save([1, 2, 3]);
-    await assert.rejects(save([4, 5, 1]), { code: "ALREADY_EXISTS" });
-    await assert.rejects(save([1]), { code: "ALREADY_EXISTS" });
-    assert.equal(String(await db.keys.get("orders")), "1");
+    await db.transact(async (tx: RemoteTransaction) => {
+      const insert = async (_id: number) => tx.bucket("lines").insert({ _id });
+      const insertAll = async () => {
+        for (const id of [1, 2, 3]) await insert(id);
+      };
+      void insertAll();
+    });
     assert.equal(await db.bucket("lines").count(), 3);
   });
 
-  test(`${mode}: errors that the function has handled may arrive after it returns`, async (t) => {
+  test(`${mode}: a handled error does not fail the transaction, whenever it arrives`, async (t) => {
     const { database, remote } = await serveDatabase(t);
     const db: Database = mode === "remote" ? remote : createLibraryDatabase(database);
     await db.keys.set("text", "a");
@@ -281,6 +273,14 @@ for (const mode of ["database", "remote"] as const) {
       const ignored = tx.keys().increment("text");
       ignored.catch(() => {});
     });
-    assert.equal(String(await db.keys.get("commits")), "2");
+    await db.transact(async (tx: RemoteTransaction) => {
+      await Promise.race([tx.keys().increment("commits"), tx.keys().increment("text")]);
+    });
+    await db.transact(async (tx: RemoteTransaction) => {
+      const early = tx.keys().increment("text");
+      await tx.keys().increment("commits");
+      await assert.rejects(early);
+    });
+    assert.equal(String(await db.keys.get("commits")), "4");
   });
 }

@@ -3,8 +3,8 @@
  * fails without being awaited, the transaction must fail too, rather than be applied in part.
  *
  * A missing `await` is detected by overriding `then`, which `await` calls on a Promise subclass.
- * That misses a call inside an async helper which is itself not awaited. Such a call is recognized
- * by failing after the transaction function has returned.
+ * A call inside an async helper counts as awaited, even if the helper is not: the helper receives
+ * the error, and there is no way to know whether it handles it.
  */
 import { CronosError } from "../../base/errors.ts";
 import { runAfterMicrotasks } from "../../ports/machine-time.ts";
@@ -12,8 +12,6 @@ import { runAfterMicrotasks } from "../../ports/machine-time.ts";
 /** The promise of one call, which records whether it has been awaited. */
 class AwaitTrackingPromise<T> extends Promise<T> {
   isAwaited = false;
-  /** Whether the caller has attached an error handler with catch(). */
-  isCaught = false;
   #name = "";
 
   /** Makes then(), catch() and finally() return plain promises. */
@@ -36,13 +34,6 @@ class AwaitTrackingPromise<T> extends Promise<T> {
   ): Promise<A | B> {
     this.isAwaited = true;
     return super.then(onDone, onFailed);
-  }
-
-  override catch<B = never>(
-    onFailed?: ((reason: unknown) => B | PromiseLike<B>) | null,
-  ): Promise<T | B> {
-    this.isCaught = true;
-    return super.catch(onFailed);
   }
 
   /** Settles when the operation is done or has failed; this does not count as awaiting it. */
@@ -73,14 +64,8 @@ function namesOf(api: object): string[] {
 
 export class TransactionCallTracker {
   readonly #open = new Set<AwaitTrackingPromise<unknown>>();
-  /** The error of the first operation that failed without being awaited. */
-  #failure: { readonly reason: unknown } | undefined;
-  #hasReturned = false;
-  /**
-   * True once the transaction function has received an error. Late failures are then expected,
-   * because Promise.all() rejects before its other calls have ended.
-   */
-  #hasSeenFailure = false;
+  /** The operations that failed before they were awaited. They may still be awaited later. */
+  readonly #failures = new Map<AwaitTrackingPromise<unknown>, unknown>();
 
   /** Tracks a call and returns an equivalent promise that never causes an unhandled rejection. */
   watch<T>(name: string, outcome: Promise<T>): Promise<T> {
@@ -88,21 +73,20 @@ export class TransactionCallTracker {
     this.#open.add(operation);
     void operation.settled().then((end) => {
       this.#open.delete(operation);
-      if ("failure" in end) this.#onFailure(operation, end.failure);
+      if ("failure" in end && !operation.isAwaited) this.#failures.set(operation, end.failure);
     });
     return operation;
   }
 
   /** Waits for pending operations, then throws the first error that was not awaited. */
   async allDone(): Promise<void> {
-    this.#hasReturned = true;
     while (this.#open.size > 0) {
       await Promise.all(Array.from(this.#open, (one) => one.settled()));
       // Let pending promise callbacks run, because an async helper that awaited these calls may
       // make another.
       await new Promise<void>(runAfterMicrotasks);
     }
-    if (this.#failure !== undefined) throw this.#failure.reason;
+    for (const [operation, failure] of this.#failures) if (!operation.isAwaited) throw failure;
   }
 
   /**
@@ -118,12 +102,6 @@ export class TransactionCallTracker {
       return [name, this.#watchedCall(`${path}${name}`, value as (...args: unknown[]) => unknown)];
     });
     return Object.fromEntries(entries) as Api;
-  }
-
-  #onFailure({ isAwaited, isCaught }: AwaitTrackingPromise<unknown>, reason: unknown): void {
-    if (isCaught) return;
-    if (isAwaited && (!this.#hasReturned || this.#hasSeenFailure)) this.#hasSeenFailure = true;
-    else this.#failure ??= { reason };
   }
 
   #watchedCall(
