@@ -248,8 +248,8 @@ export async function open(path: string, options?: OpenOptions): Promise<Databas
     return createLibraryDatabase(withClockArgumentChecks(await openEmbedded(path, options)));
   }
   // The server is loaded on demand, because its code is larger than the database's.
-  const { openWithListeners: openListening } = await import("./server/open-listening.ts");
-  const { engine, addresses } = await openListening(path, options);
+  const { openWithListeners } = await import("./server/open-listening.ts");
+  const { engine, addresses } = await openWithListeners(path, options);
   return Object.assign(createLibraryDatabase(engine), { addresses });
 }
 

@@ -73,8 +73,8 @@ const companions: ReadonlySet<string> = new Set(["$type", "$scope", "$options"])
 
 /**
  * Converts a type wrapper to its BSON value, and returns other objects unchanged. If `isOperator`
- * is set, {"$regex": …} is kept as a query operator. Throws an ExtendedJsonTypeError for a malformed
- * wrapper.
+ * is set, {"$regex": …} is kept as a query operator. Throws an ExtendedJsonTypeError for a
+ * malformed wrapper.
  */
 export function readExtendedJsonType(object: BsonDocument, isOperator: boolean): BsonValue {
   for (const [name, value] of object) {

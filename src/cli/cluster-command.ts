@@ -111,11 +111,11 @@ function tryCommand(): Command {
     .exitOverride()
     .action(
       withErrorExit(async (given: Readonly<Record<string, string>>) => {
-        const { runTrialCluster: tryCluster } = await import("./cluster/try-cluster.ts");
+        const { runTrialCluster } = await import("./cluster/try-cluster.ts");
         const { grpcPort, httpPort, respPort, clusterName } = given;
         const ports = { grpc: Number(grpcPort), http: Number(httpPort), resp: Number(respPort) };
         const flags = clusterName === undefined ? [] : [`--cluster-name=${clusterName}`];
-        await tryCluster((line) => void process.stdout.write(`${line}\n`), ports, flags);
+        await runTrialCluster((line) => void process.stdout.write(`${line}\n`), ports, flags);
       }),
     );
 }
@@ -162,8 +162,8 @@ function verifyCommand(): Command {
     .description("Check that all nodes have the same data, while the cluster stays online")
     .action(
       withErrorExit(async (url: string | undefined) => {
-        const { verifyReplicasMatch: verifyCluster } = await import("./cluster/remote-cluster.ts");
-        const { text, isEqual } = await verifyCluster(urlOf(url));
+        const { verifyReplicasMatch } = await import("./cluster/remote-cluster.ts");
+        const { text, isEqual } = await verifyReplicasMatch(urlOf(url));
         process.stdout.write(`${text}\n`);
         if (!isEqual) throw new Error("The nodes could not be verified as identical");
       }),
@@ -182,9 +182,9 @@ function rebuildCommand(): Command {
   }
   return command.action(
     withErrorExit(async ({ yes, ...options }: Record<string, unknown>) => {
-      const { buildServerConfig: serverConfig } = await import("../server/config/server-config.ts");
+      const { buildServerConfig } = await import("../server/config/server-config.ts");
       const { rebuildCluster } = await import("./cluster/rebuild-cluster.ts");
-      const config = serverConfig(readSettings(sourcesOf(options)).values);
+      const config = buildServerConfig(readSettings(sourcesOf(options)).values);
       process.stdout.write(`${(await rebuildCluster(config, yes === true)).join("\n")}\n`);
     }),
   );

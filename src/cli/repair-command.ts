@@ -23,13 +23,13 @@ export function repairCommand(): Command {
 
 /** Repairs a data directory. Without `acceptLoss`, repairs that lose data are only reported. */
 export async function repairDirectory(dataDir: string, acceptLoss: boolean): Promise<RepairReport> {
-  const [{ repairDatabaseFiles: repairData }, node, { createRepairDependencies: realParts }] =
+  const [{ repairDatabaseFiles: repairData }, node, { createRepairDependencies }] =
     await Promise.all([
       import("./repair/repair-data.ts"),
       import("./repair/repair-node.ts"),
       import("./repair/repair-dependencies.ts"),
     ]);
-  const parts = realParts();
+  const parts = createRepairDependencies();
   const run = (await isShardedNode(parts.disk, dataDir)) ? node.repairNodeAsStandalone : repairData;
   return run(dataDir, parts, { acceptLoss });
 }
@@ -41,8 +41,8 @@ async function repair(dataDir: string, acceptLoss: boolean): Promise<number> {
     let lines = print(report, acceptLoss);
     if (report.lost.length > 0 && !acceptLoss) return exitCodes.fault;
     const { repairDuplicateIds } = await import("./repair/repair-duplicate-ids.ts");
-    const { createRepairDependencies: realParts } = await import("./repair/repair-dependencies.ts");
-    const repaired = await repairDuplicateIds(dataDir, realParts());
+    const { createRepairDependencies } = await import("./repair/repair-dependencies.ts");
+    const repaired = await repairDuplicateIds(dataDir, createRepairDependencies());
     lines += print({ repaired, lost: [] }, acceptLoss);
     if (lines === 0) process.stdout.write("Nothing to repair\n");
     return exitCodes.ok;

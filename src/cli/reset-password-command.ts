@@ -26,11 +26,11 @@ export function resetPasswordCommand(): Command {
 }
 
 async function resetPassword(dataDir: string, user: string): Promise<number> {
-  const { resetUserPassword: letIn } = await import("./reset-password/reset-password.ts");
+  const { resetUserPassword } = await import("./reset-password/reset-password.ts");
   const warn = (message: string): void => void process.stderr.write(`cronosdb: ${message}\n`);
   try {
     const given = await pipedLine();
-    const password = await letIn(dataDir, { user, password: given, warn });
+    const password = await resetUserPassword(dataDir, { user, password: given, warn });
     if (given === undefined) process.stdout.write(`${password}\n`);
     process.stderr.write(`User ${user} is enabled and has the new password\n`);
     return exitCodes.ok;

@@ -32,8 +32,8 @@ async function serve(sources: SettingSources, launch: LaunchOptions | undefined)
       return { ...serverParts(), consoleFolder, leaseProgram };
     };
     if (process.env[shardEnvironmentVariable] !== undefined) {
-      const { runShardProcess: runShard } = await import("../server/processes/run-shard.ts");
-      return await runShard({ read, parts: await loadParts(), onStarted });
+      const { runShardProcess } = await import("../server/processes/run-shard.ts");
+      return await runShardProcess({ read, parts: await loadParts(), onStarted });
     }
     const { values, warnings: unused } = readSettings(sources);
     const warnings = [...unused, ...plainTextWarnings(values)];

@@ -49,8 +49,8 @@ function builtinSubcommand(word: BuiltinCommand, { machine, exit }: CliProcessCo
     .allowExcessArguments();
   if (word.hasQuery) command.option("--db <name>", "Database of the query");
   return withSession(command).action(async (options: SessionOptions) => {
-    const { runBuiltinInNewSession: startWord } = await import("./shell/start.ts");
-    exit(await startWord(machine, options, { word, args: command.args }));
+    const { runBuiltinInNewSession } = await import("./shell/start.ts");
+    exit(await runBuiltinInNewSession(machine, options, { word, args: command.args }));
   });
 }
 

@@ -159,7 +159,8 @@ export class TransactionReadTracker implements ReadSet {
 
   /**
    * Adds a condition that the row must meet at commit. Call the returned function if the write that
-   * depends on it is undone: it drops the `correct` callback and keeps only the given `holds` check.
+   * depends on it is undone: it drops the `correct` callback and keeps only the given `holds`
+   * check.
    */
   assume(key: Key, assumption: RowPrecondition): (holds?: RowPrecondition["holds"]) => void {
     const at = this.#assumptions.push([key, assumption]) - 1;
@@ -170,8 +171,8 @@ export class TransactionReadTracker implements ReadSet {
   }
 
   /**
-   * Calls each RowPrecondition's `correct` callback with the row's value at commit, to correct writes
-   * that were computed from an older value.
+   * Calls each RowPrecondition's `correct` callback with the row's value at commit, to correct
+   * writes that were computed from an older value.
    */
   applyCorrections(tx: Transaction): void {
     for (const [key, { correct }] of this.#assumptions) correct?.(tx, tx.get(key));

@@ -15,8 +15,8 @@ export async function openEmbedded(path: string, options: OpenOptions = {}): Pro
   const isDirectory = path !== ":memory:" && path !== "";
   // Errors are ignored here, because open() reports any problem with the directory.
   if (isDirectory && (await new RealDisk().exists(`${path}/shards`).catch(() => false))) {
-    const { consolidateShards: gatherShards } = await import("./consolidate-shards.ts");
-    await gatherShards(path, options);
+    const { consolidateShards } = await import("./consolidate-shards.ts");
+    await consolidateShards(path, options);
   }
   return open(path, { ...options, ignoresQuotas: true });
 }

@@ -136,8 +136,8 @@ export class Interpreter implements InterpreterOperations {
         if (statement.word.isChange) this.#checkNoTransaction(statement.word.name);
         return runBuiltin(run, statement.word, statement.rest);
       case "query": {
-        const { runAndPrintInfluxql: runQuery } = await import("./series-commands.ts");
-        return runQuery(run, statement.text, () => this.#checkNoTransaction("InfluxQL"));
+        const { runAndPrintInfluxql } = await import("./series-commands.ts");
+        return runAndPrintInfluxql(run, statement.text, () => this.#checkNoTransaction("InfluxQL"));
       }
       case "points":
         this.#checkNoTransaction("INSERT");

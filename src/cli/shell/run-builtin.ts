@@ -60,11 +60,11 @@ async function suggestName(
   run: CommandContext,
   given: ParsedArguments,
 ): Promise<string | undefined> {
-  const { fetchParameterCompletions: valuesOf } = await import("./server-names.ts");
+  const { fetchParameterCompletions } = await import("./server-names.ts");
   for (const name of ["topic", "group", "schedule"] as const) {
     const typed = given.text(name);
     if (typed === undefined) continue;
-    const known = await valuesOf(run, name, { given, begun: "" });
+    const known = await fetchParameterCompletions(run, name, { given, begun: "" });
     if (!known.includes(typed)) return nearestName(typed, known);
   }
   return undefined;

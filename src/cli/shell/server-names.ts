@@ -119,8 +119,8 @@ async function subjectNames(
 }
 
 async function namesFromQuery(run: CommandContext, query: string): Promise<string[]> {
-  const { queryFirstColumn: namesShown } = await import("./series-commands.ts");
-  return namesShown(run, query);
+  const { queryFirstColumn } = await import("./series-commands.ts");
+  return queryFirstColumn(run, query);
 }
 
 async function namesFromCommand(

@@ -23,8 +23,8 @@ export async function* readStoreFileChunks(dataDir: string, disk: Disk): StoreFi
 async function* treeBlocks(directory: string, disk: Disk): StoreFileChunks {
   if (!(await disk.exists(`${directory}/base.mdb`))) return { min: 0, max: 0 };
   // The module is loaded lazily, so that simulations do not need the native library.
-  const { LmdbFileSnapshot: HeldLmdbFile } = await import("../../store/lmdb/lmdb-file-snapshot.ts");
-  const file = await HeldLmdbFile.open(disk, directory);
+  const { LmdbFileSnapshot } = await import("../../store/lmdb/lmdb-file-snapshot.ts");
+  const file = await LmdbFileSnapshot.open(disk, directory);
   try {
     yield { kind: "file", path: "store/base.mdb" };
     for await (const bytes of file.bytes(backupBlockBytes)) yield { kind: "bytes", bytes };

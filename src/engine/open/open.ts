@@ -202,8 +202,8 @@ export async function openDirectory(
 async function checkSingleShard(view: ReadView, disk: Disk, path: string): Promise<void> {
   const count = readShardIdentity(view) === undefined ? storedShardCount(view) : 1;
   if (count > 1) {
-    const { checkShardsExist: checkShardsThere } = await import("./shard-directories.ts");
-    await checkShardsThere(disk, path, count);
+    const { checkShardsExist } = await import("./shard-directories.ts");
+    await checkShardsExist(disk, path, count);
   }
   checkUnsharded(view, path);
 }

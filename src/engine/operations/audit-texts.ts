@@ -10,8 +10,8 @@ export interface AuditedEventChange {
 }
 
 /**
- * Builds the entry for cancelled or rescheduled events. Returns false if a program changed only one
- * event, which is routine.
+ * Builds the entry for cancelled or rescheduled events. Returns false if an application changed
+ * only one event, which is routine.
  */
 export function eventsAuditEntry(
   change: AuditedEventChange,

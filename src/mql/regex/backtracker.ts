@@ -408,7 +408,7 @@ export class Backtracker {
 
   /**
    * Moves the start of a lookbehind attempt back by up to `count` characters, and returns the next
-   * instruction. The lookbehind finds no match if the subject begins too late.
+   * instruction. The lookbehind finds no match if too few characters precede the position.
    */
   #stepBack(count: number): number {
     const subject = this.#subject;

@@ -163,8 +163,8 @@ export class Supervisor {
    */
   async #align(): Promise<void> {
     try {
-      const { alignShardsAtShutdown: alignAtStop } = await import("../detach.ts");
-      await alignAtStop(this.#config, this.#deps);
+      const { alignShardsAtShutdown } = await import("../detach.ts");
+      await alignShardsAtShutdown(this.#config, this.#deps);
     } catch (error) {
       const state =
         "The shards stopped at different points in time, so --detach will need --cluster";

@@ -29,8 +29,8 @@ export async function startTracing(
   try {
     const settings = readTracingSettings(process.env);
     if (settings === undefined) return undefined;
-    const { startTracingSdk: startSdk } = await import("./start-sdk.ts");
-    const sdk = startSdk(settings, { nodeId, warnings });
+    const { startTracingSdk } = await import("./start-sdk.ts");
+    const sdk = startTracingSdk(settings, { nodeId, warnings });
     const { otlp, hasConsole, ratio } = settings;
     log.info({ otlp, console: hasConsole, ratio }, "Tracing is on");
     return { stop: () => flush(sdk.shutdown(), { clock, warn }) };

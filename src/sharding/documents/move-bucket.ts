@@ -4,6 +4,8 @@
  * definition, which all shards have:
  *
  *   copying ⇄ held ─▶ fenced ─▶ the copy replaces the bucket, and each shard drops its old rows
+ *
+ * While the bucket is held, new calls wait. Once it is fenced, all writes to it are rejected.
  */
 import { assert, must } from "../../base/assert.ts";
 import { CronosError } from "../../base/errors.ts";

@@ -76,7 +76,7 @@ function prepareMerge(merge: Merge, compiled: CompiledSelect, scope: Scope): Row
   return new MergeRowSource(sides, scope.outer, scope.settings.context.memory);
 }
 
-/** Expands a regex source into one source, and thus one side, per matching measurement. */
+/** Expands a regex source into one source per matching measurement. Each is a side of the join. */
 function namedSources(source: Source, { context }: SelectExecutionSettings): Source[] {
   if (source.kind !== "measurement" || source.regex === undefined) return [source];
   const database = source.database === "" ? context.database : source.database;
