@@ -76,7 +76,10 @@ function prepareMerge(merge: Merge, compiled: CompiledSelect, scope: Scope): Row
   return new MergeRowSource(sides, scope.outer, scope.settings.context.memory);
 }
 
-/** Expands a regex source into one source per matching measurement. Each is a side of the join. */
+/**
+ * Expands a regex source into one source per matching measurement. Each becomes a side of the join
+ * or merge.
+ */
 function namedSources(source: Source, { context }: SelectExecutionSettings): Source[] {
   if (source.kind !== "measurement" || source.regex === undefined) return [source];
   const database = source.database === "" ? context.database : source.database;
