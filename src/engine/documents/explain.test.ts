@@ -5,6 +5,7 @@ import { documentsDatabase, numberedDocuments } from "../../../test/support/docu
 import type { BsonArray } from "../../bson/types.ts";
 import type { Session } from "../sessions/session.ts";
 import type { DocumentService } from "./document-service.ts";
+import { RealClock } from "../../ports/real-clock.ts";
 
 /**
  * Returns a query's stages and the numbers of keys examined, documents examined and documents
@@ -13,13 +14,13 @@ import type { DocumentService } from "./document-service.ts";
 function explainer(documents: DocumentService, session: Session) {
   return async (filter: object, more: object = {}): Promise<string> => {
     const request = { bucket: "b", filter: documentOf({ ...filter }), isRun: true, ...more };
-    const told = await documents.explain(session.context, request);
+    const result = await documents.explain(session.context, request);
     const stages: string[] = [];
-    let stage = toPlain(told.winningPlan) as
+    let stage = toPlain(result.winningPlan) as
       | { stage: string; inputStage?: typeof stage }
       | undefined;
     for (; stage !== undefined; stage = stage.inputStage) stages.push(stage.stage);
-    const { keysExamined, documentsExamined, documentsReturned } = told;
+    const { keysExamined, documentsExamined, documentsReturned } = result;
     return `${stages.join(" ")} ${keysExamined} ${documentsExamined} ${documentsReturned}`;
   };
 }
@@ -47,6 +48,19 @@ test("explain() names the stages as MongoDB does, and counts what was read", asy
   });
   assert.equal(keysExamined, 10);
   await engine.close();
+});
+
+test("explain() counts a read once although it restarts after its first time slice", async (t) => {
+  const clock = new RealClock();
+  const { engine, documents, session, insert } = await documentsDatabase(clock);
+  t.after(() => engine.close());
+  await insert(...numberedDocuments(1_000, () => ({})));
+  const stagesOf = explainer(documents, session);
+  let now = clock.monotonic();
+  t.mock.method(clock, "monotonic", () => (now += 20));
+  // Only a read that sees a write before it is durable restarts.
+  await insert({ _id: "pending" });
+  assert.equal(await stagesOf({ b: 3 }), "COLLSCAN 0 1001 0");
 });
 
 test("a count reads only the index that has all of its conditions", async () => {
@@ -107,8 +121,8 @@ test("a pipeline reads only the index if it uses no field", async () => {
   for (const [rest, read, expected] of cases) {
     const stages = [{ $match: { a: 3 } }, ...rest];
     const pipeline = bson(stages) as BsonArray;
-    const told = await documents.explain(session.context, { bucket: "b", pipeline, isRun: true });
-    assert.deepEqual([told.documentsExamined, await aggregate(...stages)], [read, expected]);
+    const result = await documents.explain(session.context, { bucket: "b", pipeline, isRun: true });
+    assert.deepEqual([result.documentsExamined, await aggregate(...stages)], [read, expected]);
   }
   await engine.close();
 });

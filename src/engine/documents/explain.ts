@@ -38,6 +38,7 @@ export function explainDocumentQuery(
   if (request.isRun !== true) return plans;
   const { clock } = deps;
   const began = clock.monotonic();
+  const countsBefore = { ...selection.counts };
   let documentsReturned = 0;
   const open = (view: ReadView): PausableIterable<unknown> => {
     if (vectors !== undefined) return runVectorSearchStage(view, vectors.query, vectors);
@@ -50,7 +51,11 @@ export function explainDocumentQuery(
       documentsReturned++;
       return "more";
     },
-    clear: () => (documentsReturned = 0),
+    // A long read that began on writes that were not yet durable starts again in a snapshot.
+    clear: () => {
+      documentsReturned = 0;
+      Object.assign(selection.counts, countsBefore);
+    },
   });
   const result = (): ExplainResult => ({
     ...plans,
