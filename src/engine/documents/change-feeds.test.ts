@@ -192,11 +192,12 @@ test("an index that is built in the background is reported when it is ready", as
   const { engine, documents, session, insert } = await documentsDatabase();
   await insert(...numberedDocuments(501));
   const feed = documents.watch(session.context, { bucket: "b", showsDefinitions: true });
-  const indexes = [{ key: documentOf({ a: 1 }), isUnique: true }, { key: documentOf({ b: 1 }) }];
+  const indexes = [{ key: documentOf({ a: 1 }), isUnique: true }];
   await assert.rejects(
     async () => documents.createIndexes(session.context, "b", indexes),
     hasMongoCode(11_000),
   );
+  await documents.createIndexes(session.context, "b", [{ key: documentOf({ b: 1 }) }]);
   const changes = await feed.next(10, 60_000);
   const told = changes.map(({ kind, is }) => [kind, is?.index?.name]);
   assert.deepEqual(told, [["createIndexes", "b_1"]]);
