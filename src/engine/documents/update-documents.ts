@@ -35,6 +35,7 @@ import { modifyDocuments } from "./modify-documents.ts";
 import type { PreselectedIds, PreparedUpdateOrDelete } from "./modify-documents.ts";
 import { createQueryContext, DocumentQueryExecutor } from "./document-query-executor.ts";
 import type { QueryDependencies } from "./document-query-executor.ts";
+import { isAlreadyApplied } from "./write-receipts.ts";
 
 export type UpdateDependencies = DocumentWriteDependencies & QueryDependencies;
 
@@ -66,7 +67,12 @@ export function updateDocuments(
     const modified = changedIds.length;
     return { matched: count, modified, upsertedId, changedIds, ...modify.listedResult };
   };
-  return typeof matched === "number" ? result(matched) : matched.then(result);
+  return typeof matched === "number"
+    ? result(matched)
+    : matched.then(
+        result,
+        ifAlreadyApplied(() => updateDocuments(deps, context, request)),
+      );
 }
 
 function repeatedUpdate({ kind, id }: RetryableWriteReceipt): UpdateResult {
@@ -104,7 +110,12 @@ export function deleteDocuments(
     };
   });
   const result = (): DeleteResult => ({ deletedIds, ...modify.listedResult });
-  return typeof deleted === "number" ? result() : deleted.then(result);
+  return typeof deleted === "number"
+    ? result()
+    : deleted.then(
+        result,
+        ifAlreadyApplied(() => deleteDocuments(deps, context, request)),
+      );
 }
 
 export function findAndModify(
@@ -138,7 +149,12 @@ export function findAndModify(
     const { upserted, answer } = modify;
     return { document: answer, matched: count, upsertedId: upserted && documentIdOf(upserted) };
   };
-  return typeof matched === "number" ? result(matched) : matched.then(result);
+  return typeof matched === "number"
+    ? result(matched)
+    : matched.then(
+        result,
+        ifAlreadyApplied(() => findAndModify(deps, context, request)),
+      );
 }
 
 function repeatedFindAndModify({ kind, id, answer }: RetryableWriteReceipt): FindAndModifyResult {
@@ -148,6 +164,14 @@ function repeatedFindAndModify({ kind, id, answer }: RetryableWriteReceipt): Fin
     matched: isUpsert ? 0 : 1,
     upsertedId: isUpsert ? id : undefined,
     isRepeated: true,
+  };
+}
+
+/** Returns an error handler that starts the call again, so that it replies from the receipt. */
+function ifAlreadyApplied<T>(repeat: () => T): (error: unknown) => T {
+  return (error) => {
+    if (!isAlreadyApplied(error)) throw error;
+    return repeat();
   };
 }
 

@@ -2,7 +2,7 @@
  * Makes retryable writes idempotent. Each write stores a receipt with its result, and a retry with
  * the same identity returns that result instead of writing again.
  */
-import { isCronosError } from "../../base/errors.ts";
+import { CronosError, isCronosError } from "../../base/errors.ts";
 import type { Key } from "../../base/key.ts";
 import { mqlError } from "../../mql/mql-error.ts";
 import {
@@ -96,7 +96,13 @@ export class RetryableWriteStore {
   }
 
   /** Stores the receipt of a single-document write. Must be the last step of the operation. */
-  putWritten(tx: Transaction, name: RetryableWriteId, written: WriteReceiptInput): void {
+  putWritten(tx: Transaction, name: RetryableWriteAttempt, written: WriteReceiptInput): void {
+    // A retry through another process can overlap with an attempt that is still waiting, so both
+    // may have found no receipt when they began. Throwing undoes the later write.
+    if (name.mayBeDone && findWriteReceipt(tx, name) !== undefined) {
+      const text = "Another attempt has applied this retryable write";
+      throw new CronosError("CONFLICT", text, { details: { isAlreadyApplied: true } });
+    }
     if (!putWriteReceipt(tx, name, written)) {
       tx.onApplied(() => this.#putApart(name, written.answer as Buffer));
     }
@@ -158,4 +164,9 @@ function changeOf({ kind, answer }: RetryableWriteReceipt): Change {
 
 function otherWrite({ number }: RetryableWriteId): Error {
   return mqlError("InvalidOptions", `txnNumber ${number} of this session was for another command`);
+}
+
+/** Returns whether a write was undone because another attempt stored its receipt first. */
+export function isAlreadyApplied(error: unknown): boolean {
+  return isCronosError(error) && error.details["isAlreadyApplied"] === true;
 }

@@ -7,6 +7,7 @@ for (const selector of [
   "mongo bulkWrite in a transaction/divided/abort",
   "mongo update* in a transaction/*/connection limit",
   "mongo updates/divided/full disk",
+  "mongo retryable unordered upserts/divided by key/kill",
   "resp BEGIN on many documents/divided/disconnect",
   "resp MULTI*/*/size limit",
   "http run a schedule/three shards/kill",
