@@ -79,7 +79,7 @@ class InsertExecution {
   /**
    * The batches that an earlier attempt inserted, as a map from start position to document count.
    */
-  readonly #done: ReadonlyMap<number, number>;
+  #done: ReadonlyMap<number, number>;
   readonly #repeated: number[] = [];
   /** The documents for which the validator was already evaluated, with _id as their first field. */
   readonly #validated: (Buffer | undefined)[] = [];
@@ -211,6 +211,9 @@ class InsertExecution {
     } catch (error) {
       this.#checkRecoverable(error);
     }
+    // The duplicates may come from another attempt of this retryable insert, which ran meanwhile.
+    this.#done = this.#deps.receipts.inserted(this.#context, this.#request);
+    if (this.#endFrom(start) < end) return;
     for (let index = start; index < end; index++) {
       if (index > start && isLate()) return;
       try {

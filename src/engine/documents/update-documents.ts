@@ -67,12 +67,11 @@ export function updateDocuments(
     const modified = changedIds.length;
     return { matched: count, modified, upsertedId, changedIds, ...modify.listedResult };
   };
-  return typeof matched === "number"
-    ? result(matched)
-    : matched.then(
-        result,
-        ifAlreadyApplied(() => updateDocuments(deps, context, request)),
-      );
+  if (typeof matched === "number") return result(matched);
+  return resultOrReceipt(matched.then(result), modify, () => {
+    const stored = deps.receipts.find(context, "update", request.once);
+    return stored && repeatedUpdate(stored);
+  });
 }
 
 function repeatedUpdate({ kind, id }: RetryableWriteReceipt): UpdateResult {
@@ -99,7 +98,7 @@ export function deleteDocuments(
   request: DeleteRequest,
 ): MaybePromise<DeleteResult> {
   const receipt = deps.receipts.find(context, "delete", request.once);
-  if (receipt !== undefined) return { deletedIds: [receipt.id as BsonValue], isRepeated: true };
+  if (receipt !== undefined) return repeatedDelete(receipt);
   const modify = new UpdateOrDeleteExecution(deps, context, request);
   const deletedIds = modify.changedIds;
   const deleted = modify.run((writer, document) => {
@@ -110,12 +109,15 @@ export function deleteDocuments(
     };
   });
   const result = (): DeleteResult => ({ deletedIds, ...modify.listedResult });
-  return typeof deleted === "number"
-    ? result()
-    : deleted.then(
-        result,
-        ifAlreadyApplied(() => deleteDocuments(deps, context, request)),
-      );
+  if (typeof deleted === "number") return result();
+  return resultOrReceipt(deleted.then(result), modify, () => {
+    const stored = deps.receipts.find(context, "delete", request.once);
+    return stored && repeatedDelete(stored);
+  });
+}
+
+function repeatedDelete({ id }: RetryableWriteReceipt): DeleteResult {
+  return { deletedIds: [id as BsonValue], isRepeated: true };
 }
 
 export function findAndModify(
@@ -149,12 +151,11 @@ export function findAndModify(
     const { upserted, answer } = modify;
     return { document: answer, matched: count, upsertedId: upserted && documentIdOf(upserted) };
   };
-  return typeof matched === "number"
-    ? result(matched)
-    : matched.then(
-        result,
-        ifAlreadyApplied(() => findAndModify(deps, context, request)),
-      );
+  if (typeof matched === "number") return result(matched);
+  return resultOrReceipt(matched.then(result), modify, () => {
+    const stored = deps.receipts.find(context, "findAndModify", request.once);
+    return stored && repeatedFindAndModify(stored);
+  });
 }
 
 function repeatedFindAndModify({ kind, id, answer }: RetryableWriteReceipt): FindAndModifyResult {
@@ -167,12 +168,24 @@ function repeatedFindAndModify({ kind, id, answer }: RetryableWriteReceipt): Fin
   };
 }
 
-/** Returns an error handler that starts the call again, so that it replies from the receipt. */
-function ifAlreadyApplied<T>(repeat: () => T): (error: unknown) => T {
-  return (error) => {
-    if (!isAlreadyApplied(error)) throw error;
-    return repeat();
-  };
+/**
+ * Finishes a write that had to wait. Another attempt of it may have been applied meanwhile. This
+ * attempt then changes nothing, and must reply from the receipt.
+ */
+function resultOrReceipt<T>(
+  result: Promise<T>,
+  modify: UpdateOrDeleteExecution,
+  fromReceipt: () => T | undefined,
+): Promise<T> {
+  return result.then(
+    (own) => (modify.written === undefined ? (fromReceipt() ?? own) : own),
+    (error: unknown) => {
+      const mayBeApplied = isAlreadyApplied(error) || isCronosError(error, "ALREADY_EXISTS");
+      const repeated = mayBeApplied ? fromReceipt() : undefined;
+      if (repeated === undefined) throw error;
+      return repeated;
+    },
+  );
 }
 
 const nothing = (): void => {};
