@@ -19,7 +19,7 @@ class Node {
   readonly lease: LeaderLease;
   isBusy = true;
   connections = 0;
-  told = 0;
+  reported = 0;
 
   constructor(world: World, node: string) {
     const { time, stream, random, faults } = world;
@@ -33,7 +33,7 @@ class Node {
       connect: async () => {
         this.connections++;
         const close = async () => void this.connections--;
-        return { leases: connect(this.thread), repeatHeartbeat: () => this.told++, close };
+        return { leases: connect(this.thread), repeatHeartbeat: () => this.reported++, close };
       },
       onRenewed: (renewal) => (newest = renewal),
     });
@@ -79,11 +79,11 @@ class World {
 test("a leader whose event loop is blocked holds the lease when it continues", async () => {
   const world = new World();
   const [a] = await world.start();
-  assert.equal(a.told, 0);
+  assert.equal(a.reported, 0);
   a.main.pause();
   await world.time.advance(STALLED_LEASE_RENEWAL_MS_MAX - 1_000);
   assert.equal(a.lease.isHeld, true);
-  assert.ok(a.told > 60);
+  assert.ok(a.reported > 60);
   a.main.resume();
   await world.time.advance(5_000);
   assert.deepEqual([a.lease.isHeld, a.lease.claim.epoch, a.connections], [true, 1, 0]);

@@ -12,7 +12,7 @@ import { Engine } from "./engine.ts";
 import { resolveEngineSettings } from "./common/settings.ts";
 
 function newParts(settings: Parameters<typeof resolveEngineSettings>[0] = {}) {
-  const told: string[] = [];
+  const reported: string[] = [];
   const log = new MemoryLog();
   const clock = new SimulatedClock();
   const deps: EngineDependencies = {
@@ -22,30 +22,30 @@ function newParts(settings: Parameters<typeof resolveEngineSettings>[0] = {}) {
     random: new SeededRandom(1),
     settings: resolveEngineSettings(settings),
     metrics: {
-      count: (counter, by = 1) => told.push(`${counter} ${by}`),
-      observe: (timing) => told.push(timing),
+      count: (counter, by = 1) => reported.push(`${counter} ${by}`),
+      observe: (timing) => reported.push(timing),
     },
-    warn: (message) => told.push(message),
-    release: async () => void told.push("released"),
+    warn: (message) => reported.push(message),
+    release: async () => void reported.push("released"),
     freeBytes: async () => 0,
   };
-  return { parts: deps, told, log, clock };
+  return { parts: deps, reported, log, clock };
 }
 
 const event = { topic: "t", id: "a", at: 1, payload: "p" };
 
 test("start() releases its resources when it fails", async () => {
-  const { parts, told } = newParts({ partitionCount: 0 });
+  const { parts, reported } = newParts({ partitionCount: 0 });
   await assert.rejects(Engine.start(parts), hasCode("INVALID_ARGUMENT"));
-  assert.equal(told.at(-1), "released");
+  assert.equal(reported.at(-1), "released");
 });
 
 test("close() releases resources once, and later calls fail", async () => {
-  const { parts, told } = newParts();
+  const { parts, reported } = newParts();
   const engine = await Engine.start(parts);
   await Promise.all([engine.close(), engine.close()]);
   assert.deepEqual(
-    told.filter((each) => each === "released"),
+    reported.filter((each) => each === "released"),
     ["released"],
   );
   await assert.rejects(engine.events.publish(event), hasCode("CLOSED"));
@@ -59,7 +59,7 @@ test("close() releases resources once, and later calls fail", async () => {
 });
 
 test("event activity is reported to the metrics", async () => {
-  const { parts, told } = newParts();
+  const { parts, reported } = newParts();
   const engine = await Engine.start(parts);
   await engine.events.publish(event);
   await engine.events.publish(event);
@@ -79,23 +79,23 @@ test("event activity is reported to the metrics", async () => {
     "eventsAcknowledged 1",
     "commit",
   ]) {
-    assert.ok(told.includes(expected), `${expected} in ${told.join(", ")}`);
+    assert.ok(reported.includes(expected), `${expected} in ${reported.join(", ")}`);
   }
 });
 
 test("an unwritable database reports the reason until it recovers", async () => {
-  const { parts, told, log, clock } = newParts();
+  const { parts, reported, log, clock } = newParts();
   const engine = await Engine.start(parts);
   assert.equal(engine.notWritable(), undefined);
   log.failNext(new CronosError("IO", "Disk is gone"));
   log.failRecover(new CronosError("IO", "Disk is still gone"));
   await assert.rejects(engine.events.publish(event), hasCode("IO"));
   assert.match(engine.notWritable() ?? "", /Disk is/);
-  assert.ok(told.some((each) => each.startsWith("Database is read-only: ")));
+  assert.ok(reported.some((each) => each.startsWith("Database is read-only: ")));
   log.failRecover(undefined);
   await clock.advance(10_000);
   assert.equal(engine.notWritable(), undefined);
-  assert.equal(told.filter((each) => each === "Database is writable again").length, 1);
+  assert.equal(reported.filter((each) => each === "Database is writable again").length, 1);
   await engine.events.publish(event);
   await engine.close();
 });

@@ -38,20 +38,20 @@ export async function recoverRowValues(
   damaged: readonly DamagedRow[],
   log: Log,
 ): Promise<RecoveredRows> {
-  const found = damaged.map((row) => ({ key: row.key, mended: repairRow(row) }));
-  const keys = found.flatMap(({ key, mended }) => (mended ? [key, mended.key] : [key]));
+  const found = damaged.map((row) => ({ key: row.key, corrected: repairRow(row) }));
+  const keys = found.flatMap(({ key, corrected }) => (corrected ? [key, corrected.key] : [key]));
   const logged = await newestInLog(log, new Set(keys));
   return new Map(
-    found.map(({ key, mended }): [Key, RecoveredRow] => {
+    found.map(({ key, corrected }): [Key, RecoveredRow] => {
       // If the key itself was damaged, look up the corrected key in the log instead.
-      if (mended !== undefined && mended.key !== key) {
-        const newest = logged.get(mended.key);
-        const value = newest === undefined ? mended.value : newest;
-        return [key, { source: "byte", key: mended.key, value }];
+      if (corrected !== undefined && corrected.key !== key) {
+        const newest = logged.get(corrected.key);
+        const value = newest === undefined ? corrected.value : newest;
+        return [key, { source: "byte", key: corrected.key, value }];
       }
       const value = logged.get(key);
       if (value !== undefined) return [key, { source: "log", value }];
-      return [key, mended && { source: "byte", ...mended }];
+      return [key, corrected && { source: "byte", ...corrected }];
     }),
   );
 }

@@ -6,15 +6,15 @@ import { WarningThrottle } from "./warning-throttle.ts";
 
 test("WarningThrottle logs each kind once a minute, with the number suppressed", async () => {
   const clock = new SimulatedClock();
-  const told: string[] = [];
-  const warnings = new WarningThrottle({ clock, warn: (message) => told.push(message) });
+  const reported: string[] = [];
+  const warnings = new WarningThrottle({ clock, warn: (message) => reported.push(message) });
   for (const message of ["a", "b", "c"]) warnings.warn("one", message);
   warnings.warn("other", "d");
   await clock.advance(60_000);
   warnings.warn("one", "e");
   await clock.advance(60_000);
   warnings.warn("one", "f");
-  assert.deepEqual(told, ["a", "d", "e (and 2 more since the last such line)", "f"]);
+  assert.deepEqual(reported, ["a", "d", "e (and 2 more since the last such line)", "f"]);
 });
 
 test("idle transaction timeouts are logged once but all counted", async () => {

@@ -4,9 +4,9 @@ import { CronosError } from "../../base/errors.ts";
 import { isQuotaRefusal, LimitSubject } from "./subject.ts";
 
 test("LimitSubject.refuse() counts the refusal and puts the retry delay in the message", () => {
-  const told: string[] = [];
+  const reported: string[] = [];
   const subject = new LimitSubject({ kind: "namespaces", name: "team" }, (limit) =>
-    told.push(limit),
+    reported.push(limit),
   );
   subject.change({ eventsPerSecond: 5, storageBytes: 10 }, 0);
   const errors = [subject.refuse("eventsPerSecond", 250), subject.refuse("storageBytes")];
@@ -20,7 +20,7 @@ test("LimitSubject.refuse() counts the refusal and puts the retry delay in the m
     [250, 10_000],
   );
   assert.deepEqual(errors.map(isQuotaRefusal), [false, true]);
-  assert.deepEqual([...subject.refused.keys()], told);
+  assert.deepEqual([...subject.refused.keys()], reported);
   assert.equal(new CronosError("NOT_FOUND", "retry after 1 ms").retryAfterMs, undefined);
 });
 

@@ -64,16 +64,16 @@ test("visibleTo() returns a user's own queries and those on readable databases",
   for (const [text, databases] of queries) {
     registry.start({ text, database: "", sender: "user ann", databases });
   }
-  const told = (asker: Partial<QueryCaller>): string[] => {
+  const reported = (asker: Partial<QueryCaller>): string[] => {
     const mayRead = (name: string): boolean => name === "a";
     const who = { ...localQueryCaller, isAdmin: false, mayRead, ...asker };
     return registry.visibleTo(who).map(({ text }) => text);
   };
   const all = queries.map(([text]) => text);
-  assert.deepEqual(told({ isAdmin: true }), all);
-  assert.deepEqual(told({ id: "user ann" }), all);
-  assert.deepEqual(told({ id: "user bob" }), ["of a"]);
-  assert.deepEqual(told({ id: "user bob", mayRead: () => false }), []);
+  assert.deepEqual(reported({ isAdmin: true }), all);
+  assert.deepEqual(reported({ id: "user ann" }), all);
+  assert.deepEqual(reported({ id: "user bob" }), ["of a"]);
+  assert.deepEqual(reported({ id: "user bob", mayRead: () => false }), []);
 });
 
 test("start() evicts the longest-idle query when all slots are taken", async () => {

@@ -155,7 +155,7 @@ export class BatchMaintenanceRunner implements AlarmTarget {
       const key = batchRowKeys.link(topic?.id ?? 0, id);
       const isLinked = readJsonRow<BatchNumberAndChildIndex>(tx, key)?.[0] === number;
       // Skip a child event if the row that links it to the batch is gone although its topic was not
-      // deleted. The child has already ended, and the message that tells the batch is on its way.
+      // deleted. The child has already ended, and its notification to the batch is in flight.
       if (!isLinked && topic !== undefined && topic.id <= lastTopicId) continue;
       const state = topic && isLinked ? stateOf(tx, topic, id) : undefined;
       if (topic === undefined || state === undefined || !isUnfinished(state)) {
