@@ -173,6 +173,8 @@ export interface InsertRequest extends Pick<BaseBucketRequest, "bucket" | "newId
    * If true, the result omits the ids, which saves decoding them and sending them between shards.
    */
   readonly omitsIds?: boolean | undefined;
+  /** Whether running out of space after some documents returns `stoppedAt` instead of throwing. */
+  readonly reportsStop?: boolean | undefined;
 }
 
 export interface InsertResult {
@@ -187,6 +189,8 @@ export interface InsertResult {
    * client supplied them.
    */
   readonly repeated?: readonly number[] | undefined;
+  /** The document at which the insert ran out of space. Neither it nor a later one is stored. */
+  readonly stoppedAt?: FailedStatement | undefined;
 }
 
 export interface UpdateRequest extends DeleteRequest {

@@ -32,6 +32,8 @@ import { andThen } from "./maybe-promise.ts";
 import { QUERY_TIME_SLICE_MS } from "./time-sliced-reader.ts";
 import { WriteThrottle } from "./write-throttle.ts";
 import type { RetryableWriteStore } from "./write-receipts.ts";
+import { isOutOfSpace } from "./stopped-insert.ts";
+import { WriteProgress } from "./write-progress.ts";
 
 /** The limits on the number and size of the documents that one operation inserts. */
 const OPERATION_DOCUMENTS = 250;
@@ -84,6 +86,8 @@ class InsertExecution {
   /** The documents for which the validator was already evaluated, with _id as their first field. */
   readonly #validated: (Buffer | undefined)[] = [];
   #inserted = 0;
+  /** The number of inserted documents, and the position after the last of them. */
+  readonly #progress = new WriteProgress({ inserted: 0, end: 0 });
   /** The position of the next document to insert. */
   #at = 0;
   /** The lock that the next document is waiting for. */
@@ -145,13 +149,43 @@ class InsertExecution {
   }
 
   inSlices(): MaybePromise<InsertResult> {
+    const { isAutocommit } = this.#context;
     try {
-      if (this.#run()) return this.result;
+      if (this.#run()) {
+        const mayLosePart = isAutocommit && this.#progress.spansRecords;
+        return mayLosePart ? this.#finish(Promise.resolve(this.result)) : this.result;
+      }
     } catch (error) {
-      throw this.#inserted > 0 && this.#context.isAutocommit ? partlyAppliedError(error) : error;
+      if (this.#inserted === 0 || !isAutocommit) throw error;
+      return this.#finish(Promise.reject(error));
     }
-    const rest = this.#deps.shard.longWrites.run(() => this.#runRemaining());
-    return awaitMultiCommitWrite(this.#context, rest, () => this.#inserted > 0);
+    return this.#finish(this.#deps.shard.longWrites.run(() => this.#runRemaining()));
+  }
+
+  async #finish(steps: Promise<InsertResult>): Promise<InsertResult> {
+    try {
+      return await awaitMultiCommitWrite(this.#context, steps, () => this.#inserted > 0);
+    } catch (error) {
+      const reportsStop = this.#request.reportsStop === true && this.#context.isAutocommit;
+      const stored = this.#progress.storedAfter(error);
+      if (!reportsStop || !isOutOfSpace(error) || stored === undefined) throw error;
+      const { inserted, end } = stored;
+      // The stored documents are not a prefix if an earlier attempt has inserted later ones.
+      if ([...this.#done.keys()].some((start) => start >= end)) throw partlyAppliedError(error);
+      const { ids, failed, repeated } = this.result;
+      return {
+        ids: ids.slice(0, inserted),
+        inserted,
+        failed: failed.filter(({ index }) => index < end),
+        repeated,
+        stoppedAt: end < this.#request.documents.length ? { index: end, error } : undefined,
+      };
+    }
+  }
+
+  #countInserted(start: number, end: number): void {
+    this.#inserted += end - start;
+    this.#progress.add(this.#deps.shard.pending, { inserted: this.#inserted, end });
   }
 
   /** Inserts for one time slice. Returns true when all documents have been processed. */
@@ -195,7 +229,7 @@ class InsertExecution {
       if (id !== undefined) this.#ids.push(readValue(id));
       this.#repeated.push(at);
     }
-    this.#inserted += this.#at - start;
+    this.#countInserted(start, this.#at);
     return true;
   }
 
@@ -290,6 +324,6 @@ class InsertExecution {
       return inserted;
     });
     for (const id of ids) this.#ids.push(id);
-    this.#inserted += end - start;
+    this.#countInserted(start, end);
   }
 }

@@ -34,6 +34,7 @@ import {
 } from "./pausable-evaluator.ts";
 import type { MatchedDocument, CompiledUpdateOrDelete } from "./pausable-evaluator.ts";
 import { WriteThrottle } from "./write-throttle.ts";
+import { nothingApplied, withAppliedCounts, WriteProgress } from "./write-progress.ts";
 
 /** The limits on the number and size of the documents that one batch changes. */
 const BATCH_DOCUMENTS = 500;
@@ -66,6 +67,8 @@ export interface UpdateOrDeleteTask {
    * call.
    */
   readonly mark: () => () => void;
+  /** Returns the number of documents that have been changed so far. */
+  readonly changedCount: () => number;
   /** Called at the end of each operation that has changed documents. */
   readonly onChanged?: ((tx: Transaction) => void) | undefined;
 }
@@ -257,6 +260,7 @@ class TimeSlicedUpdateOrDelete {
   /** Throws when the operation must end. */
   readonly #check: () => void;
   #found = 0;
+  readonly #progress = new WriteProgress(nothingApplied);
   /** The keys of the preselected ids that had no document when they were last read. */
   #missing: Set<Key> | undefined;
   /** The lock that the next documents are waiting for. */
@@ -309,10 +313,20 @@ class TimeSlicedUpdateOrDelete {
   async inParts(): Promise<number> {
     const { isMulti } = this.#modification;
     for (let tries = 0; tries < TRIES_MAX; tries++) {
-      await awaitMultiCommitWrite(this.#context, this.#once(), () => isMulti && this.#found > 0);
+      await this.#finish(this.#once());
       if (isMulti || this.#found > 0 || !this.#hadCandidates) break;
     }
     return this.#found;
+  }
+
+  async #finish(steps: Promise<void>): Promise<void> {
+    const hasWritten = (): boolean => this.#modification.isMulti && this.#found > 0;
+    try {
+      await awaitMultiCommitWrite(this.#context, steps, hasWritten);
+    } catch (error) {
+      if (this.#found === 0 || !this.#context.isAutocommit) throw error;
+      throw withAppliedCounts(error, this.#progress.storedAfter(error));
+    }
   }
 
   #hadCandidates = false;
@@ -340,7 +354,7 @@ class TimeSlicedUpdateOrDelete {
     const keys = ids.map((id) => truncateKeyWithHash(encodeOrderedKey(id), ID_KEY_BYTES_MAX));
     const missing = (this.#missing = new Set());
     const steps = this.#writeAll(keys, new WriteThrottle(this.#deps));
-    await awaitMultiCommitWrite(this.#context, steps, () => this.#found > 0);
+    await this.#finish(steps);
     missingIds.push(...ids.filter((_, at) => missing.has(keys[at] as Key)));
     return this.#found;
   }
@@ -460,6 +474,8 @@ class TimeSlicedUpdateOrDelete {
       }
       return change(this.#deps, tx, { modification, bucket, prepared, matches });
     });
+    const totals = { matched: this.#found, modified: modification.changedCount() };
+    this.#progress.add(this.#deps.shard.pending, totals);
     return done;
   }
 }

@@ -241,6 +241,7 @@ class UpdateOrDeleteExecution {
       maxTimeMs,
       keyChange: this.#request.keyChange,
       mark: () => this.#mark(),
+      changedCount: () => this.changedIds.length,
       listed: this.#listed,
       isDeletion: this.#request.update === undefined,
       skipsValidator: this.#request.bypassValidation,

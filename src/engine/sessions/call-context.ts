@@ -9,6 +9,7 @@
  */
 import { CronosError, isCronosError } from "../../base/errors.ts";
 import type { ErrorCode } from "../../base/errors.ts";
+import type { PendingWrites } from "../../shard/batch.ts";
 import type { InteractiveTransaction } from "../../shard/interactive.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
@@ -192,6 +193,11 @@ export class SessionCallContext {
    */
   get pending(): boolean {
     return this.#state.visibility.pending;
+  }
+
+  /** The log record that settled() would wait for. */
+  get awaited(): PendingWrites | undefined {
+    return this.#state.visibility.awaited;
   }
 
   /** Makes all writes so far visible to the session. See ReplyDurabilityTracker.seeNewest(). */

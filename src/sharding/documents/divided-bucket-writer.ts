@@ -8,7 +8,6 @@ import type { BsonDocument } from "../../bson/types.ts";
 import { encodeDocument } from "../../bson/write.ts";
 import { allSettledOrThrow } from "../../engine/common/all-settled-or-throw.ts";
 import { documentIdOf } from "../../engine/documents/bucket-manager.ts";
-import { awaitMultiCommitWrite } from "../../engine/documents/multi-commit-write.ts";
 import { firstDocument } from "../../engine/documents/document-cursor.ts";
 import type {
   DeleteRequest,
@@ -26,9 +25,10 @@ import type { DividedBucketReader } from "./divided-bucket-reader.ts";
 import { transactWithRetries } from "./document-transactions.ts";
 import type { DocumentResultOf } from "./document-shard-dependencies.ts";
 import type { ShardKeyChangeResult } from "./key-change.ts";
-import { hasChangedDocuments, MultiDocumentWriteByIds } from "./listed-writes.ts";
+import { MultiDocumentWriteByIds } from "./listed-writes.ts";
 import type { BucketShardCall } from "./bucket-shard-call.ts";
 import { needsCoordinatedSnapshots } from "./snapshot-reads.ts";
+import { ShardWriteTally } from "./shard-write-tally.ts";
 
 /**
  * The maximum number of attempts at a single-document write whose match other clients keep
@@ -251,17 +251,12 @@ export class DividedBucketWriter {
   ) {
     const routes = this.#routes;
     if (needsCoordinatedSnapshots(routes, target)) {
-      const write = new MultiDocumentWriteByIds(routes, target, { shards, call });
-      return awaitMultiCommitWrite(target.context, write.run(), () => write.hasChangedDocuments);
+      return new MultiDocumentWriteByIds(routes, target, { shards, call }).run();
     }
-    let hasChanged = false;
-    const writeOn = async (shard: number): Promise<DocumentResultOf<Name>> => {
-      const result = await routes.send(target, shard, call);
-      hasChanged ||= hasChangedDocuments(result);
-      return result;
-    };
+    const tally = new ShardWriteTally();
+    const writeOn = (shard: number) => tally.count(routes.send(target, shard, call));
     const writes = routes.writeToParts(target, () => shards.map(writeOn));
-    return awaitMultiCommitWrite(target.context, writes, () => hasChanged);
+    return tally.finish(target.context, writes);
   }
 
   #shardsOf(target: RoutedBucketContext, request: SingleWriteRequest): readonly number[] {

@@ -6,10 +6,11 @@
 import { assert, must } from "../../base/assert.ts";
 import { crc16, HASH_SLOT_COUNT } from "../../base/crc16.ts";
 import { isCronosError } from "../../base/errors.ts";
+import type { CronosError } from "../../base/errors.ts";
 import { keyToBytes } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
 import { pushToMapList } from "../../base/maps.ts";
-import { partlyAppliedError } from "../../base/outcome.ts";
+import { isPartlyApplied, partlyAppliedError } from "../../base/outcome.ts";
 import { findElement } from "../../bson/read.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import { lostResponseError } from "../../cluster/shard-link.ts";
@@ -21,6 +22,7 @@ import type {
   MaybePromise,
 } from "../../engine/documents/documents-api.ts";
 import { isPerDocumentError } from "../../engine/documents/insert-documents.ts";
+import { isOutOfSpace, listStoppedAsFailed } from "../../engine/documents/stopped-insert.ts";
 import { documentIdKey, idFieldName } from "../../models/documents/bucket-writer.ts";
 import { encodeWatchedScope } from "../../models/documents/change-scope.ts";
 import {
@@ -191,10 +193,18 @@ class DividedInsert {
         if (error instanceof InsertStoppedError) {
           limit = error.at.index;
           failed = [error.at];
+        } else if (this.#isReportedStop(this.#target, error)) {
+          return { ...mergeResults(outcomes), failed: [{ index: start, error }] };
         } else throw start > 0 ? this.#afterSteps(error) : error;
       }
     }
     return { ...mergeResults(outcomes), failed };
+  }
+
+  /** Returns true if a step stored nothing for lack of space, and the result should report that. */
+  #isReportedStop({ context }: RoutedBucketContext, error: unknown): error is CronosError {
+    const reportsStop = this.#request.reportsStop === true && context.isAutocommit;
+    return reportsStop && isOutOfSpace(error) && !isPartlyApplied(error);
   }
 
   #afterSteps(error: unknown): unknown {
@@ -244,7 +254,12 @@ class DividedInsert {
     return Array.from(groups, async ([shard, positions]): Promise<Outcome> => {
       const documents = positions.map((at) => this.#request.documents[at] as Buffer);
       const request = { ...this.#request, documents, positions };
-      return [positions, await this.#routes.send(target, shard, { name: "insert", request, mode })];
+      const sent = this.#routes.send(target, shard, { name: "insert", request, mode });
+      const result = await sent.catch((error: unknown): InsertResult => {
+        if (!this.#isReportedStop(target, error)) throw error;
+        return { ids: [], inserted: 0, failed: [], stoppedAt: { index: 0, error } };
+      });
+      return [positions, listStoppedAsFailed(result, request)];
     });
   }
 }

@@ -20,6 +20,7 @@ import type { BucketCallRouter, RoutedBucketContext } from "./bucket-call-router
 import type { DocumentResultOf } from "./document-shard-dependencies.ts";
 import { readShardsAtSnapshot } from "./snapshot-reads.ts";
 import type { MultiShardCall } from "./snapshot-reads.ts";
+import { ShardWriteTally } from "./shard-write-tally.ts";
 
 /** The maximum number and total size of the ids in one call. */
 const LIST_IDS = 5_000;
@@ -41,6 +42,7 @@ export class MultiDocumentWriteByIds<Name extends "update" | "delete"> {
   readonly #write: MultiShardCall<Name>;
   readonly #startedAt: number;
   readonly #results: DocumentResultOf<Name>[] = [];
+  readonly #tally = new ShardWriteTally();
   #checkInterrupt = (): void => {};
 
   constructor(routes: BucketCallRouter, target: RoutedBucketContext, write: MultiShardCall<Name>) {
@@ -55,7 +57,7 @@ export class MultiDocumentWriteByIds<Name extends "update" | "delete"> {
    * applied.
    */
   run(): Promise<DocumentResultOf<Name>[]> {
-    return this.#target.context.interruptions.during(async (checkInterrupt) => {
+    const write = this.#target.context.interruptions.during(async (checkInterrupt) => {
       this.#checkInterrupt = checkInterrupt;
       const { filter: given, ids, collation, hint, let: variables } = this.#write.call.request;
       const filter = ids === undefined ? given : restrictFilterToIds(given, ids);
@@ -68,10 +70,7 @@ export class MultiDocumentWriteByIds<Name extends "update" | "delete"> {
       });
       return this.#results;
     });
-  }
-
-  get hasChangedDocuments(): boolean {
-    return this.#results.some(hasChangedDocuments);
+    return this.#tally.finish(this.#target.context, write);
   }
 
   /**
@@ -111,7 +110,8 @@ export class MultiDocumentWriteByIds<Name extends "update" | "delete"> {
   async #writeOn(shard: number, ids: IdList): Promise<IdList> {
     const { call } = this.#write;
     const request = { ...call.request, ids, isListed: true, maxTimeMs: this.#timeLeft() };
-    const result = await this.#routes.send(this.#target, shard, { ...call, request });
+    const sent = this.#routes.send(this.#target, shard, { ...call, request });
+    const result = await this.#tally.count(sent);
     this.#results.push(result);
     return result.missingIds ?? [];
   }
@@ -125,10 +125,6 @@ export class MultiDocumentWriteByIds<Name extends "update" | "delete"> {
     if (left <= 0) throw mqlError("MaxTimeMSExpired", "operation exceeded time limit");
     return Math.ceil(left);
   }
-}
-
-export function hasChangedDocuments(result: DocumentResultOf<"update" | "delete">): boolean {
-  return ("modified" in result ? result.modified : result.deletedIds.length) > 0;
 }
 
 async function idListsOf(cursor: DocumentCursor): Promise<IdList[]> {

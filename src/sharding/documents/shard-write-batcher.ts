@@ -11,6 +11,7 @@ import type { ShardRpcClient } from "../../cluster/shard-link-manager.ts";
 import { allSettledOrThrow } from "../../engine/common/all-settled-or-throw.ts";
 import type { WriteBatchTask } from "../../engine/documents/document-calls.ts";
 import type { MaybePromise } from "../../engine/documents/documents-api.ts";
+import { EarlierStatements } from "../../engine/documents/earlier-statements.ts";
 import type { SessionCallContext } from "../../engine/sessions/call-context.ts";
 import type { BucketTrafficTracker } from "./bucket-traffic.ts";
 import type { DocumentShardDependencies } from "./document-shard-dependencies.ts";
@@ -34,6 +35,11 @@ export interface StatementBatch {
   synced: Promise<void> | undefined;
 }
 
+interface ServedBatch {
+  readonly context: SessionCallContext;
+  readonly earlier: EarlierStatements;
+}
+
 export class ShardWriteBatcher {
   readonly #host: BatcherDependencies;
   readonly #service: ShardRpcClient<Calls>;
@@ -43,17 +49,17 @@ export class ShardWriteBatcher {
    * resolves when those batches are durable or have failed.
    */
   readonly #unsynced = new Map<object, Promise<void>>();
-  /** The contexts of the batches that run on this shard, by calling process and batch id. */
-  readonly #served = createPerShardArray(() => new Map<number, SessionCallContext>());
+  /** The batches that run on this shard, by calling process and batch id. */
+  readonly #served = createPerShardArray(() => new Map<number, ServedBatch>());
   #lastId = 0;
 
   constructor(host: BatcherDependencies) {
     this.#host = host;
     this.#service = host.links.offer<Calls>("write batches", {
-      sync: (from, batch, isLast) => {
-        const context = this.#served[from]?.get(batch);
+      sync: async (from, batch, isLast) => {
+        const served = this.#served[from]?.get(batch);
         if (isLast) this.#served[from]?.delete(batch);
-        return context?.settled();
+        await Promise.all([served?.context.settled(), served?.earlier.durable]);
       },
     });
     host.links.onDown((other) => this.#served[other]?.clear());
@@ -124,8 +130,13 @@ export class ShardWriteBatcher {
 
   /** Returns the context in which this shard runs the statements of a batch. */
   contextOf(from: number, batch: number, namespace: string): SessionCallContext {
-    const open = () => this.#host.openSession().context;
-    const context = getOrCreate(must(this.#served[from]), batch, open).inNamespace(namespace);
+    const open = () => ({
+      context: this.#host.openSession().context,
+      earlier: new EarlierStatements(),
+    });
+    const served = getOrCreate(must(this.#served[from]), batch, open);
+    const context = served.context.inNamespace(namespace);
+    served.earlier.add(context);
     // Read the newest state, because an earlier batch of the same client may not be durable yet.
     context.seeNewest();
     return context;

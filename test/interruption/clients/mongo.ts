@@ -105,17 +105,15 @@ function errorsOf(reply: Reply): readonly Reply[] {
   return reply.writeErrors ?? reply.cursor?.firstBatch.filter(({ ok }) => ok === 0) ?? [];
 }
 
-function outcomeOf(command: Command, reply: Reply): Outcome {
+function outcomeOf(reply: Reply): Outcome {
   const { n, nModified, value } = reply;
   const errors = errorsOf(reply);
   if (errors.length === 0) return { kind: "done", reply: { n, nModified, value } };
   const texts = errors.map(({ code, errmsg }) => `${code} ${errmsg}`);
   if (errors.some(({ code }) => indefinite.has(code))) return { kind: "unknown", reply: texts };
   const kind = definiteKind(String(texts));
-  if (reply.ok !== 1 || kind === "partial") return { kind, reply: texts };
-  // As in MongoDB, `n` leaves out what a failed statement on many documents has changed.
-  const isCounted = n !== undefined && !/"multi":true|"limit":0/.test(JSON.stringify(command));
-  return { kind: "partial", reply: texts, ...(isCounted && { stored: n }) };
+  if (reply.ok !== 1) return { kind, reply: texts };
+  return { kind: "partial", reply: texts, ...(n !== undefined && { stored: n }) };
 }
 
 function form(send: (pool: Pool, sending: Sending) => Promise<Outcome>): Form {
@@ -130,12 +128,12 @@ function form(send: (pool: Pool, sending: Sending) => Promise<Outcome>): Form {
 }
 
 export function plain(command: Command): Form {
-  return form(async (pool) => outcomeOf(command, await pool.send(command)));
+  return form(async (pool) => outcomeOf(await pool.send(command)));
 }
 
 export function retryable(command: Command): Form {
   return form(async (pool) => {
-    return outcomeOf(command, await pool.sendWithRetries({ ...command, lsid, txnNumber: 1n }));
+    return outcomeOf(await pool.sendWithRetries({ ...command, lsid, txnNumber: 1n }));
   });
 }
 
@@ -153,7 +151,7 @@ export function transaction(commands: readonly Command[]): Form {
       const reply = failure ?? (await end("commitTransaction"));
       const isTransient = reply.errorLabels?.includes("TransientTransactionError") === true;
       if (count === TRIES_MAX || !(isTransient || failure === networkError)) {
-        const outcome = outcomeOf({}, reply);
+        const outcome = outcomeOf(reply);
         return failure === undefined ? outcome : { kind: "failed", reply: outcome.reply };
       }
       await pool.pause();

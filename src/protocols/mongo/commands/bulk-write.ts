@@ -198,6 +198,7 @@ function bulkWrite(call: CommandCall): MaybePromise<CommandReply> {
   const repeated: number[] = [];
   const counts: Counts = { nInserted: 0, nMatched: 0, nModified: 0, nUpserted: 0, nDeleted: 0 };
   const outcomes = new Map<number, BsonDocument>();
+  const countsOfFailed = new Map<number, Outcome["shown"]>();
   const errors = runStatementsAsBatch(call, {
     count: statements.length,
     isOrdered: args.flag("ordered") !== false,
@@ -214,12 +215,20 @@ function bulkWrite(call: CommandCall): MaybePromise<CommandReply> {
         outcomes.set(idx, bsonDocumentFromFields({ ok: 1, idx, ...outcome.shown }));
       });
     },
+    onFailed: ({ matched, modified }, idx) => {
+      const isUpdate = statements[idx]?.kind === "update";
+      countsOfFailed.set(idx, { n: matched, nModified: isUpdate ? modified : undefined });
+      if (isUpdate) {
+        counts.nMatched += matched;
+        counts.nModified += modified;
+      } else counts.nDeleted += modified;
+    },
   });
   return andThen(errors, (found) => {
     for (const error of found) {
       const { index: idx, ...rest } = Object.fromEntries(error);
-      const nModified = statements[Number(idx)]?.kind === "update" ? 0 : undefined;
-      outcomes.set(Number(idx), bsonDocumentFromFields({ ok: 0, idx, ...rest, n: 0, nModified }));
+      const shown = countsOfFailed.get(Number(idx));
+      outcomes.set(Number(idx), bsonDocumentFromFields({ ok: 0, idx, ...rest, ...shown }));
     }
     const ordered = [...outcomes].toSorted(([a], [b]) => a - b);
     const source = new ArrayBatchSource(ordered.map(([, outcome]) => encodeDocument(outcome)));

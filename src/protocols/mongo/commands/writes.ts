@@ -6,13 +6,14 @@ import type {
   InsertResult,
   UpdateRequest,
 } from "../../../engine/documents/documents-api.ts";
+import { listStoppedAsFailed } from "../../../engine/documents/stopped-insert.ts";
 import { documentOperations } from "../../../engine/operations/document-operations.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
 import { andThen } from "../../../engine/documents/maybe-promise.ts";
 import { declareCollectionOperation } from "../access.ts";
 import type { CommandCall, CommandDefinition, CommandDefinitions } from "../command.ts";
 import type { CommandReply } from "../request/reply.ts";
-import { limitErrInfoSize } from "../request/failure.ts";
+import { limitErrInfoSize, limitRepeatedMessages } from "../request/failure.ts";
 import type { FieldReader } from "../request/fields.ts";
 import { requireCollectionName } from "../request/names.ts";
 import { retryableStatementId } from "../request/retryable-statement.ts";
@@ -43,6 +44,7 @@ const insert: CommandDefinition = {
       bucket,
       documents,
       omitsIds: true,
+      reportsStop: true,
       isOrdered: args.flag("ordered"),
       bypassValidation: args.flag("bypassDocumentValidation"),
       maxTimeMs: readMaxTimeMs(args),
@@ -51,7 +53,8 @@ const insert: CommandDefinition = {
     const result = runWritesAsBatch(call, 1, () =>
       client.server.documents.insert(context, request),
     );
-    const answer = ({ inserted, failed, repeated }: InsertResult): CommandReply => {
+    const answer = (outcome: InsertResult): CommandReply => {
+      const { inserted, failed, repeated } = listStoppedAsFailed(outcome, request);
       const errors = failed.map(({ index, error }) => toWriteErrorOrRethrow(index, error));
       return buildWriteReply({ n: inserted, retriedStmtIds: repeated }, errors);
     };
@@ -68,7 +71,8 @@ function buildWriteReply(
   counts: Readonly<Record<string, BsonValue | undefined>>,
   errors: readonly BsonDocument[],
 ): BsonDocument {
-  const writeErrors = errors.length === 0 ? undefined : limitErrInfoSize(errors);
+  const writeErrors =
+    errors.length === 0 ? undefined : limitRepeatedMessages(limitErrInfoSize(errors));
   return bsonDocumentFromFields({ ...counts, writeErrors });
 }
 
@@ -157,6 +161,10 @@ const update: CommandDefinition = {
             upserted.push(bsonDocumentFromFields({ index, _id: upsertedId }));
         });
       },
+      onFailed: ({ matched, modified }) => {
+        n += matched;
+        nModified += modified;
+      },
     });
     return andThen(errors, (found): CommandReply => {
       const ids = upserted.length === 0 ? undefined : upserted;
@@ -212,6 +220,9 @@ const remove: CommandDefinition = {
           n += result.deletedIds.length;
           if (result.isRepeated === true) repeated.push(index);
         });
+      },
+      onFailed: ({ modified }) => {
+        n += modified;
       },
     });
     return andThen(errors, (found): CommandReply => {

@@ -3,6 +3,7 @@
  * go to.
  */
 import type { BsonDocument } from "../../../bson/types.ts";
+import { EarlierStatements } from "../../../engine/documents/earlier-statements.ts";
 import { awaitMultiCommitWrite } from "../../../engine/documents/multi-commit-write.ts";
 import type { MaybePromise } from "../../../engine/documents/documents-api.ts";
 import type { CommandCall } from "../command.ts";
@@ -25,16 +26,19 @@ export function runStatementsAsBatch(
   call: CommandCall,
   statements: StatementBatch,
 ): MaybePromise<BsonDocument[]> {
+  const earlier = new EarlierStatements();
   let current = 0;
   const run = (index: number): MaybePromise<void> => {
     current = index;
+    if (index > 0 && call.context.isAutocommit) earlier.add(call.context);
     return statements.run(index);
   };
   const errors = runWritesAsBatch(call, statements.count, () =>
     runStatements({ ...statements, run }),
   );
   if (!(errors instanceof Promise) || !wantsAcknowledgement(call)) return errors;
-  return awaitMultiCommitWrite(call.context, errors, () => current > 0);
+  const durable = errors.finally(() => earlier.durable);
+  return awaitMultiCommitWrite(call.context, durable, () => current > 0);
 }
 
 function wantsAcknowledgement({ args }: CommandCall): boolean {

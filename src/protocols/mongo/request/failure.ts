@@ -210,6 +210,24 @@ export function limitErrInfoSize(errors: readonly BsonDocument[]): readonly Bson
   });
 }
 
+/** The number of write errors after which repeated messages are left out. */
+const FULL_MESSAGES_MAX = 1_000;
+
+/** Empties repeated messages, so that a reply has room for 100,000 errors about a full disk. */
+export function limitRepeatedMessages(errors: readonly BsonDocument[]): readonly BsonDocument[] {
+  const seen = new Set<BsonValue | undefined>();
+  return errors.map((error, at) => {
+    const code = error.get("code");
+    const isOutOfSpace =
+      code === mongoErrorCodes.OutOfDiskSpace || code === mongoErrorCodes.QuotaExceeded;
+    if (!isOutOfSpace) return error;
+    const message = error.get("errmsg");
+    if (at >= FULL_MESSAGES_MAX && seen.has(message)) return new Map(error).set("errmsg", "");
+    seen.add(message);
+    return error;
+  });
+}
+
 /**
  * Returns the error message without the reason for a failed validation, which MongoDB gives only in
  * `errInfo`.

@@ -2,6 +2,8 @@
 import { partlyAppliedError } from "../../../base/outcome.ts";
 import type { BsonDocument } from "../../../bson/types.ts";
 import type { MaybePromise } from "../../../engine/documents/documents-api.ts";
+import { appliedCountsOf } from "../../../engine/documents/write-progress.ts";
+import type { AppliedCounts } from "../../../engine/documents/write-progress.ts";
 import { mongoErrorCodes, mqlError } from "../../../mql/mql-error.ts";
 import { toMongoErrorCode, toWriteErrorEntry } from "./failure.ts";
 
@@ -43,6 +45,8 @@ export interface StatementBatch {
   readonly isOrdered: boolean;
   /** Runs the statement at `index`. */
   readonly run: (index: number) => MaybePromise<void>;
+  /** Receives what a failed statement had applied before it failed. */
+  readonly onFailed: (applied: AppliedCounts, index: number) => void;
 }
 
 /**
@@ -53,8 +57,16 @@ export function runStatements({
   count,
   isOrdered,
   run,
+  onFailed,
 }: StatementBatch): MaybePromise<BsonDocument[]> {
   const errors: BsonDocument[] = [];
+  const fail = (index: number, error: unknown): void => {
+    errors.push(toWriteErrorOrRethrow(index, error));
+    const applied = appliedCountsOf(error);
+    // A reply with `writeErrors` must have counts, so fail the whole command if they are unknown.
+    if (applied === undefined) throw error;
+    onFailed(applied, index);
+  };
   const from = (start: number): MaybePromise<BsonDocument[]> => {
     for (let index = start; index < count; index++) {
       try {
@@ -63,13 +75,13 @@ export function runStatements({
           return done.then(
             () => from(index + 1),
             (error: unknown) => {
-              errors.push(toWriteErrorOrRethrow(index, error));
+              fail(index, error);
               return isOrdered ? errors : from(index + 1);
             },
           );
         }
       } catch (error) {
-        errors.push(toWriteErrorOrRethrow(index, error));
+        fail(index, error);
         if (isOrdered) return errors;
       }
     }
