@@ -84,7 +84,6 @@ const untested: Readonly<Record<string, string>> = {
   "src/models/events/history/": "engine/monitor/history.test.ts",
   "src/engine/monitor/": "as a whole, by the tests in it",
   "src/engine/parts/open-parts.ts": "a part of engine.ts",
-  "src/protocols/resp/connectionless-command-runner.ts": "test/http/monitor.test.ts",
   "src/protocols/http/monitor/": "test/http/monitor.test.ts",
   "src/models/events/replay/replay.ts": "engine/events/event-replay-service.test.ts",
   "src/models/events/replay/replay-zones.ts": "replay-window.fuzz.test.ts",

@@ -134,7 +134,7 @@ export class ConnectionlessCommandRunner {
     const { failure } = request;
     const cause = failure instanceof ReplyError ? failure.cause : failure;
     if (isCronosError(cause, "LIMIT_EXCEEDED")) throw cause;
-    return toJsonReply(reply.take() ?? Buffer.from("_\r\n"));
+    return toJsonReply(reply.take() ?? Buffer.from("_\r\n"), cause);
   }
 
   #clientOf(caller: CommandCaller, whenSent: ClientConnection["whenSent"]): ConnectedClient {
@@ -171,7 +171,7 @@ function needsConnection({ flags, group }: CommandSpec): boolean {
   return flags.includes("blocking") || group === "transactions";
 }
 
-function toJsonReply(bytes: Buffer): JsonReply {
+function toJsonReply(bytes: Buffer, cause: unknown): JsonReply {
   if (bytes.length > REPLY_BYTES_MAX) {
     const text = `Reply of ${bytes.length} bytes exceeds ${REPLY_BYTES_MAX}: request less data`;
     throw new CronosError("TOO_LARGE", `${text}, or use the Redis protocol`);
@@ -179,6 +179,9 @@ function toJsonReply(bytes: Buffer): JsonReply {
   if (bytes[0] !== 0x2d) return respReplyToJson(bytes);
   const text = bytes.toString("utf8", 1, bytes.length - 2);
   const [word = ""] = text.split(" ", 1);
+  // MISCONF also stands for a read-only shard, and other shards send only the text of their reply.
+  const isDiskFull = isCronosError(cause, "DISK_FULL") || /disk is full/i.test(text);
+  if (word === "MISCONF" && isDiskFull) throw new CronosError("DISK_FULL", text);
   throw new CronosError(
     Object.hasOwn(codes, word) ? (codes[word] as ErrorCode) : "INVALID_ARGUMENT",
     text,
