@@ -9,6 +9,8 @@ import { SeededRandom } from "../../ports/seeded-random.ts";
 import { SimulatedClock } from "../../ports/simulated-clock.ts";
 import type { Log } from "../log.ts";
 import { openJetstreamLog } from "./jetstream-log.ts";
+import { isDivergedHistoryError } from "./local-history.ts";
+import type { RecordIdentity } from "./local-history.ts";
 import { StreamFollower } from "./stream-follower.ts";
 
 const clock = new SimulatedClock();
@@ -140,4 +142,42 @@ test("StreamFollower.close() ends the search for the first record, without a fee
   assert.deepEqual(await Promise.race([next, setImmediate("it waits")]), []);
   await clock.advance(1_000);
   assert.equal(feeds.mock.callCount(), 0);
+});
+
+/**
+ * Returns a follower that has read five records. The stream has then lost `lostCount` of them, and
+ * a new writer has continued the log and trimmed everything before record 6.
+ */
+async function followerBeforeTrimmedFence(lostCount: number): Promise<StreamFollower> {
+  const stream = new SimulatedStream();
+  await write(stream, 5);
+  const history = {
+    newest: undefined as RecordIdentity | undefined,
+    add: (record: RecordIdentity): void => void (history.newest = record),
+    save: async () => {},
+  };
+  const connection = stream.connect(calm);
+  const follower = new StreamFollower({ stream: connection, clock, from: logIndex(1), history });
+  await readTo(follower, 5);
+  stream.loseAfter(stream.lastSequence - lostCount);
+  const log = await write(stream, 0);
+  for (let index = log.head + 1; index <= 8; index++) {
+    const chunks = [Buffer.from(`body ${index}`)];
+    const record = { index: logIndex(index), time: 100, epoch: epoch(1), chunks };
+    await untilSettled(clock, log.append(record));
+  }
+  await untilSettled(clock, log.trim(logIndex(6)));
+  return follower;
+}
+
+test("StreamFollower continues if only the fence before its next record was trimmed", async () => {
+  const follower = await followerBeforeTrimmedFence(0);
+  assert.deepEqual(await readTo(follower, 8), [6, 7, 8]);
+  follower.close();
+});
+
+test("StreamFollower detects lost records if the log was trimmed up to its next record", async () => {
+  const follower = await followerBeforeTrimmedFence(2);
+  await assert.rejects(readTo(follower, 8), isDivergedHistoryError);
+  follower.close();
 });

@@ -230,7 +230,7 @@ export class StreamFollower {
       if (message.sequence < followPosition.sequence) continue;
       if (message.sequence > followPosition.sequence) {
         this.#reopen();
-        if (records.length === 0) await this.#assertKept(stream, followPosition);
+        if (records.length === 0) await this.#checkGap(stream, followPosition);
         break;
       }
       const record = follow(stream, followPosition, message);
@@ -242,13 +242,13 @@ export class StreamFollower {
   }
 
   /**
-   * Throws if a gap in the received messages was caused by trimming the log. Messages lost in
-   * transit are simply read again.
+   * Searches for the position again if a gap in the received messages was caused by trimming the
+   * log. The wanted record may still exist at a later sequence, after a new writer's fence, and it
+   * then shows whether this node has lost records. Messages lost in transit are simply read again.
    */
-  async #assertKept(stream: ShardStream, followPosition: FollowPosition): Promise<void> {
+  async #checkGap(stream: ShardStream, followPosition: FollowPosition): Promise<void> {
     const { firstSequence } = await stream.state();
-    if (firstSequence > followPosition.sequence)
-      throw trimmedError(stream, followPosition.index, undefined);
+    this.#mustFind ||= firstSequence > followPosition.sequence;
   }
 }
 
@@ -306,11 +306,10 @@ function recordProblem(record: StreamRecord, followPosition: FollowPosition): st
     : `record ${index}, expected ${followPosition.index}`;
 }
 
-function trimmedError(stream: ShardStream, from: number, first: number | undefined): CronosError {
-  const state = first === undefined ? "it was trimmed" : `the log starts at ${first}`;
+function trimmedError(stream: ShardStream, from: number, first: number): CronosError {
   return new CronosError(
     "OUT_OF_RANGE",
-    `Cannot read record ${from} of stream ${stream.name}: ${state}`,
+    `Cannot read record ${from} of stream ${stream.name}: the log starts at ${first}`,
     { details: { stream: stream.name, from, first } },
   );
 }
