@@ -275,3 +275,17 @@ test("closing the database lets handlers finish", async (t) => {
   assert.deepEqual(done, ["a"]);
   await db.restart().catch(() => undefined);
 });
+
+test("a worker survives a failed append while it subscribes", async (t) => {
+  const { db, work } = await opened(t);
+  await db.publishRange(0, 1);
+  db.failAppend();
+  const seen: string[] = [];
+  const worker = work({}, ({ id }) => void seen.push(id));
+  await db.waitForIdle();
+  assert.equal(seen.length, 0);
+  await db.advance(2000);
+  assert.deepEqual(seen, ["e0"]);
+  await worker.close();
+  await worker.done;
+});

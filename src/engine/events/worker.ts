@@ -330,10 +330,10 @@ function checkOptions({ concurrency = 1, timeoutMs }: WorkOptions, handler: Work
 }
 
 /**
- * Returns true if the subscription ended for a transient reason, such as a restart or a deleted
- * topic.
+ * Returns true if the subscription ended for a transient reason, such as a restart, a deleted
+ * topic or a failed write to the log.
  */
 function isWorthRetrying(error: unknown): boolean {
   if (!isCronosError(error)) return false;
-  return error.kind === "retry" || error.kind === "closed";
+  return error.kind === "retry" || error.kind === "closed" || error.code === "IO";
 }
