@@ -30,6 +30,11 @@ export function findFiredSpan(
   partition: Partition,
   event: FiredEventKey,
 ): FiredSpan | undefined {
+  // If this event and the later ones were due when they were published, they fired in that order.
+  const guess = partition.nextSequence - (partition.nextOffset - event.offset);
+  const guessedRow = guess < 0 ? undefined : rowUpTo(view, partition, guess);
+  const guessed = guessedRow && findSpanInFiredRow(guessedRow, event.offset);
+  if (guessed !== undefined) return guessed;
   // Start at the first row that fired at or after the event's due time. No event fires before it is
   // due, and rows are in firing order.
   const log = { low: firstFiredSequence(view, partition), high: partition.nextSequence };
