@@ -138,6 +138,7 @@ export const subfolderOrders: readonly SubfolderOrder[] = [
     names: [
       "timing",
       "messages",
+      "run-data",
       "topics",
       "dedup",
       "groups",
@@ -147,6 +148,7 @@ export const subfolderOrders: readonly SubfolderOrder[] = [
       "results",
       "schedules",
       "deliveries",
+      "runs",
       "replay",
       "retention",
       "monitor",

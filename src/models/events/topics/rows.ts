@@ -41,6 +41,7 @@
  *   34 outbox          number u48                                           JSON (outbox.ts)
  *   35 decided step    transaction id text, index u32                       committed-changes.ts
  *   36 task progress   topic id, task id u32                                JSON
+ *   37 workflow        topic id, part u8, …                                 runs/run-keys.ts
  *
  * Topics of the namespace "global" are rows of kind 1, those of others of kind 14.
  *
@@ -114,6 +115,7 @@ const postponedKeyKind = rowKindPrefix(33);
 export const outboxPrefix: Key = rowKindPrefix(34);
 export const committedTxStepRowPrefix: Key = rowKindPrefix(35);
 export const bulkTaskProgressPrefix: Key = rowKindPrefix(36);
+export const workflowRowPrefix: Key = rowKindPrefix(37);
 
 /** The row kinds whose keys continue with the topic id. Deleting a topic deletes these rows. */
 export const perTopicPrefixes: readonly Key[] = [
@@ -143,6 +145,7 @@ export const perTopicPrefixes: readonly Key[] = [
   blockerKind,
   postponedKeyKind,
   bulkTaskProgressPrefix,
+  workflowRowPrefix,
 ];
 
 /**

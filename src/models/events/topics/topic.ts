@@ -69,10 +69,12 @@ export interface FailurePolicy {
 /** The topic settings that the job features (retry policies, dead-letter topics, batches) use. */
 export interface TopicJobSettings extends FailurePolicy {
   /**
-   * Set once the topic has had an event of a batch. Until then, finishing an event skips the check
-   * of whether it belongs to a batch.
+   * Set once a batch or a workflow's step has waited for an event of the topic. Until then,
+   * finishing an event skips the check for that.
    */
   readonly hasBatches?: true;
+  /** Set once the topic has had workflow runs or output streams. */
+  readonly hasRunRows?: true;
 }
 
 /** The value of a topic's row. */

@@ -1,0 +1,37 @@
+/** The outbox messages between workflow runs, their children and their jobs. */
+import type { RunAddress, StartRunRequest, StepChange } from "../run-data/run-requests.ts";
+import type { RunStop, StepLink } from "../run-data/run-types.ts";
+import type { BatchChildOutcome } from "./batch-rows.ts";
+
+export type RunAction =
+  | { kind: "startChild"; link: StepLink; request: StartRunRequest; retentionMs: number }
+  | { kind: "retryChild"; link: StepLink }
+  | {
+      kind: "startJob";
+      link: StepLink;
+      request: NonNullable<StepChange["start"]>;
+      isRetry: boolean;
+    }
+  /** Cancels a child run or a job, if it still belongs to the step. */
+  | { kind: "cancelChild"; link: StepLink; stop: RunStop }
+  | { kind: "childEnded"; link: StepLink; end: BatchChildOutcome; at: number }
+  /** Notifies a parent that has moved that its former shard has only now started its child. */
+  | { kind: "childStartedLate"; link: StepLink }
+  | { kind: "timeOut" }
+  /** Asks a parent whether it has ended. If so, it replies with "parentEnded". */
+  | { kind: "checkParent"; historyId: number; child: RunAddress }
+  | { kind: "parentEnded"; at: number };
+
+/** A message to a run or job. It goes through the outbox, so it takes effect exactly once. */
+export interface RunMessage extends RunAddress {
+  readonly kind: "run";
+  readonly namespaceId: number;
+  readonly action: RunAction;
+}
+
+/** Returns the step that will wait, if the action starts or retries a child run or a job. */
+export function linkAddedBy(action: RunAction): StepLink | undefined {
+  const { kind } = action;
+  const isStart = kind === "startChild" || kind === "startJob" || kind === "retryChild";
+  return isStart ? action.link : undefined;
+}

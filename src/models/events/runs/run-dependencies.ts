@@ -1,0 +1,48 @@
+/** What workflow runs need from the events model. */
+import type { Clock } from "../../../ports/clock.ts";
+import type { Transaction } from "../../../shard/transaction.ts";
+import type { ReadView } from "../../../store/base-tree.ts";
+import type { EventFields } from "../messages/event-encoder.ts";
+import type { DecodedEvent } from "../messages/stored-event.ts";
+import type { BatchChildOutcome } from "../results/batch-rows.ts";
+import type { Topic } from "../topics/topic.ts";
+import type { RunMessage } from "../results/run-message.ts";
+
+export type EventPosition = Pick<DecodedEvent, "partition" | "offset">;
+
+export type RunDeliveryOutcome =
+  | { readonly result?: string | undefined }
+  | { readonly error: string; readonly stack?: string | undefined };
+
+/** The newest event with an id. It has an `end` if it has finished. */
+export interface FoundEvent {
+  readonly position: EventPosition;
+  readonly end: BatchChildOutcome | undefined;
+  read(): DecodedEvent;
+}
+
+/** Operations on events. They do not notify runs, batches or waiting steps. */
+export interface RunEvents {
+  /** Throws unless the event could be published. */
+  check(event: EventFields): void;
+  /** Publishes an event. Quotas refuse only `isNewWork`. */
+  publish(tx: Transaction, topic: Topic, event: EventFields & { isNewWork?: boolean }): void;
+  /** Cancels the unfinished events with this id. */
+  cancel(tx: Transaction, topic: Topic, id: string): void;
+  /** Acknowledges a delivery or makes a dead letter. Returns false if it is not in progress. */
+  settle(tx: Transaction, deliveryId: string, outcome: RunDeliveryOutcome): boolean;
+  /** Returns the event of a delivery that is in progress. */
+  delivered(topic: Topic, deliveryId: string): DecodedEvent | undefined;
+  find(view: ReadView, topic: Topic, id: string): FoundEvent | undefined;
+  purgeDeadLetter(tx: Transaction, topic: Topic, position: EventPosition): void;
+  wakeReaders(tx: Transaction, topic: Topic, position: EventPosition): void;
+}
+
+export interface RunDependencies {
+  readonly clock: Clock;
+  readonly events: RunEvents;
+  send(tx: Transaction, message: RunMessage): void;
+  /** Reports the end of a run or job to the batch or step that waits for it. */
+  reportEnd(tx: Transaction, event: { topicId: number; id: string }, end: BatchChildOutcome): void;
+  wakeAt(topic: Topic, at: number): void;
+}
