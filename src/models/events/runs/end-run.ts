@@ -1,0 +1,139 @@
+/** Stops, finishes, reopens and deletes runs. */
+import { withoutUndefined } from "../../../base/without-undefined.ts";
+import { INDEFINITE_DUE_TIME } from "../messages/schedule-time.ts";
+import type { OpenRun } from "./open-run.ts";
+import { cancelChildren, reopenFailedChildren } from "./run-children.ts";
+import { needsForceError } from "./run-errors.ts";
+import { readTextRow } from "./run-keys.ts";
+import { releaseKeySlot, scheduleRun, settleDelivery } from "./run-scheduling.ts";
+import { reopenMarkedSteps } from "./run-steps.ts";
+import { isRunRetryable, isRunUnfinished } from "../run-data/run-types.ts";
+import type { RunRow, RunStop } from "../run-data/run-types.ts";
+import { setDeadline } from "./start-run.ts";
+
+const PARENT_CHECK_MS_MIN = 60_000;
+
+/** Returns why the run has failed or was cancelled, and which steps were not undone. */
+export function errorOfRun({ stop, undoError }: RunRow): string | undefined {
+  if (undoError === undefined) return stop?.error;
+  return `${stop?.error ?? "The run was cancelled"}. ${undoError}`;
+}
+
+/** Cancels a run and its children. If steps must be undone first, a worker finishes the run. */
+export function cancelRun(run: OpenRun, stop: RunStop, isEventGone = false): void {
+  const { row, op } = run;
+  const isFinished = !isRunUnfinished(row);
+  const mustUndo = isFinished ? row.undoError !== undefined : row.hasUndo === true;
+  // Only a worker can record the end in the document of a run that 0.2.0 started. That
+  // library cancels the document itself, together with the event.
+  const hasDocument = row.documentSignals !== undefined && !isEventGone;
+  row.stop = stop;
+  row.deadline = row.copying = row.cancelChildrenAfter = undefined;
+  purgeDeadLetter(run);
+  if (row.hasChildren === true) cancelChildren(run);
+  if (!hasDocument && (!mustUndo || stop.skipsUndo === true)) {
+    row.undoError = undefined;
+    return finishRun(run);
+  }
+  // A worker that is executing the run keeps it, so that the results of its steps are not lost.
+  const isScheduled = row.state === "running" && !isEventGone;
+  if (isFinished) resumeRun(run, "undo");
+  if (typeof row.slot === "number") releaseKeySlot(run);
+  if (!isScheduled) scheduleRun(run, op.now);
+}
+
+/** Ends the run as its `stop` says, or else as completed. */
+export function finishRun(run: OpenRun, result?: string): void {
+  const { op, tx, keys } = run;
+  markFinished(run);
+  if (result !== undefined) tx.put(keys.part("result"), Buffer.from(result));
+  if (!settleFinishedRun(run, result)) op.deps.events.cancel(tx, op.topic, run.id);
+}
+
+/** Does what finishRun() does, except for ending the run's event. */
+export function markFinished(run: OpenRun): void {
+  const { row, op } = run;
+  row.state = row.undoError === undefined ? (row.stop?.state ?? "completed") : "failed";
+  row.finishedAt = op.now;
+  row.revision++;
+  row.awaited = row.deadline = row.copying = row.refusals = undefined;
+  row.isKeptForParent = row.parent?.historyId === undefined ? undefined : true;
+  planExpiry(run, op.now);
+  releaseKeySlot(run);
+  if (op.topic.jobs.hasBatches === true) reportEnd(run);
+}
+
+export function planExpiry({ row, retentionMs }: OpenRun, from: number): void {
+  // A child checks once per retention time of its parent, so it sees when the parent has ended.
+  const checkMs = Math.max(row.parent?.retentionMs ?? 0, PARENT_CHECK_MS_MIN);
+  const delayMs = row.isKeptForParent === true ? checkMs : retentionMs;
+  row.expiresAt = Math.min(from + delayMs, INDEFINITE_DUE_TIME);
+}
+
+/** Reports the finished run to the batch or the step that waits for it. */
+export function reportEnd({ op, tx, id, row, keys }: OpenRun): void {
+  const failedOrCancelled = row.state === "failed" ? "dead" : "cancelled";
+  const state = row.state === "completed" ? "done" : failedOrCancelled;
+  op.afterwards(() => {
+    const texts = { result: readTextRow(tx, keys.part("result")), error: errorOfRun(row) };
+    op.deps.reportEnd(tx, { topicId: op.topic.id, id }, { state, ...withoutUndefined(texts) });
+  });
+}
+
+function settleFinishedRun(run: OpenRun, result: string | undefined): boolean {
+  const { row, op, deliveryId } = run;
+  if (row.state !== "failed") return settleDelivery(run, { result });
+  const event =
+    deliveryId === undefined ? undefined : op.deps.events.delivered(op.topic, deliveryId);
+  row.deadLetter = event && { partition: event.partition, offset: event.offset };
+  return settleDelivery(run, { error: errorOfRun(row) ?? "", stack: row.stop?.stack });
+}
+
+export function retryRun(run: OpenRun, force: boolean): boolean {
+  const { row, op } = run;
+  if (isRunUnfinished(row)) {
+    // Moving or deleting the workers' group can skip the run's event.
+    const event = op.deps.events.find(op.tx, op.topic, run.id);
+    if (event !== undefined && event.end === undefined) return false;
+  } else {
+    if (!isRunRetryable(row)) return false;
+    if (row.stop?.needsForce === true && !force) throw needsForceError(run);
+    purgeDeadLetter(run);
+    reopenRun(run);
+    if (force) row.mustReach = undefined;
+  }
+  scheduleRun(run, op.now);
+  return true;
+}
+
+/** Makes a failed run unfinished. If its cancellation failed, only the undo is repeated. */
+export function reopenRun(run: OpenRun): void {
+  const { row } = run;
+  if (row.stop?.state === "cancelled" && row.state === "failed") return resumeRun(run, "undo");
+  row.mustReach = row.stop?.lastStep;
+  row.stop = row.cancelChildrenAfter = undefined;
+  setDeadline(row, run.op.now);
+  reopenFailedChildren(run);
+  return resumeRun(run, "all");
+}
+
+/** Makes a finished run unfinished, without changing its `stop`. */
+export function resumeRun(run: OpenRun, steps: "all" | "undo"): void {
+  const { row } = run;
+  reopenMarkedSteps(run, steps);
+  row.state = "running";
+  row.epoch = ++row.revision;
+  row.claims = 0;
+  row.finishedAt = row.expiresAt = row.undoError = row.deadLetter = undefined;
+}
+
+/** Deletes a finished run together with its dead letter, which nobody could redrive. */
+export function deleteRun(run: OpenRun): void {
+  purgeDeadLetter(run);
+  run.op.remove(run);
+}
+
+function purgeDeadLetter({ row, op }: OpenRun): void {
+  if (row.deadLetter !== undefined) op.deps.events.purgeDeadLetter(op.tx, op.topic, row.deadLetter);
+  row.deadLetter = undefined;
+}

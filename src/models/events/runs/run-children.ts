@@ -1,0 +1,83 @@
+/** A parent's side of its child runs and jobs. run-messages.ts has the other side. */
+import { must } from "../../../base/assert.ts";
+import { readKeyText } from "../../../base/key.ts";
+import type { EventFields } from "../messages/event-encoder.ts";
+import { decodeJsonRowValue, prefixUpperBound } from "../topics/rows.ts";
+import type { OpenRun } from "./open-run.ts";
+import type { ChildEnd } from "./run-inbox.ts";
+import type { RunAddress, StartRunRequest, StepChange } from "../run-data/run-requests.ts";
+import { wakeRun } from "./run-scheduling.ts";
+import { findStep, reopenStep, stepNamesIn } from "./run-steps.ts";
+import type { StepLink, StepRow } from "../run-data/run-types.ts";
+
+const CANCELS_PER_OPERATION = 100;
+
+export function eventOfRequest(request: StartRunRequest, now: number): EventFields {
+  const { topic, id, input: payload, priority = 0 } = request;
+  const meta = { ...request.trace, ...request.meta };
+  return { topic, id, payload, meta, priority, at: request.at ?? now + (request.in ?? 0) };
+}
+
+/** Starts the child of a step. If the step has had one `before`, that child is retried. */
+export function startChild(run: OpenRun, change: StepChange, before: StepRow | undefined): void {
+  const { op, keys } = run;
+  if (change.start === undefined || before?.state === "waiting") return;
+  if (run.tx.get(keys.named("childEnd", change.name)) !== undefined) return;
+  const isRetry = before?.child !== undefined;
+  const { topic, id } = change.start;
+  const request = change.start;
+  const link = linkTo(run, change.name);
+  // The receiver of a message cannot refuse it.
+  op.deps.events.check(eventOfRequest(request, op.now));
+  run.row.hasChildren = true;
+  run.write(keys.named("openChild", change.name), { topic, id });
+  if (change.kind === "job") op.send(request, { kind: "startJob", link, request, isRetry });
+  else if (isRetry) op.send(request, { kind: "retryChild", link });
+  else op.send(request, { kind: "startChild", link, request, retentionMs: run.retentionMs });
+}
+
+export function receiveChildEnd(run: OpenRun, link: StepLink, end: ChildEnd): void {
+  const open = run.keys.named("openChild", link.step);
+  if (link.historyId !== run.row.historyId || run.tx.get(open) === undefined) return;
+  run.tx.delete(open);
+  run.write(run.keys.named("childEnd", link.step), end);
+  if (run.row.stop === undefined) wakeRun(run);
+}
+
+/** Cancels some of the unfinished children. If more are left, the run's timer continues. */
+export function cancelChildren(run: OpenRun): void {
+  const { row, keys, tx, op } = run;
+  const prefix = keys.part("openChild");
+  const start = prefixUpperBound(keys.named("openChild", row.cancelChildrenAfter ?? ""));
+  const { state, skipsUndo, isResumable = state === "failed" } = must(row.stop);
+  const stop = { state: "cancelled", skipsUndo, isResumable } as const;
+  const limit = CANCELS_PER_OPERATION;
+  const names = Array.from(tx.range(start, prefixUpperBound(prefix), { limit }), ([key, value]) => {
+    const link = linkTo(run, readKeyText(key, prefix.length).text);
+    op.send(decodeJsonRowValue<RunAddress>(value), { kind: "cancelChild", link, stop });
+    return link.step;
+  });
+  row.cancelChildrenAfter = names[limit - 1];
+}
+
+/** Cancels a child again, because the first cancellation may have overtaken its start. */
+export function repeatChildCancellation(run: OpenRun, link: StepLink): void {
+  const child = run.read<RunAddress>(run.keys.named("openChild", link.step));
+  if (child === undefined || run.row.stop?.state !== "cancelled") return;
+  const { state, skipsUndo, isResumable } = run.row.stop;
+  run.op.send(child, { kind: "cancelChild", link, stop: { state, skipsUndo, isResumable } });
+}
+
+/** Makes a retry include the children that failed after their parent had. */
+export function reopenFailedChildren(run: OpenRun): void {
+  for (const name of stepNamesIn(run, "childEnd")) {
+    const key = run.keys.named("childEnd", name);
+    if (run.read<ChildEnd>(key)?.state === "done") continue;
+    run.tx.delete(key);
+    reopenStep(run, must(findStep(run.tx, run.keys, name)));
+  }
+}
+
+function linkTo({ topic, id, row }: OpenRun, step: string): StepLink {
+  return { topic, id, historyId: row.historyId, step };
+}
