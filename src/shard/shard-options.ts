@@ -69,6 +69,8 @@ export interface LeaderShardOptions {
   readonly replica: Replica;
   readonly leadership: Leadership;
   readonly othersNeedFrom: () => LogIndex;
+  /** Returns the name of a node that runs an earlier release, if any. */
+  readonly olderNode?: () => string | undefined;
   readonly epoch: Epoch;
 }
 

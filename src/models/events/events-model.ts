@@ -66,6 +66,8 @@ import type { TopicRef } from "./messages/topic-ref.ts";
 import type { Topic, TopicSettings } from "./topics/topic.ts";
 import { EventHistory } from "./history/event-history.ts";
 import { TopicLifecycle } from "./topic-lifecycle.ts";
+import { WorkflowRuns } from "./runs/workflow-runs.ts";
+import { NewRunWorkQuota } from "./runs/new-work-quota.ts";
 
 export interface EventsModelOptions {
   readonly shard: Shard;
@@ -91,6 +93,8 @@ export interface EventsModelOptions {
    * startup must read those events again to rebuild the dedup index.
    */
   readonly unreachedBytesMax?: number | undefined;
+  /** Returns the name of a node of the cluster that runs an earlier release, if any. */
+  readonly olderNode?: (() => string | undefined) | undefined;
   /**
    * Returns whether this is the meta shard, which creates topics and stores job batches. It may be
    * omitted if there is only one shard.
@@ -108,6 +112,8 @@ export interface PublishQuotaUsage {
   readonly bytes: number;
   /** Whether the events were rescheduled after they fired, and so take no additional space. */
   readonly isMoved?: boolean;
+  /** The payloads that the running operation has added to workflow runs as new work. */
+  readonly runBytes?: number;
 }
 
 export class EventsModel implements DerivedState {
@@ -122,6 +128,7 @@ export class EventsModel implements DerivedState {
   readonly changes: CancelRescheduleService;
   readonly history: EventHistory;
   readonly results: EventResultStore;
+  readonly runs: WorkflowRuns;
   readonly reads: LongReadRunner;
   readonly schedules: ScheduleRunner;
   readonly retention: RetentionRunner;
@@ -160,7 +167,7 @@ export class EventsModel implements DerivedState {
     this.catalog = new TopicCatalog(options.topicDefaults, {
       onCreated: (topic) => this.#created(topic),
       onRemoved: (topic) => this.#topicRemoved(topic),
-      onRemoving: (tx, topic) => this.results.recheckTopic(tx, topic),
+      onRemoving: (tx, topic) => this.results.recheckTopic(tx, topic, true),
       onPartitions: (tx, topic, partitions) => {
         this.lifecycle.connectFiring(topic);
         this.groups.addPartitions(tx, topic, partitions);
@@ -229,6 +236,7 @@ export class EventsModel implements DerivedState {
       onRemoved: (events) => listener.removed(events),
     });
     this.schedules = this.#openSchedules(options);
+    this.runs = this.#openRuns(options);
     this.lifecycle = new TopicLifecycle({
       ...this,
       ...parts,
@@ -271,8 +279,24 @@ export class EventsModel implements DerivedState {
       alarm: this.#alarm,
       groups: this.groups,
       isMeta,
+      runs: () => this.runs,
       republish: (tx, topic, events) => this.#publishAgain(tx, { topic }, events),
       warn: (message) => listener.warn(message),
+    });
+  }
+
+  #openRuns({ shard, clock, olderNode }: EventsModelOptions): WorkflowRuns {
+    return new WorkflowRuns({
+      ...this,
+      olderNode,
+      shard,
+      clock,
+      alarm: this.#alarm,
+      quota: new NewRunWorkQuota(this),
+      publish: (tx, list, { namespaceId, isNewWork }) => {
+        this.#publisher.publish(tx, list, { namespaceId, knownIds: "replace" });
+        if (isNewWork) this.#reportStored(tx, namespaceId);
+      },
     });
   }
 
@@ -419,7 +443,7 @@ export class EventsModel implements DerivedState {
 
   /** Publishes the events, replacing any unfinished events that have the same ids. */
   publishReplacing(tx: Transaction, events: ReplacementRequest): ReplacementResult {
-    return publishReplacingSameIds(tx, this.#replacement, events);
+    return this.runs.whileReplacing(() => publishReplacingSameIds(tx, this.#replacement, events));
   }
 
   /**

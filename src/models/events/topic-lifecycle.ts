@@ -29,6 +29,7 @@ import { indexDeadLetters } from "./groups/dead-indexer.ts";
 import type { EventHistory } from "./history/event-history.ts";
 import { deletePartitionsExcept } from "./topics/divided-rows.ts";
 import { encodeGroupPosition } from "./topics/position.ts";
+import type { WorkflowRuns } from "./runs/workflow-runs.ts";
 
 interface TopicLifecycleDependencies {
   readonly shard: Shard;
@@ -47,6 +48,7 @@ interface TopicLifecycleDependencies {
   readonly retention: RetentionRunner;
   readonly history: EventHistory;
   readonly results: EventResultStore;
+  readonly runs: WorkflowRuns;
 }
 
 export class TopicLifecycle {
@@ -154,6 +156,7 @@ export class TopicLifecycle {
     this.connectFiring(topic);
     for (const partition of topic.partitions) restorePartitionCounters(view, partition);
     successors.load(view, topic);
+    this.#parts.runs.timers.load(view, topic);
     for (const removedGroup of groups.load(view, topic)) {
       consumers.end(removedGroup, `Group ${removedGroup.name} could not be stored`);
     }

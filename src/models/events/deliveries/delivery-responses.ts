@@ -114,6 +114,12 @@ export class DeliveryResponseHandler {
     return leaseMs;
   }
 
+  /** Returns the delivery, if its consumer still has it and has given no outcome. */
+  inProgress(id: string): Delivery | undefined {
+    const delivery = this.#findOpenOrLeased(id);
+    return delivery?.isOpen === true && !delivery.isSettling ? delivery : undefined;
+  }
+
   /** Stores a progress report. Throws NOT_FOUND if the delivery is not in progress. */
   reportProgress(tx: Transaction, id: string, progress: string): void {
     const delivery = this.#findOpenOrLeased(id);

@@ -29,6 +29,7 @@ import { deliveriesWronglyMarkedStarted } from "./priority-overtaking.ts";
 import { areDeliveriesPaused, DeliveryPump } from "./pump.ts";
 import { readDeliveredEventBytes } from "./delivery-lookup.ts";
 import { refundDeliveryRateLimit } from "./start-records.ts";
+import { topicHasWakeUps } from "../groups/wake-ups.ts";
 
 /** Receives the dispatcher's notifications about deliveries. */
 export interface DispatchListener {
@@ -435,6 +436,7 @@ export class DeliveryDispatcher {
       onOpen: () => this.requestPump(group),
       onKeyOpen: (key) => group.order?.wake(key),
       postponedUntil: (key) => group.postponedKeys.until(key),
+      hasWakeUps: () => topicHasWakeUps(group.topic),
     });
   }
 

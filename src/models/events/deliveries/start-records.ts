@@ -87,7 +87,8 @@ export async function storeDeliveryStarts(
  */
 export function refundDeliveryRateLimit(delivery: Delivery): void {
   delivery.member?.releaseHeldBack(delivery, { isSent: false });
-  for (const key of delivery.keys ?? []) delivery.group.limiter?.refund(key);
+  const { keys = [], events, group } = delivery;
+  for (const [at, key] of keys.entries()) group.limiter?.refund(key, events[at]);
 }
 
 /**

@@ -45,9 +45,14 @@ export class ConcurrencyAndRateLimiter implements AlarmTarget {
     else this.#window.change(rate, now);
   }
 
+  /** The number of events that the concurrency limit alone would allow to start. */
+  get freeSlots(): number {
+    return this.#concurrency - this.inProgress;
+  }
+
   /** Returns the number of events that may start at the monotonic time `now`. */
   capacity(now: number): number {
-    const free = this.#concurrency - this.inProgress;
+    const free = this.freeSlots;
     return this.#window === undefined ? free : Math.min(free, this.#window.capacity(now));
   }
 

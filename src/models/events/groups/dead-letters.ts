@@ -24,6 +24,7 @@ import type { HistoryRecorder } from "../topics/history-entry.ts";
 import type { Topic } from "../topics/topic.ts";
 import { deleteDeadLetter } from "./dead-index.ts";
 import type { LocatedDeadLetter } from "./dead-index.ts";
+import { markRedrivenRunEvent } from "../run-data/redriven-event.ts";
 
 /** The limits on the dead letters that one operation changes, and on the rows that it examines. */
 const OPERATION_LETTERS = 1000;
@@ -153,9 +154,10 @@ export function redriveOrPurgeDeadLetter(
     return results.purged(tx, group, { partition: at.partition, offset });
   }
   const key = at.retries.keyAt(change.at, offset);
+  const event = markRedrivenRunEvent(group.topic.name, failed.event);
   tx.put(
     key,
-    encodeFailedEvent({ ...failed, failures: 0, error: "", stack: undefined, deadAt: 0 }),
+    encodeFailedEvent({ ...failed, event, failures: 0, error: "", stack: undefined, deadAt: 0 }),
   );
   tx.onApplied(() => {
     at.retries.added(key);

@@ -12,7 +12,7 @@ import type { Shard } from "../../../shard/shard.ts";
 import type { GroupPartition } from "./group-partition.ts";
 import type { DeliveryContent, DequeuedRetry, DequeuedEventRange } from "./group.ts";
 import type { GroupDeliveryLimiter } from "./limiter.ts";
-import type { EventsToPark } from "./park.ts";
+import type { EventsToPark, ToPark } from "./park.ts";
 import { readRetryRow } from "./retry-queue.ts";
 import type { RetryRowRef } from "./retry-queue.ts";
 import type { GroupEventRange } from "./event-range-list.ts";
@@ -44,7 +44,10 @@ export class DeliveryBatchBuilder implements EventsToDeliverOrPark {
   readonly keys: (string | undefined)[] | undefined;
   attempt = 1;
   /** The events to set aside in separate rows, because their keys are at their limits. */
-  readonly parked: { readonly spans: DequeuedEventRange[]; readonly retries: DequeuedRetry[] } = {
+  readonly parked: {
+    readonly spans: ToPark<DequeuedEventRange>[];
+    readonly retries: ToPark<DequeuedRetry>[];
+  } = {
     spans: [],
     retries: [],
   };
@@ -91,7 +94,7 @@ export class DeliveryBatchBuilder implements EventsToDeliverOrPark {
     const limiter = this.#limiter;
     if (limiter === undefined) return;
     while (this.isEmpty && this.#canPark) {
-      const key = at.parked.nextReady(limiter);
+      const key = at.parked.nextKey(limiter);
       if (key === undefined) return;
       const retry = at.parked.take(this.#shard.tip, key);
       if (retry === undefined) return;
@@ -114,7 +117,7 @@ export class DeliveryBatchBuilder implements EventsToDeliverOrPark {
       const at = earliestOf(groupPartitions);
       if (at === undefined) return;
       const wanted = this.#countMax - this.events.length;
-      const span = at.take(this.#limiter?.limits.perKey === undefined ? wanted : 1);
+      const span = at.take(this.#limiter?.mayPark === true ? 1 : wanted);
       if (span === undefined) return;
       if (this.#addEvents(at, span)) this.spans.push({ at, span });
     }
@@ -145,8 +148,9 @@ export class DeliveryBatchBuilder implements EventsToDeliverOrPark {
       return;
     }
     const { event: bytes, createdAt, failures } = failed;
-    if (!this.#isAdmitted(bytes)) {
-      this.parked.retries.push({ at, retry });
+    const key = this.#parkingKeyOf(bytes);
+    if (key !== undefined) {
+      this.parked.retries.push({ at, retry, key });
       return;
     }
     this.attempt = failures + 1;
@@ -183,8 +187,9 @@ export class DeliveryBatchBuilder implements EventsToDeliverOrPark {
         at.shorten(span, k);
         return k > 0;
       }
-      if (!this.#isAdmitted(bytes)) {
-        this.parked.spans.push({ at, span });
+      const key = this.#parkingKeyOf(bytes);
+      if (key !== undefined) {
+        this.parked.spans.push({ at, span, key });
         return false;
       }
       this.#add({ bytes, partition: at.partition.number, offset, createdAt: block.createdAt });
@@ -192,12 +197,12 @@ export class DeliveryBatchBuilder implements EventsToDeliverOrPark {
     return true;
   }
 
-  #isAdmitted(event: Uint8Array): boolean {
+  #parkingKeyOf(event: Uint8Array): string | undefined {
     const limiter = this.#limiter;
-    if (limiter?.limits.perKey === undefined) return true;
-    const isAdmitted = limiter.admits(limiter.keyOf(event));
-    if (!isAdmitted) this.#parkedBytes += event.length;
-    return isAdmitted;
+    if (limiter?.mayPark !== true) return undefined;
+    const key = limiter.parkingKeyOf(event);
+    if (key !== undefined) this.#parkedBytes += event.length;
+    return key;
   }
 
   #add(event: LocatedEventBytes): void {
@@ -205,7 +210,7 @@ export class DeliveryBatchBuilder implements EventsToDeliverOrPark {
     this.#bytes += event.bytes.length;
     if (this.#limiter === undefined) return;
     const key = this.#limiter.keyOf(event.bytes);
-    this.#limiter.begin(key);
+    this.#limiter.begin(key, event);
     this.keys?.push(key);
   }
 }

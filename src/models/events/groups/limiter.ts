@@ -18,6 +18,13 @@ import type { GroupLimits } from "./group-limits.ts";
 import type { ClockReading } from "./rate-window.ts";
 import { prefixUpperBound } from "../topics/rows.ts";
 import { readEventTag } from "../messages/read-event-tag.ts";
+import type { LocatedEventBytes } from "../messages/stored-event.ts";
+import {
+  GROUP_RATE_KEY,
+  isWakeUpEvent,
+  RESERVED_KEY_PREFIX,
+  WAKE_UP_KEY_PREFIX,
+} from "./wake-ups.ts";
 
 /** The minimum number of per-key limiters at which the idle ones are discarded. */
 const SWEEP_GATES_MIN = 1024;
@@ -44,6 +51,8 @@ export interface LimiterHooks {
   onKeyOpen?(key: string): void;
   /** Returns the wall-clock time before which no event of the key may start, if there is one. */
   postponedUntil?(key: string): number | undefined;
+  /** Returns whether the topic has workflow runs. See wake-ups.ts. */
+  hasWakeUps?(): boolean;
 }
 
 export class GroupDeliveryLimiter {
@@ -88,6 +97,20 @@ export class GroupDeliveryLimiter {
     );
   }
 
+  /** Whether events must be taken one by one, because parkingKeyOf() may park each of them. */
+  get mayPark(): boolean {
+    return this.#tag !== undefined || this.#wakeUpsOvertake;
+  }
+
+  get #exemptsWakeUps(): boolean {
+    const { rate, perKey } = this.#limits;
+    return (rate ?? perKey?.rate) !== undefined && this.#hooks.hasWakeUps?.() === true;
+  }
+
+  get #wakeUpsOvertake(): boolean {
+    return this.#exemptsWakeUps && this.#limits.perKey?.ordered !== true;
+  }
+
   /**
    * Changes the limits. Recently started events still count, so setting the same rate limit again
    * does not reset it.
@@ -110,11 +133,38 @@ export class GroupDeliveryLimiter {
   /** Returns the event's key for the per-key limits, or undefined if it has none. */
   keyOf(event: Uint8Array): string | undefined {
     const value = this.#tag === undefined ? undefined : readEventTag(event, this.#tag);
-    return value === undefined || value.length <= KEY_CHARACTERS_MAX ? value : shortened(value);
+    if (value === undefined) return undefined;
+    if (value.startsWith(RESERVED_KEY_PREFIX)) return shortened(` ${value}`);
+    return value.length <= KEY_CHARACTERS_MAX ? value : shortened(value);
+  }
+
+  /** Returns the key under which the event must be parked, or undefined if it may start now. */
+  parkingKeyOf(event: Uint8Array): string | undefined {
+    const key = this.keyOf(event);
+    if (this.#wakeUpsOvertake && isWakeUpEvent(event)) {
+      return key === undefined || this.admitsWakeUp(key) ? undefined : WAKE_UP_KEY_PREFIX + key;
+    }
+    if (this.admitsOnlyWakeUps()) return GROUP_RATE_KEY;
+    return this.admits(key) ? undefined : key;
+  }
+
+  /** Returns whether the group's rate is used up. If so, onOpen() is called later. */
+  admitsOnlyWakeUps(): boolean {
+    return this.#wakeUpsOvertake && this.#capacityForStarts() <= 0;
+  }
+
+  /** Like admits(), but ignores the key's rate. */
+  admitsWakeUp(key: string): boolean {
+    if (this.#tag === undefined) return true;
+    return !this.#isPostponed(key) && this.#limiterOfKey(key).freeSlots > 0;
   }
 
   /** Returns how many events the group may start now. If none may, onOpen() is called later. */
   capacity(): number {
+    return this.#wakeUpsOvertake ? this.#groupLimiter.freeSlots : this.#capacityForStarts();
+  }
+
+  #capacityForStarts(): number {
     if (this.#hooks.time().now >= this.#closedUntil) return this.#capacityOf(this.#groupLimiter);
     this.#hooks.wakeAt(this.#groupLimiter, this.#closedUntil);
     return 0;
@@ -141,7 +191,11 @@ export class GroupDeliveryLimiter {
   }
 
   /** Counts the start of an event with this key. */
-  begin(key: string | undefined): void {
+  begin(key: string | undefined, event?: LocatedEventBytes): void {
+    if (this.#isExempt(event)) {
+      this.adoptKey(key);
+      return;
+    }
     const { now } = this.#hooks.time();
     this.#groupLimiter.begin(now);
     if (key === undefined) return;
@@ -150,7 +204,8 @@ export class GroupDeliveryLimiter {
   }
 
   /** Stops counting a recent event toward the rate limits, because it never reached a consumer. */
-  refund(key: string | undefined): void {
+  refund(key: string | undefined, event?: LocatedEventBytes): void {
+    if (this.#isExempt(event)) return;
     this.#groupLimiter.refund();
     if (key === undefined) return;
     this.#limiterOfKey(key).refund();
@@ -234,6 +289,10 @@ export class GroupDeliveryLimiter {
       if (gate.isIdle(time.now)) stale.push(row);
     }
     return stale;
+  }
+
+  #isExempt(event: LocatedEventBytes | undefined): boolean {
+    return this.#exemptsWakeUps && event !== undefined && isWakeUpEvent(event.bytes);
   }
 
   #isPostponed(key: string): boolean {

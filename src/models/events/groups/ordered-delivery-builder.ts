@@ -191,6 +191,6 @@ export class OrderedDeliveryBuilder implements EventsToDeliverOrPark {
   #begin(event: LocatedEventBytes, key: string | undefined): void {
     this.events.push(event);
     this.keys.push(key);
-    this.#sources.order.limiter.begin(key);
+    this.#sources.order.limiter.begin(key, event);
   }
 }

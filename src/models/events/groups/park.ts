@@ -17,9 +17,12 @@ import { encodeFailedEvent } from "./retry.ts";
  * their limits.
  */
 export interface EventsToPark {
-  readonly spans: readonly DequeuedEventRange[];
-  readonly retries: readonly DequeuedRetry[];
+  readonly spans: readonly ToPark<DequeuedEventRange>[];
+  readonly retries: readonly ToPark<DequeuedRetry>[];
 }
+
+/** `key` is the key to park under. Default: the event's own. */
+export type ToPark<T> = T & { readonly key?: string | undefined };
 
 /**
  * Moves the events into separate rows, where they wait for their per-key limits, in one operation.
@@ -29,23 +32,23 @@ export function parkEvents(shard: Shard, group: Group, { spans, retries }: Event
   const touched = new Set(spans.map(({ at }) => at));
   try {
     shard.run((tx) => {
-      for (const { at, span } of spans) {
+      for (const { at, span, key } of spans) {
         for (let offset = span.offset; offset < span.offset + span.count; offset++) {
           const block = at.block(shard.tip, offset);
           if (block === undefined || at.isPassedOver(block, offset)) continue;
           const event = block.event(offset - block.firstOffset);
           const { createdAt } = block;
           const waiting = { due: span.due, createdAt, failures: 0, error: "", deadAt: 0, event };
-          parkOne(tx, group, { at, offset, waiting });
+          parkOne(tx, group, { at, offset, waiting, key });
         }
         at.markSettled(tx, span);
       }
-      for (const { at, retry } of retries) {
+      for (const { at, retry, key } of retries) {
         const waiting = readRetryRow(tx, retry);
         if (waiting === undefined) continue;
         tx.delete(retry.key);
         tx.onApplied(() => retry.owner.settled(retry));
-        parkOne(tx, group, { at, offset: retry.offset, waiting });
+        parkOne(tx, group, { at, offset: retry.offset, waiting, key });
       }
       for (const at of touched) {
         if (!at.ephemeral) tx.put(at.key, encodeGroupPosition(at.position()));
@@ -62,11 +65,15 @@ export function parkEvents(shard: Shard, group: Group, { spans, retries }: Event
 function parkOne(
   tx: Transaction,
   group: Group,
-  event: { readonly at: GroupPartition; readonly offset: number; readonly waiting: FailedEvent },
+  event: ToPark<{
+    readonly at: GroupPartition;
+    readonly offset: number;
+    readonly waiting: FailedEvent;
+  }>,
 ): void {
   const { at, offset, waiting } = event;
   const key = group.limiter?.keyOf(waiting.event) ?? "";
-  const row: Key = at.parked.rowKey(key, offset);
+  const row: Key = at.parked.rowKey(event.key ?? key, offset);
   tx.put(row, encodeFailedEvent(waiting));
   tx.onApplied(() => {
     at.parked.added(row);

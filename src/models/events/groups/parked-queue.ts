@@ -11,6 +11,8 @@ import { OffsetMap } from "./offset-map.ts";
 import type { RetryRowRef, RetryOrParkedQueue } from "./retry-queue.ts";
 import { parkedEventsPrefix, prefixUpperBound } from "../topics/rows.ts";
 import type { GroupWithRowWatcher } from "./row-watcher.ts";
+import { GROUP_RATE_KEY, WAKE_UP_KEY_PREFIX } from "./wake-ups.ts";
+import type { GroupDeliveryLimiter } from "./limiter.ts";
 
 export class ParkedEventQueue implements RetryOrParkedQueue {
   /**
@@ -30,6 +32,9 @@ export class ParkedEventQueue implements RetryOrParkedQueue {
   /** The keys that may be below their limits, without duplicates. */
   readonly #ready = new Fifo<string>();
   readonly #readySet = new Set<string>();
+  /** The keys that have undelivered wake-ups (wake-ups.ts), without their prefix. */
+  readonly #wakeUpKeys = new Set<string>();
+  readonly #readyWakeUpKeys = new Set<string>();
 
   constructor(topicId: number, groupId: number, partition: number) {
     this.#prefix = parkedEventsPrefix(topicId, groupId, partition);
@@ -52,14 +57,27 @@ export class ParkedEventQueue implements RetryOrParkedQueue {
   }
 
   hasKey(key: string): boolean {
-    return this.#waiting.has(key);
+    return this.#waiting.has(key) || this.#wakeUpKeys.has(key);
   }
 
   /** Records that the key may be below its limit again. */
   markReady(key: string): void {
-    if (!this.hasKey(key) || this.#readySet.has(key)) return;
-    this.#readySet.add(key);
-    this.#ready.push(key);
+    const own = wakeUpKeyIn(key) ?? key;
+    if (this.#wakeUpKeys.has(own)) this.#readyWakeUpKeys.add(own);
+    if (!this.#waiting.has(own) || this.#readySet.has(own) || own === GROUP_RATE_KEY) return;
+    this.#readySet.add(own);
+    this.#ready.push(own);
+  }
+
+  /** Returns the key to take() next. Events that wait for the group's rate are the newest. */
+  nextKey(limiter: GroupDeliveryLimiter): string | undefined {
+    if (this.#waiting.size === 0) return undefined;
+    for (const key of this.#readyWakeUpKeys) {
+      if (limiter.admitsWakeUp(key)) return WAKE_UP_KEY_PREFIX + key;
+      this.#readyWakeUpKeys.delete(key);
+    }
+    if (limiter.admitsOnlyWakeUps()) return undefined;
+    return this.nextReady(limiter) ?? (this.hasKey(GROUP_RATE_KEY) ? GROUP_RATE_KEY : undefined);
   }
 
   /**
@@ -68,7 +86,7 @@ export class ParkedEventQueue implements RetryOrParkedQueue {
    */
   nextReady(limiter: { admits(key: string): boolean }): string | undefined {
     for (let key = this.#ready.peek(); key !== undefined; key = this.#ready.peek()) {
-      if (this.hasKey(key) && limiter.admits(key)) return key;
+      if (this.#waiting.has(key) && limiter.admits(key)) return key;
       this.#ready.shift();
       this.#readySet.delete(key);
     }
@@ -79,10 +97,13 @@ export class ParkedEventQueue implements RetryOrParkedQueue {
   reset(view: ReadView): void {
     this.group.order?.invalidate();
     this.#waiting.clear();
+    this.#wakeUpKeys.clear();
+    this.#readyWakeUpKeys.clear();
     this.#inFlight.clear();
     this.#rowsByOffset.clear();
     this.#rows = 0;
     for (const [row] of view.range(this.#prefix, this.#end)) this.added(row);
+    for (const key of this.#wakeUpKeys) this.#readyWakeUpKeys.add(key);
   }
 
   rowKey(key: string, offset: number): Key {
@@ -172,7 +193,18 @@ export class ParkedEventQueue implements RetryOrParkedQueue {
     const waiting = (this.#waiting.get(key) ?? 0) + change;
     if (waiting > 0) this.#waiting.set(key, waiting);
     else this.#waiting.delete(key);
+    const own = wakeUpKeyIn(key);
+    if (own === undefined) return;
+    if (waiting > 0) this.#wakeUpKeys.add(own);
+    else {
+      this.#wakeUpKeys.delete(own);
+      this.#readyWakeUpKeys.delete(own);
+    }
   }
+}
+
+function wakeUpKeyIn(key: string): string | undefined {
+  return key.startsWith(WAKE_UP_KEY_PREFIX) ? key.slice(WAKE_UP_KEY_PREFIX.length) : undefined;
 }
 
 function offsetOf(row: Key): number {

@@ -15,7 +15,12 @@ import { must } from "../../../base/assert.ts";
 import type { Key } from "../../../base/key.ts";
 import { encodeKeyText, encodeKeyU32, encodeKeyU48, encodeKeyU8 } from "../../../base/key.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
-import { jobBatchChildRowPrefix, jobBatchRowPrefix, decodeJsonRowValue } from "../topics/rows.ts";
+import {
+  jobBatchChildRowPrefix,
+  jobBatchRowPrefix,
+  decodeJsonRowValue,
+  eventOffsetFromKeySuffix,
+} from "../topics/rows.ts";
 
 export const BATCH_CHILDREN_PER_CHUNK = 500;
 
@@ -80,6 +85,19 @@ export function readJsonRow<T>(view: ReadView, key: Key): T | undefined {
 export function findBatch(view: ReadView, namespaceId: number, id: string): BatchRow | undefined {
   const number = readJsonRow<number>(view, batchRowKeys.name(namespaceId, id));
   return number === undefined ? undefined : readJsonRow(view, batchRowKeys.batch(number));
+}
+
+/** Yields the batches of all namespaces whose numbers are below `before`, newest first. */
+export function* readBatchesBefore(view: ReadView, before: number): Iterable<BatchRow> {
+  const start = batchRowKeys.batch(0);
+  for (let number = before; number > 0;) {
+    // Seek once per batch, to skip the rows of its children.
+    const [last] = view.range(start, batchRowKeys.batch(number), { reverse: true, limit: 1 });
+    if (last === undefined) return;
+    number = eventOffsetFromKeySuffix(last[0].slice(0, start.length));
+    const batch = readJsonRow<BatchRow>(view, batchRowKeys.batch(number));
+    if (batch !== undefined) yield batch;
+  }
 }
 
 export function allChildrenEnded({ total, done, dead, cancelled }: BatchState): boolean {

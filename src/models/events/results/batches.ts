@@ -38,8 +38,12 @@ import {
   readJsonRow,
 } from "./batch-rows.ts";
 import type { OutboxMessage } from "./outbox.ts";
+import type { StepLink } from "../run-data/run-types.ts";
+import { readKeyText } from "../../../base/key.ts";
+import { isUnfinished } from "../changes/event-state.ts";
 
 type NewEvent = EventFields | DelayedEventFields;
+type Link = BatchNumberAndChildIndex | StepLink;
 
 export interface NewBatch {
   readonly namespaceId: number;
@@ -156,18 +160,23 @@ export class BatchCoordinator {
   }
 
   /**
-   * Reports a finished event's outcome to its batch. Does nothing if the event belongs to no batch
-   * or was already counted.
+   * Reports a finished event's outcome to the batch or the workflow step that waits for it. Does
+   * nothing if there is none, or if the event was already counted.
    */
   count(tx: Transaction, event: { topicId: number; id: string }, end: BatchChildOutcome): void {
     const key = batchRowKeys.link(event.topicId, event.id);
-    const link = readJsonRow<BatchNumberAndChildIndex>(tx, key);
+    const link = readJsonRow<Link>(tx, key);
     if (link === undefined) return;
     tx.delete(key);
     // Use the disk reserve for acknowledgements and cancellations, which free space and so must
     // succeed on a full disk.
     if (end.state !== "dead" && end.result === undefined) tx.useReserve();
-    this.#deps.outbox.send(tx, { kind: "ended", number: link[0], index: link[1], end });
+    const { outbox, catalog, clock } = this.#deps;
+    if (!("step" in link))
+      return outbox.send(tx, { kind: "ended", number: link[0], index: link[1], end });
+    const namespaceId = catalog.namespaceOf(event.topicId);
+    const action = { kind: "childEnded", link, end, at: Math.min(clock.now(), tx.now) } as const;
+    return outbox.send(tx, { kind: "run", namespaceId, topic: link.topic, id: link.id, action });
   }
 
   /**
@@ -175,18 +184,26 @@ export class BatchCoordinator {
    * consumer group, or moving a group's position, can end children without a delivery. The check
    * counts those as cancelled.
    */
-  recheck(tx: Transaction, topic: Topic): void {
+  recheck(tx: Transaction, topic: Topic, isRemoved: boolean): void {
     if (topic.jobs.hasBatches !== true) return;
     const prefix = batchRowKeys.links(topic.id);
     const numbers = new Set<number>();
-    for (const row of tx.range(prefix, prefixUpperBound(prefix))) {
-      numbers.add(decodeJsonRowValue<BatchNumberAndChildIndex>(row[1])[0]);
+    const awaitedBySteps: string[] = [];
+    for (const [key, value] of tx.range(prefix, prefixUpperBound(prefix))) {
+      const link = decodeJsonRowValue<Link>(value);
+      if (!("step" in link)) numbers.add(link[0]);
+      else if (link.topic !== topic.name) awaitedBySteps.push(readKeyText(key, prefix.length).text);
+    }
+    for (const id of awaitedBySteps) {
+      const state = isRemoved ? undefined : this.#deps.stateOf(tx, topic, id);
+      if (state !== undefined && isUnfinished(state)) continue;
+      this.count(tx, { topicId: topic.id, id }, { state: "cancelled" });
     }
     if (numbers.size > 0) tx.useReserve();
     for (const number of numbers) this.#deps.outbox.send(tx, { kind: "recheck", number });
   }
 
-  receive(tx: Transaction, message: Exclude<OutboxMessage, { kind: "copy" }>): void {
+  receive(tx: Transaction, message: Exclude<OutboxMessage, { kind: "copy" | "run" }>): void {
     const { maintenance } = this;
     if ("topic" in message) {
       const topic = this.#deps.catalog.find(topicRef(message.namespaceId, message.topic));

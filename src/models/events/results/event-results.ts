@@ -32,6 +32,8 @@ import { CrossShardOutbox } from "./outbox.ts";
 import type { OutboxMessage, OutboxDependencies } from "./outbox.ts";
 import { deleteResultRow, readResultRow, updateResultRow } from "./result-row.ts";
 import { ResultWaiterRegistry } from "./result-waiters.ts";
+import type { BatchChildOutcome } from "./batch-rows.ts";
+import type { RunMessage } from "./run-message.ts";
 
 export const WORKER_GROUP_NAME_DEFAULT = "workers";
 
@@ -52,6 +54,18 @@ export interface EventResult {
   readonly stack?: string;
 }
 
+export interface EndedEvent {
+  readonly topic: Topic;
+  readonly id: string;
+  readonly position: { readonly partition: number; readonly offset: number };
+}
+
+/** See WorkflowRuns. */
+interface RunHooks {
+  receive(tx: Transaction, message: RunMessage): void;
+  eventEnded(tx: Transaction, event: EndedEvent, end: BatchChildOutcome): boolean;
+}
+
 export interface EventResultStoreDependencies extends Omit<
   BatchCoordinatorDependencies,
   "stateOf" | "outbox"
@@ -61,6 +75,7 @@ export interface EventResultStoreDependencies extends Omit<
   readonly open: Iterable<Delivery>;
   /** Publishes encoded events without checking for duplicate ids or quotas. */
   republish(tx: Transaction, topic: TopicRef, events: readonly Uint8Array[]): void;
+  runs(): RunHooks;
   warn(message: string): void;
 }
 
@@ -74,6 +89,7 @@ export class EventResultStore {
   readonly batches: BatchCoordinator;
   readonly outbox: CrossShardOutbox;
   readonly #deps: EventResultStoreDependencies;
+  #isReporting = true;
 
   constructor(deps: EventResultStoreDependencies) {
     this.#deps = deps;
@@ -87,6 +103,7 @@ export class EventResultStore {
   }
 
   receive(tx: Transaction, message: OutboxMessage): void {
+    if (message.kind === "run") return this.#deps.runs().receive(tx, message);
     if (message.kind !== "copy") return this.batches.receive(tx, message);
     const ref = topicRef(message.namespaceId, message.topic);
     const events = [Buffer.from(message.event, "base64")];
@@ -106,8 +123,8 @@ export class EventResultStore {
    */
   acknowledged(tx: Transaction, group: Group, events: Acknowledged): void {
     const { partition, result } = events;
-    const { hasBatches = false } = group.topic.jobs;
-    const isRelevant = hasBatches || result !== undefined || this.waiters.has(partition);
+    const isRelevant =
+      this.#reportsEnds(group.topic) || result !== undefined || this.waiters.has(partition);
     if (!isRelevant || !this.#determinesResult(group)) return;
     for (let { offset } = events; offset < events.offset + events.count; offset++) {
       const location = { partition, offset };
@@ -115,7 +132,7 @@ export class EventResultStore {
       this.waiters.changed(tx, location);
       const child = this.#childAt(tx, location);
       const end = result === undefined ? {} : { result };
-      if (child !== undefined) this.batches.count(tx, child, { state: "done", ...end });
+      if (child !== undefined) this.#reportEnd(tx, child, { state: "done", ...end });
     }
   }
 
@@ -142,7 +159,7 @@ export class EventResultStore {
     this.#forward(tx, group.topic, letter.failed);
     const child = this.#childAt(tx, letter);
     const error = letter.failed.error.slice(0, ERROR_MESSAGE_BYTES_MAX).toWellFormed();
-    if (child !== undefined) this.batches.count(tx, child, { state: "dead", error });
+    if (child !== undefined) this.#reportEnd(tx, child, { state: "dead", error });
   }
 
   purged(tx: Transaction, group: Group, location: EventLocation): void {
@@ -163,7 +180,7 @@ export class EventResultStore {
     const cancelled = change.kind === "cancel" ? events : [];
     const children = cancelled.flatMap((event) => this.#childAt(tx, event) ?? []);
     return () => {
-      for (const child of children) this.batches.count(tx, child, { state: "cancelled" });
+      for (const child of children) this.#reportEnd(tx, child, { state: "cancelled" });
     };
   }
 
@@ -171,8 +188,8 @@ export class EventResultStore {
    * Makes batches, and callers that wait for results, check their events again. Call it when events
    * of the topic may have ended without a delivery.
    */
-  recheckTopic(tx: Transaction, topic: Topic): void {
-    this.batches.recheck(tx, topic);
+  recheckTopic(tx: Transaction, topic: Topic, isRemoved = false): void {
+    this.batches.recheck(tx, topic, isRemoved);
     tx.onApplied(() => this.waiters.wakeAll());
   }
 
@@ -188,7 +205,7 @@ export class EventResultStore {
     topic: Topic,
     id: string,
   ): { place: EventLocation; value: EventResult } | undefined {
-    const found = this.#deps.changes.locationsOf(topic, id).flatMap((location) => {
+    const found = this.#deps.changes.locationsOf(topic, id, tip).flatMap((location) => {
       const stored = findStoredEvent(tip, location.partition, location.offset);
       return stored
         ? [{ place: location, stored, state: this.#stateAt(tip, topic, location) }]
@@ -212,14 +229,35 @@ export class EventResultStore {
     return { place, value: { ...value, state: "dead", ...this.#errorAt(tip, topic, place) } };
   }
 
-  /**
-   * Returns the event's topic id and event id, or undefined if it cannot be the child of a batch.
-   */
-  #childAt(view: ReadView, { partition, offset }: EventLocation) {
-    const topicId = partition.topic.id;
-    if (this.#deps.catalog.byId(topicId)?.jobs.hasBatches !== true) return undefined;
+  /** Ends events without reporting that to batches and runs. A run outlives its events. */
+  withoutReports(end: () => void): void {
+    const before = this.#isReporting;
+    this.#isReporting = false;
+    try {
+      end();
+    } finally {
+      this.#isReporting = before;
+    }
+  }
+
+  #reportsEnds({ jobs }: Topic): boolean {
+    return this.#isReporting && (jobs.hasBatches === true || jobs.hasRunRows === true);
+  }
+
+  #reportEnd(tx: Transaction, event: EndedEvent, end: BatchChildOutcome): void {
+    const { topic, id } = event;
+    if (this.#deps.runs().eventEnded(tx, event, end)) return;
+    this.batches.count(tx, { topicId: topic.id, id }, end);
+  }
+
+  /** Identifies the event, unless no batch or run can depend on it. */
+  #childAt(view: ReadView, { partition, offset }: EventLocation): EndedEvent | undefined {
+    const topic = this.#deps.catalog.byId(partition.topic.id);
+    if (topic === undefined || !this.#reportsEnds(topic)) return undefined;
     const stored = findStoredEvent(view, partition, offset);
-    return stored && { topicId, id: stored.bytes.toString("utf8", stored.idStart, stored.idEnd) };
+    if (stored === undefined) return undefined;
+    const id = stored.bytes.toString("utf8", stored.idStart, stored.idEnd);
+    return { topic, id, position: { partition: partition.number, offset } };
   }
 
   #determinesResult(group: Group): boolean {

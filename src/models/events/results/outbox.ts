@@ -16,6 +16,7 @@ import {
   eventOffsetFromKeySuffix,
 } from "../topics/rows.ts";
 import type { BatchRow, BatchChildOutcome } from "./batch-rows.ts";
+import type { RunMessage } from "./run-message.ts";
 
 /**
  * A message about the batch `number`, sent to the shard that stores all batches (the meta shard).
@@ -58,7 +59,7 @@ export interface BatchChildrenCheckRequest extends Pick<BatchRow, "number" | "la
   readonly cancels: boolean;
 }
 
-export type OutboxMessage = BatchOutboxMessage | TopicOutboxMessage;
+export type OutboxMessage = BatchOutboxMessage | TopicOutboxMessage | RunMessage;
 
 export interface OutboxDependencies {
   readonly catalog: TopicCatalog;
@@ -68,8 +69,8 @@ export interface OutboxDependencies {
 }
 
 export class CrossShardOutbox {
-  /** Called when a message was stored for later delivery. */
-  onAdded = (): void => {};
+  /** Called when a message was stored for later delivery. It is set only with several shards. */
+  onAdded: (() => void) | undefined;
   readonly #deps: OutboxDependencies;
   #last: number | undefined;
 
@@ -84,10 +85,15 @@ export class CrossShardOutbox {
     // Handle a local message immediately only on the meta shard. Other shards queue even messages
     // to their own topics, because a cross-shard transaction that is prepared but not yet committed
     // may be using the topic.
-    if (isHere && isMeta()) return receive(tx, message);
+    if (isHere && isMeta() && !this.#wouldOvertake(tx, message)) return receive(tx, message);
     this.#last = (this.#last ?? eventOffsetFromKeySuffix(lastOutboxKey(tx) ?? encodeKeyU48(0))) + 1;
     tx.put(outboxPrefix + encodeKeyU48(this.#last), encodeJsonRowValue(message));
-    return tx.onApplied(() => this.onAdded());
+    return tx.onApplied(() => this.onAdded?.());
+  }
+
+  /** The messages of runs keep their order, also if their target has just moved to this shard. */
+  #wouldOvertake(tx: Transaction, { kind }: OutboxMessage): boolean {
+    return kind === "run" && this.onAdded !== undefined && lastOutboxKey(tx) !== undefined;
   }
 }
 

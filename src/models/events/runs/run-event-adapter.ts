@@ -1,0 +1,116 @@
+/** Implements RunEvents with the parts of the events model. */
+import { must } from "../../../base/assert.ts";
+import { CronosError } from "../../../base/errors.ts";
+import type { Transaction } from "../../../shard/transaction.ts";
+import type { ReadView } from "../../../store/base-tree.ts";
+import type { CancelRescheduleService } from "../changes/event-changes.ts";
+import { isUnfinished } from "../changes/event-state.ts";
+import type { DeliveryResponseHandler } from "../deliveries/delivery-responses.ts";
+import { redriveOrPurgeDeadLetter } from "../groups/dead-letters.ts";
+import type { GroupRegistry } from "../groups/groups.ts";
+import { decodeFailedEvent } from "../groups/retry.ts";
+import type { EventFields } from "../messages/event-encoder.ts";
+import { eventErrorNumber } from "../messages/event-error.ts";
+import { EventList } from "../messages/event-list.ts";
+import { decodeEvent } from "../messages/stored-event.ts";
+import type { DecodedEvent } from "../messages/stored-event.ts";
+import type { BatchChildOutcome } from "../results/batch-rows.ts";
+import type { EventResult, EventResultStore } from "../results/event-results.ts";
+import type { HistoryRecorder } from "../topics/history-entry.ts";
+import { findStoredEvent } from "../topics/lookup.ts";
+import { deadLetterKey } from "../topics/rows.ts";
+import type { Topic } from "../topics/topic.ts";
+import type {
+  EventPosition,
+  FoundEvent,
+  RunDeliveryOutcome,
+  RunEvents,
+} from "./run-dependencies.ts";
+
+export interface RunEventAdapterDependencies {
+  readonly changes: CancelRescheduleService;
+  readonly responses: DeliveryResponseHandler;
+  readonly results: EventResultStore;
+  readonly groups: GroupRegistry;
+  readonly history: HistoryRecorder;
+  /** Publishes without a duplicate check. */
+  publish(tx: Transaction, list: EventList, how: { namespaceId: number; isNewWork: boolean }): void;
+}
+
+export class RunEventAdapter implements RunEvents {
+  readonly #deps: RunEventAdapterDependencies;
+  readonly #list = new EventList();
+
+  constructor(deps: RunEventAdapterDependencies) {
+    this.#deps = deps;
+  }
+
+  check(event: EventFields): void {
+    this.#list.encodeAll([event]);
+    if (this.#list.error[0] !== eventErrorNumber.none) throw this.#list.refusal(0, event);
+  }
+
+  publish(tx: Transaction, { namespaceId }: Topic, event: EventFields & { isNewWork?: boolean }) {
+    const { isNewWork = false, ...fields } = event;
+    this.check(fields);
+    this.#deps.publish(tx, this.#list, { namespaceId, isNewWork });
+  }
+
+  cancel(tx: Transaction, topic: Topic, id: string): void {
+    const { changes, results } = this.#deps;
+    const places = changes.locationsOf(topic, id, tx);
+    changes.dropReplaced(tx, topic, { id, places });
+    results.withoutReports(() => changes.cancel(tx, places));
+  }
+
+  settle(tx: Transaction, deliveryId: string, outcome: RunDeliveryOutcome): boolean {
+    const { responses, results } = this.#deps;
+    if (responses.inProgress(deliveryId) === undefined) return false;
+    results.withoutReports(() => {
+      if (!("error" in outcome)) responses.settleIn(tx, deliveryId, { ok: true, ...outcome });
+      else responses.settleIn(tx, deliveryId, { ok: false, isFinal: true, ...outcome });
+    });
+    return true;
+  }
+
+  delivered(topic: Topic, deliveryId: string): DecodedEvent | undefined {
+    const delivery = this.#deps.responses.inProgress(deliveryId);
+    if (delivery?.group.topic.id !== topic.id) return undefined;
+    const { events } = delivery;
+    if (events.length === 1) return decodeEvent(must(events[0]));
+    throw new CronosError("INVALID_ARGUMENT", `Delivery must have one event: got ${events.length}`);
+  }
+
+  find(view: ReadView, topic: Topic, id: string): FoundEvent | undefined {
+    const found = this.#deps.results.find(view, topic, id);
+    if (found === undefined) return undefined;
+    const { partition, offset } = found.place;
+    const position = { partition: partition.number, offset };
+    const read = (): DecodedEvent => {
+      const { bytes, start, end, createdAt, due } = must(findStoredEvent(view, partition, offset));
+      const event = decodeEvent({ ...position, createdAt, bytes: bytes.subarray(start, end) });
+      return { ...event, at: due };
+    };
+    return { position, end: outcomeOf(found.value), read };
+  }
+
+  purgeDeadLetter(tx: Transaction, topic: Topic, position: EventPosition): void {
+    const { groups, history, results } = this.#deps;
+    for (const group of groups.of(topic).values()) {
+      const row = tx.get(deadLetterKey(topic.id, group.id, position));
+      if (row === undefined) continue;
+      const letter = { ...position, failed: decodeFailedEvent(row) };
+      redriveOrPurgeDeadLetter(tx, { group, letter, history, results }, { kind: "purged" });
+    }
+  }
+
+  wakeReaders(tx: Transaction, topic: Topic, { partition, offset }: EventPosition): void {
+    this.#deps.results.waiters.changed(tx, { partition: topic.partition(partition), offset });
+  }
+}
+
+function outcomeOf({ state, result, error = "" }: EventResult): BatchChildOutcome | undefined {
+  if (isUnfinished(state)) return undefined;
+  if (state === "dead") return { state, error };
+  return result === undefined ? { state: "done" } : { state: "done", result };
+}

@@ -1,0 +1,128 @@
+/**
+ * Handles the messages between runs, their children and their jobs. A step waits for its child
+ * through the same link row as a batch does, so the record that ends the child also sends the reply.
+ */
+import { batchRowKeys, readJsonRow } from "../results/batch-rows.ts";
+import type { BatchChildOutcome } from "../results/batch-rows.ts";
+import { encodeJsonRowValue } from "../topics/rows.ts";
+import { cancelRun, deleteRun, planExpiry, reportEnd, retryRun } from "./end-run.ts";
+import type { RunOperation } from "./open-run.ts";
+import { eventOfRequest, receiveChildEnd, repeatChildCancellation } from "./run-children.ts";
+import type { RunAction, RunMessage } from "../results/run-message.ts";
+import { needsForceError } from "./run-errors.ts";
+import { scheduleRun } from "./run-scheduling.ts";
+import { acceptsCancel, isRunUnfinished } from "../run-data/run-types.ts";
+import type { StepLink } from "../run-data/run-types.ts";
+import { createRun, firstDueTime } from "./start-run.ts";
+
+type Action<Kind> = Extract<RunAction, { kind: Kind }>;
+
+export function receiveRunMessage(op: RunOperation, { id, action }: RunMessage): void {
+  const run = op.find(id);
+  switch (action.kind) {
+    case "startChild":
+      return startChildRun(op, action);
+    case "startJob":
+      return startJob(op, action);
+    case "retryChild":
+      return retryChildRun(op, id, action.link);
+    case "cancelChild":
+      return cancelChild(op, id, action);
+    case "childEnded":
+      return run && receiveChildEnd(run, action.link, { ...action.end, at: action.at });
+    case "childStartedLate":
+      return run && repeatChildCancellation(run, action.link);
+    case "timeOut": {
+      if (run === undefined || !isRunUnfinished(run.row)) return;
+      // A retry since the message was sent has set a new deadline.
+      if (run.row.stop !== undefined || run.row.deadline !== undefined) return;
+      const error = `The run took longer than ${run.row.timeoutMs} ms`;
+      return cancelRun(run, { state: "cancelled", error });
+    }
+    case "checkParent": {
+      const parent = run?.row.historyId === action.historyId ? run.row : undefined;
+      if (parent !== undefined && isRunUnfinished(parent)) return;
+      return op.send(action.child, { kind: "parentEnded", at: parent?.finishedAt ?? 0 });
+    }
+    case "parentEnded":
+      if (run?.row.finishedAt === undefined) return;
+      run.row.isKeptForParent = undefined;
+      return planExpiry(run, Math.max(action.at, run.row.finishedAt));
+  }
+}
+
+function startChildRun(op: RunOperation, { link, request, retentionMs }: Action<"startChild">) {
+  const old = op.find(request.id);
+  if (old !== undefined) {
+    const { parent } = old.row;
+    if (parent?.topic !== link.topic || parent.id !== link.id) return replyIdInUse(op, link);
+    // A step starts its child once, so this one belongs to an expired run with the parent's id.
+    // The new child starts afterwards, so that its step does not receive this cancellation.
+    if (isRunUnfinished(old.row)) cancelRun(old, { state: "cancelled", skipsUndo: true }, true);
+    deleteRun(old);
+    return op.send(request, { kind: "startChild", link, request, retentionMs });
+  }
+  const run = createRun(op, request);
+  run.row.parent = { topic: link.topic, id: link.id, historyId: link.historyId, retentionMs };
+  putLink(op, run.id, link);
+  return scheduleRun(run, firstDueTime(run));
+}
+
+function retryChildRun(op: RunOperation, id: string, link: StepLink): void {
+  const run = op.find(id);
+  // An expired child is not started again, or its steps would take effect twice.
+  if (run?.row.parent?.historyId !== link.historyId) {
+    return reply(op, link, { state: "dead", error: "The history of the child run has expired" });
+  }
+  if (run.row.state === "failed" && run.row.stop?.needsForce === true) {
+    return reply(op, link, { state: "dead", error: needsForceError(run).message });
+  }
+  putLink(op, id, link);
+  retryRun(run, false);
+  if (!isRunUnfinished(run.row)) reportEnd(run);
+}
+
+function startJob(op: RunOperation, { link, request, isRetry }: Action<"startJob">): void {
+  const { tx, topic, deps } = op;
+  const { id, hasOwnId = false } = request;
+  const known = deps.events.find(tx, topic, id);
+  if (known?.end?.state === "dead" && isRetry)
+    deps.events.purgeDeadLetter(tx, topic, known.position);
+  else if (known !== undefined && (hasOwnId || isRetry)) {
+    // As in jobs.add(), a known id adds nothing.
+    if (known.end !== undefined) return reply(op, link, known.end);
+    return linkOf(op, id) === undefined ? putLink(op, id, link) : replyIdInUse(op, link);
+  } else if (known !== undefined) deps.events.cancel(tx, topic, id);
+  putLink(op, id, link);
+  return deps.events.publish(tx, topic, eventOfRequest(request, op.now));
+}
+
+function cancelChild(op: RunOperation, id: string, { link, stop }: Action<"cancelChild">): void {
+  const { tx, topic, deps } = op;
+  if (!isSameLink(linkOf(op, id), link)) return;
+  const run = op.find(id);
+  if (run === undefined) {
+    deps.events.cancel(tx, topic, id);
+    op.afterwards(() => deps.reportEnd(tx, { topicId: topic.id, id }, { state: "cancelled" }));
+  } else if (acceptsCancel(run.row, stop.skipsUndo !== true)) cancelRun(run, stop);
+}
+
+function linkOf({ tx, topic }: RunOperation, id: string): Partial<StepLink> | undefined {
+  return readJsonRow(tx, batchRowKeys.link(topic.id, id));
+}
+
+function isSameLink(a: Partial<StepLink> | undefined, b: StepLink): boolean {
+  return a?.topic === b.topic && a.id === b.id && a.historyId === b.historyId && a.step === b.step;
+}
+
+function putLink({ tx, topic }: RunOperation, id: string, link: StepLink): void {
+  tx.put(batchRowKeys.link(topic.id, id), encodeJsonRowValue(link));
+}
+
+function reply(op: RunOperation, link: StepLink, end: BatchChildOutcome): void {
+  op.send(link, { kind: "childEnded", link, end, at: op.now });
+}
+
+function replyIdInUse(op: RunOperation, link: StepLink): void {
+  reply(op, link, { state: "dead", error: `Its id is already in use in ${op.topic.name}` });
+}

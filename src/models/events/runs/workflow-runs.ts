@@ -1,0 +1,253 @@
+/**
+ * The workflow runs of one shard. A run's rows belong to its workflow's topic, so they change in one
+ * operation with its event, and move with the topic. docs/design/workflows.md has the reasons.
+ */
+import { CronosError } from "../../../base/errors.ts";
+import type { Transaction } from "../../../shard/transaction.ts";
+import type { ReadView } from "../../../store/base-tree.ts";
+import { unknownDeliveryError } from "../deliveries/delivery-errors.ts";
+import { topicRef } from "../messages/topic-ref.ts";
+import type { TopicRef } from "../messages/topic-ref.ts";
+import { readJsonRow } from "../results/batch-rows.ts";
+import type { BatchChildOutcome } from "../results/batch-rows.ts";
+import type { EndedEvent } from "../results/event-results.ts";
+import type { TopicCatalog } from "../topics/catalog.ts";
+import type { Topic } from "../topics/topic.ts";
+import { claimRun, eventOfRunEnded } from "./claim-run.ts";
+import { cancelRun, retryRun } from "./end-run.ts";
+import { forkRun } from "./fork-run.ts";
+import { RunOperation } from "./open-run.ts";
+import { writeOutput } from "./output-streams.ts";
+import type { RunMessage } from "../results/run-message.ts";
+import type { RunDependencies } from "./run-dependencies.ts";
+import { formatRunLabel, unknownRunError } from "./run-errors.ts";
+import { RunEventAdapter } from "./run-event-adapter.ts";
+import type { RunEventAdapterDependencies } from "./run-event-adapter.ts";
+import { addSignal, checkInboxSpace, isSignalKnown } from "./run-inbox.ts";
+import { runRowKey } from "./run-keys.ts";
+import { receiveRunMessage } from "./run-messages.ts";
+import { noRuns, RunReader } from "./run-reader.ts";
+import type { RunReads } from "./run-reader.ts";
+import type {
+  CancelRunRequest,
+  RunCommand,
+  RunReply,
+  SignalRunRequest,
+} from "../run-data/run-requests.ts";
+import { RunTimers } from "./run-timers.ts";
+import type { RunTimerDependencies } from "./run-timers.ts";
+import { acceptsCancel, acceptsSignals, WORKFLOW_TOPIC_PREFIX } from "../run-data/run-types.ts";
+import type { RunRow } from "../run-data/run-types.ts";
+import { saveRun } from "./save-run.ts";
+import { createSkippedRun, findOrCreateRun, importRun, startRun } from "./start-run.ts";
+import { storeCommittedWork } from "./committed-work.ts";
+import { linkAddedBy } from "../results/run-message.ts";
+import { TOPICS_MAX } from "../topics/topic.ts";
+import type { NewRunWorkQuota } from "./new-work-quota.ts";
+import { tagsOfRun } from "./run-scheduling.ts";
+
+/**
+ * The retry policy of a run's event, which fails only if a worker crashes or loses the database.
+ * The run counts those interruptions itself, so that its steps are undone before it fails.
+ */
+const eventRetry = { attempts: 1_000_000, backoffMs: 1000, maxBackoffMs: 30_000 };
+
+export type WorkflowRunsDependencies = RunEventAdapterDependencies &
+  Omit<RunTimerDependencies, "operate"> & {
+    readonly quota: NewRunWorkQuota;
+    readonly olderNode: (() => string | undefined) | undefined;
+  };
+
+export class WorkflowRuns {
+  readonly timers: RunTimers;
+  readonly #catalog: TopicCatalog;
+  readonly #deps: RunDependencies;
+  readonly #olderNode: WorkflowRunsDependencies["olderNode"];
+  readonly #quota: NewRunWorkQuota;
+  #isReplacing = false;
+
+  constructor(deps: WorkflowRunsDependencies) {
+    const { catalog, clock, results } = deps;
+    this.#catalog = catalog;
+    this.#quota = deps.quota;
+    this.#olderNode = deps.olderNode;
+    this.timers = new RunTimers({ ...deps, operate: this.#operate.bind(this) });
+    this.#deps = {
+      clock,
+      events: new RunEventAdapter(deps),
+      send: (tx, message) => results.outbox.send(tx, message),
+      reportEnd: (tx, event, end) => results.batches.count(tx, event, end),
+      wakeAt: (topic, at) => this.timers.wakeAt(topic.id, at),
+    };
+  }
+
+  /** Runs a command whose request has been validated. */
+  apply(tx: Transaction, namespaceId: number, command: RunCommand): RunReply {
+    const { operation, request, expected } = command;
+    const ref = topicRef(namespaceId, request.topic);
+    const creates = operation === "startRun" || operation === "importRun";
+    const topic = creates ? this.#catalog.ensureWhole(tx, ref) : this.#catalog.findWhole(ref);
+    if (topic !== undefined) this.#allowRunRows(tx, topic);
+    const reply =
+      topic === undefined
+        ? replyWithoutTopic(command)
+        : this.#operate(tx, topic, (op) => this.#applyIfUpgraded(op, command));
+    if (reply === true) this.#quota.check(tx, namespaceId, command);
+    if (expected === undefined || reply === expected) return reply;
+    throw new CronosError("CONFLICT", `A run in ${request.topic} changed during the transaction`);
+  }
+
+  /** Keeps the work of a committed transaction whose command apply() has refused. */
+  keepCommitted(tx: Transaction, topic: Topic, command: RunCommand): void {
+    this.#allowRunRows(tx, topic);
+    this.#operate(tx, topic, (op) => storeCommittedWork(op, command));
+  }
+
+  /** Returns the reader of a topic. `view` must be the tip, or the running operation. */
+  reader(view: ReadView, ref: TopicRef): RunReads {
+    const topic = this.#catalog.findOpen(ref);
+    return topic === undefined ? noRuns : new RunReader(view, topic, this.#deps);
+  }
+
+  receive(tx: Transaction, message: RunMessage): void {
+    const { action, namespaceId } = message;
+    const ref = topicRef(namespaceId, message.topic);
+    const link = linkAddedBy(action);
+    const addsLink = link !== undefined;
+    if (addsLink && this.#catalog.size >= TOPICS_MAX && !this.#catalog.find(ref)) {
+      // Fail the step, because a refused message would block all later ones.
+      const end = {
+        state: "dead",
+        error: `Database must have at most ${TOPICS_MAX} topics`,
+      } as const;
+      const failed = { kind: "childEnded", link, end, at: tx.now } as const;
+      return this.#deps.send(tx, { ...message, topic: link.topic, id: link.id, action: failed });
+    }
+    const topic = addsLink ? this.#catalog.ensureWhole(tx, ref) : this.#catalog.findWhole(ref);
+    if (topic === undefined) {
+      if (action.kind !== "checkParent") return;
+      const ended = { kind: "parentEnded", at: 0 } as const;
+      return this.#deps.send(tx, { ...message, ...action.child, action: ended });
+    }
+    if (addsLink) this.#catalog.changeJobs(tx, topic, { hasBatches: true });
+    if (action.kind === "startChild") this.#allowRunRows(tx, topic);
+    return this.#operate(tx, topic, (op) => receiveRunMessage(op, message));
+  }
+
+  /** Returns whether the event belongs to an unfinished run, which reports its end itself. */
+  eventEnded(
+    tx: Transaction,
+    { topic, id, position }: EndedEvent,
+    end: BatchChildOutcome,
+  ): boolean {
+    if (!topic.name.startsWith(WORKFLOW_TOPIC_PREFIX) || !topic.isWhole) return false;
+    return this.#operate(tx, topic, (op) => {
+      const run = op.find(id) ?? (end.state === "done" ? createSkippedRun(op, id) : undefined);
+      if (run !== undefined) this.#allowRunRows(tx, topic);
+      return run !== undefined && (this.#isReplacing || eventOfRunEnded(run, position, end));
+    });
+  }
+
+  /** Calls a function that replaces events. That wakes their runs, and does not cancel them. */
+  whileReplacing<T>(replace: () => T): T {
+    this.#isReplacing = true;
+    try {
+      return replace();
+    } finally {
+      this.#isReplacing = false;
+    }
+  }
+
+  /**
+   * Returns the tags for an event with which the 0.2.0 library wakes an imported run. Throws if it
+   * starts a run that exists, but that it cannot see.
+   */
+  tagsOfDocumentEvent(
+    view: ReadView,
+    ref: TopicRef,
+    id: string,
+  ): Record<string, string> | undefined {
+    const topic = this.#catalog.find(ref);
+    const row = topic && readJsonRow<RunRow>(view, runRowKey(topic.id, id));
+    if (topic === undefined || row === undefined) return undefined;
+    if (row.documentSignals !== undefined) return tagsOfRun(row);
+    const label = formatRunLabel({ topic: topic.name, id });
+    throw new CronosError("ALREADY_EXISTS", `${label} was already started by a newer library`);
+  }
+
+  /** A node of 0.2.0 could become the leader, and would neither move nor delete run rows. */
+  #applyIfUpgraded(op: RunOperation, command: RunCommand): RunReply {
+    const reply = applyCommand(op, command);
+    const addsRows = op.hasCreatedRun || command.operation === "writeOutput";
+    const node = addsRows ? this.#olderNode?.() : undefined;
+    if (node === undefined) return reply;
+    const cause = `node ${node} runs an earlier release. Try again when all nodes are upgraded`;
+    const text = `Cannot store workflow runs or output yet: ${cause}`;
+    // UNAVAILABLE would make clients look for another leader.
+    throw new CronosError("OVERLOADED", text, { details: { olderNode: node } });
+  }
+
+  #operate<T>(tx: Transaction, topic: Topic, change: (op: RunOperation) => T): T {
+    const op = new RunOperation(tx, this.#deps, topic);
+    const reply = change(op);
+    op.commit();
+    return reply;
+  }
+
+  #allowRunRows(tx: Transaction, topic: Topic): void {
+    if (topic.jobs.hasRunRows === true) return;
+    const policy = topic.name.startsWith(WORKFLOW_TOPIC_PREFIX) ? { retry: eventRetry } : {};
+    this.#catalog.changeJobs(tx, topic, { hasRunRows: true, ...policy });
+  }
+}
+
+function applyCommand(op: RunOperation, { operation, request, isDeferred }: RunCommand): RunReply {
+  switch (operation) {
+    case "startRun":
+      return startRun(op, request);
+    case "signalRun":
+      return signal(op, request);
+    case "cancelRun":
+      return cancel(op, request);
+    case "retryRun": {
+      const run = findOrCreateRun(op, request);
+      if (run === undefined) throw unknownRunError(request);
+      return retryRun(run, request.force === true);
+    }
+    case "forkRun":
+      return forkRun(op, request);
+    case "importRun":
+      return importRun(op, request);
+    case "claimRun":
+      return claimRun(op, request);
+    case "saveRun":
+      return saveRun(op, request, isDeferred);
+    case "writeOutput":
+      return writeOutput(op, request);
+  }
+}
+
+function replyWithoutTopic({ operation, request }: RunCommand): false {
+  if (operation === "cancelRun") return false;
+  throw "deliveryId" in request ? unknownDeliveryError() : unknownRunError(request);
+}
+
+function signal(op: RunOperation, request: SignalRunRequest): boolean {
+  const { name, data, signalId: id } = request;
+  const run = findOrCreateRun(op, request);
+  if (run === undefined) throw unknownRunError(request);
+  // A repeated signal gets the reply of the first, even if that one has completed the run.
+  if (isSignalKnown(run, id)) return true;
+  if (!acceptsSignals(run.row)) return false;
+  checkInboxSpace(run);
+  addSignal(run, { name, data, at: op.now, id });
+  return true;
+}
+
+function cancel(op: RunOperation, { undo = true, ...target }: CancelRunRequest): boolean {
+  const run = findOrCreateRun(op, target);
+  if (run === undefined || !acceptsCancel(run.row, undo)) return false;
+  op.tx.useReserve();
+  cancelRun(run, { state: "cancelled", skipsUndo: undo ? undefined : true });
+  return true;
+}
