@@ -20,6 +20,8 @@ export interface Shape {
   readonly accepts: (value: unknown) => boolean;
   /** Returns the error for the first invalid member of an object or array, if there is one. */
   readonly refusal?: (value: object, field: string) => CronosError | undefined;
+  /** Returns TOO_LARGE for a text that exceeds the shape's limit. */
+  readonly sizeError?: (value: string, field: string) => CronosError | undefined;
   /** Converts an accepted value to the canonical type in which it is sent to a server. */
   readonly toWire?: (value: unknown) => unknown;
 }
@@ -29,7 +31,8 @@ export function shapeError(shape: Shape, value: unknown, field: string): CronosE
   const isWhole = typeof value === "object" && value !== null;
   const part = isWhole ? shape.refusal?.(value, field) : undefined;
   if (part !== undefined) return part;
-  return invalidArgumentError(field, value, shape.expected);
+  const excess = typeof value === "string" ? shape.sizeError?.(value, field) : undefined;
+  return excess ?? invalidArgumentError(field, value, shape.expected);
 }
 
 /** Throws a descriptive INVALID_ARGUMENT error unless the shape accepts the value. */

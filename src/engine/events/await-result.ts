@@ -1,9 +1,10 @@
-/** The wait loop of result(), shared by the local shard, remote shards and the network client. */
+/** The wait loop of result() and readOutput(), for local and remote shards and the client. */
 import { isUnfinished } from "../../models/events/changes/event-state.ts";
 import type { EventResult } from "../../models/events/results/event-results.ts";
 import type { Clock } from "../../ports/clock.ts";
 import { checkDelay } from "./check-delay.ts";
 import type { ResultOptions } from "./results-api.ts";
+import type { OutputPage } from "../../models/events/runs/run-reader.ts";
 
 export function isResultFinalOrUpdated(
   value: EventResult | undefined,
@@ -13,15 +14,39 @@ export function isResultFinalOrUpdated(
   return knownUpdates !== undefined && value.updates !== knownUpdates;
 }
 
-/**
- * Calls `poll` with the remaining time until its result ends the wait or the time is up. `poll` may
- * return early.
- */
-export async function awaitResult(
+export function hasOutputOrEnded({ chunks, isFinished }: OutputPage): boolean {
+  return isFinished || chunks.length > 0;
+}
+
+export function awaitResult(
   clock: Clock,
   options: ResultOptions,
   poll: (waitMs: number) => Promise<EventResult | undefined>,
 ): Promise<EventResult | undefined> {
+  return pollUntil(
+    clock,
+    { ...options, endsWait: (value) => isResultFinalOrUpdated(value, options) },
+    poll,
+  );
+}
+
+export function awaitOutput(
+  clock: Clock,
+  options: ResultOptions,
+  poll: (waitMs: number) => Promise<OutputPage>,
+): Promise<OutputPage> {
+  return pollUntil(clock, { ...options, endsWait: hasOutputOrEnded }, poll);
+}
+
+/**
+ * Calls `poll` with the remaining time until its result ends the wait or the time is up. `poll` may
+ * return early.
+ */
+async function pollUntil<Value>(
+  clock: Clock,
+  options: ResultOptions & { readonly endsWait: (value: Value) => boolean },
+  poll: (waitMs: number) => Promise<Value>,
+): Promise<Value> {
   const { waitMs = 0, signal } = options;
   if (waitMs !== Infinity) checkDelay("Result waitMs", waitMs);
   const end = clock.monotonic() + waitMs;
@@ -29,6 +54,6 @@ export async function awaitResult(
     signal?.throwIfAborted();
     const value = await poll(leftMs);
     leftMs = Math.ceil(end - clock.monotonic());
-    if (leftMs <= 0 || isResultFinalOrUpdated(value, options)) return value;
+    if (leftMs <= 0 || options.endsWait(value)) return value;
   }
 }

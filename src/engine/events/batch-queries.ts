@@ -4,19 +4,26 @@
  */
 import { CronosError } from "../../base/errors.ts";
 import { invalidArgumentError } from "../../base/invalid-argument.ts";
+import { KEY_U48_MAX } from "../../base/key.ts";
 import { checkWellFormedUnicode } from "../../base/well-formed.ts";
 import { EVENT_ID_CHARACTERS_MAX } from "../../models/events/messages/event-error.ts";
-import type { BatchChild } from "../../models/events/results/batch-rows.ts";
-import { findBatch, readBatchChildren } from "../../models/events/results/batch-rows.ts";
+import type { BatchChild, BatchRow } from "../../models/events/results/batch-rows.ts";
+import {
+  findBatch,
+  readBatchChildren,
+  readBatchesBefore,
+} from "../../models/events/results/batch-rows.ts";
 import { PageByteBudget } from "../../models/events/topics/page-size.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import { resolvePageLimit, throwInvalidPageToken } from "../common/page.ts";
 import type { Page } from "./page.ts";
-import type { BatchChildrenQuery, BatchInfo } from "./results-api.ts";
+import type { BatchChildrenQuery, BatchInfo, BatchQuery, BatchSummary } from "./results-api.ts";
 import type { TopicVisibilityFilter } from "./topic-admin.ts";
 
 /** The approximate size of a child in a response, excluding its strings. */
 const CHILD_BYTES = 100;
+/** The maximum number of batches that one page examines. */
+const SCANNED_BATCHES_MAX = 1000;
 
 export interface BatchReadContext {
   readonly rows: ReadView;
@@ -26,8 +33,26 @@ export interface BatchReadContext {
 
 export function readBatchInfo(view: BatchReadContext, id: string): BatchInfo | undefined {
   const batch = visibleBatch(view, id);
-  if (batch === undefined) return undefined;
-  const { total, done, dead, cancelled, join } = batch;
+  return batch && infoOf(batch);
+}
+
+export function readBatchesPage(view: BatchReadContext, query: BatchQuery): Page<BatchSummary> {
+  const { after } = query;
+  if (after !== undefined && !/^\d{1,14}$/.test(after)) throwInvalidPageToken(after);
+  const limit = resolvePageLimit(query.limit);
+  const items: BatchSummary[] = [];
+  let scanned = 0;
+  for (const batch of readBatchesBefore(view.rows, Number(after ?? KEY_U48_MAX))) {
+    if (items.length === limit || ++scanned > SCANNED_BATCHES_MAX)
+      return { items, next: String(batch.number + 1) };
+    if (batch.namespaceId !== view.namespaceId) continue;
+    if (view.isVisible?.(batch.join.topic) !== false)
+      items.push({ id: batch.id, ...infoOf(batch) });
+  }
+  return { items };
+}
+
+function infoOf({ total, done, dead, cancelled, join }: BatchRow): BatchInfo {
   return { total, done, dead, cancelled, join: { topic: join.topic, id: join.id } };
 }
 

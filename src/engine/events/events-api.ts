@@ -28,6 +28,7 @@ import type {
   TopicInfo,
   TopicSettings,
 } from "./topics-api.ts";
+import type { RunsApi } from "./runs-api.ts";
 
 export type { AnyEventInput, DelayedEventInput, EventInput, Page, PublishOptions };
 export type { MissedPolicy, OverlapPolicy, Schedule, ScheduleInput };
@@ -314,7 +315,7 @@ export interface DeadLetterQuery {
 }
 
 /** Events that fire on time: publishing, delivery and administration. */
-export interface EventsApi extends ResultsApi {
+export interface EventsApi extends ResultsApi, RunsApi {
   /** Publishes an event, and resolves when it is durable. By default, a duplicate is not stored. */
   publish(event: AnyEventInput, options?: PublishOptions): Promise<PublishReceipt>;
   /**

@@ -9,6 +9,7 @@ import type {
   PublishReceipt,
 } from "./events-api.ts";
 import type { AckOptions, BatchInput } from "./results-api.ts";
+import type { RunCommand, RunReply } from "../../models/events/run-data/run-requests.ts";
 
 /** An event being processed by a consumer, or the id of its delivery. */
 export type DeliveryRef = string | Pick<EventDelivery, "deliveryId">;
@@ -37,4 +38,6 @@ export interface EventsScope {
   nack(delivery: DeliveryRef, error?: string, options?: NackOptions): void;
   /** Like EventDelivery.postpone(), but takes effect only if the transaction commits. */
   postpone(delivery: DeliveryRef, delayMs: number): void;
+  /** Changes a workflow run. This is a low-level operation: applications use `tx.workflows`. */
+  changeRun(command: RunCommand): RunReply;
 }

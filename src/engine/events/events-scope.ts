@@ -15,6 +15,9 @@ import { publishInTransaction } from "./event-publishing.ts";
 import { toChangedEventCounts, createRescheduleChange } from "./event-lookup-and-change.ts";
 import type { ChangedEvents, AnyEventInput, EventSelector } from "./events-api.ts";
 import { ackOutcome, nackOutcome } from "./nack-options.ts";
+import { RUN_EVENT_TAG, runEventKinds } from "../../models/events/run-data/run-types.ts";
+import { checkRunCommand } from "./run-request-shapes.ts";
+import { withCallerTrace } from "./run-trace.ts";
 
 /** Returns the event operations bound to a running transaction. */
 export function createTransactionEventsApi(
@@ -68,7 +71,12 @@ function scopeOf(
   return {
     publish: (event, options = {}) => {
       encodeAndCheckEvent(model, event, tx.now);
-      check(topicRef(namespaceId, event.topic));
+      const ref = topicRef(namespaceId, event.topic);
+      check(ref);
+      if (event.meta?.[RUN_EVENT_TAG] === runEventKinds.document) {
+        const meta = model.runs.tagsOfDocumentEvent(tx, ref, event.id);
+        if (meta !== undefined) encodeAndCheckEvent(model, { ...event, meta }, tx.now);
+      }
       return tx.savepoint(() => publishInTransaction(tx, model, { options, namespaceId }));
     },
     startBatch: ({ id, children, join, onFailure }) => {
@@ -87,6 +95,10 @@ function scopeOf(
     postpone: (delivery, delayMs) => {
       checkDelay("Postpone delayMs", delayMs);
       settle(delivery, { ok: false, error: "", delayMs, isPostponed: true });
+    },
+    changeRun: (command) => {
+      checkRunCommand(command);
+      return tx.savepoint(() => model.runs.apply(tx, namespaceId, withCallerTrace(command)));
     },
   };
 }

@@ -8,7 +8,7 @@ import type { BatchChild } from "../../models/events/results/batch-rows.ts";
 import type { FailurePolicy, Topic } from "../../models/events/topics/topic.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { BatchReadContext } from "./batch-queries.ts";
-import { readBatchChildrenPage, readBatchInfo } from "./batch-queries.ts";
+import { readBatchChildrenPage, readBatchesPage, readBatchInfo } from "./batch-queries.ts";
 import type {
   DeliveryTopic,
   EncodedBatchOptions,
@@ -56,7 +56,13 @@ import type {
   WorkHandler,
   WorkOptions,
 } from "./events-api.ts";
-import type { BatchChildrenQuery, BatchInfo, ResultOptions } from "./results-api.ts";
+import type {
+  BatchChildrenQuery,
+  BatchQuery,
+  BatchSummary,
+  BatchInfo,
+  ResultOptions,
+} from "./results-api.ts";
 import type { RetentionOptions, RetentionResult } from "./retention-api.ts";
 import { GLOBAL_TOPIC_NAMESPACE_ID, topicRef } from "../../models/events/messages/topic-ref.ts";
 import type { WithTopicRef, TopicRef } from "../../models/events/messages/topic-ref.ts";
@@ -75,6 +81,7 @@ import type { BlockedKey, BlockedKeysQuery } from "./key-order-api.ts";
 import { toEncodedSubscribeRequest, createEncodedSubscription } from "./encoded-subscription.ts";
 import { SharedEventServices } from "./shared-event-services.ts";
 import type { EventsServiceOptions } from "./shared-event-services.ts";
+import { RunsService } from "./runs-service.ts";
 
 /** The namespace and the visible topics that an events service is restricted to. */
 export interface NamespaceEventsOptions {
@@ -101,7 +108,7 @@ export interface NamespaceEventsApi
 }
 
 /** The event operations of one namespace on the local shard. */
-export class EventsService implements NamespaceEventsApi {
+export class EventsService extends RunsService implements NamespaceEventsApi {
   readonly scope: NamespaceEventsOptions;
   readonly #model: EventsModel;
   readonly #clock: Clock;
@@ -113,15 +120,17 @@ export class EventsService implements NamespaceEventsApi {
   private constructor(scope: NamespaceEventsOptions) {
     const { parts, namespaceId, isVisible } = scope;
     const { model, clock } = parts.options;
+    const idWhileOpen = (): number => {
+      if (parts.isClosed) throw new CronosError("CLOSED", "Database is closed");
+      return namespaceId();
+    };
+    super(parts, idWhileOpen);
     this.scope = scope;
     this.#model = model;
     this.#clock = clock;
     this.#parts = parts;
     this.#isVisible = isVisible;
-    this.#namespaceId = () => {
-      if (parts.isClosed) throw new CronosError("CLOSED", "Database is closed");
-      return namespaceId();
-    };
+    this.#namespaceId = idWhileOpen;
   }
 
   /** Creates the shared state and returns the service for the namespace "global". */
@@ -209,6 +218,10 @@ export class EventsService implements NamespaceEventsApi {
 
   async getBatch(id: string): Promise<BatchInfo | undefined> {
     return readBatchInfo(this.#batchView(), id);
+  }
+
+  async listBatches(query: BatchQuery = {}): Promise<Page<BatchSummary>> {
+    return readBatchesPage(this.#batchView(), query);
   }
 
   async listBatchChildren(query: BatchChildrenQuery): Promise<Page<BatchChild>> {

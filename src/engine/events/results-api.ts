@@ -43,6 +43,14 @@ export interface BatchInfo extends BatchState {
   readonly join: { readonly topic: string; readonly id: string };
 }
 
+/** A batch in a listing. */
+export interface BatchSummary extends BatchInfo {
+  readonly id: string;
+}
+
+/** Which page of batches to list. */
+export type BatchQuery = Omit<BatchChildrenQuery, "id">;
+
 /** Which children of a batch to list. */
 export interface BatchChildrenQuery {
   readonly id: string;
@@ -66,6 +74,8 @@ export interface ResultsApi {
   setFailurePolicy(topic: string, policy: FailurePolicy): Promise<void>;
   /** Returns the counts of a batch; undefined if it is unknown or has expired. */
   getBatch(id: string): Promise<BatchInfo | undefined>;
+  /** Lists batches, newest first. A page can be short although `next` is set. */
+  listBatches(query?: BatchQuery): Promise<Page<BatchSummary>>;
   /** Lists the children of a batch in their original order. NOT_FOUND for an unknown batch. */
   listBatchChildren(query: BatchChildrenQuery): Promise<Page<BatchChild>>;
 }

@@ -39,7 +39,7 @@ export class EventResultsService {
     return awaitResult(this.#clock, options, async (waitMs) => {
       let found = find();
       if (waitMs > 0 && found !== undefined && !isResultFinalOrUpdated(found.value, options)) {
-        await this.#changeOf(found.place, waitMs, options.signal);
+        await this.changeOf(found.place, waitMs, options.signal);
         found = find();
       }
       await this.#shard.tipDurable();
@@ -70,7 +70,8 @@ export class EventResultsService {
     });
   }
 
-  async #changeOf(
+  /** Waits until the event may have changed, or the time is up. */
+  async changeOf(
     location: EventLocation,
     waitMs: number,
     signal: AbortSignal | undefined,

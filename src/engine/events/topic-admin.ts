@@ -13,6 +13,7 @@ import type { Topic } from "../../models/events/topics/topic.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { PartitionInfo, SchedulerStatus, TopicInfo, TopicSettings } from "./events-api.ts";
 import type { DeliveryLagStats } from "./delivery-lag-stats.ts";
+import { WORKFLOW_TOPIC_PREFIX } from "../../models/events/run-data/run-types.ts";
 
 /** The maximum number of topic names searched for a typo suggestion. */
 const COMPARED_MAX = 1000;
@@ -82,6 +83,8 @@ export class TopicAdmin {
     const name = topicRefName(ref);
     // Short names such as "t1" and "s1" all look similar, so they get no hint.
     if (name.length < HINT_LETTERS_MIN) return undefined;
+    // Starters and workers of a workflow take its name from the same definition.
+    if (name.startsWith(WORKFLOW_TOPIC_PREFIX)) return undefined;
     const nearest = nearestName(name, this.#typoCandidates(ref, isVisible));
     if (nearest === undefined) return undefined;
     return `Topic ${name} has no events yet: did you mean ${nearest}?`;

@@ -14,6 +14,7 @@ import type { ZMapApi } from "../keys/zmap-api.ts";
 import type { SeriesInput, SeriesWriteOptions } from "../series/statements/series-api.ts";
 import type { TransactionJobs } from "./jobs-api.ts";
 import type { TransactionWorkflows } from "./workflows-api.ts";
+import type { RunCommand } from "../../models/events/run-data/run-requests.ts";
 
 /**
  * Event operations in an async transaction. They are validated immediately but applied at commit,
@@ -37,6 +38,8 @@ export interface RemoteTransactionEvents {
   nack(delivery: DeliveryRef, error?: string, options?: NackOptions): Promise<void>;
   /** Like EventDelivery.postpone(), but takes effect only if the transaction commits. */
   postpone(delivery: DeliveryRef, delayMs: number): Promise<void>;
+  /** Changes a workflow run. This is a low-level operation: applications use `tx.workflows`. */
+  changeRun(command: RunCommand): Promise<void>;
 }
 
 /** A time series database in an async transaction. */
@@ -75,9 +78,11 @@ export interface RemoteTransaction {
   ): Omit<BucketApi<T>, "watch">;
   /** The time series database with this name. */
   series(database: string): RemoteTransactionSeries;
+  /** Returns the same transaction, with this namespace as its default. */
+  namespace(name: string): this;
 }
 
 /** The members that jobs/ adds on top of the engine's and the client's implementations. */
 export type JobApiMemberNames = "jobs" | "workflows" | "jobsIn" | "workflowsIn";
 
-export type AsyncTransactionWithoutJobs = Omit<RemoteTransaction, JobApiMemberNames>;
+export type AsyncTransactionWithoutJobs = Omit<RemoteTransaction, JobApiMemberNames | "namespace">;

@@ -46,6 +46,8 @@ export interface TransactionScope {
   bucket<T extends object = AnyDocument>(name: string, namespace?: string): BucketScope<T>;
   /** The time series database with this name. */
   series(database: string): SeriesScope;
+  /** Returns the same transaction, with this namespace as its default. */
+  namespace(name: string): this;
 }
 
 /** The data in a namespace. Calls throw NOT_FOUND while the namespace does not exist. */
@@ -58,6 +60,8 @@ export interface Namespace {
   readonly workflows: WorkflowsApi;
   /** Returns a bucket of documents. The first write creates it. */
   bucket<T extends object = AnyDocument>(name: string): BucketApi<T>;
+  /** Like Database.transact(), with this namespace as the default of `tx`. */
+  readonly transact: Database["transact"];
 }
 
 /** An open database, as open() and connect() return it. */
@@ -103,8 +107,8 @@ export interface Database {
   close(): Promise<void>;
 }
 
-export type SyncTransactionWithoutJobs = Omit<TransactionScope, JobApiMemberNames>;
-export type NamespaceWithoutJobs = Omit<Namespace, JobApiMemberNames>;
+export type SyncTransactionWithoutJobs = Omit<TransactionScope, JobApiMemberNames | "namespace">;
+export type NamespaceWithoutJobs = Omit<Namespace, JobApiMemberNames | "transact">;
 
 /**
  * The part of Database that the engine implements. It has no jobs and only synchronous

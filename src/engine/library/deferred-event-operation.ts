@@ -4,10 +4,12 @@ import type { AnyEventInput, EventSelector, PublishOptions } from "../events/eve
 import type { EventsScope } from "../events/events-scope-api.ts";
 import type { BatchInput } from "../events/results-api.ts";
 import type { DeliveryOutcome } from "../../models/events/deliveries/delivery-outcome-writer.ts";
+import type { RunCommand } from "../../models/events/run-data/run-requests.ts";
 
 export type DeferredEventOperation =
   | { readonly kind: "publish"; readonly event: AnyEventInput; readonly options: PublishOptions }
   | { readonly kind: "batch"; readonly batch: BatchInput }
+  | { readonly kind: "run"; readonly command: RunCommand }
   | { readonly kind: "cancel"; readonly selector: EventSelector }
   | { readonly kind: "reschedule"; readonly selector: EventSelector; readonly at: number }
   | { readonly kind: "settle"; readonly deliveryId: string; readonly outcome: DeliveryOutcome };
@@ -21,6 +23,8 @@ export function applyDeferredEventOperation(
       return events.publish(change.event, change.options);
     case "batch":
       return events.startBatch(change.batch);
+    case "run":
+      return events.changeRun(change.command);
     case "cancel":
       return events.cancel(change.selector);
     case "reschedule":

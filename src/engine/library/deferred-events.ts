@@ -11,6 +11,9 @@ import type { DeliveryRef } from "../events/events-scope-api.ts";
 import { ackOutcome, nackOutcome } from "../events/nack-options.ts";
 import type { RemoteTransactionEvents } from "./async-transaction-api.ts";
 import type { DeferredEventOperation } from "./deferred-event-operation.ts";
+import type { RunCommand } from "../../models/events/run-data/run-requests.ts";
+import { checkRunCommand } from "../events/run-request-shapes.ts";
+import { withCallerTrace } from "../events/run-trace.ts";
 
 /** The approximate storage overhead of an event, excluding its payload. */
 const EVENT_ROWS_BYTES = 512;
@@ -56,6 +59,14 @@ export function createDeferredEventsApi(deps: DeferredEventsDependencies): Remot
     nack: async (delivery, error, options) => settle(delivery, nackOutcome(error, options)),
     postpone: (delivery, delayMs) => {
       return settle(delivery, { ok: false, error: "", delayMs, isPostponed: true });
+    },
+    changeRun: async (given) => {
+      checkRunCommand(given);
+      const json = JSON.stringify({ ...withCallerTrace(given), isDeferred: true });
+      await defer(
+        { kind: "run", command: JSON.parse(json) as RunCommand },
+        Buffer.byteLength(json),
+      );
     },
   };
 }

@@ -22,6 +22,14 @@ export interface StandardSchema<Value> {
   };
 }
 
+/** Lets TypeScript infer the type that a schema accepts. Every schema matches it. */
+export interface SchemaWithInput<Given> {
+  readonly "~standard": {
+    readonly validate: unknown;
+    readonly types?: { readonly input: Given } | object | undefined;
+  };
+}
+
 /** The result of a validation. */
 export type SchemaResult<Value> =
   | { readonly value: Value; readonly issues?: undefined }
@@ -34,16 +42,16 @@ export interface SchemaIssue {
 }
 
 /** Options of defineJob(). */
-export interface JobOptions<In> extends FailurePolicy {
+export interface JobOptions<In, Given = never> extends FailurePolicy {
   /** Validates the data when a job is added, and again before its handler runs. */
-  readonly schema?: StandardSchema<In> | undefined;
+  readonly schema?: (StandardSchema<In> & SchemaWithInput<Given>) | undefined;
 }
 
-/** A type of job, as defineJob() returns it. */
-export interface Job<In, Out = void> extends JobOptions<In> {
+/** A type of job, as defineJob() returns it. `Given` is the input type of its schema. */
+export interface Job<In, Out = void, Given = never> extends JobOptions<In, Given> {
   readonly topic: string;
   /** Describes one job for batch(). */
-  call(data: In, options?: CallOptions): JobCall<Out>;
+  call(data: In | Given, options?: CallOptions): JobCall<Out>;
 }
 
 /** Options of one job. */
@@ -81,6 +89,26 @@ export interface BatchOptions<Out> extends Pick<BatchInput, "onFailure"> {
   readonly then: JobCall<Out>;
 }
 
+/** Options of stream(). */
+export interface OutputStreamOptions {
+  /** The name of the stream. Default: "default". */
+  readonly name?: string | undefined;
+  /** Continue after the chunk with this cursor. */
+  readonly after?: string | undefined;
+  readonly signal?: AbortSignal | undefined;
+}
+
+/** A value that a job or a step has written to a stream. */
+export interface OutputChunk {
+  readonly cursor: string;
+  readonly step?: string;
+  /** How often the run had restarted. A step with the same name is then another step. */
+  readonly restarts?: number;
+  /** A higher number means that the job or step began again, and replaces its earlier output. */
+  readonly attempt: number;
+  readonly chunk: Json;
+}
+
 /** Refers to a job or a workflow run. It holds no resources. */
 export interface Handle<Out> {
   readonly id: string;
@@ -88,6 +116,8 @@ export interface Handle<Out> {
   result(options?: { readonly signal?: AbortSignal | undefined }): Promise<Out>;
   /** Yields the latest progress report whenever there is a new one, until the job ends. */
   progress(options?: { readonly signal?: AbortSignal | undefined }): AsyncIterable<Json>;
+  /** Yields everything that was and will be written to a stream, until the job or run ends. */
+  stream(options?: OutputStreamOptions): AsyncIterable<OutputChunk>;
   /** Cancels the job. Returns false if it has already ended. */
   cancel(): Promise<boolean>;
 }
@@ -100,6 +130,8 @@ export interface ChildResult extends Omit<BatchChild, "result"> {
 /** One attempt of a job. */
 export interface Run {
   readonly id: string;
+  /** The name of the worker's namespace. */
+  readonly namespace: string;
   /** The attempt number, starting at 1. */
   readonly attempt: number;
   readonly isLastAttempt: boolean;
@@ -109,6 +141,8 @@ export interface Run {
   readonly event: EventDelivery;
   /** Stores a progress report of up to 16 KiB. It is dropped if the database is unreachable. */
   progress(value: Json): Promise<void>;
+  /** Appends up to 1 MiB to a durable stream. Writes keep their order, even if not awaited. */
+  write(chunk: Json, stream?: string): Promise<void>;
   /**
    * Yields the batch's children in their original order if this is a join job, otherwise nothing.
    */
@@ -134,7 +168,11 @@ export type WorkManyResults<Out> = readonly (Out | Error)[] | void;
 /** Jobs in a synchronous transaction. Use their handles after the commit. */
 export interface JobsScope {
   /** Like JobsApi.add(), but atomic with the transaction. */
-  add<In, Out>(job: Job<In, Out>, data: NoInfer<In>, options?: AddOptions): Handle<Out>;
+  add<In, Out, Given = never>(
+    job: Job<In, Out, Given>,
+    data: NoInfer<In | Given>,
+    options?: AddOptions,
+  ): Handle<Out>;
   /** Like JobsApi.batch(), but atomic with the transaction. */
   batch<Out>(id: string, children: readonly JobCall[], options: BatchOptions<Out>): Handle<Out>;
 }
@@ -142,7 +180,11 @@ export interface JobsScope {
 /** Jobs in an async transaction. Use their handles after the commit. */
 export interface TransactionJobs {
   /** Adds a job. Its data is stored as JSON. */
-  add<In, Out>(job: Job<In, Out>, data: NoInfer<In>, options?: AddOptions): Promise<Handle<Out>>;
+  add<In, Out, Given = never>(
+    job: Job<In, Out, Given>,
+    data: NoInfer<In | Given>,
+    options?: AddOptions,
+  ): Promise<Handle<Out>>;
   /**
    * Adds up to 100,000 jobs and their join, all or none, and returns the handle of the join. Adds
    * nothing if a batch with this id exists.

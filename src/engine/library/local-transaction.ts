@@ -176,5 +176,6 @@ function queuedEvents({ conversation, namespace, enqueue }: Target): RemoteTrans
     ack: queue("ack"),
     nack: queue("nack"),
     postpone: queue("postpone"),
+    changeRun: queue("changeRun"),
   };
 }

@@ -4,6 +4,7 @@
  *
  *   keys, ordered maps, documents   every operation, by the rows that it writes (row-changes.ts)
  *   events                          every publish, schedule run and move (topic-usage-meter.ts)
+ *   workflow runs and output        counted as rows, but checked only for new work
  *   points                          before a write, by the last measurement (point-bytes.ts)
  *   series                          whenever a series is created
  *
@@ -136,7 +137,7 @@ export class QuotaEnforcer {
     this.#followNamespaces();
     use.topics.count();
     if (limit === "pendingEvents") return use.topics.pending + subject.elsewhere.pendingEvents;
-    use.rows?.begin();
+    measureRows(use);
     return storageOf(use);
   }
 
@@ -145,8 +146,8 @@ export class QuotaEnforcer {
     const use = this.#uses.get(subject);
     if (use?.rows === undefined) return 0;
     this.#followNamespaces();
-    use.rows.begin();
     if (use.topics.isStale) use.topics.count();
+    measureRows(use);
     return use.rows.bytes + use.topics.bytes;
   }
 
@@ -175,7 +176,10 @@ export class QuotaEnforcer {
     const known = this.#uses.get(subject);
     const topics = known?.topics ?? new TopicUsageMeter(this.#deps, subject.name);
     if (subject.max.storageBytes === undefined) return { subject, topics, rows: undefined };
-    return { subject, topics, rows: known?.rows ?? new RowStorageMeter(shard, subject.name) };
+    const rows = known?.rows ?? new RowStorageMeter(shard, subject.name);
+    topics.count();
+    rows.setRunTopics(topics.runTopics);
+    return { subject, topics, rows };
   }
 
   #newOwners(): QuotaOwnerCache<NamespaceUse> {
@@ -205,7 +209,8 @@ export class QuotaEnforcer {
     for (const [{ rows }, change] of changes) rows?.add(change);
   }
 
-  #checkEvents({ view, namespaceId, pending, bytes, isMoved = false }: PublishQuotaUsage): void {
+  #checkEvents(usage: PublishQuotaUsage): void {
+    const { view, namespaceId, pending, bytes, isMoved = false, runBytes = 0 } = usage;
     this.#followNamespaces();
     // If the running operation has created or moved a namespace, resolve the path in its view
     // instead of the cache.
@@ -219,7 +224,7 @@ export class QuotaEnforcer {
       const max = (subject.max.pendingEvents ?? Infinity) - subject.elsewhere.pendingEvents;
       if (pending > 0 && (topics.pending > max || topics.isStale || tree)) topics.count(tree);
       if (pending > 0 && topics.pending > max) throw subject.refuse("pendingEvents");
-      if (!isMoved) this.#checkStorage(use, 0, tree);
+      if (!isMoved) this.#checkStorage(use, runBytes, tree);
     }
   }
 
@@ -228,6 +233,7 @@ export class QuotaEnforcer {
     const max = subject.max.storageBytes ?? Infinity;
     rows?.begin();
     if (topics.isStale || storageOf(use) + rowBytes > max) topics.count(tree);
+    measureRows(use);
     if (storageOf(use) + rowBytes > max) throw subject.refuse("storageBytes");
   }
 
@@ -265,6 +271,11 @@ export class QuotaEnforcer {
       return false;
     }
   }
+}
+
+function measureRows({ rows, topics }: NamespaceUse): void {
+  rows?.setRunTopics(topics.runTopics);
+  rows?.begin();
 }
 
 function storageOf({ subject, rows, topics }: NamespaceUse): number {

@@ -1,5 +1,5 @@
 /**
- * Measures the size of the keys, ordered maps and documents in a namespace and its descendants. The
+ * Measures the size of the keys, maps, documents and runs in a namespace and its descendants. The
  * rows are scanned once, in steps; after that, each operation reports its size change. They are
  * rescanned only after an operation whose change is unknown, such as deleting a large range.
  *
@@ -9,6 +9,7 @@
  * the sum, and any other change is seen when the scan gets there. So no snapshot has to pin disk
  * space.
  */
+import { isDeepStrictEqual } from "node:util";
 import { isCronosError } from "../../base/errors.ts";
 import type { Key } from "../../base/key.ts";
 import { readBucketTotals } from "../../models/documents/bucket-totals.ts";
@@ -27,6 +28,8 @@ import type { Shard } from "../../shard/shard.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { StorageUsageDelta } from "./row-changes.ts";
 import { bucketAndIndexIds } from "./row-owners.ts";
+import { encodeKeyU32 } from "../../base/key.ts";
+import { workflowRowPrefix } from "../../models/events/topics/rows.ts";
 
 /** The maximum rows and bytes that one scan step reads. Either takes about a millisecond. */
 const STEP_ROWS = 1_000;
@@ -55,6 +58,7 @@ export class RowStorageMeter {
   readonly #shard: Pick<Shard, "tip">;
   readonly #path: string;
   #isStale = true;
+  #runTopics: ReadonlySet<number> = new Set();
   #reading: Reading | undefined;
 
   constructor(shard: Pick<Shard, "tip">, path: string) {
@@ -68,6 +72,16 @@ export class RowStorageMeter {
 
   measureAgain(): void {
     this.#isStale = true;
+  }
+
+  /**
+   * Sets the ids of this shard's topics that have run rows. A change causes a rescan, because a
+   * topic is not in the catalog while its rows are deleted, or copied from another shard.
+   */
+  setRunTopics(topics: ReadonlySet<number>): void {
+    if (topics === this.#runTopics) return;
+    this.#isStale ||= !isDeepStrictEqual(topics, this.#runTopics);
+    this.#runTopics = topics;
   }
 
   /** Runs the first step of a due scan immediately. A small namespace needs only that step. */
@@ -93,7 +107,8 @@ export class RowStorageMeter {
   step(): void {
     const { tip } = this.#shard;
     if (this.#reading === undefined) {
-      this.#reading = { parts: meteredRangesOf(tip, this.#path), next: "", bytes: 0 };
+      const parts = meteredRangesOf(tip, this.#path, this.#runTopics);
+      this.#reading = { parts, next: "", bytes: 0 };
       this.#isStale = false;
     }
     const reading = this.#reading;
@@ -106,8 +121,14 @@ export class RowStorageMeter {
   }
 }
 
-function meteredRangesOf(view: ReadView, path: string): MeteredRange[] {
-  const parts: MeteredRange[] = [];
+function meteredRangesOf(
+  view: ReadView,
+  path: string,
+  runTopics: Iterable<number>,
+): MeteredRange[] {
+  const parts: MeteredRange[] = Array.from(runTopics, (id) =>
+    rowRangeOfPrefix(workflowRowPrefix + encodeKeyU32(id)),
+  );
   for (const [first, last] of subtreeNamespaceIds(view, path).flatMap(
     namespaceAndDatabaseIdRanges,
   )) {

@@ -23,7 +23,8 @@ export class StorageUsageDelta {
   /** True if the operation changes more than `rows` lists. */
   isIncomplete = false;
   /**
-   * The size change excluding index entries, so that an index build can always finish once started.
+   * The size change excluding index entries and workflow runs, so that an index build or a run can
+   * always finish once started.
    */
   ownBytes = 0;
   /** True if the operation creates a bucket or an index. */
@@ -58,7 +59,7 @@ export function computeStorageUsageDeltas<Owner>(
     for (const change of touched.changesOf(own)) {
       change.rows.push([key, next - old]);
       change.bytes += next - old;
-      if (kind !== "entry") change.ownBytes += next - old;
+      if (kind !== "entry" && kind !== "run") change.ownBytes += next - old;
     }
   }
   return touched.changes;

@@ -27,12 +27,14 @@ import {
 import { ZMapKeyspace } from "../../models/zmap/rows.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { NamespacesService } from "../keys/namespaces-service.ts";
+import { workflowRowPrefix } from "../../models/events/topics/rows.ts";
+import type { EventsModel } from "../../models/events/events-model.ts";
 
 /**
  * "data" rows hold keys and ordered maps, "entry" rows hold index entries, and "bucket" and
- * "namespace" rows are definitions.
+ * "namespace" rows are definitions. "run" rows hold workflow runs and output, under a topic id.
  */
-export type QuotaRowKind = "data" | "document" | "entry" | "bucket" | "namespace";
+export type QuotaRowKind = "data" | "document" | "entry" | "run" | "bucket" | "namespace";
 
 const ID_BYTES = 4;
 const withoutId = (head: Key): Key => head.slice(0, -ID_BYTES);
@@ -44,6 +46,7 @@ const kinds: ReadonlyMap<Key, QuotaRowKind> = new Map([
   [withoutId(documentRowPrefix(0)), "document"],
   [withoutId(indexEntryPrefix(0)), "entry"],
   [withoutId(vectorRowPrefix(0)), "entry"],
+  [workflowRowPrefix, "run"],
   [bucketDefinitionRange().start, "bucket"],
   [withoutId(childNamespacesRange(0).start), "namespace"],
 ] as const);
@@ -65,6 +68,7 @@ export function bucketAndIndexIds(key: Key, value: Uint8Array): readonly number[
 export interface QuotaOwnerCacheDependencies {
   readonly shard: Pick<Shard, "tip">;
   readonly namespaces: Pick<NamespacesService, "pathOf">;
+  readonly model?: Pick<EventsModel, "catalog">;
 }
 
 /**
@@ -91,6 +95,10 @@ export class QuotaOwnerCache<Owner> {
   /** Returns the namespaces whose quotas the row counts towards. `kind` must not be "namespace". */
   ofRow(key: Key, kind: QuotaRowKind): readonly Owner[] {
     const id = readKeyU32(key, key.startsWith(zmapPrefix) ? zmapPrefix.length : 2);
+    if (kind === "run") {
+      const topic = this.#deps.model?.catalog.byId(id);
+      return topic === undefined ? [] : this.ofNamespace(topic.namespaceId);
+    }
     const isInBucket = kind === "document" || kind === "entry";
     const namespaceId = isInBucket ? this.#knownBuckets().get(id) : id;
     return namespaceId === undefined ? [] : this.ofNamespace(namespaceId);

@@ -30,6 +30,8 @@ export interface TopicUsageMeterDependencies {
 export class TopicUsageMeter {
   pending = 0;
   bytes = 0;
+  /** The ids of the topics that have rows of runs or output on this shard. */
+  runTopics: ReadonlySet<number> = new Set();
   readonly #deps: TopicUsageMeterDependencies;
   readonly #path: string;
   #countedAt = -Infinity;
@@ -57,12 +59,14 @@ export class TopicUsageMeter {
     let pending = 0;
     let bytes = 0;
     let work = 0;
+    const runTopics = new Set<number>();
     for (const id of subtreeNamespaceIds(tree, this.#path)) {
       work += NAMESPACE_PARTITIONS;
       const topics = namespaceAndDatabaseIds(id).flatMap((each) => [
         ...model.catalog.topicsIn(each),
       ]);
-      for (const { partitions } of topics) {
+      for (const { id: topicId, jobs, away, partitions } of topics) {
+        if (jobs.hasRunRows === true && away === undefined) runTopics.add(topicId);
         work += partitions.length;
         for (const partition of partitions) {
           pending += partition.pending;
@@ -72,6 +76,7 @@ export class TopicUsageMeter {
     }
     this.pending = pending;
     this.bytes = bytes;
+    this.runTopics = runTopics;
     this.#countedAt = now;
     this.#cooldownMs = work <= FEW_PARTITIONS ? 0 : work / PARTITIONS_PER_MS;
   }

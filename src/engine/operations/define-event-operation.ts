@@ -18,10 +18,11 @@ import type { OperationArguments, OperationDefinition } from "./operation.ts";
  * (sharding/topics/meta-shard-event-router.ts).
  *
  *   topic    on the shard of its topic
+ *   run      likewise, but without `merge` a divided topic is first consolidated
  *   meta     on the meta shard
  *   custom   the router has a method for it
  */
-export type EventOperationRouting = "topic" | "meta" | "custom";
+export type EventOperationRouting = "topic" | "run" | "meta" | "custom";
 
 /** How the results from the shards of a divided topic are combined (divided-topic.ts). */
 export type ShardResultMergeStrategy = "first" | "sum" | "topic" | "group" | "custom";

@@ -22,7 +22,12 @@ import type {
   WorkOptions,
 } from "../events/events-api.ts";
 import type { BlockedKeysQuery } from "../events/key-order-api.ts";
-import type { BatchChildrenQuery, BatchInput, ResultOptions } from "../events/results-api.ts";
+import type {
+  BatchChildrenQuery,
+  BatchQuery,
+  BatchInput,
+  ResultOptions,
+} from "../events/results-api.ts";
 import type { RetentionOptions } from "../events/retention-api.ts";
 import {
   objectWithFields,
@@ -275,3 +280,10 @@ export const batchChildrenQueryShape = objectWithFields<BatchChildrenQuery>({
   limit: page.limit,
   after: page.after,
 });
+
+export const batchQueryShape = optional(
+  objectWithFields<BatchQuery>({
+    limit: page.limit,
+    after: page.after,
+  }),
+);

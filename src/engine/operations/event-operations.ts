@@ -42,6 +42,8 @@ import type {
 } from "./define-event-operation.ts";
 import { readUnvalidatedField, parseCommandRule } from "./operation.ts";
 import type { OperationArguments } from "./operation.ts";
+import { runOperations } from "./run-operations.ts";
+import { runCommandShape } from "../events/run-request-shapes.ts";
 
 const readRule = (command: string) => parseCommandRule(`${command} read event slow observe`);
 const writeRule = (command: string) => parseCommandRule(`${command} write event slow`);
@@ -194,6 +196,10 @@ const results = {
   getBatch: defineEventOperation(readRule("getbatch"), extractNoTopics, {
     ...custom,
     takes: defineCallSignature({ id: textShape }),
+  }),
+  listBatches: defineEventOperation(readRule("listbatches"), extractNoTopics, {
+    ...custom,
+    takes: defineCallSignature({ query: shapes.batchQueryShape }),
   }),
   listBatchChildren: defineEventOperation(readRule("listbatchchildren"), extractNoTopics, {
     ...custom,
@@ -391,6 +397,7 @@ const groups = {
 export const libraryEventOperations = {
   ...events,
   ...results,
+  ...runOperations,
   ...deadLetters,
   ...schedules,
   ...topics,
@@ -470,7 +477,7 @@ export function eventOperationByName(name: string): EventOperation {
 /** The operations that are not RESP commands, keyed by their names in ACL rules. */
 export const eventOperationsByAclName: ReadonlyMap<string, EventOperation> = new Map(
   Object.values(eventOperations)
-    .filter(({ rule }) => !rule.command.includes("."))
+    .filter(({ rule }) => !rule.command.startsWith("event."))
     .map((operation) => [operation.rule.command, operation]),
 );
 
@@ -497,6 +504,7 @@ export const remoteTxEventCallSignatures: CallSignatures<
     options: optional(nackOptionsShape),
   }),
   postpone: defineCallSignature({ delivery: shapes.deliveryOrIdShape, delayMs: numberShape }),
+  changeRun: defineCallSignature({ command: runCommandShape }),
 };
 
 export const txEventCallSignatures: CallSignatures<EventsScope> = {

@@ -78,6 +78,7 @@ export function createEventsModel(
     wheelSize: settings.wheelSize,
     creditsMax: settings.maxCredits,
     marks,
+    olderNode: leading?.olderNode,
     unreachedBytesMax: leading && UNREACHED_BYTES_MAX,
     isMeta: () => (readShardIdentity(shard.tip)?.shard ?? META_SHARD) === META_SHARD,
   });

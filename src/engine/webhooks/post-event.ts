@@ -9,6 +9,7 @@ import type { EventDelivery } from "../events/events-api.ts";
 import { stableWebhookMessageId, buildSignatureHeaders } from "./signature.ts";
 import { postWithTraceContext } from "./traced-post.ts";
 import type { WebhookSender, WebhookHttpResponse, WebhookRow } from "./webhook.ts";
+import { RESULT_BYTES_MAX } from "../../models/events/results/result-row.ts";
 
 /** The longest wait that a receiver can ask for. */
 const RETRY_AFTER_MS_MAX = 3_600_000;
@@ -29,12 +30,12 @@ export interface WebhookDeliveryContext {
 
 /**
  * Posts the event. On a 2xx response the worker acknowledges it; otherwise it is rejected or
- * postponed.
+ * postponed. Returns the result to store.
  */
 export async function postEventToWebhook(
   event: EventDelivery,
   posting: WebhookDeliveryContext,
-): Promise<void> {
+): Promise<string | void> {
   const { namespace, group, row, outbound, clock } = posting;
   const { topic, id, at, meta, createdAt, attempt, partition, offset, signal } = event;
   const bytes = Buffer.from(event.payload);
@@ -52,9 +53,10 @@ export async function postEventToWebhook(
   let status: number | undefined;
   let delayMs: number | undefined;
   try {
-    const post = { url: new URL(row.url), headers, body, timeoutMs, signal };
+    const resultBytesMax = row.storeResult === true ? RESULT_BYTES_MAX : undefined;
+    const post = { url: new URL(row.url), headers, body, timeoutMs, signal, resultBytesMax };
     const answer = await postWithTraceContext(outbound, post, meta);
-    if (answer.status >= 200 && answer.status < 300) return;
+    if (answer.status >= 200 && answer.status < 300) return resultOf(answer, event, posting);
     status = answer.status;
     error = errorOf(answer);
     delayMs = parseRetryAfter(answer, clock.now());
@@ -75,6 +77,20 @@ export async function postEventToWebhook(
   } else {
     await event.nack(error, delayMs === undefined ? {} : { delayMs });
   }
+}
+
+/** A body that cannot be stored fails the event at once, since a retry would repeat its work. */
+async function resultOf(
+  { body }: WebhookHttpResponse,
+  event: EventDelivery,
+  posting: WebhookDeliveryContext,
+): Promise<string | void> {
+  if (body === undefined || body.length === 0) return undefined;
+  if (body.length <= RESULT_BYTES_MAX && isUtf8(body)) return body.toString();
+  const error = `With storeResult, the response must be UTF-8 text of at most ${RESULT_BYTES_MAX} bytes`;
+  posting.onFailure(error);
+  await event.nack(error, { final: true });
+  return undefined;
 }
 
 function errorOf({ status, text }: WebhookHttpResponse): string {

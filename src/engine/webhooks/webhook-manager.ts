@@ -217,6 +217,7 @@ export class WebhookManager {
         concurrency: request.concurrency ?? defaults.concurrency,
         timeoutMs: request.timeoutMs ?? defaults.timeoutMs,
         headers: request.headers,
+        storeResult: request.storeResult,
         user: request.user,
       };
       tx.put(webhookRowKey(topic.id, group.name), encodeJsonRowValue(row));
@@ -277,6 +278,7 @@ export class WebhookManager {
       url: redactUrlSecrets(url),
       concurrency,
       timeoutMs,
+      ...(row.storeResult && { storeResult: true }),
       ...(row.headers && { headerNames: Object.keys(row.headers) }),
       user: user && Buffer.from(user, "latin1").toString("utf8"),
       status: refusal === undefined ? "running" : `stopped: ${refusal}`,
@@ -340,7 +342,10 @@ export class WebhookManager {
     };
     const { concurrency } = row;
     const options = { topic: group.topic.name, group: group.name, concurrency, onFailure() {} };
-    const worker = eventsOf(namespace).work(options, (event) => postEventToWebhook(event, posting));
+    const worker = eventsOf(namespace).work(
+      { ...options, storeResults: row.storeResult === true },
+      (event) => postEventToWebhook(event, posting),
+    );
     worker.done.catch((error: unknown) => this.#warn(group, `has ended: ${String(error)}`));
     return worker;
   }

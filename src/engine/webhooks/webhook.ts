@@ -12,6 +12,7 @@ export interface WebhookDefinitionInput {
   readonly secret?: string | undefined;
   readonly concurrency?: number | undefined;
   readonly timeoutMs?: number | undefined;
+  readonly storeResult?: boolean | undefined;
   readonly headers?: Readonly<Record<string, string>> | undefined;
 }
 
@@ -26,6 +27,8 @@ export interface WebhookRow {
   readonly concurrency: number;
   readonly timeoutMs: number;
   readonly headers?: Readonly<Record<string, string>> | undefined;
+  /** Whether the body of a successful response becomes the event's result. */
+  readonly storeResult?: boolean | undefined;
   /** Set after a 410 response. Nothing is posted until the webhook is set again. */
   readonly gone?: true;
   /** The user that the webhook runs as, as a binary string. If absent, it runs as the server. */
@@ -49,12 +52,16 @@ export interface WebhookHttpRequest {
   readonly body: Buffer;
   readonly timeoutMs: number;
   readonly signal: AbortSignal;
+  /** If given, the body of a successful response is read until it ends or exceeds this size. */
+  readonly resultBytesMax?: number | undefined;
 }
 
 export interface WebhookHttpResponse {
   readonly status: number;
   /** The beginning of the response body. */
   readonly text: string;
+  /** The body that `resultBytesMax` asked for. */
+  readonly body?: Buffer;
   readonly retryAfter: string | undefined;
 }
 

@@ -1,0 +1,127 @@
+/** Implements RunsApi for the topics of one namespace on this shard. */
+import { topicRef } from "../../models/events/messages/topic-ref.ts";
+import type { OutputPage, RunReads } from "../../models/events/runs/run-reader.ts";
+import type { RunCommand, RunWrites } from "../../models/events/run-data/run-requests.ts";
+import { awaitOutput, hasOutputOrEnded } from "./await-result.ts";
+import { checkRunRequest } from "./run-request-shapes.ts";
+import { withCallerTrace } from "./run-trace.ts";
+import type { RunsApi } from "./runs-api.ts";
+import type { SharedEventServices } from "./shared-event-services.ts";
+import { must } from "../../base/assert.ts";
+
+type RequestOf<Name extends keyof RunsApi> = Parameters<RunsApi[Name]>[0];
+
+export class RunsService implements RunsApi {
+  readonly #parts: SharedEventServices;
+  readonly #namespaceId: () => number;
+
+  /** `namespaceId` throws once the database is closed or the namespace is removed. */
+  constructor(parts: SharedEventServices, namespaceId: () => number) {
+    this.#parts = parts;
+    this.#namespaceId = namespaceId;
+  }
+
+  startRun(request: RequestOf<"startRun">) {
+    return this.#write("startRun", request);
+  }
+
+  signalRun(request: RequestOf<"signalRun">) {
+    return this.#write("signalRun", request);
+  }
+
+  cancelRun(request: RequestOf<"cancelRun">) {
+    return this.#write("cancelRun", request);
+  }
+
+  retryRun(request: RequestOf<"retryRun">) {
+    return this.#write("retryRun", request);
+  }
+
+  forkRun(request: RequestOf<"forkRun">) {
+    return this.#write("forkRun", request);
+  }
+
+  importRun(request: RequestOf<"importRun">) {
+    return this.#write("importRun", request);
+  }
+
+  claimRun(request: RequestOf<"claimRun">) {
+    return this.#write("claimRun", request);
+  }
+
+  saveRun(request: RequestOf<"saveRun">) {
+    return this.#write("saveRun", request);
+  }
+
+  writeOutput(request: RequestOf<"writeOutput">) {
+    return this.#write("writeOutput", request);
+  }
+
+  getRun(request: RequestOf<"getRun">) {
+    return this.#read("getRun", request, (reader) => reader.getRun(request));
+  }
+
+  listRunSteps(request: RequestOf<"listRunSteps">) {
+    return this.#read("listRunSteps", request, (reader) => reader.listRunSteps(request));
+  }
+
+  listRunSignals(request: RequestOf<"listRunSignals">) {
+    return this.#read("listRunSignals", request, (reader) => reader.listRunSignals(request));
+  }
+
+  listRuns(request: RequestOf<"listRuns">) {
+    return this.#read("listRuns", request, (reader) => reader.listRuns(request));
+  }
+
+  countRuns(request: RequestOf<"countRuns">) {
+    return this.#read("countRuns", request, (reader) => reader.countRuns(request));
+  }
+
+  async readOutput(
+    ...[request, options = {}]: Parameters<RunsApi["readOutput"]>
+  ): Promise<OutputPage> {
+    checkRunRequest("readOutput", request);
+    const { shard, model, clock } = this.#parts.options;
+    const read = () => this.#reader(request.topic).readOutput(request);
+    return awaitOutput(clock, options, async (waitMs) => {
+      let page = read();
+      if (waitMs > 0 && !hasOutputOrEnded(page)) {
+        const topic = model.catalog.get(topicRef(this.#namespaceId(), request.topic));
+        const { place } = must(model.results.find(shard.tip, topic, request.id));
+        await this.#parts.results.changeOf(place, waitMs, options.signal);
+        page = read();
+      }
+      await shard.tipDurable();
+      return page;
+    });
+  }
+
+  async #write<Name extends keyof RunWrites>(
+    operation: Name,
+    request: RequestOf<Name>,
+  ): Promise<ReturnType<RunWrites[Name]>> {
+    checkRunRequest(operation, request);
+    const { shard, model } = this.#parts.options;
+    // The compiler cannot relate the request and the reply to a generic operation name.
+    const command = withCallerTrace({ operation, request } as RunCommand);
+    const reply = await shard.execute((tx) => model.runs.apply(tx, this.#namespaceId(), command));
+    return reply as ReturnType<RunWrites[Name]>;
+  }
+
+  async #read<Reply>(
+    operation: keyof RunReads,
+    request: { readonly topic: string },
+    read: (reader: RunReads) => Reply,
+  ): Promise<Reply> {
+    checkRunRequest(operation, request);
+    const reply = read(this.#reader(request.topic));
+    await this.#parts.options.shard.tipDurable();
+    return reply;
+  }
+
+  #reader(topic: string): RunReads {
+    const { shard, model } = this.#parts.options;
+    const ref = topicRef(this.#namespaceId(), topic);
+    return model.runs.reader(shard.tip, ref);
+  }
+}
