@@ -52,6 +52,7 @@ import type { RemoteTransaction } from "../engine/library/async-transaction-api.
 import { tlsOptionShape } from "./tls-credentials.ts";
 import type { ConnectTls } from "./connect-tls.ts";
 import type { TransactOptions } from "../engine/library/run-transaction.ts";
+import { RemoteHomeNamespace } from "./remote-home.ts";
 
 const connectTimeoutMsDefault = 5_000;
 /** The default timeout with several addresses is longer, because a failover may be in progress. */
@@ -154,6 +155,7 @@ class Consumers {
     };
     return {
       subscribe: (options) => subscribe(options, 1),
+      markSettled: (deliveryIds) => this.markSettled(deliveryIds),
       work: (options, handler) => {
         const worker = new Worker(options, handler, {
           clock,
@@ -256,5 +258,6 @@ export async function connect(
     close,
     [Symbol.asyncDispose]: close,
   });
-  return withJobAndWorkflowApis(members, { async: transactOver(calls, consumers, clock) });
+  const transact = { async: transactOver(calls, consumers, clock) };
+  return withJobAndWorkflowApis(members, transact, new RemoteHomeNamespace(calls));
 }

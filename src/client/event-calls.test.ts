@@ -8,6 +8,7 @@ import { connect } from "./connect.ts";
 import { createEventRpcOperations } from "./event-calls.ts";
 import type { EventRpcOperations } from "./event-calls.ts";
 import { RpcClient } from "./rpc-client.ts";
+import type { RunsApi } from "../engine/events/runs-api.ts";
 
 const hello = { topic: "t", id: "a", at: 5, payload: Buffer.from("Hello"), meta: { k: "v" } };
 const minutely = { topic: "t", name: "n", cron: "* * * * *", payload: "x" };
@@ -15,7 +16,9 @@ const minutely = { topic: "t", name: "n", cron: "* * * * *", payload: "x" };
 type Ask = (events: EventsApi) => Promise<unknown>;
 
 /** One case for each rpc. The results over the network must equal the engine's results. */
-const calls: Readonly<Record<Exclude<keyof EventRpcOperations, keyof ResultsApi>, Ask>> = {
+const calls: Readonly<
+  Record<Exclude<keyof EventRpcOperations, keyof ResultsApi | keyof RunsApi>, Ask>
+> = {
   cancel: (events) => events.cancel({ topic: "t", ids: ["a"] }),
   cancelEvents: (events) => events.cancelEvents({ topic: "t", ids: ["a"] }),
   reschedule: (events) => events.reschedule({ topic: "t", prefix: "" }, 9),

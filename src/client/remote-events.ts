@@ -27,10 +27,13 @@ import { createEventRpcOperations, errorFromResponse, throwIfFailed } from "./ev
 import { PublishCallBatcher } from "./publish-call-batcher.ts";
 import type { CallOptions, RpcClient } from "./rpc-client.ts";
 import { replayRemoteEvents } from "./remote-replay.ts";
-import { createResultPoller } from "./remote-result.ts";
+import { createResultPoller, createOutputPoller } from "./remote-result.ts";
+import { createRemoteRunsApi } from "./remote-runs.ts";
 
 /** The functions that create long-lived consumers, which the connection has to track. */
-export type RemoteConsumerOperations = Pick<EventsApi, "subscribe" | "work">;
+export interface RemoteConsumerOperations extends Pick<EventsApi, "subscribe" | "work"> {
+  readonly markSettled: (deliveryIds: readonly string[]) => void;
+}
 
 /** Returns the events API of a server. */
 export function createRemoteEventsApi(
@@ -40,8 +43,10 @@ export function createRemoteEventsApi(
 ): EventsApi {
   const others = createEventRpcOperations(calls);
   const { publish, publishBatch } = publishing(calls, clock);
+  const readOutput = createOutputPoller(calls, clock);
   return {
     ...others,
+    ...createRemoteRunsApi({ ...others, readOutput }, consumers.markSettled),
     publish: (event, options) => runInPublishSpan(event, () => publish(event, options)),
     publishBatch: (events, options) =>
       runInPublishSpan(events, () => publishBatch(events, options)),

@@ -37,6 +37,9 @@ import type {
   TransactionAttempt,
   TransactionConnection,
 } from "../engine/library/run-transaction.ts";
+import { checkRunCommand } from "../engine/events/run-request-shapes.ts";
+import { withCallerTrace } from "../engine/events/run-trace.ts";
+import { deliveryEndedBy, explainOlderServer } from "./remote-runs.ts";
 
 interface Waiting {
   readonly resolve: (answer: DataValueMessage) => void;
@@ -238,5 +241,13 @@ function eventsOver(
     ack: (delivery, options) => answer("ack", delivery, options?.result),
     nack: (delivery, error, options = {}) => answer("nack", delivery, error, { ...options }),
     postpone: (delivery, delayMs) => answer("postpone", delivery, delayMs),
+    changeRun: async (command) => {
+      checkRunCommand(command);
+      const ended = deliveryEndedBy(command);
+      await change("changeRun", [JSON.stringify(withCallerTrace(command))]).catch(
+        explainOlderServer,
+      );
+      if (ended !== undefined) answered.push(ended);
+    },
   };
 }

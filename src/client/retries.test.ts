@@ -9,8 +9,9 @@ import type { FailoverChannel } from "./failover-channel.ts";
 test("isReadOnlyCall() identifies the read-only data operations", () => {
   for (const [operation, { operation: row }] of dataOperations) {
     const isKnown = isReadOnlyCall("Call", { operation });
-    // A wait for a result is repeated by remote-result.ts, with the time that is left.
-    assert.equal(isKnown, !row.writes([]) && operation !== "events.result", operation);
+    // A wait for a result or output is repeated by remote-result.ts, with the time that is left.
+    const isLongPoll = operation === "events.result" || operation === "events.readOutput";
+    assert.equal(isKnown, !row.writes([]) && !isLongPoll, operation);
   }
 });
 

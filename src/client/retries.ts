@@ -11,6 +11,7 @@ import { readUnvalidatedField } from "../engine/operations/operation.ts";
 import type { Clock } from "../ports/clock.ts";
 import { operationOfRpc } from "../protocols/grpc/messages/rpc-operations.ts";
 import type { FailoverChannel } from "./failover-channel.ts";
+import { runWriteOperations } from "../engine/operations/run-operations.ts";
 
 /**
  * Returns whether the call only reads. Watches are excluded, because a retry could miss changes.
@@ -42,11 +43,9 @@ export function wasRejectedWithoutEffect(
   request: object,
 ): boolean {
   const wasRejected = wasNotRun(error) || refusals.has(error.code);
-  return (
-    wasRejected &&
-    rpc === "Call" &&
-    !String(readUnvalidatedField(request, "operation")).startsWith("events.")
-  );
+  const [api, name = ""] = String(readUnvalidatedField(request, "operation")).split(".");
+  const isAtomic = api !== "events" || Object.hasOwn(runWriteOperations, name);
+  return wasRejected && rpc === "Call" && isAtomic;
 }
 
 /** Returns whether the error suggests that the server is no longer the leader. */

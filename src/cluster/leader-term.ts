@@ -87,6 +87,7 @@ export class LeaderTerm {
       epoch,
       replica,
       leadership: this.#lease,
+      olderNode: () => members.olderNode,
       othersNeedFrom: () => logIndex(holds.oldest(members.neededFrom - 1) + 1),
     });
     return true;

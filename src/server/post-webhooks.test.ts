@@ -22,10 +22,17 @@ async function setUp(t: TestContext, hosts: string, listener: RequestListener) {
   const { port } = server.address() as AddressInfo;
   const clock = new SimulatedClock(0);
   const outbound = createWebhookSender(parseAllowedHosts(hosts) ?? [], clock, toLoopback);
-  const post = (host = "127.0.0.1") => {
+  const post = (host = "127.0.0.1", resultBytesMax?: number) => {
     const url = new URL(`http://${host}:${port}/x`);
     const { signal } = new AbortController();
-    return outbound.post({ url, headers: {}, body: Buffer.from("{}"), timeoutMs: 500, signal });
+    return outbound.post({
+      url,
+      headers: {},
+      body: Buffer.from("{}"),
+      timeoutMs: 500,
+      signal,
+      resultBytesMax,
+    });
   };
   return { server, clock, post };
 }
@@ -63,4 +70,17 @@ test("an unresponsive or closed receiver gives a readable error", async (t) => {
   await silent;
   server.on("connection", (socket) => socket.destroy());
   await assert.rejects(post(), /No answer: /);
+});
+
+test("a result is read whole, up to its limit, and fails if it is cut off", async (t) => {
+  const text = "x".repeat(200_000);
+  let count = 0;
+  const { post } = await setUp(t, "127.0.0.1", (_request, response) => {
+    if (++count === 1) response.end(text);
+    else if (count === 2) response.write(text);
+    else response.write("12", () => response.destroy());
+  });
+  assert.equal(String((await post(undefined, text.length)).body), text);
+  assert.ok(String((await post(undefined, 100)).body).length > 100);
+  await assert.rejects(post(undefined, 100), /No answer/);
 });

@@ -115,14 +115,22 @@ async function send(
   };
   const options = { method: "POST", headers, agent, signal };
   const request = (url.protocol === "https:" ? httpsRequest : httpRequest)(url, options);
+  let timeout: Error | undefined;
   const timer = clock.after(timeoutMs, () => {
-    request.destroy(new Error(`timed out after ${timeoutMs} ms`));
+    timeout = new Error(`timed out after ${timeoutMs} ms`);
+    request.destroy(timeout);
   });
   try {
     const response = await new Promise<IncomingMessage>((resolve, reject) => {
       request.on("error", reject).on("response", resolve).end(body);
     });
     const { statusCode: status = 0, headers: responseHeaders } = response;
+    if (post.resultBytesMax !== undefined && status >= 200 && status < 300) {
+      const result = await readResult(response, post.resultBytesMax);
+      // A body without a declared length ends normally when the timeout closes its connection.
+      if (timeout !== undefined) throw timeout;
+      return { status, text: "", retryAfter: undefined, body: result };
+    }
     return {
       status,
       text: await readBodyStart(response),
@@ -131,6 +139,18 @@ async function send(
   } finally {
     timer.cancel();
   }
+}
+
+/** Reads until the body ends or exceeds `bytesMax`. Rejects if it is cut off. */
+async function readResult(response: IncomingMessage, bytesMax: number): Promise<Buffer> {
+  const parts: Buffer[] = [];
+  let bytes = 0;
+  for await (const part of response as AsyncIterable<Buffer>) {
+    parts.push(part);
+    bytes += part.length;
+    if (bytes > bytesMax) break;
+  }
+  return Buffer.concat(parts);
 }
 
 /** Returns the start of the response body. Read errors are ignored, as only the status matters. */

@@ -47,6 +47,14 @@ class FakeEngine implements ServerEngine {
     throw new Error("Not used");
   }
 
+  namespace(): never {
+    throw new Error("Not used");
+  }
+
+  transactAsync(): never {
+    throw new Error("Not used");
+  }
+
   eventsOf(): never {
     throw new Error("Not used");
   }

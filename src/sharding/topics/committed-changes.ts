@@ -22,6 +22,7 @@ import type { PreparedTopicChange, PreparedTopicChangeSet } from "./stored-chang
 import { applyTopicChange } from "./topic-change.ts";
 import type { TopicChangeResult } from "./topic-change.ts";
 import type { TopicRoutingDependencies } from "./topic-dependencies.ts";
+import { must } from "../../base/assert.ts";
 
 type Dependencies = TopicRoutingDependencies & { readonly host: Pick<LocalShardServices, "held"> };
 
@@ -109,17 +110,36 @@ export class CommittedChangeApplier {
     model.onStored = undefined;
     try {
       if (change.kind === "settle") return this.#settle(tx, change);
+      if (change.kind === "run") return this.#changeRun(tx, change);
       const decided = { ...change, isDecided: true };
       return applyTopicChange(tx, model, decided);
     } catch (error) {
       // Log an invalid argument and return it as the result, because retrying would block the
       // topic. It indicates a bug, since the arguments were accepted when the transaction was
       // prepared.
-      if (!isCronosError(error, "INVALID_ARGUMENT")) throw error;
+      if (!isCronosError(error, "INVALID_ARGUMENT") && !isCronosError(error, "ALREADY_EXISTS"))
+        throw error;
       this.#deps.warn(`A committed transaction could not ${change.kind}: ${error.message}`);
       return { error: { code: error.code, message: error.message } };
     } finally {
       model.onStored = onStored;
+    }
+  }
+
+  /**
+   * The lock on a run does not hold back its expiry, the timeout of its delivery, or a call that has
+   * already begun. Those count as having happened just after the transaction.
+   */
+  #changeRun(tx: Transaction, change: PreparedTopicChange & { kind: "run" }): TopicChangeResult {
+    const { model } = this.#deps;
+    const command = { ...change.command, expected: undefined };
+    try {
+      return applyTopicChange(tx, model, { ...change, command });
+    } catch (error) {
+      if (!isCronosError(error, "NOT_FOUND")) throw error;
+      const topic = must(model.catalog.byId(change.topicId ?? 0));
+      tx.savepoint(() => model.runs.keepCommitted(tx, topic, command));
+      return change.tried ?? {};
     }
   }
 

@@ -104,6 +104,16 @@ export class DividedTopicFanOut {
     return this.#deps.on(await this.#shardOfEvent([topic, id]), "result", [topic, id]);
   }
 
+  async getRun(...[request]: TopicCallArguments<"getRun">) {
+    return (await this.#all("getRun", [request])).find((run) => run !== undefined);
+  }
+
+  /** The first chunk consolidates the topic, so there is none yet. */
+  async readOutput(...[request]: TopicCallArguments<"readOutput">) {
+    const pages = await this.#all("readOutput", [request]);
+    return { chunks: [], isFinished: pages.every(({ isFinished }) => isFinished) };
+  }
+
   async listPending(...args: TopicCallArguments<"listPending">) {
     const tokenOf = ({ at: due, partition, offset }: StoredEvent) => {
       return encodePendingPageToken({ due, partition, offset });

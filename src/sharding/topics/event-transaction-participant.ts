@@ -30,11 +30,17 @@ import { CommittedChangeApplier } from "./committed-changes.ts";
 import { eventLockName, offsetsLockName, topicLockRange } from "./topic-locks.ts";
 import { decodePreparedTopicChanges, encodePreparedTopicChanges } from "./stored-changes.ts";
 import type { PreparedTopicChange, PreparedTopicChangeSet } from "./stored-changes.ts";
-import { applyTopicChange, eventIdsAffectedBy, topicNameOfChange } from "./topic-change.ts";
+import {
+  applyTopicChange,
+  eventIdsAffectedBy,
+  topicNameOfChange,
+  withRunId,
+} from "./topic-change.ts";
 import type { TopicChangeResult, ShardTopicChange } from "./topic-change.ts";
 import type { TopicRoutingDependencies } from "./topic-dependencies.ts";
 
 const FINISHER = "events";
+const runTimes = new Set(["now", "startedAt", "finishedAt"]);
 const endOfTrial = new Error("The changes were only tried");
 
 export interface EventChangeRequest {
@@ -187,7 +193,11 @@ export class EventTransactionParticipant {
         ? open.singleIds(must(open.find(change.deliveryId)))
         : undefined;
       const tried = change.mayFail === true ? results[at] : undefined;
-      return { ...change, topicId: this.#topicOf(change)?.id, singleIds, tried };
+      const named =
+        change.kind === "run"
+          ? { ...change, command: withRunId(this.#deps.model, change.command) }
+          : change;
+      return { ...named, topicId: this.#topicOf(change)?.id, singleIds, tried };
     });
     return tx.atFinish(FINISHER, encodePreparedTopicChanges({ ...all, changes }));
   }
@@ -254,6 +264,7 @@ export class EventTransactionParticipant {
  * Returns a comparable form of a result, without fields that change over time, such as the state of
  * a replaced event.
  */
-function comparableResult({ receipt, count, error }: TopicChangeResult): string {
-  return String([receipt?.partition, receipt?.offset, receipt?.duplicate, count, error?.code]);
+function comparableResult({ receipt, count, error, reply }: TopicChangeResult): string {
+  const run = JSON.stringify(reply, (name, value: unknown) => (runTimes.has(name) ? 0 : value));
+  return String([receipt?.partition, receipt?.offset, receipt?.duplicate, count, error?.code, run]);
 }

@@ -12,12 +12,17 @@ import type { DirectEventCallDependencies } from "./direct-events.ts";
 import { MetaShardEventRouter } from "./meta-shard-event-router.ts";
 import type { EventRouterDependencies } from "./meta-shard-event-router.ts";
 import type { TopicCallArguments, TopicCallName } from "./topic-calls.ts";
+import type { RunsApi } from "../../engine/events/runs-api.ts";
 
 const onMeta = createApiFromOperations<NamespaceEventsApi, MetaShardEventRouter, EventOperation>(
   eventOperations,
   (name, { at, topics }) => {
     const call = createMethodInvoker(name);
     if (at === "meta") return ({ local }, args) => call(local, args);
+    if (at === "run") {
+      return (router, args) =>
+        router.atRun(name as keyof RunsApi, args as TopicCallArguments<keyof RunsApi>);
+    }
     if (at === "topic") {
       return async (router, args) => {
         return router.at(

@@ -1,7 +1,12 @@
 /** Implements the event operations that need custom routing on the meta shard. */
-import { awaitAllWrites } from "../../base/outcome.ts";
+import { awaitAllWrites, outcomeOfFailedCall } from "../../base/outcome.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
-import { awaitResult, isResultFinalOrUpdated } from "../../engine/events/await-result.ts";
+import {
+  awaitResult,
+  isResultFinalOrUpdated,
+  awaitOutput,
+  hasOutputOrEnded,
+} from "../../engine/events/await-result.ts";
 import type { EventsService } from "../../engine/events/events-service.ts";
 import { decodeEvent } from "../../models/events/messages/stored-event.ts";
 import { topicRef } from "../../models/events/messages/topic-ref.ts";
@@ -31,6 +36,9 @@ import {
   shardsOfTopic,
 } from "./topic-location.ts";
 import type { TopicPlacer } from "./topic-placer.ts";
+import type { RunsApi } from "../../engine/events/runs-api.ts";
+import { requestWithCallerTrace } from "../../engine/events/run-trace.ts";
+import { runOperations } from "../../engine/operations/run-operations.ts";
 
 export interface EventRouterDependencies
   extends DirectEventCallDependencies, Pick<DividedTopicDependencies, "topicParts"> {
@@ -126,6 +134,11 @@ export class MetaShardEventRouter extends DirectToShardEventCalls {
     return this.local.getBatch(...args);
   }
 
+  async listBatches(...args: TopicCallArguments<"listBatches">) {
+    await this.#deps.outboxes.catchUp();
+    return this.local.listBatches(...args);
+  }
+
   async listBatchChildren(...args: TopicCallArguments<"listBatchChildren">) {
     const batch = await this.local.getBatch(args[0].id);
     if (batch !== undefined && !allChildrenEnded(batch)) await this.#deps.outboxes.catchUp();
@@ -149,6 +162,46 @@ export class MetaShardEventRouter extends DirectToShardEventCalls {
       await Promise.all(waits);
       return read();
     });
+  }
+
+  /** Waits for output in the same way as result(). */
+  readOutput(...[request, options = {}]: TopicCallArguments<"readOutput">) {
+    const read = () => this.atRun("readOutput", [request]);
+    return awaitOutput(this.scope.parts.options.clock, options, async (leftMs) => {
+      const page = await read();
+      if (leftMs === 0 || hasOutputOrEnded(page)) return page;
+      const waitMs = Math.min(leftMs, REMOTE_WAIT_MS_MAX);
+      const waits = shardsOfTopic(this.#find(request.topic)).map((shard) => {
+        const signal = shard === META_SHARD ? options.signal : undefined;
+        return this.on(shard, "readOutput", [request, { waitMs, signal }]);
+      });
+      const pages = await Promise.all(waits).catch((error: unknown) => {
+        return outcomeOfFailedCall(error) === "moved" ? [] : Promise.reject(error);
+      });
+      return pages.find(({ chunks }) => chunks.length > 0) ?? read();
+    });
+  }
+
+  /** Like at(), but first moves the topic if the operation cannot run where the topic is now. */
+  async atRun<Name extends keyof RunsApi>(
+    name: Name,
+    [request]: TopicCallArguments<Name>,
+  ): Promise<TopicCallResult<Name>> {
+    const { routes, places, placer } = this.#deps;
+    const { topics, merge } = runOperations[name];
+    const [topicName] = topics([request]);
+    const args = [requestWithCallerTrace(name, request)] as TopicCallArguments<Name>;
+    const scope = { topics: () => [this.#find(topicName)] };
+    for (;;) {
+      // A move that is under way may divide the topic.
+      while (routes.mustWait(scope)) await routes.run(scope, async () => {});
+      const topic = this.#find(topicName);
+      const isOnOlderShard = shardsOfTopic(topic).some((shard) => places.runsEarlierRelease(shard));
+      const mustMove = isOnOlderShard || (topic?.homes !== undefined && merge === undefined);
+      const move = topic !== undefined && mustMove ? placer.gather(topic) : undefined;
+      if (move === undefined) return this.at(topicName, name, args);
+      await move;
+    }
   }
 
   override async subscribeEncoded(

@@ -8,7 +8,7 @@ import { isCronosError } from "../../base/errors.ts";
 import type { ShardRpcClient } from "../../cluster/shard-link-manager.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import { allSettledOrThrow } from "../../engine/common/all-settled-or-throw.ts";
-import { GLOBAL_TOPIC_NAMESPACE_ID } from "../../models/events/messages/topic-ref.ts";
+import { GLOBAL_TOPIC_NAMESPACE_ID, topicRef } from "../../models/events/messages/topic-ref.ts";
 import { lastOutboxKey } from "../../models/events/results/outbox.ts";
 import type { OutboxMessage } from "../../models/events/results/outbox.ts";
 import {
@@ -25,6 +25,8 @@ import { eventLockName } from "./topic-locks.ts";
 import type { TransactionTopicChangeRouter } from "./routed-changes.ts";
 import type { TopicLocationDirectory } from "./topic-location-directory.ts";
 import type { TopicRoutingDependencies } from "./topic-dependencies.ts";
+import { linkAddedBy } from "../../models/events/results/run-message.ts";
+import type { RunMessage } from "../../models/events/results/run-message.ts";
 
 const ROUND = { messages: 1_000, bytes: 1024 * 1024 } as const;
 /**
@@ -160,13 +162,31 @@ export class OutboxSender {
     for (const [key, value] of rows) {
       const message = decodeJsonRowValue<OutboxMessage>(value);
       const namespaceId = "topic" in message ? message.namespaceId : GLOBAL_TOPIC_NAMESPACE_ID;
-      // Drop a "copy" message, which publishes an event, if its namespace was removed. Applying it
+      // Drop a message that may publish an event if its namespace was removed. Applying it
       // would create a topic in that namespace.
-      const isOrphan = message.kind === "copy" && host.namespaces.pathOf(namespaceId) === undefined;
+      const mayPublish = message.kind === "copy" || message.kind === "run";
+      const isOrphan = mayPublish && host.namespaces.pathOf(namespaceId) === undefined;
       if (!isOrphan) changes.add({ kind: "message", namespaceId, message });
+      if (!isOrphan && message.kind === "run") this.#notifyMovedParent(changes, message);
       tx.checkRow(key);
       tx.delete(key);
       if ((bytes += value.length) >= ROUND.bytes) break;
     }
+  }
+
+  /**
+   * A run that has moved uses another shard's outbox, so its cancellation of a child may overtake
+   * the child's start. Such a parent is notified of it. Any other stays until the commit.
+   */
+  #notifyMovedParent(changes: TransactionTopicChangeRouter, start: RunMessage): void {
+    const link = linkAddedBy(start.action);
+    if (link === undefined) return;
+    const { namespaceId } = start;
+    const action = { kind: "childStartedLate", link } as const;
+    const message = { ...start, topic: link.topic, id: link.id, action };
+    const change = { kind: "message", namespaceId, message } as const;
+    const topic = this.#deps.model.catalog.find(topicRef(namespaceId, link.topic));
+    if (topic?.isWhole === true) changes.mention(change);
+    else changes.add(change);
   }
 }

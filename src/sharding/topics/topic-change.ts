@@ -24,6 +24,7 @@ import { parsePublishCallEvents } from "./publish-call.ts";
 import type { PublishCall } from "./publish-call.ts";
 import { partitionsOnShard, shardOfPartition, shardsOfTopic } from "./topic-location.ts";
 import type { TopicLocation } from "./topic-location.ts";
+import type { RunCommand, RunReply } from "../../models/events/run-data/run-requests.ts";
 
 export interface TopicChangeOptions {
   readonly namespaceId: number;
@@ -63,6 +64,7 @@ export type JobBatchChange =
 export interface TopicChangeResult {
   readonly receipt?: PublishReceipt;
   readonly count?: number;
+  readonly reply?: RunReply;
   readonly error?: Pick<CronosError, "code" | "message">;
 }
 
@@ -81,6 +83,7 @@ export type ShardTopicChange = TopicChange & {
 export function topicNameOfChange(change: TopicChange): string | undefined {
   if ("event" in change) return change.event.topic;
   if ("selector" in change) return change.selector.topic;
+  if (change.kind === "run") return change.command.request.topic;
   const named = change.kind === "message" ? change.message : change;
   return "topic" in named ? named.topic : undefined;
 }
@@ -98,7 +101,22 @@ export function eventIdsAffectedBy(
   if (change.kind === "children") return change.events.map(({ id }) => id);
   if (change.kind === "message") return "id" in change.message ? [change.message.id] : undefined;
   if (change.kind === "record") return [];
+  if (change.kind === "run") {
+    const { request } = withRunId(model, change.command);
+    if ("newId" in request) return [request.id, request.newId];
+    return request.id === undefined ? undefined : [request.id];
+  }
   return model.dispatcher.open.find(change.deliveryId)?.events.map(({ bytes }) => eventIdOf(bytes));
+}
+
+/** Names the run of a delivery's command, so that it is still known if the delivery ends. */
+export function withRunId(model: EventsModel, command: RunCommand): RunCommand {
+  const { operation, request } = command;
+  // Of the commands with a delivery, only saveRun uses the id that its caller gives.
+  const isNamed = operation === "saveRun" && request.id !== undefined;
+  if (isNamed || !("deliveryId" in request)) return command;
+  const [event] = model.responses.inProgress(request.deliveryId)?.events ?? [];
+  return { ...command, request: { ...request, id: event && eventIdOf(event.bytes) } } as RunCommand;
 }
 
 export function applyTopicChange(
@@ -110,6 +128,7 @@ export function applyTopicChange(
   const { results } = model;
   const events = createShardTransactionEventsApi(model, tx, namespaceId);
   if (change.kind === "publish") return { receipt: events.publish(change.event, change.options) };
+  if (change.kind === "run") return { reply: events.changeRun(change.command) };
   if ("selector" in change) return { count: applyDeferredEventOperation(events, change) as number };
   if (change.kind === "settle") applyDeferredEventOperation(events, change);
   else if (change.kind === "children") results.batches.addChildren(tx, change);

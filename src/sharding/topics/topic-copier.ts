@@ -383,6 +383,7 @@ export function topicIndivisibleReason(
   };
   if (has(schedulesPrefix(topic.id))) return "it has schedules";
   if (has(webhookPrefix + encodeKeyU32(topic.id))) return "it has a webhook";
+  if (topic.jobs.hasRunRows === true) return "it has workflow runs or output streams";
   if (topic.jobs.hasBatches === true) return "it takes part in batches";
   if (topic.priorities.length > 0) return "its events have priorities";
   const limited = [...model.groups.of(topic).values()].find(({ isLimited }) => isLimited);

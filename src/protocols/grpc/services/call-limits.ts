@@ -10,6 +10,8 @@ import type { LimitEnforcer, RequestSender } from "../../../engine/limits/limits
 import { ConnectionLimitSlot } from "../../../engine/limits/connection-limit-slot.ts";
 import { ProtobufFieldReader } from "../../../models/events/messages/field-reader.ts";
 import { operationOfRpc } from "../messages/rpc-operations.ts";
+import { eventsOfRunOperation } from "../../../engine/operations/run-operations.ts";
+import { readUnvalidatedField } from "../../../engine/operations/operation.ts";
 
 /** Rpcs whose handlers call enforceRequestLimits(). */
 const selfAdmittingRpcs = /^(?:PublishStream|Transact|(?:Write|Query|Stream)Series)$/;
@@ -80,6 +82,7 @@ export class CallLimiter {
     // Count only the first message. A subscription's later messages are control messages.
     if (this.#hasBegun) return;
     this.#hasBegun = true;
+    if (operationOfRpc(this.#call.method, request).isUnlimited === true) return;
     if (!selfAdmittingRpcs.test(this.#call.method)) this.admit(request, {});
   }
 
@@ -121,6 +124,8 @@ export function enforceRequestLimits(
 
 export function countPublishedEvents(method: string, request: object): number {
   if (method === "Publish" || method === "RunSchedule") return 1;
+  const operation = readUnvalidatedField(request, "operation");
+  if (typeof operation === "string") return eventsOfRunOperation(operation.replace("events.", ""));
   if (!method.startsWith("Publish") || !isBytes(request)) return 0;
   const reader = new ProtobufFieldReader().over(request, 0, request.length);
   let events = 0;

@@ -110,6 +110,10 @@ const special: Readonly<Record<string, OperationRunner<DataCallContext>>> = {
     const [topic, id, options] = args as Parameters<EventsApi["result"]>;
     return eventsOf(caller).result(topic, id, { ...options, signal: caller.signal });
   },
+  "events.readOutput": (caller, args) => {
+    const [request, options] = args as Parameters<EventsApi["readOutput"]>;
+    return eventsOf(caller).readOutput(request, { ...options, signal: caller.signal });
+  },
   "namespaces.list": async (caller, args) => {
     const [path] = args as readonly [string?];
     const names = await treeOf(caller, namespaceOperations.list, args).list(path);

@@ -1,6 +1,6 @@
 /**
  * Serves DataService.Locate, which reports the shards that own given data. Data that the user may
- * not access is reported as nonexistent.
+ * not access is reported as nonexistent. The operation "home" returns the user's home namespace.
  */
 import type { handleUnaryCall } from "@grpc/grpc-js";
 import { invalidArgumentError } from "../../../base/invalid-argument.ts";
@@ -19,13 +19,15 @@ import { namespaceOfRequest } from "./data-operations.ts";
 import type { GrpcEngine } from "./grpc-engine.ts";
 import { authenticateCaller } from "./namespace-handlers.ts";
 import { unaryHandler } from "./unary.ts";
+import { homeNamespace } from "../../../engine/auth/namespace-access.ts";
 
 export function locateShardHandler(
   engine: GrpcEngine,
 ): handleUnaryCall<DataRequest, DataValueMessage> {
   return (call, callback) => {
-    const serve = unaryHandler(async ({ arguments: args }: DataRequest) => {
+    const serve = unaryHandler(async ({ operation, arguments: args }: DataRequest) => {
       const account = authenticateCaller(engine, call);
+      if (operation === "home") return encodeDataValue(homeNamespace(account?.access));
       if (args.length > SHARD_LOOKUP_TARGETS_MAX) {
         throw invalidArgumentError(
           "Number of Locate arguments",

@@ -34,6 +34,10 @@ import { linkCallToSession } from "./call-tracking.ts";
 import { TransactionCursorRegistry } from "./transaction-documents.ts";
 import { runEventOperation } from "./transaction-events.ts";
 import { writePointsInTransaction } from "./transaction-series.ts";
+import { tryOrUndefined } from "../../../base/or-undefined.ts";
+import { eventsOfRunOperation } from "../../../engine/operations/run-operations.ts";
+import { readUnvalidatedField } from "../../../engine/operations/operation.ts";
+import { operationsByName } from "../../../engine/operations/table.ts";
 
 type TransactCall = ServerDuplexStream<DataRequest, DataValueMessage>;
 
@@ -102,7 +106,7 @@ interface Step {
 async function respondTo(engine: GrpcEngine, step: Step): Promise<DataValueMessage> {
   try {
     const account = authenticateCaller(engine, step.call);
-    admit(step);
+    if (engine.limits?.isOn === true) admit(step);
     return encodeDataValue({ value: (await run(engine, step, account)) ?? undefined });
   } catch (thrown) {
     const { code, message } = toCronosError(thrown);
@@ -115,13 +119,24 @@ async function respondTo(engine: GrpcEngine, step: Step): Promise<DataValueMessa
  */
 function admit({ call, conversation: { transaction }, request }: Step): void {
   if (unlimited.has(request.operation)) return;
-  const events = publishedBy(request);
+  const onRun = runOperationOf(request);
+  if (onRun !== undefined && operationsByName.get(`events.${onRun}`)?.isUnlimited === true) return;
+  const events = publishedBy(request) + eventsOfRunOperation(onRun);
   try {
     enforceRequestLimits(call.metadata, request, { events, batch: transaction });
   } catch (error) {
     if (isCronosError(error)) transaction?.end(error);
     throw error;
   }
+}
+
+function runOperationOf({ operation, arguments: [command] }: DataRequest): string | undefined {
+  if (operation !== "events.changeRun") return undefined;
+  const parsed = tryOrUndefined((): unknown =>
+    JSON.parse(String(command && decodeDataValue(command))),
+  );
+  const name = readUnvalidatedField(parsed, "operation");
+  return typeof name === "string" ? name : undefined;
 }
 
 function publishedBy({ operation, arguments: args }: DataRequest): number {

@@ -18,6 +18,10 @@ import { EventList } from "../../../models/events/messages/event-list.ts";
 import { decodeEvent } from "../../../models/events/messages/stored-event.ts";
 import type { DataCallArgumentReader } from "../messages/data-call-argument-reader.ts";
 import type { TransactionRequest } from "./transaction-documents.ts";
+import { tryOrUndefined } from "../../../base/or-undefined.ts";
+import { checkShape } from "../../../engine/common/shape.ts";
+import { runCommandShape } from "../../../engine/events/run-request-shapes.ts";
+import type { RunCommand } from "../../../models/events/run-data/run-requests.ts";
 
 export interface EventOperationRequest extends TransactionRequest {
   /** Looks up the topic of a delivery in any namespace, for the permission check. */
@@ -46,6 +50,7 @@ const selectorOptions = { prefix: "text", at: "number" } as const;
  *   events.ack          delivery, result
  *   events.nack         delivery, error, { delayMs, stack, final }
  *   events.postpone     delivery, delay in ms
+ *   events.changeRun    a RunCommand as JSON
  */
 export async function runEventOperation(
   conversation: LibrarySession,
@@ -91,9 +96,19 @@ export async function runEventOperation(
     case "events.postpone":
       authorizeOperation(change, deliveryOperations.postpone, [args.text(0)]);
       return events.postpone(args.text(0), args.number(1));
+    case "events.changeRun":
+      return events.changeRun(authorizedRunCommand(change));
     default:
       throw new CronosError("INVALID_ARGUMENT", `Call ${operation}: no such operation`);
   }
+}
+
+function authorizedRunCommand(change: EventOperationRequest): RunCommand {
+  const json = change.args.text(0);
+  const command = (tryOrUndefined((): unknown => JSON.parse(json)) ?? json) as RunCommand;
+  checkShape(runCommandShape, command, "events.changeRun command");
+  authorizeOperation(change, eventOperations[command.operation], [command.request]);
+  return command;
 }
 
 function decodedEvents(request: Bytes): AnyEventInput[] {

@@ -1,0 +1,90 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { TopicShards } from "../../../test/support/sharded-topics.ts";
+import { must } from "../../base/assert.ts";
+
+const topic = "workflow.parent";
+const run = { topic, id: "a" };
+const start = { ...run, input: "1" };
+
+async function take(world: TopicShards, from: string) {
+  const poll = world.events.takeEncoded({ topic: from, group: "workers", count: 1, waitMs: 5000 });
+  return { topic: from, deliveryId: must((await world.done(poll.taken))[0]).deliveryId };
+}
+
+async function claim(world: TopicShards, from = topic) {
+  const delivery = await take(world, from);
+  const claimed = await world.done(world.events.claimRun(delivery));
+  assert.ok(claimed.status === "claimed");
+  return { ...delivery, revision: claimed.revision };
+}
+
+function stepThatStarts(kind: "child" | "job", target: string) {
+  return { name: kind, kind, state: "waiting", start: { ...start, topic: target } } as const;
+}
+
+test("a run consolidates its topic, and moves with its timer", async (t) => {
+  const world = await TopicShards.start(t);
+  await world.divide(topic, [1, 2]);
+  assert.equal(await world.done(world.events.getRun(run)), undefined);
+  assert.deepEqual(world.homesOf(topic), [1, 2]);
+  await world.done(world.events.startRun({ ...start, timeoutMs: 3000 }));
+  world.all.shards(0).moveTopic({ namespace: "global", topic, shard: 0, partitions: [0] });
+  assert.match(must(await world.waitForMove()), /it has workflow runs/);
+  await world.move(topic, 2);
+  assert.equal((await world.done(world.events.getRun(run)))?.state, "running");
+  await world.rest(4000);
+  assert.equal((await world.done(world.events.getRun(run)))?.state, "cancelled");
+});
+
+test("a reader of a divided topic gets the output that consolidates it", async (t) => {
+  const world = await TopicShards.start(t);
+  await world.divide("jobs", [1, 2]);
+  await world.publish("jobs", 1);
+  const read = world.events.readOutput({ topic: "jobs", id: "jobs-0" }, { waitMs: Infinity });
+  await world.done(world.events.writeOutput({ ...(await take(world, "jobs")), chunks: ["7"] }));
+  assert.equal((await world.done(read)).chunks[0]?.chunk, "7");
+});
+
+test("steps start a child in a new topic and a job in a divided one", async (t) => {
+  const world = await TopicShards.start(t);
+  const { events } = world;
+  await world.create(topic, 1);
+  await world.divide("jobs", [2, 0]);
+  const command = { operation: "startRun", request: start, expected: true } as const;
+  const begin = () => world.done(world.transact((tx) => tx.changeRun(command)));
+  await begin();
+  await assert.rejects(begin(), { code: "CONFLICT" });
+  const steps = [stepThatStarts("child", "workflow.child"), stepThatStarts("job", "jobs")];
+  await world.done(events.saveRun({ ...(await claim(world)), steps, waits: [], wait: {} }));
+  const child = await claim(world, "workflow.child");
+  await world.done(events.saveRun({ ...child, end: { result: "2" } }));
+  const job = await take(world, "jobs");
+  await world.done(events.settleEncoded(job.deliveryId, { ok: true, result: "3" }));
+  await world.rest(200);
+  const { ended } = await world.done(events.saveRun({ ...(await claim(world)), waits: [] }));
+  assert.deepEqual(
+    ended.map(({ result }) => result),
+    ["2", "3"],
+  );
+});
+
+test("a child is cancelled although its parent has moved ahead of the child's start", async (t) => {
+  const world = await TopicShards.start(t);
+  const { events } = world;
+  const child = { topic: "workflow.child", id: "a" };
+  await world.create(topic, 1);
+  await world.done(events.startRun(start));
+  const { outbox } = world.model(1).results;
+  const deliver = must(outbox.onAdded);
+  outbox.onAdded = () => {};
+  const steps = [stepThatStarts("child", child.topic)];
+  await world.done(events.saveRun({ ...(await claim(world)), steps, wait: {} }));
+  await world.move(topic, 2);
+  await world.done(events.cancelRun(run));
+  await world.rest(200);
+  assert.equal(await world.done(events.getRun(child)), undefined);
+  deliver();
+  await world.rest(500);
+  assert.equal((await world.done(events.getRun(child)))?.state, "cancelled");
+});
