@@ -10,22 +10,17 @@ import { hasReplaceOption } from "../engine/events/publish-options.ts";
 import type { Handle, JobCall, JobsScope } from "../engine/library/jobs-api.ts";
 import { PAYLOAD_BYTES_MAX } from "../models/events/messages/event-error.ts";
 import { RETRY_TAG } from "../models/events/messages/retry-policy.ts";
-import { RealRandom } from "../ports/real-random.ts";
 import { addJobOptionsShape, batchOptionsShape, jobCallShape, jobShape } from "./job-arguments.ts";
 import { JobHandle } from "./job-handle.ts";
 import type { Awaitable, JobStore, JobTransaction } from "./job-store.ts";
 import { resolveAwaitables, chainAwaitable } from "./job-store.ts";
 import { checkJsonAgainstSchema, toSizeLimitedJson } from "./json-values.ts";
+import { newId } from "./new-id.ts";
 
 /**
  * The tag that holds the batch id on a join, which is the job that runs after a batch's children.
  */
 export const JOIN_JOB_BATCH_ID_TAG = "cronos.batch";
-
-const ID_BYTES = 12;
-const random = new RealRandom();
-/** Random bytes for many ids. A system call for each id would cost more than publishing the job. */
-const pool = { bytes: Buffer.alloc(0), used: 0 };
 
 interface Publisher extends Pick<JobTransaction, "isSync"> {
   readonly events: { publish(event: AnyEventInput, options: PublishOptions): unknown };
@@ -43,7 +38,7 @@ export function addJob(
     throw invalidArgumentError("jobs.add() options.id", undefined, "the id of the job to replace");
   }
   const how = { replace, maxWaitMs, keepTime } as PublishOptions;
-  return chainAwaitable(eventOf({ job, data, options }, isSync), (event) => {
+  return chainAwaitable(eventOfJob({ job, data, options }, isSync), (event) => {
     return chainAwaitable(
       events.publish(event, how),
       () => new JobHandle(store, job.topic, event.id),
@@ -64,7 +59,7 @@ export function addJobBatch(
   const meta = { ...last.options.meta, [JOIN_JOB_BATCH_ID_TAG]: id };
   const joinCall = { ...last, options: { ...last.options, id: last.options.id ?? id, meta } };
   return chainAwaitable(
-    resolveAwaitables([joinCall, ...calls].map((call) => eventOf(call, isSync))),
+    resolveAwaitables([joinCall, ...calls].map((call) => eventOfJob(call, isSync))),
     (all) => {
       const join = must(all[0]);
       const started: unknown = events.startBatch({ id, join, children: all.slice(1), onFailure });
@@ -73,7 +68,10 @@ export function addJobBatch(
   );
 }
 
-function eventOf({ job, data, options }: JobCall, isSync: boolean): Awaitable<AnyEventInput> {
+export function eventOfJob(
+  { job, data, options }: JobCall,
+  isSync: boolean,
+): Awaitable<AnyEventInput> {
   const { topic, schema } = job;
   const { id = newId(), at, priority, retry } = options;
   const field = `Data of job ${topic}`;
@@ -84,13 +82,4 @@ function eventOf({ job, data, options }: JobCall, isSync: boolean): Awaitable<An
   // publish() treats undefined fields as absent, and rejects `at` together with `in`.
   const event = { topic, id, payload, at: time, in: options.in, priority, meta } as AnyEventInput;
   return chainAwaitable(checkJsonAgainstSchema(payload, { field, schema }, isSync), () => event);
-}
-
-function newId(): string {
-  if (pool.used === pool.bytes.length) {
-    pool.bytes = Buffer.from(random.bytes(256 * ID_BYTES));
-    pool.used = 0;
-  }
-  pool.used += ID_BYTES;
-  return pool.bytes.toString("hex", pool.used - ID_BYTES, pool.used);
 }

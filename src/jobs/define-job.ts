@@ -18,16 +18,16 @@ const jobOptions = objectWithFields<JobOptions<unknown>>({
 });
 
 /** Defines a type of job, whose events are in `topic`. A definition belongs to no database. */
-export function defineJob<In = unknown, Out = void>(
+export function defineJob<In = unknown, Out = void, Given = never>(
   topic: string,
-  options: JobOptions<In> = {},
-): Job<In, Out> {
+  options: JobOptions<In, Given> = {},
+): Job<In, Out, Given> {
   checkTopicName(topic);
   checkShape(jobOptions, options, "defineJob() options");
   if (options.deadLetterTopic === topic) {
     throw invalidArgumentError("defineJob() options.deadLetterTopic", topic, "another topic");
   }
-  const job: Job<In, Out> = {
+  const job: Job<In, Out, Given> = {
     ...options,
     topic,
     call: (data, callOptions = {}) => {

@@ -19,34 +19,43 @@ import {
 } from "../engine/operations/event-argument-shapes.ts";
 import { readUnvalidatedField } from "../engine/operations/operation.ts";
 
-function definedBy(definer: string, method: string): Shape {
+function definedBy(definer: string, memberTypes: Record<string, string>): Shape {
+  const members = Object.entries(memberTypes);
   return {
     expected: `the result of ${definer}`,
-    accepts: (given) => typeof readUnvalidatedField(given, method) === "function",
+    accepts: (given) =>
+      members.every(([name, type]) => typeof readUnvalidatedField(given, name) === type),
   };
 }
 
-export const jobShape = definedBy("defineJob()", "call");
-export const workflowShape = definedBy("defineWorkflow()", "run");
+export const jobShape = definedBy("defineJob()", { call: "function", topic: "string" });
+export const workflowShape = definedBy("defineWorkflow()", { run: "function" });
 
-export const standardSchemaShape = optional({
+export const requiredSchemaShape: Shape = {
   expected: "a Standard Schema, such as one of Zod",
   // A schema is not always a plain object: ArkType's schemas are functions.
   accepts: (given) =>
     functionShape.accepts(
       readUnvalidatedField(Reflect.get(Object(given), "~standard"), "validate"),
     ),
-});
+};
+export const standardSchemaShape = optional(requiredSchemaShape);
 
-const callFields = {
-  id: optional(textShape),
-  at: optional({
-    expected: "a valid Date, or Unix milliseconds",
-    accepts: (given) => Number.isFinite(types.isDate(given) ? given.getTime() : given),
-  }),
+export const timeShape: Shape = {
+  expected: "a valid Date, or Unix milliseconds",
+  accepts: (given) => Number.isFinite(types.isDate(given) ? given.getTime() : given),
+};
+
+export const schedulingFields = {
+  at: optional(timeShape),
   in: optional(numberShape),
   priority: optional(numberShape),
   meta: optional(recordOf(textOrNumberShape)),
+};
+
+const callFields = {
+  id: optional(textShape),
+  ...schedulingFields,
   retry: optional(retryPolicyShape),
 };
 

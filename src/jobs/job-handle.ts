@@ -1,12 +1,13 @@
 /** The handle through which a producer awaits or cancels a job. Every call reads the database. */
 import { checkShape } from "../engine/common/shape.ts";
-import type { Handle, Json } from "../engine/library/jobs-api.ts";
+import type { Handle, Json, OutputChunk, OutputStreamOptions } from "../engine/library/jobs-api.ts";
 import { isUnfinished } from "../models/events/changes/event-state.ts";
 import type { EventResult } from "../models/events/results/event-results.ts";
 import { waitOptionsShape } from "./job-arguments.ts";
 import { JobError } from "./job-error.ts";
 import type { JobStore } from "./job-store.ts";
 import { fromJson } from "./json-values.ts";
+import { readOutputStream } from "./output-stream.ts";
 
 export interface AbortSignalOptions {
   readonly signal?: AbortSignal | undefined;
@@ -41,6 +42,10 @@ export class JobHandle<Out> implements Handle<Out> {
       if (now === undefined || !isUnfinished(now.state)) return;
       known = now.updates;
     }
+  }
+
+  stream(options: OutputStreamOptions = {}): AsyncIterable<OutputChunk> {
+    return readOutputStream(this.#store, { topic: this.#topic, id: this.id }, options);
   }
 
   async cancel(): Promise<boolean> {

@@ -13,6 +13,7 @@ import { JOIN_JOB_BATCH_ID_TAG } from "./add-job.ts";
 import type { JobStore } from "./job-store.ts";
 import { fromJson, toSizeLimitedJson } from "./json-values.ts";
 import { retryUntilAvailable } from "./until-available.ts";
+import { OutputWriter } from "./output-stream.ts";
 
 const CHILDREN_PER_PAGE = 1000;
 
@@ -22,6 +23,7 @@ export class JobRunContext implements Run {
   readonly event: EventDelivery;
   readonly #store: JobStore;
   readonly #policy: FailurePolicy;
+  #output: OutputWriter | undefined;
 
   constructor(store: JobStore, event: EventDelivery, policy: FailurePolicy) {
     this.id = event.id;
@@ -47,6 +49,20 @@ export class JobRunContext implements Run {
 
   get progress(): Run["progress"] {
     return (value) => this.#report(value);
+  }
+
+  get namespace(): string {
+    return this.#store.namespace;
+  }
+
+  get write(): Run["write"] {
+    const { event, attempt, signal } = this;
+    return (this.#output ??= new OutputWriter(this.#store, { event, attempt, signal })).write;
+  }
+
+  /** Waits for the output that the handler has not awaited. */
+  static flush(run: JobRunContext): Promise<void> | undefined {
+    return run.#output?.flush();
   }
 
   get children(): Run["children"] {

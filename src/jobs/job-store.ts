@@ -10,8 +10,21 @@ import { isThenable } from "../engine/library/transact.ts";
 
 export type Awaitable<T> = T | Promise<T>;
 
+/** The namespace of the calls that name none. */
+export interface HomeNamespace {
+  readonly name: string;
+  /** Returns a promise if `name` must first be read from a server. */
+  load?(): Promise<void> | undefined;
+}
+
 export interface JobStore {
+  /** Workers load it before their first handler, because the names below depend on it. */
+  readonly home: HomeNamespace;
   readonly clock: DatabaseClock;
+  /** The name of the namespace. */
+  readonly namespace: string;
+  /** Whether `tx` uses another namespace unless one is named. */
+  readonly isOtherNamespace: boolean;
   /**
    * Returns the events and buckets. Call it for each use: it throws when the database may not be
    * used.
@@ -34,6 +47,8 @@ export interface JobStore {
 export interface JobTransaction {
   readonly now: number;
   readonly isSync: boolean;
+  /** An object that is the same for all calls in one attempt of the transaction. */
+  readonly attempt: object;
   readonly events: EventsScope | RemoteTransactionEvents;
   bucket<T extends object>(name: string): BucketScope<T> | Omit<BucketApi<T>, "watch">;
 }

@@ -91,8 +91,15 @@ function planOf<In>(
     },
     handle: (event) => {
       return chainAwaitable(parseHandlerInput(payloadText(event), check), (data) => {
-        const result = work.handler(data, new JobRunContext(store, event, job));
-        return isThenable(result) ? Promise.resolve(result).then(encode) : encode(result);
+        const run = new JobRunContext(store, event, job);
+        const finish = (value: unknown) =>
+          chainAwaitable(JobRunContext.flush(run), () => encode(value));
+        const fail = async (error: unknown): Promise<never> => {
+          await JobRunContext.flush(run)?.catch(() => {});
+          throw error;
+        };
+        const result = work.handler(data, run);
+        return isThenable(result) ? Promise.resolve(result).then(finish, fail) : finish(result);
       });
     },
   };

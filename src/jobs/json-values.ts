@@ -30,11 +30,20 @@ export function toSizeLimitedJson(
     const text = `${field} cannot be stored as JSON: ${formatErrorSummary(cause)}`;
     throw new CronosError("INVALID_ARGUMENT", text, { cause });
   }
-  // Reject maps, sets and promises, which would silently become "{}".
-  const isLost = json === "{}" && (types.isMap(value) || types.isSet(value) || isThenable(value));
-  if (json === undefined || isLost) throw invalidArgumentError(field, value, "a JSON value");
+  if (json === undefined) throw invalidArgumentError(field, value, "a JSON value");
+  if (json.includes("{}")) checkNothingLost(field, value);
   checkTextSize(field, json, bytesMax);
   return json;
+}
+
+/** Rejects maps, sets and promises, which would silently become "{}". */
+function checkNothingLost(field: string, value: unknown): void {
+  JSON.stringify(value, (name, part: unknown) => {
+    if (!types.isMap(part) && !types.isSet(part) && !isThenable(part)) return part;
+    const hint = isThenable(part) ? "await it" : "convert it, or use a workflow's keepTypes";
+    const place = name === "" ? field : `${field}, field "${name}",`;
+    throw invalidArgumentError(place, part, `a JSON value (${hint})`);
+  });
 }
 
 /**
@@ -75,10 +84,19 @@ export function checkJsonAgainstSchema(
   isSync: boolean,
 ) {
   if (check.schema === undefined) return undefined;
+  const checked = parseGivenValue([JSON.parse(json)], check, isSync);
+  return chainAwaitable(checked, () => undefined);
+}
+
+/** Returns the schema's output for the first of `forms` that it accepts. Throws INVALID_ARGUMENT. */
+export function parseGivenValue<T>(
+  forms: readonly unknown[],
+  check: FieldAndSchema<T>,
+  isSync: boolean,
+): Awaitable<T> {
   const fail = (message: string): Error => new CronosError("INVALID_ARGUMENT", message);
-  const checked = validated(JSON.parse(json), check, fail);
-  if (!(checked instanceof Promise)) return undefined;
-  if (!isSync) return checked.then(() => undefined);
+  const checked = validated(forms, check, fail);
+  if (!isSync || !(checked instanceof Promise)) return checked;
   checked.catch(() => {});
   throw fail(`${check.field} has an asynchronous schema: declare the transaction function async`);
 }
@@ -91,7 +109,7 @@ export function parseHandlerInput<T>(json: string, check: FieldAndSchema<T>): Aw
   } catch (cause) {
     throw new PermanentError(`${check.field} is not JSON`, { cause });
   }
-  return validated(value, check, (message) => new PermanentError(message));
+  return validated([value], check, (message) => new PermanentError(message));
 }
 
 export function payloadText({ payload }: StoredEvent): string {
@@ -99,7 +117,7 @@ export function payloadText({ payload }: StoredEvent): string {
 }
 
 function validated<T>(
-  value: unknown,
+  [value, ...others]: readonly unknown[],
   { field, schema }: FieldAndSchema<T>,
   fail: (message: string) => Error,
 ): Awaitable<T> {
@@ -107,7 +125,11 @@ function validated<T>(
   return chainAwaitable(schema["~standard"].validate(value), (result) => {
     if (result.issues === undefined) return result.value;
     const issues = result.issues.slice(0, ISSUES_SHOWN).map(issueText);
-    throw fail(`${field} is invalid: ${issues.join("; ")}`);
+    const error = fail(`${field} is invalid: ${issues.join("; ")}`);
+    // JSON has no undefined, so a missing value is stored as null.
+    const rest = value === null ? [undefined] : others;
+    if (rest.length === 0) throw error;
+    return validated(rest, { field, schema }, () => error);
   });
 }
 

@@ -25,9 +25,12 @@ import { createTransactDispatcher } from "../engine/library/transact-dispatcher.
 import { checkNamespace } from "../engine/library/transact-arguments.ts";
 import { isInAsyncTransaction } from "../engine/library/transaction-limiter.ts";
 import { addJobBatch, addJob } from "./add-job.ts";
-import type { JobStore, JobTransaction } from "./job-store.ts";
+import type { HomeNamespace, JobStore, JobTransaction } from "./job-store.ts";
 import { createJobsApi } from "./jobs.ts";
-import { createWorkflowsApi, workflowWriteOperations } from "./workflows/workflows.ts";
+import { transactionInNamespace } from "./transaction-in-namespace.ts";
+import { workflowWriteOperations } from "./workflows/transaction-workflows.ts";
+import { createWorkflowsApi } from "./workflows/workflows.ts";
+import { globalNamespace } from "../engine/common/session-namespace.ts";
 
 /**
  * The attempt limit of internal transactions. It is high because many signals or children of one
@@ -49,12 +52,20 @@ export function createLibraryDatabase(engine: EmbeddedDatabase): Database {
 export function withJobAndWorkflowApis(
   db: DatabaseWithoutTransact,
   core: SyncAndAsyncTransact<SyncTransactionWithoutJobs, AsyncTransactionWithoutJobs>,
+  home: HomeNamespace = globalNamespace,
 ): Database {
   const { clock, namespace: coreNamespace, close: closeCore } = db;
   const onClosing = new Set<() => void>();
   const storeOf = (namespace?: string): JobStore => ({
     clock,
     onClosing,
+    home,
+    get namespace() {
+      return namespace ?? home.name;
+    },
+    get isOtherNamespace() {
+      return namespace !== undefined && namespace !== home.name;
+    },
     data: () => (namespace === undefined ? db : coreNamespace(namespace)),
     transact: (run) => {
       const scope = { clock, namespace, isSync: false };
@@ -83,11 +94,21 @@ export function withJobAndWorkflowApis(
     return closeCore(options);
   };
   return Object.assign(db as Omit<DatabaseWithoutTransact, "namespace">, apisOf(storeOf()), {
-    namespace: (name: string) => Object.assign(coreNamespace(name), apisOf(storeOf(name))),
+    namespace: (name: string) => {
+      const transact = createTransactDispatcher(transactIn(name, forms));
+      return Object.assign(coreNamespace(name), apisOf(storeOf(name)), { transact });
+    },
     transact: createTransactDispatcher(forms),
     close,
     [Symbol.asyncDispose]: close,
   });
+}
+
+function transactIn(name: string, { sync, async }: SyncAndAsyncTransact): SyncAndAsyncTransact {
+  return {
+    sync: sync && ((operation) => sync((tx) => operation(tx.namespace(name)))),
+    async: (operation, options) => async((tx) => operation(tx.namespace(name)), options),
+  };
 }
 
 type StoreOf = (namespace?: string) => JobStore;
@@ -149,6 +170,9 @@ function extend(
     workflows: workflowsIn(),
     jobsIn: checked("jobsIn", jobsIn),
     workflowsIn: checked("workflowsIn", workflowsIn),
+    namespace: checked("namespace", (name) =>
+      transactionInNamespace(tx as RemoteTransaction, () => name),
+    ),
   });
 }
 
@@ -160,6 +184,7 @@ function writerOf(
   return {
     now: clock.now(),
     isSync,
+    attempt: tx,
     events: namespace === undefined ? tx.events : tx.eventsIn(namespace),
     bucket: <T extends object>(name: string) => tx.bucket<T>(name, namespace),
   };

@@ -4,11 +4,14 @@
 import type { EventDelivery, EventWorker, WorkOptions } from "../engine/events/events-api.ts";
 import type { JobStore } from "./job-store.ts";
 import { retryUntilAvailable } from "./until-available.ts";
+import { CronosError, isCronosError } from "../base/errors.ts";
 
 export interface WorkerWithSetupOptions {
   readonly options: WorkOptions;
   /** Runs the setup step, which must be idempotent. A permanent error ends the worker. */
   prepare(): Promise<unknown>;
+  /** Subscribes only after the setup, because that sets limits which must apply to every event. */
+  readonly subscribesLate?: boolean;
   handle(event: EventDelivery): unknown;
   /** Called when the worker or the database begins to close. */
   onClosing?(): void;
@@ -17,25 +20,26 @@ export interface WorkerWithSetupOptions {
 export function startWorkerWithSetup(store: JobStore, plan: WorkerWithSetupOptions): EventWorker {
   const closing = new AbortController();
   let isPrepared = false;
-  const prepared = retryUntilAvailable(plan.prepare, closing.signal).then(
-    () => (isPrepared = true),
-  );
+  const prepare = () => Promise.all([plan.prepare(), store.home.load?.()]).catch(asTemporary);
+  const prepared = retryUntilAvailable(prepare, closing.signal).then(() => (isPrepared = true));
   // Avoid an unhandled rejection if work() throws before the handler below is attached.
   prepared.catch(() => {});
-  const worker = store.data().events.work(plan.options, (event) => {
-    if (isPrepared) return plan.handle(event);
-    return prepared.then(
-      () => plan.handle(event),
-      () => event.postpone(0),
-    );
-  });
+  const work = () =>
+    store.data().events.work(plan.options, (event) => {
+      if (isPrepared) return plan.handle(event);
+      return prepared.then(
+        () => plan.handle(event),
+        () => event.postpone(0),
+      );
+    });
+  let worker = plan.subscribesLate === true ? undefined : work();
   const onClosing = (): void => {
     closing.abort();
     plan.onClosing?.();
   };
   const close: EventWorker["close"] = (options) => {
     onClosing();
-    return worker.close(options);
+    return worker?.close(options) ?? Promise.resolve();
   };
   store.onClosing.add(onClosing);
   const started = prepared.catch(async (error: unknown) => {
@@ -43,13 +47,21 @@ export function startWorkerWithSetup(store: JobStore, plan: WorkerWithSetupOptio
     await close();
     throw error;
   });
-  const ended = worker.done.finally(() => store.onClosing.delete(onClosing));
+  const workLate = () => (closing.signal.aborted ? undefined : (worker = work()).done);
+  const ended = (worker?.done ?? started.then(workLate)).finally(() =>
+    store.onClosing.delete(onClosing),
+  );
   return {
     get running() {
-      return worker.running;
+      return worker?.running ?? 0;
     },
     done: Promise.all([started, ended]).then(() => {}),
     close,
     [Symbol.asyncDispose]: () => close(),
   };
+}
+
+/** The log recovers from a failed append, so that must not end the worker. */
+function asTemporary(error: unknown): never {
+  throw isCronosError(error, "IO") ? new CronosError("UNAVAILABLE", error.message) : error;
 }
