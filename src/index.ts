@@ -123,6 +123,8 @@ export type {
   BatchChildrenQuery,
   BatchInfo,
   BatchInput,
+  BatchQuery,
+  BatchSummary,
   BatchState,
   EventResult,
   FailurePolicy,
@@ -143,6 +145,8 @@ export type {
   JobsScope,
   JobWorkOptions,
   Json,
+  OutputChunk,
+  OutputStreamOptions,
   Run,
   StandardSchema,
   TransactionJobs,
@@ -151,8 +155,15 @@ export type {
 export { defineJob } from "./jobs/define-job.ts";
 export { JobError } from "./jobs/job-error.ts";
 export type {
+  CancelOptions,
+  ForkOptions,
+  RetryOptions,
+  SignalOptions,
+  StartOptions,
+  StepDefaults,
   TransactionWorkflows,
   Workflow,
+  WorkflowKeyLimits,
   WorkflowOptions,
   WorkflowRun,
   WorkflowRunQuery,
@@ -163,7 +174,13 @@ export type {
   WorkflowStep,
 } from "./engine/library/workflows-api.ts";
 export { defineWorkflow } from "./jobs/workflows/define-workflow.ts";
-export type { Flow, StepRun, WaitOptions } from "./jobs/workflows/flow-api.ts";
+export type {
+  Flow,
+  SelectOptions,
+  StepOptions,
+  StepRun,
+  WaitOptions,
+} from "./jobs/workflows/flow-api.ts";
 export { StepError } from "./jobs/workflows/step-error.ts";
 export type { RetentionOptions, RetentionResult } from "./engine/events/retention-api.ts";
 export type {

@@ -1,116 +1,168 @@
 /** Implements Flow: checks the arguments of a step, and describes it for the execution. */
-import { createHash } from "node:crypto";
 import { types } from "node:util";
-import {
-  checkShape,
-  objectWithFields,
-  functionShape,
-  numberShape,
-  optional,
-  textShape,
-} from "../../engine/common/shape.ts";
+import { invalidArgumentError } from "../../base/invalid-argument.ts";
+import { withoutUndefined } from "../../base/without-undefined.ts";
+import { checkShape, functionShape } from "../../engine/common/shape.ts";
 import { checkIdFormat } from "../../engine/events/batch-queries.ts";
-import { checkDelay } from "../../engine/events/check-delay.ts";
-import type { Retry } from "../../engine/events/results-api.ts";
-import type { RemoteTransaction } from "../../engine/library/async-transaction-api.ts";
-import type { Workflow } from "../../engine/library/workflows-api.ts";
-import { retryPolicyShape } from "../../engine/operations/event-argument-shapes.ts";
-import { EVENT_ID_CHARACTERS_MAX } from "../../models/events/messages/event-error.ts";
-import { RESULT_BYTES_MAX } from "../../models/events/results/result-row.ts";
-import { workflowShape } from "../job-arguments.ts";
-import type { FieldAndSchema } from "../json-values.ts";
-import { toSizeLimitedJson } from "../json-values.ts";
-import type { Flow, StepRun, WaitOptions } from "./flow-api.ts";
-import type { NewWorkflowRun } from "./run-changes.ts";
-import type { WorkflowRunRef } from "./run-record.ts";
+import type { JobCall } from "../../engine/library/jobs-api.ts";
+import type { StepChange } from "../../models/events/run-data/run-requests.ts";
+import { eventOfJob } from "../add-job.ts";
+import { jobCallOptionsShape, jobShape, workflowShape } from "../job-arguments.ts";
+import type { Awaitable } from "../job-store.ts";
+import { parseGivenValue } from "../json-values.ts";
+import type { Flow, SelectOptions, StepOptions, WaitOptions } from "./flow-api.ts";
+import type { KnownStep } from "./run-history.ts";
+import { signalCheck, startRequest, tagsAsText } from "./run-inputs.ts";
+import type { AnyWorkflow } from "./run-inputs.ts";
+import { fitIntoId } from "./run-names.ts";
+import { decodeValue, isParsedValue } from "./stored-values.ts";
+import { checkStepOptions, optionShapes, toDelay } from "./workflow-arguments.ts";
+
+const SELECTED_SIGNALS_MAX = 100;
+
+/** A step that calls a function, with a StepRun or with a transaction. */
+export interface FunctionPlan {
+  readonly name: string;
+  readonly kind: "step" | "transact" | "undo";
+  readonly isTransaction: boolean;
+  readonly options: StepOptions<never, never>;
+  readonly undoes?: string;
+  readonly run: (context: never) => unknown;
+}
+
+export interface WaitPlan {
+  readonly name: string;
+  readonly kind: "sleep" | "signal";
+  readonly signals?: readonly string[];
+  /** Computes the end. It is not called for a wait that has begun, which keeps its end. */
+  until(now: number): number | undefined;
+}
+
+export interface ChildPlan {
+  readonly name: string;
+  readonly kind: "child" | "job";
+  start(defaultId: string): Awaitable<NonNullable<StepChange["start"]>>;
+}
 
 /** A step as the workflow's code has requested it. */
-export type StepRequest = { readonly name: string } & (
-  | { readonly kind: "step"; readonly retry: Retry; readonly run: (run: StepRun) => unknown }
-  | { readonly kind: "transact"; readonly retry: Retry; run(tx: RemoteTransaction): unknown }
-  | { readonly kind: "sleep"; readonly until: number }
-  | { readonly kind: "signal"; readonly signal: string; readonly until?: number }
-  | { readonly kind: "child"; readonly child: NewWorkflowRun }
-);
+export type StepPlan = FunctionPlan | WaitPlan | ChildPlan;
 
-export interface FlowDependencies {
-  now(): number;
+export interface FlowDependencies extends Pick<Flow, "id" | "namespace" | "version" | "restart"> {
+  readonly workflow: AnyWorkflow;
   /** Requests a step. If `planOf` throws, the workflow's code has a mistake and the run fails. */
-  request<T>(planOf: () => StepRequest): Promise<T>;
+  request<T>(planOf: () => StepPlan, valueOf?: (step: KnownStep) => unknown): Promise<T>;
 }
 
-const waitOptions = objectWithFields<WaitOptions>({
-  timeoutMs: optional(numberShape),
-  name: optional(textShape),
-});
-
-export function createFlowApi(parent: WorkflowRunRef, { now, request }: FlowDependencies): Flow {
-  const after = (field: string, ms: number): number => {
-    checkDelay(field, ms);
-    return now() + ms;
+export function createFlowApi({ workflow, request, ...run }: FlowDependencies): Flow {
+  const defaults = { keepTypes: workflow.keepTypes ?? false, ...workflow.step };
+  const callOf = (kind: "step" | "transact") => {
+    return <T>(name: string, call: FunctionPlan["run"], given?: FunctionPlan["options"]) => {
+      return request<T>(() => {
+        checkShape(functionShape, call, `flow.${kind}() run`);
+        if (given !== undefined) checkStepOptions(given, `flow.${kind}()`);
+        const options =
+          given === undefined ? defaults : { ...defaults, ...withoutUndefined(given) };
+        return { kind, name, run: call, options, isTransaction: kind === "transact" };
+      });
+    };
+  };
+  const step = callOf("step");
+  const receive = <T>(planOf: () => WaitPlan, wrap: (signal: string, data: unknown) => unknown) => {
+    return request<T>(planOf, ({ name, signals = [], until, signal = "", result }): unknown => {
+      if (result === undefined) return undefined;
+      const check = signalCheck(workflow, signal);
+      const data = decodeValue(result);
+      if (check.schema === undefined || isParsedValue(result)) return wrap(signal, data);
+      // The sender had no definition. The schema runs in a step, so that it runs only once. If it
+      // refuses the data, that step shows why, and the wait continues.
+      const parse = async () => (await parseGivenValue([data], check, false)) ?? null;
+      const again: WaitPlan = {
+        kind: "signal",
+        name: fitIntoId(`${name} (again)`),
+        signals,
+        until: () => until,
+      };
+      return step(fitIntoId(`${name} (schema)`), parse, { attempts: 1, keepTypes: true }).then(
+        (parsed) => wrap(signal, parsed),
+        (): unknown => receive(() => again, wrap),
+      );
+    });
   };
   return {
-    id: parent.id,
-    step: (name, run, retry = {}) => request(() => checked({ kind: "step", name, run, retry })),
-    transact: (name, run, retry = {}) => {
-      return request(() => checked({ kind: "transact", name, run, retry }));
+    ...run,
+    step,
+    transact: callOf("transact"),
+    sleep: (name, time) => request(() => sleepPlan(name, time)),
+    waitFor: (signal: string, options: WaitOptions = {}) => {
+      return receive<never>(
+        () => waitPlan(signal, options),
+        (_, data) => data,
+      );
     },
-    sleep: (name, time) => {
+    select: (name: string, options: SelectOptions) => {
+      return receive<never>(
+        () => selectPlan(name, options),
+        (signal, data) => ({ signal, data }),
+      );
+    },
+    child: (name, child, input) => {
       return request(() => {
-        const ms = types.isDate(time) ? Math.max(0, time.getTime() - now()) : time;
-        return { kind: "sleep", name, until: after("flow.sleep() ms", ms) };
+        checkShape(workflowShape, child, "flow.child() workflow");
+        return { kind: "child", name, start: (id) => startRequest([child, id, input]) };
       });
     },
-    waitFor: (signal, options = {}) => {
-      return request(() => {
-        checkIdFormat("flow.waitFor() signal", signal);
-        checkShape(waitOptions, options, "flow.waitFor() options");
-        const { name = signal, timeoutMs = Infinity } = options;
-        const plan = { kind: "signal", name, signal } as const;
-        if (timeoutMs === Infinity) return plan;
-        return { ...plan, until: after("flow.waitFor() timeoutMs", timeoutMs) };
-      });
-    },
-    child: (name, workflow, input) => {
-      return request(() => {
-        checkShape(workflowShape, workflow, "flow.child() workflow");
-        const child = {
-          workflow: workflow.name,
-          id: stepIdempotencyKey(parent, name),
-          input:
-            toSizeLimitedJson(
-              workflowInputFieldAndSchema(workflow).field,
-              input,
-              RESULT_BYTES_MAX,
-            ) ?? "null",
-          retentionMs: workflow.retentionMs,
-          parent,
-        };
-        return { kind: "child", name, child };
-      });
-    },
+    job: (...[name, job, data, options = {}]) =>
+      request(() => jobPlan(name, { job, data, options })),
   };
 }
 
-export function workflowInputFieldAndSchema({
-  name,
-  schema,
-}: Workflow<unknown, unknown>): FieldAndSchema<unknown> {
-  return { field: `Input of workflow ${name}`, schema };
+function sleepPlan(name: string, time: number | Date): WaitPlan {
+  const until = (now: number): number => {
+    return now + toDelay("flow.sleep() ms", types.isDate(time) ? time.getTime() - now : time);
+  };
+  return { kind: "sleep", name, until };
 }
 
-/**
- * Returns a key that identifies a step within its namespace. It is ASCII, for use in HTTP headers.
- */
-export function stepIdempotencyKey({ workflow, id }: WorkflowRunRef, step: string): string {
-  const key = [workflow, id, step].map(encodeURIComponent).join("/");
-  if (key.length <= EVENT_ID_CHARACTERS_MAX) return key;
-  const hash = createHash("sha256").update(key).digest("hex").slice(0, 32);
-  return `${key.slice(0, EVENT_ID_CHARACTERS_MAX - hash.length - 1)}#${hash}`;
+function waitPlan(signal: string, options: WaitOptions): WaitPlan {
+  checkShape(optionShapes.waitFor, options, "flow.waitFor() options");
+  return signalsPlan("flow.waitFor()", options.name ?? signal, { ...options, signals: [signal] });
 }
 
-function checked(plan: StepRequest & { readonly kind: "step" | "transact" }): StepRequest {
-  checkShape(functionShape, plan.run, `flow.${plan.kind}() run`);
-  checkShape(retryPolicyShape, plan.retry, `flow.${plan.kind}() retry`);
-  return plan;
+function selectPlan(name: string, options: SelectOptions): WaitPlan {
+  checkShape(optionShapes.select, options, "flow.select() options");
+  const { length } = options.signals;
+  if (length > 0 && length <= SELECTED_SIGNALS_MAX)
+    return signalsPlan("flow.select()", name, options);
+  throw invalidArgumentError(
+    "flow.select() signals",
+    options.signals,
+    `1 to ${SELECTED_SIGNALS_MAX} names`,
+  );
+}
+
+function signalsPlan(method: string, name: string, options: SelectOptions): WaitPlan {
+  const { signals, timeoutMs = Infinity, until: date = Infinity } = options;
+  for (const signal of signals) checkIdFormat(`${method} signal`, signal);
+  const until = (now: number): number | undefined => {
+    const ms = Math.min(timeoutMs, Number(date) - now);
+    return ms === Infinity ? undefined : now + toDelay(`${method} timeoutMs`, ms);
+  };
+  return { kind: "signal", name, signals: [...signals], until };
+}
+
+function jobPlan(name: string, call: JobCall): ChildPlan {
+  checkShape(jobShape, call.job, "flow.job() job");
+  checkShape(jobCallOptionsShape, call.options, "flow.job() options");
+  const start: ChildPlan["start"] = async (defaultId) => {
+    const { id = defaultId } = call.options;
+    const { payload, meta, ...event } = await eventOfJob(call, false);
+    return {
+      ...event,
+      id,
+      input: String(payload),
+      meta: tagsAsText(meta),
+      hasOwnId: id !== defaultId,
+    };
+  };
+  return { kind: "job", name, start };
 }
