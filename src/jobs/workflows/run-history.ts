@@ -1,167 +1,124 @@
-/**
- * A worker's in-memory copy of a run's document.
- *
- * Invariant: a write succeeds only if nobody has claimed or cancelled the run since the previous
- * write, and the outcome of the previous write is known. So two workers that both believe they own
- * the run never commit the same step.
- */
+/** A worker's copy of a run's steps, with the changes that it has not stored yet. */
 import { must } from "../../base/assert.ts";
-import { PermanentError } from "../../base/permanent-error.ts";
-import type { AnyDocument } from "../../engine/documents/library/document-types.ts";
-import type { Awaitable, JobStore, JobTransaction } from "../job-store.ts";
-import { chainAwaitable } from "../job-store.ts";
-import type { RunRecord, WorkflowRunRef, SignalRecord, StepRecord } from "./run-record.ts";
-import {
-  runHistoryLimits,
-  workflowStorageName,
-  isRunUnfinished,
-  formatRunLabel,
-} from "./run-record.ts";
+import type { ClaimedRun, StepChange } from "../../models/events/run-data/run-requests.ts";
+import type { StepRow } from "../../models/events/run-data/run-types.ts";
 
-export type StepOutcome = Pick<StepRecord, "result" | "error" | "stack" | "received">;
+/** An estimate of the memory of a step without its result. */
+const STEP_BYTES = 400;
+/** A request stays below the size limit of a gRPC message. */
+const requestMax = { steps: 1000, characters: 512 * 1024 };
 
-type Fields = Partial<RunRecord>;
-type Source = Pick<JobTransaction, "bucket">;
+/** A step has a `sequence` only once its end is stored. */
+export type KnownStep = Omit<StepRow, "index">;
 
-/** Thrown when the run has been cancelled, or claimed by another worker. */
-export class RunOwnershipLostError extends Error {
-  override name = "RunTakenError";
+/** Whether an attempt of a step with an undo function has begun, and its outcome is unknown. */
+export function hasBegunWithUndo({ state, hasUndo }: KnownStep): boolean {
+  return state === "running" && hasUndo === true;
 }
 
 export class RunHistory {
-  readonly run: WorkflowRunRef;
-  /** The document at the time when this worker claimed the run. */
-  readonly record: RunRecord;
-  readonly steps: StepRecord[];
-  signals: readonly SignalRecord[];
-  /** The outcomes of finished child runs, keyed by the index of the waiting step. */
-  readonly childEnds = new Map<number, StepOutcome & { readonly at: number }>();
-  readonly #store: JobStore;
-  readonly #indexes: Map<string, number>;
-  readonly #unsaved = new Set<number>();
-  #revision: number;
-  #sequence: number;
+  readonly steps = new Map<string, KnownStep>();
+  /** The names of the steps that have not ended. */
+  readonly open = new Set<string>();
+  readonly epoch: number;
+  readonly generation: number;
+  /** The revision of the run when this copy was last complete. */
+  revision = 0;
+  /** Whether the server knows of a step with an undo function. */
+  hasUndo = false;
+  onEnded: (step: KnownStep) => void = () => {};
+  readonly #unsaved: StepChange[] = [];
+  /** How many of the unsaved changes are being sent. */
+  #sending = 0;
+  #sequence = 0;
   #resultBytes = 0;
 
-  constructor(store: JobStore, run: WorkflowRunRef, record: RunRecord) {
-    this.run = run;
-    this.record = record;
-    this.steps = [...record.steps];
-    this.signals = record.signals;
-    this.#store = store;
-    this.#revision = record.revision;
-    this.#indexes = new Map(this.steps.map(({ name }, index) => [name, index]));
-    this.#sequence = Math.max(0, ...this.steps.map(({ sequence = 0 }) => sequence));
-    for (const [index, { name, kind, after, child, result = "" }] of this.steps.entries()) {
-      this.#resultBytes += Buffer.byteLength(result);
-      if (record.retrySteps?.includes(name) !== true) continue;
-      const state = child === undefined ? "running" : "waiting";
-      const fresh = { state, failures: 0, startedAt: store.clock.now() } as const;
-      this.put(index, { name, kind, after, ...(child && { child }), ...fresh });
+  constructor({ epoch, generation }: ClaimedRun) {
+    this.epoch = epoch;
+    this.generation = generation;
+  }
+
+  get bytes(): number {
+    return this.#resultBytes + this.steps.size * STEP_BYTES;
+  }
+
+  get unsavedCount(): number {
+    return this.#unsaved.length;
+  }
+
+  get(name: string): KnownStep {
+    return must(this.steps.get(name));
+  }
+
+  /** Adds steps as the server has them. */
+  load(steps: readonly KnownStep[]): void {
+    for (const step of steps) {
+      this.steps.set(step.name, step);
+      if (step.hasUndo === true) this.hasUndo = true;
+      if (step.sequence === undefined) {
+        this.open.add(step.name);
+        continue;
+      }
+      this.open.delete(step.name);
+      this.#sequence = Math.max(this.#sequence, step.sequence);
+      this.#resultBytes += step.result?.length ?? 0;
+      this.onEnded(step);
     }
   }
 
-  get hasUnsaved(): boolean {
-    return this.#unsaved.size > 0;
+  /** Changes a step, and queues the change for the next save. */
+  change(change: StepChange): void {
+    const { startedAt } = this.#apply(change);
+    const last = this.#unsaved.length > this.#sending ? this.#unsaved.at(-1) : undefined;
+    if (last?.name === change.name && last.state === "running") this.#unsaved.pop();
+    this.#unsaved.push({ ...change, startedAt });
   }
 
-  at(index: number): StepRecord {
-    return must(this.steps[index]);
-  }
-
-  indexOf(name: string): number | undefined {
-    return this.#indexes.get(name);
-  }
-
-  put(index: number, step: StepRecord): void {
-    const before = this.steps[index]?.result ?? "";
-    this.#resultBytes += Buffer.byteLength(step.result ?? "") - Buffer.byteLength(before);
-    this.steps[index] = step;
-    this.#indexes.set(step.name, index);
-    this.#unsaved.add(index);
-  }
-
-  /**
-   * Records a step's outcome. Throws PermanentError if the result does not fit into the history.
-   */
-  end(index: number, end: StepOutcome, now: number): void {
-    const step = { ...this.at(index) };
-    // Remove the error of an earlier attempt.
-    delete step.error;
-    delete step.stack;
-    if (this.#resultBytes + Buffer.byteLength(end.result ?? "") > runHistoryLimits.bytes) {
-      const limit = `${runHistoryLimits.bytes} bytes in total`;
-      throw new PermanentError(`The step results of a run must have at most ${limit}`);
+  /** Returns the first unsaved changes. Call saved() once they are stored. */
+  takeUnsaved(): StepChange[] {
+    let characters = 0;
+    this.#sending = 0;
+    for (const { result = "", failure } of this.#unsaved) {
+      characters += result.length + (failure === undefined ? 0 : JSON.stringify(failure).length);
+      if (++this.#sending === requestMax.steps || characters > requestMax.characters) break;
     }
-    const state = end.error === undefined ? "done" : "failed";
-    this.put(index, { ...step, ...end, state, finishedAt: now, sequence: ++this.#sequence });
+    return this.#unsaved.slice(0, this.#sending);
   }
 
-  async save(): Promise<void> {
-    await this.write(this.#store.data());
-    this.committed();
-  }
-
-  /**
-   * Writes the changed steps and `fields` to the run's document. In a transaction, call committed()
-   * afterwards.
-   */
-  write(source: Source, fields: Fields = {}): Awaitable<void> {
-    const $set: Record<string, unknown> = { ...fields, revision: this.#revision + 1 };
-    for (const index of this.#unsaved) $set[`steps.${index}`] = this.at(index);
-    const hasEnded = [...this.#unsaved].some((index) => this.at(index).sequence !== undefined);
-    if (hasEnded || fields.state !== undefined) $set["claims"] = 0;
-    if (this.record.retrySteps !== undefined) $set["retrySteps"] ??= [];
-    const { createdAt } = this.record;
-    const unchanged = { _id: this.run.id, revision: this.#revision, createdAt };
-    const runs = source.bucket<AnyDocument>(workflowStorageName(this.run));
-    return chainAwaitable(runs.updateOne(unchanged, { $set }), ({ matched }) => {
-      if (matched === 0) throw this.#taken();
-    });
-  }
-
-  committed(): void {
-    this.#revision++;
-    this.#unsaved.clear();
-  }
-
-  /** Reads new signals, and which children have ended. */
-  async refresh(source: Source = this.#store.data()): Promise<void> {
-    const runs = source.bucket<RunRecord>(workflowStorageName(this.run));
-    const projection = { revision: 1, signals: 1 } as const;
-    const stored = await runs.findOne({ _id: this.run.id }, { projection });
-    if (stored?.revision !== this.#revision) throw this.#taken();
-    this.signals = stored.signals;
-    const waiting = new Map<string, Map<string, number>>();
-    for (const [index, { state, child }] of this.steps.entries()) {
-      if (state !== "waiting" || child === undefined) continue;
-      const ids = waiting.get(child.workflow) ?? new Map<string, number>();
-      waiting.set(child.workflow, ids.set(child.id, index));
-    }
-    for (const [workflow, ids] of waiting) await this.#readChildren(source, workflow, ids);
-  }
-
-  async #readChildren(source: Source, workflow: string, ids: Map<string, number>): Promise<void> {
-    const projection = { state: 1, result: 1, error: 1, finishedAt: 1 } as const;
-    const runs = source.bucket<RunRecord>(workflowStorageName({ workflow }));
-    const found = await runs.find({ _id: { $in: [...ids.keys()] } }, { projection }).toArray();
-    const byId = new Map(found.map((child) => [child._id, child]));
-    for (const [id, index] of ids) {
-      const child = byId.get(id);
-      if (child !== undefined && isRunUnfinished(child)) this.childEnds.delete(index);
-      else this.childEnds.set(index, { ...childEnd(child), at: child?.finishedAt ?? 0 });
+  /** Records that the changes of takeUnsaved() are stored, and after them `more`. */
+  saved(more: readonly StepChange[] = []): void {
+    const changes = [...this.#unsaved.splice(0, this.#sending), ...more];
+    this.#sending = 0;
+    for (const change of more) this.#apply(change);
+    for (const { name, state, hasUndo = false } of changes) {
+      this.hasUndo ||= hasUndo;
+      if (state !== "done" && state !== "failed") continue;
+      this.load([{ ...this.get(name), sequence: this.#sequence + 1 }]);
     }
   }
 
-  #taken(): RunOwnershipLostError {
-    return new RunOwnershipLostError(
-      `${formatRunLabel(this.run)} was cancelled, or another worker has it`,
-    );
+  #apply(change: StepChange): KnownStep {
+    const { name, kind, state, until, signals, result, failure, hasUndo, start, isPostponed } =
+      change;
+    const before = this.steps.get(name);
+    const isCounted = failure !== undefined && isPostponed !== true;
+    const step = {
+      name,
+      kind,
+      state,
+      until,
+      signals,
+      result,
+      failure,
+      hasUndo,
+      sequence: undefined,
+      startedAt: must(before?.startedAt ?? change.startedAt),
+      failures: (before?.failures ?? 0) + Number(isCounted),
+      child: before?.child ?? (start && { topic: start.topic, id: start.id }),
+      round: before?.round,
+    };
+    this.steps.set(step.name, step);
+    this.open.add(step.name);
+    return step;
   }
-}
-
-function childEnd(child: RunRecord | undefined): StepOutcome {
-  if (child === undefined) return { error: "The history of the child run has expired" };
-  if (child.state !== "completed") return { error: child.error ?? "The child run was cancelled" };
-  return child.result === undefined ? {} : { result: child.result };
 }

@@ -1,8 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { dayMs, openLibrary } from "../../../test/support/library-database.ts";
+import { busyFor, dayMs, openLibrary } from "../../../test/support/library-database.ts";
 import type { RemoteTransaction } from "../../engine/library/async-transaction-api.ts";
 import { defineWorkflow } from "./define-workflow.ts";
+import type { StepError } from "./step-error.ts";
 
 test("a step is retried after its backoff, and its last error can be caught", async (t) => {
   const db = await openLibrary(t);
@@ -46,4 +47,60 @@ test("a timeout depends on when the signal was sent, not on when a worker resume
       [null, 2],
     ],
   );
+});
+
+test("an attempt that hangs times out, frees its slot, and commits nothing", async (t) => {
+  const db = await openLibrary(t);
+  const signals: AbortSignal[] = [];
+  const codeOf = ({ original }: StepError) => original.code;
+  const hang = async (tx: RemoteTransaction): Promise<void> => {
+    await tx.keys().set("written", 1);
+    await busyFor(db, dayMs);
+  };
+  const workflow = defineWorkflow(
+    "w",
+    async (flow) => [
+      await flow.step("a", ({ signal }) => busyFor(db, signals.push(signal) * dayMs)).catch(codeOf),
+      await flow.transact("b", hang).catch(codeOf),
+    ],
+    { step: { timeoutMs: 500, attempts: 2 } },
+  );
+  db.workflows.work(workflow);
+  const handle = await db.workflows.start(workflow, "a", undefined);
+  await db.clock.advance(10_000);
+  assert.deepEqual(await handle.result(), ["TIMEOUT", "TIMEOUT"]);
+  assert.deepEqual(
+    [signals.map(({ aborted }) => aborted), await db.keys.get("written")],
+    [[true, true], undefined],
+  );
+  const attempts = (await db.workflows.get(workflow, "a"))?.steps[0]?.attempts;
+  assert.deepEqual(
+    attempts?.map(({ attempt }) => attempt),
+    [1, 2],
+  );
+});
+
+test("a tenant's run knows its namespace, and is warned once about the default one", async (t) => {
+  const db = await openLibrary(t);
+  const warn = t.mock.method(process, "emitWarning", () => {});
+  await db.namespaces.create("a");
+  const tenant = db.namespace("a");
+  const workflow = defineWorkflow(
+    "w",
+    async (flow) => {
+      await flow.transact("own", (tx) => tx.namespace(flow.namespace).bucket("orders").insert({}));
+      await flow.step("check", (run) =>
+        assert.deepEqual([run.namespace, warn.mock.callCount()], ["a", 0]),
+      );
+      for (const name of "xyz") await flow.transact(name, (tx) => tx.bucket("orders").insert({}));
+    },
+    { step: { attempts: 1 } },
+  );
+  tenant.workflows.work(workflow);
+  await tenant.transact((tx) => void tx.bucket("orders").insert({}));
+  await (
+    await tenant.transact(async (tx) => tx.workflows.start(workflow, "r", undefined))
+  ).result();
+  const counts = [await tenant.bucket("orders").count(), await db.bucket("orders").count()];
+  assert.deepEqual([...counts, warn.mock.callCount()], [2, 3, 1]);
 });

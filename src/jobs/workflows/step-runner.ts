@@ -1,259 +1,250 @@
 /**
- * Executes the steps that a workflow's function is waiting for. The callbacks of flow.step() run in
- * the background. The history is written only by advance() and collect(), one write at a time.
+ * Executes the steps that a workflow's function is waiting for, during one delivery. The callbacks
+ * of flow.step() run in the background. Each call of advance() or collect() makes at most one write.
  */
-import { must } from "../../base/assert.ts";
+import { CronosError, isCronosError } from "../../base/errors.ts";
 import type { ErrorCode } from "../../base/errors.ts";
-import { isCronosError } from "../../base/errors.ts";
-import { isPermanentError } from "../../base/permanent-error.ts";
-import type { EventDelivery } from "../../engine/events/events-api.ts";
-import type { Retry } from "../../engine/events/results-api.ts";
-import { computeBackoffMs } from "../../models/events/messages/retry-policy.ts";
-import { RealRandom } from "../../ports/real-random.ts";
-import { JobRunContext } from "../job-run-context.ts";
-import type { JobStore, JobTransaction } from "../job-store.ts";
-import { resultToJson } from "../json-values.ts";
-import type { StepRequest } from "./flow.ts";
-import { stepIdempotencyKey } from "./flow.ts";
-import type { NewWorkflowRun } from "./run-changes.ts";
-import { startChildRun } from "./run-changes.ts";
-import type { RunHistory, StepOutcome } from "./run-history.ts";
-import { RunOwnershipLostError } from "./run-history.ts";
-import { toStoredErrorFields, RUN_RETENTION_MS_DEFAULT } from "./run-record.ts";
+import type { StepChange } from "../../models/events/run-data/run-requests.ts";
+import type { ChildPlan, FunctionPlan, StepPlan } from "./flow.ts";
+import type { RunSession } from "./run-session.ts";
+import { changeOf, StepAttempt } from "./step-attempt.ts";
+import { toStepFailure } from "./step-error.ts";
+import { hasBegunWithUndo } from "./run-history.ts";
 
-const ATTEMPTS_DEFAULT = 6;
-const BACKOFF_MS_DEFAULT = 1000;
-const CHILDREN_PER_TRANSACTION = 20;
+const childrenPerRequest = { count: 100, characters: 512 * 1024 };
+const OUTAGE_PAUSE_MS = 1000;
+/** While a step runs, signals and cancellation are polled at growing intervals. */
+const pollInterval = { minMs: 250, share: 0.1, maxMs: 5000 };
 
-const random = new RealRandom();
-
-type PlanOf<Kind extends StepRequest["kind"]> = StepRequest & { readonly kind: Kind };
-
-export interface StepRunnerDependencies {
-  readonly store: JobStore;
-  readonly history: RunHistory;
-  readonly event: EventDelivery;
-  now(): number;
-  /** Called when a flow.step() callback has finished. */
-  onChange(): void;
-}
+/** These errors of the database do not count as failures of a transaction's step. */
+const outages = new Set<ErrorCode>([
+  "UNAVAILABLE",
+  "DISK_FULL",
+  "READ_ONLY",
+  "FENCED",
+  "OVERLOADED",
+  "LIMIT_EXCEEDED",
+]);
 
 export class StepRunner {
-  /** The unfinished steps that the function has requested, by index. */
-  readonly #plans = new Map<number, StepRequest>();
-  readonly #active = new Set<number>();
-  /** One function per finished attempt, which records the attempt's outcome in the history. */
-  readonly #ended: (() => void)[] = [];
-  readonly #deps: StepRunnerDependencies;
-  readonly #history: RunHistory;
-  readonly #aborter = new AbortController();
-  /** The name of the `transact` step whose function is running. */
-  inTransaction: string | undefined;
+  /** The attempts whose outcomes are not in the history yet, by step. */
+  readonly active = new Map<string, StepAttempt>();
+  /** The attempt of the `transact` step that is running. */
+  transaction: StepAttempt | undefined;
+  readonly #session: RunSession;
+  readonly #plans: ReadonlyMap<string, StepPlan>;
+  readonly #outcomes: StepChange[] = [];
+  /** The waits for which the server has checked the inbox. */
+  readonly #checked = new WeakSet<StepPlan>();
+  readonly #startedAt: number;
+  #childrenMax = childrenPerRequest.count;
+  #hasNews = false;
+  #wake = (): void => {};
 
-  constructor(deps: StepRunnerDependencies) {
-    this.#deps = deps;
-    this.#history = deps.history;
+  /** `plans` has the requested steps that have not ended. */
+  constructor(session: RunSession, plans: ReadonlyMap<string, StepPlan>) {
+    this.#session = session;
+    this.#plans = plans;
+    this.#startedAt = session.now();
   }
 
-  get isActive(): boolean {
-    return this.#active.size > 0;
-  }
+  /** Ends wait(), or makes the next call return at once. */
+  readonly notify = (): void => {
+    this.#hasNews = true;
+    this.#wake();
+  };
 
-  /** Whether any step is waiting for a signal or a child run. */
-  get awaitsSignalOrChild(): boolean {
-    return [...this.#plans.values()].some(({ kind }) => kind === "signal" || kind === "child");
-  }
-
-  /** The earliest time at which a step can continue without a signal or a child, or Infinity. */
-  get nextAt(): number {
-    const waiting = [...this.#plans.keys()].filter((index) => !this.#active.has(index));
-    return Math.min(...waiting.map((index) => this.#dueAt(index)));
-  }
-
-  /** Whether a step can end, because its signal or its child's outcome has been read. */
-  get hasEndedWaits(): boolean {
-    return this.#endedWaits(Number.NEGATIVE_INFINITY).length > 0;
-  }
-
-  add(index: number, plan: StepRequest): void {
-    this.#plans.set(index, plan);
-  }
-
-  abort(reason: unknown): void {
-    if (this.isActive) this.#aborter.abort(reason);
+  abandon(reason: unknown): void {
+    this.transaction?.abandon(reason);
+    for (const attempt of this.active.values()) attempt.abandon(reason);
+    this.notify();
   }
 
   /** Stores the attempts that have ended. Returns false if there are none. */
   async collect(): Promise<boolean> {
-    if (this.#ended.length === 0) return false;
-    for (const record of this.#ended.splice(0)) record();
-    await this.#history.save();
+    if (this.#outcomes.length === 0) return false;
+    for (const change of this.#outcomes.splice(0)) {
+      this.active.delete(change.name);
+      this.#session.history.change(change);
+    }
+    await this.#session.save();
     return true;
   }
 
-  /** Starts or ends the steps that are due. Returns whether the history has changed. */
+  /** Starts the steps that are due. Returns whether it has written to the run. */
   async advance(): Promise<boolean> {
-    if (await this.#endWaits()) return true;
-    for (const [index, plan] of this.#due("step")) void this.#attempt(index, plan);
-    const children = this.#due("child").slice(0, CHILDREN_PER_TRANSACTION);
-    const [transaction] = this.#due("transact");
+    const session = this.#session;
+    const now = session.now();
+    const due = [...this.#plans.values()].filter((plan) => this.#attemptAt(plan) <= now);
+    // If there are only waits, suspend() checks them.
+    if (due.length + this.active.size > 0 && this.#mustCheckWaits()) {
+      await session.save({ waits: this.#waits() });
+      return true;
+    }
+    const calls = due.filter((plan) => "run" in plan);
+    if (await this.#announceUndo(calls)) return true;
+    for (const plan of calls) if (!plan.isTransaction) this.#begin(plan);
+    const children = due.filter((plan) => "start" in plan);
+    const transaction = calls.find(({ isTransaction }) => isTransaction);
     if (children.length > 0) await this.#startChildren(children);
-    else if (transaction !== undefined) await this.#transact(...transaction);
+    else if (transaction !== undefined) await this.#transact(transaction);
     return children.length > 0 || transaction !== undefined;
   }
 
-  #dueAt(index: number): number {
-    const { state, until = Number.POSITIVE_INFINITY } = this.#history.at(index);
-    return state === "running" ? 0 : until;
+  /** Waits until something has happened or is due. Without news, it polls the server. */
+  async wait(mayAdvance: boolean): Promise<void> {
+    const session = this.#session;
+    const waits = mayAdvance ? this.#openWaits() : [];
+    if (!this.#hasNews) {
+      const now = session.now();
+      const { minMs, share, maxMs } = pollInterval;
+      let ms = Math.max(minMs, Math.floor((now - this.#startedAt) * share));
+      if (this.#polls(waits)) ms = Math.min(ms, maxMs);
+      if (mayAdvance) ms = Math.min(ms, this.#nextAttemptAt() - now);
+      for (const wait of waits) ms = Math.min(ms, this.#endOf(wait) - session.serverNow());
+      const woken = new Promise<void>((resolve) => (this.#wake = resolve));
+      const timer = session.worker.after(Math.max(0, ms), this.#wake);
+      await woken;
+      timer.cancel();
+    }
+    if (this.#hasNews) this.#hasNews = false;
+    else if (session.history.unsavedCount > 0 || this.#polls(waits)) {
+      await session.save({ waits: mayAdvance ? this.#waits() : undefined });
+    }
   }
 
-  #due<Kind extends StepRequest["kind"]>(kind: Kind): [number, PlanOf<Kind>][] {
-    const now = this.#deps.now();
-    return [...this.#plans].filter((entry): entry is [number, PlanOf<Kind>] => {
-      return entry[1].kind === kind && !this.#active.has(entry[0]) && this.#dueAt(entry[0]) <= now;
+  /** Ends the delivery until the next timer or signal. Returns false if a wait has ended instead. */
+  suspend(): Promise<boolean> {
+    const at = this.#nextAttemptAt();
+    return this.#session.save({ waits: this.#waits(), wait: at === Infinity ? {} : { at } });
+  }
+
+  /** The server revokes the delivery of a cancelled run, unless its worker has more to do. */
+  #polls(waits: readonly StepPlan[]): boolean {
+    const { history, claimed } = this.#session;
+    return waits.length > 0 || history.hasUndo || claimed.documentSignals !== undefined;
+  }
+
+  /** Returns when this worker must next start the step's function or child. */
+  #attemptAt(plan: StepPlan): number {
+    if ("until" in plan || this.active.has(plan.name)) return Infinity;
+    return this.#session.history.get(plan.name).state === "running" ? 0 : this.#endOf(plan);
+  }
+
+  #nextAttemptAt(): number {
+    let at = Infinity;
+    for (const plan of this.#plans.values()) at = Math.min(at, this.#attemptAt(plan));
+    return at;
+  }
+
+  #endOf({ name }: StepPlan): number {
+    return this.#session.history.get(name).until ?? Infinity;
+  }
+
+  /** Returns the steps that the server ends. */
+  #openWaits(): StepPlan[] {
+    return [...this.#plans.values()].filter(
+      (plan) => !("run" in plan) && this.#attemptAt(plan) > 0,
+    );
+  }
+
+  #mustCheckWaits(): boolean {
+    const now = this.#session.serverNow();
+    return this.#openWaits().some((plan) => !this.#checked.has(plan) || this.#endOf(plan) <= now);
+  }
+
+  #waits(): string[] {
+    const waits = this.#openWaits();
+    for (const plan of waits) this.#checked.add(plan);
+    return waits.flatMap((plan) => ("until" in plan ? [plan.name] : []));
+  }
+
+  /**
+   * Stores steps with undo functions before they begin. A cancellation then waits for them, and
+   * after a crash it is known that they may have had an effect.
+   */
+  async #announceUndo(calls: readonly FunctionPlan[]): Promise<boolean> {
+    const session = this.#session;
+    const plans = calls.filter(({ name, options, isTransaction }) => {
+      return options.undo && !isTransaction && !hasBegunWithUndo(session.history.get(name));
     });
-  }
-
-  async #endWaits(): Promise<boolean> {
-    const now = this.#deps.now();
-    const hasTimeout = this.#due("sleep").length + this.#due("signal").length > 0;
-    // Read new signals before ending any timer, so that a timeout cannot beat a signal that arrived
-    // in time.
-    if (hasTimeout && this.awaitsSignalOrChild) await this.#history.refresh();
-    const ended = this.#endedWaits(now);
-    for (const { index, end } of ended) this.#end(index, () => end);
-    if (ended.length > 0) await this.#history.save();
-    return ended.length > 0;
-  }
-
-  /** Returns the waits that have ended, earliest first. This order decides a Promise.race(). */
-  #endedWaits(now: number): { index: number; at: number; end: StepOutcome }[] {
-    const { steps, signals, childEnds } = this.#history;
-    const read = new Set(signals.length === 0 ? [] : steps.map(({ received }) => received));
-    const ended: { index: number; at: number; end: StepOutcome }[] = [];
-    for (const [index, { kind }] of this.#plans) {
-      if (kind === "step" || kind === "transact") continue;
-      const { signal, until = Number.POSITIVE_INFINITY } = this.#history.at(index);
-      const received = signals.findIndex(({ name, at }, position) => {
-        return name === signal && at <= until && !read.has(position);
-      });
-      const child = childEnds.get(index);
-      if (received >= 0) {
-        read.add(received);
-        ended.push({ index, at: must(signals[received]).at, end: { received } });
-      } else if (child !== undefined) {
-        const { at, ...end } = child;
-        ended.push({ index, at, end });
-      } else if (until <= now) ended.push({ index, at: until, end: {} });
+    if (plans.length === 0) return false;
+    for (const plan of plans) session.history.change(changeOf(plan, "running"));
+    await session.save();
+    for (const plan of plans) {
+      if (session.stop === undefined) this.#begin(plan);
+      else session.history.change({ name: plan.name, kind: plan.kind, state: "running" });
     }
-    return ended.sort((a, b) => a.at - b.at || (a.end.received ?? 0) - (b.end.received ?? 0));
+    return true;
   }
 
-  async #attempt(index: number, { name, run, retry }: PlanOf<"step">): Promise<void> {
-    const { store, event, onChange } = this.#deps;
-    const step = this.#history.at(index);
-    const attempt = step.failures + 1;
-    if (step.state === "waiting") this.#history.put(index, { ...step, state: "running" });
-    this.#active.add(index);
-    let record: () => void;
-    try {
-      const value = await run({
-        id: event.id,
-        key: stepIdempotencyKey(this.#history.run, name),
-        attempt,
-        isLastAttempt: attempt >= (retry.attempts ?? ATTEMPTS_DEFAULT),
-        signal: this.#aborter.signal,
-        progress: new JobRunContext(store, event, {}).progress,
-      });
-      record = () => this.#end(index, () => resultOf(name, value));
-    } catch (error) {
-      record = () => this.#fail(index, error, retry);
-    }
-    this.#ended.push(() => {
-      this.#active.delete(index);
-      record();
-    });
-    onChange();
-  }
-
-  async #transact(index: number, { name, run, retry }: PlanOf<"transact">): Promise<void> {
-    const history = this.#history;
-    const before = history.at(index);
-    try {
-      this.inTransaction = name;
-      await this.#deps.store.transact(async (writer, tx) => {
-        history.put(index, before);
-        history.end(index, resultOf(name, await run(tx)), this.#deps.now());
-        await history.write(writer);
-      });
-      history.committed();
-      this.#plans.delete(index);
-    } catch (error) {
-      // An unreachable or full database does not count as a failure of the step.
-      if (error instanceof RunOwnershipLostError || isOutage(error)) throw error;
-      history.put(index, before);
-      this.#fail(index, error, retry);
-      await history.save();
-    } finally {
-      this.inTransaction = undefined;
-    }
-  }
-
-  async #startChildren(children: readonly [number, PlanOf<"child">][]): Promise<void> {
-    const { store, history } = this.#deps;
-    for (const [index] of children) history.put(index, { ...history.at(index), state: "waiting" });
-    const start = (tx: JobTransaction, child: NewWorkflowRun): Promise<void> => {
-      const own = child.retentionMs ?? RUN_RETENTION_MS_DEFAULT;
-      return startChildRun(tx, {
-        ...child,
-        retentionMs: Math.max(own, history.record.retentionMs),
-      });
+  #begin(plan: FunctionPlan): void {
+    const { history } = this.#session;
+    const attempt = new StepAttempt(this.#session, plan);
+    const end = (change: StepChange): void => {
+      this.#outcomes.push(change);
+      this.notify();
     };
-    await store.transact(async (tx) => {
-      await history.write(tx);
-      await Promise.all(children.map(([, { child }]) => start(tx, child)));
-    });
-    history.committed();
+    if (history.get(plan.name).state === "waiting") history.change(changeOf(plan, "running"));
+    this.active.set(plan.name, attempt);
+    attempt.run().then(end, (error: unknown) => end(attempt.failed(error)));
   }
 
-  #end(index: number, endOf: () => StepOutcome): void {
+  async #transact(plan: FunctionPlan): Promise<void> {
+    const session = this.#session;
+    const attempt = (this.transaction = new StepAttempt(session, plan));
     try {
-      this.#history.end(index, endOf(), this.#deps.now());
-      this.#plans.delete(index);
+      await session.transact((tx) => attempt.run(tx));
     } catch (error) {
-      this.#fail(index, error, { attempts: 1 });
+      session.event.signal.throwIfAborted();
+      // This throws if the transaction has committed after all, or if the run is lost.
+      await session.save();
+      if (session.stop !== undefined && plan.kind !== "undo") return;
+      if (isCronosError(error) && outages.has(error.code)) {
+        // After retryAfterMs, a rate limit allows only one request, and the step may need more.
+        const until = session.now() + Math.ceil(error.retryAfterMs ?? 0) + OUTAGE_PAUSE_MS;
+        const postponed = { failure: toStepFailure(error), isPostponed: true, until };
+        this.#outcomes.push({ ...changeOf(plan, "waiting"), ...postponed });
+      } else this.#outcomes.push(attempt.failed(error));
+    } finally {
+      this.transaction = undefined;
     }
   }
 
-  #fail(index: number, error: unknown, retry: Retry): void {
-    const now = this.#deps.now();
-    const step = this.#history.at(index);
-    const failures = step.failures + 1;
-    if (isPermanentError(error) || failures >= (retry.attempts ?? ATTEMPTS_DEFAULT)) {
-      this.#history.put(index, { ...step, failures });
-      this.#history.end(index, toStoredErrorFields(error), now);
-      this.#plans.delete(index);
-      return;
+  async #startChildren(plans: readonly ChildPlan[]): Promise<void> {
+    const steps: StepChange[] = [];
+    let characters = 0;
+    for (const plan of plans.slice(0, this.#childrenMax)) {
+      const change = await this.#session.startOf(await this.#childChange(plan));
+      steps.push(change);
+      this.#checked.add(plan);
+      characters += change.start?.input.length ?? 0;
+      if (characters > childrenPerRequest.characters) break;
     }
-    const until =
-      now + computeBackoffMs(retry, { failures, defaultMs: BACKOFF_MS_DEFAULT }, random);
-    this.#history.put(index, {
-      ...step,
-      ...toStoredErrorFields(error),
-      state: "waiting",
-      failures,
-      until,
-    });
+    try {
+      await this.#session.save({ steps });
+    } catch (error) {
+      const isRefused = error instanceof CronosError && error.kind === "request";
+      if (!isRefused || error.code === "NOT_FOUND") throw error;
+      // Start the children one by one, so that only the step of the refused child fails.
+      this.#childrenMax = 1;
+      if (steps.length === 1) this.#outcomes.push(...steps.map((step) => failedChild(step, error)));
+    }
+  }
+
+  async #childChange(plan: ChildPlan): Promise<StepChange> {
+    const { name, kind } = plan;
+    try {
+      return { name, kind, state: "waiting", start: await plan.start(this.#session.keyOf(name)) };
+    } catch (error) {
+      return failedChild(plan, error);
+    }
   }
 }
 
-function resultOf(name: string, value: unknown): StepOutcome {
-  const result = resultToJson(`Result of step "${name}"`, value);
-  return result === undefined ? {} : { result };
-}
-
-const outages = new Set<ErrorCode>(["UNAVAILABLE", "DISK_FULL", "READ_ONLY", "FENCED"]);
-
-function isOutage(error: unknown): boolean {
-  return isCronosError(error) && outages.has(error.code);
+function failedChild(
+  { name, kind }: Pick<StepChange, "name" | "kind">,
+  error: unknown,
+): StepChange {
+  return { name, kind, state: "failed", failure: toStepFailure(error) };
 }
