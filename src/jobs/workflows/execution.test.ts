@@ -1,6 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { busyFor, dayMs, latch, openLibrary } from "../../../test/support/library-database.ts";
+import {
+  busyFor,
+  dayMs,
+  ignoreFailures,
+  latch,
+  openLibrary,
+} from "../../../test/support/library-database.ts";
 import { scenarioPause } from "../../../test/support/scenario-pause.ts";
 import { defineWorkflow } from "./define-workflow.ts";
 
@@ -65,4 +71,27 @@ test("a step that is reached after the run began to wait causes a warning", asyn
   outside.open();
   await db.clock.advance(0);
   assert.match(String(warn.mock.calls[0]?.arguments[0]), /step "ask".*promise that is no step/);
+});
+
+test("a helper that rejects before it is awaited fails only its run", async (t) => {
+  const db = await openLibrary(t);
+  const workflow = defineWorkflow("w", async (flow, where: string) => {
+    const notify = async (): Promise<void> => {
+      assert.notEqual(where, "before");
+      await flow.step("mail", () => assert.notEqual(where, "in"), { attempts: 1 });
+      assert.notEqual(where, "after");
+    };
+    const mail = notify();
+    await flow.step("slow", () => busyFor(db, 100));
+    await flow.sleep("nap", 100);
+    await flow.step("later", () => {});
+    await mail;
+  });
+  db.workflows.work(workflow, ignoreFailures);
+  for (const where of ["before", "in", "after"]) {
+    const handle = await db.workflows.start(workflow, where, where);
+    await db.clock.advance(1000);
+    await assert.rejects(handle.result(), { state: "failed", message: new RegExp(`'${where}'`) });
+    assert.equal((await db.workflows.get(workflow, where))?.needsForce, undefined);
+  }
 });
