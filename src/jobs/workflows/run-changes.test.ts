@@ -69,9 +69,10 @@ test("one retry continues all failed children, and never starts one again", asyn
   for (const id of ["kept", "lost"]) await workflows.start(all, id, undefined);
   await clock.advance(10 * dayMs);
   isFixed = true;
-  await db.bucket("workflow.part").deleteOne({ _id: "all/lost/1" });
-  for (const id of ["kept", "lost"]) await workflows.retry(all, id);
+  await workflows.retry(all, "kept");
   assert.deepEqual(await workflows.handle(all, "kept").result(), [1, 2, 3]);
+  await db.events.deleteTopic("workflow.part");
+  await workflows.retry(all, "lost");
   await assert.rejects(workflows.handle(all, "lost").result(), /child run has expired/);
   assert.equal(String(await db.keys.get("charges")), "6");
 });
@@ -88,4 +89,58 @@ test("a run that reuses an expired id gets new children", async (t) => {
     assert.equal(await (await workflows.start(brief, "a", text)).result(), text);
     await clock.advance(dayMs);
   }
+});
+
+test("a delayed run can be read, signalled and cancelled before it starts", async (t) => {
+  const { workflows, events, clock } = await openLibrary(t);
+  workflows.work(child);
+  const starters = [
+    (id: string) => workflows.start(child, id, undefined, { in: dayMs }),
+    (id: string) => events.publish({ topic: "workflow.child", id, payload: "null", in: dayMs }),
+  ];
+  for (const [n, start] of starters.entries()) {
+    await Promise.all([start(`a${n}`), start(`b${n}`)]);
+    assert.equal((await workflows.get(child, `a${n}`))?.startAt, clock.now() + dayMs);
+    assert.ok(await workflows.signal(child, `a${n}`, "go", 1));
+    assert.ok(await workflows.cancel(child, `b${n}`));
+    await clock.advance(dayMs - 1);
+    assert.equal((await workflows.get(child, `a${n}`))?.state, "waiting");
+    await clock.advance(1);
+    assert.equal(await workflows.handle(child, `a${n}`).result(), 1);
+    assert.deepEqual((await workflows.get(child, `b${n}`))?.steps, []);
+  }
+});
+
+test("cancelling a run reaches more children than one operation takes", async (t) => {
+  const { workflows, events, clock } = await openLibrary(t);
+  const wide = defineWorkflow("wide", (flow) => {
+    return Promise.all(Array.from({ length: 230 }, (_, n) => flow.child(`${n}`, child, undefined)));
+  });
+  workflows.work(wide);
+  const handle = await workflows.start(wide, "a", undefined);
+  await clock.advance(0, { patienceMs: 60_000 });
+  await handle.cancel();
+  await clock.advance(100);
+  assert.deepEqual(await events.countRuns({ topic: "workflow.child" }), {
+    running: 0,
+    cancelled: 230,
+  });
+});
+
+test("a transaction runs again if the run that it signals ends meanwhile", async (t) => {
+  const db = await openLibrary(t);
+  await db.workflows.start(child, "a", undefined);
+  const replies: boolean[] = [];
+  await db.transact(async (tx) => {
+    replies.push(await tx.workflows.signal(child, "a", "go"));
+    await db.events.cancelRun({ topic: "workflow.child", id: "a" });
+  });
+  await db.transact(async (tx) => {
+    await tx.workflows.start(child, "b", undefined);
+    replies.push(
+      await tx.workflows.cancel(child, "b"),
+      await tx.workflows.signal(child, "b", "go"),
+    );
+  });
+  assert.deepEqual(replies, [true, false, true, false]);
 });

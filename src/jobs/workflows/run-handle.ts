@@ -1,48 +1,44 @@
-/**
- * The handle of a workflow run. It waits on the run's event, and reads the outcome from its
- * document.
- */
+/** The handle of a workflow run. It waits on the run's event, and reads a failure from the run. */
+import { formatRunLabel } from "../../models/events/runs/run-errors.ts";
+import type { RunAddress } from "../../models/events/run-data/run-requests.ts";
 import { JobError } from "../job-error.ts";
 import { JobHandle } from "../job-handle.ts";
 import type { AbortSignalOptions } from "../job-handle.ts";
 import type { JobStore } from "../job-store.ts";
-import { fromJson } from "../json-values.ts";
 import { retryUntilAvailable } from "../until-available.ts";
+import { findRun } from "./read-runs.ts";
 import { cancelRun } from "./run-changes.ts";
-import type { RunRecord, WorkflowRunRef } from "./run-record.ts";
-import { workflowStorageName, formatRunLabel } from "./run-record.ts";
+import { decodeValue } from "./stored-values.ts";
 
 export class WorkflowRunHandle<Out> extends JobHandle<Out> {
   readonly #store: JobStore;
-  readonly #run: WorkflowRunRef;
+  readonly #run: RunAddress;
 
-  constructor(store: JobStore, run: WorkflowRunRef) {
-    super(store, workflowStorageName(run), run.id);
+  constructor(store: JobStore, { topic, id }: RunAddress) {
+    super(store, topic, id);
     this.#store = store;
-    this.#run = run;
+    this.#run = { topic, id };
   }
 
   override async result(options: AbortSignalOptions = {}): Promise<Out> {
     const name = formatRunLabel(this.#run);
-    const projection = { state: 1, result: 1, error: 1, stack: 1, revision: 1 } as const;
-    const read = () => {
-      const runs = this.#store.data().bucket<RunRecord>(workflowStorageName(this.#run));
-      return runs.findOne({ _id: this.id }, { projection });
-    };
     for (let previous: number | undefined; ;) {
       const ended = await this.wait(options);
-      if (ended?.result !== undefined) return fromJson(ended.result) as Out;
-      const record = await retryUntilAvailable(read, options.signal);
-      if (record === undefined) {
+      if (ended?.result !== undefined) return decodeValue(ended.result) as Out;
+      const run = await retryUntilAvailable(() => findRun(this.#store, this.#run), options.signal);
+      if (run === undefined)
         throw new JobError("cancelled", `${name} has expired, or was never started`);
+      const { state, result, error, stop, revision } = run;
+      if (state === "completed") return decodeValue(result) as Out;
+      if (state === "failed") throw new JobError("failed", `${name} failed: ${error}`, stop?.stack);
+      if (state === "cancelled") {
+        throw new JobError(
+          "cancelled",
+          `${name} was cancelled${error === undefined ? "" : `: ${error}`}`,
+        );
       }
-      const { state, result, error, stack, revision } = record;
-      if (state === "completed") return (result && fromJson(result)) as Out;
-      if (state === "failed") throw new JobError("failed", `${name} failed: ${error}`, stack);
-      if (state === "cancelled") throw new JobError("cancelled", `${name} was cancelled`);
-      // The run's document says that it is unfinished, but its event has ended. If the revision has
-      // changed, the run was retried between reading the event and the document; otherwise the
-      // event is lost.
+      // The run is unfinished, but its event has ended. If the revision has changed, the run was
+      // retried between the two reads; otherwise the event is lost.
       if (revision === previous) {
         throw new JobError("cancelled", `${name} has lost its event: retry() continues it`);
       }
@@ -51,6 +47,6 @@ export class WorkflowRunHandle<Out> extends JobHandle<Out> {
   }
 
   override cancel(): Promise<boolean> {
-    return this.#store.write((tx) => cancelRun(tx, this.#run));
+    return cancelRun(this.#store, this.#run);
   }
 }
