@@ -7,14 +7,14 @@ import { redactedTextPlaceholder } from "../../engine/operations/payload-permiss
 import { parseSeriesCredentials } from "../../engine/series/access/series-credentials.ts";
 import { defaultUserName } from "../../engine/auth/user-store.ts";
 import type { BulkTask } from "../../engine/monitor/bulk-task.ts";
-import { workflowStorageName } from "../../jobs/workflows/run-record.ts";
+import { WORKFLOW_TOPIC_PREFIX } from "../../models/events/run-data/run-types.ts";
 import { isFromConsole } from "./console/request-origin.ts";
 import type { HttpBackend, Route, RouteResult, RouteRequest } from "./route.ts";
 
 type Names = Readonly<Record<string, string | undefined>>;
 
 /**
- * Builds the audit entry of a successful request from its path parameters, body and response.
+ * Builds the audit entry of a successful request from its parameters, body and response.
  * Returns false if there is nothing to record.
  */
 type AuditEntryBuilder = (params: Names, body: unknown, answer: object) => AuditEntry | false;
@@ -51,14 +51,18 @@ function taskEntry(
  * Returns the audit entry builder for an action on a workflow run. It records an entry only if the
  * response's field named `verb` is true.
  */
-function runEntry(verb: string): AuditEntryBuilder {
+function runEntry(
+  verb: string,
+  noteOf?: (fields: Readonly<Record<string, unknown>>) => string | false,
+): AuditEntryBuilder {
   return (params, body, answer) => {
     if (Reflect.get(answer, verb) !== true) return false;
     const { workflow = "", id = String((body as Names)["id"]) } = params;
-    const detail = verb === "signalled" ? `${id}: ${(body as Names)["name"]}` : id;
+    const note = noteOf?.({ ...params, ...(body as Names) });
+    const detail = note ? `${id}: ${note}` : id;
     return {
       operation: `${verb} the run`,
-      topic: workflowStorageName({ workflow }),
+      topic: WORKFLOW_TOPIC_PREFIX + workflow,
       ids: [id],
       detail,
     };
@@ -75,9 +79,10 @@ const entries: Readonly<Record<string, AuditEntryBuilder>> = {
   resumeTask: taskEntry("resumed the", ["running"]),
   stopTask: taskEntry("stopped the", ["stopped"]),
   startWorkflowRun: runEntry("started"),
-  signalWorkflowRun: runEntry("signalled"),
-  cancelWorkflowRun: runEntry("cancelled"),
-  retryWorkflowRun: runEntry("retried"),
+  signalWorkflowRun: runEntry("signalled", ({ name }) => `${name}`),
+  cancelWorkflowRun: runEntry("cancelled", ({ undo }) => undo === false && "without undo"),
+  retryWorkflowRun: runEntry("retried", ({ force }) => force === true && "with force"),
+  forkWorkflowRun: runEntry("forked", ({ id }) => `as ${id}`),
   putWebhook: ({ topic, group }, _body, answer) => {
     // Record only the origin, because the path of a webhook URL often contains a secret.
     const { origin } = new URL((answer as { readonly url: string }).url);
@@ -130,7 +135,7 @@ export function withAuditLogging(route: Route): Handle {
       events: events || backend.events,
     });
     const entry = entries[name]?.(
-      routeRequest.params as Names,
+      { ...(routeRequest.query as Names), ...(routeRequest.params as Names) },
       routeRequest.body,
       answer.body as object,
     );

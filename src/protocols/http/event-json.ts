@@ -98,16 +98,15 @@ export const eventIdSchema = stringSchema({
   maxLength: eventIdCharsMax,
 });
 
-export const EventBodySchema = objectSchema(
-  {
-    id: eventIdSchema,
-    ...dueTimeFieldSchemas("when it is due; default now"),
-    ...payloadFields,
-    ...metaField,
-    ...priorityField,
-  },
-  { title: "Event" },
-);
+export const eventBodyFieldSchemas = {
+  id: eventIdSchema,
+  ...dueTimeFieldSchemas("when it is due; default now"),
+  ...payloadFields,
+  ...metaField,
+  ...priorityField,
+};
+
+export const EventBodySchema = objectSchema(eventBodyFieldSchemas, { title: "Event" });
 
 export const storedEventFieldSchemas = {
   topic: stringSchema(),

@@ -13,7 +13,8 @@ import { proxyRequests } from "./proxy-requests.ts";
 const localPaths = /^\/(?:health(?:\/live|\/ready)?|metrics|ping|openapi\.json)$/;
 const nodePaths = /^\/api\/v1\/(?:cluster(?:\/\w+)?|server|reload)$/;
 const consolePaths = /^\/(?:console(?:\/[^?]*)?)?(?:\?|$)/;
-const resultPath = /^\/api\/v1\/topics\/[^/]+\/events\/[^/]+\/result$/;
+const resultPath =
+  /^\/api\/v1\/(?:topics\/[^/]+\/events|workflows\/[^/]+\/runs)\/[^/]+\/(?:result|output)$/;
 const staleParameter = /(^|&)stale=(?:true|1)(?=&|$)/;
 /** Removes the `stale` parameter, which only affects routing on a follower, from a URL. */
 export function stripStaleReadParameter(url: string): string {

@@ -56,6 +56,18 @@ const samples: Readonly<Record<string, Sample>> = {
   setFailurePolicy: { body: { retry: { backoffMs: [1, 2], jitter: 0.5 }, deadLetterTopic: "d" } },
   getBatch: { path: { id: "b" } },
   listBatchChildren: { path: { id: "b" }, query: "?limit=5" },
+  listBatches: {},
+  startBatch: { body: { id: "b", children: [], join: { topic: "t", payload: 1 } }, status: 201 },
+  watchEventOutput: { path: { id: "old" } },
+  watchWorkflowOutput: { path: { id: "r" }, query: "?stream=log&after=1" },
+  writeOutput: { body: { deliveryId: "d", chunks: [1] } },
+  searchWorkflowRuns: { query: "?since=0" },
+  listWorkflowSteps: { path: { id: "r" } },
+  listWorkflowSignals: { path: { id: "r" } },
+  listStoredWorkflowSteps: { path: { id: "r" } },
+  claimWorkflowRun: { path: { id: "r" }, body: { deliveryId: "d" } },
+  saveWorkflowRun: { path: { id: "r" }, body: { deliveryId: "d", revision: 1, end: {} } },
+  forkWorkflowRun: { path: { id: "r" }, body: { id: "f" }, status: 201 },
   listWorkflows: {},
   listWorkflowRuns: { query: "?state=running&limit=5" },
   getWorkflowRun: { path: { id: "r" } },
@@ -272,7 +284,7 @@ test("every operation responds as the OpenAPI document says", async () => {
   assert.deepEqual(names.toSorted(), Object.keys(samples).toSorted());
   for (const { path, method, operation } of validator.operations) {
     // Each operation gets new data. A new server would compile its validators again.
-    Object.assign(parts, await backend({ hasWorkflows: path.includes("/workflows") }));
+    Object.assign(parts, await backend({ hasWorkflows: /workflow|batches$/.test(path) }));
     const sample = samples[operation.operationId] ?? {};
     const usual = { topic: "orders", group: "g", bucket: "b", workflow: "w" };
     const values: Record<string, string> = { ...usual, ...sample.path };

@@ -31,6 +31,9 @@ import { limitRoutes } from "./routes/limit-routes.ts";
 import { monitorRoutes } from "./routes/monitor-routes.ts";
 import { shardRoutes } from "./routes/shard-routes.ts";
 import { webhookRoutes } from "./routes/webhook-routes.ts";
+import { outputRoutes } from "./routes/output-routes.ts";
+import { workflowQueryRoutes } from "./routes/workflow-query-routes.ts";
+import { workflowWorkerRoutes } from "./routes/workflow-worker-routes.ts";
 import { workflowRoutes } from "./routes/workflow-routes.ts";
 
 const getOpenApi: UnnamedRoute = defineRoute({
@@ -50,7 +53,10 @@ export const routes: readonly Route[] = [
   ...eventRoutes,
   ...subscribeRoutes,
   ...eventResultRoutes,
+  ...outputRoutes,
+  ...workflowQueryRoutes,
   ...workflowRoutes,
+  ...workflowWorkerRoutes,
   ...replayRoutes,
   ...scheduleRoutes,
   ...deadLetterRoutes,

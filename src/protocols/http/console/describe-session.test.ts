@@ -58,8 +58,9 @@ test("@observe can read everything except payloads and values, and cannot write"
   );
   const reading = routes.filter(({ name }) => /^(?:list|get|search)/.test(name));
   const refused = reading.map(({ name }) => name).filter((name) => !may.includes(name));
-  const documents = "listWorkflowRuns,getWorkflowRun,getDocument";
-  assert.equal(String(refused), `${documents},listSeriesKeys,getBackup`);
+  const runs = "searchWorkflowRuns,listWorkflowRuns,getWorkflowRun";
+  const histories = "listWorkflowSteps,listWorkflowSignals,listStoredWorkflowSteps";
+  assert.equal(String(refused), `${runs},${histories},getDocument,listSeriesKeys,getBackup`);
   assert.match(String(commands), /^(?:(?:event|bucket)\.[\w|]+,?)+$/);
   for (const { name, path } of reading) {
     const url = path.replace("{topic}", "t").replaceAll(/\{\w+\}/g, "a");

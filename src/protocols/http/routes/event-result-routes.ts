@@ -16,6 +16,7 @@ import {
   stringSchema,
 } from "../schema.ts";
 import { afterPageTokenSchema, pageLimitSchema, nextPageTokenSchema } from "./event-routes.ts";
+import { startBatchRoute } from "./start-batch-route.ts";
 
 const batchParams = objectSchema({
   id: stringSchema({ description: "Id of the batch", minLength: 1, maxLength: eventIdCharsMax }),
@@ -66,18 +67,20 @@ const FailurePolicy = objectSchema(
   { title: "FailurePolicy" },
 );
 
-const Batch = objectSchema(
-  {
-    total: integerSchema({ description: "The number of children" }),
-    done: integerSchema(),
-    dead: integerSchema(),
-    cancelled: integerSchema(),
-    join: objectSchema(
-      { topic: stringSchema(), id: stringSchema() },
-      { description: "The event that is delivered when all children have ended" },
-    ),
-  },
-  { title: "Batch" },
+const batchFields = {
+  total: integerSchema({ description: "The number of children" }),
+  done: integerSchema(),
+  dead: integerSchema(),
+  cancelled: integerSchema(),
+  join: objectSchema(
+    { topic: stringSchema(), id: stringSchema() },
+    { description: "The event that is delivered when all children have ended" },
+  ),
+};
+const Batch = objectSchema(batchFields, { title: "Batch" });
+const BatchSummary = objectSchema(
+  { id: stringSchema(), ...batchFields },
+  { title: "BatchSummary" },
 );
 
 const BatchChild = objectSchema(
@@ -138,6 +141,26 @@ const setFailurePolicy = defineRoute({
   },
 });
 
+const listBatches = defineRoute({
+  method: "GET",
+  path: "/api/v1/batches",
+  operation: eventOperations.listBatches,
+  summary: "The batches, newest first",
+  query: objectSchema({
+    limit: optionalSchema(pageLimitSchema),
+    after: optionalSchema(afterPageTokenSchema),
+  }),
+  responses: {
+    200: jsonResponseSpec(
+      "A page",
+      objectSchema({ items: arraySchema(BatchSummary), next: optionalSchema(nextPageTokenSchema) }),
+    ),
+  },
+  async handle({ query }, { events }) {
+    return okResponse(await events.listBatches(query));
+  },
+});
+
 const getBatch = defineRoute({
   method: "GET",
   path: "/api/v1/batches/{id}",
@@ -176,6 +199,8 @@ const listBatchChildren = defineRoute({
 export const eventResultRoutes = defineRouteGroup("Results", {
   getEventResult,
   setFailurePolicy,
+  startBatch: startBatchRoute,
+  listBatches,
   getBatch,
   listBatchChildren,
 });

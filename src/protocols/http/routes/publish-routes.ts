@@ -22,8 +22,8 @@ import {
  * escaped text is rarely longer.
  */
 export const publishBytesMax = 8 * 1024 * 1024;
-const batchBytesMax = 32 * 1024 * 1024;
-const batchEventsMax = 10_000;
+export const batchBytesMax = 32 * 1024 * 1024;
+export const batchEventsMax = 10_000;
 
 const params = objectSchema({ topic: topicNameSchema });
 const allowDuplicate = booleanSchema({

@@ -27,6 +27,7 @@ const Webhook = objectSchema(
     secret: optionalSchema(stringSchema({ description: "Only in the response that created it" })),
     concurrency: integerSchema(),
     timeoutMs: integerSchema(),
+    storeResult: optionalSchema(booleanSchema()),
     headerNames: optionalSchema(
       arraySchema(stringSchema(), { description: "Custom headers, without values" }),
     ),
@@ -55,6 +56,9 @@ const putWebhook = defineRoute({
     ),
     timeoutMs: optionalSchema(
       integerSchema({ description: "Per request; default 15000", minimum: 1, maximum: 600_000 }),
+    ),
+    storeResult: optionalSchema(
+      booleanSchema({ description: "Keep the response body as the job's result; default false" }),
     ),
     headers: optionalSchema(
       recordSchema(stringSchema(), { description: "Sent with each request; default none" }),

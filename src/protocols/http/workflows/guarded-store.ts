@@ -1,8 +1,9 @@
 /**
  * The store of the workflow library, limited to a user's permissions. Each call is checked, because
- * a cancellation also changes the run's children and its parent, which belong to other workflows.
+ * cancelling a run of 0.2.0 also changes the documents of its children and its parent.
  */
 import { must } from "../../../base/assert.ts";
+import { globalNamespace } from "../../../engine/common/session-namespace.ts";
 import type { Database } from "../../../engine/library/database-api.ts";
 import { documentOperations } from "../../../engine/operations/document-operations.ts";
 import { eventOperations } from "../../../engine/operations/event-operations.ts";
@@ -28,6 +29,9 @@ export function createPermissionCheckedStore(db: Database, caller: OperationCall
   const data = db.namespace(namespace);
   const store: JobStore = {
     clock: db.clock,
+    home: globalNamespace,
+    namespace,
+    isOtherNamespace: namespace !== globalNamespace.name,
     onClosing: new Set(),
     data: () => ({
       events: guarded(data.events, eventOperations, caller),
@@ -39,6 +43,7 @@ export function createPermissionCheckedStore(db: Database, caller: OperationCall
           const writer: JobTransaction = {
             now: db.clock.now(),
             isSync: false,
+            attempt: tx,
             events: guarded(tx.eventsIn(namespace), eventOperations, caller),
             bucket: <T extends object>(name: string) => {
               return guardBucket(tx.bucket<T>(name, namespace), name);
@@ -60,6 +65,7 @@ function guarded<Api extends object>(
   operations: Operations,
   caller: OperationCaller,
 ): Api {
+  if (caller.account === undefined) return api;
   return new Proxy(api, {
     get:
       (_api, name: string) =>
