@@ -7,6 +7,7 @@ import { UserPermissions, initialUserState } from "../../engine/auth/access.ts";
 import type { StoredUserState } from "../../engine/auth/access.ts";
 import { findAccountCommandDenial } from "./access.ts";
 import { commandTable } from "./commands.ts";
+import { runWorkerCommands } from "./workflows/workflow-command-names.ts";
 
 const keyRefused =
   "-NOPERM this user has no permissions to access one of the keys used as arguments\r\n";
@@ -307,7 +308,10 @@ test("findAccountCommandDenial: only a few commands reach keys that the rules do
   const wholeNamespace = withKeys.filter((name) => withoutKeys.has(name) && !elsewhere.has(name));
   // The commands of a script are checked one by one.
   const others = /^(?:EVENT|SERIES|NAMESPACE|eval|fcall)/;
-  const ofKeys = wholeNamespace.filter((name) => !others.test(name));
+  // A worker's commands need the topic of their delivery, which test/rights checks.
+  const ofKeys = wholeNamespace.filter(
+    (name) => !others.test(name) && !runWorkerCommands.has(name),
+  );
   assert.equal(
     ofKeys.toSorted().join(" "),
     "BUCKET.ADVANCE BUCKET.CLOSE BUCKET.CURSORS BUCKET.LIST cluster|countkeysinslot " +

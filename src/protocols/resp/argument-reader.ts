@@ -49,6 +49,14 @@ export class ArgumentReader {
     return true;
   }
 
+  /** Reads all remaining arguments as the key-value pairs of META. */
+  pairs(): Record<string, string> {
+    if (this.remaining === 0 || this.remaining % 2 !== 0) throw syntaxError();
+    const entries: [string, string][] = [];
+    while (this.remaining > 0) entries.push([this.text(), this.text()]);
+    return Object.fromEntries(entries);
+  }
+
   /** Reads all remaining arguments as NAME value pairs. Each name may appear at most once. */
   options(names: readonly string[]): ParsedCommandOptions {
     const found = new Map<string, ArgumentReader>();

@@ -32,6 +32,8 @@ import type { ReplyValue, ReplyWriter, RespVersion } from "./reply-writer.ts";
 import type { SessionAttributes } from "./session-attributes.ts";
 import type { ClientPubSubSubscriptions } from "./subscriptions.ts";
 import type { CommandItemLimitOptions } from "../../engine/operations/item-limit.ts";
+import type { AsyncTransact } from "../../engine/library/async-transaction.ts";
+import type { NamespaceWithoutJobs } from "../../engine/library/database-api.ts";
 
 /**
  * Runs a command. A handler writes exactly one reply or throws. A thrown ReplyError or CronosError
@@ -239,6 +241,9 @@ export interface RespEngine extends CommandItemLimitOptions {
   /** Returns the events API of a namespace. */
   eventsOf(namespace: string): EventsApi & EncodedEventsApi & EventPollingApi;
   openSession(): Session;
+  /** These two work outside of any session, and check no permissions. */
+  namespace(name: string): Pick<NamespaceWithoutJobs, "bucket">;
+  readonly transactAsync: AsyncTransact;
   /** Returns the reason if writes are currently rejected, or are allowed only to free space. */
   notWritable(): string | undefined;
   /** `written` counts the operations that have written something. */

@@ -48,6 +48,9 @@ import { maintenanceCommands } from "./commands/maintenance.ts";
 import { zmapCommands } from "./commands/zmap.ts";
 import { zmapNumberCommands } from "./commands/zmap-numbers.ts";
 import { zwatchCommands } from "./commands/zwatch.ts";
+import { batchCommands } from "./workflows/batch-command.ts";
+import { workflowReadCommands } from "./workflows/read-commands.ts";
+import { workflowWriteCommands } from "./workflows/write-commands.ts";
 
 /** The commands that the admin address serves. They manage the server and access no data. */
 const adminFamilies = [
@@ -106,6 +109,9 @@ export const commandTable = new CommandTable([
   consumerCommands,
   eventTakeCommands,
   eventResultCommands,
+  batchCommands,
+  workflowReadCommands,
+  workflowWriteCommands,
   seriesCommands,
   namespaceCommands,
   mapCommands,

@@ -23,6 +23,7 @@ import type { ReplyWriter } from "./reply-writer.ts";
 import { runCommand } from "./run-command.ts";
 import { checkSubcommand, resolveSubcommand } from "./subcommands.ts";
 import { abortOnFatalError } from "./transaction-failure.ts";
+import { runWriteCommands } from "./workflows/workflow-command-names.ts";
 
 /** A parsed request. `spec` is undefined if the command is unknown. */
 export interface RespRequest {
@@ -61,7 +62,7 @@ export function dispatchRespCommand(
     const done =
       ready === undefined
         ? queueOrRun(client, request, reply)
-        : ready.then(() => queueOrRun(client, request, reply));
+        : queueOrRunWhenReady(client, { request, ready }, reply);
     if (done === undefined) return undefined;
     // Earlier replies have been flushed when the promise settles, so this reply starts at offset 0.
     return done.catch((error: unknown) => {
@@ -71,6 +72,21 @@ export function dispatchRespCommand(
     fail(client, { request, reply, before, transaction }, error);
     return undefined;
   }
+}
+
+/** A disconnect during the wait ends the transaction. The command must not then run on its own. */
+async function queueOrRunWhenReady(
+  client: RespClient,
+  { request, ready }: { readonly request: RespRequest; readonly ready: Promise<void> },
+  reply: ReplyWriter,
+): Promise<void> {
+  const { queue, session } = client;
+  const { transaction } = session;
+  await ready;
+  if (client.queue !== queue || session.transaction !== transaction) {
+    throw new ReplyError("ERR Transaction has ended while the command was waiting");
+  }
+  return queueOrRun(client, request, reply);
 }
 
 function queueOrRun(
@@ -104,12 +120,17 @@ function fail(client: RespClient, failing: FailureContext, error: unknown): void
   if (request.spec !== undefined)
     recordTransactionFailure(client, { spec: request.spec, transaction, error });
   // Disconnect, because no error reply can express that the outcome of a remote write is unknown.
-  if (request.spec?.group === "document" && isOutcomeUnknown(error)) client.connection.destroy();
+  if (request.spec && writesRemotely(request.spec) && isOutcomeUnknown(error))
+    client.connection.destroy();
   reply.rewind(before);
   reply.error(errorReplyText(error));
   if (!isReplyError(error) && (!isCronosError(error) || error.kind === "internal")) {
     client.server.onFault(error, request.spec?.name ?? "");
   }
+}
+
+function writesRemotely({ group, name }: CommandSpec): boolean {
+  return group === "document" || runWriteCommands.has(name) || name === "EVENT.BATCH";
 }
 
 function checkRequest(client: RespClient, { name, spec, args }: RespRequest): CommandSpec {

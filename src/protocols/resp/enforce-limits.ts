@@ -11,6 +11,10 @@ import { namespaceExistsInView } from "../../models/namespaces/namespaces.ts";
 import type { CommandGroup, RespClient, ParsedCommand } from "./command.ts";
 import { namespaceSelectedByCommand } from "./database-arguments.ts";
 import { commandBehaviorInTransaction } from "./in-transaction.ts";
+import { runWriteCommands } from "./workflows/workflow-command-names.ts";
+import { jobArgumentsOfBatch } from "./workflows/batch-command.ts";
+import { eventsOfRunOperation } from "../../engine/operations/run-operations.ts";
+import { operationsByName } from "../../engine/operations/table.ts";
 
 const freeGroups: ReadonlySet<CommandGroup> = new Set(["connection", "transactions", "session"]);
 const freeNames: ReadonlySet<string> = new Set([
@@ -25,6 +29,9 @@ const freeNames: ReadonlySet<string> = new Set([
   "EVENT.NACK",
   "EVENT.POSTPONE",
   "EVENT.EXTEND",
+  ...Array.from(runWriteCommands).flatMap(([name, operation]) => {
+    return operationsByName.get(`events.${operation}`)?.isUnlimited === true ? [name] : [];
+  }),
   // These commands release resources.
   "unsubscribe",
   "punsubscribe",
@@ -116,5 +123,11 @@ function exists(session: Session, namespace: string): boolean {
 
 function amountsOf({ name, spec, args }: ParsedCommand) {
   const bytes = args.reduce((sum, arg) => sum + arg.length, name.length);
-  return { requests: 1, bytes, events: spec.name === "EVENT.PUBLISH" ? 1 : 0 };
+  return { requests: 1, bytes, events: eventsOf(spec.name, args) };
+}
+
+function eventsOf(name: string, args: readonly Buffer[]): number {
+  if (name === "EVENT.PUBLISH") return 1;
+  if (name === "EVENT.BATCH") return jobArgumentsOfBatch(args).length;
+  return eventsOfRunOperation(runWriteCommands.get(name));
 }

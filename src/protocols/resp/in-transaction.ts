@@ -18,9 +18,11 @@ import { ReplyError } from "./reply-error.ts";
 import { findSubcommand } from "./subcommands.ts";
 import {
   abortOnFatalError,
+  escalateWorkflowError,
   isFatalToTransaction,
   isSizeLimitError,
 } from "./transaction-failure.ts";
+import { runWriteCommands } from "./workflows/workflow-command-names.ts";
 
 export type InTransactionBehavior = "part" | "apart" | "own" | "open" | "refused";
 
@@ -29,6 +31,7 @@ const names: Readonly<Record<InTransactionBehavior, string>> = {
   part: `
     dbsize flushall flushdb swapdb
     event.publish event.cancel event.reschedule event.ack event.nack event.postpone
+    ${[...runWriteCommands.keys()].join(" ").toLowerCase()}
     publish spublish commit|token
     eval eval_ro evalsha evalsha_ro fcall fcall_ro`,
   // Changes by NAMESPACE are part of MULTI, but not of BEGIN: see commands/namespace.ts.
@@ -42,10 +45,10 @@ const names: Readonly<Record<InTransactionBehavior, string>> = {
   open: `
     begin commit rollback snapshotread getreadversion getapproximatesize save
     event.extend event.get event.pending event.replay event.state event.take
-    event.progress event.result`,
+    event.progress event.result workflow.get workflow.list workflow.read workflow.steps`,
   refused: `
     bucket.watch acl|deluser acl|setuser event.subscribe event.unsubscribe monitor namespace|purge
-    bucket.divide series.stream series.unstream zwatch`,
+    bucket.divide event.batch series.stream series.unstream zwatch`,
 };
 
 const roles: ReadonlyMap<string, InTransactionBehavior> = new Map(
@@ -112,13 +115,15 @@ interface Failure {
 /** Prevents the commands that follow in a pipeline from committing a part of a transaction. */
 export function recordTransactionFailure(
   client: RespClient,
-  { spec, transaction, error }: Failure,
+  { spec, transaction, error: thrown }: Failure,
 ): void {
+  const error = escalateWorkflowError(spec.name, thrown);
   if (!isFatalToTransaction(error)) return;
   // After BEGIN, a single command that exceeds a size limit leaves the transaction open, so that a
   // client can write until it reaches the limit and then commit.
   const isSingle = spec.name !== "exec" && spec.group !== "scripting" && !client.isInForwardedExec;
-  if (!isSingle || !isSizeLimitError(error)) abortOnFatalError(transaction, error);
+  const staysOpen = isSingle && isSizeLimitError(error) && !runWriteCommands.has(spec.name);
+  if (!staysOpen) abortOnFatalError(transaction, error);
   if (spec.name === "BEGIN") client.hasFailedBegin = true;
   else if (spec.name !== "exec") client.queue?.markFailed();
   else if (client.queue !== undefined) discardMultiQueue(client);

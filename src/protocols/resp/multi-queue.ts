@@ -12,7 +12,7 @@ import { commandBehaviorInTransaction } from "./in-transaction.ts";
 import { errorReplyText, TransactionAbortError } from "./reply-error.ts";
 import type { ReplyWriter } from "./reply-writer.ts";
 import { recordCommandDuration, runCommand } from "./run-command.ts";
-import { isFatalToTransaction } from "./transaction-failure.ts";
+import { escalateWorkflowError, isFatalToTransaction } from "./transaction-failure.ts";
 
 /** The maximum number of queued commands, and the maximum total size of their arguments. */
 const COMMANDS_MAX = 100_000;
@@ -90,7 +90,8 @@ export function runQueuedCommand(
       done.catch(() => undefined);
       throw new TransactionAbortError(`ERR ${spec.name} must not wait inside MULTI`);
     }
-  } catch (error) {
+  } catch (thrown) {
+    const error = escalateWorkflowError(spec.name, thrown);
     if (isFatalToTransaction(error)) throw error;
     reply.rewind(before);
     reply.error(errorReplyText(error));

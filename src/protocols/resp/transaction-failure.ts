@@ -11,7 +11,8 @@ import { KeyCommandLimitError } from "../../models/keys/key-error.ts";
 import { mongoCodeOf, mongoErrorCodes } from "../../mql/mql-error.ts";
 import type { InteractiveTransaction } from "../../shard/interactive.ts";
 import { convertUnknownOutcomeToAbort } from "../../sharding/links/local-shard.ts";
-import { isReplyError, ReplyError, TransactionAbortError } from "./reply-error.ts";
+import { errorReplyText, isReplyError, ReplyError, TransactionAbortError } from "./reply-error.ts";
+import { runWriteCommands } from "./workflows/workflow-command-names.ts";
 
 /** MongoDB's code for a result of `distinct` above 16 MB. It has no name. */
 const DISTINCT_TOO_LARGE = 17_217;
@@ -40,6 +41,12 @@ export function isFatalToTransaction(error: unknown): boolean {
   if (!isCronosError(error) || error.kind !== "request" || error.code === "TOO_LARGE") return true;
   if (error.details["failsTransaction"] === true) return true;
   return error.details["isLimit"] === true || documentLimits.has(mongoCodeOf(error));
+}
+
+/** Makes any error of a workflow write one that aborts transactions. Returns others unchanged. */
+export function escalateWorkflowError(command: string, error: unknown): unknown {
+  if (!runWriteCommands.has(command) || isFatalToTransaction(error)) return error;
+  return new TransactionAbortError(errorReplyText(error));
 }
 
 /**

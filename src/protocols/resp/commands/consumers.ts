@@ -159,7 +159,7 @@ export function parsePostponeArguments(
   return { ids, outcome: { ...outcome, postponesKey } };
 }
 
-function isInTransaction({ session }: RespClient): boolean {
+export function isInTransaction({ session }: RespClient): boolean {
   return session.isAtomic || session.transaction !== undefined;
 }
 

@@ -79,7 +79,7 @@ export function parsePublishArguments(client: RespClient, args: readonly Buffer[
   const priority = words.takeKeyword("PRIORITY") ? words.integer() : 0;
   const replace = words.takeKeyword("REPLACE");
   const options: PublishOptions = replace ? replaceOptions(words) : {};
-  const meta = words.takeKeyword("META") ? pairs(words) : undefined;
+  const meta = words.takeKeyword("META") ? words.pairs() : undefined;
   if (words.remaining > 0) throw syntaxError();
   const event = { topic, id, at, payload, priority, ...(meta === undefined ? {} : { meta }) };
   // A transaction publishes the event only at COMMIT, so validate it now to report errors early.
@@ -119,7 +119,10 @@ function replaceOptions(words: ArgumentReader): PublishOptions {
 /**
  * Returns the namespace's events API if the topic is on another shard and no transaction is open.
  */
-function remoteEvents({ server, session }: RespClient, topic: string): EventsApi | undefined {
+export function remoteEvents(
+  { server, session }: RespClient,
+  topic: string,
+): EventsApi | undefined {
   const { shards } = server.engine;
   const isInside = session.isAtomic || session.transaction !== undefined;
   if (shards === undefined || isInside) return undefined;
@@ -312,17 +315,9 @@ function time(client: RespClient, words: ArgumentReader): number {
   return client.session.now + delay;
 }
 
-/** Parses all remaining arguments as the key-value pairs of META. */
-function pairs(words: ArgumentReader): Record<string, string> {
-  if (words.remaining === 0 || words.remaining % 2 !== 0) throw syntaxError();
-  const entries: [string, string][] = [];
-  while (words.remaining > 0) entries.push([words.text(), words.text()]);
-  return Object.fromEntries(entries);
-}
-
 function selectorOf(topic: string, words: ArgumentReader): EventSelector {
   if (words.remaining === 2 && words.takeKeyword("PREFIX")) return { topic, prefix: words.text() };
-  if (words.remaining > 2 && words.takeKeyword("META")) return { topic, meta: pairs(words) };
+  if (words.remaining > 2 && words.takeKeyword("META")) return { topic, meta: words.pairs() };
   const ids: string[] = [];
   while (words.remaining > 0) ids.push(words.text());
   if (ids.length === 0) throw syntaxError();

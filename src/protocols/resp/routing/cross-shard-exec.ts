@@ -26,7 +26,11 @@ import type { CommandWithStats } from "../command.ts";
 import { extraDatabasesUsedByCommand, namespaceSelectedByCommand } from "../database-arguments.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
 import { runCommand } from "../run-command.ts";
-import { parseErrorReply, isFatalToTransaction } from "../transaction-failure.ts";
+import {
+  parseErrorReply,
+  escalateWorkflowError,
+  isFatalToTransaction,
+} from "../transaction-failure.ts";
 import { shardOfCursorCommand } from "./bucket-router.ts";
 import { DeferredEventCommand } from "./deferred-command.ts";
 import { runInAllProcesses, runOnAllShards } from "./fan-out.ts";
@@ -267,7 +271,8 @@ export class CrossShardMultiExecutor {
       await runCommand(client, { ...command, run }, reply);
       const queued = reply.take();
       return replyTo ?? (() => must(queued));
-    } catch (error) {
+    } catch (thrown) {
+      const error = escalateWorkflowError(command.spec.name, thrown);
       if (this.#failsExec(error)) throw error;
       return () => encodeErrorReply(error);
     }

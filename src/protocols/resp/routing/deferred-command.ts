@@ -38,6 +38,9 @@ import { errorReplyText } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
 import type { RoutingContext } from "./routing-context.ts";
 import { captureReply } from "./run-locally.ts";
+import { runWorkerCommands, runWriteCommands } from "../workflows/workflow-command-names.ts";
+import { parseRunCommand } from "../workflows/parse-run-command.ts";
+import { writeRunReply } from "../workflows/write-commands.ts";
 
 export class DeferredEventCommand {
   readonly #routingContext: RoutingContext;
@@ -60,7 +63,8 @@ export class DeferredEventCommand {
     const about = { namespaceId: id, namespace: isChecked ? name : undefined };
     this.#own = parsed.map((change) => {
       const audited = "selector" in change && { actor: { name: account.name } };
-      const avoidsMeta = routingContext.changesTree && change.kind !== "settle";
+      const isOnDelivery = change.kind === "settle" || runWorkerCommands.has(command.spec.name);
+      const avoidsMeta = routingContext.changesTree && !isOnDelivery;
       return { ...change, ...about, ...audited, avoidsMeta };
     });
     this.#bytes = estimateEventBytes(command.args) / parsed.length;
@@ -118,9 +122,10 @@ export class DeferredEventCommand {
     // id.
     this.#expect(must(this.#own[0]), false);
     const added = this.#own.map((change) => {
-      return this.#changes.add({ ...change, mayFail: change.kind !== "settle" }, this.#bytes);
+      const mayFail = change.kind !== "settle" && change.kind !== "run";
+      return this.#changes.add({ ...change, mayFail }, this.#bytes);
     });
-    return added.find(({ change }) => change.mayFail);
+    return added.find(({ change }) => change.kind !== "settle");
   }
 
   #expect(change: TopicChange, isKnown: boolean): DuplicatePrediction | undefined {
@@ -136,6 +141,7 @@ export class DeferredEventCommand {
     const results = [...added.results.values()];
     const { error, receipt } = must(results[0]);
     if (error) return reply.error(errorReplyText(new CronosError(error.code, error.message)));
+    if (change.kind === "run") return writeRunReply(reply, must(results[0]?.reply));
     if (change.kind === "publish") {
       return writePublishReceipt(reply, must(receipt), hasReplaceOption(change.options.replace));
     }
@@ -147,6 +153,10 @@ function parse(client: RespClient, { spec, args }: ParsedCommand) {
   const settle = ({ ids, outcome }: DeliveryOutcomeRequest) => {
     return ids.map((deliveryId) => ({ kind: "settle", deliveryId, outcome }) as const);
   };
+  if (runWriteCommands.has(spec.name)) {
+    const command = parseRunCommand(client, { name: spec.name, args }, true);
+    return [{ kind: "run", command } as const];
+  }
   switch (spec.name) {
     case "EVENT.PUBLISH":
       return [parsePublishArguments(client, args)];

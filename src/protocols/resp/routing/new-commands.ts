@@ -4,11 +4,14 @@
  */
 import type { ShardLinkManager } from "../../../cluster/shard-link-manager.ts";
 import type { ParsedCommand } from "../command.ts";
+import { runCommands } from "../workflows/workflow-command-names.ts";
 
 const newGroups = new Set(["list", "set", "sorted-set", "stream", "hyperloglog", "scripting"]);
-const newNames = new Set(
-  "swapdb sort sort_ro dump restore EVENT.PROGRESS EVENT.RESULT BUCKET.DIVIDE".split(" "),
-);
+const newNames = new Set([
+  ..."swapdb sort sort_ro dump restore EVENT.PROGRESS EVENT.RESULT BUCKET.DIVIDE".split(" "),
+  "EVENT.BATCH",
+  ...runCommands.keys(),
+]);
 
 /** Throws during a rolling upgrade if an older node may not know the command. */
 export function checkAllNodesSupportCommand(

@@ -9,6 +9,8 @@ import { isRemoteTopic } from "../../../sharding/topics/topic-location-directory
 import type { CrossShardCoordinator } from "../../../sharding/transactions/coordinator.ts";
 import type { RespClient, ParsedCommand } from "../command.ts";
 import { isKeyword } from "../commands/arguments.ts";
+import { runControlCommands, runWorkerCommands } from "../workflows/workflow-command-names.ts";
+import { WORKFLOW_TOPIC_PREFIX } from "../../../models/events/run-data/run-types.ts";
 
 /** The fields of the routing context (routing-context.ts) that this file uses. */
 interface TopicRoutingContext {
@@ -18,8 +20,22 @@ interface TopicRoutingContext {
   readonly changesTree: boolean;
 }
 
-const topicCommands = new Set(["EVENT.PUBLISH", "EVENT.CANCEL", "EVENT.RESCHEDULE"]);
-const deliveryCommands = new Set(["EVENT.ACK", "EVENT.NACK", "EVENT.POSTPONE"]);
+const topicCommands = new Set([
+  "EVENT.PUBLISH",
+  "EVENT.CANCEL",
+  "EVENT.RESCHEDULE",
+  ...runControlCommands.keys(),
+]);
+const deliveryCommands = new Set([
+  "EVENT.ACK",
+  "EVENT.NACK",
+  "EVENT.POSTPONE",
+  ...runWorkerCommands.keys(),
+]);
+
+function topicOf({ spec, args }: Omit<ParsedCommand, "name">): string {
+  return (runControlCommands.has(spec.name) ? WORKFLOW_TOPIC_PREFIX : "") + String(args[0]);
+}
 
 /**
  * Returns the shard of the command's topic, or undefined if the meta shard must route the command.
@@ -81,7 +97,9 @@ export function shardOfEventMutation(
 ): number {
   if (topics.places.isUpgrading) return META_SHARD;
   if (deliveryCommands.has(spec.name)) return topics.ownerOfDelivery(String(args[0]));
-  return namespaceId === undefined ? META_SHARD : topics.ownerOf(namespaceId, String(args[0]));
+  return namespaceId === undefined
+    ? META_SHARD
+    : topics.ownerOf(namespaceId, topicOf({ spec, args }));
 }
 
 /** Whether an event change can run in a single operation on this shard now. */
@@ -98,7 +116,7 @@ export function canMutateEventsLocally(
   }
   if (links.own !== META_SHARD && mayBeAudited(command)) return false;
   const id = tryOrUndefined(() => session.namespace.id);
-  return id === undefined || !topics.isAway(topicRef(id, String(args[0])));
+  return id === undefined || !topics.isAway(topicRef(id, topicOf(command)));
 }
 
 /** Whether a command of the open transaction runs as a DeferredEventCommand. */
@@ -117,7 +135,7 @@ export function isDeferredToCommit(
   // If the EXEC changes namespaces, do not defer changes to topics on the meta shard: they must
   // stay in order with the namespace changes.
   const id = coordinator.namespaceIdOf(client.session.namespaceName);
-  const name = String(command.args[0]);
+  const name = topicOf(command);
   const topic = id === undefined ? undefined : topics.places.find(id, name);
   if (topicCommands.has(command.spec.name)) return topic !== undefined && isRemoteTopic(topic);
   return true;
@@ -137,7 +155,7 @@ export function moveTopicsToMetaShard(
   const id = tryOrUndefined(() => session.namespace.id);
   const topics = commands.filter(isEventMutationCommand).flatMap(({ spec, args }) => {
     if (topicCommands.has(spec.name))
-      return id === undefined ? [] : places.find(id, String(args[0]));
+      return id === undefined ? [] : places.find(id, topicOf({ spec, args }));
     return args.map((each) =>
       places.byId(decodeUnverifiedTopicPartition(String(each))?.topicId ?? 0),
     );
