@@ -8,7 +8,7 @@ import type { GroupSchema } from "../../protocols/http/routes/group-routes.ts";
 import type { BulkTaskSchema } from "../../protocols/http/routes/bulk-task-routes.ts";
 import type { DeadLetterErrorSchema } from "../../protocols/http/routes/monitor-routes.ts";
 import type { TopicSchema } from "../../protocols/http/routes/topic-routes.ts";
-import type { WorkflowSchema } from "../../protocols/http/routes/workflow-routes.ts";
+import type { WorkflowSchema } from "../../protocols/http/workflows/run-schemas.ts";
 import type { InferSchemaValue } from "../../protocols/http/schema.ts";
 
 /** The response type of schema `S`, in which only the fields `Needed` are required. */

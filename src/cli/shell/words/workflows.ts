@@ -19,16 +19,25 @@ import { ServerError, usageError } from "../failures.ts";
 import { apiPath } from "../shell-http-client.ts";
 import { fetchPages } from "../fetch-pages.ts";
 import { absoluteAndRelativeTime, humanDuration, timeText } from "../human-readable.ts";
+import type { ParameterName } from "../parameters.ts";
 import { escapeTerminalLine } from "../safe-text.ts";
 import type { CommandContext } from "../session.ts";
 import { formatNameValueLines } from "../table.ts";
 import type { Column } from "../table.ts";
 import type { ShellTimeZone } from "../zone.ts";
+import { eventFilterFromArguments, filterToQuery } from "./filter.ts";
 import { pausedColumn } from "./lists.ts";
 import { readPayloadArgument } from "./publish.ts";
 import { truncateLongText } from "./show.ts";
 
 const CONFLICT = 409;
+
+const parametersByAction: Readonly<Record<string, readonly ParameterName[]>> = {
+  start: ["payload", "file", "in", "at", "priority"],
+  cancel: ["no-undo"],
+  retry: ["force"],
+  fork: ["as", "step"],
+};
 
 export async function readWorkflows(run: CommandContext): Promise<readonly WorkflowResponse[]> {
   return (await run.get<{ workflows: WorkflowResponse[] }>(apiPath`workflows`)).workflows;
@@ -49,10 +58,19 @@ export async function workflows(run: CommandContext): Promise<void> {
 }
 
 export async function runs(run: CommandContext, given: ParsedArguments): Promise<void> {
-  const state = given.text("runState");
+  const { from: since, to: until, ...tags } = filterToQuery(eventFilterFromArguments(given));
+  const filter = {
+    ...tags,
+    since,
+    until,
+    state: given.text("runState"),
+    version: given.number("version"),
+    blocked: given.has("blocked") || undefined,
+    order: given.has("newest") ? "newest" : undefined,
+  };
   await printList<WorkflowRunSummary>(run, {
     pages: fetchPages(given, (query) => {
-      return run.get<Page<WorkflowRunSummary>>(runsPath(given), { ...query, state });
+      return run.get<Page<WorkflowRunSummary>>(runsPath(given), { ...query, ...filter });
     }),
     columns: [
       textColumn("id", (row) => row.id),
@@ -79,9 +97,10 @@ const stepColumns: readonly Column<WorkflowStep>[] = [
   },
   timeColumn("until", (row) => (row.state === "waiting" ? row.until : undefined)),
   countColumn("failures", (row) => row.failures),
-  textColumn("detail", ({ error, result, signal: awaited, child }) => {
+  textColumn("detail", ({ error, result, signal: awaited, signals, child, job }) => {
     if (result !== undefined) return JSON.stringify(result);
-    return error ?? awaited ?? formatOptional(child, runText);
+    if (job !== undefined) return error ?? `${job.id} of ${job.topic}`;
+    return error ?? awaited ?? signals?.join(", ") ?? formatOptional(child, runText);
   }),
 ];
 
@@ -102,6 +121,10 @@ function factsOf(found: WorkflowRun, zone: ShellTimeZone): (readonly [string, st
     ["started", absoluteAndRelativeTime(found.createdAt, zone)],
     ["finished", formatOptional(found.finishedAt, (time) => absoluteAndRelativeTime(time, zone))],
     ["parent", formatOptional(found.parent, runText)],
+    ["fork of", found.forkOf ?? ""],
+    ["tags", formatOptional(found.meta, jsonText)],
+    ["blocked", found.blocked ? "needs a newer worker" : ""],
+    ["undoing", formatOptional(found.undoing, (state) => `ends as ${state}`)],
     ["input", jsonText(found.input)],
     ["result", formatOptional(found.result, jsonText)],
     ["error", found.error ?? ""],
@@ -115,15 +138,23 @@ function factsOf(found: WorkflowRun, zone: ShellTimeZone): (readonly [string, st
 export async function workflow(run: CommandContext, given: ParsedArguments): Promise<void> {
   const action = given.required("runAction");
   const name = givenRun(given);
+  const misplaced = Object.entries(parametersByAction)
+    .flatMap(([other, names]) => (other === action ? [] : names))
+    .find((parameter) => given.has(parameter));
+  if (misplaced !== undefined) throw usageError(`${action} takes no ${misplaced}`);
   if (action === "start") return start(run, given);
-  if (given.has("payload") || given.has("file")) throw usageError(`${action} takes no payload`);
+  if (given.tags.size > 0) throw usageError(`${action} takes no tags`);
+  if (action === "fork") return fork(run, given);
+  const request = { method: "POST", path: `${runPath(given)}/${action}` } as const;
   if (action === "retry") {
-    const answer = await run.post<{ retried: boolean }>(`${runPath(given)}/retry`);
+    const query = { force: given.has("force") || undefined };
+    const answer = await run.request<{ retried: boolean }>({ ...request, query });
     if (!answer.retried) throw new ServerError(`Run ${name} has not failed`, CONFLICT);
     return printJsonOrSentence(run, answer, `Run ${name} continues at the failed step`);
   }
   await run.confirm(`Run ${name} and its children will be cancelled.`);
-  const answer = await run.post<{ cancelled: boolean }>(`${runPath(given)}/cancel`);
+  const query = given.has("no-undo") ? { undo: false } : {};
+  const answer = await run.request<{ cancelled: boolean }>({ ...request, query });
   if (!answer.cancelled)
     throw new ServerError(`Run ${name} does not exist, or has ended`, CONFLICT);
   return printJsonOrSentence(run, answer, `Cancelled run ${name}`);
@@ -131,14 +162,36 @@ export async function workflow(run: CommandContext, given: ParsedArguments): Pro
 
 async function start(run: CommandContext, given: ParsedArguments): Promise<void> {
   const name = givenRun(given);
-  const body = { id: given.required("run"), input: await givenJson(run, given) };
+  const body = {
+    id: given.required("run"),
+    input: await givenJson(run, given),
+    at: given.number("at"),
+    delayMs: given.number("in"),
+    priority: given.number("priority"),
+    meta: given.tags.size === 0 ? undefined : Object.fromEntries(given.tags),
+  };
   const answer = await run.post<{ started: boolean }>(runsPath(given), body);
   const text = answer.started ? `Started run ${name}` : `Run ${name} exists: nothing was started`;
   await printJsonOrSentence(run, answer, text);
 }
 
+async function fork(run: CommandContext, given: ParsedArguments): Promise<void> {
+  const id = given.text("as");
+  if (id === undefined) throw usageError("fork needs the id of the new run: as ID");
+  const body = { id, from: given.text("step") };
+  const answer = await run.post<{ forked: boolean }>(`${runPath(given)}/fork`, body);
+  const text = answer.forked
+    ? `Forked run ${givenRun(given)} as ${id}`
+    : `Run ${id} exists: nothing was started`;
+  await printJsonOrSentence(run, answer, text);
+}
+
 export async function signal(run: CommandContext, given: ParsedArguments): Promise<void> {
-  const body = { name: given.required("signal"), data: await givenJson(run, given) };
+  const body = {
+    name: given.required("signal"),
+    data: await givenJson(run, given),
+    id: given.text("id"),
+  };
   const answer = await run.post<{ signalled: boolean }>(`${runPath(given)}/signal`, body);
   if (!answer.signalled) throw new ServerError(`Run ${givenRun(given)} has ended`, CONFLICT);
   await printJsonOrSentence(run, answer, `Sent ${body.name} to run ${givenRun(given)}`);
