@@ -8,15 +8,21 @@ export const routes = {
   cancelEvents: "POST /api/v1/topics/{topic}/cancel namespace",
   rescheduleEvents: "POST /api/v1/topics/{topic}/reschedule namespace",
   getEventResult: "GET /api/v1/topics/{topic}/events/{id}/result namespace",
+  listBatches: "GET /api/v1/batches namespace",
   getBatch: "GET /api/v1/batches/{id} namespace",
   listBatchChildren: "GET /api/v1/batches/{id}/children namespace",
+  watchEventOutput: "GET /api/v1/topics/{topic}/events/{id}/output namespace",
   listWorkflows: "GET /api/v1/workflows namespace",
+  searchWorkflowRuns: "GET /api/v1/workflow-runs namespace",
   listWorkflowRuns: "GET /api/v1/workflows/{workflow}/runs namespace",
   startWorkflowRun: "POST /api/v1/workflows/{workflow}/runs namespace",
   getWorkflowRun: "GET /api/v1/workflows/{workflow}/runs/{id} namespace",
+  listWorkflowSteps: "GET /api/v1/workflows/{workflow}/runs/{id}/steps namespace",
+  listWorkflowSignals: "GET /api/v1/workflows/{workflow}/runs/{id}/signals namespace",
   signalWorkflowRun: "POST /api/v1/workflows/{workflow}/runs/{id}/signal namespace",
   cancelWorkflowRun: "POST /api/v1/workflows/{workflow}/runs/{id}/cancel namespace",
   retryWorkflowRun: "POST /api/v1/workflows/{workflow}/runs/{id}/retry namespace",
+  forkWorkflowRun: "POST /api/v1/workflows/{workflow}/runs/{id}/fork namespace",
   putSchedule: "PUT /api/v1/topics/{topic}/schedules/{name} namespace",
   deleteSchedule: "DELETE /api/v1/topics/{topic}/schedules/{name} namespace",
   listSchedules: "GET /api/v1/schedules namespace",
@@ -97,22 +103,48 @@ export interface Operations {
     finished: number; unknown: number } };
   getEventResult: { given: { topic: string; id: string; waitMs?: number | undefined;
     knownUpdates?: number | undefined }; answer: S.EventResult };
+  listBatches: { given: { limit?: number | undefined; after?: string | undefined }; answer: {
+    items: readonly S.BatchSummary[]; next?: string | undefined } };
   getBatch: { given: { id: string }; answer: S.Batch };
   listBatchChildren: { given: { id: string; limit?: number | undefined;
     after?: string | undefined }; answer: { items: readonly S.BatchChild[];
     next?: string | undefined } };
+  watchEventOutput: { given: { topic: string; id: string; stream?: string | undefined;
+    after?: number | undefined }; answer: string };
   listWorkflows: { given: Record<string, never>; answer: { workflows: readonly S.Workflow[] } };
+  searchWorkflowRuns: { given: {
+    state?: "running" | "waiting" | "completed" | "failed" | "cancelled" | undefined;
+    meta?: Readonly<Record<string, string>> | undefined; version?: number | undefined;
+    blocked?: boolean | undefined; since?: number | string | undefined;
+    until?: number | string | undefined; limit?: number | undefined; after?: string | undefined };
+    answer: { items: readonly S.WorkflowRunSummary[]; next?: string | undefined } };
   listWorkflowRuns: { given: { workflow: string;
     state?: "running" | "waiting" | "completed" | "failed" | "cancelled" | undefined;
-    limit?: number | undefined; after?: string | undefined }; answer: {
-    items: readonly S.WorkflowRunSummary[]; next?: string | undefined } };
+    meta?: Readonly<Record<string, string>> | undefined; version?: number | undefined;
+    blocked?: boolean | undefined; since?: number | string | undefined;
+    until?: number | string | undefined; limit?: number | undefined; after?: string | undefined;
+    order?: "id" | "newest" | undefined }; answer: { items: readonly S.WorkflowRunSummary[];
+    next?: string | undefined } };
   startWorkflowRun: { given: { workflow: string; body: { id: string; input?: unknown | undefined;
-    retentionMs?: number | undefined } }; answer: { started: boolean } };
-  getWorkflowRun: { given: { workflow: string; id: string }; answer: S.WorkflowRun };
+    at?: number | string | undefined; delayMs?: number | undefined; priority?: number | undefined;
+    meta?: Readonly<Record<string, string>> | undefined; retentionMs?: number | undefined } };
+    answer: { started: boolean } };
+  getWorkflowRun: { given: { workflow: string; id: string; history?: boolean | undefined };
+    answer: S.WorkflowRun };
+  listWorkflowSteps: { given: { workflow: string; id: string; after?: number | undefined;
+    limit?: number | undefined }; answer: { items: readonly S.WorkflowStep[];
+    next?: string | undefined } };
+  listWorkflowSignals: { given: { workflow: string; id: string; after?: string | undefined };
+    answer: { items: readonly { name: string; data: unknown; at: number }[];
+    next?: string | undefined } };
   signalWorkflowRun: { given: { workflow: string; id: string; body: { name: string;
-    data?: unknown | undefined } }; answer: { signalled: boolean } };
-  cancelWorkflowRun: { given: { workflow: string; id: string }; answer: { cancelled: boolean } };
-  retryWorkflowRun: { given: { workflow: string; id: string }; answer: { retried: boolean } };
+    data?: unknown | undefined; id?: string | undefined } }; answer: { signalled: boolean } };
+  cancelWorkflowRun: { given: { workflow: string; id: string; undo?: boolean | undefined };
+    answer: { cancelled: boolean } };
+  retryWorkflowRun: { given: { workflow: string; id: string; force?: boolean | undefined };
+    answer: { retried: boolean } };
+  forkWorkflowRun: { given: { workflow: string; id: string; body: { id: string;
+    from?: string | undefined } }; answer: { forked: boolean } };
   putSchedule: { given: { topic: string; name: string; body: S.Schedule };
     answer: S.StoredSchedule };
   deleteSchedule: { given: { topic: string; name: string }; answer: { deleted: boolean } };

@@ -37,6 +37,9 @@ export interface EventResult {
     result?: string | undefined; progress?: string | undefined; updates: number;
     error?: string | undefined; stack?: string | undefined }
 
+export interface BatchSummary { id: string; total: number; done: number; dead: number;
+    cancelled: number; join: { topic: string; id: string } }
+
 export interface Batch { total: number; done: number; dead: number; cancelled: number; join: {
     topic: string; id: string } }
 
@@ -45,18 +48,36 @@ export interface BatchChild { topic: string; id: string;
     error?: string | undefined }
 
 export interface Workflow { workflow: string; running: number; waiting: number; failed: number;
-    paused: boolean }
+    completed: number; cancelled: number; blocked: number; paused: boolean }
 
 export interface WorkflowRunSummary { workflow: string; id: string;
     state: "running" | "waiting" | "completed" | "failed" | "cancelled"; createdAt: number;
-    finishedAt?: number | undefined; error?: string | undefined }
+    finishedAt?: number | undefined; error?: string | undefined; version?: number | undefined;
+    meta?: Readonly<Record<string, string>> | undefined; priority?: number | undefined;
+    key?: string | undefined; blocked?: boolean | undefined;
+    undoing?: "failed" | "cancelled" | undefined; needsForce?: boolean | undefined }
 
 export interface WorkflowRun { workflow: string; id: string;
     state: "running" | "waiting" | "completed" | "failed" | "cancelled"; createdAt: number;
-    finishedAt?: number | undefined; error?: string | undefined; input: unknown;
+    finishedAt?: number | undefined; error?: string | undefined; version?: number | undefined;
+    meta?: Readonly<Record<string, string>> | undefined; priority?: number | undefined;
+    key?: string | undefined; blocked?: boolean | undefined;
+    undoing?: "failed" | "cancelled" | undefined; needsForce?: boolean | undefined; input: unknown;
     result?: unknown | undefined; stack?: string | undefined; parent?: { workflow: string;
-    id: string } | undefined; steps: readonly WorkflowStep[]; signals: readonly { name: string;
-    data: unknown; at: number }[] }
+    id: string } | undefined; startAt?: number | undefined; restarts?: number | undefined;
+    forkOf?: string | undefined; streams?: readonly string[] | undefined;
+    steps: readonly WorkflowStep[]; signals: readonly { name: string; data: unknown; at: number }[];
+    stepCount?: number | undefined; signalCount?: number | undefined }
+
+export interface WorkflowStep { name: string;
+    kind: "step" | "transact" | "sleep" | "signal" | "child" | "job" | "undo";
+    state: "running" | "waiting" | "done" | "failed"; startedAt: number;
+    finishedAt?: number | undefined; failures: number; attempts?: readonly { attempt: number;
+    at: number; error: string }[] | undefined; until?: number | undefined;
+    signal?: string | undefined; signals?: readonly string[] | undefined;
+    undoes?: string | undefined; child?: { workflow: string; id: string } | undefined; job?: {
+    topic: string; id: string } | undefined; undone?: boolean | undefined;
+    result?: unknown | undefined; error?: string | undefined; stack?: string | undefined }
 
 export interface StoredSchedule { topic: string; name: string; cron: string; timeZone: string;
     payload?: string | undefined; payloadBase64?: string | undefined;
@@ -125,8 +146,8 @@ export interface DeadLetterError { topic: string; group: string; pattern: string
     firstAt: number; lastAt: number; example: string }
 
 export interface Webhook { topic: string; group: string; url: string; secret?: string | undefined;
-    concurrency: number; timeoutMs: number; headerNames?: readonly string[] | undefined;
-    user?: string | undefined; status: string }
+    concurrency: number; timeoutMs: number; storeResult?: boolean | undefined;
+    headerNames?: readonly string[] | undefined; user?: string | undefined; status: string }
 
 export interface Job { id: number; action: "cancel" | "move" | "retry" | "purge" | "delete-keys";
     filter: JobFilter; dryRun?: boolean | undefined; perSecond?: number | undefined;
@@ -251,13 +272,6 @@ export interface Note { time: number; kind: "acknowledged" | "failed" | "postpon
     attempt?: number | undefined; startedAt?: number | undefined; member?: string | undefined;
     error?: string | undefined; nextAt?: number | undefined; from?: number | undefined;
     to?: number | undefined }
-
-export interface WorkflowStep { name: string;
-    kind: "step" | "transact" | "sleep" | "signal" | "child";
-    state: "running" | "waiting" | "done" | "failed"; startedAt: number;
-    finishedAt?: number | undefined; failures: number; until?: number | undefined;
-    signal?: string | undefined; child?: { workflow: string; id: string } | undefined;
-    result?: unknown | undefined; error?: string | undefined; stack?: string | undefined }
 
 export interface ScheduleRun { at: number;
     outcome: "ran" | "late" | "missed" | "skipped" | "refused" | "planned"; id?: string | undefined;

@@ -7,6 +7,8 @@ import { EventPage } from "../pages/events/event.tsx";
 import { EventSearchPage } from "../pages/events/search.tsx";
 import { GroupPage } from "../pages/groups/group.tsx";
 import { Groups } from "../pages/groups/groups.tsx";
+import { Batches, BatchPage } from "../pages/jobs/batches.tsx";
+import { Jobs } from "../pages/jobs/jobs.tsx";
 import { Keys } from "../pages/keys/keys.tsx";
 import { Maps } from "../pages/keys/maps.tsx";
 import { Overview } from "../pages/overview/overview.tsx";
@@ -27,7 +29,7 @@ export interface Screen {
   readonly title: string;
   readonly Page: FunctionComponent;
   /** The menu section that the screen appears in. */
-  readonly section: "" | "Events" | "Data" | "Server";
+  readonly section: "" | "Events" | "Work" | "Data" | "Server";
   /** The key that opens the screen when pressed after "g". */
   readonly key: string;
   readonly isAllowed: () => boolean;
@@ -56,9 +58,11 @@ export const screens: ReadonlyMap<string, Screen> = new Map([
     "schedules",
     screen("Events", ["s", "Schedules", Schedules], () => hasPermission("listSchedules")),
   ],
+  ["jobs", screen("Work", ["j", "Jobs", Jobs], () => hasPermission("searchEvents"))],
+  ["batches", screen("Work", ["h", "Batches", Batches], () => hasPermission("listBatches"))],
   [
     "workflows",
-    screen("Events", ["w", "Workflows", Workflows], () => hasPermission("listWorkflowRuns")),
+    screen("Work", ["w", "Workflows", Workflows], () => hasPermission("listWorkflowRuns")),
   ],
   ["series", screen("Data", ["i", "Time series", SeriesPage], () => hasSeriesAccess("read"))],
   ["keys", screen("Data", ["k", "Keys", Keys], () => hasPermission("listKeys"))],
@@ -90,6 +94,7 @@ export const detailPages: ReadonlyMap<string, readonly [FunctionComponent, strin
   ["event", [EventPage, "topics"]],
   ["search", [EventSearchPage, "topics"]],
   ["group", [GroupPage, "groups"]],
+  ["batch", [BatchPage, "batches"]],
   ["workflow", [WorkflowPage, "workflows"]],
   ["run", [RunPage, "workflows"]],
 ]);

@@ -319,4 +319,47 @@ describe("console actions on events", { skip: skipWithoutBrowser }, () => {
     await visitor.complete("Cancel the run");
     await reaches("c", "cancelled");
   });
+
+  test("a bulk retry skips a run that needs force; output is live; a run is forked", async () => {
+    const { visitor, db } = own;
+    let isBroken = true;
+    const order = defineWorkflow("order", async (flow, refunds: boolean) => {
+      await flow.step("reserve", () => 1, { undo: () => {} });
+      try {
+        await flow.step(
+          "ship",
+          async (run) => {
+            await run.write(isBroken ? "First draft" : "Second draft");
+            if (isBroken) throw new Error(`No courier ${run.attempt}`);
+          },
+          { attempts: 2, backoffMs: 1 },
+        );
+      } catch (error) {
+        if (refunds) await flow.step("refund", () => 1);
+        throw error;
+      }
+    });
+    db.workflows.work(order, { onFailure: () => {} });
+    for (const id of ["plain", "saga"]) {
+      const run = await db.workflows.start(order, id, id === "saga", { meta: { shop: "a" } });
+      await assert.rejects(run.result());
+    }
+    isBroken = false;
+    await visitor.open("workflows?state=failed&tags=shop%3Da");
+    await visitor.page.getByLabel("Select the rows that are listed").check();
+    await visitor.press("Retry…");
+    await visitor.submit("Retry 2 runs");
+    await visitor.sees("Retried 1 of 2 runs");
+    await visitor.follow("order / saga");
+    await visitor.sees("First draft");
+    await visitor.follow("ship");
+    await visitor.sees("No courier 1");
+    await visitor.press("Retry with force…");
+    await visitor.complete("Retry with force", { "Type force": "force" });
+    await visitor.sees("Second draft");
+    assert.equal(await visitor.page.getByText("First draft").count(), 0);
+    await visitor.press("Fork from this step…");
+    await visitor.complete("Fork");
+    assert.equal((await db.workflows.get(order, "saga-fork"))?.forkOf, "saga");
+  });
 });

@@ -29,6 +29,9 @@ export function shopPages(deadId: string): readonly ShopPage[] {
       shows: `${htmlInjectionProbe}=${htmlInjectionProbe}`,
     },
     { path: "event?topic=emails&id=welcome-1x", shows: "has no event with this id" },
+    { path: "jobs", shows: "Due later" },
+    { path: "batches", shows: "No batches" },
+    { path: "workflows", shows: "No runs match" },
     { path: "groups", shows: "billing" },
     {
       path: "group?topic=emails&group=mailer",

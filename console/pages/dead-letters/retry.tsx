@@ -9,6 +9,7 @@ import { navigate, pageUrl } from "../../state/address.ts";
 import { now } from "../../state/clock.ts";
 import { runWithNotice } from "../../state/notices.ts";
 import { useApiPoll } from "../../state/poll.ts";
+import { isWorkflowGroup } from "../../text/job-names.ts";
 import { formatRelativeTime } from "../../text/times.ts";
 import { TaskDialog } from "../server/task-dialog.tsx";
 
@@ -46,7 +47,10 @@ export function RetryDialog({ error: { topic, group, pattern, lastAt } }: Props)
           probably fail again.
         </p>
       )}
-      {id !== undefined && (
+      {isWorkflowGroup(topic, group) && (
+        <p>Runs that ran steps after their failure stay failed. Retry each on its own page.</p>
+      )}
+      {id !== undefined && !isWorkflowGroup(topic, group) && (
         <p>
           Try one first: <Button onClick={() => tryOne(id)}>Deliver only {id}</Button>
         </p>

@@ -1,4 +1,4 @@
-/** Shows the progress and children of a batch on the page of its join event. */
+/** Shows the progress and children of a batch. */
 import { useEffect } from "preact/hooks";
 import { callApi } from "../../api/call.ts";
 import type { Batch, BatchChild } from "../../api/schemas.ts";
@@ -36,10 +36,10 @@ const columns: readonly Column<BatchChild>[] = [
   },
 ];
 
-export function BatchSection({ id }: { readonly id: string }) {
+export function BatchSection({ id, title }: { readonly id: string; readonly title: string }) {
   const poll = useApiPoll("getBatch", { id });
   return (
-    <Section title={`Batch ${id}`}>
+    <Section title={title}>
       {poll.error?.code === "NOT_FOUND" ? (
         <EmptyState>The batch does not exist, or has expired.</EmptyState>
       ) : (

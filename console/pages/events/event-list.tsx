@@ -29,16 +29,18 @@ const TAG_COLUMNS = 2;
 
 interface Props {
   /** The topic to list. If omitted, all topics are searched. */
-  readonly topic?: string;
+  readonly topic?: string | undefined;
+  /** An additional filter, which the browser applies. */
+  readonly isListed?: (event: FoundEvent) => boolean;
   readonly state?: string | undefined;
   readonly id?: string | undefined;
   /** The content to show if the unfiltered list is empty. */
   readonly empty: ComponentChildren;
 }
 
-export function EventList({ topic, state, id, empty }: Props) {
+export function EventList({ topic, state, id, isListed, empty }: Props) {
   const [line, from, to] = ["filter", "from", "to"].map(urlParam);
-  const key = JSON.stringify(["events", topic, state, id, line, from, to]);
+  const key = JSON.stringify(["events", topic, state, id, line, from, to, !isListed]);
   // Resolve relative times once, because a page token is only valid for its original time range.
   const span = useMemo(selectedTimeRange, [key]);
   const filter = { state, id, ...span, ...parseFilterLine(line ?? "") };
@@ -47,8 +49,12 @@ export function EventList({ topic, state, id, empty }: Props) {
     topic,
     order: state === undefined ? "newest" : "oldest",
   };
+  const search = async (more: typeof query, signal?: AbortSignal) => {
+    const page = await callApi("searchEvents", { ...query, ...more }, signal);
+    return isListed ? { ...page, items: page.items.filter(isListed) } : page;
+  };
   const pages = usePages(key, (after, signal) =>
-    callApi("searchEvents", { ...query, after, limit: 100, payloadBytesMax: 200 }, signal),
+    search({ after, limit: 100, payloadBytesMax: 200 }, signal),
   );
   const selection = useSignal<ReadonlySet<string>>(new Set());
   const isAll = useSignal(false);
@@ -69,7 +75,7 @@ export function EventList({ topic, state, id, empty }: Props) {
         <TimeRange />
         <DownloadButton
           name={topic ?? "events"}
-          load={(after) => callApi("searchEvents", { ...query, order: "any", after, limit: 1000 })}
+          load={(after) => search({ order: "any", after, limit: 1000 })}
         />
       </div>
       {canChange && selection.value.size > 0 && (

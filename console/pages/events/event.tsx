@@ -15,8 +15,9 @@ import { copyToClipboard } from "../../state/copy-and-download.ts";
 import { payloadOf } from "../../text/bytes.ts";
 import { formatCount, plural } from "../../text/numbers.ts";
 import { formatFilterLine } from "../../text/filter-line.ts";
-import { BATCH_TAG, workflowOfTopic } from "../../text/job-names.ts";
+import { BATCH_TAG, isWorkflowGroup, workflowOfTopic } from "../../text/job-names.ts";
 import { quoteShellArg } from "../../text/quoting.ts";
+import { Output } from "../jobs/output.tsx";
 import { RecentAuditEntries } from "../server/changes.tsx";
 import { BatchSection } from "./batch.tsx";
 import { EventActionButtons } from "./change-events.tsx";
@@ -81,8 +82,9 @@ export function EventPage() {
 
 function Actions({ life }: { readonly life: Life }) {
   const { topic, id, state, groups } = life;
+  // A run is retried on its own page, which asks for confirmation if the retry needs force.
   const dead = hasPermission("redriveDeadLetters")
-    ? groups.filter((each) => each.state === "dead")
+    ? groups.filter((each) => each.state === "dead" && !isWorkflowGroup(topic, each.group))
     : [];
   const again = (group: string): Promise<void> =>
     runWithNotice(
@@ -131,6 +133,7 @@ function Details({ life }: { readonly life: Life }) {
             <ValueViewer title="Payload" name={life.id} value={payloadOf(life)} />
           )}
           {hasPermission("payloads") && <JobResult topic={life.topic} id={life.id} />}
+          <Output topic={life.topic} id={life.id} state={life.state} />
           <EventHistoryTable notes={life.history} />
         </div>
         <div>
@@ -139,7 +142,7 @@ function Details({ life }: { readonly life: Life }) {
           <RecentAuditEntries topic={life.topic} id={life.id} />
         </div>
       </div>
-      {batch && <BatchSection id={batch} />}
+      {batch && <BatchSection id={batch} title={`Batch ${batch}`} />}
     </>
   );
 }

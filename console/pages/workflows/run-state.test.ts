@@ -11,6 +11,9 @@ test("describeStepState() says what a step waits for, unless its run has ended",
   const step = { name: "s", kind: "signal", state: "waiting", startedAt: 0, failures: 0 } as const;
   const cases: readonly (readonly [WorkflowStep, string])[] = [
     [step, "waiting for a signal"],
+    [{ ...step, state: "done", signals: ["a", "b"], signal: "b" }, "received b"],
+    [{ ...step, kind: "job" }, "waiting for the job"],
+    [{ ...step, kind: "step", state: "done", undone: true }, "undone"],
     [{ ...step, state: "done" }, "timed out"],
     [{ ...step, state: "done", result: null }, "received"],
     [{ ...step, kind: "sleep", until: 60_000 }, "wakes in 1 min"],

@@ -1,4 +1,5 @@
 /** The page of a single workflow run. */
+import { callApi } from "../../api/call.ts";
 import type { WorkflowRun } from "../../api/schemas.ts";
 import {
   Code,
@@ -14,9 +15,14 @@ import { Time } from "../../parts/time.tsx";
 import { ValueViewer } from "../../parts/value.tsx";
 import { pageUrl, urlParam } from "../../state/address.ts";
 import { currentTime } from "../../state/clock.ts";
-import { useApiPoll } from "../../state/poll.ts";
+import { usePoll } from "../../state/poll.ts";
+import { formatFilterLine } from "../../text/filter-line.ts";
+import { formatCount } from "../../text/numbers.ts";
 import { WORKFLOW_PREFIX } from "../../text/job-names.ts";
+import { Output } from "../jobs/output.tsx";
 import { RecentAuditEntries } from "../server/changes.tsx";
+import { loadRun } from "./load-run.ts";
+import type { LoadedRun } from "./load-run.ts";
 import { RunActions } from "./run-actions.tsx";
 import { describeRunState } from "./run-state.ts";
 import { RunLink, StepLanes } from "./step-lanes.tsx";
@@ -35,7 +41,10 @@ const signalColumns: readonly Column<WorkflowRun["signals"][number]>[] = [
 
 export function RunPage() {
   const [workflow = "", id = ""] = [urlParam("workflow"), urlParam("id")];
-  const poll = useApiPoll("getWorkflowRun", { workflow, id });
+  const skip = urlParam("skip");
+  const poll = usePoll(["run", workflow, id, skip], (signal) =>
+    loadRun({ workflow, id }, skip, signal),
+  );
   return (
     <>
       <p class="crumbs">
@@ -53,24 +62,23 @@ export function RunPage() {
   );
 }
 
-function Details({ run }: { readonly run: WorkflowRun }) {
-  const { id, input, result, error, stack, signals, parent, createdAt, finishedAt } = run;
-  const topic = WORKFLOW_PREFIX + run.workflow;
+function Details({ run }: { readonly run: LoadedRun }) {
+  const { id, input, result, error, stack, parent, createdAt, finishedAt } = run;
+  const { workflow, forkOf } = run;
+  const topic = WORKFLOW_PREFIX + workflow;
+  const tags = formatFilterLine({ meta: run.meta });
   return (
     <>
       <State run={run} />
       <StepLanes run={run} />
+      <Output topic={topic} id={id} state={run.state} streams={run.streams} />
       <div class="columns">
         <div>
           <ValueViewer title="Input" name={`${id}-input`} value={JSON.stringify(input)} />
           {result !== undefined && (
             <ValueViewer title="Result" name={`${id}-result`} value={JSON.stringify(result)} />
           )}
-          {signals.length > 0 && (
-            <Section title="Signals">
-              <Table label="Signals" columns={signalColumns} rows={signals} />
-            </Section>
-          )}
+          {!!run.signalCount && <Signals run={run} />}
         </div>
         <div>
           {error !== undefined && (
@@ -85,6 +93,12 @@ function Details({ run }: { readonly run: WorkflowRun }) {
                 ["Started", <Time at={createdAt} />],
                 ["Finished", finishedAt && <Time at={finishedAt} />],
                 ["Parent run", parent && <RunLink workflow={parent.workflow} id={parent.id} />],
+                ["Fork of", forkOf && <RunLink workflow={workflow} id={forkOf} />],
+                ["Tags", tags && <a href={pageUrl("workflows", { tags })}>{tags}</a>],
+                ["Key", run.key],
+                ["Priority", run.priority],
+                ["Version", run.version],
+                ["Restarts", run.restarts],
                 ["Event", <a href={pageUrl("event", { topic, id })}>{`${topic} / ${id}`}</a>],
               ]}
             />
@@ -96,11 +110,33 @@ function Details({ run }: { readonly run: WorkflowRun }) {
   );
 }
 
+function Signals({ run: { workflow, id, signalCount } }: { readonly run: WorkflowRun }) {
+  const load = (signal: AbortSignal) => callApi("listWorkflowSignals", { workflow, id }, signal);
+  const poll = usePoll(["signals", workflow, id, signalCount], load, Infinity);
+  return (
+    <Section
+      title="Signals"
+      aside={poll.value?.next && `The first ${formatCount(poll.value.items.length)}`}
+    >
+      <PollResult poll={poll}>
+        {({ items }) => (
+          <Table
+            label="Signals"
+            columns={signalColumns}
+            rows={items.toSorted((a, b) => a.at - b.at)}
+          />
+        )}
+      </PollResult>
+    </Section>
+  );
+}
+
 function State({ run }: { readonly run: WorkflowRun }) {
   const [first, ...rest] = describeRunState(run, currentTime.value);
   return (
     <p class="state">
-      <b class={run.state === "failed" ? "bad" : undefined}>{first}</b> {rest.join(" ")}
+      <b class={run.state === "failed" || run.blocked ? "bad" : undefined}>{first}</b>{" "}
+      {rest.join(" ")}
     </p>
   );
 }

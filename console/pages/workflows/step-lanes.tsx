@@ -12,45 +12,74 @@ import { Time } from "../../parts/time.tsx";
 import { ValueViewer } from "../../parts/value.tsx";
 import { currentUrlWith, pageUrl, urlParam } from "../../state/address.ts";
 import { now, currentTime } from "../../state/clock.ts";
-import { formatDuration } from "../../text/numbers.ts";
+import { formatCount, formatDuration } from "../../text/numbers.ts";
+import { STEPS_PER_PAGE } from "./load-run.ts";
+import type { LoadedRun } from "./load-run.ts";
+import { ForkButton } from "./run-actions.tsx";
 import { describeStepState } from "./run-state.ts";
 
-const marks = { due: "work", done: "sleep", waiting: "wait for a signal or child", dead: "failed" };
+const marks = {
+  due: "work",
+  done: "sleep",
+  waiting: "wait for a signal, child or job",
+  dead: "failed",
+};
 const markOfKind = {
   step: "due",
   transact: "due",
   sleep: "done",
   signal: "waiting",
   child: "waiting",
+  job: "waiting",
+  undo: "due",
 } as const;
 
 const isOpen = ({ name }: WorkflowStep): boolean => name === urlParam("step");
 
-export function StepLanes({ run }: { readonly run: WorkflowRun }) {
+export function StepLanes({ run }: { readonly run: LoadedRun }) {
   return (
     <Section title="Steps" aside={<Legend marks={marks} />}>
-      {run.steps.length === 0 ? (
+      <Pager run={run} />
+      {run.page.length === 0 ? (
         <EmptyState>No steps are recorded.</EmptyState>
       ) : (
         <Table
           label="Steps"
           kind="lanes"
           columns={columnsOf(run, run.finishedAt ?? currentTime.value)}
-          rows={run.steps}
+          rows={run.page}
           keyOf={({ name }) => name}
           isOpen={isOpen}
-          details={(step) => <StepDetails step={step} />}
+          details={(step) => <StepDetails run={run} step={step} />}
         />
       )}
     </Section>
   );
 }
 
-function columnsOf(run: WorkflowRun, end: number): readonly Column<WorkflowStep>[] {
+function Pager({ run: { skipped, page, stepCount = 0 } }: { readonly run: LoadedRun }) {
+  if (stepCount <= STEPS_PER_PAGE) return null;
+  const end = skipped + page.length;
+  const link = (title: string, skip?: number) => <a href={currentUrlWith({ skip })}>{title}</a>;
+  return (
+    <div class="toolbar">
+      <span>
+        Steps {formatCount(skipped + 1)} to {formatCount(end)} of {formatCount(stepCount)}
+      </span>
+      {skipped > 0 && [link("First", 0), link("Earlier", Math.max(0, skipped - STEPS_PER_PAGE))]}
+      {end < stepCount && [link("Later", end), link("Latest")]}
+    </div>
+  );
+}
+
+function columnsOf(run: LoadedRun, end: number): readonly Column<WorkflowStep>[] {
   // Workers write the times of steps, and their clocks may differ from the server's.
   const endOf = ({ startedAt, finishedAt = end }: WorkflowStep) => Math.max(startedAt, finishedAt);
-  const from = Math.min(run.createdAt, ...run.steps.map(({ startedAt }) => startedAt));
-  const length = (Math.max(end, from + 100, ...run.steps.map(endOf)) - from) * 1.04;
+  const { page, skipped, createdAt, restarts, stepCount = 0 } = run;
+  const isFirst = skipped === 0 && restarts === undefined;
+  const isLast = skipped + page.length >= stepCount;
+  const from = Math.min(isFirst ? createdAt : end, ...page.map(({ startedAt }) => startedAt));
+  const length = (Math.max(isLast ? end : 0, from + 100, ...page.map(endOf)) - from) * 1.04;
   const percent = (ms: number): string => `${(ms / length) * 100}%`;
   const lane = (step: WorkflowStep) => (
     <svg class="life" height="30" aria-hidden="true">
@@ -73,7 +102,11 @@ function columnsOf(run: WorkflowRun, end: number): readonly Column<WorkflowStep>
         </a>
       ),
     },
-    { title: "Kind", isSpare: true, cell: ({ kind }) => <span class="dim">{kind}</span> },
+    {
+      title: "Kind",
+      isSpare: true,
+      cell: ({ kind, signals }) => <span class="dim">{signals ? "select" : kind}</span>,
+    },
     { title: "Time line", head, kind: "wide", cell: lane },
     { title: "Time", kind: "number", cell: (step) => formatDuration(endOf(step) - step.startedAt) },
     {
@@ -85,8 +118,9 @@ function columnsOf(run: WorkflowRun, end: number): readonly Column<WorkflowStep>
   ];
 }
 
-function StepDetails({ step }: { readonly step: WorkflowStep }) {
+function StepDetails({ run, step }: { readonly run: WorkflowRun; readonly step: WorkflowStep }) {
   const { name, startedAt, finishedAt, until, signal, child, result, error, stack } = step;
+  const { signals, job, undoes, attempts = [] } = step;
   return (
     <>
       <PropertyList
@@ -94,8 +128,20 @@ function StepDetails({ step }: { readonly step: WorkflowStep }) {
           ["Started", <Time at={startedAt} />],
           ["Finished", finishedAt && <Time at={finishedAt} />],
           ["Waits until", finishedAt === undefined && until && <Time at={until} />],
+          ["Waits for", signals?.join(", ")],
           ["Signal", signal],
+          ["Undoes", undoes],
+          ["Job", job && <a href={pageUrl("event", job)}>{`${job.topic} / ${job.id}`}</a>],
           ["Child run", child && <RunLink workflow={child.workflow} id={child.id} />],
+          ...attempts.map(
+            (each) =>
+              [
+                `Attempt ${each.attempt}`,
+                <>
+                  <Time at={each.at} /> <span class="bad">{each.error}</span>
+                </>,
+              ] as const,
+          ),
         ]}
       />
       {error !== undefined && <Code kind="error">{error}</Code>}
@@ -103,6 +149,7 @@ function StepDetails({ step }: { readonly step: WorkflowStep }) {
       {result !== undefined && (
         <ValueViewer title="Result" name={name} value={JSON.stringify(result)} />
       )}
+      {step.kind !== "undo" && <ForkButton run={run} from={name} />}
     </>
   );
 }

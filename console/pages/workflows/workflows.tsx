@@ -1,13 +1,14 @@
-/** The page that lists all workflows. */
+/** The page that lists all workflows and their runs. */
 import type { Workflow } from "../../api/schemas.ts";
 import { FilterInput, matchesFilterText } from "../../parts/fields.tsx";
-import { EmptyState, PageHeading, PollResult } from "../../parts/layout.tsx";
+import { EmptyState, PageHeading, PollResult, Section } from "../../parts/layout.tsx";
 import { Table } from "../../parts/table.tsx";
 import type { Column } from "../../parts/table.tsx";
 import { NoValue } from "../../parts/time.tsx";
 import { pageUrl, urlParam } from "../../state/address.ts";
 import { useApiPoll } from "../../state/poll.ts";
 import { formatCount, plural } from "../../text/numbers.ts";
+import { RunList } from "./run-list.tsx";
 
 const columns: readonly Column<Workflow>[] = [
   {
@@ -24,19 +25,22 @@ const columns: readonly Column<Workflow>[] = [
   },
   { title: "Running", kind: "number", cell: ({ running }) => formatCount(running) },
   { title: "Waiting", kind: "number", cell: ({ waiting }) => formatCount(waiting) },
-  {
-    title: "Failed",
-    kind: "number",
-    cell: ({ workflow, failed }) =>
-      failed === 0 ? (
-        <NoValue />
-      ) : (
-        <a class="bad" href={pageUrl("workflow", { workflow, state: "failed" })}>
-          {formatCount(failed)}
-        </a>
-      ),
-  },
+  problemColumn("Blocked", "blocked"),
+  problemColumn("Failed", "failed"),
+  { title: "Completed", kind: "number", isSpare: true, cell: (row) => formatCount(row.completed) },
 ];
+
+function problemColumn(title: string, state: "blocked" | "failed"): Column<Workflow> {
+  const cell = ({ workflow, [state]: count }: Workflow) =>
+    count === 0 ? (
+      <NoValue />
+    ) : (
+      <a class="bad" href={pageUrl("workflow", { workflow, state })}>
+        {formatCount(count)}
+      </a>
+    );
+  return { title, kind: "number", cell };
+}
 
 export function Workflows() {
   const poll = useApiPoll("listWorkflows", {});
@@ -46,6 +50,9 @@ export function Workflows() {
       <PageHeading title={title} name="Workflows" />
       <FilterInput label="Find a workflow" name="filter" />
       <PollResult poll={poll}>{({ workflows }) => <List workflows={workflows} />}</PollResult>
+      <Section title="Runs">
+        <RunList />
+      </Section>
     </>
   );
 }
