@@ -28,7 +28,10 @@ const declaration = new RegExp(
 );
 const namesFrom = /^(?:import|export)(?: type)? \{([^}]*)\} from "(\.[^"]+)\.js"/gm;
 
-/** Returns the exports of `entry` and all declarations that they refer to, transitively. */
+/**
+ * Returns the exports of `entry` and all declarations that they refer to, transitively. References
+ * to a declaration with the tag `@hidden` are not followed.
+ */
 export function publicDeclarations(read: Read, entry: string): readonly Declaration[] {
   const text = read(entry);
   const own = Array.from(text.matchAll(/^export declare \w+ (\w+)/gm), ([, name = ""]) => name);
@@ -43,7 +46,9 @@ export function publicDeclarations(read: Read, entry: string): readonly Declarat
     const code = each.code.replaceAll(new RegExp(`${comment}|"[^"]*"`, "g"), "");
     const words = new Set(code.match(/\b[A-Z]\w+/g));
     words.delete(each.name);
-    const used = [...words].flatMap((name) => resolve(read, each.file, name) ?? []);
+    const used = [...words]
+      .flatMap((name) => resolve(read, each.file, name) ?? [])
+      .filter((other) => !other.comment.includes("@hidden"));
     queue.push(...used);
     const uses = used.map(({ name }) => name);
     found.set(each.name, { ...each, isExported: exported.has(each.name), uses });

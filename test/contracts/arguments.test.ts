@@ -82,8 +82,24 @@ const events: Readonly<Record<string, Cases>> = {
   previewSchedule: [[[{ cron: "* * * * *" }, { limit: 5 }], "options.limit 5: expected one of"]],
   result: [[["t"], "id undefined: expected text"]],
   reportProgress: [[[5], "5: expected"]],
+  startRun: [[[{ in: -1 }], "request.in -1: expected"]],
+  signalRun: [[[{ name: "" }], 'request.name "": expected']],
+  cancelRun: [[[{ undo: 1 }], "request.undo 1: expected"]],
+  retryRun: [[[{ force: 1 }], "request.force 1: expected"]],
+  forkRun: [[[{ newId: 5 }], "request.newId 5: expected"]],
+  importRun: [[[{ createdAt: 0.5 }], "request.createdAt 0.5: expected"]],
+  claimRun: [[[{ version: -1 }], "request.version -1: expected"]],
+  saveRun: [[[{ waits: "a" }], 'request.waits "a": expected']],
+  writeOutput: [[[{ chunks: "a" }], 'request.chunks "a": expected']],
+  getRun: [[[{ topic: "t" }], 'request.topic "t": expected']],
+  listRunSteps: [[[{ limit: 0 }], "request.limit 0: expected"]],
+  listRunSignals: [[[{ after: 5 }], "request.after 5: expected"]],
+  listRuns: [[[{ state: "done" }], 'request.state "done": expected']],
+  countRuns: [[[{ topic: "workflow." }], 'request.topic "workflow.": expected']],
+  readOutput: [[[{ after: -1 }], "request.after -1: expected"]],
   setFailurePolicy: [[["t", { retries: 1 }], "retries 1: expected one of retry, deadLetterTopic"]],
   getBatch: [[[5], "id 5: expected text"]],
+  listBatches: [[[{ max: 5 }], "query.max 5: expected one of"]],
   listBatchChildren: [[[{ id: "a", max: 5 }], "query.max 5: expected one of"]],
   listBlockedKeys: [[[{ topic: "t", group: 7 }], "query.group 7"]],
   listDeadLetters: [[[{ topic: "t", gruop: "g" }], 'query.gruop "g": expected one of']],
@@ -276,6 +292,7 @@ const jobs = { ...jobWrites, batchState: noId, handle: noJob, work: noJob, workM
 const workflows = {
   ...workflowWrites,
   retry: noRun,
+  fork: noRun,
   handle: noRun,
   get: noRun,
   work: noWorkflow,
@@ -322,6 +339,7 @@ const inTransactions = {
   ack: delivery,
   nack: delivery,
   postpone: delivery,
+  changeRun: [[[{ operation: "getRun" }], 'command.operation "getRun": expected one of']],
   startBatch: [[[5], "batch 5: expected an object with id"]],
 } satisfies Table;
 
@@ -333,6 +351,7 @@ const inBoth = {
   jobs: jobWrites,
   workflows: workflowWrites,
   series: [[[5], "database 5: expected text"]],
+  namespace: inNamespace,
   jobsIn: inNamespace,
   workflowsIn: inNamespace,
   eventsIn: inNamespace,
@@ -412,7 +431,15 @@ test("the database from open() rejects invalid arguments with a clear message", 
   await checkAll(db, database, "db");
   await db.namespaces.create("shop");
   const shop = db.namespace("shop");
-  const data = { events, jobs, workflows, keys, zmap: { ...zmap, watch }, bucket: bucketName };
+  const data = {
+    events,
+    jobs,
+    workflows,
+    transact,
+    keys,
+    zmap: { ...zmap, watch },
+    bucket: bucketName,
+  };
   await checkAll(shop, data, "namespace()");
   await checkAll(db.zmap(), { ...zmap, watch }, "zmap()");
   await checkAll(db.bucket("b"), watched, "bucket()");

@@ -8,8 +8,9 @@ import { join } from "node:path";
 import { after, test } from "node:test";
 import type { TestContext } from "node:test";
 import { projectRoot } from "../../tools/source-tree.ts";
-import { requirePython } from "../support/real-server.ts";
-import { until } from "../support/until.ts";
+import { skipWithoutBrowser, startBrowser } from "../console/console-driver.ts";
+import { freePort, requirePython } from "../support/real-server.ts";
+import { until, untilEqual } from "../support/until.ts";
 
 const node = process.execPath;
 const folder = mkdtempSync(join(tmpdir(), "cronosdb-examples-"));
@@ -35,6 +36,10 @@ async function compile(t: TestContext, project: string) {
     }
     return {
       stop: () => child.kill("SIGTERM"),
+      kill: async (): Promise<void> => {
+        child.kill("SIGKILL");
+        await closed;
+      },
       printed: (pattern: RegExp) => until(() => pattern.exec(output)?.at(-1)),
       succeeded: async (): Promise<string> => {
         assert.deepEqual(await closed, [0, null], output);
@@ -65,6 +70,53 @@ test("the SaaS passes its own tests, and runs as a web process with a worker", a
     program.stop();
     await program.succeeded();
   }
+});
+
+test("the agent passes its own tests, and runs as a web process", async (t) => {
+  const start = await compile(t, "agent");
+  assert.match(await start(node, "dist/agent.test.js").succeeded(), /pass [1-9]/);
+
+  await t.test("a browser resumes after kill -9", { skip: skipWithoutBrowser }, async () => {
+    const browser = await startBrowser();
+    t.after(() => browser.close());
+    const page = await browser.newPage();
+    page.setDefaultTimeout(120_000);
+    const click = (name: string) => page.getByRole("button", { name }).click();
+    const paragraphs = () => page.getByRole("log").locator("p").allInnerTexts();
+    const port = String(await freePort());
+    const serve = (wordMs: number) =>
+      start(node, "dist/web.js", { PORT: port, WORD_MS: String(wordMs) });
+    const request = [
+      "Let me look up the order.",
+      "Order 17 cost 30 euros. A refund needs approval.",
+      "Allow refund(17)?",
+    ];
+
+    const first = serve(0);
+    await page.goto(await first.printed(/App: (\S+)\n/));
+    await click("Send");
+    await page.waitForURL(/\?id=/);
+    await untilEqual(paragraphs, request);
+    await first.kill();
+
+    // This model stalls after one word, so the second kill interrupts the step after the refund.
+    const second = serve(3_600_000);
+    await second.printed(/App: /);
+    await click("Approve");
+    // If the server ignored Last-Event-ID, the earlier paragraphs would now have their text twice.
+    await untilEqual(paragraphs, [...request, "Order"]);
+    await second.kill();
+
+    const third = serve(0);
+    await untilEqual(() => page.getByRole("status").textContent(), "Done");
+    // A repeated refund would report that there is nothing to refund.
+    assert.deepEqual(await paragraphs(), [
+      ...request,
+      "Order 17 is refunded. Thank you for waiting.",
+    ]);
+    third.stop();
+    await third.succeeded();
+  });
 });
 
 test("the Python worker reports progress, a result and a permanent failure", async (t) => {

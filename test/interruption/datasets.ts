@@ -25,7 +25,7 @@ export function numbers(count: number, from = 0): number[] {
 }
 
 /** Makes an operator's change, and waits until nothing moves any more. */
-async function change(
+export async function change(
   world: World,
   wanted: Parameters<ShardAdminService["change"]>[0],
 ): Promise<void> {
@@ -184,8 +184,8 @@ function smallEvents(count: number, prefix: string) {
   return numbers(count).map((n) => ({ topic, id: `${prefix}${n}`, at: LATER, payload: "s" }));
 }
 
-export async function takeDelivery(db: Database): Promise<EventDelivery> {
-  const subscription = db.events.subscribe({ topic, group, credits: 1 });
+export async function takeDelivery(db: Database, from = topic): Promise<EventDelivery> {
+  const subscription = db.events.subscribe({ topic: from, group, credits: 1 });
   return must((await subscription[Symbol.asyncIterator]().next()).value as EventDelivery);
 }
 

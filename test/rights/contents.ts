@@ -56,7 +56,8 @@ const lookingAtPlace: RequestsByProtocol = {
     "EVENT.PENDING {topic}",
     "EVENT.STATE {topic} due",
     "BUCKET.QUERY {bucket} {}",
-    "BUCKET.QUERY workflow.{workflow} {}",
+    "EVENT.STATE workflow.{workflow} {id}",
+    "EVENT.STATE workflow.{workflow} new",
     "BUCKET.INDEX LIST {bucket}",
   ],
 };

@@ -5,6 +5,7 @@ import { encodePublish } from "../../src/client/encode-publish.ts";
 import { callRequest, transactRequest } from "./operation.ts";
 import type { PermissionRow } from "./operation.ts";
 import type { PlaceholderValues } from "./words.ts";
+import { runOperations } from "./run-operations.ts";
 
 const event = { message_id: "new", schedule_ts: 4e12, payload: "x", topic: "{topic}" };
 
@@ -333,35 +334,25 @@ const results: readonly PermissionRow[] = [
   {
     does: "start a batch",
     needs: "@event @write, writes the topic",
+    resp: ['EVENT.BATCH new {"topic":"{topic}"} {"topic":"{topic}","in":1000000}'],
+    http: [
+      [
+        "POST /api/v1/batches",
+        { id: "{new}", children: [], join: { topic: "{topic}", payload: 1 } },
+      ],
+    ],
     grpc: [["DataService.Transact", startBatch]],
   },
   {
     does: "read a batch (event-result-routes.test.ts has one that exists)",
     needs: "@event @read, of readable topics",
-    http: ["GET /api/v1/batches/{id}", "GET /api/v1/batches/{id}/children"],
+    http: ["GET /api/v1/batches", "GET /api/v1/batches/{id}", "GET /api/v1/batches/{id}/children"],
     grpc: [
+      callRequest("events.listBatches"),
       callRequest("events.getBatch", "{id}"),
       callRequest("events.listBatchChildren", { id: "{id}" }),
     ],
-    events: ["getBatch", "listBatchChildren"],
-  },
-];
-
-const workflows: readonly PermissionRow[] = [
-  {
-    does: "read the runs of a workflow",
-    needs: "@read, reads the workflow",
-    http: ["GET /api/v1/workflows/{workflow}/runs", "GET /api/v1/workflows/{workflow}/runs/{id}"],
-  },
-  {
-    does: "start and change a run",
-    needs: "@write, reads and writes the workflow",
-    http: [
-      ["POST /api/v1/workflows/{workflow}/runs", { id: "new" }],
-      ["POST /api/v1/workflows/{workflow}/runs/{id}/signal", { name: "paid" }],
-      "POST /api/v1/workflows/{workflow}/runs/{id}/retry",
-      "POST /api/v1/workflows/{workflow}/runs/{id}/cancel",
-    ],
+    events: ["listBatches", "getBatch", "listBatchChildren"],
   },
 ];
 
@@ -370,6 +361,6 @@ export const eventOperations: readonly PermissionRow[] = [
   ...reading,
   ...consuming,
   ...results,
-  ...workflows,
+  ...runOperations,
   ...topics,
 ];

@@ -44,7 +44,7 @@ export type DataArgument =
   | number
   | bigint
   | Uint8Array
-  | Readonly<Record<string, string | number | boolean>>;
+  | Readonly<Record<string, string | number | boolean | readonly string[]>>;
 
 /** Builds a DataService.Call request, for an event operation without a dedicated rpc. */
 export function callRequest(

@@ -11,6 +11,7 @@ import type { CommandSpec } from "../../src/protocols/resp/command.ts";
 import { mongoCommands } from "../../src/protocols/mongo/commands.ts";
 import { commandTable } from "../../src/protocols/resp/commands.ts";
 import type { ProtocolRequest } from "./requests.ts";
+import { RunsService } from "../../src/engine/events/runs-service.ts";
 
 /** Internal methods that only the engine and guarded-events.ts call. */
 const engineMembers: ReadonlySet<string> = new Set([
@@ -44,7 +45,9 @@ export const registeredOperations: Readonly<Record<Kind, readonly string[]>> = {
   "operation of DataService": [...dataOperations.keys()].filter(isNotOfEvents),
   "InfluxQL statement": statementKinds(),
   "MongoDB command": mongoCommands.all.map(({ name }) => name),
-  "member of the API of events": membersOf(EventsService.prototype),
+  "member of the API of events": [EventsService.prototype, RunsService.prototype].flatMap(
+    membersOf,
+  ),
 };
 
 /** Excludes event operations, which are already listed as methods of the events API. */

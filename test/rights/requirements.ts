@@ -43,6 +43,7 @@ const events = { ...inside, categories: ["event"] } as const;
 const reading = { ...inside, categories: ["read"] } as const;
 const writing = { ...inside, categories: ["write"] } as const;
 const dangerous = { ...inside, categories: ["write", "dangerous"] } as const;
+const runs = { ...inside, categories: ["event", "write"], keyPrefix: "workflow." } as const;
 
 const allNeeds = {
   nothing: { isOpen: true },
@@ -121,12 +122,9 @@ const allNeeds = {
   },
 
   // Workflows.
-  "@read, reads the workflow": { ...reading, key: "read", keyPrefix: "workflow." },
-  "@write, reads and writes the workflow": {
-    ...writing,
-    key: "read and write",
-    keyPrefix: "workflow.",
-  },
+  "@event @read, reads the workflow": { ...runs, categories: ["event", "read"], key: "read" },
+  "@event @write, writes the workflow": { ...runs, key: "write" },
+  "@event @write, reads and writes the workflow": { ...runs, key: "read and write" },
 
   // Time series. These privileges come from CREATE USER, GRANT and API keys.
   "an account": { series: "account" },

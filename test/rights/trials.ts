@@ -52,7 +52,10 @@ export async function runTrials(
         // An allowed request may settle its delivery, so it needs a new one.
         const isSpent = trial.wanted === "allowed" && usesDelivery(request);
         const place = isSpent
-          ? await server.deliver(trial.place, `due-${at}-${index}`)
+          ? await server.deliver(
+              trial.place,
+              `due-${trial.row.does.replaceAll(" ", "-")}-${at}-${index}`,
+            )
           : trial.place;
         const answer = await server.ask(request, trial.user, place);
         const fault = faultIn(trial, answer);

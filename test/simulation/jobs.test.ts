@@ -1,23 +1,18 @@
-/**
- * Runs workflows and batches while workers and the server are killed and the disk fails. Clients
- * retry each request until it is confirmed. A killed worker's code keeps running, as after a pause.
- */
+/** Runs workflows and batches through kills and disk faults. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { TestContext } from "node:test";
 import { defineJob, defineWorkflow, PermanentError } from "../../src/index.ts";
 import type { Database, EventWorker } from "../../src/index.ts";
-import { createLibraryDatabase } from "../../src/jobs/with-jobs.ts";
 import { SeededRandom } from "../../src/ports/seeded-random.ts";
-import { EngineFixture, waitForIdle } from "../support/engine-fixture.ts";
+import { waitForIdle } from "../support/engine-fixture.ts";
 import { ignoreFailures } from "../support/library-database.ts";
 import { reportSeedOnFailure, seeds } from "../support/torture.ts";
+import { simulate } from "./faulty-application.ts";
+import type { Request } from "./faulty-application.ts";
 
 const RUNS = 6;
 const SIGNALS = 3;
 const BATCHES = 4;
-const FAULTY_ROUNDS = 120;
-const ROUNDS_MAX = 600;
 const retry = { attempts: 1000, backoffMs: 100, maxBackoffMs: 500 };
 const range = (length: number): number[] => Array.from({ length }, (_, n) => n);
 
@@ -72,12 +67,6 @@ function startWorkers(db: Database): EventWorker[] {
   ];
 }
 
-function abandon(workers: readonly EventWorker[]): void {
-  for (const worker of workers) worker.close({ timeoutMs: 0 }).catch(() => {});
-}
-
-type Request = (db: Database) => Promise<unknown>;
-
 function orderRequests(id: string): Request[] {
   const signal =
     (n: number): Request =>
@@ -105,80 +94,6 @@ function batchRequests(id: string): Request[] {
   ];
 }
 
-/** A client that sends its requests sequentially. */
-class Client {
-  readonly requests: Request[];
-  lastError: unknown;
-  #waitsFor: Database | undefined;
-
-  constructor(requests: Request[]) {
-    this.requests = requests;
-  }
-
-  step(db: Database): void {
-    const [request] = this.requests;
-    if (request === undefined || this.#waitsFor === db) return;
-    this.#waitsFor = db;
-    const end = (error?: unknown): void => {
-      if (this.#waitsFor !== db) return;
-      this.#waitsFor = undefined;
-      this.lastError = error;
-      if (error === undefined) this.requests.shift();
-    };
-    request(db).then(() => end(), end);
-  }
-}
-
-async function simulate(t: TestContext, seed: number): Promise<void> {
-  const random = new SeededRandom(seed);
-  const fixture = await EngineFixture.start(t);
-  const runIds = range(RUNS).map((n) => `run-${n}`);
-  const batchIds = range(BATCHES).map((n) => `batch-${n}`);
-  const plans = [...runIds.map(orderRequests), ...batchIds.map(batchRequests)];
-  const clients = plans.map((requests) => new Client(requests));
-  let db = createLibraryDatabase(fixture.engine);
-  const started: EventWorker[] = [];
-  // The workers of a killed server would retry their set-up for ever, and keep this process alive.
-  t.after(() => abandon(started));
-  const start = (): EventWorker[] => {
-    const workers = startWorkers(db);
-    started.push(...workers);
-    return workers;
-  };
-  let processes = [start(), start()];
-  const killServer = async (): Promise<void> => {
-    await fixture.kill(random.below(2000));
-    db = createLibraryDatabase(fixture.engine);
-    processes = [start(), start()];
-  };
-  const killWorker = (): void => {
-    abandon(processes.shift() ?? []);
-    processes.push(start());
-  };
-  const loseWrites = async (): Promise<void> => {
-    fixture.log.hold();
-    await waitForIdle(3);
-    await killServer();
-  };
-  const faults = [killServer, loseWrites, killWorker, killWorker, () => fixture.failAppend()];
-
-  for (let round = 0; clients.some(({ requests }) => requests.length > 0); round++) {
-    const errors = clients.map(({ requests, lastError }) => `${requests.length}: ${lastError}`);
-    assert.ok(round < ROUNDS_MAX, `Requests are left: ${errors.join(", ")}`);
-    const isFaulty = round < FAULTY_ROUNDS;
-    await fixture.clock.advance(isFaulty ? random.below(1000) : 5000);
-    for (const client of clients) if (random.below(isFaulty ? 10 : 1) === 0) client.step(db);
-    await waitForIdle(random.below(15));
-    if (isFaulty) await faults[random.below(faults.length * 4)]?.();
-  }
-  fixture.log.failNext(undefined);
-  // Allow time for a duplicate join or a repeated step to show up.
-  await killServer();
-  await fixture.advance(60_000);
-  await check(db, runIds, batchIds);
-  await fixture.stop();
-}
-
 async function check(db: Database, runIds: string[], batchIds: string[]): Promise<void> {
   const options = { sort: { id: 1 }, projection: { _id: 0 } } as const;
   const stored = (bucket: string) => db.bucket(bucket).find({}, options).toArray();
@@ -196,5 +111,11 @@ async function check(db: Database, runIds: string[], batchIds: string[]): Promis
 }
 
 test("transact steps and joins take effect exactly once, and no signal is lost", async (t) => {
-  for (const seed of seeds(4, 300)) await reportSeedOnFailure(seed, () => simulate(t, seed));
+  const runIds = range(RUNS).map((n) => `run-${n}`);
+  const batchIds = range(BATCHES).map((n) => `batch-${n}`);
+  for (const seed of seeds(4, 300)) {
+    const plans = [...runIds.map(orderRequests), ...batchIds.map(batchRequests)];
+    const app = { plans, startWorkers, check: (db: Database) => check(db, runIds, batchIds) };
+    await reportSeedOnFailure(seed, () => simulate(t, new SeededRandom(seed), app));
+  }
 });

@@ -117,7 +117,23 @@ export class FakeEvents
     return { total: 0, done: 0, dead: 0, cancelled: 0, join: { topic: "orders", id } };
   };
   readonly listBlockedKeys = async () => ({ items: [] });
+  readonly listBatches = async () => ({ items: [] });
   readonly listBatchChildren = async () => ({ items: [] });
+  readonly startRun = async () => true;
+  readonly signalRun = async () => true;
+  readonly cancelRun = async () => true;
+  readonly retryRun = async () => true;
+  readonly forkRun = async () => true;
+  readonly importRun = async () => true;
+  readonly claimRun = async () => ({ status: "unknown" }) as const;
+  readonly saveRun = async () => ({ now: 1, revision: 1, isSettled: false, ended: [] });
+  readonly writeOutput = async () => true;
+  readonly getRun = async () => undefined;
+  readonly listRunSteps = async () => [];
+  readonly listRunSignals = async () => ({ items: [] });
+  readonly listRuns = async () => ({ items: [] });
+  readonly countRuns = async () => ({});
+  readonly readOutput = async () => ({ chunks: [], isFinished: true });
 
   async stats(): Promise<EngineStats> {
     return fakeStats;

@@ -16,7 +16,7 @@ export class ManualMonotonicClock extends RealClock {
   }
 }
 
-export async function openLimitsTestEngine() {
+export async function openLimitsTestEngine(more: Partial<Parameters<typeof Engine.start>[0]> = {}) {
   const time = new ManualMonotonicClock();
   const engine = await Engine.start({
     log: new MemoryLog(),
@@ -29,6 +29,7 @@ export async function openLimitsTestEngine() {
     warn: () => {},
     release: async () => {},
     freeBytes: async () => 0,
+    ...more,
   });
   return { engine, time };
 }

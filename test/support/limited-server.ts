@@ -18,8 +18,11 @@ export interface HttpRequestOptions {
   readonly headers?: Readonly<Record<string, string>>;
 }
 
-export async function startLimitsTestServer(t: TestContext) {
-  const { engine, time } = await openLimitsTestEngine();
+export async function startLimitsTestServer(
+  t: TestContext,
+  ...options: Parameters<typeof openLimitsTestEngine>
+) {
+  const { engine, time } = await openLimitsTestEngine(...options);
   const flags = Object.fromEntries(listenerNames.map((name) => [`${name}-addr`, "127.0.0.1:0"]));
   const config = buildServerConfig(readSettings({ flags, environment: {} }).values);
   const faults: object[] = [];

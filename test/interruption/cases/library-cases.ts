@@ -19,6 +19,7 @@ import {
 } from "../datasets.ts";
 import { rowCalls } from "./row-calls.ts";
 import type { RowCall } from "./row-calls.ts";
+import { runCases } from "./run-cases.ts";
 
 const accesses: readonly Access[] = ["library", "grpc"];
 const allowedInTransactions =
@@ -136,4 +137,5 @@ export const libraryCases: readonly Case[] = [
   ...rowCalls.flatMap(casesOf),
   ...accesses.flatMap(deliveryCases),
   ...accesses.flatMap(jobCases),
+  ...accesses.flatMap((access) => runCases(access, between)),
 ];

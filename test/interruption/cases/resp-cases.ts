@@ -12,6 +12,7 @@ import {
   removedBucket,
   topic,
 } from "../datasets.ts";
+import { respRunCases } from "./run-cases.ts";
 
 function single(dataset: Dataset, words: string, traits: Traits = {}): Case {
   return { name: words.replace(/ .*/, ""), data: [dataset], ...traits, ...command(words) };
@@ -62,6 +63,7 @@ export const respCases: readonly Case[] = [
   single(documents, "BUCKET.REMOVE docs", { rows: ["bucket.remove"] }),
   single(removedBucket, "BUCKET.PURGE docs", { rows: ["bucket.purge"] }),
   single(documents, "BUCKET.DIVIDE docs n", { rows: ["bucket.divide"], isInvisible: true }),
+  ...respRunCases,
   ...batches("one slot", [keys], inOneSlot),
   ...batches("three slots", [keys], inThreeSlots),
   ...batches("events", [events, keys], [publish("new0"), "INCR {b}n", publish("new1")]),
