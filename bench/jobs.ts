@@ -1,15 +1,14 @@
 /**
- * Compares jobs, batches and workflows with DBOS, BullMQ and plain events.
+ * Compares jobs and batches with BullMQ and plain events.
  *
  * One application process both produces and consumes, and every write is on disk before it is
  * acknowledged.
  *
- *   workflows  100 callers each start a run of three steps and wait for its result; against DBOS
  *   joins      a batch of 1,000 children, whose join sums their results; against BullMQ's flows
  *   jobs       100 callers each add a job and wait until it runs; against plain events
  *   sleepers   the memory of an embedded database with a million sleeping runs
  *
- *   --runs 3  the median of this many    --scale 1  multiplies all counts    --only workflows,joins
+ *   --runs 3  the median of this many    --scale 1  multiplies all counts    --only joins,jobs
  */
 import { join } from "node:path";
 import { parseArgs } from "node:util";
@@ -19,11 +18,10 @@ import { measureInChildProcess } from "./support/figures-process.ts";
 import { formatMeasurement, median } from "./support/figures.ts";
 import type { Measurements } from "./support/figures.ts";
 import { formatMachine, describeMachine } from "./support/machine.ts";
-import { withPostgres } from "./support/postgres.ts";
 import { withRedis } from "./support/redis.ts";
 import { markdownTable } from "./support/results.ts";
 
-const counts = { workflows: 4000, joins: 20, jobs: 100_000, events: 100_000, sleepers: 1_000_000 };
+const counts = { joins: 20, jobs: 100_000, events: 100_000, sleepers: 1_000_000 };
 type LoadName = keyof typeof counts;
 type Side = () => Promise<Measurements | undefined>;
 
@@ -48,7 +46,6 @@ function sidesOf(load: LoadName, scale: number) {
         return { ...filled, ...(await run("job-loads.js", directory, "asleep")) };
       }),
     server: () => withServer(({ ready }) => run("job-loads.js", must(ready.grpc))),
-    dbos: () => withPostgres(({ url }) => run("job-rivals.js", url)),
     bullmq: () => withRedis("always", (port) => run("job-rivals.js", String(port))),
   };
 }
@@ -82,7 +79,6 @@ export async function benchJobs({ runs, scale, only }: Options): Promise<string>
     }
   };
   const plain = sidesOf("events", scale);
-  await compare("workflows", "DBOS", [sidesOf("workflows", scale).dbos]);
   await compare("joins", "BullMQ", [sidesOf("joins", scale).bullmq]);
   await compare("jobs", "plain events", [plain.embedded, plain.server]);
   if (isWanted("sleepers")) {

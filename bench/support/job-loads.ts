@@ -20,19 +20,6 @@ const concurrency = CALLERS;
 const MONTH_MS = 30 * 86_400_000;
 const SLEEPERS_AT_ONCE = 500;
 
-const workflows: Load = (db, count) => {
-  const workflow = defineWorkflow<number, number>("steps", async (flow, n) => {
-    const a = await flow.step("a", async () => n + 1);
-    const b = await flow.step("b", async () => a + 1);
-    return flow.step("c", async () => b + 1);
-  });
-  db.workflows.work(workflow, { concurrency });
-  return measureCallRate(count, CALLERS, async (n) => {
-    const run = await db.workflows.start(workflow, `run-${n}`, n);
-    assert.equal(await run.result(), n + 3);
-  });
-};
-
 const joins: Load = (db, count) => {
   const part = defineJob<number, number>("part");
   const sum = defineJob<null, number>("sum");
@@ -112,7 +99,7 @@ const asleep: Load = async (db, count) => {
   return residentMb(process.pid);
 };
 
-const loads: Readonly<Record<string, Load>> = { workflows, joins, jobs, events, sleepers, asleep };
+const loads: Readonly<Record<string, Load>> = { joins, jobs, events, sleepers, asleep };
 
 await reportToParentProcess(async ({ load, target, count }: JobLoad) => {
   const db = await (isAbsolute(target) ? open(target) : connect(target));

@@ -1,4 +1,4 @@
-/** Helpers that the workloads of bench/jobs.ts share. */
+/** Helpers that the workloads of bench/jobs.ts and bench/workflows.ts share. */
 import type { Measurements } from "./figures.ts";
 
 export interface JobLoad {

@@ -4,6 +4,7 @@ import { once } from "node:events";
 import { chownSync, existsSync, readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
+import { must } from "../../src/base/assert.ts";
 import { freePort } from "../../test/support/real-server.ts";
 import { withDirectory } from "./cronosdb.ts";
 
@@ -11,6 +12,7 @@ const debianFolder = "/usr/lib/postgresql";
 const startTimeoutMs = 60_000;
 
 export interface Postgres {
+  readonly pid: number;
   readonly url: string;
   /** Runs SQL statements and throws if they fail. */
   run(sql: string): void;
@@ -42,6 +44,7 @@ export async function withPostgres<T>(
         if (Date.now() - start > startTimeoutMs) throw new Error("PostgreSQL is not ready");
       }
       return await run({
+        pid: must(child.pid),
         url: `postgresql://bench:unused@127.0.0.1:${port}/postgres`,
         run(text) {
           if (!sql(text)) throw new Error(`PostgreSQL refused: ${text}`);
