@@ -41,10 +41,7 @@ export interface WorkflowSystem {
 }
 
 type Load = (system: WorkflowSystem, options: WorkflowLoad) => Promise<Measurements>;
-interface Cost {
-  readonly ms: number;
-  readonly cpuMs: number;
-}
+type Cost = Readonly<Record<"ms" | "cpuMs", number>>;
 
 /** Ids sort like their numbers, which orders the runs that were created in the same millisecond. */
 export function runId(n: number): string {
