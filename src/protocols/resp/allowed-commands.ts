@@ -18,19 +18,26 @@ export function allowedCommands(
     Buffer.from(name, "latin1"),
   );
   const session = { namespaceName: namespace, namespacesBelow: () => [] };
+  // An example that stands for a delivery id means a delivery in the topic of that name.
+  const events = { topicOfDelivery: (topic: string) => ({ topic, namespace }) };
   return [...specs].flatMap((given) => {
     const spec = withPlainKeys(given);
     return subcommandPrefixes(spec).flatMap((second) => {
       const { name, arity } = resolveSubcommand(spec, second);
       const isAllowed = names.some((example) => {
-        const word = spec.group === "namespace" ? Buffer.from(namespace) : example;
+        const word = exampleArgument(spec, example, namespace);
         const length = Math.abs(arity) - 1 - second.length;
         const args = [...second, ...Array.from({ length }, () => word)];
-        return findAccountCommandDenial(account, { spec, args, session, events: {} }) === undefined;
+        return findAccountCommandDenial(account, { spec, args, session, events }) === undefined;
       });
       return isAllowed ? [name.toLowerCase()] : [];
     });
   });
+}
+
+function exampleArgument({ group, name }: CommandSpec, example: Buffer, namespace: string): Buffer {
+  if (group === "namespace") return Buffer.from(namespace);
+  return name === "EVENT.BATCH" ? Buffer.from(JSON.stringify({ topic: String(example) })) : example;
 }
 
 /** Returns the possible leading arguments of a command: one list for each subcommand. */
