@@ -270,3 +270,21 @@ test("createIndexes() fails when the disk fills up, and a background build pause
   assert.equal(states(), "a_1 ready,b_1 ready");
   await db.close();
 });
+
+test("a seek that a full disk refuses skips no event", async () => {
+  const node = new SimulatedNode(1, settings);
+  const db = await node.open();
+  await db.events.publish({ topic, id: "due", at: 1, payload: "x" });
+  await db.events.createGroup("g", topic);
+  node.disk.setCapacity(node.disk.usedBytes + 3000);
+  await publishUntilFull(db);
+  await assert.rejects(db.events.seekGroup("g", topic, { position: "latest" }), {
+    code: "DISK_FULL",
+  });
+  node.disk.setCapacity(Number.MAX_SAFE_INTEGER);
+  await node.clock.advance(recoveryMs);
+  const inbox = await subscribe(db, "g");
+  await node.settle();
+  assert.deepEqual(inbox.ids, ["due"]);
+  await db.close();
+});

@@ -353,6 +353,12 @@ export class ConsumerManager {
     move: { readonly group: Group; readonly at: GroupPartition; readonly target: SeekTarget },
   ): void {
     const { group, at, target } = move;
+    // The position in memory moves at once, but a full disk refuses the operation only at its end.
+    const before = at.position();
+    tx.onUndone(() => {
+      at.moveTo(before, this.#options.shard.tip);
+      this.#dispatcher.requestPump(group);
+    });
     this.#options.groups.seek(tx, group, { at, target });
     this.#dispatcher.revokePartition(group, at, `Group ${group.name} was moved`);
     this.#options.results.recheckTopic(tx, group.topic);
