@@ -154,6 +154,7 @@ const stepRow = objectWithFields<StepRow>({
   child: optional(objectWithFields({ topic: anyTopic, id: name, isDocument: optional(flag) })),
   isUndone: optional(flag),
   round: optional(count),
+  firstSequence: optional(count),
   isCopy: optional(flag),
 });
 

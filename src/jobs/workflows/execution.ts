@@ -50,6 +50,8 @@ export class WorkflowExecution {
   /** The ended steps whose promises have not settled. The last one is next. */
   readonly #ready: KnownStep[] = [];
   #isReadySorted = true;
+  /** The places in the replay order of the undone steps that are running again. */
+  readonly #repeating = new Map<string, number>();
   #call: (() => Promise<unknown>) | undefined;
   /** The highest `sequence` that the function has received. */
   #received = 0;
@@ -64,7 +66,7 @@ export class WorkflowExecution {
 
   /** Whether proceed() would run any of the workflow's code. */
   get canProceed(): boolean {
-    return this.outcome === undefined && (this.#call !== undefined || this.#ready.length > 0);
+    return this.outcome === undefined && (this.#call !== undefined || this.#canSettle());
   }
 
   /** Prepares the call of the function, which proceed() makes. */
@@ -139,6 +141,7 @@ export class WorkflowExecution {
       });
     }
     if (stored === undefined) this.newSteps++;
+    if (stored?.firstSequence !== undefined) this.#repeating.set(name, stored.firstSequence);
     this.plans.set(name, "start" in plan ? this.#withInputEncoded(plan) : plan);
   }
 
@@ -209,14 +212,23 @@ export class WorkflowExecution {
 
   #ended(step: KnownStep): void {
     this.plans.delete(step.name);
+    this.#repeating.delete(step.name);
     if (!this.#unsettled.has(step.name)) return;
     this.#ready.push(step);
     this.#isReadySorted = false;
   }
 
-  #settleNext(): void {
-    if (!this.#isReadySorted) this.#ready.sort((a, b) => must(b.sequence) - must(a.sequence));
+  /** Later results wait for a repeated step, so that it wins the races that it has won before. */
+  #canSettle(): boolean {
+    if (!this.#isReadySorted) this.#ready.sort((a, b) => replayPlace(b) - replayPlace(a));
     this.#isReadySorted = true;
+    const next = this.#ready.at(-1);
+    if (next === undefined) return false;
+    for (const place of this.#repeating.values()) if (place < replayPlace(next)) return false;
+    return true;
+  }
+
+  #settleNext(): void {
     const step = must(this.#ready.pop());
     const settle = must(this.#unsettled.get(step.name));
     this.#unsettled.delete(step.name);
@@ -227,6 +239,10 @@ export class WorkflowExecution {
       this.end({ error });
     }
   }
+}
+
+function replayPlace({ firstSequence, sequence }: KnownStep): number {
+  return firstSequence ?? must(sequence);
 }
 
 function resultOf({ result }: KnownStep): unknown {

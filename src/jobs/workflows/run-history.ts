@@ -116,6 +116,7 @@ export class RunHistory {
       failures: (before?.failures ?? 0) + Number(isCounted),
       child: before?.child ?? (start && { topic: start.topic, id: start.id }),
       round: before?.round,
+      firstSequence: before?.firstSequence,
     };
     this.steps.set(step.name, step);
     this.open.add(step.name);

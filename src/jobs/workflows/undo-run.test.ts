@@ -193,3 +193,21 @@ test("a step is undone although a deployment has added another before it", async
   await clock.advance(0);
   assert.deepEqual(refunded.sort(), ["cancelled", "failed"]);
 });
+
+test("an undone step wins its race again in a late retry", async (t) => {
+  const { workflows, clock } = await openLibrary(t);
+  let attempts = 0;
+  const workflow = defineWorkflow("w", async (flow) => {
+    const reserve = flow.transact("reserve", async () => "reserved", { undo: () => {} });
+    const winner = await Promise.race([reserve, flow.sleep("limit", 5000)]);
+    await flow.step("ship", () => assert.ok(attempts++ > 0), { attempts: 1 });
+    await flow.sleep("replay", 10);
+    return winner;
+  });
+  workflows.work(workflow, ignoreFailures);
+  const handle = await workflows.start(workflow, "a", undefined);
+  await clock.advance(20_000);
+  await workflows.retry(workflow, "a");
+  await clock.advance(10);
+  assert.equal(await handle.result(), "reserved");
+});

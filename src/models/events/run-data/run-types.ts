@@ -70,6 +70,8 @@ export interface StepRow {
   readonly isUndone?: boolean | undefined;
   /** How often the step was undone and then repeated. It is part of the idempotency key. */
   readonly round?: number | undefined;
+  /** The first `sequence` of such a step. It keeps that place in the replay order. */
+  readonly firstSequence?: number | undefined;
   /** Whether a fork has copied the step. Only the original run may undo it. */
   readonly isCopy?: boolean | undefined;
 }

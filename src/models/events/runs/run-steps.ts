@@ -92,6 +92,7 @@ function changedStep(run: OpenRun, change: StepChange, before: StepRow | undefin
     hasUndo,
     undoes,
     round: before?.round,
+    firstSequence: before?.firstSequence,
   };
 }
 
@@ -119,8 +120,9 @@ export function stepNamesIn(run: OpenRun, part: RunDataPart): string[] {
 export function reopenStep(run: OpenRun, step: StepRow): void {
   const { index, name, kind, attempts, child, undoes } = step;
   const round = step.isUndone === true ? (step.round ?? 0) + 1 : step.round;
+  const firstSequence = step.firstSequence ?? (step.isUndone === true ? step.sequence : undefined);
   const fresh = { state: "running", startedAt: run.op.now, failures: 0 } as const;
-  putStep(run, { index, name, kind, ...fresh, attempts, child, undoes, round });
+  putStep(run, { index, name, kind, ...fresh, attempts, child, undoes, round, firstSequence });
 }
 
 /** Reopens the steps that markForRetry() has recorded, or only the undo steps among them. */
