@@ -144,3 +144,18 @@ test("a transaction runs again if the run that it signals ends meanwhile", async
   });
   assert.deepEqual(replies, [true, false, true, false]);
 });
+
+test("a fork knows the ids of the signals that it has copied", async (t) => {
+  const { workflows, clock } = await openLibrary(t);
+  const twice = defineWorkflow("twice", async (flow) => [
+    await flow.waitFor("n"),
+    await flow.waitFor("n", { name: "next" }),
+  ]);
+  workflows.work(twice);
+  await workflows.start(twice, "a", undefined);
+  await workflows.signal(twice, "a", "n", 1, { id: "1" });
+  await clock.advance(0);
+  const fork = await workflows.fork(twice, "a", { id: "b", from: "next" });
+  for (const n of [1, 2]) await workflows.signal(twice, "b", "n", n, { id: `${n}` });
+  assert.deepEqual(await fork.result(), [1, 2]);
+});

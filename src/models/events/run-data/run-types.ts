@@ -61,6 +61,7 @@ export interface StepRow {
   readonly signals?: readonly string[] | undefined;
   /** The name of the signal that the step has received. */
   readonly signal?: string | undefined;
+  readonly signalId?: string | undefined;
   /** The child run or job. `isDocument` marks a child that 0.2.0 started. */
   readonly child?: { topic: string; id: string; isDocument?: boolean | undefined } | undefined;
   readonly result?: string | undefined;

@@ -8,6 +8,7 @@ import type { ForkRunRequest } from "../run-data/run-requests.ts";
 import { scheduleRun } from "./run-scheduling.ts";
 import { findStep, putStep, readSteps } from "./run-steps.ts";
 import { createRun, firstDueTime, isRunIdTaken, publishFirstEvent } from "./start-run.ts";
+import { addSignal } from "./run-inbox.ts";
 
 export function forkRun(op: RunOperation, request: ForkRunRequest): boolean {
   const { topic, newId: id, from } = request;
@@ -49,6 +50,8 @@ function copyPage(run: OpenRun, source: OpenRun): void {
     const isRepeated = tx.get(source.keys.named("retryStep", step.name)) !== undefined;
     if (step.sequence === undefined || step.kind === "undo" || isRepeated) continue;
     putStep(run, { ...step, index: row.steps, hasUndo: undefined, isCopy: true });
+    const { signal: name, signalId: id, result: data = "null", finishedAt: at = 0 } = step;
+    if (name !== undefined) addSignal(run, { name, id, data, at }, true);
   }
   copying.from += steps.length;
   if (copying.from === copying.to) row.copying = undefined;

@@ -110,7 +110,13 @@ function takeSignal(run: OpenRun, step: StepRow): EndedWait | undefined {
   run.tx.delete(key);
   run.write(run.keys.numbered("readSignal", number), signal);
   run.row.unreadSignals = must(run.row.unreadSignals) - 1;
-  const done = { ...step, state: "done", signal: signal.name, result: signal.data } as const;
+  const done = {
+    ...step,
+    state: "done",
+    signal: signal.name,
+    signalId: signal.id,
+    result: signal.data,
+  } as const;
   return { step: done, at: signal.at, number };
 }
 
