@@ -159,3 +159,16 @@ test("a fork knows the ids of the signals that it has copied", async (t) => {
   for (const n of [1, 2]) await workflows.signal(twice, "b", "n", n, { id: `${n}` });
   assert.deepEqual(await fork.result(), [1, 2]);
 });
+
+test("a raised limit per key admits the queued runs before a new one", async (t) => {
+  const { workflows } = await openLibrary(t);
+  for (const [id, runs] of Object.entries({ a: 1, b: 1, c: 1, d: 3 })) {
+    const workflow = defineWorkflow("w", async () => {}, { key: () => "k", perKey: { runs } });
+    await workflows.start(workflow, id, undefined);
+  }
+  const { items } = await workflows.list("w", { state: "waiting" });
+  assert.deepEqual(
+    items.map(({ id }) => id),
+    ["d"],
+  );
+});

@@ -25,9 +25,12 @@ const importedRunRetry = JSON.stringify({
   backoffMs: 10,
   maxBackoffMs: 2000,
 });
+const ADMISSIONS_PER_OPERATION = 100;
 
 interface KeySlots {
   held: number;
+  /** The `runsPerKey` of the newest run, since a deployment may change it. */
+  limit: number;
   /** The last position that was given to a queued run. */
   last: number;
 }
@@ -83,8 +86,9 @@ export function takeKeySlot(run: OpenRun): boolean {
   const { row } = run;
   if (row.slot !== undefined) return row.slot === "held";
   if (row.key === undefined || row.runsPerKey === undefined) return true;
-  const slots = run.read<KeySlots>(keyRow(run, "keySlots")) ?? { held: 0, last: 0 };
-  if (slots.held < row.runsPerKey) {
+  const slots = run.read<KeySlots>(keyRow(run, "keySlots")) ?? { held: 0, limit: 0, last: 0 };
+  slots.limit = row.runsPerKey;
+  if (admitQueuedRuns(run, slots)) {
     slots.held++;
     row.slot = "held";
   } else {
@@ -97,23 +101,32 @@ export function takeKeySlot(run: OpenRun): boolean {
 
 /** Leaves the queue, or passes the run's slot to the first queued run. */
 export function releaseKeySlot(run: OpenRun): void {
-  const { row, tx, op } = run;
+  const { row, tx } = run;
   const { slot } = row;
   if (slot === undefined) return;
   row.slot = undefined;
   const queue = keyRow(run, "keyQueue");
   if (slot !== "held") return tx.delete(queue + encodeKeyU48(slot));
   const slots = must(run.read<KeySlots>(keyRow(run, "keySlots")));
-  const [first] = rowsUnder(tx, queue, { limit: 1 });
-  const next = first && must(op.find(decodeJsonRowValue<string>(first[1])));
-  // The next run may have a lower limit, if a deployment has changed it.
-  if (first && next && slots.held <= must(next.row.runsPerKey)) {
-    tx.delete(first[0]);
-    next.row.slot = "held";
-    return scheduleRun(next, op.now);
-  }
-  if (--slots.held === 0) return tx.delete(keyRow(run, "keySlots"));
+  slots.held--;
+  admitQueuedRuns(run, slots);
+  if (slots.held === 0) return tx.delete(keyRow(run, "keySlots"));
   return run.write(keyRow(run, "keySlots"), slots);
+}
+
+/** Gives free slots to the queued runs of this run's key. Returns whether one is left. */
+function admitQueuedRuns(run: OpenRun, slots: KeySlots): boolean {
+  const { tx, op } = run;
+  for (let left = ADMISSIONS_PER_OPERATION; left > 0 && slots.held < slots.limit; left--) {
+    const [first] = rowsUnder(tx, keyRow(run, "keyQueue"), { limit: 1 });
+    if (first === undefined) return true;
+    const next = must(op.find(decodeJsonRowValue<string>(first[1])));
+    tx.delete(first[0]);
+    slots.held++;
+    next.row.slot = "held";
+    scheduleRun(next, op.now);
+  }
+  return false;
 }
 
 function keyRow({ op, row }: OpenRun, part: "keySlots" | "keyQueue"): Key {
