@@ -259,7 +259,8 @@ class DividedInsert {
         if (!this.#isReportedStop(target, error)) throw error;
         return { ids: [], inserted: 0, failed: [], stoppedAt: { index: 0, error } };
       });
-      return [positions, listStoppedAsFailed(result, request)];
+      // A trial only throws or succeeds, and has no result.
+      return [positions, mode === "trial" ? result : listStoppedAsFailed(result, request)];
     });
   }
 }
