@@ -362,4 +362,16 @@ describe("console actions on events", { skip: skipWithoutBrowser }, () => {
     await visitor.complete("Fork");
     assert.equal((await db.workflows.get(order, "saga-fork"))?.forkOf, "saga");
   });
+
+  test("the selected runs are cancelled together", async () => {
+    const { visitor, db } = own;
+    const idle = defineWorkflow("idle", async () => {});
+    for (const id of "ab") await db.workflows.start(idle, id, undefined, { meta: { shop: "b" } });
+    await visitor.open("workflows?tags=shop%3Db");
+    await visitor.page.getByLabel("Select the rows that are listed").check();
+    await visitor.press("Cancel…");
+    await visitor.submit("Cancel 2 runs");
+    await visitor.sees("Cancelled 2");
+    assert.equal((await db.workflows.list(idle, { state: "cancelled" })).items.length, 2);
+  });
 });
