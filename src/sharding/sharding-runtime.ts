@@ -57,7 +57,7 @@ import { createRoutedZMap } from "./keys/routed-zmap.ts";
 import { CrossShardBlockingCommands } from "./keys/cross-shard-waits.ts";
 import { LoadBalancer } from "./placement/load-balancer.ts";
 import { createShardLocator } from "./placement/locator.ts";
-import { SlotRoutingTable } from "./placement/routes.ts";
+import { isOutdatedSlotMapError, SlotRoutingTable } from "./placement/routes.ts";
 import { slotMapKey, decodePlacement } from "../engine/layout/rows.ts";
 import { ShardHealthMonitor } from "./links/shard-health.ts";
 import { KeyNotificationDelayer } from "./links/notification-delays.ts";
@@ -367,15 +367,22 @@ export class ShardingRuntime implements CrossShardServices {
     this.#own.tasks.resume();
   }
 
-  readonly #withCoordinator: CoordinatorRunner = (work) => {
-    return this.routes.runRouted(async () => {
-      const coordinator = this.coordinate(this.#own.openSession());
-      try {
-        return await work(coordinator);
-      } finally {
-        coordinator.close();
-      }
-    });
+  /** Runs a library call, and routes it again if it was refused because its keys have moved. */
+  readonly #withCoordinator: CoordinatorRunner = async (work) => {
+    const { version } = this.routes.map;
+    try {
+      return await this.routes.runRouted(async () => {
+        const coordinator = this.coordinate(this.#own.openSession());
+        try {
+          return await work(coordinator);
+        } finally {
+          coordinator.close();
+        }
+      });
+    } catch (error) {
+      if (!isOutdatedSlotMapError(error) || this.routes.map.version === version) throw error;
+      return this.#withCoordinator(work);
+    }
   };
 }
 

@@ -19,6 +19,7 @@ import {
   transactionAbortedError,
 } from "../links/local-shard.ts";
 import type { LocalShardServices } from "../links/local-shard.ts";
+import { outdatedSlotMapError } from "../placement/routes.ts";
 import type { ShardPlacement } from "../../engine/layout/placement.ts";
 
 /** The keys and ordered map entries that a command uses. */
@@ -117,6 +118,8 @@ export class CommandAdmission {
     this.checkSlotMap(need.version);
     const { space } = this.#session.keys();
     const { keys } = need;
+    // Do not rely on the version alone: a write to a key of another shard would never be read.
+    if (keys?.every(this.#ownsKey) === false) throw outdatedSlotMapError();
     const spaces = this.#spacesOf(need);
     const headers = keys && spaces.flatMap((each) => keys.map((key) => each.header(key)));
     const names = headers?.concat(orderedMapLockStripes(space.namespaceId, need.entries));
@@ -167,6 +170,11 @@ export class CommandAdmission {
     if (open === undefined) routes.check(version);
     else if (open.version !== routes.map.version) this.#abortForMove();
   }
+
+  readonly #ownsKey = (key: Key): boolean => {
+    const { routes, links } = this.#host;
+    return routes.map.ownerOf(hashSlotOfKey(keyToBytes(key))) === links.own;
+  };
 
   /** Returns the keyspaces that a command uses, with the session's keyspace first. */
   #spacesOf({ databases = [] }: CommandKeyUsage) {

@@ -213,12 +213,14 @@ export class CrossShardCoordinator implements TransactionControl {
     name: Name,
     ...args: KeyOperationArguments<Name>
   ): Promise<KeyOperationResult<Name>> {
+    // The caller chose the shard with this version, and the map can change during the wait.
+    const { version } = this.map;
     const starting = this.isOpen ? undefined : this.#host.links.whenUp(shard);
     if (starting !== undefined) await starting;
     this.use(shard, use.isWrite);
     const { assumed } = this.branch.session;
     const transaction = this.transactionId;
-    const request = { ...use, assumed, transaction, version: this.map.version, name, args };
+    const request = { ...use, assumed, transaction, version, name, args };
     return (await this.#service.call(
       shard,
       "operate",

@@ -40,6 +40,7 @@ export function routeExecCommand(
 ): Done {
   const { parts, watches } = executor.state;
   const { client } = parts;
+  const { map } = parts.coordinator;
   const attempt = new CrossShardMultiExecutor(parts, queue.commands);
   watches.addTo(attempt.plan);
   const [shard = parts.links.own, other] = attempt.plan.shards;
@@ -71,6 +72,10 @@ export function routeExecCommand(
     }
     return runRouted(async () => {
       if (!isSingleShard || !attempt.usesOnlyData) return inSteps(attempt);
+      await parts.links.whenUp(shard);
+      // A forwarded command carries the current version of the slot map, so the shard could not
+      // detect that it was chosen with an earlier one.
+      if (parts.coordinator.map !== map) return inSteps();
       const answer = await execOn(executor, shard, queue.commands);
       return answer.equals(otherShardReply) ? inSteps() : reply.raw(answer);
     });
@@ -113,16 +118,15 @@ async function execInSteps(
 }
 
 /** Sends the whole queue to one shard, and resolves with the reply to its EXEC. */
-async function execOn(
+function execOn(
   executor: CommandExecutor,
   shard: number,
   commands: readonly CommandWithStats[],
 ): Promise<Buffer> {
   const {
-    parts: { links, forwarder },
+    parts: { forwarder },
     watches,
   } = executor.state;
-  await links.whenUp(shard);
   if (watches.areLost) throw new ReplyError(shardProcessDownMessage);
   for (const each of [multi, ...commands]) forwarder.queue(shard, each);
   return forwarder.ask(shard, exec, "commands");
