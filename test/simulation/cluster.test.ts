@@ -38,6 +38,28 @@ test("a leader that was paused does not serve stale data", async () => {
   assert.deepEqual(world.errors, []);
 });
 
+test("a leader that was paused hands out none of the events that it had prefetched", async () => {
+  const world = await ClusterWorld.start();
+  const old = await world.when(() => world.leader);
+  const { events } = must(old.engine);
+  const topic = "t";
+  const published = Array.from({ length: 100 }, (_, n) => {
+    return events.publish({ topic, id: `e${n}`, payload: "x" });
+  });
+  await world.until(Promise.all(published));
+  const loop = events.subscribe({ topic, group: "g" })[Symbol.asyncIterator]();
+  // A fast consumer makes the subscription prefetch.
+  const consumeAndPause = async (): Promise<void> => {
+    for (let n = 0; n < 10; n++) (await loop.next()).value.ack().catch(() => {});
+    old.clock.pause();
+  };
+  await world.until(consumeAndPause());
+  assert.notEqual(await world.when(() => world.leader), old);
+  const late = loop.next().catch(() => ({ value: undefined }));
+  old.clock.resume();
+  assert.equal((await world.until(late))?.value?.id, undefined);
+});
+
 function newestEpoch({ messages }: SimulatedStream): number {
   const { data } = must([...messages.values()].findLast(({ fence }) => fence > 0));
   const decoded = decodeRecord(data, 0, data.length);

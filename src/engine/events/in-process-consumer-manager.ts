@@ -12,6 +12,7 @@ import { toSubscribeRequest } from "./subscribe-request.ts";
 import { LocalSubscription } from "./subscription.ts";
 import { Worker } from "./worker.ts";
 import type { WorkerDependencies } from "./worker.ts";
+import type { Shard } from "../../shard/shard.ts";
 
 /** The default credits of an in-process subscription, which prefetches only as much as it needs. */
 const CREDITS_DEFAULT = 1000;
@@ -19,6 +20,7 @@ const CREDITS_DEFAULT = 1000;
 interface ConsumerManagerDependencies {
   readonly model: EventsModel;
   readonly clock: Clock;
+  readonly shard: Pick<Shard, "isCurrent">;
   readonly warn: (message: string) => void;
 }
 
@@ -57,6 +59,7 @@ export class InProcessConsumerManager {
     const request = toSubscribeRequest({ ...options, credits, batchSize: 1 });
     const subscription: LocalSubscription = new LocalSubscription(this.#parts.model, {
       clock: this.#parts.clock,
+      shard: this.#parts.shard,
       turns: this.#startQueue,
       request,
       onClosed: () => this.#subscriptions.delete(subscription),

@@ -21,6 +21,8 @@ import type { HandlerStartQueue } from "./handler-start-queue.ts";
 import { ackOutcome, nackOutcome } from "./nack-options.ts";
 import type { AckOptions } from "./results-api.ts";
 import { findInvalidOutcomeError } from "../../models/events/deliveries/delivery-outcome-writer.ts";
+import { sleep } from "../../ports/sleep.ts";
+import type { Shard } from "../../shard/shard.ts";
 
 /**
  * Prefetch as many events as the consumer handles in this time, which is much longer than the gap
@@ -28,10 +30,13 @@ import { findInvalidOutcomeError } from "../../models/events/deliveries/delivery
  */
 const PREFETCH_MS = 10;
 const PREFETCH_MAX = 1000;
+/** How often a node that has lost its lease checks whether it may hand out events again. */
+const LEASE_CHECK_MS = 100;
 
 export class LocalSubscription implements PullSubscription, Subscriber {
   readonly #model: EventsModel;
   readonly #clock: Clock;
+  readonly #shard: Pick<Shard, "isCurrent">;
   readonly #startQueue: HandlerStartQueue;
   readonly #joined: Promise<GroupMember>;
   #member: GroupMember | undefined;
@@ -55,6 +60,7 @@ export class LocalSubscription implements PullSubscription, Subscriber {
     model: EventsModel,
     options: {
       readonly clock: Clock;
+      readonly shard: Pick<Shard, "isCurrent">;
       readonly turns: HandlerStartQueue;
       readonly request: SubscribeRequest;
       readonly onClosed: () => void;
@@ -62,6 +68,7 @@ export class LocalSubscription implements PullSubscription, Subscriber {
   ) {
     this.#model = model;
     this.#clock = options.clock;
+    this.#shard = options.shard;
     this.#startQueue = options.turns;
     this.#onClosed = options.onClosed;
     this.#alive = options.clock.keepAlive();
@@ -129,7 +136,12 @@ export class LocalSubscription implements PullSubscription, Subscriber {
       if (event !== undefined) return event;
       const isEmpty = this.#queue.size === 0;
       if (isEmpty && this.#closed) return undefined;
-      if (isEmpty && this.#ended !== undefined) throw this.#ended;
+      const lacksLease = !isEmpty && !this.#shard.isCurrent;
+      if ((isEmpty || lacksLease) && this.#ended !== undefined) throw this.#ended;
+      if (lacksLease) {
+        await sleep(this.#clock, LEASE_CHECK_MS);
+        continue;
+      }
       const isWoken = new Promise<void>((resolve) => this.#waiting.push(resolve));
       if (isEmpty) this.#fetch();
       else this.#wakeNext();
@@ -149,6 +161,8 @@ export class LocalSubscription implements PullSubscription, Subscriber {
    * handler has just finished and is about to acknowledge.
    */
   #next(done?: Delivery): LocalEventDelivery | undefined {
+    // After a long pause of this process, another leader may have delivered the buffered events.
+    if (!this.#shard.isCurrent) return undefined;
     while (!this.#startQueue.isStarting) {
       const delivery = this.#queue.shift();
       if (delivery === undefined) return undefined;
