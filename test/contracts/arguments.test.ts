@@ -87,6 +87,7 @@ const events: Readonly<Record<string, Cases>> = {
   cancelRun: [[[{ undo: 1 }], "request.undo 1: expected"]],
   retryRun: [[[{ force: 1 }], "request.force 1: expected"]],
   forkRun: [[[{ newId: 5 }], "request.newId 5: expected"]],
+  deployWorkflow: [[[{ version: 0.5 }], "request.version 0.5: expected"]],
   importRun: [[[{ createdAt: 0.5 }], "request.createdAt 0.5: expected"]],
   claimRun: [[[{ version: -1 }], "request.version -1: expected"]],
   saveRun: [[[{ waits: "a" }], 'request.waits "a": expected']],

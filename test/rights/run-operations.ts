@@ -84,11 +84,12 @@ export const runOperations: readonly PermissionRow[] = [
         steps: [],
         signals: [],
       }),
+      callRequest("events.deployWorkflow", { topic: run.topic, version: 1 }),
       callRequest("events.claimRun", delivery),
       callRequest("events.saveRun", { ...delivery, revision: 1 }),
     ],
     resp: ["WORKFLOW.FORK {workflow} {id} fork"],
-    events: ["forkRun", "importRun", "claimRun", "saveRun"],
+    events: ["forkRun", "importRun", "deployWorkflow", "claimRun", "saveRun"],
   },
   {
     does: "execute the run of a delivery",

@@ -137,8 +137,8 @@ class Shop implements Application {
     );
     assert.equal(
       left.length,
-      3,
-      `Only the counts of each workflow remain: ${JSON.stringify(left)}`,
+      4,
+      `Only the counts of each workflow and one deployment remain: ${JSON.stringify(left)}`,
     );
   }
 

@@ -124,6 +124,7 @@ export class FakeEvents
   readonly cancelRun = async () => true;
   readonly retryRun = async () => true;
   readonly forkRun = async () => true;
+  readonly deployWorkflow = async () => true;
   readonly importRun = async () => true;
   readonly claimRun = async () => ({ status: "unknown" }) as const;
   readonly saveRun = async () => ({ now: 1, revision: 1, isSettled: false, ended: [] });

@@ -154,6 +154,7 @@ const stepRow = objectWithFields<StepRow>({
   child: optional(objectWithFields({ topic: anyTopic, id: name, isDocument: optional(flag) })),
   isUndone: optional(flag),
   signalId: optional(name),
+  signalNumber: optional(keyNumber),
   round: optional(count),
   firstSequence: optional(count),
   isCopy: optional(flag),
@@ -178,6 +179,7 @@ const saveRun = consistentObject<writes.SaveRunRequest>(
     wait: optional(objectWithFields({ at: optional(time) })),
     end: optional(objectWithFields({ result: optional(payload), undoError: optional(errorText) })),
     restart: optional(objectWithFields<writes.RunInput>(input)),
+    unreceived: names,
     documentSignals: optional(boundedList(objectWithFields<StoredSignal>(signal))),
   },
   findConclusionMismatch,
@@ -223,6 +225,11 @@ const writeShapes: Record<keyof writes.RunWrites, Shape> = {
     from: optional(name),
   }),
   importRun,
+  deployWorkflow: objectWithFields<Omit<writes.DeployWorkflowRequest, "id">>({
+    topic: workflowTopic,
+    version: settings.version,
+    runsPerKey: settings.runsPerKey,
+  }),
   claimRun: objectWithFields<writes.ClaimRunRequest>({
     ...delivery,
     ...settings,

@@ -45,6 +45,10 @@ export class RunsService implements RunsApi {
     return this.#write("importRun", request);
   }
 
+  deployWorkflow(request: RequestOf<"deployWorkflow">) {
+    return this.#write("deployWorkflow", request);
+  }
+
   claimRun(request: RequestOf<"claimRun">) {
     return this.#write("claimRun", request);
   }

@@ -68,6 +68,7 @@ const needsOfSave: EventOperation["needs"] = (args, scope) => {
 };
 
 const retry = writeRule("retry", [...rulesNaming("redrivedeadletters"), "+@admin", "+@dangerous"]);
+const claiming = writeRule("claim", acknowledging);
 const importing = writeRule("import", [...working, "+workflow.fork", "+bucket.update"]);
 
 /** Each of these is one atomic operation on one shard. */
@@ -81,7 +82,8 @@ export const runWriteOperations = {
   retryRun: define("retryRun", retry),
   forkRun: defineUpdate("forkRun", writeRule("fork", publishing)),
   importRun: { ...defineUpdate("importRun", importing), isUnlimited: true },
-  claimRun: { ...defineUpdate("claimRun", writeRule("claim", acknowledging)), isUnlimited: true },
+  deployWorkflow: { ...defineUpdate("deployWorkflow", claiming), isUnlimited: true },
+  claimRun: { ...defineUpdate("claimRun", claiming), isUnlimited: true },
   saveRun: { ...saveSteps, needs: needsOfSave, isUnlimited: true },
   // As for a progress report, either kind of access is enough for one who has the delivery.
   writeOutput: withTopicAccess(

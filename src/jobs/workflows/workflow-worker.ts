@@ -46,21 +46,38 @@ export function startWorkflowWorker(
       warnings.set(workflow, kinds.add(kind));
     },
   };
+  let isAnnounced = false;
+  const announce = async (): Promise<void> => {
+    isAnnounced = await announceSettings(worker);
+  };
   return startWorkerWithSetup(store, {
     options: { ...options, topic: workflowTopic(workflow) },
     subscribesLate: workflow.key !== undefined,
-    prepare: () => setKeyLimits(worker),
+    prepare: () => Promise.all([setKeyLimits(worker), announce()]),
     onClosing: () => {
       isClosing = true;
       cache.clear();
     },
     handle: async (event) => {
+      if (!isAnnounced) await retryUntilAvailable(announce, event.signal);
       const execution = await openExecution(worker, event, cache.take(event.id));
       if (execution === undefined) return;
       await executeDelivery(execution);
       if (execution.isSuspended && !isClosing) cache.keep(event.id, execution);
     },
   });
+}
+
+/** Returns false if the server is too old for that. It may be upgraded while the worker runs. */
+async function announceSettings({ store, workflow }: WorkerContext): Promise<boolean> {
+  const { version, runsPerKey } = settingsOf(workflow);
+  const request = { topic: workflowTopic(workflow), version, runsPerKey };
+  try {
+    return await store.data().events.deployWorkflow(request);
+  } catch (error) {
+    if (isCronosError(error, "INVALID_ARGUMENT")) return false;
+    throw error;
+  }
 }
 
 /** `concurrency` and `rate` are limits of the workers' group. The runs themselves enforce `runs`. */

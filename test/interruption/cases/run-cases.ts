@@ -19,7 +19,7 @@ async function claim(db: Database, deliveryId: string) {
   return { topic, deliveryId, revision: claimed.revision };
 }
 
-/** The run "failed", and the run "due" that waits for a worker. */
+/** The run "failed", the run "due" that waits for a worker, and "queued" behind it. */
 const runs: Dataset = {
   name: "runs",
   layouts: ["one shard", "three shards"],
@@ -31,7 +31,8 @@ const runs: Dataset = {
       await events.saveRun({ ...claimed, failure: { error: "no" }, end: {} });
       break;
     }
-    await events.startRun({ topic, id: "due", input });
+    for (const id of ["due", "queued"])
+      await events.startRun({ topic, id, input, key: "k", runsPerKey: 1 });
     if (layout !== "one shard") await change(world, { ...moveTopic, shard: 2 });
   },
   async read({ db: { events } }) {
@@ -65,6 +66,7 @@ const requests: {
     steps: [],
     signals: [],
   }),
+  deployWorkflow: async () => ({ topic, version: 1, runsPerKey: 2 }),
   claimRun: async (db) => ({ topic, deliveryId: await deliver(db), version: 1 }),
   saveRun: async (db) => ({
     ...(await claim(db, await deliver(db))),

@@ -67,6 +67,13 @@ export interface ForkRunRequest extends RunAddress {
   readonly from?: string | undefined;
 }
 
+/** Announces the settings of a worker that is starting. They also apply to existing runs. */
+export interface DeployWorkflowRequest extends Pick<RunSettings, "version" | "runsPerKey"> {
+  readonly topic: string;
+  /** The request is about no single run. */
+  readonly id?: undefined;
+}
+
 /** Identifies the delivery of a run's event. Without `id`, the delivery must be in progress. */
 export interface RunDelivery {
   readonly topic: string;
@@ -171,6 +178,8 @@ export interface SaveRunRequest extends RunDelivery {
     | { readonly result?: string | undefined; readonly undoError?: string | undefined }
     | undefined;
   readonly restart?: RunInput | undefined;
+  /** With `restart`: waits whose results the function has not seen. Their signals become unread. */
+  readonly unreceived?: readonly string[] | undefined;
   /** The signals that 0.2.0 has added to the run's document since the last save. */
   readonly documentSignals?: readonly StoredSignal[] | undefined;
 }
@@ -220,6 +229,7 @@ export interface RunWrites {
   retryRun(request: RetryRunRequest): boolean;
   forkRun(request: ForkRunRequest): boolean;
   importRun(request: ImportRunRequest): boolean;
+  deployWorkflow(request: DeployWorkflowRequest): boolean;
   claimRun(request: ClaimRunRequest): ClaimRunReply;
   saveRun(request: SaveRunRequest): SaveRunReply;
   writeOutput(request: WriteOutputRequest): boolean;

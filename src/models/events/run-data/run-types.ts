@@ -62,6 +62,7 @@ export interface StepRow {
   /** The name of the signal that the step has received. */
   readonly signal?: string | undefined;
   readonly signalId?: string | undefined;
+  readonly signalNumber?: number | undefined;
   /** The child run or job. `isDocument` marks a child that 0.2.0 started. */
   readonly child?: { topic: string; id: string; isDocument?: boolean | undefined } | undefined;
   readonly result?: string | undefined;
@@ -143,6 +144,8 @@ export interface RunRow {
   runsPerKey?: number | undefined;
   /** "held" while the run counts toward `runsPerKey`; a number is its position in the queue. */
   slot?: "held" | number | undefined;
+  /** Whether the run had begun when its workflow got a limit. It gets a slot even if none is free. */
+  beganBeforeLimit?: boolean | undefined;
   parent?: { topic: string; id: string; historyId?: number; retentionMs?: number } | undefined;
   /** Whether a finished child is kept because its parent may still be running. */
   isKeptForParent?: boolean | undefined;

@@ -16,16 +16,12 @@ import type { EventPosition } from "./run-dependencies.ts";
 import { needsForceError, unknownRunError } from "./run-errors.ts";
 import { readTextRow } from "./run-keys.ts";
 import type { ClaimedRun, ClaimRunReply, ClaimRunRequest } from "../run-data/run-requests.ts";
-import {
-  countRefusal,
-  eventOfRun,
-  scheduleRun,
-  settleDelivery,
-  takeKeySlot,
-} from "./run-scheduling.ts";
+import { countRefusal, eventOfRun, scheduleRun, settleDelivery } from "./run-scheduling.ts";
 import { readSteps } from "./run-steps.ts";
 import { isRunUnfinished } from "../run-data/run-types.ts";
 import { applySettings, createRun, requestOfEvent, versionOfStartEvent } from "./start-run.ts";
+import { mayNeedUndo } from "./deployment.ts";
+import { takeKeySlot } from "./key-slots.ts";
 
 const CLAIMS_MAX = 20;
 const settled = { status: "settled" } as const;
@@ -119,7 +115,7 @@ function stopInterruptedRun(run: OpenRun): boolean {
   else {
     row.stop = { state: "failed", error: `The run ${error}` };
     row.claims = 0;
-    if (row.hasUndo === true || row.documentSignals !== undefined) return true;
+    if (mayNeedUndo(run) || row.documentSignals !== undefined) return true;
   }
   finishRun(run);
   return false;
@@ -173,7 +169,7 @@ export function eventOfRunEnded(run: OpenRun, event: EventPosition, end: BatchCh
     // For an imported run, this is how cancel() of 0.2.0 arrives, which is final.
     const lost = row.documentSignals === undefined && { error, isResumable: true };
     cancelRun(run, { state: "cancelled", ...lost }, true);
-  } else if (row.hasUndo === true && row.stop.skipsUndo !== true) scheduleRun(run, op.now);
+  } else if (mayNeedUndo(run) && row.stop.skipsUndo !== true) scheduleRun(run, op.now);
   else finishRun(run);
   return true;
 }

@@ -5,11 +5,13 @@ import type { OpenRun } from "./open-run.ts";
 import { cancelChildren, reopenFailedChildren } from "./run-children.ts";
 import { needsForceError } from "./run-errors.ts";
 import { readTextRow } from "./run-keys.ts";
-import { releaseKeySlot, scheduleRun, settleDelivery } from "./run-scheduling.ts";
+import { scheduleRun, settleDelivery } from "./run-scheduling.ts";
 import { reopenMarkedSteps } from "./run-steps.ts";
 import { isRunRetryable, isRunUnfinished } from "../run-data/run-types.ts";
 import type { RunRow, RunStop } from "../run-data/run-types.ts";
 import { setDeadline } from "./start-run.ts";
+import { isOlderThanCode, mayNeedUndo } from "./deployment.ts";
+import { releaseKeySlot } from "./key-slots.ts";
 
 const PARENT_CHECK_MS_MIN = 60_000;
 
@@ -23,7 +25,7 @@ export function errorOfRun({ stop, undoError }: RunRow): string | undefined {
 export function cancelRun(run: OpenRun, stop: RunStop, isEventGone = false): void {
   const { row, op } = run;
   const isFinished = !isRunUnfinished(row);
-  const mustUndo = isFinished ? row.undoError !== undefined : row.hasUndo === true;
+  const mustUndo = isFinished ? hasStepsLeftToUndo(run) : mayNeedUndo(run);
   // Only a worker can record the end in the document of a run that 0.2.0 started. That
   // library cancels the document itself, together with the event.
   const hasDocument = row.documentSignals !== undefined && !isEventGone;
@@ -36,10 +38,19 @@ export function cancelRun(run: OpenRun, stop: RunStop, isEventGone = false): voi
     return finishRun(run);
   }
   // A worker that is executing the run keeps it, so that the results of its steps are not lost.
-  const isScheduled = row.state === "running" && !isEventGone;
+  // Without an undo step so far, it does not poll for the cancellation, and must lose the run.
+  const isPolled = row.hasUndo === true || hasDocument;
+  const isScheduled = row.state === "running" && !isEventGone && isPolled;
   if (isFinished) resumeRun(run, "undo");
+  else if (!isPolled) row.revision++;
   if (typeof row.slot === "number") releaseKeySlot(run);
   if (!isScheduled) scheduleRun(run, op.now);
+}
+
+/** A run that needs force has already reversed its steps by hand. */
+function hasStepsLeftToUndo(run: OpenRun): boolean {
+  const { undoError, stop } = run.row;
+  return undoError !== undefined || (stop?.needsForce !== true && isOlderThanCode(run));
 }
 
 /** Ends the run as its `stop` says, or else as completed. */

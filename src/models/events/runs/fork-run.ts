@@ -49,9 +49,10 @@ function copyPage(run: OpenRun, source: OpenRun): void {
     // The fork runs those steps itself that a retry of the original run would.
     const isRepeated = tx.get(source.keys.named("retryStep", step.name)) !== undefined;
     if (step.sequence === undefined || step.kind === "undo" || isRepeated) continue;
-    putStep(run, { ...step, index: row.steps, hasUndo: undefined, isCopy: true });
     const { signal: name, signalId: id, result: data = "null", finishedAt: at = 0 } = step;
     if (name !== undefined) addSignal(run, { name, id, data, at }, true);
+    const signalNumber = name === undefined ? undefined : row.signals;
+    putStep(run, { ...step, index: row.steps, signalNumber, hasUndo: undefined, isCopy: true });
   }
   copying.from += steps.length;
   if (copying.from === copying.to) row.copying = undefined;

@@ -41,7 +41,8 @@ export class RunOperation {
   readonly topic: Topic;
   /** The time by which events fire. The shard's time is later if the clock was set back. */
   readonly now: number;
-  hasCreatedRun = false;
+  /** Whether the operation has added rows that 0.2.0 does not know. */
+  hasAddedRows = false;
   readonly #runs = new Map<string, OpenRun>();
   readonly #effects: (() => void)[] = [];
 
@@ -52,6 +53,10 @@ export class RunOperation {
     this.now = Math.min(deps.clock.now(), tx.now);
   }
 
+  get openRunCount(): number {
+    return this.#runs.size;
+  }
+
   find(id: string): OpenRun | undefined {
     const known = this.#runs.get(id);
     if (known !== undefined) return known;
@@ -60,7 +65,7 @@ export class RunOperation {
   }
 
   create(id: string, row: RunRow): OpenRun {
-    this.hasCreatedRun = true;
+    this.hasAddedRows = true;
     return this.#add(new OpenRun(this, id, row));
   }
 

@@ -53,6 +53,16 @@ export function addSignal(run: OpenRun, signal: StoredSignal, isRead = false): v
   if (row.awaited?.includes(signal.name) === true) wakeRun(run);
 }
 
+/** Puts the signal that a step has taken back into the inbox, at its original position. */
+export function returnSignal(run: OpenRun, stepName: string): void {
+  const { tx, keys, row } = run;
+  const number = findStep(tx, keys, stepName)?.signalNumber;
+  if (number === undefined) return;
+  const signal = must(run.read<StoredSignal>(keys.numbered("readSignal", number)));
+  run.write(keys.named("unreadSignal", signal.name) + encodeKeyU48(number), signal);
+  row.unreadSignals = (row.unreadSignals ?? 0) + 1;
+}
+
 export function forgetOldSignalIds({ tx, keys, op, retentionMs }: OpenRun): void {
   const before = Math.max(0, op.now - Math.max(retentionMs, SIGNAL_ID_MS_MIN));
   const end = keys.numbered("signalIdByTime", before);
@@ -115,6 +125,7 @@ function takeSignal(run: OpenRun, step: StepRow): EndedWait | undefined {
     state: "done",
     signal: signal.name,
     signalId: signal.id,
+    signalNumber: number,
     result: signal.data,
   } as const;
   return { step: done, at: signal.at, number };

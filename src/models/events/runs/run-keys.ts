@@ -16,6 +16,7 @@ const topicParts = {
   counts: 5,
   keySlots: 6,
   keyQueue: 7,
+  deployment: 8,
 } as const;
 
 /** A restart deletes the parts from `step` to `readSignal`. */
@@ -58,6 +59,9 @@ export function tagIndexPrefix(topicId: number, tag: string, value: string): Key
   const names = encodeKeyText(shortened(tag)) + encodeKeyText(shortened(value));
   return topicPartPrefix(topicId, "byTag") + names;
 }
+
+/** The length of the time in timeAndId(). */
+export const TIME_KEY_BYTES = 6;
 
 /** Returns the end of the keys of indexes and timers. */
 export function timeAndId(time: number, id: string): Key {

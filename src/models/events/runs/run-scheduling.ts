@@ -4,15 +4,10 @@
  * Invariant: an unfinished run has one unfinished event, with the run's id, tags and priority. It
  * is due when the run can continue, and held (INDEFINITE_DUE_TIME) if no timer is pending.
  */
-import { must } from "../../../base/assert.ts";
-import { encodeKeyText, encodeKeyU48 } from "../../../base/key.ts";
-import type { Key } from "../../../base/key.ts";
 import type { EventFields } from "../messages/event-encoder.ts";
 import { INDEFINITE_DUE_TIME } from "../messages/schedule-time.ts";
-import { decodeJsonRowValue } from "../topics/rows.ts";
 import type { OpenRun } from "./open-run.ts";
 import type { RunDeliveryOutcome } from "./run-dependencies.ts";
-import { rowsUnder, topicPartPrefix } from "./run-keys.ts";
 import { RUN_EVENT_TAG, RUN_KEY_TAG, runEventKinds } from "../run-data/run-types.ts";
 import { RETRY_TAG } from "../messages/retry-policy.ts";
 import type { RunRow } from "../run-data/run-types.ts";
@@ -25,15 +20,6 @@ const importedRunRetry = JSON.stringify({
   backoffMs: 10,
   maxBackoffMs: 2000,
 });
-const ADMISSIONS_PER_OPERATION = 100;
-
-interface KeySlots {
-  held: number;
-  /** The `runsPerKey` of the newest run, since a deployment may change it. */
-  limit: number;
-  /** The last position that was given to a queued run. */
-  last: number;
-}
 
 export function tagsOfRun(row: RunRow): Record<string, string> {
   const kind = row.hasBegun === true ? runEventKinds.wake : runEventKinds.start;
@@ -79,56 +65,4 @@ export function countRefusal({ row, op }: OpenRun): number {
   if (delayed <= 0) return op.now;
   const { firstMs, factor, maxMs } = offerDelay;
   return op.now + Math.round(Math.min(firstMs * factor ** delayed, maxMs));
-}
-
-/** Takes one of the `runsPerKey` slots of the run's key. If none is free, queues the run. */
-export function takeKeySlot(run: OpenRun): boolean {
-  const { row } = run;
-  if (row.slot !== undefined) return row.slot === "held";
-  if (row.key === undefined || row.runsPerKey === undefined) return true;
-  const slots = run.read<KeySlots>(keyRow(run, "keySlots")) ?? { held: 0, limit: 0, last: 0 };
-  slots.limit = row.runsPerKey;
-  if (admitQueuedRuns(run, slots)) {
-    slots.held++;
-    row.slot = "held";
-  } else {
-    row.slot = ++slots.last;
-    run.write(keyRow(run, "keyQueue") + encodeKeyU48(row.slot), run.id);
-  }
-  run.write(keyRow(run, "keySlots"), slots);
-  return row.slot === "held";
-}
-
-/** Leaves the queue, or passes the run's slot to the first queued run. */
-export function releaseKeySlot(run: OpenRun): void {
-  const { row, tx } = run;
-  const { slot } = row;
-  if (slot === undefined) return;
-  row.slot = undefined;
-  const queue = keyRow(run, "keyQueue");
-  if (slot !== "held") return tx.delete(queue + encodeKeyU48(slot));
-  const slots = must(run.read<KeySlots>(keyRow(run, "keySlots")));
-  slots.held--;
-  admitQueuedRuns(run, slots);
-  if (slots.held === 0) return tx.delete(keyRow(run, "keySlots"));
-  return run.write(keyRow(run, "keySlots"), slots);
-}
-
-/** Gives free slots to the queued runs of this run's key. Returns whether one is left. */
-function admitQueuedRuns(run: OpenRun, slots: KeySlots): boolean {
-  const { tx, op } = run;
-  for (let left = ADMISSIONS_PER_OPERATION; left > 0 && slots.held < slots.limit; left--) {
-    const [first] = rowsUnder(tx, keyRow(run, "keyQueue"), { limit: 1 });
-    if (first === undefined) return true;
-    const next = must(op.find(decodeJsonRowValue<string>(first[1])));
-    tx.delete(first[0]);
-    slots.held++;
-    next.row.slot = "held";
-    scheduleRun(next, op.now);
-  }
-  return false;
-}
-
-function keyRow({ op, row }: OpenRun, part: "keySlots" | "keyQueue"): Key {
-  return topicPartPrefix(op.topic.id, part) + encodeKeyText(must(row.key));
 }

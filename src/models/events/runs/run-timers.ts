@@ -1,6 +1,6 @@
 /**
  * Does the background work of runs when their timer rows are due: timeouts, expiry, and the rest of
- * a large fork or cancellation.
+ * a large fork, cancellation or change of a limit.
  */
 import { readKeyText, readKeyU48 } from "../../../base/key.ts";
 import type { Clock } from "../../../ports/clock.ts";
@@ -16,8 +16,10 @@ import { timerOfRun } from "./open-run.ts";
 import type { OpenRun, RunOperation } from "./open-run.ts";
 import { checkJobOutput } from "./output-streams.ts";
 import { cancelChildren } from "./run-children.ts";
-import { rowsUnder, topicPartPrefix } from "./run-keys.ts";
+import { rowsUnder, TIME_KEY_BYTES, topicPartPrefix } from "./run-keys.ts";
 import { isRunUnfinished } from "../run-data/run-types.ts";
+import { DEPLOYMENT_TIMER_ID } from "./deployment.ts";
+import { applyDeployedLimit } from "./key-slots.ts";
 
 const TIMERS_PER_OPERATION = 64;
 const WRITE_AGAIN_MS = 1000;
@@ -85,9 +87,10 @@ export class RunTimers {
         if (run?.row.copying === undefined) tx.useReserve();
         if (run !== undefined && timerOfRun(run.row) === at) return continueRun(run);
         tx.delete(op.timerKey(id, at));
-        if (run === undefined) checkJobOutput(op, id);
+        if (id === DEPLOYMENT_TIMER_ID) applyDeployedLimit(op);
+        else if (run === undefined) checkJobOutput(op, id);
       });
-      // A page of a fork or a cancellation fills an operation.
+      // A page of a fork, a cancellation or a changed limit fills an operation.
       if (at === 0) return;
     }
   }
@@ -111,6 +114,9 @@ function continueRun(run: OpenRun): void {
 function firstTimers(view: ReadView, topic: Topic, limit: number): { at: number; id: string }[] {
   const prefix = topicPartPrefix(topic.id, "timer");
   return Array.from(rowsUnder(view, prefix, { limit }), ([key]) => {
-    return { at: readKeyU48(key, prefix.length), id: readKeyText(key, prefix.length + 6).text };
+    return {
+      at: readKeyU48(key, prefix.length),
+      id: readKeyText(key, prefix.length + TIME_KEY_BYTES).text,
+    };
   });
 }

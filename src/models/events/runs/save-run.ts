@@ -9,7 +9,13 @@ import type { OpenRun, RunOperation } from "./open-run.ts";
 import { deleteOldOutput } from "./output-streams.ts";
 import { cancelChildren, startChild } from "./run-children.ts";
 import { runTakenError } from "./run-errors.ts";
-import { addSignal, endWaits, forgetOldSignalIds, hasInboxEntryFor } from "./run-inbox.ts";
+import {
+  addSignal,
+  endWaits,
+  forgetOldSignalIds,
+  hasInboxEntryFor,
+  returnSignal,
+} from "./run-inbox.ts";
 import { deleteRows } from "./run-keys.ts";
 import type {
   RunFailure,
@@ -17,11 +23,12 @@ import type {
   SaveRunReply,
   SaveRunRequest,
 } from "../run-data/run-requests.ts";
-import { scheduleRun, takeKeySlot } from "./run-scheduling.ts";
+import { scheduleRun } from "./run-scheduling.ts";
 import { changeStep, findStep, markForRetry } from "./run-steps.ts";
 import { isRunUnfinished } from "../run-data/run-types.ts";
 import type { StepRow } from "../run-data/run-types.ts";
 import { setInput } from "./start-run.ts";
+import { takeKeySlot } from "./key-slots.ts";
 
 export function saveRun(
   op: RunOperation,
@@ -41,6 +48,7 @@ export function saveRun(
   }
   for (const change of steps) {
     if (isInterrupted && change.start !== undefined) continue;
+    if (change.kind === "undo" && row.hasUndo !== true) beginAddedUndo(run);
     startChild(run, change, changeStep(run, change));
   }
   if (failure !== undefined && row.stop === undefined) {
@@ -54,6 +62,13 @@ export function saveRun(
   const changes = steps.length + ended.length + documentSignals.length;
   if (changes > 0 || isSettled || failure || prepared) row.revision++;
   return { now: op.now, revision: row.revision, isSettled, ended, stop: row.stop };
+}
+
+/** Records that newer code is undoing a step that had no undo function when it ran. */
+function beginAddedUndo(run: OpenRun): void {
+  const { row } = run;
+  row.hasUndo = true;
+  if (row.stop?.state === "failed" && row.hasChildren === true) cancelChildren(run);
 }
 
 function ownedRun(op: RunOperation, request: SaveRunRequest): OpenRun {
@@ -100,8 +115,10 @@ function conclude(run: OpenRun, request: SaveRunRequest, waits: StepRow[] | unde
   if (end !== undefined) {
     if (row.stop !== undefined) row.undoError = end.undoError;
     finishRun(run, row.stop === undefined ? end.result : undefined);
-  } else if (restart !== undefined && row.stop === undefined) restartRun(run, restart);
-  else if (wait !== undefined) suspend(run, waits, wait.at);
+  } else if (restart !== undefined && row.stop === undefined) {
+    for (const step of new Set(request.unreceived)) returnSignal(run, step);
+    restartRun(run, restart);
+  } else if (wait !== undefined) suspend(run, waits, wait.at);
   else return false;
   return true;
 }

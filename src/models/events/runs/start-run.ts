@@ -14,10 +14,11 @@ import type {
   RunTarget,
   StartRunRequest,
 } from "../run-data/run-requests.ts";
-import { eventOfRun, scheduleRun, takeKeySlot } from "./run-scheduling.ts";
+import { eventOfRun, scheduleRun } from "./run-scheduling.ts";
 import { putStep } from "./run-steps.ts";
 import { CALL_TAG_PREFIX, RUN_EVENT_TAG, RUN_KEY_TAG } from "../run-data/run-types.ts";
 import type { RunRow, RunSettings } from "../run-data/run-types.ts";
+import { takeKeySlot } from "./key-slots.ts";
 
 /** Revisions start from the time, so that a worker of an expired run cannot write to a new one. */
 const REVISIONS_PER_MS = 256;
@@ -163,7 +164,7 @@ export function importRun(op: RunOperation, request: ImportRunRequest): boolean 
   if (isFork ? isRunIdTaken(op, request.id) : op.find(request.id) !== undefined) return false;
   const run = createRun(op, request);
   const { row } = run;
-  for (const step of steps) putStep(run, { ...step, index: row.steps });
+  for (const step of steps) putStep(run, { ...step, index: row.steps, signalNumber: undefined });
   for (const { isRead, ...signal } of signals) addSignal(run, signal, isRead);
   if (steps.length > 0) row.firstVersion = 0;
   if (isFork) {

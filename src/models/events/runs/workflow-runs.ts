@@ -45,6 +45,7 @@ import { linkAddedBy } from "../results/run-message.ts";
 import { TOPICS_MAX } from "../topics/topic.ts";
 import type { NewRunWorkQuota } from "./new-work-quota.ts";
 import { tagsOfRun } from "./run-scheduling.ts";
+import { deployWorkflow, hasDeployedSettings } from "./deployment.ts";
 
 /**
  * The retry policy of a run's event, which fails only if a worker crashes or loses the database.
@@ -85,7 +86,10 @@ export class WorkflowRuns {
   apply(tx: Transaction, namespaceId: number, command: RunCommand): RunReply {
     const { operation, request, expected } = command;
     const ref = topicRef(namespaceId, request.topic);
-    const creates = operation === "startRun" || operation === "importRun";
+    const isDefault = operation === "deployWorkflow" && !hasDeployedSettings(request);
+    // The topic of a workflow without settings stays as it is until it has a run.
+    if (isDefault && this.#catalog.find(ref)?.jobs.hasRunRows !== true) return true;
+    const creates = ["startRun", "importRun", "deployWorkflow"].includes(operation);
     const topic = creates ? this.#catalog.ensureWhole(tx, ref) : this.#catalog.findWhole(ref);
     if (topic !== undefined) this.#allowRunRows(tx, topic);
     const reply =
@@ -178,7 +182,7 @@ export class WorkflowRuns {
   /** A node of 0.2.0 could become the leader, and would neither move nor delete run rows. */
   #applyIfUpgraded(op: RunOperation, command: RunCommand): RunReply {
     const reply = applyCommand(op, command);
-    const addsRows = op.hasCreatedRun || command.operation === "writeOutput";
+    const addsRows = op.hasAddedRows || command.operation === "writeOutput";
     const node = addsRows ? this.#olderNode?.() : undefined;
     if (node === undefined) return reply;
     const cause = `node ${node} runs an earlier release. Try again when all nodes are upgraded`;
@@ -218,6 +222,8 @@ function applyCommand(op: RunOperation, { operation, request, isDeferred }: RunC
       return forkRun(op, request);
     case "importRun":
       return importRun(op, request);
+    case "deployWorkflow":
+      return deployWorkflow(op, request);
     case "claimRun":
       return claimRun(op, request);
     case "saveRun":
@@ -228,7 +234,7 @@ function applyCommand(op: RunOperation, { operation, request, isDeferred }: RunC
 }
 
 function replyWithoutTopic({ operation, request }: RunCommand): false {
-  if (operation === "cancelRun") return false;
+  if (operation === "cancelRun" || operation === "deployWorkflow") return false;
   throw "deliveryId" in request ? unknownDeliveryError() : unknownRunError(request);
 }
 

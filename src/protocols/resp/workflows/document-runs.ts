@@ -52,7 +52,7 @@ export async function findDuplicateDocument(
   client: RespClient,
   { operation, request }: RunCommand,
 ): Promise<RunAddress | undefined> {
-  if ("deliveryId" in request) return undefined;
+  if ("deliveryId" in request || operation === "deployWorkflow") return undefined;
   const kind = await findDocumentKind(client, request);
   if (operation === "startRun") return kind && request;
   // A retry would also have to reopen the mirror.

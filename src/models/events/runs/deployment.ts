@@ -1,0 +1,66 @@
+/**
+ * The settings that the workers of a workflow have announced. Unlike the settings of a start, they
+ * also apply to the runs that exist already.
+ */
+import type { Key } from "../../../base/key.ts";
+import { readJsonRow } from "../results/batch-rows.ts";
+import { encodeJsonRowValue } from "../topics/rows.ts";
+import type { DeployWorkflowRequest } from "../run-data/run-requests.ts";
+import type { OpenRun, RunOperation } from "./open-run.ts";
+import { topicPartPrefix } from "./run-keys.ts";
+
+/** The id of the timer that applies a changed limit to the unfinished runs. No run has this id. */
+export const DEPLOYMENT_TIMER_ID = "";
+
+export interface Deployment {
+  /** The highest version of any worker so far. */
+  readonly version: number;
+  /** The limit of the worker that started last. */
+  readonly runsPerKey?: number | undefined;
+  /** While a changed limit is being applied: the position in the index of states to continue at. */
+  readonly applyFrom?: Key | undefined;
+}
+
+export function readDeployment({ tx, topic }: RunOperation): Deployment | undefined {
+  return readJsonRow(tx, topicPartPrefix(topic.id, "deployment"));
+}
+
+export function writeDeployment({ tx, topic }: RunOperation, deployment: Deployment): void {
+  tx.put(topicPartPrefix(topic.id, "deployment"), encodeJsonRowValue(deployment));
+}
+
+/** Whether the request differs from the defaults, which need no row. */
+export function hasDeployedSettings({ version = 0, runsPerKey }: DeployWorkflowRequest): boolean {
+  return version > 0 || runsPerKey !== undefined;
+}
+
+export function deployWorkflow(op: RunOperation, request: DeployWorkflowRequest): boolean {
+  const before = readDeployment(op) ?? { version: 0 };
+  const { version = 0, runsPerKey } = request;
+  const changesLimit = runsPerKey !== before.runsPerKey;
+  if (!changesLimit && version <= before.version) return true;
+  // A worker must be able to start on a full disk, to finish the runs that fill it.
+  op.tx.useReserve();
+  op.hasAddedRows = true;
+  writeDeployment(op, {
+    version: Math.max(version, before.version),
+    runsPerKey,
+    applyFrom: changesLimit ? "" : before.applyFrom,
+  });
+  if (changesLimit) op.setTimer(DEPLOYMENT_TIMER_ID, 0);
+  return true;
+}
+
+/**
+ * Whether a stopping run needs a worker to undo its steps. Code that is newer than the run may have
+ * an undo function for a step that had none when it ran, and only a replay shows that.
+ */
+export function mayNeedUndo(run: OpenRun): boolean {
+  return run.row.hasUndo === true || isOlderThanCode(run);
+}
+
+/** Whether the run has finished steps, and began with an earlier version than the newest worker. */
+export function isOlderThanCode({ row, op }: OpenRun): boolean {
+  if (row.sequence === 0) return false;
+  return (row.firstVersion ?? 0) < Math.max(row.version, readDeployment(op)?.version ?? 0);
+}
