@@ -69,6 +69,11 @@ export class WorkflowExecution {
     return this.outcome === undefined && (this.#call !== undefined || this.#canSettle());
   }
 
+  /** The requested steps that have ended, but whose results the function has not received. */
+  get unreceivedSteps(): readonly KnownStep[] {
+    return this.#ready;
+  }
+
   /** Prepares the call of the function, which proceed() makes. */
   begin(input: unknown): void {
     const { worker, claimed } = this.session;

@@ -7,6 +7,7 @@ import { encodeResult } from "./step-attempt.ts";
 import { StepError } from "./step-error.ts";
 import { undoRun } from "./undo-run.ts";
 import { describeFailure, failIfCompensated } from "./run-failure.ts";
+import { findUnreceivedWaits } from "./unused-signals.ts";
 
 /** Rejects with the run's error once its failure is stored, so that onFailure or the log gets it. */
 export async function executeDelivery(execution: WorkflowExecution): Promise<void> {
@@ -67,7 +68,10 @@ async function lastRequest(
   const { workflow } = execution.session.worker;
   try {
     if ("error" in outcome) throw outcome.error;
-    if ("restart" in outcome) return { restart: await encodeInput(workflow, outcome.restart) };
+    if ("restart" in outcome) {
+      const restart = await encodeInput(workflow, outcome.restart);
+      return { restart, unreceived: await findUnreceivedWaits(execution) };
+    }
     const field = `Result of workflow ${workflow.name}`;
     return { end: { result: encodeResult(field, outcome.value, workflow.keepTypes) } };
   } catch (error) {
