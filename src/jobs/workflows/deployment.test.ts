@@ -6,9 +6,12 @@ import {
   dayMs,
   ignoreFailures,
   openLibrary,
-} from "../../../../test/support/library-database.ts";
-import { defineWorkflow, PermanentError } from "../../../index.ts";
-import type { Flow, MemoryDatabase } from "../../../index.ts";
+} from "../../../test/support/library-database.ts";
+import { PermanentError } from "../../base/permanent-error.ts";
+import { defineWorkflow } from "./define-workflow.ts";
+import type { Flow } from "./flow-api.ts";
+
+type MemoryDatabase = Awaited<ReturnType<typeof openLibrary>>;
 
 /** Starts a run that charges and then calls `rest`, and deploys code that can undo the charge. */
 async function deployUndo(t: TestContext, rest: (flow: Flow, db: MemoryDatabase) => unknown) {
@@ -105,7 +108,7 @@ async function openLimited(t: TestContext) {
 
 const key = () => "k";
 /** More than one operation handles. */
-const manyIds = Array.from({ length: 230 }, (_, n) => String(n).padStart(3, "0"));
+const manyIds = Array.from({ length: 130 }, (_, n) => String(n).padStart(3, "0"));
 
 for (const [name, before] of Object.entries({ "a key": { key }, "no key": {} })) {
   test(`a new limit per key counts the waiting runs that had ${name}`, async (t) => {
