@@ -54,9 +54,9 @@ test("a timeout runs an undo that a later version has added", async (t) => {
 
 test("cancel() aborts the running step of an older run at once, and then undoes", async (t) => {
   const signals: AbortSignal[] = [];
-  const { db, log, state } = await deployUndo(t, async (flow, db) => {
+  const { db, log, state } = await deployUndo(t, async (flow, own) => {
     await flow.sleep("pause", 1000);
-    await flow.step("slow", ({ signal }) => (signals.push(signal), busyFor(db, 60_000)));
+    await flow.step("slow", ({ signal }) => (signals.push(signal), busyFor(own, 60_000)));
   });
   await db.workflows.cancel("w", "1");
   await db.clock.advance(10);

@@ -13,7 +13,8 @@ async function collect(t: TestContext, next: (flow: Flow) => Promise<unknown>, r
     return seen.length === rounds ? seen : flow.restart([...seen, await next(flow)]);
   });
   await workflows.start(loop, "1", []);
-  for (const data of ["a1", "b1", "b2", "a2"]) await workflows.signal(loop, "1", data[0]!, data);
+  for (const data of ["a1", "b1", "b2", "a2"])
+    await workflows.signal(loop, "1", data.charAt(0), data);
   workflows.work(loop);
   await clock.advance(1000);
   const warnings = warn.mock.calls.map((call) => String(call.arguments[0]));
@@ -34,7 +35,7 @@ test("restart() warns if a wait that lost a race has passed its signal on", asyn
   };
   const { warnings } = await collect(t, next, 2);
   assert.equal(warnings.length, 1);
-  assert.match(warnings[0]!, /signal that step "b" has taken: use flow.select/);
+  assert.match(String(warnings[0]), /signal that step "b" has taken: use flow.select/);
 });
 
 test("restart() neither repeats nor warns of signals that were awaited together", async (t) => {
