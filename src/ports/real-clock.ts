@@ -27,6 +27,8 @@ import {
 import type { SleepHandle } from "./machine-time.ts";
 import { TimerQueue } from "./timer-queue.ts";
 import { detachFromTrace } from "./tracing.ts";
+import { shareScheduler } from "./scheduler.ts";
+import type { SchedulerClock } from "./scheduler.ts";
 
 /** The longest sleep: the 250 ms that Clock.at() promises, minus a margin for late wake-ups. */
 const sleepMsMax = 240;
@@ -40,6 +42,13 @@ const setBackMsMin = 100;
 /** The longest delay that setTimeout() supports. */
 const sleepMsLimit = 0x7fffffff;
 
+/** The machine's clock for the scheduler, and for long work that is given no clock. */
+export const machineClock: SchedulerClock = {
+  monotonic: monotonicTime,
+  soon: (run) => runOnNextLoopTick(detachFromTrace(run)),
+  afterPromises: (run) => runAfterMicrotasks(detachFromTrace(run)),
+};
+
 export class RealClock implements Clock {
   readonly #wallTime: () => number;
   readonly #waiting = new TimerQueue();
@@ -48,6 +57,8 @@ export class RealClock implements Clock {
   /** Tests can pass `machineTime` to control the wall clock. */
   constructor(machineTime = wallTime) {
     this.#wallTime = machineTime;
+    // All databases and servers of a process share its thread.
+    shareScheduler(this, machineClock);
   }
 
   now(): WallTimeMs {
@@ -69,11 +80,11 @@ export class RealClock implements Clock {
   }
 
   soon(run: () => void): void {
-    runOnNextLoopTick(detachFromTrace(run));
+    machineClock.soon(run);
   }
 
   afterPromises(run: () => void): void {
-    runAfterMicrotasks(detachFromTrace(run));
+    machineClock.afterPromises(run);
   }
 
   keepAlive(): Timer {

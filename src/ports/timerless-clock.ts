@@ -4,6 +4,7 @@
  */
 import type { WallTimeMs } from "../base/ids.ts";
 import type { Clock, Timer } from "./clock.ts";
+import { shareScheduler } from "./scheduler.ts";
 
 const never: Timer = { cancel: () => {} };
 
@@ -12,6 +13,7 @@ export class TimerlessClock implements Clock {
 
   constructor(clock: Clock) {
     this.#clock = clock;
+    shareScheduler(this, clock);
   }
 
   now(): WallTimeMs {

@@ -22,6 +22,7 @@ import { ReadSetComparison } from "./read-refresh.ts";
 import type { RowPrecondition, Transaction } from "./transaction.ts";
 import { KeyRangeSet } from "./retry-priorities.ts";
 import type { WriteOverlay, WriteSink } from "./write-overlay.ts";
+import { nextSlice } from "../ports/scheduler.ts";
 
 /**
  * The number of times that a commit compares its read set with a newer state before it gives up.
@@ -310,7 +311,7 @@ export class TransactionReadTracker implements ReadSet {
   }
 
   #pause(): Promise<void> {
-    return new Promise((resolve) => this.#host.clock.soon(resolve));
+    return nextSlice(this.#host.clock);
   }
 
   async #refresh(): Promise<void> {

@@ -4,7 +4,7 @@
  */
 import type { Key } from "../../base/key.ts";
 import type { ReadView } from "../../store/base-tree.ts";
-import { TimeSliceCounter, yieldToEventLoop } from "../../store/runs/slices.ts";
+import { TimeSliceCounter, nextStorageSlice } from "../../store/runs/slices.ts";
 
 /**
  * Reads all rows in time slices. Each slice calls `view` again, so that no old snapshot stays
@@ -12,7 +12,7 @@ import { TimeSliceCounter, yieldToEventLoop } from "../../store/runs/slices.ts";
  * CORRUPTION if a row is damaged.
  */
 export async function verifyAllRowsReadable(view: () => ReadView | undefined): Promise<boolean> {
-  for (let from: Key | undefined = ""; from !== undefined; await yieldToEventLoop()) {
+  for (let from: Key | undefined = ""; from !== undefined; await nextStorageSlice()) {
     const rows = view();
     if (rows === undefined) return false;
     from = verifyRowsForTimeSlice(rows, from);

@@ -1,6 +1,6 @@
 /** Turns a stream of backup blocks into the bytes of a backup file. */
 import { toCronosError } from "../../base/errors.ts";
-import { TimeSliceCounter, yieldToEventLoop } from "../../store/runs/slices.ts";
+import { TimeSliceCounter, nextStorageSlice } from "../../store/runs/slices.ts";
 import { BlockEncoder, backupBlockBytes } from "./backup-blocks.ts";
 import type { BackupBlock, BackupLayout } from "./backup-blocks.ts";
 
@@ -42,7 +42,7 @@ export async function* fixedSizeChunks(
       yield piece;
       filled = 0;
     }
-    if (slices.isDone(chunk.length)) await yieldToEventLoop();
+    if (slices.isDone(chunk.length)) await nextStorageSlice();
   }
   if (filled > 0) yield piece.subarray(0, filled);
 }

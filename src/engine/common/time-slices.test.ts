@@ -7,6 +7,7 @@ test("forEachInTimeSlices() processes items in order and yields during long work
   let turns = 0;
   const clock = {
     monotonic: () => now,
+    afterPromises: setImmediate,
     soon(run: () => void) {
       turns++;
       setImmediate(run);

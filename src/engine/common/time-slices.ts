@@ -1,18 +1,17 @@
 /** Splits a long loop into time slices, yielding to the event loop every few milliseconds. */
-import type { Clock } from "../../ports/clock.ts";
-
-const SLICE_MS = 5;
+import { nextSlice, TIME_SLICE_MS } from "../../ports/scheduler.ts";
+import type { SchedulerClock } from "../../ports/scheduler.ts";
 
 /** Calls `work` for each item in order, yielding to the event loop between time slices. */
 export async function forEachInTimeSlices<T>(
   items: Iterable<T>,
   work: (item: T) => void,
-  clock: Pick<Clock, "monotonic" | "soon">,
+  clock: SchedulerClock,
 ): Promise<void> {
   let began = clock.monotonic();
   for (const item of items) {
-    if (clock.monotonic() - began > SLICE_MS) {
-      await new Promise<void>((resolve) => clock.soon(resolve));
+    if (clock.monotonic() - began > TIME_SLICE_MS) {
+      await nextSlice(clock);
       began = clock.monotonic();
     }
     work(item);

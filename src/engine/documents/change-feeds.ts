@@ -28,6 +28,7 @@ import type {
   DocumentChange,
   WatchRequest,
 } from "./documents-api.ts";
+import { nextSlice } from "../../ports/scheduler.ts";
 
 /** The number of changes that a feed reads before it yields to the event loop. */
 const STEP_CHANGES = 500;
@@ -177,7 +178,7 @@ export class BucketChangeFeed implements ChangeFeed {
       const found = this.#read(count);
       if (found.length > 0 || this.#isEnded) return found;
       const left = deadline - clock.monotonic();
-      if (this.#hasMore()) await new Promise<void>((resolve) => clock.soon(resolve));
+      if (this.#hasMore()) await nextSlice(clock);
       else if (left <= 0) return [];
       else await this.#wait(Math.min(left, RENEW_MS));
     }

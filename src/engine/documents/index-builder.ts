@@ -45,8 +45,8 @@ import type { ReadView } from "../../store/base-tree.ts";
 import type { SessionNamespace } from "../common/session-namespace.ts";
 import { isPerDocumentError } from "./insert-documents.ts";
 import type { DocumentWriteDependencies } from "./insert-documents.ts";
-import { QUERY_TIME_SLICE_MS } from "./time-sliced-reader.ts";
 import { WriteThrottle } from "./write-throttle.ts";
+import { TIME_SLICE_MS } from "../../ports/scheduler.ts";
 
 /** The retry delay after a transient failure, such as a full disk. */
 const RETRY_MS = 1_000;
@@ -159,7 +159,7 @@ export class IndexBuilder {
 
   async #build(indexId: number, known: BucketName | undefined): Promise<void> {
     const { shard } = this.#deps;
-    const pace = new WriteThrottle(this.#deps);
+    const pace = new WriteThrottle(this.#deps, "building an index");
     let name = known;
     let isBuiltElsewhere = this.#deps.buckets.shard !== 0;
     const locked: RowsLockedError[] = [];
@@ -274,7 +274,7 @@ export class IndexBuilder {
   #advance(tx: Transaction, buildTarget: BuildTarget): string | undefined {
     const { bucket, index } = buildTarget;
     const { clock, buckets } = this.#deps;
-    const deadline = clock.monotonic() + QUERY_TIME_SLICE_MS;
+    const deadline = clock.monotonic() + TIME_SLICE_MS;
     const isOver = (): boolean => clock.monotonic() > deadline;
     const head = documentRowPrefix(bucket.id);
     const reached =

@@ -29,11 +29,11 @@ import type {
 } from "./documents-api.ts";
 import { runSyncOrInTimeSlices } from "./slow-values.ts";
 import { andThen } from "./maybe-promise.ts";
-import { QUERY_TIME_SLICE_MS } from "./time-sliced-reader.ts";
 import { WriteThrottle } from "./write-throttle.ts";
 import type { RetryableWriteStore } from "./write-receipts.ts";
 import { isOutOfSpace } from "./stopped-insert.ts";
 import { WriteProgress } from "./write-progress.ts";
+import { TIME_SLICE_MS } from "../../ports/scheduler.ts";
 
 /** The limits on the number and size of the documents that one operation inserts. */
 const OPERATION_DOCUMENTS = 250;
@@ -191,7 +191,7 @@ class InsertExecution {
   /** Inserts for one time slice. Returns true when all documents have been processed. */
   #run(): boolean {
     const { clock } = this.#deps;
-    const deadline = clock.monotonic() + QUERY_TIME_SLICE_MS;
+    const deadline = clock.monotonic() + TIME_SLICE_MS;
     const isLate = (): boolean => !this.#context.isAtomic && clock.monotonic() > deadline;
     while (this.#at < this.#request.documents.length) {
       try {

@@ -26,7 +26,7 @@ import { awaitMultiCommitWrite } from "./multi-commit-write.ts";
 import { DocumentLockedError } from "./document-locks.ts";
 import type { ShardKeyChange, MaybePromise } from "./documents-api.ts";
 import type { DocumentWriteDependencies } from "./insert-documents.ts";
-import { QUERY_TIME_SLICE_MS, TimeSlicedReader } from "./time-sliced-reader.ts";
+import { TimeSlicedReader } from "./time-sliced-reader.ts";
 import {
   precomputeUpdate,
   OPERATION_WORK_UNITS_MAX,
@@ -35,6 +35,7 @@ import {
 import type { MatchedDocument, CompiledUpdateOrDelete } from "./pausable-evaluator.ts";
 import { WriteThrottle } from "./write-throttle.ts";
 import { nothingApplied, withAppliedCounts, WriteProgress } from "./write-progress.ts";
+import { nextSlice, TIME_SLICE_MS } from "../../ports/scheduler.ts";
 
 /** The limits on the number and size of the documents that one batch changes. */
 const BATCH_DOCUMENTS = 500;
@@ -130,7 +131,7 @@ function modifyUnlocked(
       // An atomic call cannot yield, so it runs until it is done or reaches maxTimeMs.
       const { maxTimeMs = 0 } = modification;
       const timeoutMs = maxTimeMs > 0 ? maxTimeMs : Number.POSITIVE_INFINITY;
-      const deadline = clock.monotonic() + (context.isAtomic ? timeoutMs : QUERY_TIME_SLICE_MS);
+      const deadline = clock.monotonic() + (context.isAtomic ? timeoutMs : TIME_SLICE_MS);
       const isLate = (): boolean => clock.monotonic() > deadline;
       const isTooMuch = (count: number, bytes: number): boolean => {
         return !isInTransaction && (count > BATCH_DOCUMENTS || bytes > BATCH_BYTES);
@@ -370,7 +371,7 @@ class TimeSlicedUpdateOrDelete {
   }
 
   #nextTick(): Promise<void> {
-    return new Promise((resolve) => this.#deps.clock.soon(resolve));
+    return nextSlice(this.#deps.clock);
   }
 
   /**
@@ -410,7 +411,7 @@ class TimeSlicedUpdateOrDelete {
   #writeFrom(keys: readonly Key[], from: number): number {
     this.#modification.checkInterrupt();
     const { clock } = this.#deps;
-    const deadline = clock.monotonic() + QUERY_TIME_SLICE_MS;
+    const deadline = clock.monotonic() + TIME_SLICE_MS;
     let count = 16;
     let at = from;
     for (;;) {

@@ -9,6 +9,7 @@ import { bson, documentOf, encodeObject } from "../../../test/support/documents-
 import { cpuWorkMeter } from "../../base/work-meter.ts";
 import type { BsonArray } from "../../bson/types.ts";
 import { SimulatedClock } from "../../ports/simulated-clock.ts";
+import { nextSlice } from "../../ports/scheduler.ts";
 
 /** This clock advances with the amount of work done. */
 class WorkClock extends SimulatedClock {
@@ -81,7 +82,7 @@ test("an update with long expressions pauses, and loses no concurrent write", as
   for (; increments < 500; increments++) {
     if (!isRunning) break;
     await documents.update(other.context, { bucket: "b", ...increment, isMulti: false });
-    await new Promise<void>((resolve) => clock.soon(resolve));
+    await nextSlice(clock);
   }
   assert.equal((await ended).modified, 2);
   assert.ok(increments > 1 && increments < 500, `${increments} writes of others`);

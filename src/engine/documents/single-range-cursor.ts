@@ -15,6 +15,7 @@ import type { ReadView, Snapshot } from "../../store/base-tree.ts";
 import type { SessionCallContext } from "../sessions/call-context.ts";
 import type { QueryResourceTracker, IdleCursor } from "./query-resource-tracker.ts";
 import type { DocumentCursor, MaybePromise } from "./documents-api.ts";
+import { nextSlice } from "../../ports/scheduler.ts";
 
 /** The number of rows to read before yielding to the event loop: about a millisecond of work. */
 const SLICE_ROWS = 256;
@@ -113,7 +114,7 @@ export class SingleRangeCursor implements DocumentCursor, IdleCursor {
   async #readRemaining(openBatch: OpenBatch): Promise<readonly Buffer[]> {
     const { clock, context } = this.#deps;
     try {
-      do await new Promise<void>((resolve) => clock.soon(resolve));
+      do await nextSlice(clock);
       while (!this.#isDone && !this.#read(this.#snapshot ?? context.view(), openBatch));
     } catch (error) {
       this.endWith(toCronosError(error));

@@ -17,7 +17,7 @@ import type { Pausable } from "../../mql/steps.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { SessionCallContext } from "../sessions/call-context.ts";
 import type { MaybePromise } from "./documents-api.ts";
-import { QUERY_TIME_SLICE_MS } from "./time-sliced-reader.ts";
+import { nextSlice, TIME_SLICE_MS } from "../../ports/scheduler.ts";
 
 /**
  * After this many restarts of a request, its expressions may block longer, up to
@@ -120,7 +120,7 @@ export function runSyncOrInTimeSlices<T>(
     deadline,
   }: { readonly context: SessionCallContext; readonly deadline: number | undefined },
 ): MaybePromise<T> {
-  const until = deps.clock.monotonic() + QUERY_TIME_SLICE_MS;
+  const until = deps.clock.monotonic() + TIME_SLICE_MS;
   do {
     const step = withYieldingEnabled(deps.memory, () => steps.next());
     if (step.done === true) return step.value;
@@ -151,9 +151,9 @@ export async function runInTimeSlices<T>(
       const now = clock.monotonic();
       if (now > deadline) throw mqlError("MaxTimeMSExpired", "operation exceeded time limit");
       if (now > until) {
-        await new Promise<void>((resolve) => clock.soon(resolve));
+        await nextSlice(clock);
         check();
-        until = clock.monotonic() + QUERY_TIME_SLICE_MS;
+        until = clock.monotonic() + TIME_SLICE_MS;
       }
       const step = withYieldingEnabled(memory, () => steps.next());
       if (step.done === true) return step.value;

@@ -18,9 +18,8 @@ import type { ReadView, Snapshot } from "../../store/base-tree.ts";
 import type { SessionCallContext } from "../sessions/call-context.ts";
 import type { MaybePromise } from "./documents-api.ts";
 import { SwitchableView } from "./switchable-view.ts";
+import { nextSlice, TIME_SLICE_MS } from "../../ports/scheduler.ts";
 
-/** The length of a time slice, after which work yields to the event loop. */
-export const QUERY_TIME_SLICE_MS = 4;
 /** The number of items between two checks of the clock. */
 const STEP_ITEMS = 32;
 
@@ -138,7 +137,7 @@ export class TimeSlicedReader<T> {
     const { inputs, clock } = this.#deps;
     if (inputs?.awaited !== undefined)
       return awaitWithTimeout(clock, AWAITED_MS_MAX, inputs.awaited);
-    return new Promise((resolve) => clock.soon(resolve));
+    return nextSlice(clock);
   }
 
   async #beginAgain(taker: ItemConsumer<T>): Promise<void> {
@@ -196,7 +195,7 @@ export class TimeSlicedReader<T> {
       if (now > this.#deadline) {
         throw mqlError("MaxTimeMSExpired", "operation exceeded time limit");
       }
-      if (!isEndless && now - began > QUERY_TIME_SLICE_MS) return false;
+      if (!isEndless && now - began > TIME_SLICE_MS) return false;
       if (this.#deps.inputs?.awaited !== undefined) return false;
     }
   }

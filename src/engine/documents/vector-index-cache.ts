@@ -21,7 +21,7 @@ import {
 import { decodeFloat32s } from "../../mql/vector-value.ts";
 import type { Clock, Timer } from "../../ports/clock.ts";
 import type { Shard } from "../../shard/shard.ts";
-import { QUERY_TIME_SLICE_MS } from "./time-sliced-reader.ts";
+import { nextSlice, TIME_SLICE_MS } from "../../ports/scheduler.ts";
 
 /** The memory limit for all cached vectors, enough for 170,000 vectors of 384 dimensions. */
 const BYTES_MAX = 256 * 1024 * 1024;
@@ -125,9 +125,9 @@ export class VectorIndexCache {
       for (const [row, value] of snapshot.range(start, end)) {
         const idKey: Key = row.slice(ROW_PREFIX_BYTES);
         this.#apply(entry, { idKey, vector: decodeFloat32s(value) });
-        if (++count % STEP_ROWS !== 0 || clock.monotonic() - began < QUERY_TIME_SLICE_MS) continue;
+        if (++count % STEP_ROWS !== 0 || clock.monotonic() - began < TIME_SLICE_MS) continue;
         if (entry.image === undefined || this.#entries.get(indexId) !== entry) break;
-        await new Promise<void>((resolve) => clock.soon(resolve));
+        await nextSlice(clock);
         began = clock.monotonic();
       }
       const changes = entry.changes ?? [];

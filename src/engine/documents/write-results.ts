@@ -35,6 +35,7 @@ import { runSyncOrInTimeSlices } from "./slow-values.ts";
 import type { TimeSlicedReader } from "./time-sliced-reader.ts";
 import type { UpdateDependencies } from "./update-documents.ts";
 import { OPERATION_WORK_UNITS_MAX, PausableEvaluator } from "./pausable-evaluator.ts";
+import { nextSlice } from "../../ports/scheduler.ts";
 
 /** The limits on the number and size of the documents that one operation writes. */
 const BATCH_DOCUMENTS = 200;
@@ -124,7 +125,7 @@ async function writeAll(
     });
     await shard.backpressure();
     if (part.length > 0) await writer.write(part);
-    await new Promise<void>((resolve) => clock.soon(resolve));
+    await nextSlice(clock);
     shard.longWrites.checkTime();
   }
   writer.end();
@@ -308,7 +309,7 @@ class MergeWriter implements ResultWriter {
         const [next] = left;
         if (next === undefined) return;
         await next.verdicts.finish(check);
-        await new Promise<void>((resolve) => parts.clock.soon(resolve));
+        await nextSlice(parts.clock);
       }
     });
   }

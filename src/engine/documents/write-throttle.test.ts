@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Shard } from "../../shard/shard.ts";
-import type { Clock } from "../../ports/clock.ts";
+import { SimulatedClock } from "../../ports/simulated-clock.ts";
 import { WriteThrottle } from "./write-throttle.ts";
 
 test("a long write waits for durability after every second slice", async () => {
@@ -13,7 +13,8 @@ test("a long write waits for durability after every second slice", async () => {
     backpressure: wait("room"),
     longWrites,
   } as unknown as Shard;
-  const clock = { soon: (run: () => void) => void (waits.push("turn"), run()) } as unknown as Clock;
+  const clock = new SimulatedClock();
+  clock.soon = (run) => void (waits.push("turn"), setImmediate(run));
   const pace = new WriteThrottle({ shard, clock });
   for (let slice = 0; slice < 3; slice++) await pace.next();
   assert.deepEqual(waits, ["turn", "room", "disk", "turn", "room", "turn", "room"]);

@@ -5,18 +5,21 @@
  */
 import type { Clock } from "../../ports/clock.ts";
 import type { Shard } from "../../shard/shard.ts";
+import { nextUpkeepSlice, schedulerOf } from "../../ports/scheduler.ts";
 
 /** The number of time slices between two waits for the disk. */
 const SLICES = 2;
 
 export class WriteThrottle {
   readonly #shard: Pick<Shard, "backpressure" | "tipDurable" | "longWrites">;
-  readonly #clock: Pick<Clock, "soon">;
+  readonly #nextSlice: () => Promise<void>;
   #slices = 0;
 
-  constructor({ shard, clock }: { readonly shard: Shard; readonly clock: Clock }) {
+  /** `upkeep` names background work. Without it, the writes belong to the running request. */
+  constructor({ shard, clock }: { readonly shard: Shard; readonly clock: Clock }, upkeep?: string) {
     this.#shard = shard;
-    this.#clock = clock;
+    this.#nextSlice =
+      upkeep === undefined ? schedulerOf(clock).join() : () => nextUpkeepSlice(clock, upkeep);
   }
 
   /** Must be awaited between time slices. Rejects if earlier writes failed to become durable. */
@@ -27,7 +30,7 @@ export class WriteThrottle {
 
   /** Like next(), but never waits for durability. It suits slices that wrote almost nothing. */
   async nextTick(): Promise<void> {
-    await new Promise<void>((resolve) => this.#clock.soon(resolve));
+    await this.#nextSlice();
     this.#shard.longWrites.checkTime();
     await this.#shard.backpressure();
   }

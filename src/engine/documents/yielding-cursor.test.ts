@@ -6,8 +6,8 @@ import { RealClock } from "../../ports/real-clock.ts";
 import { isDocumentWriteCall } from "../operations/document-operations.ts";
 import { BucketCallGuard } from "./library/bucket-call-guard.ts";
 import { LocalBucketCallExecutor } from "./library/local-bucket-call-executor.ts";
-import { QUERY_TIME_SLICE_MS } from "./time-sliced-reader.ts";
 import { YieldingCursor } from "./yielding-cursor.ts";
+import { TIME_SLICE_MS } from "../../ports/scheduler.ts";
 
 /** Time advances only when the test advances it. */
 class WorkClock extends RealClock {
@@ -27,7 +27,7 @@ test("the cursor yields after each time slice, and no sooner", async () => {
     const batch = cursor.next(1, 1);
     waits.push(batch instanceof Promise);
     assert.equal((await batch).length, 1);
-    clock.workedMs += 0.6 * QUERY_TIME_SLICE_MS;
+    clock.workedMs += 0.6 * TIME_SLICE_MS;
   }
   assert.deepEqual(waits, [false, false, true, false, true, false]);
 });
@@ -49,7 +49,7 @@ test("a loop over the library's cursor yields to the event loop", async () => {
   for await (const batch of source.read({ bucket: "b", operation: "find", args })) {
     happened.push(batch.documents.length);
     clock.soon(() => happened.push("other"));
-    clock.workedMs += 2 * QUERY_TIME_SLICE_MS;
+    clock.workedMs += 2 * TIME_SLICE_MS;
   }
   assert.deepEqual(happened.slice(0, 5), [1_000, "other", 1_000, "other", 500]);
   await engine.close();

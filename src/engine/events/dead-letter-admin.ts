@@ -25,6 +25,7 @@ import type { Clock } from "../../ports/clock.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { DeadLetter, DeadLetterQuery, DeadLetterSelector, Page } from "./events-api.ts";
 import { resolvePageLimit, throwInvalidPageToken } from "../common/page.ts";
+import { nextSlice } from "../../ports/scheduler.ts";
 
 /** The encoded overhead of a dead letter's own fields: numbers, field tags and lengths. */
 const LETTER_BYTES = 32;
@@ -94,7 +95,7 @@ export class DeadLetterAdmin {
       after = next;
       // Yield explicitly, because a transaction that changed nothing resolves without waiting for
       // I/O.
-      if (next !== undefined) await new Promise<void>((resolve) => this.#clock.soon(resolve));
+      if (next !== undefined) await nextSlice(this.#clock);
     } while (after !== undefined);
     return count;
   }

@@ -34,6 +34,7 @@ import type {
 import type { EngineMetrics } from "../common/metrics.ts";
 import { checkPublishOptions, hasReplaceOption } from "./publish-options.ts";
 import { buildPublishReceipt, buildIndexedReceipts } from "./publish-receipt.ts";
+import { nextSlice } from "../../ports/scheduler.ts";
 
 const noErrors: BatchReceipt["errors"] = [];
 
@@ -149,7 +150,7 @@ export class EventPublishService {
     const starts = [0];
     let hasFailed = false;
     for (const part of parts) {
-      if (receipts.length > 0) await new Promise<void>((resolve) => this.#clock.soon(resolve));
+      if (receipts.length > 0) await nextSlice(this.#clock);
       const backpressure = this.#shard.backpressure();
       if (backpressure !== undefined) await backpressure;
       if (hasFailed) break;

@@ -6,7 +6,6 @@ import type { Key } from "../../base/key.ts";
 import { findLiveKeyHeader } from "../../models/keys/keys.ts";
 import type { KeyOperationContext } from "../../models/keys/keys.ts";
 import type { Clock } from "../../ports/clock.ts";
-import { runOnNextLoopTick } from "../../ports/machine-time.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
@@ -23,6 +22,7 @@ import type { SharedKeyspaceServices } from "../keys/shared-keyspace-services.ts
 import type { NamespacesService } from "../keys/namespaces-service.ts";
 import { keyOperations } from "../operations/key-operations.ts";
 import { createApiFromOperations, createMethodInvoker } from "../operations/operation.ts";
+import { nextSlice } from "../../ports/scheduler.ts";
 
 export interface NamespaceKeysOptions {
   readonly shard: Pick<Shard, "execute">;
@@ -68,7 +68,7 @@ async function* scan(target: Target, options: KeyScanOptions): AsyncGenerator<Bu
     yield* page.keys;
     from = page.next;
     // Reading rows from memory never waits, so yield to the event loop after each page.
-    if (from !== undefined) await new Promise<void>((resolve) => runOnNextLoopTick(resolve));
+    if (from !== undefined) await nextSlice(target.clock);
   }
 }
 

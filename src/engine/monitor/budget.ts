@@ -6,9 +6,9 @@ import type { IncrementalRowCounter } from "../../models/events/monitor/incremen
 import type { Clock } from "../../ports/clock.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { CrossShardKeysApi } from "../keys/cross-shard-keys-api.ts";
+import { TIME_SLICE_MS } from "../../ports/scheduler.ts";
 
 const REQUEST_MS = 200;
-const TICK_MS = 3;
 /**
  * Yield to the event loop after this many slices of work even if the clock stands still, as in
  * simulations.
@@ -33,7 +33,7 @@ export class TimeBudget {
     const now = deps.clock.monotonic();
     this.#deps = deps;
     this.#endsAt = now + ms;
-    this.#yieldAt = now + TICK_MS;
+    this.#yieldAt = now + TIME_SLICE_MS;
   }
 
   /**
@@ -46,7 +46,7 @@ export class TimeBudget {
     if (now >= this.#endsAt) return false;
     if (now < this.#yieldAt && ++this.#slices < TICK_SLICES_MAX) return true;
     await model.reads.pause();
-    this.#yieldAt = clock.monotonic() + TICK_MS;
+    this.#yieldAt = clock.monotonic() + TIME_SLICE_MS;
     this.#slices = 0;
     return true;
   }

@@ -3,8 +3,9 @@ import { test } from "node:test";
 import fastify from "fastify";
 import { isCronosError } from "../../base/errors.ts";
 import { parseJsonBody, installBodyParsers, parseJsonBodyInSteps } from "./read-body.ts";
+import { SimulatedClock } from "../../ports/simulated-clock.ts";
 
-const clock = { soon: (run: () => void) => void setImmediate(run) };
+const clock = new SimulatedClock();
 
 test("parseJsonBody() takes JSON in UTF-8, with or without a byte-order mark, or nothing", () => {
   assert.deepEqual(parseJsonBody(Buffer.from('{"id":"ü"}')), { id: "ü" });

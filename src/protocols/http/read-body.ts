@@ -8,13 +8,14 @@ import type { FastifyInstance, FastifyRequest } from "fastify";
 import { CronosError } from "../../base/errors.ts";
 import { parseJsonFragment, parseJsonBytes } from "../../base/plain-json.ts";
 import { formatLineAndColumn, normalizeToUtf8 } from "../../base/plain-text.ts";
-import type { Clock } from "../../ports/clock.ts";
 import { stringifyPayloadsInWorker } from "./heavy-json.ts";
 import { errorWithStatus } from "./http-errors.ts";
 import { SPLITTABLE_ARRAY_FIELD_NAME, JsonCostScanner } from "./json-scan.ts";
 import type { JsonArrayChunkRange } from "./json-scan.ts";
 import type { BodyFormat } from "./route.ts";
 import { exemptFromRequestTimeout } from "./streamed-body.ts";
+import { nextSlice } from "../../ports/scheduler.ts";
+import type { SchedulerClock } from "../../ports/scheduler.ts";
 
 /** The content types of newline-delimited JSON. */
 const lineTypes = ["application/x-ndjson", "application/ndjson", "application/jsonl"];
@@ -28,9 +29,9 @@ const scannedBytes = 1024 * 1024;
 const undeclaredSizes = new WeakMap<FastifyRequest, number>();
 
 /** Installs this parser in the server. Bodies that are not JSON are rejected on every path. */
-export function installBodyParsers(server: FastifyInstance, clock: Pick<Clock, "soon">): void {
+export function installBodyParsers(server: FastifyInstance, clock: SchedulerClock): void {
   server.removeAllContentTypeParsers();
-  const pause = () => new Promise<void>((resolve) => clock.soon(resolve));
+  const pause = () => nextSlice(clock);
   const read = async (request: FastifyRequest, body: string | Buffer): Promise<unknown> => {
     const { "content-encoding": encoding = "identity" } = request.headers;
     // Skip the body of a request to an unknown path, so that it gets 404 rather than a parse error.

@@ -56,6 +56,7 @@ import {
   PRE_AUTH_MESSAGE_BYTES_MAX,
 } from "./wire/message-reader.ts";
 import { ProtocolError } from "./wire/protocol-error.ts";
+import { nextSlice } from "../../ports/scheduler.ts";
 
 /** The socket is paused when more input than this is queued behind a running command. */
 const INPUT_WAITING_BYTES = 1024 * 1024;
@@ -273,7 +274,7 @@ export class MongoConnection implements ClientConnection {
   async #handleLarge(message: RequestMessage, isCompressed: boolean): Promise<void> {
     try {
       for (const _ of validateDocumentSequences(message)) {
-        await new Promise<void>((resolve) => this.#server.clock.soon(resolve));
+        await nextSlice(this.#server.clock);
       }
       if (!this.#isDisconnected) await this.#answer(message, isCompressed);
     } catch (error) {

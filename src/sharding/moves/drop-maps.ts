@@ -13,6 +13,7 @@ import type { ReadView } from "../../store/base-tree.ts";
 import { executeWithoutQuotas } from "../links/local-shard.ts";
 import type { LocalShardDependencies } from "../links/local-shard.ts";
 import { rowsWithPrefix } from "../../engine/layout/rows.ts";
+import { nextUpkeepSlice } from "../../ports/scheduler.ts";
 
 const STEP_MAPS = 256;
 
@@ -40,7 +41,7 @@ export async function dropOrderedMaps(
   for (let from: Key | undefined = allZMapRowsRange.start; from !== undefined;) {
     const start: Key = from;
     from = await executeWithoutQuotas(shard, (tx) => step(tx, start));
-    if (from !== undefined) await new Promise<void>((resolve) => clock.soon(resolve));
+    if (from !== undefined) await nextUpkeepSlice(clock, "removing moved maps");
   }
 }
 

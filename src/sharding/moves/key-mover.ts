@@ -27,6 +27,7 @@ import { CrossShardCoordinator } from "../transactions/coordinator.ts";
 import type { CoordinatorDependencies } from "../transactions/coordinator.ts";
 import { convertUnknownOutcomeToAbort, convertAbortToNotRunError } from "../links/local-shard.ts";
 import type { ShardPlacement } from "../../engine/layout/placement.ts";
+import { nextUpkeepSlice } from "../../ports/scheduler.ts";
 
 /** The maximum number of keys in one move transaction. Clients that use these keys wait for it. */
 const STEP_KEYS = 256;
@@ -145,7 +146,7 @@ export class KeyMover {
       }
       byOwner.delete(links.own);
       for (const [owner, keys] of byOwner) await this.#handOver(keys, owner, map);
-      await new Promise<void>((resolve) => clock.soon(resolve));
+      await nextUpkeepSlice(clock, "moving keys");
     }
     // Wait for the key moves that the new owners have requested with fetch().
     await locks.whenReleased();

@@ -12,7 +12,6 @@
 import { mkdirSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import type { Key } from "../../base/key.ts";
-import { runOnNextLoopTick } from "../../ports/machine-time.ts";
 import { openLmdbEnvironment, putMetadataNumber, readMetadataNumber } from "./lmdb-environment.ts";
 import type { LmdbEnvironment } from "./lmdb-environment.ts";
 import { lmdbError } from "./lmdb-errors.ts";
@@ -22,6 +21,7 @@ import { readMemoryMapUsage } from "./lmdb-stats.ts";
 import { checkMemoryMapCanGrow } from "./map-size.ts";
 import { repairRow } from "./repair-row.ts";
 import type { DamagedRow } from "./repair-row.ts";
+import { nextStorageSlice } from "../runs/slices.ts";
 
 /** The copied rows are committed when they reach either of these limits. */
 const sliceRowsMax = 10_000;
@@ -54,7 +54,7 @@ async function copyRows(from: string, to: string): Promise<void> {
       const rows = new LmdbRowIterator(source, { start: "", end: undefined }, {});
       while (copySlice(source, target, rows)) {
         checkMemoryMapCanGrow(target.file, readMemoryMapUsage(target));
-        await new Promise<void>((resolve) => runOnNextLoopTick(resolve));
+        await nextStorageSlice();
       }
       const applied = readMetadataNumber(source, "applied");
       if (applied !== undefined) {

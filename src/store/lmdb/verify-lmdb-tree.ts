@@ -8,13 +8,13 @@ import type { LogIndex } from "../../base/ids.ts";
 import type { Key } from "../../base/key.ts";
 import type { ReadView } from "../base-tree.ts";
 import type { DamagedRowDescriber } from "../storage-damage.ts";
-import { runOnNextLoopTick } from "../../ports/machine-time.ts";
 import { openLmdbEnvironment, readMetadataNumber } from "./lmdb-environment.ts";
 import type { LmdbEnvironment } from "./lmdb-environment.ts";
 import { LmdbRowIterator } from "./lmdb-rows.ts";
 import { LmdbTree } from "./lmdb-tree.ts";
 import type { DamagedRow } from "./repair-row.ts";
 import { rowChecksumBytes } from "./row-codec.ts";
+import { nextStorageSlice } from "../runs/slices.ts";
 
 /** The number of rows to verify before yielding to the event loop. */
 const rowsPerTick = 4096;
@@ -99,8 +99,7 @@ async function countRows(
         sum.rows++;
         sum.bytes += key.length + size - rowChecksumBytes;
       }
-      if (total.rows % rowsPerTick === 0)
-        await new Promise<void>((resolve) => runOnNextLoopTick(resolve));
+      if (total.rows % rowsPerTick === 0) await nextStorageSlice();
     }
   } catch (error) {
     // Report the error and stop: a whole page is damaged, so the scan cannot reach the rows after

@@ -16,7 +16,7 @@ import type { PartitionRun } from "./partitions.ts";
 import type { RunFileStore } from "./run.ts";
 import { RunWriter } from "./run-writer.ts";
 import type { DeletedRange, RunInfo } from "./run-writer.ts";
-import { TimeSliceCounter, yieldToEventLoop } from "./slices.ts";
+import { TimeSliceCounter, nextStorageSlice } from "./slices.ts";
 
 export interface MergeInput {
   /** The runs to merge, newest first. */
@@ -91,7 +91,7 @@ async function mergeRows(sources: readonly Source[], work: MergeWork): Promise<b
     }
     if (writer.isFull) await writer.drain();
     if (slices.isDone(value === null ? 0 : value.length)) {
-      await yieldToEventLoop();
+      await nextStorageSlice();
       if (isCancelled()) return false;
     }
   }

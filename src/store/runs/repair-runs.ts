@@ -24,7 +24,7 @@ import { RunFileStore } from "./run.ts";
 import type { SortedRunFile } from "./run.ts";
 import type { RootPageLocation } from "./run-footer.ts";
 import { RunPage } from "./run-page.ts";
-import { yieldToEventLoop } from "./slices.ts";
+import { nextStorageSlice } from "./slices.ts";
 
 const checksumBytes = 4;
 
@@ -123,7 +123,7 @@ class RunRepairer implements RunRepairReport {
     { offset, pageBytes: length, depth }: RootPageLocation,
   ): Promise<void> {
     if (length === 0) return;
-    await yieldToEventLoop();
+    await nextStorageSlice();
     const location = { offset, length };
     const bytes = await this.#read(run, location);
     if (!isIntact(bytes, location) && !(await this.#repairByte(run, location, bytes))) {

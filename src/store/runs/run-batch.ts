@@ -29,7 +29,7 @@ import { SortedRunFile } from "./run.ts";
 import type { RunFileStore } from "./run.ts";
 import { RunWriter } from "./run-writer.ts";
 import type { DeletedRange, RunInfo } from "./run-writer.ts";
-import { TimeSliceCounter, yieldToEventLoop } from "./slices.ts";
+import { TimeSliceCounter, nextStorageSlice } from "./slices.ts";
 
 /** The maximum number of run files that are synced concurrently. */
 const syncsMax = 4;
@@ -147,7 +147,7 @@ export class RunBatchWriter {
     open.writer.put(key, value);
     const isDone = this.#slices.isDone(value === null ? 0 : value.length);
     if (open.writer.isFull) return open.writer.drain();
-    return isDone ? yieldToEventLoop() : undefined;
+    return isDone ? nextStorageSlice() : undefined;
   }
 
   async #putFirst(key: Key, value: Uint8Array | null): Promise<void> {
@@ -203,11 +203,11 @@ export class RunBatchWriter {
         if (span === undefined) continue;
         pushToMapList(spans, partition, span);
       }
-      if (this.#slices.isDone(0)) await yieldToEventLoop();
+      if (this.#slices.isDone(0)) await nextStorageSlice();
     }
     for (const [partition, deleted] of spans) {
       this.#plans.set(partition.prefix, planRanges(partition, deleted, ranges));
-      await yieldToEventLoop();
+      await nextStorageSlice();
     }
   }
 }

@@ -18,7 +18,7 @@ import type { Key } from "../../base/key.ts";
 import type { Disk, DiskFile } from "../../ports/disk.ts";
 import { keyBytesMax } from "../base-tree.ts";
 import { encodePagePointer } from "./page-pointer.ts";
-import { yieldToEventLoop } from "./slices.ts";
+import { nextStorageSlice } from "./slices.ts";
 import { encodeFilterPage, BloomFilterBuilder, firstBlocksOfFilterPages } from "./run-filter.ts";
 import { encodeFooter } from "./run-footer.ts";
 import type { RootPageLocation } from "./run-footer.ts";
@@ -255,7 +255,7 @@ export class RunWriter {
   async #writeFilter(): Promise<number> {
     const offset = this.#tail.position;
     let bits: Uint8Array | undefined;
-    for (bits of this.#filter.fill()) await yieldToEventLoop();
+    for (bits of this.#filter.fill()) await nextStorageSlice();
     if (bits === undefined) return offset;
     for (const first of firstBlocksOfFilterPages(this.#filter.blocks)) {
       this.#tail.append(encodeFilterPage(bits, first, this.#tail.position));

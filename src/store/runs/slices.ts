@@ -1,5 +1,6 @@
 /** Divides long work into time slices that block the event loop for about 1 ms each. */
-import { runOnNextLoopTick } from "../../ports/machine-time.ts";
+import { machineClock } from "../../ports/real-clock.ts";
+import { nextUpkeepSlice } from "../../ports/scheduler.ts";
 
 const sliceRows = 500;
 const sliceBytes = 256 * 1024;
@@ -11,7 +12,7 @@ export class TimeSliceCounter {
 
   /**
    * Counts one row, and returns whether the slice is over and the caller should await
-   * yieldToEventLoop().
+   * nextStorageSlice().
    */
   isDone(bytes: number): boolean {
     this.#rows++;
@@ -23,7 +24,7 @@ export class TimeSliceCounter {
   }
 }
 
-/** Resolves in the next tick of the event loop, so that waiting work can run. */
-export function yieldToEventLoop(): Promise<void> {
-  return new Promise((resolve) => runOnNextLoopTick(resolve));
+/** Resolves when work on data files may use its next time slice. */
+export function nextStorageSlice(): Promise<void> {
+  return nextUpkeepSlice(machineClock, "reading or writing data files");
 }

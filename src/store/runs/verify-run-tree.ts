@@ -14,7 +14,7 @@ import { firstBlocksOfFilterPages } from "./run-filter.ts";
 import { RunFileStore } from "./run.ts";
 import type { SortedRunFile } from "./run.ts";
 import type { RootPageLocation } from "./run-footer.ts";
-import { TimeSliceCounter, yieldToEventLoop } from "./slices.ts";
+import { TimeSliceCounter, nextStorageSlice } from "./slices.ts";
 
 export interface RunTreeVerificationReport {
   readonly rows: number;
@@ -88,7 +88,7 @@ class RunTreeCheck implements RunTreeVerificationReport {
       await this.#pages(run, ranges);
       for (const block of firstBlocksOfFilterPages(filterBlocks)) {
         this.#try(() => run.filterPage(block));
-        if (this.#slices.isDone(0)) await yieldToEventLoop();
+        if (this.#slices.isDone(0)) await nextStorageSlice();
       }
     } catch (error) {
       this.report(error);
@@ -98,7 +98,7 @@ class RunTreeCheck implements RunTreeVerificationReport {
   async #pages(run: SortedRunFile, { offset, pageBytes, depth }: RootPageLocation): Promise<void> {
     if (pageBytes === 0) return;
     const page = this.#try(() => run.readPage(offset, pageBytes));
-    if (this.#slices.isDone(pageBytes)) await yieldToEventLoop();
+    if (this.#slices.isDone(pageBytes)) await nextStorageSlice();
     if (page === undefined || depth === 0) return;
     for (let entry = 0; entry < page.count; entry++) {
       const child = decodePagePointer(page.bytes, page.valueStart(entry));
@@ -116,7 +116,7 @@ class RunTreeCheck implements RunTreeVerificationReport {
         sum.rows++;
         sum.bytes += key.length + value.length;
       }
-      if (this.#slices.isDone(value.length)) await yieldToEventLoop();
+      if (this.#slices.isDone(value.length)) await nextStorageSlice();
     }
   }
 

@@ -24,11 +24,10 @@ import type { Session } from "../../sessions/session.ts";
 import type { DocumentService } from "../document-service.ts";
 import { redactedFailureText } from "./failure-text.ts";
 import type { EventToBucketWriter } from "./write-event.ts";
+import { nextUpkeepSlice, TIME_SLICE_MS } from "../../../ports/scheduler.ts";
 
 /** The maximum number of events that are delivered but not written yet. */
 const CREDITS = 1000;
-/** How long events are written before yielding to the event loop. */
-const SLICE_MS = 4;
 /** The maximum number of attempts for a transaction that conflicts. */
 const TRIES_MAX = 20;
 /** A cross-shard transaction accepts events until it reaches this count or the time limit below. */
@@ -121,7 +120,7 @@ export class TopicToBucketWriter {
     const { clock, shard } = this.#options;
     do {
       // Yield to the event loop first, so that writing does not block the event dispatcher.
-      await new Promise<void>((resolve) => clock.soon(resolve));
+      await nextUpkeepSlice(clock, "writing events to a bucket");
       try {
         await shard.backpressure();
         await this.#writeSome();
@@ -138,7 +137,7 @@ export class TopicToBucketWriter {
   async #writeSome(): Promise<void> {
     const { clock } = this.#options;
     const began = clock.monotonic();
-    while (!this.#isStopped && clock.monotonic() - began < SLICE_MS) {
+    while (!this.#isStopped && clock.monotonic() - began < TIME_SLICE_MS) {
       const delivery = this.#waiting.peek();
       if (delivery === undefined) return;
       const slow = this.#written.delete(delivery) ? undefined : this.#write(delivery);

@@ -33,6 +33,7 @@ import type {
 } from "./point-store.ts";
 import { handlePointReadRequest, enclosingScanRange } from "./point-views.ts";
 import type { ShardPointSnapshots, PointsBySeriesAndTime } from "./point-views.ts";
+import { nextSlice } from "../../../ports/scheduler.ts";
 
 /** The number of series that seriesIn() reads before it yields to the event loop. */
 const SERIES_PER_TICK = 256;
@@ -80,7 +81,7 @@ export class LocalPointStore implements PointStore {
       for (const id of part) ids.push(id);
       if (part.length < SERIES_PER_TICK) return Uint32Array.from(ids);
       from = (part.at(-1) as number) + 1;
-      await new Promise<void>((resolve) => this.#clock.soon(resolve));
+      await nextSlice(this.#clock);
     }
   }
 

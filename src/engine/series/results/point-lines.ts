@@ -1,8 +1,9 @@
 /** Converts the library's point objects to line protocol. */
 import { CronosError } from "../../../base/errors.ts";
 import { stringifyIfNumber } from "../../../base/number-text.ts";
-import { runOnNextLoopTick } from "../../../ports/machine-time.ts";
 import { formatSeriesKey } from "../../../models/series/lines/series-key.ts";
+import { nextSlice } from "../../../ports/scheduler.ts";
+import { machineClock } from "../../../ports/real-clock.ts";
 
 /** The number of points to encode before yielding: a few milliseconds of work. */
 const sliceMax = 2000;
@@ -46,13 +47,13 @@ export async function encodeLineProtocol(points: readonly Point[]): Promise<Uint
   const pieces: Buffer[] = [];
   for (let at = 0; at < all.length; at += sliceMax) {
     pieces.push(Buffer.from(`${pointsToLineProtocol(all.slice(at, at + sliceMax))}\n`));
-    await new Promise<void>((resolve) => runOnNextLoopTick(resolve));
+    await nextSlice(machineClock);
   }
   const bytes = Buffer.allocUnsafe(pieces.reduce((sum, { length }) => sum + length, 0));
   let end = 0;
   for (const [index, piece] of pieces.entries()) {
     end += piece.copy(bytes, end);
-    if (index % piecesMax === 0) await new Promise<void>((resolve) => runOnNextLoopTick(resolve));
+    if (index % piecesMax === 0) await nextSlice(machineClock);
   }
   return bytes;
 }

@@ -30,6 +30,7 @@ import type { Clock } from "../../../ports/clock.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { SeriesModels } from "../state/series-models.ts";
+import { nextSlice, TIME_SLICE_MS } from "../../../ports/scheduler.ts";
 
 /** The most line protocol that one shard operation writes: a few milliseconds of work. */
 const slice = { lines: 5000, bytes: 1024 * 1024 };
@@ -38,11 +39,6 @@ const slice = { lines: 5000, bytes: 1024 * 1024 };
  * OVERLOADED error.
  */
 const WAITS_MAX = 64;
-/**
- * The time limit for parsing one slice of a request body. Storing the slice takes several times as
- * long if its series are new.
- */
-const SLICE_MS = 6;
 
 const eol = Buffer.from("\n");
 const rollBack = new CronosError("INVALID_ARGUMENT", "The lines were only tried");
@@ -178,7 +174,7 @@ export class SeriesWriteService {
       const next = this.#validateSlice(source, at);
       if (next === "stored") return this.#shard.tipDurable().then(() => report);
       at = next;
-      await new Promise<void>((resolve) => this.#clock.soon(resolve));
+      await nextSlice(this.#clock);
     }
     report.stored = 0;
     if (report.message !== undefined) return report;
@@ -227,7 +223,7 @@ export class SeriesWriteService {
         await backpressure;
       }
       const started = this.#clock.monotonic();
-      const isOver = (): boolean => this.#clock.monotonic() - started > SLICE_MS;
+      const isOver = (): boolean => this.#clock.monotonic() - started > TIME_SLICE_MS;
       try {
         at = this.#shard.run((tx) => {
           this.#checkStillExists(source);
@@ -238,7 +234,7 @@ export class SeriesWriteService {
         throw at > 0 ? partlyAppliedError(error) : error;
       }
       durable.push(this.#shard.tipDurable());
-      if (at < length) await new Promise<void>((resolve) => this.#clock.soon(resolve));
+      if (at < length) await nextSlice(this.#clock);
     }
     await awaitAllWrites(durable);
   }

@@ -25,6 +25,7 @@ import type { Transaction } from "../../../shard/transaction.ts";
 import type { SeriesModels } from "../state/series-models.ts";
 import { removeEmptySeries } from "./empty-series.ts";
 import { splitBatchByShard } from "../../../models/series/lines/split-batch.ts";
+import { nextSlice } from "../../../ports/scheduler.ts";
 
 /** The number of series that are copied and then dropped together. */
 const SERIES_PER_ROUND = 1024;
@@ -188,7 +189,7 @@ class MeasurementRewriter {
       const others = left.filter((id) => !done.has(id) && id !== next);
       left = next === undefined ? others : Uint32Array.of(next, ...others);
       from = piece.from;
-      await new Promise<void>((resolve) => clock.soon(resolve));
+      await nextSlice(clock);
     }
   }
 

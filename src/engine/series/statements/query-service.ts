@@ -28,7 +28,6 @@ import { localQueryCaller } from "../results/query-caller.ts";
 import type { QueryMemoryBudget } from "../results/query-memory-budget.ts";
 import { QueryRegistry } from "../results/query-registry.ts";
 import type { RunningQuery } from "../results/query-registry.ts";
-import { QueryScheduler } from "../results/query-scheduler.ts";
 import type { StatementMessage, QueryResultItem, ResultSeries } from "../results/query-result.ts";
 import { executeDropShard } from "./drop-window.ts";
 import { isSeriesRemoval, executeSeriesRemoval } from "./remove.ts";
@@ -46,12 +45,11 @@ import { SelectStatementRunner } from "./select-statements.ts";
 import type { SelectStatementDependencies } from "./select-statements.ts";
 import { statementPacingContext } from "./statement-run.ts";
 import type { QueryRequest, RunningStatement } from "./statement-run.ts";
+import type { Scheduler } from "../../../ports/scheduler.ts";
+import { schedulerOf, TIME_SLICE_MS } from "../../../ports/scheduler.ts";
 
 /** The estimated memory of one value in a buffered response, both in its row and as text. */
 const BUFFERED_CELL_BYTES = 64;
-
-/** How long a SHOW or DROP statement runs before it yields to the event loop. */
-const SLICE_MS = 5;
 
 export interface QueryServiceOptions extends SelectStatementDependencies {
   readonly access: AccessControlDependencies;
@@ -72,13 +70,13 @@ export class QueryService {
   readonly registry: QueryRegistry;
   readonly #options: QueryServiceOptions;
   readonly #selects: SelectStatementRunner;
-  readonly #scheduler: QueryScheduler;
+  readonly #scheduler: Scheduler;
 
   constructor(options: QueryServiceOptions) {
     this.#options = options;
     this.#selects = new SelectStatementRunner(options);
     this.registry = new QueryRegistry(options.clock, options.limits);
-    this.#scheduler = new QueryScheduler(options.clock);
+    this.#scheduler = schedulerOf(options.clock);
     options.memory.onFull(() => this.registry.evictIdle());
   }
 
@@ -254,7 +252,7 @@ export class QueryService {
     for (let since = clock.monotonic(); ;) {
       const step = steps.next();
       if (step.done === true) return step.value;
-      if (clock.monotonic() - since < SLICE_MS) continue;
+      if (clock.monotonic() - since < TIME_SLICE_MS) continue;
       await pause();
       query.signal.throwIfAborted();
       since = clock.monotonic();
@@ -287,7 +285,7 @@ export class QueryService {
       for (const step of steps) {
         if (step !== undefined) yield step;
         if (waits.pending !== undefined) await waits.pending;
-        if (clock.monotonic() - since < SLICE_MS) continue;
+        if (clock.monotonic() - since < TIME_SLICE_MS) continue;
         await pause();
         query.signal.throwIfAborted();
         since = clock.monotonic();

@@ -1,9 +1,7 @@
 /** Lets other work run every few milliseconds, and ends a query that was cancelled. */
 import type { Clock } from "../../../ports/clock.ts";
 import type { SelectContext } from "../../result.ts";
-
-/** The time for which a query may run before it yields to the event loop. */
-const SLICE_MS = 5;
+import { nextUpkeepSlice, TIME_SLICE_MS } from "../../../ports/scheduler.ts";
 
 /**
  * A potentially long computation, written as a generator that yields wherever its caller may let
@@ -29,7 +27,7 @@ export function createPacingContext(
   clock: Clock,
   signal: PacingContext["signal"] = new AbortController().signal,
 ): PacingContext {
-  const pause = (): Promise<void> => new Promise((resolve) => clock.soon(resolve));
+  const pause = (): Promise<void> => nextUpkeepSlice(clock, "a continuous query");
   return { signal, pause, clock: () => clock.monotonic() };
 }
 
@@ -44,7 +42,7 @@ export class EventLoopPacer<Context extends PacingContext = SelectContext> {
 
   /** Returns whether the current time slice is used up. */
   isDue(): boolean {
-    return this.context.clock() - this.#since >= SLICE_MS;
+    return this.context.clock() - this.#since >= TIME_SLICE_MS;
   }
 
   /** Runs the work to completion, yielding to the event loop whenever a time slice is used up. */

@@ -27,6 +27,7 @@ import type { ReplayRange } from "./replay-range.ts";
 import type { ReplayWindowContext, ReplayEventRange, ReplayWindow } from "./replay-window.ts";
 import { buildNextReplayWindow, defaultReplayWindowLimits } from "./replay-window.ts";
 import { FiredLogZoneMap } from "./replay-zones.ts";
+import { nextSlice } from "../../../ports/scheduler.ts";
 
 /** The maximum numbers of events and bytes that are read ahead of the consumer. */
 const SLICE_EVENTS = 256;
@@ -169,7 +170,7 @@ export class EventReplayIterator implements AsyncIterableIterator<ReplayedEvent>
     // Yield, so that a consumer that is always ready does not block the event loop.
     if (this.#sinceYield >= SLICE_EVENTS) {
       this.#sinceYield = 0;
-      await new Promise<void>((resolve) => clock.soon(resolve));
+      await nextSlice(clock);
     }
     reads.checkOpen();
     if (!this.#isEnded) this.#readSlice();

@@ -25,6 +25,7 @@ import type { FinishTimeExpiryResult } from "../dedup/finish-times.ts";
 import type { TopicRef } from "../messages/topic-ref.ts";
 import type { Topic } from "../topics/topic.ts";
 import type { EventHistoryStore } from "../history/event-history-store.ts";
+import { nextUpkeepSlice } from "../../../ports/scheduler.ts";
 
 const RUN_INTERVAL_MS = 60_000;
 
@@ -216,7 +217,7 @@ export class RetentionRunner implements AlarmTarget {
       from = part.next;
       hasMore = part.hasMore;
       this.#seen.set(partition, { offset: from, dedupTtlMs });
-      if (hasMore) await new Promise<void>((resolve) => this.#clock.soon(resolve));
+      if (hasMore) await nextUpkeepSlice(this.#clock, "retention of events");
       else soonest(result, part.nextAt);
     }
   }
@@ -240,7 +241,7 @@ export class RetentionRunner implements AlarmTarget {
       );
       hasKept ||= part.hasKept;
       from = part.next;
-      if (from !== undefined) await new Promise<void>((resolve) => this.#clock.soon(resolve));
+      if (from !== undefined) await nextUpkeepSlice(this.#clock, "retention of events");
     }
     if (!hasKept) return;
     this.#timesKeptAt.set(partition, now);

@@ -7,6 +7,7 @@ import { CronosError } from "../../../base/errors.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import type { Snapshot } from "../../../store/base-tree.ts";
+import { nextSlice } from "../../../ports/scheduler.ts";
 
 /** Yields to the event loop. Rejects with CLOSED if the database is closing. */
 export type EventLoopYield = () => Promise<void>;
@@ -53,7 +54,7 @@ export class LongReadRunner {
    * outside run().
    */
   async pause(): Promise<void> {
-    await new Promise<void>((resolve) => this.#clock.soon(resolve));
+    await nextSlice(this.#clock);
     this.checkOpen();
   }
 

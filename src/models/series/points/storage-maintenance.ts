@@ -27,6 +27,7 @@ import {
 import { HeadBufferSealer } from "./sealer.ts";
 import { readWindowsWithStats } from "./window-stats.ts";
 import type { TimeWindowWithStats } from "./window-stats.ts";
+import { nextUpkeepSlice } from "../../../ports/scheduler.ts";
 
 /** The number of series whose blocks one operation removes. */
 const SERIES_PER_OPERATION = 256;
@@ -127,7 +128,7 @@ export class StorageMaintenance {
   async work(operation: (tx: Transaction) => boolean): Promise<void> {
     const repeat = async (): Promise<void> => {
       // Defer the first step, because work() may be called from inside an operation.
-      await new Promise<void>((resolve) => this.#options.clock.soon(resolve));
+      await nextUpkeepSlice(this.#options.clock, "maintenance of time series");
       while (await this.step(operation));
     };
     const work = repeat();
@@ -174,7 +175,7 @@ export class StorageMaintenance {
     durable.catch(() => undefined);
     this.#pendingCommits.push(durable);
     if (this.#pendingCommits.length > STEPS_AHEAD) await this.#pendingCommits.shift();
-    await new Promise<void>((resolve) => clock.soon(resolve));
+    await nextUpkeepSlice(clock, "maintenance of time series");
     return result;
   }
 

@@ -16,6 +16,7 @@ import type { CallerDocumentAccess } from "./http-document-service.ts";
 import { findArrayItems } from "./json-items.ts";
 import type { JsonItemRange } from "./json-items.ts";
 import { readLines } from "./json-lines.ts";
+import { nextSlice } from "../../../ports/scheduler.ts";
 
 /** The number of bytes to parse and insert before yielding to the event loop. */
 const STEP_BYTES = 256 * 1024;
@@ -166,7 +167,7 @@ class BatchInserter {
     this.#bytes += bytes;
     if (this.#bytes < STEP_BYTES) return;
     this.#bytes = 0;
-    await new Promise<void>((resolve) => this.#scope.clock.soon(resolve));
+    await nextSlice(this.#scope.clock);
   }
 
   async end(): Promise<BulkInsertSummary> {
@@ -196,7 +197,7 @@ class BatchInserter {
     for (const { index, error } of failed) this.#recordError(indexes[index] as number, error);
     const done = indexes.filter((_, at) => !refused.has(at));
     for (const [at, index] of done.entries()) this.onInserted?.(index, ids[at] as BsonValue);
-    await new Promise<void>((resolve) => clock.soon(resolve));
+    await nextSlice(clock);
   }
 
   #recordError(index: number, thrown: unknown): void {

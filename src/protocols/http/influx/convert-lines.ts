@@ -1,12 +1,13 @@
 /** Converts bodies in other formats to line protocol, yielding to the event loop regularly. */
 import type { CancelSignal } from "../../../base/cancellation.ts";
 import { CronosError } from "../../../base/errors.ts";
-import { monotonicTime, runOnNextLoopTick } from "../../../ports/machine-time.ts";
+import { monotonicTime } from "../../../ports/machine-time.ts";
+import { nextSlice, TIME_SLICE_MS } from "../../../ports/scheduler.ts";
+import { machineClock } from "../../../ports/real-clock.ts";
 
 /** The maximum size of a request's line protocol after decompression or conversion. */
 export const LINE_PROTOCOL_BYTES_MAX = 100_000_000;
 
-const TIME_SLICE_MS = 5;
 /** The number of characters to collect before encoding them into a buffer. */
 const PIECE_CHARACTERS = 64 * 1024;
 
@@ -29,7 +30,7 @@ export async function forEachTimeSliced<T>(
   for (const item of steps) {
     if (item !== undefined) take(item);
     if (monotonicTime() - began < TIME_SLICE_MS) continue;
-    await new Promise<void>((resolve) => runOnNextLoopTick(resolve));
+    await nextSlice(machineClock);
     if (signal?.aborted === true) throw new CronosError("CLOSED", "The client has disconnected");
     began = monotonicTime();
   }

@@ -20,6 +20,7 @@ import { andThen, expectSync } from "../../../engine/documents/maybe-promise.ts"
 import type { DocumentsCursorOptions } from "./find.ts";
 import { isReplyError, ReplyError } from "../reply-error.ts";
 import { toSerializableError } from "../transaction-failure.ts";
+import { nextSlice } from "../../../ports/scheduler.ts";
 
 /**
  * Changes the documents that still match, and returns their ids. It runs inside
@@ -78,7 +79,7 @@ export class UpdateOrDeleteCursor implements BucketCursor {
       for (;;) {
         for (const id of await this.#change()) ids.push(id);
         if (this.#found.isExhausted) return this.#batch(ids);
-        await new Promise<void>((resolve) => client.server.clock.soon(resolve));
+        await nextSlice(client.server.clock);
         await waitUntilWritesAllowed(client);
       }
     } catch (error) {

@@ -1,0 +1,118 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { runAfterMicrotasks } from "./machine-time.ts";
+import { Scheduler, STALL_MS, TIME_SLICE_MS } from "./scheduler.ts";
+import type { Stall, Work } from "./scheduler.ts";
+
+/** Returns a scheduler whose time passes only in spend(), which also logs who ran. */
+function setUp() {
+  let now = 0;
+  const log: string[] = [];
+  const soon = (run: () => void) => void setImmediate(run);
+  const scheduler = new Scheduler({
+    monotonic: () => now,
+    soon,
+    afterPromises: runAfterMicrotasks,
+  });
+  const spend = (name: string, ms = TIME_SLICE_MS): void => {
+    now += ms;
+    log.push(name);
+  };
+  const request = async (work: Work, slices: number): Promise<void> => {
+    await scheduler.admit(work);
+    const nextSlice = scheduler.join();
+    for (let n = 0; n < slices; n++) {
+      await nextSlice();
+      spend(work.describe().operation);
+    }
+  };
+  return { scheduler, log, spend, request, now: () => now };
+}
+
+function workOf(operation: string, client: object = {}): Work {
+  return { client, describe: () => ({ operation, client: "ann" }) };
+}
+
+const nextTurn = () => new Promise((resolve) => setImmediate(resolve));
+const count = (log: string[], name: string) => log.filter((each) => each === name).length;
+
+test("urgent work of several turns waits for one slice, however many queries run", async () => {
+  const { request, now } = setUp();
+  const queries = Array.from({ length: 30 }, () => request(workOf("query"), 3));
+  while (now() === 0) await nextTurn();
+  const before = now();
+  for (let hop = 0; hop < 4; hop++) await nextTurn();
+  assert.ok(now() - before <= TIME_SLICE_MS, `${now() - before} ms`);
+  await Promise.all(queries);
+});
+
+test("requests beyond a turn's share wait for later turns, in order", async () => {
+  const { scheduler, log, spend } = setUp();
+  const names = Array.from({ length: 9 }, (_, n) => String(n));
+  const requests = names.map((name) => {
+    const run = () => spend(name, 5);
+    return scheduler.admit(workOf(name))?.then(run) ?? run();
+  });
+  assert.equal(log.length, 2);
+  for (let before = log.length; before < names.length; before = log.length) {
+    await nextTurn();
+    assert.ok(log.length - before <= 2);
+  }
+  await Promise.all(requests);
+  assert.deepEqual(log, names);
+});
+
+test("a client with many queries gets no more slices than a client with one", async () => {
+  const { request, log } = setUp();
+  const greedy = {};
+  const many: Promise<void>[] = [];
+  for (let n = 0; n < 10; n++, await nextTurn()) many.push(request(workOf("many", greedy), 10));
+  const before = count(log, "many");
+  await request(workOf("one"), 10);
+  assert.ok(count(log, "many") - before <= 11);
+  await Promise.all(many);
+});
+
+test("a light query overtakes heavy ones, which share their slices equally", async () => {
+  const { request, log } = setUp();
+  const names = Array.from({ length: 20 }, (_, n) => `heavy ${n}`);
+  const heavy = names.map((name) => request(workOf(name), 60));
+  while (log.length < 700) await nextTurn();
+  const before = log.length;
+  await request(workOf("light"), 5);
+  assert.ok(log.length - before <= 10);
+  const shares = names.map((name) => count(log.slice(500), name));
+  assert.ok(Math.max(...shares) - Math.min(...shares) <= 2);
+  await Promise.all(heavy);
+});
+
+test("neither upkeep nor a heavy query starves while new queries keep arriving", async () => {
+  const { scheduler, request, spend, log } = setUp();
+  const upkeep = async (): Promise<void> => {
+    for (let n = 0; n < 100; n++) await scheduler.nextUpkeepSlice("expiry").then(() => spend("up"));
+  };
+  const state = { isOver: false };
+  void Promise.all([upkeep(), request(workOf("heavy"), 60)]).then(() => (state.isOver = true));
+  while (!state.isOver) {
+    await Promise.all([1, 2, 3].map(() => request(workOf("new"), 2)));
+    assert.ok(log.length < 1000);
+  }
+});
+
+test("a stall names the request or the background work that held the thread", async () => {
+  const { scheduler, spend } = setUp();
+  const stalls: Stall[] = [];
+  scheduler.onStall((stall) => stalls.push(stall));
+  scheduler.enter(workOf("KEYS"));
+  spend("first slice", STALL_MS + 1);
+  scheduler.enter(workOf("GET"));
+  await nextTurn();
+  spend("the application", 500);
+  await scheduler.nextUpkeepSlice("expiry");
+  spend("slice", 200);
+  await nextTurn();
+  assert.deepEqual(stalls, [
+    { operation: "KEYS", client: "ann", ms: STALL_MS + 1 },
+    { operation: "expiry", ms: 200 },
+  ]);
+});

@@ -1,0 +1,243 @@
+/**
+ * Shares the thread among all work of a process, so that nothing delays due events for long.
+ * docs/design/scheduler.md has the reasons.
+ *
+ *   urgent    firing, commits, delivery, acknowledgements and heartbeats never wait here
+ *   requests  start at once until the turn of the event loop has used REQUESTS_MS, then queue
+ *   long      slices of queries and bulk writes, rotating among clients
+ *   upkeep    slices of expiry, retention, flushes and index builds
+ *
+ * All slices of a turn together take about TIME_SLICE_MS. No class starves.
+ */
+import { Fifo } from "../base/fifo.ts";
+import { RotatingQueue } from "../base/rotating-queue.ts";
+import type { Clock } from "./clock.ts";
+
+/** How long any long work may run before it awaits nextSlice() or nextUpkeepSlice(). */
+export const TIME_SLICE_MS = 4;
+const REQUESTS_MS = 10;
+/** Work that holds the thread for longer than this is reported. */
+export const STALL_MS = 100;
+/** The first slices of a request go first, so that light queries overtake heavy ones. */
+const YOUNG_SLICES = 20;
+/**
+ * Firing, storing and sending an event take several turns. So that not each of them waits for a
+ * slice, a full turn is followed by some without slices, as long as these are short.
+ */
+const FREE_TURNS = { count: 4, ms: 1 };
+
+/** What is running, for fairness and for reports. */
+export interface Work {
+  /** The connection or other party whose slices share one place in the rotation. */
+  readonly client: object;
+  describe(): WorkDescription;
+}
+
+export interface WorkDescription {
+  readonly operation: string;
+  /** The client's address and user. Background work has none. */
+  readonly client?: string | undefined;
+}
+
+/** Work that has held the thread for more than STALL_MS. */
+export interface Stall extends WorkDescription {
+  readonly ms: number;
+}
+
+export type SchedulerClock = Pick<Clock, "monotonic" | "soon" | "afterPromises">;
+
+interface Task {
+  readonly work: Work | undefined;
+  slices: number;
+}
+
+interface Waiter {
+  readonly task: Task;
+  readonly resume: () => void;
+}
+
+export class Scheduler {
+  readonly #clock: SchedulerClock;
+  readonly #requests = new Fifo<Waiter>();
+  readonly #young = new RotatingQueue<Waiter>();
+  readonly #long = new RotatingQueue<Waiter>();
+  readonly #upkeep = new RotatingQueue<Waiter>();
+  /** The order in which the queues get slices. An empty queue passes its slice to the next. */
+  readonly #shares = [this.#young, this.#upkeep, this.#young, this.#long, this.#upkeep];
+  #share = 0;
+  /** The slices that were requested during this turn's slices. They wait for the next turn. */
+  #deferred: (readonly [RotatingQueue<Waiter>, Waiter])[] | undefined;
+  readonly #stallListeners = new Set<(stall: Stall) => void>();
+  #current: Task | undefined;
+  #currentSince = 0;
+  /** When the first request of this turn began. */
+  #requestsSince: number | undefined;
+  #isTurnPlanned = false;
+  #freeTurns = 0;
+  #freeUntil = 0;
+
+  constructor(clock: SchedulerClock) {
+    this.#clock = clock;
+  }
+
+  /** Returns a promise if a request must wait for a later turn, and otherwise begins it. */
+  admit(work: Work, now = this.#clock.monotonic()): Promise<void> | undefined {
+    const task = { work, slices: 0 };
+    if (this.#requests.size > 0 || this.areRequestsOver(now)) {
+      return new Promise((resume) => {
+        this.#requests.push({ task, resume });
+        this.#planTurn();
+      });
+    }
+    this.#requestsSince ??= now;
+    this.#planTurn();
+    this.#begin(task, now);
+    return undefined;
+  }
+
+  /** Whether requests have used up this turn, so that a pipeline must be admitted again. */
+  areRequestsOver(now: number): boolean {
+    return now - (this.#requestsSince ?? now) >= REQUESTS_MS;
+  }
+
+  /** Records that urgent work begins, so that it is named if it holds the thread. */
+  enter(work: Work, now = this.#clock.monotonic()): void {
+    this.#begin({ work, slices: 0 }, now);
+  }
+
+  /** Resolves when the running request may use its next slice. */
+  nextSlice(): Promise<void> {
+    // Work that has waited for I/O since its last slice is unknown, and has had a slice already.
+    return this.#nextSliceOf(this.#current ?? { work: undefined, slices: YOUNG_SLICES });
+  }
+
+  /** Returns nextSlice() for the running request, also for use after it has waited for I/O. */
+  join(): () => Promise<void> {
+    const task = { work: this.#current?.work, slices: 0 };
+    return () => this.#nextSliceOf(task);
+  }
+
+  /** Resolves when background work may use its next slice. */
+  nextUpkeepSlice(operation: string): Promise<void> {
+    const work: Work = { client: {}, describe: () => ({ operation }) };
+    return this.#wait(this.#upkeep, { work, slices: YOUNG_SLICES });
+  }
+
+  /** Calls `listener` after each stall, until the returned function is called. */
+  onStall(listener: (stall: Stall) => void): () => void {
+    this.#stallListeners.add(listener);
+    return () => void this.#stallListeners.delete(listener);
+  }
+
+  #nextSliceOf(task: Task): Promise<void> {
+    return this.#wait(task.slices++ < YOUNG_SLICES ? this.#young : this.#long, task);
+  }
+
+  #wait(queue: RotatingQueue<Waiter>, task: Task): Promise<void> {
+    return new Promise((resume) => {
+      if (this.#deferred === undefined) enqueue(queue, { task, resume });
+      else this.#deferred.push([queue, { task, resume }]);
+      this.#planTurn();
+    });
+  }
+
+  /** The task counts as running until its promises have settled, or another one begins. */
+  #begin(task: Task, now: number): void {
+    if (this.#current === undefined) this.#clock.afterPromises(this.#endCurrent);
+    else this.#reportIfStalled(now);
+    this.#current = task;
+    this.#currentSince = now;
+  }
+
+  readonly #endCurrent = (): void => {
+    if (this.#stallListeners.size > 0) this.#reportIfStalled(this.#clock.monotonic());
+    this.#current = undefined;
+  };
+
+  #reportIfStalled(now: number): void {
+    const ms = now - this.#currentSince;
+    const description = ms > STALL_MS ? this.#current?.work?.describe() : undefined;
+    if (description === undefined) return;
+    for (const listener of this.#stallListeners) listener({ ...description, ms: Math.round(ms) });
+  }
+
+  #planTurn(): void {
+    if (this.#isTurnPlanned) return;
+    this.#isTurnPlanned = true;
+    this.#clock.soon(this.#turn);
+  }
+
+  readonly #turn = (): void => {
+    this.#isTurnPlanned = false;
+    this.#requestsSince = undefined;
+    if (this.#requests.size + this.#young.size + this.#long.size + this.#upkeep.size === 0) return;
+    const now = this.#clock.monotonic();
+    if (this.#freeTurns-- > 0 && now < this.#freeUntil) return this.#planTurn();
+    this.#runRequests(now, this.#requests.size);
+  };
+
+  /** Resumes up to `count` requests. Those that queue again meanwhile wait for the next turn. */
+  #runRequests(now: number, count: number): void {
+    const next = count > 0 && !this.areRequestsOver(now) ? this.#requests.shift() : undefined;
+    if (next === undefined) return this.#runSlices(now, now);
+    this.#requestsSince ??= now;
+    this.#resume(next, now, (later) => this.#runRequests(later, count - 1));
+  }
+
+  #runSlices(since: number, now: number): void {
+    this.#deferred ??= [];
+    const isFull = now - since >= TIME_SLICE_MS / 2;
+    const next = isFull ? undefined : this.#takeSlice();
+    if (next !== undefined) return this.#resume(next, now, (end) => this.#runSlices(since, end));
+    for (const [queue, waiter] of this.#deferred) enqueue(queue, waiter);
+    this.#deferred = undefined;
+    this.#freeTurns = isFull || this.areRequestsOver(since) ? FREE_TURNS.count : 0;
+    this.#freeUntil = now + FREE_TURNS.ms;
+    this.#requestsSince = undefined;
+    if (this.#requests.size + this.#young.size + this.#long.size + this.#upkeep.size > 0)
+      this.#planTurn();
+  }
+
+  #takeSlice(): Waiter | undefined {
+    for (let left = this.#shares.length; left > 0; left--) {
+      const waiter = this.#shares[this.#share]?.shift();
+      this.#share = (this.#share + 1) % this.#shares.length;
+      if (waiter !== undefined) return waiter;
+    }
+    return undefined;
+  }
+
+  #resume({ task, resume }: Waiter, now: number, then: (now: number) => void): void {
+    this.#begin(task, now);
+    resume();
+    this.#clock.afterPromises(() => then(this.#clock.monotonic()));
+  }
+}
+
+function enqueue(queue: RotatingQueue<Waiter>, waiter: Waiter): void {
+  queue.push(waiter.task.work?.client ?? waiter, waiter);
+}
+
+const schedulers = new WeakMap<SchedulerClock, Scheduler>();
+
+/** Returns the scheduler of the process, real or simulated, that the clock belongs to. */
+export function schedulerOf(clock: SchedulerClock): Scheduler {
+  let scheduler = schedulers.get(clock);
+  if (scheduler === undefined) schedulers.set(clock, (scheduler = new Scheduler(clock)));
+  return scheduler;
+}
+
+/** Makes a clock use the scheduler of another clock of the same process. */
+export function shareScheduler(clock: SchedulerClock, other: SchedulerClock): void {
+  schedulers.set(clock, schedulerOf(other));
+}
+
+/** Pauses a request between two of its time slices. */
+export function nextSlice(clock: SchedulerClock): Promise<void> {
+  return schedulerOf(clock).nextSlice();
+}
+
+/** Pauses background work between two of its time slices. `operation` names it in reports. */
+export function nextUpkeepSlice(clock: SchedulerClock, operation: string): Promise<void> {
+  return schedulerOf(clock).nextUpkeepSlice(operation);
+}
