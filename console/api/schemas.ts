@@ -246,8 +246,9 @@ export interface ClusterBrokers { servers: readonly ({ address: string;
 export interface Server { version: string; node: string; startedAt: number; uptimeMs: number;
     addresses: Readonly<Record<string, string>>; dataDir: string; disk?: { freeBytes: number;
     totalBytes: number } | undefined; memory: { residentBytes: number; heapBytes: number;
-    totalBytes: number }; eventLoopDelay: { meanMs: number; maxMs: number }; logSync: {
-    p50Ms: number; p99Ms: number }; lastBackupAt?: number | undefined;
+    totalBytes: number }; eventLoopDelay: { meanMs: number; maxMs: number }; stalls?: readonly ({
+    operation: string; client?: string | undefined; ms: number; at: number })[] | undefined;
+    logSync: { p50Ms: number; p99Ms: number }; lastBackupAt?: number | undefined;
     backupFailure?: string | undefined; damagedReads?: number | undefined;
     connections: Readonly<Record<string, number>>; settings: Readonly<Record<string, string>> }
 

@@ -2,12 +2,12 @@
 import { Fifo } from "./fifo.ts";
 
 interface OwnedItems<T> {
-  readonly owner: object;
+  readonly owner: unknown;
   readonly items: Fifo<T>;
 }
 
 export class RotatingQueue<T extends object> {
-  readonly #byOwner = new Map<object, OwnedItems<T>>();
+  readonly #byOwner = new Map<unknown, OwnedItems<T>>();
   readonly #order = new Fifo<OwnedItems<T>>();
   #size = 0;
 
@@ -15,7 +15,7 @@ export class RotatingQueue<T extends object> {
     return this.#size;
   }
 
-  push(owner: object, item: T): void {
+  push(owner: unknown, item: T): void {
     let owned = this.#byOwner.get(owner);
     if (owned === undefined) {
       owned = { owner, items: new Fifo() };

@@ -29,14 +29,14 @@ const FREE_TURNS = { count: 4, ms: 1 };
 /** What is running, for fairness and for reports. */
 export interface Work {
   /** The connection or other party whose slices share one place in the rotation. */
-  readonly client: object;
+  readonly client: object | string;
   describe(): WorkDescription;
 }
 
 export interface WorkDescription {
   readonly operation: string;
   /** The client's address and user. Background work has none. */
-  readonly client?: string | undefined;
+  readonly client?: string;
 }
 
 /** Work that has held the thread for more than STALL_MS. */

@@ -9,6 +9,7 @@ import { formatListenAddress } from "./config/listen-address.ts";
 import type { ListenAddress } from "./config/listen-address.ts";
 import type { ServerConfig } from "./config/server-config.ts";
 import type { BackupStatistics } from "./backup-scheduler.ts";
+import type { RecordedStall } from "./recent-stalls.ts";
 
 export interface ServerStatusInputs extends Pick<
   ServerStatus,
@@ -18,6 +19,7 @@ export interface ServerStatusInputs extends Pick<
   readonly clock: Clock;
   readonly backups: BackupStatistics;
   readonly damagedReads: number;
+  readonly stalls: readonly RecordedStall[];
   /** The enabled listeners, keyed by name. */
   readonly listeners: ReadonlyMap<string, StatusOfListener>;
   /** The connection counts of each other process, keyed by listener name. */
@@ -30,7 +32,7 @@ interface StatusOfListener {
 }
 
 export async function buildServerStatus(parts: ServerStatusInputs): Promise<ServerStatus> {
-  const { config, clock, eventLoopDelay, logSync, settings, damagedReads } = parts;
+  const { config, clock, eventLoopDelay, stalls, logSync, settings, damagedReads } = parts;
   const { lastSuccess, failure } = parts.backups;
   const listeners = [...parts.listeners];
   const addresses = listeners.map(([name, { address }]) => [name, formatListenAddress(address)]);
@@ -49,6 +51,7 @@ export async function buildServerStatus(parts: ServerStatusInputs): Promise<Serv
     ...(await diskOf(config.dataDir)),
     memory: memory(),
     eventLoopDelay,
+    ...(stalls.length > 0 && { stalls }),
     logSync,
     ...(lastSuccess !== undefined && { lastBackupAt: lastSuccess }),
     ...(failure !== undefined && { backupFailure: failure }),

@@ -56,6 +56,7 @@ import type {
   RespEngine,
   RespRoutingServices,
 } from "../protocols/resp/command.ts";
+import { RecentStalls, watchStalls } from "./recent-stalls.ts";
 
 interface DocumentsOfNamespaces {
   documentsIn(namespace: string): BucketCallExecutor;
@@ -119,6 +120,7 @@ export interface ListenerDependencies {
   /** The client registry that all listeners share. */
   readonly clients: ClientRegistry;
   readonly requests: ClientRequestCounter;
+  readonly stalls: RecentStalls;
   /** The TLS settings. If omitted, TLS is disabled. */
   readonly tls?: ListenerTlsSettings | undefined;
   /** Opens the listener's port. If omitted, the listener binds the port itself. */
@@ -244,6 +246,8 @@ export class Server {
   readonly #backups: ServerBackupService;
   readonly #protection: PasswordProtection;
   readonly #delay: EventLoopDelayMonitor;
+  readonly #stalls: RecentStalls;
+  readonly #ignoreStalls: () => void;
   readonly #logSyncs: RecentDurationHistogram;
   #config: ServerConfig;
   #shards: MultiShardServices | undefined;
@@ -256,6 +260,8 @@ export class Server {
     this.#metrics = opened.metrics;
     this.#protection = opened.protection;
     this.#delay = new EventLoopDelayMonitor(deps.clock);
+    this.#stalls = new RecentStalls(deps.clock);
+    this.#ignoreStalls = watchStalls(deps, this.#stalls.add);
     this.#logSyncs = new RecentDurationHistogram(deps.clock);
     this.#metrics.onLogSync((durationMs) => this.#logSyncs.add(durationMs));
     this.#backups = deps.node?.backups ?? new ServerBackupService(config.dataDir, deps);
@@ -337,6 +343,7 @@ export class Server {
       log,
       clients: new ClientRegistry(clock, this.#engine.users, this.#engine.limits),
       requests: new ClientRequestCounter(clock),
+      stalls: this.#stalls,
       tls,
       backup: this.#backups.create,
       notReady: () => this.#notReady(),
@@ -413,7 +420,7 @@ export class Server {
         const logSync = this.#logSyncs.percentiles;
         const backups = this.#backups.counts;
         const damagedReads = this.#metrics.countOf("damagedReads");
-        const statistics = { logSync, backups, damagedReads, others };
+        const statistics = { logSync, backups, damagedReads, others, stalls: this.#stalls.longest };
         return buildServerStatus({ ...state, ...statistics, config, clock, listeners });
       },
       reload: () => {
@@ -463,6 +470,7 @@ export class Server {
     this.#state = "stopping";
     this.#ignoreReloads?.();
     this.#delay.stop();
+    this.#ignoreStalls();
     const isOwn = this.#deps.node?.backups === undefined;
     const closed = this.#closeListeners();
     await Promise.all([this.#shards?.drain(closed) ?? closed, isOwn && this.#backups.stop()]);

@@ -30,6 +30,7 @@ import { GroupActions } from "./group-actions.tsx";
 import { groupColumns } from "./groups.tsx";
 import { useGroups } from "./group-rates.ts";
 import type { GroupWithRates } from "./group-rates.ts";
+import { Stalls } from "../server/stalls.tsx";
 
 const Chart = lazy(async () => (await import("../../parts/chart.tsx")).Chart);
 
@@ -181,6 +182,7 @@ function Diagnosis({ group }: Props) {
           ? `Its webhook is ${webhook.status}.`
           : explainBacklog({ group, pace, now: now(), isTopicPaused, error })}
       </p>
+      <Stalls />
       {error !== undefined && !!pace?.failed && <Code kind="error">{error}</Code>}
       <PropertyList
         facts={[

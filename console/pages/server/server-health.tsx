@@ -4,6 +4,7 @@ import { RelativeTime } from "../../parts/time.tsx";
 import { useApiPoll } from "../../state/poll.ts";
 import { hasPermission } from "../../state/session.ts";
 import { formatCount, formatDuration, plural, formatBytes } from "../../text/numbers.ts";
+import { Stalls } from "./stalls.tsx";
 
 const listeners: Readonly<Record<string, string>> = {
   grpc: "gRPC",
@@ -61,6 +62,7 @@ export function ServerHealth({ title }: { readonly title: string }) {
           );
         }}
       </PollResult>
+      <Stalls />
     </Section>
   );
 }

@@ -49,6 +49,7 @@ import { addReflection } from "./services/reflection.ts";
 import { scheduleServiceHandlers } from "./services/schedule-service.ts";
 import { seriesHandlers } from "./services/series-handlers.ts";
 import { topicServiceHandlers } from "./services/topic-service.ts";
+import { schedulerOf } from "../../ports/scheduler.ts";
 
 /** The maximum number of concurrent calls on one connection. A subscription counts as a call. */
 const streamsPerConnectionMax = 100_000;
@@ -111,7 +112,11 @@ export async function listenGrpc(options: GrpcListenOptions): Promise<GrpcListen
   const keepalive = { "grpc.keepalive_time_ms": everyMs, "grpc.keepalive_timeout_ms": timeoutMs };
   const live = new LongLivedCallRegistry();
   const settings = { ...serverOptions, ...keepalive, interceptors: interceptors(options) };
-  const server = new EnvelopeServer(settings, live, engine.shards?.locator?.token);
+  const server = new EnvelopeServer(settings, {
+    live,
+    scheduler: schedulerOf(options.clock),
+    token: engine.shards?.locator?.token,
+  });
   const relayed = options.front && new MetaShardCallRelay(options.front, live);
   addServices(server, engine, { live, relayed });
   const services = serviceNames.map(fullServiceName);

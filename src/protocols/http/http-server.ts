@@ -36,7 +36,7 @@ import type { InfluxOptions } from "./influx/serve-influx.ts";
 import { serveInflux } from "./influx/serve-influx.ts";
 import { withAuditLogging } from "./audit-requests.ts";
 import { OpenConnectionTracker } from "./open-connection-tracker.ts";
-import { waitIfPaused, registerRequestsAsClients } from "./open-request.ts";
+import { waitForTurn, waitIfPaused, registerRequestsAsClients } from "./open-request.ts";
 import { OpenStreamRegistry } from "./open-stream-registry.ts";
 import {
   hasLargeBody,
@@ -265,6 +265,8 @@ function fastifyRoute(each: Route, options: HttpOptions, endless: Set<() => void
   // CLIENT PAUSE does not apply to health checks and sessions. The command route handles pauses
   // itself, as RESP does.
   const isPausable = each.path.startsWith("/api/") && each.path !== commandPath;
+  // The routes without limits are those that finish work, and health checks.
+  const isUrgent = each.isUnlimited === true || !each.path.startsWith("/api/");
   return {
     method: isReading ? ["GET", "HEAD"] : each.method,
     url: fastifyPath(each.path),
@@ -307,6 +309,8 @@ function fastifyRoute(each: Route, options: HttpOptions, endless: Set<() => void
       if (scoped.limits?.isOn === true && each.isUnlimited !== true) {
         chargeBodyBytes(scoped, bodyBytesIfNoContentLength(request));
       }
+      const turn = waitForTurn(request, isUrgent);
+      if (turn) await turn;
       const routeRequest = { ...validateRequest(request, each), ...sender };
       const args = each.argumentsOf?.(routeRequest) ?? [];
       checkDocumentAccess(each, { asked: routeRequest, args }, scoped);

@@ -14,6 +14,8 @@ import type { UserChange, UserStore } from "../../engine/auth/user-store.ts";
 import type { Clock, Timer } from "../../ports/clock.ts";
 import type { Client, ClientRegistry, ClientSubscriptionInfo } from "../clients.ts";
 import { namespaceParameter } from "./route.ts";
+import { schedulerOf } from "../../ports/scheduler.ts";
+import { ClientWork } from "../client-work.ts";
 
 export interface OpenRequestsOptions {
   readonly clients: ClientRegistry;
@@ -48,6 +50,11 @@ export function registerRequestsAsClients(
 /** Returns a promise to await if CLIENT PAUSE blocks the request, and undefined otherwise. */
 export function waitIfPaused(request: FastifyRequest, writes: boolean): Promise<void> | undefined {
   return listed.get(request)?.admit(writes);
+}
+
+/** Returns a promise to await if the request must wait for its turn at the thread. */
+export function waitForTurn(request: FastifyRequest, isUrgent = false): Promise<void> | undefined {
+  return listed.get(request)?.takeTurn(isUrgent);
 }
 
 class OpenRequest implements Client {
@@ -108,6 +115,12 @@ class OpenRequest implements Client {
   admit(writes: boolean): Promise<void> | undefined {
     this.#writes = writes;
     return this.#options.clients.pause.holds(writes);
+  }
+
+  takeTurn(isUrgent: boolean): Promise<void> | undefined {
+    const scheduler = schedulerOf(this.#options.clock);
+    const work = new ClientWork(this);
+    return isUrgent ? void scheduler.enter(work) : scheduler.admit(work);
   }
 
   end(): void {

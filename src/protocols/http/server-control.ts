@@ -48,6 +48,20 @@ export const ServerStatus = objectSchema(
       { meanMs: numberSchema(), maxMs: numberSchema() },
       { description: "Event loop delay in the last minute" },
     ),
+    stalls: optionalSchema(
+      arraySchema(
+        objectSchema({
+          operation: stringSchema(),
+          client: optionalSchema(stringSchema({ description: "Absent for background work" })),
+          ms: integerSchema(),
+          at: integerSchema({ description: "Unix ms" }),
+        }),
+        {
+          description:
+            "Operations that held a thread for over 100 ms in the last ten minutes, longest first",
+        },
+      ),
+    ),
     logSync: objectSchema(
       { p50Ms: numberSchema(), p99Ms: numberSchema() },
       { description: "Time to make writes durable, in the last minute; 0: no writes" },

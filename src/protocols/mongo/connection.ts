@@ -56,7 +56,8 @@ import {
   PRE_AUTH_MESSAGE_BYTES_MAX,
 } from "./wire/message-reader.ts";
 import { ProtocolError } from "./wire/protocol-error.ts";
-import { nextSlice } from "../../ports/scheduler.ts";
+import { nextSlice, schedulerOf } from "../../ports/scheduler.ts";
+import { ClientWork } from "../client-work.ts";
 
 /** The socket is paused when more input than this is queued behind a running command. */
 const INPUT_WAITING_BYTES = 1024 * 1024;
@@ -297,7 +298,20 @@ export class MongoConnection implements ClientConnection {
   }
 
   #answer(message: RequestMessage, isCompressed: boolean): Promise<void> | undefined {
-    const requestedAt = this.#server.clock.monotonic();
+    const { clock } = this.#server;
+    const requestedAt = clock.monotonic();
+    const run = () => this.#run(message, isCompressed, requestedAt);
+    // Drivers give up on a server that answers their heartbeats late.
+    if (isHello(message)) return run();
+    const turn = schedulerOf(clock).admit(new ClientWork(this.client), requestedAt);
+    return turn === undefined ? run() : turn.then(() => (this.#isDisconnected ? undefined : run()));
+  }
+
+  #run(
+    message: RequestMessage,
+    isCompressed: boolean,
+    requestedAt: number,
+  ): Promise<void> | undefined {
     this.client.hasWaited = false;
     const reply = (isTracing() ? dispatchCommandInSpan : dispatchMongoCommand)(
       this.client,

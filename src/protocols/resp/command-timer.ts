@@ -22,6 +22,11 @@ export class CommandTimer {
     this.#server = server;
   }
 
+  /** The time at which the last command ended, or -1 if it was not timed. */
+  get lastReading(): number {
+    return this.#lastReading;
+  }
+
   /** Records that input has arrived while no command was waiting. */
   received(now: number): void {
     this.#receivedAt = this.#lastReading = now;

@@ -8,7 +8,7 @@
  * replies become errors.
  *
  *   idle <── input arrives or runs out ──> working <──> waiting, for one of:
- *            a handler, capacity in the log, the client reading its replies
+ *            its turn, a handler, capacity in the log, the client reading its replies
  *   any ── QUIT, protocol error, shutdown ──> closing (replies are sent) ──> closed, or suspended
  *
  * A client is unregistered as soon as its connection is closing and no command is running.
@@ -43,6 +43,7 @@ import { errorReplyText } from "./reply-error.ts";
 import { ReplyWriter } from "./reply-writer.ts";
 import type { SharedReplyBuffer } from "./reply-writer.ts";
 import type { RespServerState } from "./resp-server.ts";
+import { CommandTurns } from "./command-turns.ts";
 
 /** While a command waits, the socket is paused above this many bytes of pending requests. */
 const INPUT_WAITING_BYTES = 1024 * 1024;
@@ -76,6 +77,7 @@ export class RespServerConnection implements ClientConnection {
   readonly #reply: ReplyWriter;
   readonly #output: OutputQueue;
   readonly #timer: CommandTimer;
+  readonly #turns: CommandTurns;
   readonly #linger: LingeringClose;
   /** Forwards requests to the leader. It is set only on a follower. */
   readonly #forwarder: LeaderForwarder | undefined;
@@ -137,6 +139,7 @@ export class RespServerConnection implements ClientConnection {
       connectedAt: server.clock.now(),
       encoder: server.encoder,
     });
+    this.#turns = new CommandTurns(this.client);
     server.add(this.client);
     useSharedReadBuffer(socket);
     this.closed = new Promise((resolve) => {
@@ -290,7 +293,7 @@ export class RespServerConnection implements ClientConnection {
     } catch (error) {
       this.#failProtocol(error);
     }
-    this.#executing = false;
+    this.#executing = this.#turns.isAdmitted = false;
     this.#flush();
   }
 
@@ -315,6 +318,17 @@ export class RespServerConnection implements ClientConnection {
     }
     const request: RespRequest = { name, spec, args, counts: undefined };
     if (this.#forwarder?.intercept(request) === true) return;
+    const turn = this.#turns.admit(spec, this.#timer.lastReading);
+    if (turn === undefined) return this.#runWhenAllowed(request);
+    return this.#wait(turn, () => {
+      this.#turns.isAdmitted = true;
+      this.#runWhenAllowed(request);
+    });
+  }
+
+  /** Runs a command, once no pause, exclusive transaction or backpressure delays it. */
+  #runWhenAllowed(request: RespRequest): void {
+    const { spec, args } = request;
     const admission = spec && admissionOf(this.client, { spec, args });
     if (admission === undefined || willCommandBeRejected(this.client, request)) {
       const done = this.#runTimed(request, this.#timer.start(spec));
@@ -397,6 +411,7 @@ export class RespServerConnection implements ClientConnection {
   /** Suspends execution until `promise` settles, then runs `next` and the pending commands. */
   #wait(promise: Promise<void>, next?: () => void | Promise<void>): void {
     this.#waiting = true;
+    this.#turns.isAdmitted = false;
     const resume = (): void => {
       this.#waiting = false;
       this.#timer.resume(this.#blocked);

@@ -9,7 +9,11 @@ test("the meta shard counts the requests of other processes, periodically and on
   const other = new GatewayMetricsReporter(all.shards(1).links, all.time);
   const seen: unknown[] = [];
   const note = (...what: unknown[]): void => void seen.push(what.at(-1));
-  meta.sendTo({ metrics: { grpcCall: note, httpRequest: note }, requests: { count: note } });
+  meta.sendTo({
+    metrics: { grpcCall: note, httpRequest: note },
+    requests: { count: note },
+    stalls: { add: note },
+  });
   const calls = [1, 2].map((durationMs) => ({
     method: "Ack",
     code: "OK",
@@ -18,8 +22,10 @@ test("the meta shard counts the requests of other processes, periodically and on
   }));
   for (const call of calls) other.grpcCall(call);
   other.pointsFrom("ann");
+  const stall = { operation: "eval", ms: 200, at: 1 };
+  other.stalled(stall);
   await all.time.advance(200);
-  assert.deepEqual(seen.splice(0), [...calls, "ann"]);
+  assert.deepEqual(seen.splice(0), [...calls, "ann", stall]);
   const request = { method: "POST", path: "/write", status: 204, durationMs: 3 };
   other.httpRequest(request);
   other.connections = () => ({ http: 5 });

@@ -9,6 +9,7 @@ import type { FinishedCallMetrics } from "../../protocols/grpc/services/call-tra
 import type { FinishedRequestMetrics } from "../../protocols/http/http-server.ts";
 import type { ClientRequestCounter } from "../../protocols/http/influx/client-request-counter.ts";
 import type { ServerMetrics } from "../metrics/server-metrics.ts";
+import type { RecentStalls, RecordedStall } from "../recent-stalls.ts";
 
 const REPORT_MS = 100;
 const REPLY_TIMEOUT_MS = 1_000;
@@ -24,6 +25,8 @@ interface Report {
   readonly requests: Durations<FinishedRequestMetrics>;
   /** The sender of each time-series write. */
   readonly writers: string[];
+  /** Release 0.2.0 sends none. */
+  stalls?: RecordedStall[];
 }
 
 interface Calls {
@@ -35,6 +38,7 @@ interface Calls {
 interface Receivers {
   readonly metrics: Pick<ServerMetrics, "grpcCall" | "httpRequest">;
   readonly requests: Pick<ClientRequestCounter, "count">;
+  readonly stalls: Pick<RecentStalls, "add">;
 }
 
 export class GatewayMetricsReporter {
@@ -87,6 +91,10 @@ export class GatewayMetricsReporter {
     this.#open.writers.push(sender);
   }
 
+  stalled(stall: RecordedStall): void {
+    (this.#open.stalls ??= []).push(stall);
+  }
+
   get #open(): Report {
     this.#timer ??= this.#clock.after(REPORT_MS, () => this.#send());
     return (this.#report ??= { calls: new Map(), requests: new Map(), writers: [] });
@@ -105,7 +113,7 @@ function add<Seen extends { durationMs: number }>(all: Durations<Seen>, key: str
   else alike.durationsMs.push(seen.durationMs);
 }
 
-function replay({ calls, requests, writers }: Report, to: Receivers): void {
+function replay({ calls, requests, writers, stalls = [] }: Report, to: Receivers): void {
   for (const { seen, durationsMs } of calls.values()) {
     for (const durationMs of durationsMs) to.metrics.grpcCall({ ...seen, durationMs });
   }
@@ -113,4 +121,5 @@ function replay({ calls, requests, writers }: Report, to: Receivers): void {
     for (const durationMs of durationsMs) to.metrics.httpRequest({ ...seen, durationMs });
   }
   for (const sender of writers) to.requests.count("writes", sender);
+  for (const stall of stalls) to.stalls.add(stall);
 }

@@ -49,6 +49,7 @@ import type { RunningShardServices, ServeShardOptions } from "./serve-shard.ts";
 import { createStaleReadServerFactory } from "./served-replica.ts";
 import type { StaleReadServerFactory } from "./served-replica.ts";
 import { SharedPortAcceptor } from "./shared-port-acceptor.ts";
+import { watchStalls } from "../recent-stalls.ts";
 
 const UPGRADE_POLL_MS = 200;
 
@@ -274,10 +275,12 @@ export class ShardProcess {
     const listener = address && (await listenResp({ ...resp, ...shared, ...address }));
     const cluster = node && (() => must(node.process).metaView);
     const closeGateway = await startGateway({ ...context, ...served, cluster, ports: this.#ports });
+    const ignoreStalls = watchStalls(context, (stall) => served.reports.stalled(stall));
     const stopWatchingHosts = this.#startWebhooks(engine);
     await sendToSupervisor({ kind: "serving", isOn: true });
     return () => {
       stopWatchingHosts?.();
+      ignoreStalls();
       ignoreReloads?.();
       return this.#drain(served, Promise.all([listener?.close(), closeGateway()]));
     };

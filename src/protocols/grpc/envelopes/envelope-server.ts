@@ -1,7 +1,7 @@
 /** A gRPC server whose rpcs can also be multiplexed over one stream (see envelope.ts). */
 import { Server, ServerInterceptingCall } from "@grpc/grpc-js";
 import type { ServerInterceptor, ServerOptions } from "@grpc/grpc-js";
-import type { LongLivedCallRegistry } from "../services/long-lived-call-registry.ts";
+import type { MultiplexedStreamOptions } from "./serve-multiplexed-stream.ts";
 import { exchangeRpcPath } from "./envelope.ts";
 import type { RegisteredRpc } from "./run-handler.ts";
 import { serveMultiplexedStream } from "./serve-multiplexed-stream.ts";
@@ -10,13 +10,16 @@ import type { InterceptedCall } from "./served-call.ts";
 export class EnvelopeServer extends Server {
   readonly #rpcs: Map<string, RegisteredRpc>;
 
-  constructor(options: ServerOptions, live: LongLivedCallRegistry, token?: string) {
+  constructor(
+    options: ServerOptions,
+    shared: Pick<MultiplexedStreamOptions, "live" | "scheduler" | "token">,
+  ) {
     const { interceptors = [] } = options;
     const rpcs = new Map<string, RegisteredRpc>();
     // Interceptors apply to each call inside an exchange, but not to the exchange itself.
     const intercept: ServerInterceptor = (method, outer) => {
       if (method.path === exchangeRpcPath) {
-        const parts = { rpcs, interceptors, live, token };
+        const parts = { rpcs, interceptors, ...shared };
         return new ExchangeCall(outer, () => serveMultiplexedStream(outer, parts));
       }
       const call = interceptors.reduce<InterceptedCall>(

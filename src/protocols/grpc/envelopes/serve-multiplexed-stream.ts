@@ -19,6 +19,7 @@ import { runHandler } from "./run-handler.ts";
 import type { RegisteredRpc } from "./run-handler.ts";
 import { EnvelopedServerCall, createStatusEnvelope } from "./served-call.ts";
 import type { ParentMultiplexedStream, InterceptedCall, SentStatus } from "./served-call.ts";
+import type { Scheduler, Work } from "../../../ports/scheduler.ts";
 
 /** The number of calls in progress at which the server stops reading envelopes. */
 export const MULTIPLEXED_CALLS_MAX = 100_000;
@@ -26,12 +27,14 @@ export const MULTIPLEXED_CALLS_MAX = 100_000;
 const OUTBOX_BYTES_MAX = 4 * 1024 * 1024;
 /** The number of envelopes to read before yielding to the event loop. */
 const ENVELOPES_PER_TICK = 3_000;
+const dataServicePath = Buffer.from(".DataService/");
 
 export interface MultiplexedStreamOptions {
   /** The available rpcs, keyed by path. */
   readonly rpcs: ReadonlyMap<string, RegisteredRpc>;
   readonly interceptors: readonly ServerInterceptor[];
   readonly live: LongLivedCallRegistry;
+  readonly scheduler: Scheduler;
   /**
    * The token of this process on a sharded server, sent as the `servingProcessTokenHeader` header.
    */
@@ -55,6 +58,7 @@ class MultiplexedStream implements ParentMultiplexedStream {
   readonly #options: MultiplexedStreamOptions;
   readonly #calls = new Map<number, EnvelopedServerCall>();
   readonly #forget: () => void;
+  readonly #work: Work;
   /** The message that is being read. */
   #reader: EnvelopeReader | undefined;
   /** Whether reading is paused by backpressure. */
@@ -65,6 +69,10 @@ class MultiplexedStream implements ParentMultiplexedStream {
     this.outer = outer;
     this.peer = outer.getPeer();
     this.#options = options;
+    this.#work = {
+      client: this.peer,
+      describe: () => ({ operation: "reading calls", client: this.peer }),
+    };
     this.outbox = new EnvelopeOutbox({
       write: (message, sent) => outer.sendMessage(message, sent),
       onEmpty: () => this.#endOrResume(),
@@ -133,10 +141,28 @@ class MultiplexedStream implements ParentMultiplexedStream {
         return this.outer.startRead();
       }
       // Envelopes of unknown calls are ignored: the call may have ended while they were in flight.
-      if (next.kind === envelopeKinds.open) this.#open(next);
-      else this.#calls.get(next.call)?.receive(next);
+      if (next.kind !== envelopeKinds.open) this.#calls.get(next.call)?.receive(next);
+      else if (!this.#openInTurn(next)) return;
     }
     return runOnNextLoopTick(() => this.#read());
+  }
+
+  /**
+   * Returns false if the call must wait for its turn at the thread. Reading then stops too, so that
+   * the calls of a connection begin in order. The calls on events never wait by themselves.
+   */
+  #openInTurn(envelope: Envelope): boolean {
+    const isUrgent = !envelope.bytes.subarray(0, 64).includes(dataServicePath);
+    const turn = isUrgent ? undefined : this.#options.scheduler.admit(this.#work);
+    if (turn === undefined) this.#open(envelope);
+    else void turn.then(() => this.#openAndRead(envelope));
+    return turn === undefined;
+  }
+
+  #openAndRead(envelope: Envelope): void {
+    if (this.#state === "ended") return;
+    this.#open(envelope);
+    this.#read();
   }
 
   #open({ call: id, bytes, metadata: lines }: Envelope): void {

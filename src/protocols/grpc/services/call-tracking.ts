@@ -28,6 +28,8 @@ import { CallLimiter } from "./call-limits.ts";
 import { toGrpcStatus } from "../messages/grpc-status.ts";
 import { namespaceFromMetadata } from "./namespace-handlers.ts";
 import { isWriteRequest } from "./request-writes.ts";
+import { schedulerOf } from "../../../ports/scheduler.ts";
+import { ClientWork } from "../../client-work.ts";
 
 export interface FinishedCallMetrics {
   /** The name of the rpc, such as "Publish". */
@@ -96,6 +98,7 @@ class TrackedCall extends ServerInterceptingCall implements Client {
   readonly #startedAt: number;
   #calledWith: Metadata | undefined;
   #handler: Listener | undefined;
+  #work: ClientWork | undefined;
   #limits: CallLimiter | undefined;
   /** The first decoded request, which holds the call's parameters. */
   #request: object | undefined;
@@ -174,6 +177,11 @@ class TrackedCall extends ServerInterceptingCall implements Client {
 
   get facts(): Readonly<Record<string, string>> {
     return { cmd: this.#method, namespace: this.#namespace };
+  }
+
+  get operation(): string | undefined {
+    const named: unknown = this.#last && Reflect.get(this.#last, "operation");
+    return typeof named === "string" && named !== "" ? named.slice(0, 64) : undefined;
   }
 
   isBlocked(isHeld: boolean): boolean {
@@ -291,6 +299,7 @@ class TrackedCall extends ServerInterceptingCall implements Client {
   /** Calls `pass` immediately, or after CLIENT PAUSE ends if the pause applies to this request. */
   #afterPause(pass: () => void): void {
     const { pause } = this.#options.clients;
+    schedulerOf(this.#options.clock).enter((this.#work ??= new ClientWork(this)));
     if (this.#isAboutServer || !pause.isOn) return pass();
     const over = pause.holds(isWriteRequest(this.#method, this.#last));
     if (over === undefined) pass();

@@ -13,7 +13,7 @@ import { admitRequest } from "../admit-request.ts";
 import { toHttpError, retryAfterSecondsOf, requestForLog } from "../http-errors.ts";
 import { isFromConsole } from "../console/request-origin.ts";
 import { browserContextOf } from "../console/browser-checks.ts";
-import { waitIfPaused } from "../open-request.ts";
+import { waitForTurn, waitIfPaused } from "../open-request.ts";
 import { hasLargeBody } from "../read-body.ts";
 import { negotiateMediaType } from "./accepted-type.ts";
 import { authenticateCaller } from "./caller.ts";
@@ -115,6 +115,8 @@ async function handleRequest(
     backend.requests.count(route.counts, senderOf(caller, request.ip));
   }
   const writes = route.reads !== true && !route.methods.includes("GET");
+  const turn = waitForTurn(request, route.isOpen === true);
+  if (turn) await turn;
   const held = route.isOpen !== true && waitIfPaused(request, writes);
   if (held) await held;
   const answer = await route.handle(

@@ -48,6 +48,7 @@ import {
 } from "./run-locally.ts";
 import type { ForwardedClientState, LocalShardSession } from "./run-locally.ts";
 import { moveTopicsToMetaShard } from "./topic-routes.ts";
+import { CommandTurns } from "../command-turns.ts";
 
 const WINDOW_BYTES = 2 * 1024 * 1024;
 const batchLimits = { ...defaultRequestLimits, queryBytes: Number.POSITIVE_INFINITY };
@@ -115,6 +116,7 @@ export class ProxiedSession implements ClientConnection, LocalShardSession {
   readonly #batches = new Fifo<ForwardedCommandBatch>();
   readonly #parser = new RequestParser(batchLimits);
   readonly #reply: ReplyWriter;
+  readonly #turns: CommandTurns;
   #kind: ForwardedBatchKind = "commands";
   /** The id of the transaction that the commands of the current batch belong to. */
   #transaction: string | undefined;
@@ -136,6 +138,10 @@ export class ProxiedSession implements ClientConnection, LocalShardSession {
    */
   #scriptClient: ConnectedClient | undefined;
   #untimed = 0;
+  /** The time at which the last command ended, or -1 if it was not timed. */
+  #timedAt = -1;
+  /** Whether the parser's current command has yet to run, after waiting for its turn. */
+  #hasTurn = false;
   #unreadBytes = 0;
   #isWorking = false;
   #isWaiting = false;
@@ -156,6 +162,7 @@ export class ProxiedSession implements ClientConnection, LocalShardSession {
       encoder: server.encoder,
       consumes: new ObservableTopicSet((all) => output.consumes(all)),
     });
+    this.#turns = new CommandTurns(this.client);
     this.client.router = {
       waits: deps.waits,
       shards: deps.shards,
@@ -260,10 +267,15 @@ export class ProxiedSession implements ClientConnection, LocalShardSession {
     this.#isWorking = true;
     while (!this.#isWaiting && !this.#isClosed) {
       if (this.#unreadBytes + this.#reply.length > WINDOW_BYTES) break;
-      if (this.#parser.next()) this.#runNext();
+      if (this.#hasTurn) {
+        this.#hasTurn = false;
+        this.#turns.isAdmitted = true;
+        this.#runNext();
+      } else if (this.#parser.next()) this.#runInTurn();
       else if (!this.#nextBatch()) break;
     }
-    this.#isWorking = false;
+    this.#isWorking = this.#turns.isAdmitted = false;
+    this.#timedAt = -1;
     this.#flush();
   }
 
@@ -288,14 +300,26 @@ export class ProxiedSession implements ClientConnection, LocalShardSession {
     return true;
   }
 
-  #runNext(): void {
-    const { name, args } = this.#parser;
-    const { client } = this;
-    const { table, clients } = this.#dependencies.server;
+  #runInTurn(): void {
+    const { name } = this.#parser;
+    const { table } = this.#dependencies.server;
     if (name !== this.#knownName) {
       this.#known = table.find(name);
       this.#knownName = name;
     }
+    // The parts of a transaction do not queue, because they hold locks that others wait for.
+    const mayQueue = this.#kind === "commands" && this.#transaction === undefined;
+    const turn = mayQueue ? this.#turns.admit(this.#known, this.#timedAt) : undefined;
+    this.#timedAt = -1;
+    if (turn === undefined) return this.#runNext();
+    this.#hasTurn = true;
+    return this.#wait(turn);
+  }
+
+  #runNext(): void {
+    const { name, args } = this.#parser;
+    const { client } = this;
+    const { clients } = this.#dependencies.server;
     const spec = must(this.#known);
     const isWrite = isSubjectToWriteBackpressure({ spec, args });
     const backpressure = isWrite && this.#kind !== "queued" ? client.session.room() : undefined;
@@ -330,7 +354,10 @@ export class ProxiedSession implements ClientConnection, LocalShardSession {
     const done = dispatchRespCommand(client, command, this.#reply);
     if (command.spec.name === "exec") return this.#endQueue(done);
     if (since === undefined) return done;
-    const note = (): void => recordCommandDuration(client, command, clock.monotonic() - since);
+    const note = (): void => {
+      this.#timedAt = clock.monotonic();
+      recordCommandDuration(client, command, this.#timedAt - since);
+    };
     return done === undefined ? note() : done.then(note);
   }
 

@@ -1,0 +1,20 @@
+/** Names the operations that have recently held the server's thread, and so delayed due events. */
+import { RelativeTime } from "../../parts/time.tsx";
+import { useApiPoll } from "../../state/poll.ts";
+import { formatDuration } from "../../text/numbers.ts";
+
+const SHOWN_MAX = 3;
+
+export function Stalls() {
+  const { stalls = [] } = useApiPoll("getServer", {}, 10_000).value ?? {};
+  return (
+    <>
+      {stalls.slice(0, SHOWN_MAX).map(({ operation, client, ms, at }) => (
+        <p class="stall">
+          Due events waited {formatDuration(ms)} for <code>{operation}</code>
+          {client !== undefined && ` of ${client}`}, <RelativeTime at={at} />.
+        </p>
+      ))}
+    </>
+  );
+}

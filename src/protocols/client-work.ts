@@ -1,0 +1,26 @@
+/** Describes a client's current request to the scheduler. */
+import { keyToBytes } from "../base/key.ts";
+import type { Work, WorkDescription } from "../ports/scheduler.ts";
+import type { Client } from "./clients.ts";
+
+export class ClientWork implements Work {
+  readonly #client: Client;
+
+  constructor(client: Client) {
+    this.#client = client;
+  }
+
+  /** The calls and requests of one gRPC or HTTP connection are separate clients with one address. */
+  get client(): string {
+    return this.#client.remoteAddress;
+  }
+
+  describe(): WorkDescription {
+    const { operation, facts, protocol, userName, remoteAddress } = this.#client;
+    const user = keyToBytes(userName).toString();
+    return {
+      operation: String(operation ?? facts["cmd"]),
+      client: `${user} at ${remoteAddress} (${protocol})`,
+    };
+  }
+}

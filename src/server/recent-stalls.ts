@@ -1,0 +1,44 @@
+/** Logs the work that holds the thread for too long, and keeps it for the server's status. */
+import type { Clock } from "../ports/clock.ts";
+import { schedulerOf } from "../ports/scheduler.ts";
+import type { Stall } from "../ports/scheduler.ts";
+
+const KEPT_MS = 10 * 60_000;
+const KEPT_MAX = 10;
+
+export interface RecordedStall extends Stall {
+  readonly at: number;
+}
+
+interface StallLog {
+  info(fields: object, message: string): void;
+}
+
+/** Logs each stall of this process and passes it on, until the returned function is called. */
+export function watchStalls(
+  { clock, log }: { readonly clock: Clock; readonly log: StallLog },
+  onStall: (stall: RecordedStall) => void,
+): () => void {
+  return schedulerOf(clock).onStall((stall) => {
+    log.info(stall, "An operation held the thread, so due events had to wait");
+    onStall({ ...stall, at: clock.now() });
+  });
+}
+
+export class RecentStalls {
+  readonly #clock: Clock;
+  #stalls: RecordedStall[] = [];
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  /** The longest stalls of the last ten minutes, longest first. */
+  get longest(): RecordedStall[] {
+    return this.#stalls.filter(({ at }) => this.#clock.now() - at < KEPT_MS);
+  }
+
+  readonly add = (stall: RecordedStall): void => {
+    this.#stalls = [...this.longest, stall].toSorted((a, b) => b.ms - a.ms).slice(0, KEPT_MAX);
+  };
+}
