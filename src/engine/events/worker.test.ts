@@ -289,3 +289,16 @@ test("a worker survives a failed append while it subscribes", async (t) => {
   await worker.close();
   await worker.done;
 });
+
+test("a worker whose topic is deleted during a handler subscribes again", async (t) => {
+  const { db, after, work } = await opened(t);
+  await db.publishRange(0, 1);
+  const seen: string[] = [];
+  work({ concurrency: 2 }, ({ id }) => (seen.push(id), after(100)));
+  await db.advance(10);
+  await db.events.deleteTopic("t");
+  await db.advance(2000);
+  await db.publishRange(1, 2);
+  await db.advance(200);
+  assert.equal(seen.length, 2);
+});

@@ -126,6 +126,8 @@ export class Worker implements EventWorker {
         continue;
       }
       if (event !== undefined) await this.#handle(event, source);
+      // Another runner has closed the ended subscription. Asking it again would spin.
+      else await this.#renewal;
     }
   }
 
