@@ -88,3 +88,25 @@ test("a child is cancelled although its parent has moved ahead of the child's st
   await world.rest(500);
   assert.equal((await world.done(events.getRun(child)))?.state, "cancelled");
 });
+
+for (const [kind, target] of [
+  ["child", "workflow.child"],
+  ["job", "jobs"],
+] as const) {
+  test(`a step waits for a ${kind} whose topic moves, and fails if that is deleted`, async (t) => {
+    const world = await TopicShards.start(t);
+    const { events } = world;
+    await world.create(target, 1);
+    await world.done(events.startRun(start));
+    const steps = [stepThatStarts(kind, target)];
+    await world.done(events.saveRun({ ...(await claim(world)), steps, waits: [], wait: {} }));
+    const stateAfter = async (change: Promise<unknown>) => {
+      await change;
+      await world.rest(500);
+      return (await world.done(events.getRun(run)))?.state;
+    };
+    await world.rest(200);
+    assert.equal(await stateAfter(world.move(target, 2)), "waiting");
+    assert.equal(await stateAfter(world.done(events.deleteTopic(target))), "running");
+  });
+}

@@ -185,7 +185,8 @@ export class BatchCoordinator {
    * counts those as cancelled.
    */
   recheck(tx: Transaction, topic: Topic, isRemoved: boolean): void {
-    if (topic.jobs.hasBatches !== true) return;
+    // A closed topic is the copy that a move has left behind. Its events continue on another shard.
+    if (topic.jobs.hasBatches !== true || topic.away !== undefined) return;
     const prefix = batchRowKeys.links(topic.id);
     const numbers = new Set<number>();
     const awaitedBySteps: string[] = [];
