@@ -152,6 +152,7 @@ const stepRow = objectWithFields<StepRow>({
   attempts: optional(boundedList(objectWithFields({ attempt: count, at: time, error: errorText }))),
   signal: optional(name),
   child: optional(objectWithFields({ topic: anyTopic, id: name, isDocument: optional(flag) })),
+  hasChildDied: optional(flag),
   isUndone: optional(flag),
   signalId: optional(name),
   signalNumber: optional(keyNumber),

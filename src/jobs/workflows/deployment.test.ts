@@ -144,3 +144,75 @@ test("a lowered limit per key also holds back the runs that were queued before",
   await end(["b"]);
   assert.deepEqual(begun.toSorted(), ["a", "b", "c"]);
 });
+
+test("an undo that was added also runs while an older worker is still there", async (t) => {
+  const { workflows, clock } = await openLibrary(t);
+  let refunds = 0;
+  const define = (version: number) => {
+    const options = version === 0 ? {} : { undo: () => refunds++ };
+    const run = (flow: Flow) => flow.step("charge", () => {}, options).then(() => wait(flow));
+    return defineWorkflow("w", run, { version });
+  };
+  const ids = manyIds.slice(0, 10);
+  workflows.work(define(0));
+  for (const id of ids) await workflows.start(define(0), id, undefined);
+  await clock.advance(10);
+  workflows.work(define(1));
+  await clock.advance(10);
+  for (const id of ids) await workflows.cancel("w", id);
+  await clock.advance(600_000);
+  assert.equal(refunds, ids.length);
+});
+
+test("an older worker neither removes nor bypasses the limit of a newer one", async (t) => {
+  const { workflows, clock } = await openLibrary(t);
+  const old = defineWorkflow("w", wait);
+  let begun = 0;
+  const run = (flow: Flow) => flow.step("begin", () => begun++).then(() => wait(flow));
+  workflows.work(defineWorkflow("w", run, { version: 1, key, perKey: { runs: 1 } }));
+  await clock.advance(10);
+  workflows.work(old);
+  await clock.advance(10);
+  for (const id of manyIds.slice(0, 10)) await workflows.start(old, id, undefined);
+  await clock.advance(600_000);
+  const { items } = await workflows.list("w", { version: 1 });
+  assert.deepEqual([begun, items.length], [1, 10]);
+});
+
+test("any signal lets newer code continue a run that older code has suspended", async (t) => {
+  const { workflows, clock } = await openLibrary(t);
+  const define = (signals: string[]) => {
+    const run = (flow: Flow) => flow.select("next", { signals });
+    return defineWorkflow("w", run, { version: signals.length });
+  };
+  workflows.work(define(["pay"]));
+  await workflows.start(define(["pay"]), "1", undefined);
+  await clock.advance(10);
+  workflows.work(define(["pay", "close"]));
+  await clock.advance(10);
+  await workflows.signal("w", "1", "close");
+  await clock.advance(600_000);
+  assert.deepEqual((await workflows.get("w", "1"))?.result, { signal: "close", data: null });
+});
+
+test("a key or schema that refuses the input of a begun run does not prevent its undo", async (t) => {
+  const refuse = () => assert.fail("No customer");
+  const validate = () => ({ issues: [{ message: "No customer" }] });
+  const schema = { "~standard": { version: 1, vendor: "test", validate } } as const;
+  for (const added of [{ key: refuse, perKey: { runs: 1 } }, { schema }]) {
+    const { workflows, clock } = await openLibrary(t);
+    let refunds = 0;
+    const run = (flow: Flow) =>
+      flow.step("charge", () => {}, { undo: () => refunds++ }).then(() => wait(flow));
+    const old = workflows.work(defineWorkflow("w", run));
+    await workflows.start(defineWorkflow("w", run), "1", undefined);
+    await clock.advance(10);
+    await old.close();
+    workflows.work(defineWorkflow<unknown, unknown>("w", run, added), ignoreFailures);
+    await clock.advance(10);
+    assert.equal((await workflows.get("w", "1"))?.state, "waiting");
+    await workflows.cancel("w", "1");
+    await clock.advance(60_000);
+    assert.equal(refunds, 1);
+  }
+});

@@ -4,6 +4,7 @@ import { WorkflowExecution } from "./execution.ts";
 import { RunHistory } from "./run-history.ts";
 import { readInput } from "./run-inputs.ts";
 import { RunSession } from "./run-session.ts";
+import { decodeValue } from "./stored-values.ts";
 
 const SKIPPED_ROUNDS_MAX = 100;
 
@@ -18,8 +19,9 @@ export async function replayWithout(
   const withheld = new Set(steps);
   history.load([...execution.history.steps.values()].filter(({ name }) => !withheld.has(name)));
   const replay = new WorkflowExecution(new RunSession(worker, { event, claimed, history }));
-  const input = await readInput(worker.workflow, claimed).catch(() => undefined);
-  if (input !== undefined) replay.begin(input.value);
+  // A schema that was added after the run began may refuse its input, but not prevent its undo.
+  const unchecked = () => ({ value: decodeValue(claimed.input ?? "null") });
+  replay.begin((await readInput(worker.workflow, claimed).catch(unchecked)).value);
   await replay.proceed();
   return replay;
 }

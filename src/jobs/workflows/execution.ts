@@ -200,7 +200,7 @@ export class WorkflowExecution {
   #register(plan: StepPlan, settle: (step: KnownStep) => void): void {
     const { name, kind } = plan;
     checkIdFormat("Step name", name);
-    if (this.requested.has(name)) throw repeatedName(plan);
+    if (this.requested.has(name)) throw repeatedName(plan, this.runner.active.size > 0);
     const stored = this.history.steps.get(name);
     if (stored !== undefined && stored.kind !== kind) {
       const change = `Step "${name}" was a ${stored.kind} and is now a ${kind}`;
@@ -260,9 +260,13 @@ function warnOfLateStep({ run }: RunSession, name: string): void {
   process.emitWarning(`${effect}, which does not run now: ${cause}`, "CronosDB");
 }
 
-function repeatedName({ name, kind }: StepPlan): CronosError {
+function repeatedName({ name, kind }: StepPlan, isStepRunning: boolean): CronosError {
   const unique = `\`${name}-\${i}\``;
   const example = kind === "signal" ? `waitFor(signal, { name: ${unique} })` : unique;
+  const nested = ". The function of a step must not request steps, because it may run again";
   const text = `Step name "${name}" is used twice in one run: names must be unique`;
-  return new CronosError("INVALID_ARGUMENT", `${text}, as in ${example}`);
+  return new CronosError(
+    "INVALID_ARGUMENT",
+    `${text}, as in ${example}${isStepRunning ? nested : ""}`,
+  );
 }

@@ -172,3 +172,39 @@ test("a raised limit per key admits the queued runs before a new one", async (t)
     ["d"],
   );
 });
+
+test("rescheduling a delayed run also moves its timeout", async (t) => {
+  const { workflows, events, clock } = await openLibrary(t);
+  const timed = defineWorkflow("w", (flow) => flow.sleep("s", 500), { timeoutMs: 1000 });
+  workflows.work(timed);
+  await workflows.start(timed, "1", undefined, { in: 5000 });
+  await events.reschedule({ topic: "workflow.w", ids: ["1"] }, clock.now() + 20_000);
+  await clock.advance(30_000);
+  assert.equal((await workflows.get(timed, "1"))?.state, "completed");
+});
+
+test("the last progress report outlasts the waits of its run", async (t) => {
+  const { workflows, events, clock } = await openLibrary(t);
+  const pay = defineWorkflow("w", async (flow) => {
+    await flow.step("link", ({ progress }) => progress("url"));
+    await flow.waitFor("paid");
+  });
+  workflows.work(pay);
+  const reportAfter = async (change: Promise<unknown>) => {
+    await change.then(() => clock.advance(10));
+    return (await events.result("workflow.w", "1"))?.progress;
+  };
+  assert.equal(await reportAfter(workflows.start(pay, "1", undefined)), '"url"');
+  assert.equal(await reportAfter(workflows.signal(pay, "1", "paid")), '"url"');
+});
+
+test("runs with one id in different namespaces have different idempotency keys", async (t) => {
+  const db = await openLibrary(t);
+  const order = defineWorkflow("order", (flow) => flow.step("charge", ({ key }) => key));
+  await db.namespaces.create("acme");
+  const keys = [db, db.namespace("acme")].map(async ({ workflows }) => {
+    workflows.work(order);
+    return (await workflows.start(order, "17", undefined)).result();
+  });
+  assert.deepEqual(await Promise.all(keys), ["order/17/charge", "acme:order/17/charge"]);
+});

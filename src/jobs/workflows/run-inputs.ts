@@ -80,7 +80,7 @@ export function encodeInput(
     return { input, key: workflow.key && keyOf(workflow, decodeValue(input)) };
   }
   return chainAwaitable(parseGivenValue(formsOf(value, unparsed), check, isSync), (parsed) => {
-    return parsedInput(workflow, parsed, unparsed);
+    return { ...parsedInput(workflow, parsed, unparsed), key: keyOf(workflow, parsed) };
   });
 }
 
@@ -97,14 +97,25 @@ export async function readInput(
   const value = await (hasTypes(input)
     ? parseGivenValue([decodeValue(input)], check, false)
     : parseHandlerInput(input, check));
-  const needsKey = run.key === undefined && workflow.key !== undefined;
-  if (check.schema !== undefined) {
-    const prepared = parsedInput(workflow, value, () => input);
-    return prepared.isParsed === true || needsKey ? { value, prepared } : { value };
+  const key = run.key === undefined ? keyOfStoredRun(workflow, value, run) : undefined;
+  const stored =
+    check.schema === undefined ? { input, isParsed } : parsedInput(workflow, value, () => input);
+  const isChanged = key !== undefined || (stored.isParsed === true && !isParsed);
+  return isChanged ? { value, prepared: { ...stored, key } } : { value };
+}
+
+/** A run that began before its workflow had a key may have none, and must not fail for that. */
+function keyOfStoredRun(
+  workflow: AnyWorkflow,
+  input: unknown,
+  run: ClaimedRun,
+): string | undefined {
+  try {
+    return keyOf(workflow, input);
+  } catch (error) {
+    if (run.stepCount === 0) throw error;
+    return undefined;
   }
-  return needsKey
-    ? { value, prepared: { input, isParsed, key: keyOf(workflow, value) } }
-    : { value };
 }
 
 /** `plainData` encodes the data for a run that 0.2.0 executes. */
@@ -156,9 +167,8 @@ function formsOf(value: unknown, encode: () => string): unknown[] {
 
 function parsedInput(workflow: AnyWorkflow, parsed: unknown, unparsed: () => string): RunInput {
   const input = unlessInvalid(() => encodeWithTypes(inputCheck(workflow).field, parsed));
-  const key = keyOf(workflow, parsed);
   // Only the schema can create an instance of a class, so it then runs at each replay.
-  return input === undefined ? { input: unparsed(), key } : { input, isParsed: true, key };
+  return input === undefined ? { input: unparsed() } : { input, isParsed: true };
 }
 
 function unlessInvalid(encode: () => string): string | undefined {

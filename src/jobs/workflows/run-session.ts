@@ -21,7 +21,8 @@ import type { JobStore, JobTransaction } from "../job-store.ts";
 import { retryUntilAvailable } from "../until-available.ts";
 import type { RunHistory } from "./run-history.ts";
 import type { AnyWorkflow } from "./run-inputs.ts";
-import { refOfRun, stepIdempotencyKey } from "./run-names.ts";
+import { fitIntoId, refOfRun, stepIdempotencyKey } from "./run-names.ts";
+import { globalNamespace } from "../../engine/common/session-namespace.ts";
 
 const NAMES_PER_REQUEST = 1000;
 
@@ -75,6 +76,16 @@ export class RunSession {
     return this.worker.store.clock.now() + Math.max(0, this.#skewMs);
   }
 
+  /** Identifies a step among all namespaces. A run of 0.2.0 keeps the keys that it may have used. */
+  idempotencyKeyOf(step: string): string {
+    const { namespace } = this.worker.store;
+    const isPlain =
+      namespace === globalNamespace.name || this.claimed.documentSignals !== undefined;
+    const key = this.keyOf(step);
+    return isPlain ? key : fitIntoId(`${encodeURIComponent(namespace)}:${key}`);
+  }
+
+  /** Identifies a step within its namespace. */
   keyOf(step: string): string {
     const { generation, steps } = this.history;
     return stepIdempotencyKey(refOfRun(this.run), step, {

@@ -135,7 +135,7 @@ export class StepAttempt {
     return {
       id: event.id,
       namespace: store.namespace,
-      key: this.#session.keyOf(step),
+      key: this.#session.idempotencyKeyOf(step),
       attempt,
       isLastAttempt: this.#isLast,
       get signal() {

@@ -64,6 +64,7 @@ export interface EndedEvent {
 interface RunHooks {
   receive(tx: Transaction, message: RunMessage): void;
   eventEnded(tx: Transaction, event: EndedEvent, end: BatchChildOutcome): boolean;
+  eventRescheduled(tx: Transaction, event: EndedEvent): void;
 }
 
 export interface EventResultStoreDependencies extends Omit<
@@ -177,10 +178,12 @@ export class EventResultStore {
       if (event.hasFired) deleteResultRow(tx, event);
       this.waiters.changed(tx, event);
     }
-    const cancelled = change.kind === "cancel" ? events : [];
-    const children = cancelled.flatMap((event) => this.#childAt(tx, event) ?? []);
+    const children = events.flatMap((event) => this.#childAt(tx, event) ?? []);
     return () => {
-      for (const child of children) this.#reportEnd(tx, child, { state: "cancelled" });
+      for (const child of children) {
+        if (change.kind === "cancel") this.#reportEnd(tx, child, { state: "cancelled" });
+        else this.#deps.runs().eventRescheduled(tx, child);
+      }
     };
   }
 

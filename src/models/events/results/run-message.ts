@@ -11,9 +11,12 @@ export type RunAction =
       link: StepLink;
       request: NonNullable<StepChange["start"]>;
       isRetry: boolean;
+      hasDied: boolean;
     }
   /** Cancels a child run or a job, if it still belongs to the step. */
   | { kind: "cancelChild"; link: StepLink; stop: RunStop }
+  /** Keeps a failed child run or job from being redriven, because its parent is being undone. */
+  | { kind: "disownChild"; link: StepLink; stop: RunStop }
   | { kind: "childEnded"; link: StepLink; end: BatchChildOutcome; at: number }
   /** Notifies a parent that has moved that its former shard has only now started its child. */
   | { kind: "childStartedLate"; link: StepLink }

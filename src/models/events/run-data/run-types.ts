@@ -65,6 +65,8 @@ export interface StepRow {
   readonly signalNumber?: number | undefined;
   /** The child run or job. `isDocument` marks a child that 0.2.0 started. */
   readonly child?: { topic: string; id: string; isDocument?: boolean | undefined } | undefined;
+  /** Whether the child has failed, so that somebody may have redriven it since. */
+  readonly hasChildDied?: boolean | undefined;
   readonly result?: string | undefined;
   readonly hasUndo?: boolean | undefined;
   /** For an undo step: the name of the step that it undoes. */

@@ -20,7 +20,7 @@ import { countRefusal, eventOfRun, scheduleRun, settleDelivery } from "./run-sch
 import { readSteps } from "./run-steps.ts";
 import { isRunUnfinished } from "../run-data/run-types.ts";
 import { applySettings, createRun, requestOfEvent, versionOfStartEvent } from "./start-run.ts";
-import { mayNeedUndo } from "./deployment.ts";
+import { mayNeedUndo, readDeployment, requireNewestCode } from "./deployment.ts";
 import { takeKeySlot } from "./key-slots.ts";
 
 const CLAIMS_MAX = 20;
@@ -89,6 +89,8 @@ function settleLateEvent(run: OpenRun, event: EventPosition): void {
 function mayExecute(run: OpenRun, request: ClaimRunRequest): boolean {
   const { row, op } = run;
   row.awaited = undefined;
+  // Older code would execute the run without the key that the newest code limits.
+  if (row.key === undefined && readDeployment(op)?.runsPerKey !== undefined) requireNewestCode(run);
   const isSkipped = request.skipsImported === true && row.documentSignals !== undefined;
   if ((request.version ?? 0) < row.version || isSkipped) {
     scheduleRun(run, countRefusal(run));

@@ -15,7 +15,7 @@ export const DEPLOYMENT_TIMER_ID = "";
 export interface Deployment {
   /** The highest version of any worker so far. */
   readonly version: number;
-  /** The limit of the worker that started last. */
+  /** The limit of the last worker that has started with that version. */
   readonly runsPerKey?: number | undefined;
   /** While a changed limit is being applied: the position in the index of states to continue at. */
   readonly applyFrom?: Key | undefined;
@@ -38,12 +38,12 @@ export function deployWorkflow(op: RunOperation, request: DeployWorkflowRequest)
   const before = readDeployment(op) ?? { version: 0 };
   const { version = 0, runsPerKey } = request;
   const changesLimit = runsPerKey !== before.runsPerKey;
-  if (!changesLimit && version <= before.version) return true;
+  if (version < before.version || (version === before.version && !changesLimit)) return true;
   // A worker must be able to start on a full disk, to finish the runs that fill it.
   op.tx.useReserve();
   op.hasAddedRows = true;
   writeDeployment(op, {
-    version: Math.max(version, before.version),
+    version,
     runsPerKey,
     applyFrom: changesLimit ? "" : before.applyFrom,
   });
@@ -63,4 +63,12 @@ export function mayNeedUndo(run: OpenRun): boolean {
 export function isOlderThanCode({ row, op }: OpenRun): boolean {
   if (row.sequence === 0) return false;
   return (row.firstVersion ?? 0) < Math.max(row.version, readDeployment(op)?.version ?? 0);
+}
+
+/** Leaves the run to workers with the newest code. Returns false if it needs such a worker already. */
+export function requireNewestCode({ row, op }: OpenRun): boolean {
+  const { version = 0 } = readDeployment(op) ?? {};
+  if (version <= row.version) return false;
+  row.version = version;
+  return true;
 }

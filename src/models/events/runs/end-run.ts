@@ -10,7 +10,7 @@ import { reopenMarkedSteps } from "./run-steps.ts";
 import { isRunRetryable, isRunUnfinished } from "../run-data/run-types.ts";
 import type { RunRow, RunStop } from "../run-data/run-types.ts";
 import { setDeadline } from "./start-run.ts";
-import { isOlderThanCode, mayNeedUndo } from "./deployment.ts";
+import { isOlderThanCode, mayNeedUndo, requireNewestCode } from "./deployment.ts";
 import { releaseKeySlot } from "./key-slots.ts";
 
 const PARENT_CHECK_MS_MIN = 60_000;
@@ -41,6 +41,7 @@ export function cancelRun(run: OpenRun, stop: RunStop, isEventGone = false): voi
   // Without an undo step so far, it does not poll for the cancellation, and must lose the run.
   const isPolled = row.hasUndo === true || hasDocument;
   const isScheduled = row.state === "running" && !isEventGone && isPolled;
+  if (mustUndo) requireNewestCode(run);
   if (isFinished) resumeRun(run, "undo");
   else if (!isPolled) row.revision++;
   if (typeof row.slot === "number") releaseKeySlot(run);
@@ -110,7 +111,7 @@ export function retryRun(run: OpenRun, force: boolean): boolean {
     if (!isRunRetryable(row)) return false;
     if (row.stop?.needsForce === true && !force) throw needsForceError(run);
     purgeDeadLetter(run);
-    reopenRun(run);
+    reopenRun(run, force);
     if (force) row.mustReach = undefined;
   }
   scheduleRun(run, op.now);
@@ -118,18 +119,18 @@ export function retryRun(run: OpenRun, force: boolean): boolean {
 }
 
 /** Makes a failed run unfinished. If its cancellation failed, only the undo is repeated. */
-export function reopenRun(run: OpenRun): void {
+export function reopenRun(run: OpenRun, force = false): void {
   const { row } = run;
   if (row.stop?.state === "cancelled" && row.state === "failed") return resumeRun(run, "undo");
   row.mustReach = row.stop?.lastStep;
   row.stop = row.cancelChildrenAfter = undefined;
   setDeadline(row, run.op.now);
   reopenFailedChildren(run);
-  return resumeRun(run, "all");
+  return resumeRun(run, force ? "forced" : "all");
 }
 
 /** Makes a finished run unfinished, without changing its `stop`. */
-export function resumeRun(run: OpenRun, steps: "all" | "undo"): void {
+export function resumeRun(run: OpenRun, steps: "all" | "forced" | "undo"): void {
   const { row } = run;
   reopenMarkedSteps(run, steps);
   row.state = "running";
@@ -144,7 +145,7 @@ export function deleteRun(run: OpenRun): void {
   run.op.remove(run);
 }
 
-function purgeDeadLetter({ row, op }: OpenRun): void {
+export function purgeDeadLetter({ row, op }: OpenRun): void {
   if (row.deadLetter !== undefined) op.deps.events.purgeDeadLetter(op.tx, op.topic, row.deadLetter);
   row.deadLetter = undefined;
 }

@@ -31,7 +31,9 @@ export function startChild(run: OpenRun, change: StepChange, before: StepRow | u
   op.deps.events.check(eventOfRequest(request, op.now));
   run.row.hasChildren = true;
   run.write(keys.named("openChild", change.name), { topic, id });
-  if (change.kind === "job") op.send(request, { kind: "startJob", link, request, isRetry });
+  const hasDied = before?.hasChildDied === true;
+  if (change.kind === "job")
+    op.send(request, { kind: "startJob", link, request, isRetry, hasDied });
   else if (isRetry) op.send(request, { kind: "retryChild", link });
   else op.send(request, { kind: "startChild", link, request, retentionMs: run.retentionMs });
 }
@@ -51,6 +53,10 @@ export function cancelChildren(run: OpenRun): void {
   const start = prefixUpperBound(keys.named("openChild", row.cancelChildrenAfter ?? ""));
   const { state, skipsUndo, isResumable = state === "failed" } = must(row.stop);
   const stop = { state: "cancelled", skipsUndo, isResumable } as const;
+  if (row.cancelChildrenAfter === undefined) {
+    for (const { name, child } of stepsWithFailedChildren(run))
+      op.send(must(child), { kind: "disownChild", link: linkTo(run, name), stop });
+  }
   const limit = CANCELS_PER_OPERATION;
   const names = Array.from(tx.range(start, prefixUpperBound(prefix), { limit }), ([key, value]) => {
     const link = linkTo(run, readKeyText(key, prefix.length).text);
@@ -58,6 +64,16 @@ export function cancelChildren(run: OpenRun): void {
     return link.step;
   });
   row.cancelChildrenAfter = names[limit - 1];
+}
+
+/** Returns the steps whose child has failed, unless the workflow's code has handled that. */
+function stepsWithFailedChildren(run: OpenRun): StepRow[] {
+  const stepOf = (name: string): StepRow => must(findStep(run.tx, run.keys, name));
+  const unread = stepNamesIn(run, "childEnd").filter((name) => {
+    return run.read<ChildEnd>(run.keys.named("childEnd", name))?.state === "dead";
+  });
+  const fatal = stepNamesIn(run, "retryStep").map(stepOf);
+  return [...unread.map(stepOf), ...fatal.filter(({ hasChildDied }) => hasChildDied === true)];
 }
 
 /** Cancels a child again, because the first cancellation may have overtaken its start. */
@@ -72,9 +88,11 @@ export function repeatChildCancellation(run: OpenRun, link: StepLink): void {
 export function reopenFailedChildren(run: OpenRun): void {
   for (const name of stepNamesIn(run, "childEnd")) {
     const key = run.keys.named("childEnd", name);
-    if (run.read<ChildEnd>(key)?.state === "done") continue;
+    const { state } = must(run.read<ChildEnd>(key));
+    if (state === "done") continue;
     run.tx.delete(key);
-    reopenStep(run, must(findStep(run.tx, run.keys, name)));
+    const step = must(findStep(run.tx, run.keys, name));
+    reopenStep(run, { ...step, hasChildDied: state === "dead" || undefined });
   }
 }
 

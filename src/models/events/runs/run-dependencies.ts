@@ -29,6 +29,8 @@ export interface RunEvents {
   publish(tx: Transaction, topic: Topic, event: EventFields & { isNewWork?: boolean }): void;
   /** Cancels the unfinished events with this id. */
   cancel(tx: Transaction, topic: Topic, id: string): void;
+  /** Like cancel() and publish(), but the new event keeps the last progress report. */
+  replace(tx: Transaction, topic: Topic, event: EventFields): void;
   /** Acknowledges a delivery or makes a dead letter. Returns false if it is not in progress. */
   settle(tx: Transaction, deliveryId: string, outcome: RunDeliveryOutcome): boolean;
   /** Returns the event of a delivery that is in progress. */

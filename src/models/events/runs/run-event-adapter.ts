@@ -26,6 +26,7 @@ import type {
   RunDeliveryOutcome,
   RunEvents,
 } from "./run-dependencies.ts";
+import { readResultRow, updateResultRow } from "../results/result-row.ts";
 
 export interface RunEventAdapterDependencies {
   readonly changes: CancelRescheduleService;
@@ -57,10 +58,32 @@ export class RunEventAdapter implements RunEvents {
   }
 
   cancel(tx: Transaction, topic: Topic, id: string): void {
+    this.#remove(tx, topic, { id, places: this.#deps.changes.locationsOf(topic, id, tx) });
+  }
+
+  replace(tx: Transaction, topic: Topic, event: EventFields): void {
     const { changes, results } = this.#deps;
+    const { id } = event;
     const places = changes.locationsOf(topic, id, tx);
-    changes.dropReplaced(tx, topic, { id, places });
-    results.withoutReports(() => changes.cancel(tx, places));
+    const [report] = places
+      .flatMap((place) => readResultRow(tx, place) ?? [])
+      .filter(({ progress }) => progress !== undefined)
+      .toSorted((a, b) => (b.updates ?? 0) - (a.updates ?? 0));
+    this.#remove(tx, topic, { id, places });
+    this.publish(tx, topic, event);
+    if (report?.progress === undefined) return;
+    const { progress, updates = 1 } = report;
+    updateResultRow(tx, must(results.find(tx, topic, id)).place, { progress, updates });
+  }
+
+  #remove(
+    tx: Transaction,
+    topic: Topic,
+    events: Parameters<CancelRescheduleService["dropReplaced"]>[2],
+  ): void {
+    const { changes, results } = this.#deps;
+    changes.dropReplaced(tx, topic, events);
+    results.withoutReports(() => changes.cancel(tx, events.places));
   }
 
   settle(tx: Transaction, deliveryId: string, outcome: RunDeliveryOutcome): boolean {

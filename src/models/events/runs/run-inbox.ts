@@ -15,6 +15,7 @@ import { RowBudget, rowsUnder, timeAndId } from "./run-keys.ts";
 import { wakeRun } from "./run-scheduling.ts";
 import { endStep, findStep } from "./run-steps.ts";
 import type { StepRow, StoredSignal } from "../run-data/run-types.ts";
+import { requireNewestCode } from "./deployment.ts";
 
 const UNREAD_SIGNALS_MAX = 100_000;
 /** After a restart, signal ids are remembered for the run's retention time, but at least this. */
@@ -50,7 +51,9 @@ export function addSignal(run: OpenRun, signal: StoredSignal, isRead = false): v
   if (isRead) return run.write(keys.numbered("readSignal", number), signal);
   row.unreadSignals = (row.unreadSignals ?? 0) + 1;
   run.write(keys.named("unreadSignal", signal.name) + encodeKeyU48(number), signal);
-  if (row.awaited?.includes(signal.name) === true) wakeRun(run);
+  if (row.awaited === undefined) return;
+  // Newer code may wait for other signals than the code that has suspended the run.
+  if (row.awaited.includes(signal.name) || requireNewestCode(run)) wakeRun(run);
 }
 
 /** Puts the signal that a step has taken back into the inbox, at its original position. */
@@ -150,5 +153,6 @@ function takeChildEnd(run: OpenRun, [name, end]: [string, ChildEnd]): EndedWait 
   if (step.sequence !== undefined) return undefined;
   if (state === "done") return { step: { ...step, state, result }, at };
   const error = end.error ?? `The ${step.kind === "job" ? "job" : "child run"} was cancelled`;
-  return { step: { ...step, state: "failed", failure: { error } }, at };
+  const hasChildDied = state === "dead" || undefined;
+  return { step: { ...step, state: "failed", failure: { error }, hasChildDied }, at };
 }

@@ -5,7 +5,14 @@
 import { batchRowKeys, readJsonRow } from "../results/batch-rows.ts";
 import type { BatchChildOutcome } from "../results/batch-rows.ts";
 import { encodeJsonRowValue } from "../topics/rows.ts";
-import { cancelRun, deleteRun, planExpiry, reportEnd, retryRun } from "./end-run.ts";
+import {
+  cancelRun,
+  deleteRun,
+  planExpiry,
+  purgeDeadLetter,
+  reportEnd,
+  retryRun,
+} from "./end-run.ts";
 import type { RunOperation } from "./open-run.ts";
 import { eventOfRequest, receiveChildEnd, repeatChildCancellation } from "./run-children.ts";
 import type { RunAction, RunMessage } from "../results/run-message.ts";
@@ -28,6 +35,8 @@ export function receiveRunMessage(op: RunOperation, { id, action }: RunMessage):
       return retryChildRun(op, id, action.link);
     case "cancelChild":
       return cancelChild(op, id, action);
+    case "disownChild":
+      return disownChild(op, id, action);
     case "childEnded":
       return run && receiveChildEnd(run, action.link, { ...action.end, at: action.at });
     case "childStartedLate":
@@ -82,10 +91,16 @@ function retryChildRun(op: RunOperation, id: string, link: StepLink): void {
   if (!isRunUnfinished(run.row)) reportEnd(run);
 }
 
-function startJob(op: RunOperation, { link, request, isRetry }: Action<"startJob">): void {
+function startJob(op: RunOperation, action: Action<"startJob">): void {
+  const { link, request, isRetry, hasDied } = action;
   const { tx, topic, deps } = op;
   const { id, hasOwnId = false } = request;
   const known = deps.events.find(tx, topic, id);
+  if (known === undefined && hasDied) {
+    const fact =
+      "The job is no longer a dead letter and its result has expired, so it may have succeeded";
+    return reply(op, link, { state: "dead", error: `${fact}: retry with force to run it again` });
+  }
   if (known?.end?.state === "dead" && isRetry)
     deps.events.purgeDeadLetter(tx, topic, known.position);
   else if (known !== undefined && (hasOwnId || isRetry)) {
@@ -105,6 +120,20 @@ function cancelChild(op: RunOperation, id: string, { link, stop }: Action<"cance
     deps.events.cancel(tx, topic, id);
     op.afterwards(() => deps.reportEnd(tx, { topicId: topic.id, id }, { state: "cancelled" }));
   } else if (acceptsCancel(run.row, stop.skipsUndo !== true)) cancelRun(run, stop);
+}
+
+function disownChild(op: RunOperation, id: string, { link, stop }: Action<"disownChild">): void {
+  const { tx, topic, deps } = op;
+  if (linkOf(op, id) !== undefined) return;
+  const run = op.find(id);
+  if (run === undefined) {
+    const job = deps.events.find(tx, topic, id);
+    if (job?.end?.state === "dead") deps.events.purgeDeadLetter(tx, topic, job.position);
+    else if (job !== undefined && job.end === undefined) deps.events.cancel(tx, topic, id);
+  } else if (run.row.parent?.historyId === link.historyId) {
+    if (!isRunUnfinished(run.row)) purgeDeadLetter(run);
+    else if (acceptsCancel(run.row, stop.skipsUndo !== true)) cancelRun(run, stop);
+  }
 }
 
 function linkOf({ tx, topic }: RunOperation, id: string): Partial<StepLink> | undefined {

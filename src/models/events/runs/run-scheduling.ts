@@ -47,8 +47,7 @@ export function scheduleRun(run: OpenRun, at: number): void {
   const { tx, topic, deps, now } = run.op;
   run.row.state = at > now ? "waiting" : "running";
   settleDelivery(run);
-  deps.events.cancel(tx, topic, run.id);
-  deps.events.publish(tx, topic, eventOfRun(run, Math.max(at, now)));
+  deps.events.replace(tx, topic, eventOfRun(run, Math.max(at, now)));
 }
 
 /** Resumes a suspended run. One that is executing sees its inbox when it next saves. */

@@ -91,6 +91,7 @@ function changedStep(run: OpenRun, change: StepChange, before: StepRow | undefin
     result,
     hasUndo,
     undoes,
+    hasChildDied: state === "running" ? before?.hasChildDied : undefined,
     round: before?.round,
     firstSequence: before?.firstSequence,
   };
@@ -118,19 +119,31 @@ export function stepNamesIn(run: OpenRun, part: RunDataPart): string[] {
 
 /** Makes a step run again when the function next requests it. */
 export function reopenStep(run: OpenRun, step: StepRow): void {
-  const { index, name, kind, attempts, child, undoes } = step;
+  const { index, name, kind, attempts, child, hasChildDied, undoes } = step;
   const round = step.isUndone === true ? (step.round ?? 0) + 1 : step.round;
   const firstSequence = step.firstSequence ?? (step.isUndone === true ? step.sequence : undefined);
   const fresh = { state: "running", startedAt: run.op.now, failures: 0 } as const;
-  putStep(run, { index, name, kind, ...fresh, attempts, child, undoes, round, firstSequence });
+  putStep(run, {
+    index,
+    name,
+    kind,
+    ...fresh,
+    attempts,
+    child,
+    hasChildDied,
+    undoes,
+    round,
+    firstSequence,
+  });
 }
 
 /** Reopens the steps that markForRetry() has recorded, or only the undo steps among them. */
-export function reopenMarkedSteps(run: OpenRun, which: "all" | "undo"): void {
+export function reopenMarkedSteps(run: OpenRun, which: "all" | "forced" | "undo"): void {
   for (const name of stepNamesIn(run, "retryStep")) {
     const step = must(findStep(run.tx, run.keys, name));
     const isPending = step.state === "failed" || step.isUndone === true;
-    if (isPending && (which === "all" || step.kind === "undo")) reopenStep(run, step);
+    if (!isPending || (which === "undo" && step.kind !== "undo")) continue;
+    reopenStep(run, which === "forced" ? { ...step, hasChildDied: undefined } : step);
   }
-  if (which === "all") deleteRows(run.tx, run.keys.part("retryStep"));
+  if (which !== "undo") deleteRows(run.tx, run.keys.part("retryStep"));
 }

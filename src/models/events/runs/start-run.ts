@@ -77,6 +77,17 @@ export function setDeadline(row: RunRow, from: number): void {
   if (timeoutMs !== undefined) row.deadline = Math.min(from + timeoutMs, INDEFINITE_DUE_TIME);
 }
 
+/** Makes a run that has not begun start when its event is due. */
+export function moveStart(op: RunOperation, id: string): void {
+  const row = op.find(id)?.row;
+  if (row === undefined || row.hasBegun === true || row.stop !== undefined) return;
+  const event = op.deps.events.find(op.tx, op.topic, id);
+  if (event === undefined || event.end !== undefined) return;
+  row.startAt = Math.max(op.now, event.read().at);
+  row.state = row.startAt > op.now ? "waiting" : "running";
+  setDeadline(row, row.startAt);
+}
+
 /** Returns when a new run's event is due. Runs that are due take their key's slots in order. */
 export function firstDueTime(run: OpenRun): number {
   const { startAt, copying } = run.row;

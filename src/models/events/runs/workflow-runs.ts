@@ -39,7 +39,7 @@ import type { RunTimerDependencies } from "./run-timers.ts";
 import { acceptsCancel, acceptsSignals, WORKFLOW_TOPIC_PREFIX } from "../run-data/run-types.ts";
 import type { RunRow } from "../run-data/run-types.ts";
 import { saveRun } from "./save-run.ts";
-import { createSkippedRun, findOrCreateRun, importRun, startRun } from "./start-run.ts";
+import { createSkippedRun, findOrCreateRun, importRun, moveStart, startRun } from "./start-run.ts";
 import { storeCommittedWork } from "./committed-work.ts";
 import { linkAddedBy } from "../results/run-message.ts";
 import { TOPICS_MAX } from "../topics/topic.ts";
@@ -150,6 +150,12 @@ export class WorkflowRuns {
       if (run !== undefined) this.#allowRunRows(tx, topic);
       return run !== undefined && (this.#isReplacing || eventOfRunEnded(run, position, end));
     });
+  }
+
+  /** Moves the start of a run that has not begun, and with it the run's deadline. */
+  eventRescheduled(tx: Transaction, { topic, id }: EndedEvent): void {
+    if (!topic.name.startsWith(WORKFLOW_TOPIC_PREFIX) || !topic.isWhole) return;
+    this.#operate(tx, topic, (op) => moveStart(op, id));
   }
 
   /** Calls a function that replaces events. That wakes their runs, and does not cancel them. */

@@ -1,0 +1,64 @@
+/** A child run or job that has failed has a dead letter, which somebody may redrive. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import type { TestContext } from "node:test";
+import { dayMs, ignoreFailures, openLibrary } from "../../../test/support/library-database.ts";
+import { PermanentError } from "../../base/permanent-error.ts";
+import { defineJob } from "../define-job.ts";
+import { defineWorkflow } from "./define-workflow.ts";
+
+/** Starts an order whose shipment fails once. */
+async function failOrder(t: TestContext, kind: "job" | "child", hasUndo: boolean) {
+  const db = await openLibrary(t);
+  const log: string[] = [];
+  let attempts = 0;
+  const ship = (): void => {
+    if (attempts++ === 0) throw new PermanentError("Down");
+    log.push("ship");
+  };
+  const job = defineJob("ship");
+  const child = defineWorkflow("ship", (flow) => flow.step("ship", ship));
+  const options = hasUndo ? { undo: () => log.push("refund") } : {};
+  const order = defineWorkflow(
+    "order",
+    async (flow) => {
+      await flow.step("charge", () => log.push("charge"), options);
+      await (kind === "job" ? flow.job("ship", job, 1) : flow.child("ship", child, undefined));
+    },
+    { retentionMs: 30 * dayMs },
+  );
+  db.jobs.work(job, ignoreFailures, ship);
+  db.workflows.work(child, ignoreFailures);
+  db.workflows.work(order, ignoreFailures);
+  const settled = (change: Promise<unknown>) => change.then(() => db.clock.advance(1000));
+  await settled(db.workflows.start(order, "1", undefined));
+  const topic = kind === "job" ? "ship" : "workflow.ship";
+  return { db, log, settled, redrive: () => settled(db.events.redriveDeadLetters({ topic })) };
+}
+
+for (const kind of ["job", "child"] as const) {
+  test(`the failed ${kind} of an undone run continues only with its run`, async (t) => {
+    const { db, log, settled, redrive } = await failOrder(t, kind, true);
+    await redrive();
+    await settled(db.workflows.retry("order", "1"));
+    assert.deepEqual(log, ["charge", "refund", "charge", "ship"]);
+  });
+
+  test(`the failed ${kind} of a cancelled run cannot be redriven`, async (t) => {
+    const { db, log, settled, redrive } = await failOrder(t, kind, false);
+    await settled(db.workflows.cancel("order", "1"));
+    await redrive();
+    assert.deepEqual(log, ["charge"]);
+  });
+}
+
+test("a retry needs force to repeat a redriven job whose result has expired", async (t) => {
+  const { db, log, settled, redrive } = await failOrder(t, "job", false);
+  await redrive();
+  await db.clock.advance(8 * dayMs);
+  await settled(db.workflows.retry("order", "1"));
+  assert.match(String((await db.workflows.get("order", "1"))?.error), /may have succeeded/);
+  assert.deepEqual(log, ["charge", "ship"]);
+  await settled(db.workflows.retry("order", "1", { force: true }));
+  assert.deepEqual(log, ["charge", "ship", "ship"]);
+});
