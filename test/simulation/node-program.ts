@@ -187,6 +187,7 @@ export class NodeProgram {
     if (!isWhole || size === 0) return this.#world.open();
     const flip = [path, random.below(size), random.below(8)] as const;
     node.disk.flipBit(...flip);
+    const flipped = await bytesUpTo(node, path, flip[1]);
     try {
       await this.#world.open();
       // The flip hit unused bytes, so all data must be intact.
@@ -201,8 +202,8 @@ export class NodeProgram {
       assert.ok(error.message.includes(path) && error.message.includes(String(offset)));
       node.die("kill");
     }
-    // Undo the flip, unless closing truncated the preallocated space that contained it.
-    if ((await fileSize(node, path)) > flip[1]) node.disk.flipBit(...flip);
+    // Undo the flip, unless it was in preallocated space that has been truncated or used since.
+    if (flipped.equals(await bytesUpTo(node, path, flip[1]))) node.disk.flipBit(...flip);
     await this.#world.open();
   }
 
@@ -278,4 +279,14 @@ async function fileSize({ disk }: SimulatedNode, path: string): Promise<number> 
   } finally {
     await file.close();
   }
+}
+
+/** Returns a file's last few bytes up to and including `offset`, or fewer if it has shrunk. */
+async function bytesUpTo(node: SimulatedNode, path: string, offset: number): Promise<Buffer> {
+  const bytes = Buffer.alloc(Math.min(offset + 1, 16));
+  if ((await fileSize(node, path)) <= offset) return Buffer.alloc(0);
+  const file = await node.disk.open(path, { mode: "read" });
+  await file.read(bytes, offset + 1 - bytes.length);
+  await file.close();
+  return bytes;
 }
