@@ -1,0 +1,18 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { latenessOnCronosDb, latenessOnRedis } from "./lateness.ts";
+import { thisCheckout } from "./support/checkout.ts";
+import { heavyWork } from "./support/heavy-work.ts";
+import { requireServer } from "../test/support/real-server.ts";
+
+const options = { scale: 0.005, clientCounts: [2], durationMs: 200, checkout: thisCheckout };
+
+for (const work of heavyWork) {
+  test(`the lateness benchmark measures jobs beside ${work.name}`, async (t) => {
+    const rows = await latenessOnCronosDb(work, options);
+    if (work.name === "KEYS" && requireServer(t, "redis-server") !== undefined)
+      rows.push(...(await latenessOnRedis(work, options)));
+    for (const { jobs = 0, p99Ms = -1, clockP99Ms = -1 } of rows)
+      assert.ok(jobs >= 10 && p99Ms >= 0 && p99Ms <= clockP99Ms, JSON.stringify(rows));
+  });
+}

@@ -1,0 +1,154 @@
+/**
+ * Measures how late jobs are beside each kind of heavy work.
+ *
+ *   npm run bench -- lateness [--only KEYS] [--scale 0.1] [--clients 1] [--checkout PATH]
+ *
+ * A worker in its own process handles 100 due jobs a second, while one client, and then ten, repeat
+ * the work for at least three seconds. The work that uses Redis commands also runs on redis-server,
+ * beside BullMQ's jobs. support/heavy-work.ts has the kinds and their sizes.
+ *
+ * `median` and `p99` count the time for which the server's main thread ran while a job was due. The
+ * `clock` columns count all time. `work` is the server's processor time for one call of the work.
+ */
+import { fork } from "node:child_process";
+import { once } from "node:events";
+import { join } from "node:path";
+import { parseArgs } from "node:util";
+import { Redis } from "ioredis";
+import { MongoClient } from "mongodb";
+import { must } from "../src/base/assert.ts";
+import { connect } from "../src/index.ts";
+import { checkoutAt, thisCheckout } from "./support/checkout.ts";
+import { withServer } from "./support/cronosdb.ts";
+import type { Measurements } from "./support/figures.ts";
+import { heavyWork } from "./support/heavy-work.ts";
+import type { HeavyClient, HeavyWork } from "./support/heavy-work.ts";
+import type { LatenessWorkerOptions } from "./support/lateness-worker.ts";
+import { cpuMs } from "./support/process-usage.ts";
+import { withRedisProcess } from "./support/redis.ts";
+
+export interface LatenessOptions {
+  readonly scale: number;
+  readonly clientCounts: readonly number[];
+  readonly durationMs: number;
+  readonly checkout: string;
+}
+
+interface Target extends Omit<LatenessWorkerOptions, "queue"> {
+  readonly respPort: number;
+  readonly others: Pick<HeavyClient, "mongo" | "db" | "http">;
+}
+
+export function latenessOnCronosDb(work: HeavyWork, options: LatenessOptions) {
+  const more = ["--mongo-addr", "127.0.0.1:0"];
+  return withServer(
+    async ({ pid, ready }) => {
+      const server = must(ready.grpc);
+      const db = await connect(server);
+      const mongo = await MongoClient.connect(`mongodb://${ready.mongo}`);
+      const others = { db, mongo: mongo.db("bench"), http: must(ready.http) };
+      const respPort = Number(must(ready.resp).split(":").at(-1));
+      try {
+        return await measureAll(work, { pid, server, respPort, others }, options);
+      } finally {
+        await Promise.all([db.close(), mongo.close()]);
+      }
+    },
+    options.checkout,
+    more,
+  );
+}
+
+export function latenessOnRedis(work: HeavyWork, options: LatenessOptions) {
+  return withRedisProcess("always", ({ pid, port }) => {
+    const others = {} as Target["others"];
+    return measureAll(work, { pid, server: port, respPort: port, others }, options);
+  });
+}
+
+async function measureAll(work: HeavyWork, target: Target, options: LatenessOptions) {
+  const sized = (size: number): number => Math.ceil(size * options.scale);
+  const clients = Array.from({ length: Math.max(...options.clientCounts) }, () => {
+    return { ...target.others, sized, redis: new Redis(target.respPort, "127.0.0.1") };
+  });
+  try {
+    await work.prepare?.(must(clients[0]));
+    const all: Measurements[] = [];
+    for (const count of options.clientCounts) {
+      const load = { clients: clients.slice(0, count), durationMs: options.durationMs };
+      all.push({ clients: count, ...(await measure(work, target, load)) });
+    }
+    return all;
+  } finally {
+    for (const { redis } of clients) redis.disconnect();
+  }
+}
+
+async function measure(
+  work: HeavyWork,
+  { pid, server }: Target,
+  { clients, durationMs }: { clients: readonly HeavyClient[]; durationMs: number },
+): Promise<Measurements> {
+  const options: LatenessWorkerOptions = { pid, server, queue: `due-${clients.length}` };
+  const program = join(import.meta.dirname, "support/lateness-worker.js");
+  const worker = fork(program, [JSON.stringify(options)]);
+  const exited = once(worker, "exit").then(() => Promise.reject(new Error("The worker has ended")));
+  const nextMessage = () => Promise.race([once(worker, "message"), exited]);
+  try {
+    await nextMessage();
+    const end = performance.now() + durationMs;
+    const cpuBefore = cpuMs(pid);
+    let calls = 0;
+    const repeat = async (client: HeavyClient): Promise<void> => {
+      while (performance.now() < end) await work.run(client, `${clients.length}x${calls++}`);
+    };
+    await Promise.all(clients.map(repeat));
+    const workMs = (cpuMs(pid) - cpuBefore) / calls;
+    worker.send("end");
+    const [lateness] = (await nextMessage()) as [Measurements];
+    return { ...lateness, workMs };
+  } finally {
+    worker.kill();
+  }
+}
+
+const columns = {
+  clients: "clients",
+  medianMs: "median",
+  p99Ms: "p99",
+  clockMedianMs: "clock median",
+  clockP99Ms: "clock p99",
+  workMs: "work",
+};
+
+function printRow(name: string, cells: readonly string[]): void {
+  process.stdout.write(`${name.padEnd(24)}${cells.map((cell) => cell.padStart(14)).join("")}\n`);
+}
+
+async function main(): Promise<void> {
+  const { values } = parseArgs({
+    options: {
+      only: { type: "string", multiple: true },
+      scale: { type: "string", default: "1" },
+      clients: { type: "string", multiple: true, default: ["1", "10"] },
+      checkout: { type: "string", default: thisCheckout },
+    },
+  });
+  const options = {
+    scale: Number(values.scale),
+    clientCounts: values.clients.map(Number),
+    durationMs: 3000,
+    checkout: checkoutAt(values.checkout),
+  };
+  const print = (name: string, rows: readonly Measurements[]): void => {
+    const cellsOf = (row: Measurements) => Object.keys(columns).map((key) => row[key]?.toFixed(0));
+    for (const row of rows) printRow(name, cellsOf(row).map(String));
+  };
+  printRow("beside (times in ms)", Object.values(columns));
+  for (const work of heavyWork.filter(({ name }) => values.only?.includes(name) ?? true)) {
+    print(work.name, await latenessOnCronosDb(work, options));
+    if (work.isRedis) print("  BullMQ on Redis", await latenessOnRedis(work, options));
+  }
+}
+
+if (process.argv[1] === import.meta.filename) await main();
