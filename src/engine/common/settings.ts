@@ -127,7 +127,7 @@ export const defaultEngineSettings: EngineSettings = Object.freeze({
   queryHeldMax: 10_000_000,
   queryMemoryBytes: 512 * 1024 * 1024,
   queryRowsMax: 50_000_000,
-  commandItemsMax: 100_000,
+  commandItemsMax: 0,
   scriptStepsMax: 200_000_000,
   scriptMemoryBytes: 128 * 1024 * 1024,
   scriptDepthMax: 1_000,

@@ -24,7 +24,8 @@ test("dispatchRespCommand() limits the keys and fields of a command", async (t) 
   await client.call("SET", "w0", "1");
   await client.call("MSET", ...words(12));
   assert.match(String(await client.call("EXEC")), /^-EXECABORT/);
-  engine.changeSettings(resolveEngineSettings({ commandItemsMax: 0 }));
+  engine.changeSettings(resolveEngineSettings({}));
+  assert.equal(engine.commandItemsMax, 0);
   assert.equal(await client.call("EXISTS", "w0", "w10"), "0");
   assert.equal(await client.call("MSET", ...words(12)), "OK");
 });
