@@ -366,6 +366,12 @@ export class Shard {
     return this.#storage.snapshot();
   }
 
+  /** Like snapshot(), but of the tip. Its data may be returned only once `pending` is durable. */
+  tipSnapshot(): Snapshot {
+    if (this.#status.isClosed) this.#status.refuse();
+    return this.#storage.snapshots.hold(this.#store.snapshot(this.#store.mark()));
+  }
+
   /**
    * Starts an interactive transaction on a snapshot of the newest state, including writes that are
    * not durable yet.

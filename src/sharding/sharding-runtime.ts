@@ -67,6 +67,7 @@ import { CrossProcessPubSub } from "./links/cross-process-pub-sub.ts";
 import { CrossProcessLimitSync } from "./links/cross-process-limit-sync.ts";
 import { shareScriptsAcrossProcesses } from "./links/shared-scripts.ts";
 import type { LuaScriptService } from "../engine/scripts/scripts.ts";
+import { enterSlicedWriteRoute } from "./keys/sliced-write-route.ts";
 
 /** How long report() waits for another process's statistics. */
 const REPORT_MS_MAX = 2_000;
@@ -239,6 +240,7 @@ export class ShardingRuntime implements CrossShardServices {
         return both(copies, snapshots.delay);
       },
     };
+    engine.shardParts.keys.slicedWriter.enterRoute = () => enterSlicedWriteRoute(own);
     engine.shards = this;
   }
 

@@ -67,6 +67,7 @@ export function describeRow(
   const tail = row.slice(6);
   if (row.startsWith(rowPrefixByKind.count)) return inNamespace("the number of keys", id);
   if (row.startsWith(rowPrefixByKind.header)) return inNamespace(`key ${printable(tail)}`, id);
+  if (row.startsWith(rowPrefixByKind.hidden)) return inNamespace("an unfinished write", id);
   if (row.startsWith(rowPrefixByKind.element)) {
     return inNamespace("an element of a list, set, sorted set or stream", id);
   }

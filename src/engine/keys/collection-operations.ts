@@ -4,6 +4,7 @@
  */
 import { keyFromBytes, keyToBytes } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
+import { finishSteps } from "../../base/steps.ts";
 import type { KeyOperationContext } from "../../models/keys/keys.ts";
 import {
   getElement,
@@ -112,7 +113,7 @@ export class TransactionListOperations extends CollectionOperationsBase implemen
 
   range(key: Bytes, start = 0, stop = -1): Buffer[] {
     const values = this.read(key, getElements, { key: toBinaryKey(key), start, stop });
-    return values.map((value) => Buffer.from(value));
+    return finishSteps(values).map((value) => Buffer.from(value));
   }
 
   trim(key: Bytes, start: number, stop: number): void {
@@ -206,7 +207,8 @@ export class TransactionSortedSetOperations
   range(key: Bytes, options: SortedRangeOptions = {}): SortedEntry[] {
     const { offset = 0, limit: count = -1 } = options;
     const query = { range: scoreRange(options), reverse: options.reverse === true, offset, count };
-    return readSortedSetRange(this.read(key, readSortedSet, toBinaryKey(key)), query).map(entryOf);
+    const set = this.read(key, readSortedSet, toBinaryKey(key));
+    return finishSteps(readSortedSetRange(set, query)).map(entryOf);
   }
 
   delete(key: Bytes, ...members: Value[]): number {
@@ -217,11 +219,14 @@ export class TransactionSortedSetOperations
   }
 
   deleteByScore(key: Bytes, bounds: ScoreBounds): number {
-    return this.write(key, removeSortedRange, { key: toBinaryKey(key), range: scoreRange(bounds) });
+    return this.write(key, removeSortedRangeAtOnce, {
+      key: toBinaryKey(key),
+      range: scoreRange(bounds),
+    });
   }
 
   deleteByRank(key: Bytes, min: number, max: number): number {
-    return this.write(key, removeSortedRange, {
+    return this.write(key, removeSortedRangeAtOnce, {
       key: toBinaryKey(key),
       range: { by: "rank", min, max },
     });
@@ -248,6 +253,10 @@ export class TransactionSortedSetOperations
       entryOf,
     )[0];
   }
+}
+
+function removeSortedRangeAtOnce(...args: Parameters<typeof removeSortedRange>): number {
+  return finishSteps(removeSortedRange(...args));
 }
 
 function memberOf(member: Value): Key {

@@ -20,6 +20,7 @@ import { KeyWaiterRegistry } from "./key-waiter-registry.ts";
 import type { KeyspaceEventClass, KeyspaceEventPublisher } from "./keyspace-events.ts";
 import { ScanCursorRegistry } from "./scan-cursor-registry.ts";
 import type { SessionNamespace } from "../common/session-namespace.ts";
+import { SlicedKeyWriter } from "./sliced-key-writer.ts";
 
 /** The maximum number of cached keyspaces. */
 const SPACES_MAX = 10_000;
@@ -27,6 +28,10 @@ const SPACES_MAX = 10_000;
 export interface SharedKeyspaceServicesOptions {
   readonly shard: Shard;
   readonly clock: Clock;
+  /** The clock of time slices, if it differs from `clock`. */
+  readonly queryClock?: Clock | undefined;
+  /** Returns the name of a node that runs an earlier release, if any. */
+  readonly olderNode?: (() => string | undefined) | undefined;
   readonly random: Random;
   readonly events: KeyspaceEventPublisher;
   readonly warn: (message: string) => void;
@@ -43,6 +48,8 @@ export class SharedKeyspaceServices implements KeyWatcher {
   readonly random: Random;
   readonly cursors: ScanCursorRegistry;
   readonly waiters: KeyWaiterRegistry;
+  readonly slicedWriter: SlicedKeyWriter;
+  readonly sliceClock: Clock;
   readonly reads: KeyHitCounters;
   readonly newId: () => Key;
   /** With several shards, returns a promise if the key's notifications must be delayed. */
@@ -64,6 +71,9 @@ export class SharedKeyspaceServices implements KeyWatcher {
     this.newId = createCollectionIdGenerator(clock, random);
     this.cursors = new ScanCursorRegistry(clock.now());
     this.waiters = new KeyWaiterRegistry(shard, clock);
+    const { queryClock = clock, olderNode = () => undefined } = options;
+    this.sliceClock = queryClock;
+    this.slicedWriter = new SlicedKeyWriter({ shard, clock: queryClock, olderNode });
     this.#events = events;
     this.reads = events.reads;
     this.#runner = new ExpiryRunner({
@@ -124,6 +134,7 @@ export class SharedKeyspaceServices implements KeyWatcher {
   close(): void {
     this.#runner.close();
     this.waiters.close();
+    this.slicedWriter.close();
   }
 
   /** Finding a name by id scans the whole namespace tree, so both hits and misses are cached. */

@@ -120,6 +120,7 @@ export class EngineServices {
       ...deps,
       shard: this.keysShard,
       events: this.keyspaceEvents,
+      olderNode: deps.leading?.olderNode,
       current: (namespace) => this.namespaces.current(namespace),
     });
     this.events = EventsService.start({

@@ -12,7 +12,7 @@ import type { ErrorCode } from "../../base/errors.ts";
 import type { PendingWrites } from "../../shard/batch.ts";
 import type { InteractiveTransaction } from "../../shard/interactive.ts";
 import type { Transaction } from "../../shard/transaction.ts";
-import type { ReadView } from "../../store/base-tree.ts";
+import type { ReadView, Snapshot } from "../../store/base-tree.ts";
 import type { SessionNamespace } from "../common/session-namespace.ts";
 import type { NamespacesService } from "../keys/namespaces-service.ts";
 import type { InterruptibleOperationTracker } from "./interruptions.ts";
@@ -138,6 +138,16 @@ export class SessionCallContext {
   view(): ReadView {
     const { operation, visibility } = this.#state;
     return operation ?? this.transaction ?? this.#binding.snapshot?.view ?? visibility.view();
+  }
+
+  /** Returns a snapshot of what view() returns in autocommit. The caller releases it. */
+  snapshotOfView(): Snapshot {
+    return this.#state.visibility.snapshot();
+  }
+
+  /** Throws if the shard has closed or may have another leader, so that a long read must end. */
+  throwIfNotReadable(): void {
+    void this.#state.shard.current;
   }
 
   /**

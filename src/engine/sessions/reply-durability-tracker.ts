@@ -11,7 +11,7 @@
  */
 import type { PendingWrites } from "../../shard/batch.ts";
 import type { Shard } from "../../shard/shard.ts";
-import type { ReadView } from "../../store/base-tree.ts";
+import type { ReadView, Snapshot } from "../../store/base-tree.ts";
 
 export class ReplyDurabilityTracker {
   readonly #shard: Shard;
@@ -34,8 +34,16 @@ export class ReplyDurabilityTracker {
 
   /** The state that the session sees. It is valid only in this tick of the event loop. */
   view(): ReadView {
-    const seesTip = this.#awaited?.state === "pending" || this.#revealed?.state === "pending";
-    return seesTip ? this.newestView() : this.#shard.current;
+    return this.#seesTip ? this.newestView() : this.#shard.current;
+  }
+
+  /** Returns a snapshot of the state that view() has returned in this tick. */
+  snapshot(): Snapshot {
+    return this.#seesTip ? this.#shard.tipSnapshot() : this.#shard.snapshot();
+  }
+
+  get #seesTip(): boolean {
+    return this.#awaited?.state === "pending" || this.#revealed?.state === "pending";
   }
 
   /** The state with the writes of all sessions. Replies wait until it is durable. */

@@ -6,7 +6,6 @@
  */
 import { CronosError } from "../../base/errors.ts";
 import type { Key } from "../../base/key.ts";
-import { keyAfterPrefix } from "../../base/key.ts";
 import { keyTypeInfoOfHeader } from "../../models/keys/key-types.ts";
 import { findLiveKeyHeader } from "../../models/keys/keys.ts";
 import type { KeyOperationContext } from "../../models/keys/keys.ts";
@@ -14,6 +13,7 @@ import type { Shard } from "../../shard/shard.ts";
 import { KeyRangeSet } from "../../shard/retry-priorities.ts";
 import type { ReadWriteSet, RetryPriority } from "../../shard/retry-priorities.ts";
 import type { RowWatchHandle, WatchedRange } from "../../shard/row-watch-registry.ts";
+import { watchedRowsOfKey } from "../keys/key-change-detector.ts";
 
 /** The maximum number of keys that a session can watch at a time. */
 const KEYS_MAX = 100_000;
@@ -93,7 +93,9 @@ export class SessionWatchedKeys {
       // Do not watch the rows of an already expired key, because its removal must not count as a
       // change.
       if (wasThere || tip.get(space.header(key)) === undefined) {
-        ranges.push(...rowsOf(keys, key).map((range) => ({ ...range, isEmpty: !wasThere })));
+        ranges.push(
+          ...watchedRowsOfKey(keys.space, key).map((range) => ({ ...range, isEmpty: !wasThere })),
+        );
       }
     }
     this.#rows.push(this.#shard.watched.watch(ranges));
@@ -103,7 +105,7 @@ export class SessionWatchedKeys {
   #readWriteSet(keys: KeyOperationContext, names: readonly Key[]): ReadWriteSet {
     const area = new KeyRangeSet();
     for (const key of names) {
-      for (const { start, end } of rowsOf(keys, key)) area.deleteRange(start, end);
+      for (const { start, end } of watchedRowsOfKey(keys.space, key)) area.deleteRange(start, end);
     }
     return { reads: area, writes: area };
   }
@@ -154,13 +156,4 @@ export class SessionWatchedKeys {
     this.#hadConflict = false;
     this.clear();
   }
-}
-
-function rowsOf({ space }: KeyOperationContext, key: Key): readonly WatchedRange[] {
-  const row = space.header(key);
-  const fields = space.hashFields(key);
-  return [
-    { start: row, end: `${row}\0` },
-    { start: fields, end: keyAfterPrefix(fields) as Key },
-  ];
 }

@@ -34,6 +34,7 @@ import { SessionState } from "./session-state.ts";
 import { SessionTransactionManager } from "./session-transactions.ts";
 import { SessionWatchedKeys } from "./session-watches.ts";
 import type { ZMapWatch, ZMapWatchRegistry } from "../keys/zmap-watch-registry.ts";
+import type { SlicedKeyWriter } from "../keys/sliced-key-writer.ts";
 
 /** The engine services that a session depends on. */
 export interface SessionDependencies {
@@ -175,6 +176,14 @@ export class Session {
 
   get waiters(): KeyWaiterRegistry {
     return this.#keys.watcher.waiters;
+  }
+
+  get slicedWriter(): SlicedKeyWriter {
+    return this.#keys.watcher.slicedWriter;
+  }
+
+  get sliceClock(): Clock {
+    return this.#keys.watcher.sliceClock;
   }
 
   /** The identity of the object that keys() returns, used to recognize this session's writes. */

@@ -19,6 +19,7 @@ import {
   collectionIdFromHeader,
   hashFieldCountFromHeader,
   expiryFromHeader,
+  isHashWithId,
   keyNameFromHeader,
   keyTypeFromHeader,
   COLLECTION_ID_BYTES,
@@ -38,6 +39,7 @@ import {
 import { findCollectionFault } from "./salvage/check-collection.ts";
 import type { CollectionFault, RepairSteps } from "./salvage/check-collection.ts";
 import { countRows } from "./salvage/salvage-report.ts";
+import { hiddenCollectionPrefixes } from "./hidden-collections.ts";
 
 export interface KeyIntegrityFault {
   /** A description of the inconsistency, as a sentence without a final period. */
@@ -60,7 +62,7 @@ export function* findKeyIntegrityFaults(
   view: ReadView,
   arriving: readonly Key[] = [],
 ): Generator<KeyIntegrityFault, void> {
-  const owned = new RowPrefixSet(arriving);
+  const owned = new RowPrefixSet([...arriving, ...hiddenCollectionPrefixes(view)]);
   const counts = new Map<number, KeyCounts>();
   for (const [row] of view.range(keyCountPrefix, keyCountPrefixEnd)) {
     counts.set(readKeyU32(row, NAMESPACE_AT), { keys: 0, timed: 0 });
@@ -69,7 +71,7 @@ export function* findKeyIntegrityFaults(
     const namespaceId = readKeyU32(row, NAMESPACE_AT);
     const found = { space: new Keyspace(namespaceId), tail: row.slice(TAIL_AT), header };
     const fields =
-      keyTypeFromHeader(header) === keyTypeCodes.hash ? countFieldRows(view, found) : undefined;
+      keyTypeFromHeader(header) === keyTypeCodes.hash ? countFieldsOfHash(view, found) : undefined;
     if (fields !== undefined && fields !== hashFieldCountFromHeader(header))
       yield wrongFields(found, fields);
     if (fields === 0) continue;
@@ -109,6 +111,11 @@ interface FoundKey {
 
 function countFieldRows(view: ReadView, { space, tail }: Omit<FoundKey, "header">): number {
   return countRows(view, space.fields + encodeKeyBytes(tail));
+}
+
+function countFieldsOfHash(view: ReadView, found: FoundKey): number {
+  if (!isHashWithId(found.header)) return countFieldRows(view, found);
+  return countRows(view, found.space.elements + collectionIdFromHeader(found.header));
 }
 
 function collectionFault(
@@ -167,7 +174,7 @@ function* lostFields(view: ReadView, arriving: readonly Key[]): Generator<KeyInt
     from = rangeEnd;
     if (arriving.includes(start)) continue;
     const header = view.get(space.headers + tail);
-    if (header !== undefined && keyTypeFromHeader(header) === keyTypeCodes.hash) continue;
+    if (header !== undefined && keyTypeInfoOfHeader(header).rowsBy === "name") continue;
     const fields = countFieldRows(view, { space, tail });
     yield {
       problem: `${fields} fields exist without their hash ${keyName(space, tail)}`,

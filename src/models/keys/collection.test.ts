@@ -1,3 +1,4 @@
+import { finishSteps } from "../../base/steps.ts";
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { keysFixture } from "../../../test/support/keys-fixture.ts";
@@ -41,9 +42,11 @@ test("RENAME leaves the rows of a collection alone, and COPY makes new ones", as
   const rows = elementRows(db).slice(1);
   const expiresAt = db.context().now + 1_000;
   db.run((tx, keys) => setKeyExpiry(tx, keys, { key: "a", expiresAt, condition: {} }));
-  db.run((tx, keys) => renameKey(tx, keys, { from: "a", to: long, onlyIfAbsent: false }));
+  db.run((tx, keys) =>
+    finishSteps(renameKey(tx, keys, { from: "a", to: long, onlyIfAbsent: false })),
+  );
   assert.deepEqual(elementRows(db), rows);
-  db.run((tx, keys) => copyKey(tx, keys, { from: long, to: "c", replace: false }));
+  db.run((tx, keys) => finishSteps(copyKey(tx, keys, { from: long, to: "c", replace: false })));
   db.run((tx, keys) => deleteKey(tx, keys, long));
   const copy =
     CollectionKeyHandle.read(db.shard.tip, db.context(), { key: "c", type }) ?? assert.fail();
@@ -79,7 +82,9 @@ test("a transaction that overwrites a collection spares one that was renamed sin
   add(db, "a", "x");
   const transaction = db.shard.begin();
   setString(transaction, db.context(), { key: "a", value });
-  db.run((tx, keys) => renameKey(tx, keys, { from: "a", to: "b", onlyIfAbsent: false }));
+  db.run((tx, keys) =>
+    finishSteps(renameKey(tx, keys, { from: "a", to: "b", onlyIfAbsent: false })),
+  );
   await assert.rejects(transaction.commit(), { code: "CONFLICT" });
   assert.equal(elementRows(db).length, 1);
 });

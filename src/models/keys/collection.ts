@@ -29,6 +29,7 @@ import {
   requireKeyType,
 } from "./keys.ts";
 import type { KeyOperationContext } from "./keys.ts";
+import type { SteppedTransaction } from "./hidden-collections.ts";
 
 const noBytes = Buffer.alloc(0);
 
@@ -78,16 +79,17 @@ export class CollectionKeyHandle {
   }
 
   /**
-   * Starts a new collection, first removing any existing key of that name without a notification.
+   * Starts a collection that no key refers to yet. To store it, call removeOldValue() and then
+   * save().
    */
-  static replacing(
-    tx: Transaction,
+  static hidden(
+    tx: SteppedTransaction,
     keys: KeyOperationContext,
     which: KeyAndType,
   ): CollectionKeyHandle {
-    const row = findHeaderForWrite(tx, keys, which.key);
-    if (row !== undefined) removeKey(tx, keys, { key: which.key, row });
-    return new CollectionKeyHandle(keys, which, undefined);
+    const collection = new CollectionKeyHandle(keys, which, undefined);
+    tx.hide?.(collection.prefix);
+    return collection;
   }
 
   private constructor(
@@ -110,6 +112,22 @@ export class CollectionKeyHandle {
 
   get isNew(): boolean {
     return this.#header === undefined;
+  }
+
+  /** Removes any existing key of a hidden collection's name, without a notification. */
+  removeOldValue(tx: Transaction): void {
+    const row = findHeaderForWrite(tx, this.#keys, this.key);
+    if (row !== undefined) removeKey(tx, this.#keys, { key: this.key, row });
+  }
+
+  /**
+   * Starts a hidden collection whose save() replaces the elements of this one, and keeps its
+   * expiry. The caller must clear() this collection in the same step.
+   */
+  successor(tx: SteppedTransaction): CollectionKeyHandle {
+    const next = CollectionKeyHandle.hidden(tx, this.#keys, this);
+    next.#header = this.#header;
+    return next;
   }
 
   /** Deletes all rows of the collection except its header. */

@@ -1,3 +1,4 @@
+import { finishSteps } from "../../base/steps.ts";
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { keysFixture } from "../../../test/support/keys-fixture.ts";
@@ -93,8 +94,12 @@ test("renameKey, copyKey: keep fields and expiry, and replace the target", async
     setKeyExpiry(tx, keys, { key: "from", expiresAt, condition: {} });
     setHashFields(tx, keys, { key: "to", fields: [["g", value]] });
   });
-  db.run((tx, keys) => copyKey(tx, keys, { from: "from", to: "copy", replace: false }));
-  db.run((tx, keys) => renameKey(tx, keys, { from: "from", to: "to", onlyIfAbsent: false }));
+  db.run((tx, keys) =>
+    finishSteps(copyKey(tx, keys, { from: "from", to: "copy", replace: false })),
+  );
+  db.run((tx, keys) =>
+    finishSteps(renameKey(tx, keys, { from: "from", to: "to", onlyIfAbsent: false })),
+  );
   for (const key of ["to", "copy"]) {
     assert.ok(getHashField(db.shard.tip, db.context(), { key, name: "f" }) !== undefined);
     assert.equal(getHashField(db.shard.tip, db.context(), { key, name: "g" }), undefined);

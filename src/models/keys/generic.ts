@@ -3,11 +3,14 @@
  */
 import type { Key } from "../../base/key.ts";
 import { keyAfterPrefix, encodeKeyU8 } from "../../base/key.ts";
+import { forEachInSteps } from "../../base/steps.ts";
+import type { Steps } from "../../base/steps.ts";
 import type { Random } from "../../ports/random.ts";
 import type { Transaction } from "../../shard/transaction.ts";
-import type { ReadView } from "../../store/base-tree.ts";
-import { listHashFields } from "./hashes.ts";
+import type { ReadView, Row } from "../../store/base-tree.ts";
+import { isLargeHash, listHashFields } from "./hashes.ts";
 import {
+  COLLECTION_HEADER_BYTES,
   headerBodyOffset,
   hashFieldCountFromHeader,
   expiryFromHeader,
@@ -44,6 +47,7 @@ import {
   decodeExpiryRowKey,
 } from "./rows.ts";
 import type { Keyspace } from "./rows.ts";
+import type { SteppedTransaction } from "./hidden-collections.ts";
 
 /** Returns the key's type, or undefined when it does not exist. */
 export function typeOfKey(
@@ -122,21 +126,21 @@ export function expiryOfKey(view: ReadView, keys: KeyOperationContext, key: Key)
 /**
  * Implements RENAME and RENAMENX. Returns whether the key was renamed. Throws if it does not exist.
  */
-export function renameKey(
-  tx: Transaction,
+export function* renameKey(
+  tx: SteppedTransaction,
   keys: KeyOperationContext,
   names: { readonly from: Key; readonly to: Key; readonly onlyIfAbsent: boolean },
-): boolean {
+): Steps<boolean> {
   const { from, to, onlyIfAbsent } = names;
   const row = findHeaderForWrite(tx, keys, from);
   if (row === undefined) throw new KeyCommandError(noSuchKeyMessage);
   if (from === to) return !onlyIfAbsent;
   if (onlyIfAbsent && findHeaderForWrite(tx, keys, to) !== undefined) return false;
   if (keyTypeInfoOfHeader(row).rowsBy === "name") {
-    copyTo(tx, { keys, key: from, row }, { keys, key: to });
+    yield* copyTo(tx, { keys, key: from, row }, { keys, key: to });
     removeKey(tx, keys, { key: from, row });
   } else {
-    copyHeader(tx, row, { keys, key: to });
+    copyHeader(tx, { row }, { keys, key: to });
     removeHeader(tx, keys, { key: from, row });
   }
   notifyKeyChanged(tx, keys, { event: "rename_from", key: from });
@@ -153,16 +157,16 @@ export interface CopyKeyRequest {
 }
 
 /** Implements COPY. Returns whether the key was copied. */
-export function copyKey(
-  tx: Transaction,
+export function* copyKey(
+  tx: SteppedTransaction,
   keys: KeyOperationContext,
   request: CopyKeyRequest,
-): boolean {
+): Steps<boolean> {
   const { from, to, replace, into = keys } = request;
   const row = findHeaderForWrite(tx, keys, from);
   if (row === undefined) return false;
   if (!replace && findHeaderForWrite(tx, into, to) !== undefined) return false;
-  copyTo(tx, { keys, key: from, row }, { keys: into, key: to });
+  yield* copyTo(tx, { keys, key: from, row }, { keys: into, key: to });
   notifyKeyChanged(tx, into, { event: "copy_to", key: to });
   return true;
 }
@@ -171,15 +175,15 @@ export function copyKey(
  * Implements MOVE to another namespace. Returns false if the key is missing or already exists
  * there.
  */
-export function moveKeyToNamespace(
-  tx: Transaction,
+export function* moveKeyToNamespace(
+  tx: SteppedTransaction,
   keys: KeyOperationContext,
   target: KeyInNamespace,
-): boolean {
+): Steps<boolean> {
   const { key } = target;
   const row = findHeaderForWrite(tx, keys, key);
   if (row === undefined || findHeaderForWrite(tx, target.keys, key) !== undefined) return false;
-  copyTo(tx, { keys, key, row }, target);
+  yield* copyTo(tx, { keys, key, row }, target);
   removeKey(tx, keys, { key, row });
   notifyKeyChanged(tx, keys, { event: "move_from", key });
   notifyKeyChanged(tx, target.keys, { event: "move_to", key });
@@ -392,27 +396,46 @@ interface KeyInNamespace {
 }
 
 /** Replaces a key by a copy of another, expiry included. */
-function copyTo(
-  tx: Transaction,
+function* copyTo(
+  tx: SteppedTransaction,
   from: KeyInNamespace & { readonly row: Uint8Array },
   to: KeyInNamespace,
-): void {
-  const header = copyHeader(tx, from.row, to);
-  const { rowsBy, size } = keyTypeInfoOfHeader(header);
-  if (rowsBy === "id") writeCollectionCountAndId(header, size(header), to.keys.watcher.newId());
-  const source = elementsPrefix(from.keys.space, from.key, from.row);
-  const target = elementsPrefix(to.keys.space, to.key, header);
-  if (source === undefined || target === undefined) return;
-  for (const [row, value] of tx.range(source, keyAfterPrefix(source))) {
-    tx.put(target + row.slice(source.length), value);
+): Steps<void> {
+  const { row } = from;
+  const source = elementsPrefix(from.keys.space, from.key, row);
+  if (source === undefined) return void copyHeader(tx, { row }, to);
+  const rows = () => tx.range(source, keyAfterPrefix(source));
+  const copyRow = (target: Key, [element, value]: Row): number => {
+    tx.put(target + element.slice(source.length), value);
+    return element.length + value.length;
+  };
+  const { rowsBy, size } = keyTypeInfoOfHeader(row);
+  if (rowsBy === "name" && !(tx.allowsHashIds === true && isLargeHash(rows()))) {
+    copyHeader(tx, { row }, to);
+    const fields = to.keys.space.hashFields(to.key);
+    for (const each of rows()) copyRow(fields, each);
+    return;
   }
+  const id = to.keys.watcher.newId();
+  const target = to.keys.space.elements + id;
+  tx.hide?.(target);
+  yield* forEachInSteps(rows(), (each) => copyRow(target, each));
+  const body = rowsBy === "name" ? Buffer.alloc(COLLECTION_HEADER_BYTES) : undefined;
+  writeCollectionCountAndId(copyHeader(tx, { row, body }, to), size(row), id);
 }
 
-/** Replaces a key by one with the type, expiry and body of this header; returns the new header. */
-function copyHeader(tx: Transaction, row: Uint8Array, { keys, key }: KeyInNamespace): Buffer {
+/**
+ * Replaces a key by one with the type and expiry of a header, and by default with its body. Returns
+ * the new header.
+ */
+function copyHeader(
+  tx: Transaction,
+  source: { readonly row: Uint8Array; readonly body?: Uint8Array | undefined },
+  { keys, key }: KeyInNamespace,
+): Buffer {
   const old = findHeaderForWrite(tx, keys, key);
   if (old !== undefined) removeKey(tx, keys, { key, row: old });
-  const body = row.subarray(headerBodyOffset(row));
+  const { row, body = row.subarray(headerBodyOffset(row)) } = source;
   const header = putHeaderReturningRow(tx, keys, {
     key,
     type: keyTypeFromHeader(row),

@@ -7,10 +7,18 @@ import { isInt64 } from "../../base/bigints.ts";
 import type { Key } from "../../base/key.ts";
 import { keyAfterPrefix } from "../../base/key.ts";
 import { must } from "../../base/assert.ts";
+import { forEachInSteps, StepMeter } from "../../base/steps.ts";
+import type { Steps } from "../../base/steps.ts";
 import type { RowPrecondition, Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import { rowExistsEvenIfCorrupt } from "./damaged-key.ts";
-import { hashFieldCountFromHeader, keyTypeCodes } from "./header.ts";
+import {
+  collectionIdFromHeader,
+  hashFieldCountFromHeader,
+  headerBodyOffset,
+  isHashWithId,
+  keyTypeCodes,
+} from "./header.ts";
 import {
   KeyCommandError,
   hashNotFloatMessage,
@@ -31,8 +39,11 @@ import { parseLongDouble, formatLongDoubleSum } from "./long-double.ts";
 import type { LongDouble } from "./long-double.ts";
 import { formatInt64Ascii, parseInt64 } from "./numbers.ts";
 import { needsNameShortening, shortenLongName } from "./rows.ts";
+import type { CollectionKeyHandle } from "./collection.ts";
 
 const LONG = 0x80;
+const SMALL_HASH_FIELDS_MAX = 4096;
+const SMALL_HASH_BYTES_MAX = 2 * 1024 * 1024;
 
 /**
  * Setting a field conflicts only if the field's existence changes, because that affects the field
@@ -52,7 +63,7 @@ export function getHashField(
 ): Buffer | undefined {
   const header = hashHeader(view, keys, key);
   if (header === undefined) return undefined;
-  const row = view.get(keys.space.hashFields(key) + shortenLongName(name));
+  const row = view.get(fieldsPrefix(keys, key, header) + shortenLongName(name));
   return row === undefined ? undefined : fieldValue(row);
 }
 
@@ -62,8 +73,9 @@ export function getHashFields(
   keys: KeyOperationContext,
   { key, names }: { readonly key: Key; readonly names: readonly Key[] },
 ): (Buffer | undefined)[] {
-  if (hashHeader(view, keys, key) === undefined) return names.map(() => undefined);
-  const prefix = keys.space.hashFields(key);
+  const header = hashHeader(view, keys, key);
+  if (header === undefined) return names.map(() => undefined);
+  const prefix = fieldsPrefix(keys, key, header);
   return names.map((name) => {
     const row = view.get(prefix + shortenLongName(name));
     return row === undefined ? undefined : fieldValue(row);
@@ -77,8 +89,9 @@ export function listHashFields(
   page: { readonly key: Key; readonly after?: Key; readonly limit?: number },
 ): HashField[] {
   const { key, after, limit = Number.POSITIVE_INFINITY } = page;
-  if (hashHeader(view, keys, key) === undefined) return [];
-  const prefix = keys.space.hashFields(key);
+  const header = hashHeader(view, keys, key);
+  if (header === undefined) return [];
+  const prefix = fieldsPrefix(keys, key, header);
   const start = after === undefined ? prefix : `${prefix}${shortenLongName(after)}\x00`;
   const fields: HashField[] = [];
   for (const [row, value] of view.range(start, keyAfterPrefix(prefix))) {
@@ -86,6 +99,48 @@ export function listHashFields(
     fields.push([fieldName(row.slice(prefix.length), value), fieldValue(value)]);
   }
   return fields;
+}
+
+/** Returns all fields. */
+export function* readHashFields(
+  view: ReadView,
+  keys: KeyOperationContext,
+  key: Key,
+): Steps<HashField[]> {
+  const header = hashHeader(view, keys, key);
+  if (header === undefined) return [];
+  const prefix = fieldsPrefix(keys, key, header);
+  const fields: HashField[] = [];
+  const meter = new StepMeter();
+  for (const [row, value] of view.range(prefix, keyAfterPrefix(prefix))) {
+    fields.push([fieldName(row.slice(prefix.length), value), fieldValue(value)]);
+    if (meter.add(value.length)) yield;
+  }
+  return fields;
+}
+
+/** Stores the distinct fields of a new hash with an id. The caller stores the header. */
+export function* fillHash(
+  tx: Transaction,
+  hash: CollectionKeyHandle,
+  fields: readonly HashField[],
+): Steps<void> {
+  yield* forEachInSteps(fields, ([name, value]) => {
+    putField(tx, hash.prefix + shortenLongName(name), { name, value });
+    return name.length + value.length;
+  });
+  hash.count = fields.length;
+}
+
+/** Whether a hash is worth an id, so that it can be written in several operations. */
+export function isLargeHash(fields: Iterable<readonly [Key, Uint8Array]>): boolean {
+  let count = 0;
+  let bytes = 0;
+  for (const [name, value] of fields) {
+    bytes += name.length + value.length;
+    if (++count > SMALL_HASH_FIELDS_MAX || bytes > SMALL_HASH_BYTES_MAX) return true;
+  }
+  return false;
 }
 
 /** Implements HLEN. */
@@ -102,7 +157,7 @@ export function setHashFields(
 ): number {
   const before = findHeaderWithConflictScope(tx, keys, { key, restsOn: "type" });
   requireKeyType(before, keyTypeCodes.hash);
-  const prefix = keys.space.hashFields(key);
+  const prefix = fieldsPrefix(keys, key, before);
   // For a new hash, detect repeated field names with a set, because there are no stored rows to
   // look up.
   const names = before === undefined && tx.assume === undefined ? new Set<Key>() : undefined;
@@ -115,7 +170,8 @@ export function setHashFields(
     if (isNew) added++;
     putField(tx, row, { name, value });
   }
-  if (before === undefined || tx.assume === undefined) putCount(tx, keys, { key, before, added });
+  if (before === undefined || tx.assume === undefined || isHashWithId(before))
+    putCount(tx, keys, { key, before, added });
   else if (added > 0) tx.modify(keys.space.header(key), (header) => withFields(header, added));
   notifyKeyChanged(tx, keys, { event: "hset", key });
   return added;
@@ -127,8 +183,8 @@ export function setHashFieldIfAbsent(
   keys: KeyOperationContext,
   { key, name, value }: { readonly key: Key; readonly name: Key; readonly value: Uint8Array },
 ): boolean {
-  hashForWrite(tx, keys, key);
-  if (tx.get(keys.space.hashFields(key) + shortenLongName(name)) !== undefined) return false;
+  const header = hashForWrite(tx, keys, key);
+  if (tx.get(fieldsPrefix(keys, key, header) + shortenLongName(name)) !== undefined) return false;
   setHashFields(tx, keys, { key, fields: [[name, value]] });
   return true;
 }
@@ -143,7 +199,7 @@ export function deleteHashFields(
 ): number {
   const before = hashForWrite(tx, keys, key);
   if (before === undefined) return 0;
-  const prefix = keys.space.hashFields(key);
+  const prefix = fieldsPrefix(keys, key, before);
   let removed = 0;
   for (const name of names) {
     const row = prefix + shortenLongName(name);
@@ -199,7 +255,7 @@ function fieldForWrite(
   { key, name }: { readonly key: Key; readonly name: Key },
 ): FoundField {
   const header = hashForWrite(tx, keys, key);
-  const row = keys.space.hashFields(key) + shortenLongName(name);
+  const row = fieldsPrefix(keys, key, header) + shortenLongName(name);
   const stored = header && tx.get(row);
   return { key, name, header, row, value: stored && fieldValue(stored) };
 }
@@ -214,6 +270,15 @@ function storeIncrement(
   putField(tx, row, { name, value });
   putCount(tx, keys, { key, before: header, added: field.value === undefined ? 1 : 0 });
   notifyKeyChanged(tx, keys, { event, key });
+}
+
+function fieldsPrefix(
+  { space }: KeyOperationContext,
+  key: Key,
+  header: Uint8Array | undefined,
+): Key {
+  const hasId = header !== undefined && isHashWithId(header);
+  return hasId ? space.elements + collectionIdFromHeader(header) : space.hashFields(key);
 }
 
 function hashHeader(view: ReadView, keys: KeyOperationContext, key: Key): Uint8Array | undefined {
@@ -232,13 +297,18 @@ function hashForWrite(
   return row;
 }
 
-/** Writes the header when the count changed. */
+/**
+ * Writes the header when the count changed. A hash with an id always writes it, because its field
+ * rows do not name the key for WATCH and locks.
+ */
 function putCount(
   tx: Transaction,
   keys: KeyOperationContext,
   change: { readonly key: Key; readonly before: Uint8Array | undefined; readonly added: number },
 ): void {
   const { key, before, added } = change;
+  if (before !== undefined && isHashWithId(before))
+    return tx.put(keys.space.header(key), withFields(before, added));
   if (before !== undefined && added === 0) return;
   const count = (before === undefined ? 0 : hashFieldCountFromHeader(before)) + added;
   const header = { key, type: keyTypeCodes.hash, expiry: "keep", before, bodyBytes: 4 } as const;
@@ -252,7 +322,7 @@ function putCount(
  */
 function withFields(header: Uint8Array | undefined, added: number): Buffer {
   const copy = Buffer.from(must(header, "A hash that gets more fields is there"));
-  copy.writeUInt32LE(hashFieldCountFromHeader(copy) + added, copy.length - 4);
+  copy.writeUInt32LE(hashFieldCountFromHeader(copy) + added, headerBodyOffset(copy));
   return copy;
 }
 

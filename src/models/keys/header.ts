@@ -11,6 +11,8 @@ export type KeyTypeName = keyof typeof keyTypeCodes;
 export type KeyType = (typeof keyTypeCodes)[KeyTypeName];
 
 const LONG = 0x80;
+const HASH_WITH_ID = 0x40;
+const FIELD_COUNT_BYTES = 4;
 const FIXED_BYTES = 7;
 const COUNT_BYTES = 6;
 export const COLLECTION_ID_BYTES = 12;
@@ -19,7 +21,15 @@ export const COLLECTION_HEADER_BYTES = COUNT_BYTES + COLLECTION_ID_BYTES;
 
 /** Returns the key's type from its header. */
 export function keyTypeFromHeader(row: Uint8Array): KeyType {
-  return ((row[0] as number) & ~LONG) as KeyType;
+  return ((row[0] as number) & ~(LONG | HASH_WITH_ID)) as KeyType;
+}
+
+/**
+ * Whether the key is a hash whose fields are stored under an id, like the elements of a collection.
+ * A large hash gets an id when it is copied, because rows under a name cannot be built unseen.
+ */
+export function isHashWithId(row: Uint8Array): boolean {
+  return ((row[0] as number) & HASH_WITH_ID) !== 0;
 }
 
 /** Returns the key's expiry in Unix ms, or 0 if it has none. */
@@ -89,6 +99,7 @@ export function headerSize(key: Key, bodyBytes: number): number {
 
 /**
  * Writes the type, expiry (Unix ms, or 0 for none) and any long name. Returns the body's offset.
+ * `into` must be the whole row, because its size shows whether a hash has an id.
  */
 export function writeCommonHeaderFields(
   into: Buffer,
@@ -96,7 +107,8 @@ export function writeCommonHeaderFields(
   expiry: number,
 ): number {
   const long = needsNameShortening(key);
-  into[0] = long ? type | LONG : type;
+  const hasId = type === keyTypeCodes.hash && into.length > headerSize(key, FIELD_COUNT_BYTES);
+  into[0] = type | (long ? LONG : 0) | (hasId ? HASH_WITH_ID : 0);
   into.writeUIntLE(expiry, 1, 6);
   if (!long) return FIXED_BYTES;
   into.writeUInt32LE(key.length, FIXED_BYTES);

@@ -9,6 +9,7 @@ import {
   elementCountFromHeader,
   collectionIdFromHeader,
   hashFieldCountFromHeader,
+  isHashWithId,
   keyTypeFromHeader,
   keyTypeCodes,
 } from "./header.ts";
@@ -82,6 +83,8 @@ const table: { readonly [Name in KeyTypeName]: KeyTypeInfo & { readonly name: Na
   },
 };
 
+const hashWithId: KeyTypeInfo = { ...table.hash, rowsBy: "id" };
+
 export const keyTypeNames = Object.values(table).map(({ name }) => name);
 
 const byNumber: KeyTypeInfo[] = [];
@@ -98,7 +101,8 @@ export function keyTypeInfo(type: number): KeyTypeInfo {
 }
 
 export function keyTypeInfoOfHeader(header: Uint8Array): KeyTypeInfo {
-  return keyTypeInfo(keyTypeFromHeader(header));
+  const info = keyTypeInfo(keyTypeFromHeader(header));
+  return info === table.hash && isHashWithId(header) ? hashWithId : info;
 }
 
 /**

@@ -9,6 +9,7 @@ import fc from "fast-check";
 import { keysFixture } from "../../../test/support/keys-fixture.ts";
 import type { KeysFixture } from "../../../test/support/keys-fixture.ts";
 import { encodeKeyBytes } from "../../base/key.ts";
+import { finishSteps } from "../../base/steps.ts";
 import {
   copyKey,
   deleteKey,
@@ -102,7 +103,9 @@ class Pair {
     if (known === undefined) return;
     this.#model.delete(from);
     this.#model.set(to, known);
-    this.real.run((tx, keys) => renameKey(tx, keys, { from, to, onlyIfAbsent: false }));
+    this.real.run((tx, keys) =>
+      finishSteps(renameKey(tx, keys, { from, to, onlyIfAbsent: false })),
+    );
   }
 
   copy(from: string, to: string): void {
@@ -111,7 +114,7 @@ class Pair {
     const { content, expiry } = known;
     const copied = typeof content === "string" ? content : new Map(content);
     this.#model.set(to, { content: copied, expiry });
-    this.real.run((tx, keys) => copyKey(tx, keys, { from, to, replace: true }));
+    this.real.run((tx, keys) => finishSteps(copyKey(tx, keys, { from, to, replace: true })));
   }
 
   flush(): void {

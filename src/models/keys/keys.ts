@@ -14,6 +14,7 @@ import { resetDamagedKey } from "./damaged-key.ts";
 import {
   expiryFromHeader,
   headerSize,
+  isHashWithId,
   keyTypeFromHeader,
   writeCommonHeaderFields,
 } from "./header.ts";
@@ -163,6 +164,8 @@ export function findHeaderWithConflictScope(
   }
   const row = found;
   const isFound = row !== undefined && isLive(row, keys.now);
+  // Every change of a hash with an id writes its header, as for a collection.
+  if (isFound && restsOn === "type" && isHashWithId(row)) restsOn = "key";
   if (isFound && restsOn === "type") {
     tx.assume?.(header, typeStays(keyTypeFromHeader(row), keys.now));
   } else if (restsOn === "nothing" || (row !== undefined && !(isFound && restsOn === "key"))) {
@@ -190,7 +193,11 @@ function stays(wasThere: boolean, now: number): RowPrecondition["holds"] {
 
 function typeStays(type: KeyType, now: number): RowPrecondition {
   return {
-    holds: (row) => row !== undefined && isLive(row, now) && keyTypeFromHeader(row) === type,
+    holds: (row) =>
+      row !== undefined &&
+      isLive(row, now) &&
+      keyTypeFromHeader(row) === type &&
+      !isHashWithId(row),
     // No rows need adjusting at commit. The empty callback still signals that a write depends on
     // the header.
     correct: () => {},

@@ -11,6 +11,11 @@ import type { Random } from "../../ports/random.ts";
 import { ResultSizeLimiter } from "./result-limit.ts";
 
 export const LONG_MEMBER_BYTES_MIN = 1800;
+/** Up to this many members are always removed one by one. */
+export const FEW_MEMBERS_MAX = 1_000;
+/** The most that one operation spends on deleting rows, if a write can take several operations. */
+const DELETIONS_BYTES_MAX = 24 * 1024 * 1024;
+const DELETION_OVERHEAD_BYTES = 64;
 /** Drawing one random member costs about as much as reading this many members in order. */
 const DRAW_ROWS = 32;
 
@@ -27,6 +32,17 @@ export function encodeMemberRowValue(member: Key): Uint8Array {
 
 export function decodeMember(tail: Key, value: Uint8Array): Key {
   return value.length === 0 ? tail : keyFromBytes(value);
+}
+
+/** Tells when one operation cannot delete the members, so that the others must be copied instead. */
+export class DeletionBudget {
+  #bytes = 0;
+
+  /** Counts a member, and returns whether all members so far fit. */
+  add(member: Key): boolean {
+    this.#bytes += Math.min(member.length, LONG_MEMBER_BYTES_MIN) + DELETION_OVERHEAD_BYTES;
+    return this.#bytes <= DELETIONS_BYTES_MAX;
+  }
 }
 
 export interface RandomSampleSource<T> {

@@ -4,6 +4,7 @@
  *   count    reset to zero; `findKeyIntegrityFaults()` then recounts the keys
  *   header   for a hash, rebuilt from its field rows and its expiry row; other types are lost
  *   expiry   recreated, since its value is always empty
+ *   hidden   likewise
  */
 import type { Key } from "../../base/key.ts";
 import { keyAfterPrefix, encodeKeyBytes, readKeyU32 } from "../../base/key.ts";
@@ -18,6 +19,7 @@ const FIELD_COUNT_BYTES = 4;
 export function rebuildKeyspaceRow(view: ReadView, row: Key): Uint8Array | undefined {
   if (row.startsWith(rowPrefixByKind.count)) return Buffer.alloc(COUNT_BYTES);
   if (row.startsWith(rowPrefixByKind.expiry)) return Buffer.alloc(0);
+  if (row.startsWith(rowPrefixByKind.hidden)) return Buffer.alloc(0);
   return row.startsWith(rowPrefixByKind.header) ? rebuildHeader(view, row) : undefined;
 }
 

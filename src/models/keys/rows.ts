@@ -8,12 +8,14 @@
  *   2  field    namespace u32, key (escaped, ended), field   one field of a hash
  *   3  expiry   expiry u48, namespace u32, key               empty; an index for background expiry
  *   4  element  namespace u32, id, type-specific suffix      see collection.ts
+ *   5  hidden   namespace u32, id                            empty; see hidden-collections.ts
  *
- *   header   0   1   type (header.ts); bit 7: the key is long
+ *   header   0   1   type (header.ts); bit 7: the key is long; bit 6: a hash with an id
  *            1   6   expiry, Unix ms; 0 = none
  *            7       long key only: u32 length, key
  *            …       string: its bytes; hash: u32 count of fields;
- *                    collection: u48 count of elements, id of 12 bytes, the state of its type
+ *                    collection, or hash with an id: u48 count of elements, id of 12 bytes,
+ *                    the state of its type
  *   field    0   1   bit 7: the field's name is long
  *            1       long name only: u32 length, name
  *            …       value
@@ -43,6 +45,7 @@ export const fieldRowPrefix: Key = kind(2);
 export const expiryPrefix: Key = kind(3);
 export const expiryPrefixEnd: Key = kind(4);
 export const elementRowPrefix: Key = kind(4);
+export const hiddenMarkerPrefix: Key = kind(5);
 /** The row key prefix of each kind of row. */
 export const rowPrefixByKind = {
   count: keyCountPrefix,
@@ -50,6 +53,7 @@ export const rowPrefixByKind = {
   field: fieldRowPrefix,
   expiry: expiryPrefix,
   element: elementRowPrefix,
+  hidden: hiddenMarkerPrefix,
 } as const;
 /** The prefix of all rows of the keys model. */
 export const keysModelPrefix: Key = "K";

@@ -2,7 +2,8 @@
 import { must } from "../../base/assert.ts";
 import { keyFromBytes, keyToBytes } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
-import type { Transaction } from "../../shard/transaction.ts";
+import { forEachInSteps, sortInSteps, StepMeter } from "../../base/steps.ts";
+import type { Steps } from "../../base/steps.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import { CollectionKeyHandle } from "./collection.ts";
 import { deleteKey } from "./generic.ts";
@@ -18,6 +19,8 @@ import { parseScore } from "./sorted/scores.ts";
 import { fullSortKeyRange } from "./sorted/sorted-set.ts";
 import { readSortedSet } from "./sorted/sorted-sets.ts";
 import { getStrings } from "./strings.ts";
+import type { SteppedTransaction } from "./hidden-collections.ts";
+import { fillList } from "./lists/lists.ts";
 
 /** In a pattern, the element replaces the first `*`, and `->field` names a field of a hash. */
 export interface SortRequest {
@@ -37,27 +40,30 @@ export interface SortRequest {
 
 type Found = Key | undefined;
 
-export function sortElements(
+export function* sortElements(
   view: ReadView,
   keys: KeyOperationContext,
   request: SortRequest,
-): Found[] {
+): Steps<Found[]> {
   const { by = "#", offset, count, get } = request;
   const isSorted = request.by?.includes("*") ?? true;
-  const elements = elementsOf(view, keys, request);
-  const ordered = isSorted ? sorted(elements, lookup(view, keys, by), request) : elements;
+  const elements = yield* elementsOf(view, keys, request);
+  const ordered = isSorted ? yield* sorted(elements, lookup(view, keys, by), request) : elements;
   const getters = (get.length === 0 ? ["#"] : get).map((each) => lookup(view, keys, each));
   const results: Found[] = [];
   const limit: ResultSizeLimiter = new ResultSizeLimiter();
+  const meter = new StepMeter();
   let skipped = 0;
   let taken = 0;
   for (const element of ordered) {
+    if (meter.add(element.length)) yield;
     if (skipped++ < offset) continue;
     if (taken++ === count) break;
     for (const getter of getters) {
       const value = getter(element);
       limit.add(value?.length ?? 0);
       results.push(value);
+      if (meter.add(value?.length ?? 0)) yield;
     }
   }
   return results;
@@ -66,66 +72,76 @@ export function sortElements(
 /**
  * Implements SORT … STORE, which replaces `key` with a list of the results. Returns their number.
  */
-export function sortAndStore(
-  tx: Transaction,
+export function* sortAndStore(
+  tx: SteppedTransaction,
   keys: KeyOperationContext,
   { request, key }: { readonly request: SortRequest; readonly key: Key },
-): number {
-  const values = sortElements(tx, keys, request).map((value) => keyToBytes(value ?? ""));
+): Steps<number> {
+  const values = yield* sortElements(tx, keys, request);
   if (values.length === 0) deleteKey(tx, keys, key);
   else {
-    const list = new List(
+    const collection = CollectionKeyHandle.hidden(tx, keys, { key, type: keyTypeCodes.list });
+    const list = new List(tx, collection);
+    yield* fillList(
       tx,
-      CollectionKeyHandle.replacing(tx, keys, { key, type: keyTypeCodes.list }),
+      list,
+      mapLazily(values, (value) => keyToBytes(value ?? "")),
     );
-    list.insert(tx, 0, values);
+    collection.removeOldValue(tx);
     list.save(tx, "sortstore");
   }
   return values.length;
 }
 
-/** Yields the key's elements in the order that SORT returns them when BY disables sorting. */
+/** Returns the key's elements in the order that SORT returns them when BY disables sorting. */
 function* elementsOf(
   view: ReadView,
   keys: KeyOperationContext,
   request: SortRequest,
-): Generator<Key> {
+): Steps<Iterable<Key>> {
   const { key, isDescending: reverse } = request;
   const header = findLiveKeyHeader(view, keys, key);
   const type = header && keyTypeFromHeader(header);
   if (type === keyTypeCodes.set) {
-    const members = collectMembersWithinLimit(must(readSet(view, keys, key)).members());
-    if (request.ordersSets) members.sort((a, b) => (reverse ? compare(b, a) : compare(a, b)));
-    yield* members;
-  } else if (type === keyTypeCodes.zset) {
+    const members = yield* collectMembersWithinLimit(must(readSet(view, keys, key)).members());
+    if (!request.ordersSets) return members;
+    return yield* sortInSteps(members, (a, b) => (reverse ? compare(b, a) : compare(a, b)));
+  }
+  if (type === keyTypeCodes.zset) {
     const set = must(readSortedSet(view, keys, key));
     const all = { places: fullSortKeyRange, reverse, skip: 0, limit: set.size };
-    for (const { member } of set.read(all)) yield member;
-  } else {
-    const list = CollectionKeyHandle.read(view, keys, { key, type: keyTypeCodes.list });
-    const values = list && new List(view, list).values({ from: 0, to: list.count }, reverse);
-    for (const value of values ?? []) yield keyFromBytes(value);
+    return mapLazily(set.read(all), ({ member }) => member);
   }
+  const list = CollectionKeyHandle.read(view, keys, { key, type: keyTypeCodes.list });
+  const values = list && new List(view, list).values({ from: 0, to: list.count }, reverse);
+  return mapLazily(values ?? [], keyFromBytes);
 }
 
-function sorted(
+function* sorted(
   elements: Iterable<Key>,
   weigh: (element: Key) => Found,
   { isAlphabetic, isDescending }: SortRequest,
-): Key[] {
+): Steps<Iterable<Key>> {
   const limit = new ResultSizeLimiter();
-  const items = Array.from(elements, (element) => {
+  const items: { readonly element: Key; readonly number: number; readonly text: Key }[] = [];
+  yield* forEachInSteps(elements, (element) => {
     const weight = weigh(element);
-    limit.add(element.length + (weight?.length ?? 0));
-    if (!isAlphabetic) return { element, number: numberOf(weight ?? ""), text: "" };
+    const bytes = element.length + (weight?.length ?? 0);
+    limit.add(bytes);
+    if (!isAlphabetic) items.push({ element, number: numberOf(weight ?? ""), text: "" });
     // A missing weight comes before an empty one.
-    return { element, number: weight === undefined ? 0 : 1, text: weight ?? "" };
+    else items.push({ element, number: weight === undefined ? 0 : 1, text: weight ?? "" });
+    return bytes;
   });
-  items.sort((a, b) => {
+  const ordered = yield* sortInSteps(items, (a, b) => {
     return a.number - b.number || compare(a.text, b.text) || compare(a.element, b.element);
   });
-  if (isDescending) items.reverse();
-  return items.map(({ element }) => element);
+  if (isDescending) ordered.reverse();
+  return mapLazily(ordered, ({ element }) => element);
+}
+
+function* mapLazily<T, U>(items: Iterable<T>, convert: (item: T) => U): Generator<U> {
+  for (const item of items) yield convert(item);
 }
 
 function compare(a: Key, b: Key): number {

@@ -24,6 +24,7 @@ import { runCommand } from "./run-command.ts";
 import { checkSubcommand, resolveSubcommand } from "./subcommands.ts";
 import { abortOnFatalError } from "./transaction-failure.ts";
 import { runWriteCommands } from "./workflows/workflow-command-names.ts";
+import { waitForSlicedWrites } from "./sliced-commands.ts";
 
 /** A parsed request. `spec` is undefined if the command is unknown. */
 export interface RespRequest {
@@ -97,6 +98,8 @@ function queueOrRun(
   request.counts = client.counts;
   const command = request as CommandWithStats;
   if (client.queue?.take(command, reply) === true) return undefined;
+  const ready = waitForSlicedWrites(client, command);
+  if (ready !== undefined) return queueOrRunWhenReady(client, { request, ready }, reply);
   const {
     router,
     server: { staleReads },

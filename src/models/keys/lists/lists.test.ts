@@ -1,3 +1,4 @@
+import { finishSteps } from "../../../base/steps.ts";
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { keysFixture } from "../../../../test/support/keys-fixture.ts";
@@ -57,7 +58,7 @@ for (const seed of seeds(1, 1)) {
           const popped = side === 0 ? model.splice(0, count) : model.splice(-count).toReversed();
           assert.deepEqual(numbers(popElements(tx, at, { key, end, count })), popped);
         }
-        const found = getElements(tx, at, { key, start: index, stop: index + 19 });
+        const found = finishSteps(getElements(tx, at, { key, start: index, stop: index + 19 }));
         assert.deepEqual(numbers(found), model.slice(index, index + 20));
       });
     }

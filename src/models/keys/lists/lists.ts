@@ -1,12 +1,14 @@
 /** The operations on lists, as in Redis 7. A negative index counts from the right end. */
 import type { Key } from "../../../base/key.ts";
+import { StepMeter } from "../../../base/steps.ts";
+import type { Steps } from "../../../base/steps.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import { CollectionKeyHandle } from "../collection.ts";
 import { keyTypeCodes } from "../header.ts";
 import { KeyCommandError, noSuchKeyMessage } from "../key-error.ts";
 import type { KeyOperationContext } from "../keys.ts";
-import { ResultSizeLimiter } from "../result-limit.ts";
+import { collectInSteps, ResultSizeLimiter } from "../result-limit.ts";
 import { List } from "./list.ts";
 import type { ListIndexRange } from "./list-run-tree.ts";
 
@@ -54,9 +56,9 @@ export function getElements(
   view: ReadView,
   keys: KeyOperationContext,
   range: ListRange,
-): Uint8Array[] {
+): Steps<Uint8Array[]> {
   const list = readList(view, keys, range.key);
-  return list === undefined ? [] : collect(list, spanIn(list, range), false);
+  return collectInSteps(list?.values(spanIn(list, range), false) ?? [], (value) => value.length);
 }
 
 export interface ListSearchRequest {
@@ -220,6 +222,19 @@ export function trimList(tx: Transaction, keys: KeyOperationContext, range: List
   list.remove(tx, { from: to, to: list.length });
   list.remove(tx, { from: 0, to: from });
   list.save(tx, "ltrim");
+}
+
+/** Stores the elements of a new list. The caller saves it. */
+export function* fillList(tx: Transaction, list: List, values: Iterable<Uint8Array>): Steps<void> {
+  const meter = new StepMeter();
+  const batch: Uint8Array[] = [];
+  for (const value of values) {
+    batch.push(value);
+    if (!meter.add(value.length)) continue;
+    list.insert(tx, list.length, batch.splice(0));
+    yield;
+  }
+  if (batch.length > 0) list.insert(tx, list.length, batch);
 }
 
 export function readList(view: ReadView, keys: KeyOperationContext, key: Key): List | undefined {

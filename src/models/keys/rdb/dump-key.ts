@@ -4,6 +4,8 @@
  */
 import { must } from "../../../base/assert.ts";
 import type { Key } from "../../../base/key.ts";
+import { StepMeter } from "../../../base/steps.ts";
+import type { Steps } from "../../../base/steps.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import { CollectionKeyHandle } from "../collection.ts";
 import { listHashFields } from "../hashes.ts";
@@ -15,7 +17,7 @@ import { List } from "../lists/list.ts";
 import { readSet } from "../sets/sets.ts";
 import { readSortedSet } from "../sorted/sorted-sets.ts";
 import { Stream } from "../streams/stream.ts";
-import { appendDumpFooter } from "./payload-footer.ts";
+import { appendDumpFooterInSteps } from "./payload-footer.ts";
 import { RdbOutput } from "./rdb-output.ts";
 import { rdbTypes } from "./value-elements.ts";
 import { writeRdbStreamValue } from "./write-stream.ts";
@@ -29,30 +31,45 @@ const STREAM_VERSION = 10;
 /** The number of hash fields read at a time. It is small because each field may have megabytes. */
 const PAGE_FIELDS = 16;
 
-export function dumpKey(view: ReadView, keys: KeyOperationContext, key: Key): Buffer | undefined {
+export function* dumpKey(
+  view: ReadView,
+  keys: KeyOperationContext,
+  key: Key,
+): Steps<Buffer | undefined> {
   const header = readHeaderAndRecordHit(view, keys, key);
   if (header === undefined) return undefined;
   const { name, size } = keyTypeInfoOfHeader(header);
   const out = new RdbOutput().raw([rdbTypes[name]]);
   if (name === "stream") writeRdbStreamValue(out, must(Stream.read(view, keys, key)));
   else out.length(size(header));
+  const meter = new StepMeter();
   if (name === "string") out.raw(stringValueFromHeader(header));
   else if (name === "hash") {
-    for (const [field, value] of allFields(view, keys, key)) out.text(field).text(value);
+    for (const [field, value] of allFields(view, keys, key)) {
+      out.text(field).text(value);
+      if (meter.add(value.length)) yield;
+    }
   } else if (name === "list") {
     const list = new List(
       view,
       must(CollectionKeyHandle.read(view, keys, { key, type: keyTypeCodes.list })),
     );
-    for (const value of list.values({ from: 0, to: list.length }, false)) out.text(value);
+    for (const value of list.values({ from: 0, to: list.length }, false)) {
+      out.text(value);
+      if (meter.add(value.length)) yield;
+    }
   } else if (name === "set") {
-    for (const member of must(readSet(view, keys, key)).members()) out.text(member);
+    for (const member of must(readSet(view, keys, key)).members()) {
+      out.text(member);
+      if (meter.add(member.length)) yield;
+    }
   } else if (name === "zset") {
     for (const { member, score } of must(readSortedSet(view, keys, key)).all()) {
       out.text(member).reserve(8).writeDoubleLE(score);
+      if (meter.add(member.length)) yield;
     }
   }
-  return appendDumpFooter(out, name === "stream" ? STREAM_VERSION : VERSION);
+  return yield* appendDumpFooterInSteps(out, name === "stream" ? STREAM_VERSION : VERSION);
 }
 
 function* allFields(view: ReadView, keys: KeyOperationContext, key: Key) {

@@ -1,8 +1,9 @@
 /** RESTORE: creates a key from a payload of DUMP, element by element. */
 import { must } from "../../../base/assert.ts";
 import { isCronosError } from "../../../base/errors.ts";
-import { keyFromBytes } from "../../../base/key.ts";
+import { keyFromBytes, keyToBytes } from "../../../base/key.ts";
 import type { Key } from "../../../base/key.ts";
+import type { Steps } from "../../../base/steps.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import { CollectionKeyHandle } from "../collection.ts";
 import { setHashFields } from "../hashes.ts";
@@ -17,13 +18,15 @@ import { SortedSet } from "../sorted/sorted-set.ts";
 import { ConsumerGroup } from "../streams/consumer-group.ts";
 import { Stream } from "../streams/stream.ts";
 import { setString } from "../strings.ts";
-import { verifyAndStripDumpFooter } from "./payload-footer.ts";
+import { verifyAndStripDumpFooter, verifyAndStripDumpFooterInSteps } from "./payload-footer.ts";
 import { invalidDumpError, RdbInput } from "./rdb-input.ts";
 import { runRdbParserOnBuffer, valueReadersByRdbType } from "./read-value.ts";
 import type { RdbStreamElement, RdbValueElement } from "./value-elements.ts";
+import type { SteppedTransaction } from "../hidden-collections.ts";
+import { decodeInSteps, storeAsHiddenCollection } from "./restore-collection.ts";
 
 /**
- * The limit on a payload's decompressed size. One operation could not write more than this anyway.
+ * The limit on the decompressed size of a payload's compressed strings.
  */
 const UNPACKED_BYTES_MAX = 32 * 1024 * 1024;
 const BATCH_FIELDS = 1000;
@@ -37,22 +40,27 @@ export interface RestoreRequest {
   readonly replace: boolean;
 }
 
-export function restoreKey(
-  tx: Transaction,
+export function* restoreKey(
+  tx: SteppedTransaction,
   keys: KeyOperationContext,
   restore: RestoreRequest,
-): void {
+): Steps<void> {
   const { key, payload, expiry } = restore;
   const old = findHeaderForWrite(tx, keys, key);
-  if (old !== undefined) {
-    if (!restore.replace) throw new KeyCommandError("BUSYKEY Target key name already exists.");
-    removeKey(tx, keys, { key, row: old });
-  }
+  if (old !== undefined && !restore.replace)
+    throw new KeyCommandError("BUSYKEY Target key name already exists.");
   const quiet = { space: keys.space, now: keys.now, watcher: withoutNotifications(keys.watcher) };
-  const builder = new RestoredKeyBuilder(tx, quiet, key);
   try {
-    for (const part of decodeDumpPayload(payload)) builder.add(part);
-    builder.finish();
+    const body = yield* verifyAndStripDumpFooterInSteps(payload);
+    const parts = yield* decodeInSteps(decodeDumpBody(body));
+    if (!(yield* storeAsHiddenCollection(tx, quiet, { key, parts }))) {
+      if (old !== undefined) removeKey(tx, keys, { key, row: old });
+      const builder = new RestoredKeyBuilder(tx, quiet, key);
+      for (const part of parts.others) builder.add(part);
+      for (const [name, value] of parts.fields)
+        builder.add({ kind: "hash", name: keyToBytes(name), value });
+      builder.finish();
+    }
   } catch (error) {
     throw isCronosError(error, "INVALID_ARGUMENT") ? new KeyCommandError(badData) : error;
   }
@@ -68,8 +76,11 @@ export function restoreKey(
 }
 
 export function decodeDumpPayload(payload: Buffer): Iterable<RdbValueElement> {
-  const body = verifyAndStripDumpFooter(payload);
-  const type = payload.readUInt8();
+  return decodeDumpBody(verifyAndStripDumpFooter(payload));
+}
+
+function decodeDumpBody(body: Buffer): Iterable<RdbValueElement> {
+  const type = body[0] ?? 0;
   const read = valueReadersByRdbType[type];
   if (read === undefined)
     throw new KeyCommandError(`${badData}: RDB type ${type} is not supported`);

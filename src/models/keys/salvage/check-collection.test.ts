@@ -4,6 +4,7 @@ import { keysFixture } from "../../../../test/support/keys-fixture.ts";
 import type { KeysFixture } from "../../../../test/support/keys-fixture.ts";
 import { must } from "../../../base/assert.ts";
 import { keyAfterPrefix } from "../../../base/key.ts";
+import { finishSteps } from "../../../base/steps.ts";
 import { findKeyIntegrityFaults } from "../check-keys.ts";
 import { setKeyExpiry, expiryOfKey } from "../generic.ts";
 import { elementsPrefix } from "../key-types.ts";
@@ -48,7 +49,7 @@ async function filled(type: keyof typeof contents): Promise<KeysFixture & { pref
 }
 
 function partsOf(db: KeysFixture): string[] {
-  const payload = must(dumpKey(db.shard.tip, db.context(), key));
+  const payload = must(finishSteps(dumpKey(db.shard.tip, db.context(), key)));
   return Array.from(decodeDumpPayload(payload), (part) => JSON.stringify(part));
 }
 

@@ -2,8 +2,10 @@
  * Stores a set as one row per member, keyed by the member's hash (u32) and then the member
  * (members.ts). The hash spreads members evenly, so a random position finds a random member.
  */
-import { keyAfterPrefix, encodeKeyU32 } from "../../../base/key.ts";
+import { compareKeys, joinKey, keyAfterPrefix, encodeKeyU32 } from "../../../base/key.ts";
 import type { Key } from "../../../base/key.ts";
+import { sortInSteps, StepMeter } from "../../../base/steps.ts";
+import type { Steps } from "../../../base/steps.ts";
 import type { Random } from "../../../ports/random.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView, Row } from "../../../store/base-tree.ts";
@@ -13,6 +15,8 @@ import { decodeMember, memberKeySuffix, encodeMemberRowValue, randomSample } fro
 import type { MemberPage } from "../members.ts";
 
 const HASH_BYTES = 4;
+/** fill() sorts by hash in buckets of about this size. */
+const BUCKET_MEMBERS = 128;
 /**
  * A random member is picked among this many rows after a random hash. Always taking the first row
  * would favour members that follow a wide gap between hashes.
@@ -43,6 +47,45 @@ export class MemberSet {
     if (this.size > 0 && rowExistsEvenIfCorrupt(tx, row)) return false;
     tx.put(row, encodeMemberRowValue(member));
     this.collection.count++;
+    return true;
+  }
+
+  /** Adds a member that is known not to be in the set. */
+  addNew(tx: Transaction, member: Key): void {
+    tx.put(this.#rowOf(member), encodeMemberRowValue(member));
+    this.collection.count++;
+  }
+
+  /**
+   * Stores the members of a new set. Returns false if one is repeated. The rows are written in
+   * order, which is several times cheaper for the store, and shows repeats without any read.
+   */
+  *fill(tx: Transaction, members: readonly Key[]): Steps<boolean> {
+    const bucketCount = Math.ceil(members.length / BUCKET_MEMBERS);
+    const buckets = Array.from({ length: bucketCount }, (): number[] => []);
+    const hashes = new Uint32Array(members.length);
+    const meter = new StepMeter();
+    for (let at = 0; at < members.length; at++) {
+      const member = members[at] as Key;
+      const hash = (hashes[at] = hashOf(memberKeySuffix(member)));
+      buckets[Math.floor((hash / 2 ** 32) * bucketCount)]?.push(at);
+      if (meter.add(member.length)) yield;
+    }
+    const compare = (a: number, b: number): number =>
+      (hashes[a] as number) - (hashes[b] as number) ||
+      compareKeys(members[a] as Key, members[b] as Key);
+    let last: Key | undefined;
+    for (const bucket of buckets) {
+      for (const at of yield* sortInSteps(bucket, compare)) {
+        const member = members[at] as Key;
+        if (member === last) return false;
+        last = member;
+        const tail = encodeKeyU32(hashes[at] as number) + memberKeySuffix(member);
+        tx.put(joinKey(this.collection.prefix, tail), encodeMemberRowValue(member));
+        if (meter.add(member.length)) yield;
+      }
+    }
+    this.collection.count = members.length;
     return true;
   }
 

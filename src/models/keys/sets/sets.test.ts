@@ -1,3 +1,4 @@
+import { finishSteps } from "../../../base/steps.ts";
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { keysFixture } from "../../../../test/support/keys-fixture.ts";
@@ -23,7 +24,8 @@ for (const seed of seeds(1, 10)) {
       if (page.next === undefined) break;
     }
     assert.deepEqual(paged.sort(), members.toSorted());
-    const pop = () => db.run((tx, keys) => popFromSet(tx, keys, { key, count: 3, random }));
+    const pop = () =>
+      db.run((tx, keys) => finishSteps(popFromSet(tx, keys, { key, count: 3, random })));
     assert.deepEqual(Array.from({ length: 70 }, pop).flat().sort(), members.toSorted());
     assert.equal(readSet(db.shard.tip, db.context(), key), undefined);
   });
@@ -31,5 +33,5 @@ for (const seed of seeds(1, 10)) {
 
 test("collectMembersWithinLimit() orders a small set of integers, as Redis does", () => {
   const ordered = ["-3", "9", "10", "9007199254740992", "9007199254740993"];
-  assert.deepEqual(collectMembersWithinLimit(ordered.toReversed()), ordered);
+  assert.deepEqual(finishSteps(collectMembersWithinLimit(ordered.toReversed())), ordered);
 });

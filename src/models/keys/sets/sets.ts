@@ -1,5 +1,7 @@
 /** Implements the sets of Redis 7. A missing key behaves as an empty set. */
 import type { Key } from "../../../base/key.ts";
+import { forEachInSteps } from "../../../base/steps.ts";
+import type { Steps } from "../../../base/steps.ts";
 import type { Random } from "../../../ports/random.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
@@ -7,8 +9,10 @@ import { CollectionKeyHandle } from "../collection.ts";
 import { deleteKey } from "../generic.ts";
 import { keyTypeCodes } from "../header.ts";
 import type { KeyOperationContext } from "../keys.ts";
-import { ResultSizeLimiter } from "../result-limit.ts";
+import { collectInSteps, ResultSizeLimiter } from "../result-limit.ts";
 import { MemberSet } from "./member-set.ts";
+import type { SteppedTransaction } from "../hidden-collections.ts";
+import { DeletionBudget, FEW_MEMBERS_MAX } from "../members.ts";
 
 const type = keyTypeCodes.set;
 /** Redis returns a set of up to this many integers in numeric order, and programs rely on that. */
@@ -57,17 +61,44 @@ export function removeFromSet(tx: Transaction, keys: KeyOperationContext, change
 }
 
 /** Implements SPOP. */
-export function popFromSet(
-  tx: Transaction,
+export function* popFromSet(
+  tx: SteppedTransaction,
   keys: KeyOperationContext,
   { key, count, random }: { readonly key: Key; readonly count: number; readonly random: Random },
-): readonly Key[] {
+): Steps<readonly Key[]> {
   const set = openSet(tx, keys, key);
   if (set.size === 0 || count === 0) return [];
+  if (Math.min(count, set.size) > FEW_MEMBERS_MAX && 2 * count >= set.size)
+    return yield* popByCopying(tx, set, { count, random });
   const members = set.sample(count, random);
+  const budget = new DeletionBudget();
+  if (tx.hide !== undefined && !members.every((member) => budget.add(member)))
+    return yield* popByCopying(tx, set, { count, random });
   for (const member of members) set.remove(tx, member);
   set.collection.save(tx, "spop");
   return members;
+}
+
+/** Pops members by replacing the set with a copy of the others. */
+function* popByCopying(
+  tx: SteppedTransaction,
+  set: MemberSet,
+  { count, random }: { readonly count: number; readonly random: Random },
+): Steps<readonly Key[]> {
+  const rest = new MemberSet(tx, set.collection.successor(tx));
+  const limit = new ResultSizeLimiter();
+  const popped: Key[] = [];
+  let unseen = set.size;
+  yield* forEachInSteps(set.members(), (member) => {
+    if (random.below(unseen--) < count - popped.length) {
+      limit.add(member.length);
+      popped.push(member);
+    } else rest.addNew(tx, member);
+    return member.length;
+  });
+  set.collection.clear(tx);
+  rest.collection.save(tx, "spop");
+  return popped;
 }
 
 /** Implements SMOVE. Returns whether the source had the member. */
@@ -86,16 +117,20 @@ export function moveBetweenSets(
   return true;
 }
 
-/** Yields the members of a union, an intersection or a difference, each once. */
+/**
+ * Yields the members of a union, an intersection or a difference, each once. It yields undefined
+ * for each other member that it reads, so that the caller can pause.
+ */
 export function* combineSets(
   operation: SetOperation,
   sets: readonly (MemberSet | undefined)[],
-): Generator<Key> {
+): Generator<Key | undefined> {
   const present = sets.filter((set) => set !== undefined);
   if (operation === "union") {
     const seen = new Set<Key>();
     for (const set of present) {
-      for (const member of set.members()) if (seen.size < seen.add(member).size) yield member;
+      for (const member of set.members())
+        yield seen.size < seen.add(member).size ? member : undefined;
     }
     return;
   }
@@ -103,7 +138,7 @@ export function* combineSets(
   if (isInter ? present.length < sets.length : sets[0] === undefined) return;
   const [first, ...others] = isInter ? present.toSorted((a, b) => a.size - b.size) : present;
   for (const member of first?.members() ?? []) {
-    if (others.every((set) => set.has(member) === isInter)) yield member;
+    yield others.every((set) => set.has(member) === isInter) ? member : undefined;
   }
 }
 
@@ -112,29 +147,25 @@ export function isIntegerMember(member: Key): boolean {
 }
 
 /** Collects members for a reply. */
-export function collectMembersWithinLimit(members: Iterable<Key>): Key[] {
-  const limit = new ResultSizeLimiter();
-  const list: Key[] = [];
-  for (const member of members) {
-    limit.add(member.length);
-    list.push(member);
-  }
+export function* collectMembersWithinLimit(members: Iterable<Key | undefined>): Steps<Key[]> {
+  const list = yield* collectInSteps(members, (member) => member.length);
   if (list.length > INTSET_MEMBERS_MAX || !list.every(isIntegerMember)) return list;
   return list.sort((a, b) => Number(a) - Number(b) || Number(BigInt(a) - BigInt(b)));
 }
 
-/** Replaces a key of any type by a set; without members it is deleted. Returns the size. */
-export function storeSet(
-  tx: Transaction,
+/** Replaces a key of any type by a set of distinct members, or deletes it. Returns the size. */
+export function* storeSet(
+  tx: SteppedTransaction,
   keys: KeyOperationContext,
   { key, members, event }: Members & { readonly event: string },
-): number {
+): Steps<number> {
   if (members.length === 0) {
     deleteKey(tx, keys, key);
     return 0;
   }
-  const set = new MemberSet(tx, CollectionKeyHandle.replacing(tx, keys, { key, type }));
-  for (const member of members) set.add(tx, member);
+  const set = new MemberSet(tx, CollectionKeyHandle.hidden(tx, keys, { key, type }));
+  yield* set.fill(tx, members);
+  set.collection.removeOldValue(tx);
   set.collection.save(tx, event);
   return set.size;
 }

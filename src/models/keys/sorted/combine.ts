@@ -1,6 +1,7 @@
 /** Unions, intersections and differences of sorted sets. A plain set counts with scores of 1. */
-import { compareKeys } from "../../../base/key.ts";
 import type { Key } from "../../../base/key.ts";
+import { sortInSteps } from "../../../base/steps.ts";
+import type { Steps } from "../../../base/steps.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import { keyTypeFromHeader, keyTypeCodes } from "../header.ts";
 import { findLiveKeyHeader } from "../keys.ts";
@@ -8,6 +9,7 @@ import type { KeyOperationContext } from "../keys.ts";
 import { ResultSizeLimiter } from "../result-limit.ts";
 import { readSet } from "../sets/sets.ts";
 import type { SetOperation } from "../sets/sets.ts";
+import { compareScoredMembers } from "./sorted-set.ts";
 import type { ScoredMember, SortedSet } from "./sorted-set.ts";
 import { collectScoredMembers, readSortedSet } from "./sorted-sets.ts";
 
@@ -49,15 +51,18 @@ export function readSortedSetOperand(
 }
 
 /** Returns the union, intersection or difference, ordered by score and then by member. */
-export function combineSortedSets(combination: CombineSortedSetsRequest): ScoredMember[] {
-  const entries = collectScoredMembers(combineSortedSetsUnordered(combination));
-  return entries.sort((a, b) => a.score - b.score || compareKeys(a.member, b.member));
+export function* combineSortedSets(combination: CombineSortedSetsRequest): Steps<ScoredMember[]> {
+  const entries = yield* collectScoredMembers(combineSortedSetsUnordered(combination));
+  return yield* sortInSteps(entries, compareScoredMembers);
 }
 
-/** Yields the union, intersection or difference in no particular order. */
+/**
+ * Yields the union, intersection or difference in no particular order. It yields undefined for each
+ * other member that it reads, so that the caller can pause.
+ */
 export function combineSortedSetsUnordered(
   combination: CombineSortedSetsRequest,
-): Iterable<ScoredMember> {
+): Iterable<ScoredMember | undefined> {
   const { operation, sources, weights, aggregate = "sum" } = combination;
   if (operation === "diff") return difference(sources);
   // Process the smallest source first, so that floating-point sums round as they do in Redis.
@@ -70,16 +75,15 @@ export function combineSortedSetsUnordered(
 type Weighted = readonly { readonly source: SortedSetOperand; readonly weight: number }[];
 type Join = typeof aggregates.sum;
 
-function* difference([
-  first = empty,
-  ...others
-]: readonly SortedSetOperand[]): Generator<ScoredMember> {
+function* difference([first = empty, ...others]: readonly SortedSetOperand[]): Generator<
+  ScoredMember | undefined
+> {
   for (const entry of first.all()) {
-    if (others.every((source) => source.scoreOf(entry.member) === undefined)) yield entry;
+    yield others.every((source) => source.scoreOf(entry.member) === undefined) ? entry : undefined;
   }
 }
 
-function* union(sources: Weighted, join: Join): Generator<ScoredMember> {
+function* union(sources: Weighted, join: Join): Generator<ScoredMember | undefined> {
   const limit = new ResultSizeLimiter();
   const scores = new Map<Key, number>();
   for (const { source, weight } of sources) {
@@ -88,12 +92,16 @@ function* union(sources: Weighted, join: Join): Generator<ScoredMember> {
       const before = scores.get(member);
       if (before === undefined) limit.add(member.length);
       scores.set(member, before === undefined ? own : join(before, own));
+      yield undefined;
     }
   }
   for (const [member, score] of scores) yield { member, score };
 }
 
-function* intersection([first, ...others]: Weighted, join: Join): Generator<ScoredMember> {
+function* intersection(
+  [first, ...others]: Weighted,
+  join: Join,
+): Generator<ScoredMember | undefined> {
   if (first === undefined) return;
   for (const { member, score: own } of first.source.all()) {
     let score = own * first.weight || 0;
@@ -102,6 +110,6 @@ function* intersection([first, ...others]: Weighted, join: Join): Generator<Scor
       if (other !== undefined) score = join(score, other * weight);
       return other !== undefined;
     });
-    if (isInAll) yield { member, score };
+    yield isInAll ? { member, score } : undefined;
   }
 }

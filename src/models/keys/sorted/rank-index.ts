@@ -18,6 +18,8 @@ import { decodeLatin1 } from "../../../base/buffer-view.ts";
 import { CronosError } from "../../../base/errors.ts";
 import { encodeKeyU32, commonPrefixLength } from "../../../base/key.ts";
 import type { Key } from "../../../base/key.ts";
+import { forEachInSteps } from "../../../base/steps.ts";
+import type { Steps } from "../../../base/steps.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import type { CollectionKeyHandle } from "../collection.ts";
@@ -27,6 +29,9 @@ import type { RankIndexNodeEntry } from "./rank-index-node.ts";
 
 export const RANK_BLOCK_MEMBERS_MAX = 128;
 const SLOTS_MAX = 48;
+/** The sizes of the blocks and nodes of an index that is built at once. They leave room to grow. */
+export const BUILT_BLOCK_MEMBERS = 96;
+const BUILT_SLOTS = 36;
 const HEAD_DELTA_MAX = 48;
 const HEAD_END_AT = 11;
 
@@ -109,24 +114,63 @@ export class RankIndex {
     const isInHead = sortKey < this.#headEnd;
     if (isInHead) this.#headDelta += delta;
     if (isInHead && Math.abs(this.#headDelta) < HEAD_DELTA_MAX) return;
+    this.applyHeadDelta();
+    if (!isInHead) this.#change(sortKey, delta);
+  }
+
+  /** Moves the head delta into the nodes. Afterwards, removals split no block and read no rows. */
+  applyHeadDelta(): void {
     if (this.#headDelta !== 0) this.#change("", this.#headDelta);
     this.#headDelta = 0;
-    if (!isInHead) this.#change(sortKey, delta);
+  }
+
+  /**
+   * Builds the index of a new set. `starts` has the start of each block, and all blocks but the
+   * last have BUILT_BLOCK_MEMBERS members.
+   */
+  build(starts: readonly Key[]): void {
+    const size = this.#collection.count;
+    if (size <= RANK_BLOCK_MEMBERS_MAX) return;
+    let level: readonly RankIndexNodeEntry[] = starts.map((start, at) => {
+      return {
+        start,
+        child: 0,
+        count: Math.min(BUILT_BLOCK_MEMBERS, size - at * BUILT_BLOCK_MEMBERS),
+      };
+    });
+    while (level.length > 1) {
+      const below = level;
+      level = Array.from({ length: Math.ceil(below.length / BUILT_SLOTS) }, (_, at) =>
+        this.#newNode(below.slice(at * BUILT_SLOTS, (at + 1) * BUILT_SLOTS)),
+      );
+    }
+    this.#root = level[0]?.child ?? 0;
+    this.#headEnd = starts[1] ?? "";
   }
 
   /** Writes the nodes, and the collection's state. */
   save(tx: Transaction): void {
-    for (const node of this.#nodes?.values() ?? []) {
-      if (node.changed === "nothing") continue;
-      const store = (kind: Key, value: Buffer): void => {
-        if (node.length === 0) tx.delete(this.#rowOf(kind, node.id));
-        else tx.put(this.#rowOf(kind, node.id), value);
-      };
-      store(sortedSetRowKinds.counts, node.counts);
-      if (node.changed === "shape") store(sortedSetRowKinds.shape, node.shape);
-      node.changed = "nothing";
-    }
+    for (const node of this.#nodes?.values() ?? []) this.#saveNode(tx, node);
     this.#collection.state = this.#root === 0 ? noBytes : this.#state();
+  }
+
+  /** Writes the nodes of a hidden set ahead of save(). */
+  saveNodes(tx: Transaction): Steps<void> {
+    return forEachInSteps(this.#nodes?.values() ?? [], (node) => {
+      this.#saveNode(tx, node);
+      return node.shape.length;
+    });
+  }
+
+  #saveNode(tx: Transaction, node: RankIndexNode): void {
+    if (node.changed === "nothing") return;
+    const store = (kind: Key, value: Buffer): void => {
+      if (node.length === 0) tx.delete(this.#rowOf(kind, node.id));
+      else tx.put(this.#rowOf(kind, node.id), value);
+    };
+    store(sortedSetRowKinds.counts, node.counts);
+    if (node.changed === "shape") store(sortedSetRowKinds.shape, node.shape);
+    node.changed = "nothing";
   }
 
   #state(): Buffer {

@@ -4,6 +4,7 @@ import fc from "fast-check";
 import { keysFixture } from "../../../../test/support/keys-fixture.ts";
 import { reportSeedOnFailure, seeds } from "../../../../test/support/torture.ts";
 import { compareKeys } from "../../../base/key.ts";
+import { finishSteps } from "../../../base/steps.ts";
 import { SeededRandom } from "../../../ports/seeded-random.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import { parseScore, decodeSortableScore, encodeSortableScore, formatScore } from "./scores.ts";
@@ -53,7 +54,9 @@ for (const seed of seeds(1, 10)) {
         if (round < 80) add(random.below(round < 30 ? 900 : 5));
         const min = random.below(model.length + 1);
         const range = { by: "rank", min, max: min + random.below(round < 30 ? 9 : 400) } as const;
-        const removed = db.run((tx, keys) => removeSortedRange(tx, keys, { key, range }));
+        const removed = db.run((tx, keys) =>
+          finishSteps(removeSortedRange(tx, keys, { key, range })),
+        );
         assert.equal(removed, model.splice(min, range.max - min + 1).length);
         const count = random.below(70);
         const popped = db.run((tx, keys) => popFromSortedSet(tx, keys, { key, end: "min", count }));
@@ -77,7 +80,10 @@ for (const seed of seeds(1, 10)) {
           const reverse = n % 2 === 0;
           const some = { by: "rank", min: rank, max: rank + 4 } as const;
           const expected = (reverse ? model.toReversed() : model).slice(rank, rank + 5);
-          assert.deepEqual(readSortedSetRange(set, { range: some, reverse }), expected);
+          assert.deepEqual(
+            finishSteps(readSortedSetRange(set, { range: some, reverse })),
+            expected,
+          );
         }
         await db.pass(0);
       }

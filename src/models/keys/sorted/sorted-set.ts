@@ -11,8 +11,16 @@
  * hash. A reader sorts these members and assigns the n-th member to the n-th row.
  */
 import { asBuffer } from "../../../base/as-buffer.ts";
-import { compareKeys, keyAfterPrefix, keyFromBytes } from "../../../base/key.ts";
+import {
+  commonPrefixLength,
+  compareKeys,
+  joinKey,
+  keyAfterPrefix,
+  keyFromBytes,
+} from "../../../base/key.ts";
 import type { Key } from "../../../base/key.ts";
+import { forEachInSteps } from "../../../base/steps.ts";
+import type { Steps } from "../../../base/steps.ts";
 import type { Random } from "../../../ports/random.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { RangeScanOptions, ReadView, Row } from "../../../store/base-tree.ts";
@@ -26,6 +34,7 @@ import {
 import type { MemberPage } from "../members.ts";
 import { ResultSizeLimiter } from "../result-limit.ts";
 import {
+  BUILT_BLOCK_MEMBERS,
   RANK_BLOCK_MEMBERS_MAX,
   sortKeyUpperBound,
   RankIndex,
@@ -55,6 +64,38 @@ export interface SortedSetSlice {
 }
 
 export const fullSortKeyRange: SortKeyRange = { start: "", end: sortKeyUpperBound };
+
+/** Tied members have this many leading bytes of their sort keys in common. */
+const TIE_BYTES = SCORE_BYTES + LONG_MEMBER_BYTES_MIN;
+/** The work of storing a member, as a size for forEachInSteps(). */
+const FILLED_MEMBER_BYTES = 512;
+
+export function sortKeyOfMember({ member, score }: ScoredMember): Key {
+  return encodeSortableScore(score) + memberKeySuffix(member);
+}
+
+export function compareScoredMembers(a: ScoredMember, b: ScoredMember): number {
+  return a.score - b.score || compareKeys(a.member, b.member);
+}
+
+/** Reorders each group of tied members as their rows are ordered. */
+function* inRowOrder(entries: Iterable<ScoredMember>): Generator<ScoredMember> {
+  const tied: (readonly [sortKey: Key, entry: ScoredMember])[] = [];
+  const takeTied = () =>
+    tied
+      .splice(0)
+      .sort(([a], [b]) => compareKeys(a, b))
+      .map(([, entry]) => entry);
+  for (const entry of entries) {
+    const sortKey =
+      entry.member.length < LONG_MEMBER_BYTES_MIN ? undefined : sortKeyOfMember(entry);
+    if (tied.length > 0 && tied[0]?.[0].slice(0, TIE_BYTES) !== sortKey?.slice(0, TIE_BYTES))
+      yield* takeTied();
+    if (sortKey === undefined) yield entry;
+    else tied.push([sortKey, entry]);
+  }
+  yield* takeTied();
+}
 
 export class SortedSet {
   readonly collection: CollectionKeyHandle;
@@ -97,6 +138,46 @@ export class SortedSet {
     const tail = memberKeySuffix(member);
     tx.delete(this.#members + tail);
     this.#removeSortKey(tx, encodeSortableScore(score) + tail);
+  }
+
+  /** Stores the members of a new set. They must be distinct, and ordered by score and member. */
+  *fill(tx: Transaction, entries: Iterable<ScoredMember>): Steps<void> {
+    const starts: Key[] = [];
+    let last = "";
+    yield* forEachInSteps(inRowOrder(entries), ({ member, score }) => {
+      const tail = memberKeySuffix(member);
+      const sortKey = encodeSortableScore(score) + tail;
+      tx.reserve(joinKey(this.#members, tail), SCORE_BYTES).writeDoubleLE(score + 0);
+      tx.put(joinKey(this.#order, sortKey), encodeMemberRowValue(member));
+      if (this.collection.count++ % BUILT_BLOCK_MEMBERS === 0)
+        starts.push(last === "" ? "" : sortKey.slice(0, commonPrefixLength(last, sortKey) + 1));
+      last = sortKey;
+      return FILLED_MEMBER_BYTES + 2 * member.length;
+    });
+    this.#ranks.build(starts);
+    yield* this.#ranks.saveNodes(tx);
+  }
+
+  /**
+   * Removes members of consecutive ranks, given by their sort keys in the order of the ranks. Their
+   * order rows are one range, except that a group of tied members at either end may remain in part.
+   */
+  removeConsecutive(tx: Transaction, sortKeys: readonly Key[]): void {
+    const ends = [sortKeys[0], sortKeys.at(-1)].map((sortKey) => sortKey?.slice(0, TIE_BYTES));
+    let lowest = sortKeyUpperBound;
+    let highest = "";
+    this.#ranks.applyHeadDelta();
+    for (const sortKey of sortKeys) {
+      tx.delete(this.#members + sortKey.slice(SCORE_BYTES));
+      if (ends.includes(sortKey.slice(0, TIE_BYTES))) tx.delete(this.#order + sortKey);
+      else {
+        if (sortKey < lowest) lowest = sortKey;
+        if (sortKey > highest) highest = sortKey;
+      }
+      this.collection.count--;
+      this.#ranks.count(sortKey, -1);
+    }
+    if (highest !== "") tx.deleteRange(this.#order + lowest, `${this.#order}${highest}\0`);
   }
 
   /**

@@ -1,5 +1,7 @@
 /** Implements the sorted sets of Redis 7. A missing key behaves as an empty set. */
 import type { Key } from "../../../base/key.ts";
+import { finishSteps } from "../../../base/steps.ts";
+import type { Steps } from "../../../base/steps.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import { CollectionKeyHandle } from "../collection.ts";
@@ -7,17 +9,16 @@ import { deleteKey } from "../generic.ts";
 import { keyTypeCodes } from "../header.ts";
 import { KeyCommandError } from "../key-error.ts";
 import type { KeyOperationContext } from "../keys.ts";
-import { ResultSizeLimiter } from "../result-limit.ts";
+import { collectInSteps } from "../result-limit.ts";
 import { rangeQueryToSetSlice } from "./ranges.ts";
 import type { SortedSetRangeQuery, SortedSetRange } from "./ranges.ts";
 import { fullSortKeyRange, SortedSet } from "./sorted-set.ts";
 import type { ScoredMember } from "./sorted-set.ts";
+import type { SteppedTransaction } from "../hidden-collections.ts";
+import { FEW_MEMBERS_MAX } from "../members.ts";
+import { removeRanks } from "./remove-ranks.ts";
 
 const type = keyTypeCodes.zset;
-/**
- * The set size from which it is worth checking whether a removal can clear the whole set at once.
- */
-const CLEARED_SIZE_MIN = 1_000;
 
 export function readSortedSet(
   view: ReadView,
@@ -97,20 +98,25 @@ export function removeFromSortedSet(
 }
 
 /** Implements ZREMRANGEBYRANK, ZREMRANGEBYSCORE and ZREMRANGEBYLEX. Returns the number removed. */
-export function removeSortedRange(
-  tx: Transaction,
+export function* removeSortedRange(
+  tx: SteppedTransaction,
   keys: KeyOperationContext,
   { key, range }: { readonly key: Key; readonly range: SortedSetRange },
-): number {
+): Steps<number> {
   const set = findSorted(tx, keys, key);
   if (set === undefined) return 0;
-  const { size } = set;
   const slice = rangeQueryToSetSlice(set, { range });
-  const isAll = size >= CLEARED_SIZE_MIN && slice.limit === size;
-  if (isAll && set.countIn(slice.places) === size) set.collection.clear(tx);
-  else for (const entry of set.read(slice)) set.remove(tx, entry);
-  if (set.size < size) set.save(tx, `zremrangeby${range.by}`);
-  return size - set.size;
+  const event = `zremrangeby${range.by}`;
+  const first = [...set.read({ ...slice, limit: Math.min(slice.limit, FEW_MEMBERS_MAX + 1) })];
+  if (first.length > FEW_MEMBERS_MAX) {
+    const from = set.rankOf(slice.places.start) + slice.skip;
+    const count = Math.min(slice.limit, set.countIn(slice.places) - slice.skip);
+    yield* removeRanks(tx, set, { from, count, event });
+    return count;
+  }
+  for (const entry of first) set.remove(tx, entry);
+  if (first.length > 0) set.save(tx, event);
+  return first.length;
 }
 
 export interface SortedSetPopRequest {
@@ -131,9 +137,16 @@ export function popFromSortedSet(
   const limit = Math.min(pop.count, set.size);
   const slice = { places: fullSortKeyRange, reverse, skip: 0, limit };
   const next = limit === 1 && !reverse ? set.peekCachedLowest() : undefined;
-  const entries = next === undefined ? collectScoredMembers(set.read(slice)) : [next];
+  const entries = next === undefined ? finishSteps(collectScoredMembers(set.read(slice))) : [next];
+  const event = reverse ? "zpopmax" : "zpopmin";
+  if (limit > FEW_MEMBERS_MAX) {
+    finishSteps(
+      removeRanks(tx, set, { from: reverse ? set.size - limit : 0, count: limit, event }),
+    );
+    return entries;
+  }
   for (const entry of entries) set.remove(tx, entry);
-  set.save(tx, reverse ? "zpopmax" : "zpopmin");
+  set.save(tx, event);
   return entries;
 }
 
@@ -141,40 +154,37 @@ export function popFromSortedSet(
 export function readSortedSetRange(
   set: SortedSet | undefined,
   query: SortedSetRangeQuery,
-): ScoredMember[] {
-  return set === undefined ? [] : collectScoredMembers(set.read(rangeQueryToSetSlice(set, query)));
+): Steps<ScoredMember[]> {
+  return collectScoredMembers(set?.read(rangeQueryToSetSlice(set, query)) ?? []);
 }
 
 /** Collects members for a reply. */
-export function collectScoredMembers(entries: Iterable<ScoredMember>): ScoredMember[] {
-  const limit = new ResultSizeLimiter();
-  const list: ScoredMember[] = [];
-  for (const entry of entries) {
-    limit.add(entry.member.length);
-    list.push(entry);
-  }
-  return list;
+export function collectScoredMembers(
+  entries: Iterable<ScoredMember | undefined>,
+): Steps<ScoredMember[]> {
+  return collectInSteps(entries, ({ member }) => member.length);
 }
 
 /**
- * Replaces a key of any type with a sorted set of distinct `entries`, or deletes it if there are
- * none.
+ * Replaces a key of any type with a sorted set of distinct, ordered `entries`, or deletes it if
+ * there are none.
  */
-export function storeSortedSet(
-  tx: Transaction,
+export function* storeSortedSet(
+  tx: SteppedTransaction,
   keys: KeyOperationContext,
   {
     key,
     entries,
     event,
   }: Pick<SortedSetAddRequest, "key" | "entries"> & { readonly event: string },
-): number {
+): Steps<number> {
   if (entries.length === 0) {
     deleteKey(tx, keys, key);
     return 0;
   }
-  const set = new SortedSet(tx, CollectionKeyHandle.replacing(tx, keys, { key, type }));
-  for (const entry of entries) set.set(tx, entry, undefined);
+  const set = new SortedSet(tx, CollectionKeyHandle.hidden(tx, keys, { key, type }));
+  yield* set.fill(tx, entries);
+  set.collection.removeOldValue(tx);
   set.save(tx, event);
   return set.size;
 }

@@ -8,6 +8,8 @@
 import { asBuffer } from "../../../base/as-buffer.ts";
 import { joinKey } from "../../../base/key.ts";
 import type { Key } from "../../../base/key.ts";
+import { forEachInSteps } from "../../../base/steps.ts";
+import type { Steps } from "../../../base/steps.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import { CollectionKeyHandle } from "../collection.ts";
@@ -119,6 +121,18 @@ export class Stream {
     if (this.length === 0 || range.start > this.state.lastId) return [];
     const rows = scanRowsInIdRange(this.view, this.#entries, range);
     return Array.from(rows, ([id, row]) => ({ id, fields: fieldsOf(row, limit) }));
+  }
+
+  /** Works like range(), in steps. */
+  *rangeInSteps(range: StreamIdRange): Steps<StreamEntry[]> {
+    const entries: StreamEntry[] = [];
+    if (this.length === 0 || range.start > this.state.lastId) return entries;
+    const limit = new ResultSizeLimiter();
+    yield* forEachInSteps(scanRowsInIdRange(this.view, this.#entries, range), ([id, row]) => {
+      entries.push({ id, fields: fieldsOf(row, limit) });
+      return row.length;
+    });
+    return entries;
   }
 
   after(id: StreamId, count: number, limit?: ResultSizeLimiter): StreamEntry[] {

@@ -18,6 +18,7 @@ import {
   fastRemoveFlags,
   slowWriteFlags,
 } from "./arguments.ts";
+import { writeInSlices } from "../sliced-commands.ts";
 
 const sameObjects = "ERR source and destination objects are the same";
 
@@ -55,12 +56,24 @@ export const databaseCommands = defineCommands(
   },
 );
 
-function move({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
+function move(
+  client: RespClient,
+  args: readonly Buffer[],
+  reply: ReplyWriter,
+): void | Promise<void> {
   const database = parseDatabaseIndexAt(args, 1);
-  const keys = session.keys();
-  const target = { keys: keys.inDatabase(database), key: keyArgumentAt(args, 0) };
-  if (target.keys === keys) throw new ReplyError(sameObjects);
-  reply.integer(session.write((tx) => moveKeyToNamespace(tx, keys, target)) ? 1 : 0);
+  const key = keyArgumentAt(args, 0);
+  const into = () => client.session.keys().inDatabase(database);
+  if (into() === client.session.keys()) throw new ReplyError(sameObjects);
+  return writeInSlices(
+    client,
+    {
+      keys: [key],
+      alsoIn: into,
+      steps: (tx, keys) => moveKeyToNamespace(tx, keys, { keys: into(), key }),
+    },
+    (isMoved) => reply.integer(isMoved ? 1 : 0),
+  );
 }
 
 function copyOptions(args: readonly Buffer[]) {
@@ -75,13 +88,27 @@ function copyOptions(args: readonly Buffer[]) {
   return { replace, database };
 }
 
-function copy({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
+function copy(
+  client: RespClient,
+  args: readonly Buffer[],
+  reply: ReplyWriter,
+): void | Promise<void> {
   const { replace, database } = copyOptions(args);
-  const keys = session.keys();
-  const into = database === undefined ? keys : keys.inDatabase(database);
-  const names = { from: keyArgumentAt(args, 0), to: keyArgumentAt(args, 1), replace, into };
-  if (names.from === names.to && into === keys) throw new ReplyError(sameObjects);
-  reply.integer(session.write((tx) => copyKey(tx, keys, names)) ? 1 : 0);
+  const { session } = client;
+  const into = () =>
+    database === undefined ? session.keys() : session.keys().inDatabase(database);
+  const from = keyArgumentAt(args, 0);
+  const to = keyArgumentAt(args, 1);
+  if (into() === session.keys() && from === to) throw new ReplyError(sameObjects);
+  return writeInSlices(
+    client,
+    {
+      keys: [from, to],
+      alsoIn: into,
+      steps: (tx, keys) => copyKey(tx, keys, { from, to, replace, into: into() }),
+    },
+    (isCopied) => reply.integer(isCopied ? 1 : 0),
+  );
 }
 
 function swap(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {

@@ -16,6 +16,7 @@ import {
   slowWriteFlags,
 } from "./arguments.ts";
 import { expiryToUnixMs } from "./expiry-options.ts";
+import { readInSlices, writeInSlices } from "../sliced-commands.ts";
 
 export const dumpCommands = defineCommands(
   { group: "generic", since: "2.6.0", keys: firstKeyPositions },
@@ -24,8 +25,11 @@ export const dumpCommands = defineCommands(
       arity: 2,
       flags: slowReadFlags,
       summary: "Returns the value of a key in the RDB format",
-      run: ({ session }, args, reply) => {
-        reply.bulkOrNull(dumpKey(session.view(), session.keys(), keyArgumentAt(args, 0)));
+      run: (client, args, reply) => {
+        return readInSlices(client, reply, function* (view, keys) {
+          const payload = yield* dumpKey(view, keys, keyArgumentAt(args, 0));
+          return (out) => out.bulkOrNull(payload);
+        });
       },
     },
     restore: {
@@ -37,20 +41,27 @@ export const dumpCommands = defineCommands(
   },
 );
 
-function restore({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
+function restore(
+  client: RespClient,
+  args: readonly Buffer[],
+  reply: ReplyWriter,
+): void | Promise<void> {
   const options = optionsIn(args);
   const ttl = parseInt64At(args, 1);
-  const keys = session.keys();
+  const { now } = client.session.keys();
   if (ttl < 0n) throw new ReplyError("ERR Invalid TTL value, must be >= 0");
   const form = { unitMs: 1, absolute: options.has("ABSTTL") } as const;
   const request = {
     key: keyArgumentAt(args, 0),
     payload: argumentAt(args, 2),
-    expiry: ttl === 0n ? 0 : expiryToUnixMs(ttl, { form, now: keys.now, command: "restore" }),
+    expiry: ttl === 0n ? 0 : expiryToUnixMs(ttl, { form, now, command: "restore" }),
     replace: options.has("REPLACE"),
   };
-  session.write((tx) => restoreKey(tx, keys, request));
-  reply.ok();
+  return writeInSlices(
+    client,
+    { keys: [request.key], steps: (tx, keys) => restoreKey(tx, keys, request) },
+    () => reply.ok(),
+  );
 }
 
 /**

@@ -2,6 +2,8 @@
  * Implements the commands that test, delete, rename and expire keys of any type. SCAN and KEYS are
  * in scan.ts.
  */
+import { keyFromBytes } from "../../../base/key.ts";
+import { forEachInSteps } from "../../../base/steps.ts";
 import {
   deleteKey,
   redisObjectEncodingOf,
@@ -12,7 +14,7 @@ import {
   typeOfKey,
 } from "../../../models/keys/generic.ts";
 import { keyTypeInfo } from "../../../models/keys/key-types.ts";
-import type { KeyPositions, RespClient } from "../command.ts";
+import type { CommandHandler, KeyPositions, RespClient } from "../command.ts";
 import { ReplyError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
 import {
@@ -23,7 +25,6 @@ import {
   firstTwoKeyPositions,
   parseInt64At,
   keyArgumentAt,
-  keyArgumentsFrom,
   fastReadFlags,
   slowReadFlags,
   fastRemoveFlags,
@@ -31,6 +32,7 @@ import {
 } from "./arguments.ts";
 import { parseExpireCondition, expiryToUnixMs } from "./expiry-options.ts";
 import type { ExpiryFormat } from "./expiry-options.ts";
+import { readInSlices, writeInSlices } from "../sliced-commands.ts";
 
 const objectKeys: KeyPositions = { first: 2, last: 2, step: 1 };
 const objectWords = [
@@ -151,7 +153,7 @@ export const genericKeyCommands = defineCommands(
       since: "1.0.0",
       summary: "Renames a key; overwrites the destination",
       keys: firstTwoKeyPositions,
-      run: rename,
+      run: renaming({ onlyIfAbsent: false }),
     },
     renamenx: {
       arity: 3,
@@ -159,7 +161,7 @@ export const genericKeyCommands = defineCommands(
       since: "1.0.0",
       summary: "Renames a key if the new name does not exist",
       keys: firstTwoKeyPositions,
-      run: renamenx,
+      run: renaming({ onlyIfAbsent: true }),
     },
     object: {
       arity: -2,
@@ -187,12 +189,19 @@ function del({ session }: RespClient, args: readonly Buffer[], reply: ReplyWrite
   reply.integer(removed);
 }
 
-function exists({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
-  const view = session.view();
-  const keys = session.keys();
-  reply.integer(
-    keyArgumentsFrom(args, 0).filter((key) => typeOfKey(view, keys, key) !== undefined).length,
-  );
+function exists(
+  client: RespClient,
+  args: readonly Buffer[],
+  reply: ReplyWriter,
+): void | Promise<void> {
+  return readInSlices(client, reply, function* (view, keys) {
+    let count = 0;
+    yield* forEachInSteps(args, (key) => {
+      if (typeOfKey(view, keys, keyFromBytes(key)) !== undefined) count++;
+      return key.length;
+    });
+    return (out) => out.integer(count);
+  });
 }
 
 function type({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
@@ -230,17 +239,15 @@ function persist({ session }: RespClient, args: readonly Buffer[], reply: ReplyW
   reply.integer(session.write((tx) => removeKeyExpiry(tx, at, keyArgumentAt(args, 0))) ? 1 : 0);
 }
 
-function rename({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
-  const at = session.keys();
-  const names = { from: keyArgumentAt(args, 0), to: keyArgumentAt(args, 1), onlyIfAbsent: false };
-  session.write((tx) => renameKey(tx, at, names));
-  reply.ok();
-}
-
-function renamenx({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
-  const at = session.keys();
-  const names = { from: keyArgumentAt(args, 0), to: keyArgumentAt(args, 1), onlyIfAbsent: true };
-  reply.integer(session.write((tx) => renameKey(tx, at, names)) ? 1 : 0);
+function renaming({ onlyIfAbsent }: { readonly onlyIfAbsent: boolean }): CommandHandler {
+  return (client, args, reply) => {
+    const names = { from: keyArgumentAt(args, 0), to: keyArgumentAt(args, 1), onlyIfAbsent };
+    return writeInSlices(
+      client,
+      { keys: [names.from, names.to], steps: (tx, keys) => renameKey(tx, keys, names) },
+      (isRenamed) => (onlyIfAbsent ? reply.integer(isRenamed ? 1 : 0) : reply.ok()),
+    );
+  };
 }
 
 function object({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {

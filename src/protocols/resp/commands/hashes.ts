@@ -1,4 +1,5 @@
 /** Implements the hash commands of Redis 7. HSCAN is in scan.ts. */
+import { forEachInSteps } from "../../../base/steps.ts";
 import {
   countHashFields,
   deleteHashFields,
@@ -6,7 +7,7 @@ import {
   getHashFields,
   incrementHashField,
   incrementHashFieldFloat,
-  listHashFields,
+  readHashFields,
   setHashFieldIfAbsent,
   setHashFields,
 } from "../../../models/keys/hashes.ts";
@@ -14,7 +15,7 @@ import type { HashField } from "../../../models/keys/hashes.ts";
 import { nonFiniteValueMessage } from "../../../models/keys/key-error.ts";
 import { parseLongDouble } from "../../../models/keys/long-double.ts";
 import { randomSample } from "../../../models/keys/members.ts";
-import type { RespClient } from "../command.ts";
+import type { CommandHandler, RespClient } from "../command.ts";
 import { arityError, ReplyError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
 import {
@@ -31,6 +32,7 @@ import {
 } from "./arguments.ts";
 import { validateRandomMemberCount, parseRandomMemberCount } from "./member-arguments.ts";
 import { handleHscanCommand } from "./scan.ts";
+import { readInSlices } from "../sliced-commands.ts";
 
 export const hashCommands = defineCommands(
   { group: "hash", keys: firstKeyPositions },
@@ -80,21 +82,21 @@ export const hashCommands = defineCommands(
       flags: slowReadFlags,
       since: "2.0.0",
       summary: "Returns all fields with their names",
-      run: hgetall,
+      run: listing({ names: true, values: true }),
     },
     hkeys: {
       arity: 2,
       flags: slowReadFlags,
       since: "2.0.0",
       summary: "Returns the names of all fields",
-      run: hkeys,
+      run: listing({ names: true, values: false }),
     },
     hvals: {
       arity: 2,
       flags: slowReadFlags,
       since: "2.0.0",
       summary: "Returns all fields without their names",
-      run: hvals,
+      run: listing({ names: false, values: true }),
     },
     hlen: {
       arity: 2,
@@ -203,29 +205,21 @@ function hmget({ session }: RespClient, args: readonly Buffer[], reply: ReplyWri
   for (const value of values) reply.bulkOrNull(value);
 }
 
-function allFields(session: KeySession, args: readonly Buffer[]): HashField[] {
-  return listHashFields(session.view(), session.keys(), { key: keyArgumentAt(args, 0) });
-}
-
-function hgetall({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
-  const fields = allFields(session, args);
-  reply.map(fields.length);
-  for (const [name, value] of fields) {
-    reply.binary(name);
-    reply.bulk(value);
-  }
-}
-
-function hkeys({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
-  const fields = allFields(session, args);
-  reply.array(fields.length);
-  for (const [name] of fields) reply.binary(name);
-}
-
-function hvals({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
-  const fields = allFields(session, args);
-  reply.array(fields.length);
-  for (const [, value] of fields) reply.bulk(value);
+function listing(parts: { readonly names: boolean; readonly values: boolean }): CommandHandler {
+  return (client, args, reply) => {
+    return readInSlices(client, reply, function* (view, keys) {
+      const fields = yield* readHashFields(view, keys, keyArgumentAt(args, 0));
+      return (out) => {
+        if (parts.names && parts.values) out.map(fields.length);
+        else out.array(fields.length);
+        return forEachInSteps(fields, ([name, value]) => {
+          if (parts.names) out.binary(name);
+          if (parts.values) out.bulk(value);
+          return name.length + value.length;
+        });
+      };
+    });
+  };
 }
 
 function hdel({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
@@ -252,21 +246,29 @@ function hincrbyfloat({ session }: RespClient, args: readonly Buffer[], reply: R
   reply.binary(session.write((tx) => incrementHashFieldFloat(tx, at, change)));
 }
 
-function hrandfield({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
+function hrandfield(
+  client: RespClient,
+  args: readonly Buffer[],
+  reply: ReplyWriter,
+): void | Promise<void> {
   const count = args.length > 1 ? parseRandomMemberCount(args, "WITHVALUES") : 1;
-  const fields = allFields(session, args);
-  const { random } = session;
-  const population = {
-    size: fields.length,
-    all: () => fields,
-    draw: () => fields[random.below(fields.length)] as HashField,
-    memberOf: ([name]: HashField) => name,
-  };
-  const chosen =
-    fields.length === 0 ? [] : randomSample(population, validateRandomMemberCount(count), random);
-  if (args.length > 1) writeFields(chosen, reply, args.length === 3);
-  else if (chosen[0] === undefined) reply.null();
-  else reply.binary(chosen[0][0]);
+  const { random } = client.session;
+  return readInSlices(client, reply, function* (view, keys) {
+    const fields = yield* readHashFields(view, keys, keyArgumentAt(args, 0));
+    const population = {
+      size: fields.length,
+      all: () => fields,
+      draw: () => fields[random.below(fields.length)] as HashField,
+      memberOf: ([name]: HashField) => name,
+    };
+    const chosen =
+      fields.length === 0 ? [] : randomSample(population, validateRandomMemberCount(count), random);
+    return (out) => {
+      if (args.length > 1) writeFields(chosen, out, args.length === 3);
+      else if (chosen[0] === undefined) out.null();
+      else out.binary(chosen[0][0]);
+    };
+  });
 }
 
 function writeFields(fields: readonly HashField[], reply: ReplyWriter, withValues: boolean): void {

@@ -31,6 +31,7 @@ import {
   fastWriteFlags,
   slowWriteFlags,
 } from "./arguments.ts";
+import { bulksReply, readInSlices } from "../sliced-commands.ts";
 
 export const listCommands = defineCommands(
   { group: "list", keys: firstKeyPositions, since: "1.0.0" },
@@ -77,8 +78,10 @@ export const listCommands = defineCommands(
       arity: 4,
       flags: slowReadFlags,
       summary: "Returns the elements in a range of indexes",
-      run: ({ session }, args, reply) => {
-        reply.value(getElements(session.view(), session.keys(), rangeOf(args)));
+      run: (client, args, reply) => {
+        return readInSlices(client, reply, function* (view, keys) {
+          return bulksReply(yield* getElements(view, keys, rangeOf(args)));
+        });
       },
     },
     lpos: {

@@ -1,6 +1,8 @@
 /** Parses the arguments that hash, list, set and sorted set commands have in common. */
 import { INT64_MAX } from "../../../base/bigints.ts";
 import type { Key } from "../../../base/key.ts";
+import { StepMeter } from "../../../base/steps.ts";
+import type { Steps } from "../../../base/steps.ts";
 import { ReplyError, syntaxError, TransactionAbortError } from "../reply-error.ts";
 import {
   parseInt64At,
@@ -72,9 +74,13 @@ export function parseCardinalityLimit(args: readonly Buffer[], from: number): nu
   return limit;
 }
 
-/** Counts the items, stopping at `limit`. A limit of 0 means no limit. */
-export function countUpTo(items: Iterable<unknown>, limit: number): number {
+/** Counts the items other than undefined, stopping at `limit`. A limit of 0 means no limit. */
+export function* countUpTo(items: Iterable<unknown>, limit: number): Steps<number> {
+  const meter = new StepMeter();
   let count = 0;
-  for (const _ of items) if (++count === limit) break;
+  for (const item of items) {
+    if (item !== undefined && ++count === limit) break;
+    if (meter.add(0)) yield;
+  }
   return count;
 }

@@ -22,6 +22,7 @@ import {
   slowReadFlags,
   upperCaseArgumentAt,
 } from "./arguments.ts";
+import { readInSlices, writeBinaries } from "../sliced-commands.ts";
 
 export const scanCommands = defineCommands(
   { group: "generic", flags: slowReadFlags },
@@ -51,7 +52,7 @@ export const scanCommands = defineCommands(
 const COUNT_DEFAULT = 10;
 const COUNT_MAX = 10_000;
 /** The number of keys that KEYS reads per page. */
-const PAGE_KEYS = 1000;
+const PAGE_KEYS = 512;
 /**
  * A hash or sorted set with at most this many short elements is returned in one call, as in Redis.
  */
@@ -66,17 +67,27 @@ interface ScanOptions {
 
 const typeNames: ReadonlyMap<string, number> = new Map(Object.entries(keyTypeCodes));
 
-function keys({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
+function keys(
+  client: RespClient,
+  args: readonly Buffer[],
+  reply: ReplyWriter,
+): void | Promise<void> {
   const pattern = keyArgumentAt(args, 0);
   const prefix = globPrefix(pattern);
-  const found: Key[] = [];
-  let from: Key | undefined = shortenedPrefix(prefix);
-  while (from !== undefined) {
-    const page: KeyPage = listKeys(session.view(), session.keys(), { from, limit: PAGE_KEYS });
-    for (const { key } of page.keys) if (globMatches(pattern, key)) found.push(key);
-    from = page.next !== undefined && isPastPrefix(page.next, prefix) ? undefined : page.next;
-  }
-  reply.binaries(found);
+  return readInSlices(client, reply, function* (view, at) {
+    const found: Key[] = [];
+    let from: Key | undefined = shortenedPrefix(prefix);
+    while (from !== undefined) {
+      const page: KeyPage = listKeys(view, at, { from, limit: PAGE_KEYS });
+      for (const { key } of page.keys) if (globMatches(pattern, key)) found.push(key);
+      from = page.next !== undefined && isPastPrefix(page.next, prefix) ? undefined : page.next;
+      if (from !== undefined) yield;
+    }
+    return (out) => {
+      out.array(found.length);
+      return writeBinaries(out, found);
+    };
+  });
 }
 
 function scan({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {

@@ -1,5 +1,7 @@
 /** Implements the set commands of Redis 7. */
 import type { Key } from "../../../base/key.ts";
+import { finishSteps } from "../../../base/steps.ts";
+import type { Steps } from "../../../base/steps.ts";
 import {
   addToSet,
   combineSets,
@@ -39,6 +41,8 @@ import {
   parseRandomMemberCount,
 } from "./member-arguments.ts";
 import { collectElementsIfAllSmall, scanKeyElementsPage } from "./scan.ts";
+import { readInSlices, writeBinaries, writeInSlices } from "../sliced-commands.ts";
+import type { SlicedKeyWrite } from "../../../engine/keys/sliced-key-writer.ts";
 
 export const setCommands = defineCommands(
   { group: "set", keys: firstKeyPositions },
@@ -174,8 +178,8 @@ export const setCommands = defineCommands(
   },
 );
 
-function setAt({ session }: RespClient, args: readonly Buffer[], at = 0) {
-  return readSet(session.view(), session.keys(), keyArgumentAt(args, at));
+function setAt({ session }: RespClient, args: readonly Buffer[]) {
+  return readSet(session.view(), session.keys(), keyArgumentAt(args, 0));
 }
 
 function changing(change: typeof addToSet): CommandHandler {
@@ -206,15 +210,26 @@ function smove({ session }: RespClient, args: readonly Buffer[], reply: ReplyWri
   reply.integer(session.write((tx) => moveBetweenSets(tx, keys, move)) ? 1 : 0);
 }
 
-function spop({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
+function spop(
+  client: RespClient,
+  args: readonly Buffer[],
+  reply: ReplyWriter,
+): void | Promise<void> {
   if (args.length > 2) throw syntaxError();
-  const count = parsePopCount(args);
-  const keys = session.keys();
-  const pop = { key: keyArgumentAt(args, 0), count, random: session.random };
-  const members = session.write((tx) => popFromSet(tx, keys, pop));
-  if (args.length === 2) writeSet(reply, members);
-  else if (members[0] === undefined) reply.null();
-  else reply.binary(members[0]);
+  const pop = {
+    key: keyArgumentAt(args, 0),
+    count: parsePopCount(args),
+    random: client.session.random,
+  };
+  return writeInSlices(
+    client,
+    { keys: [pop.key], steps: (tx, keys) => popFromSet(tx, keys, pop) },
+    (members) => {
+      if (args.length === 2) finishSteps(writeSet(reply, members));
+      else if (members[0] === undefined) reply.null();
+      else reply.binary(members[0]);
+    },
+  );
 }
 
 function srandmember(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
@@ -239,7 +254,7 @@ function sscan(client: RespClient, args: readonly Buffer[], reply: ReplyWriter):
           // Redis 7.0 returns only integer sets in one call, and clients expect that version's
           // paging.
           if (all?.every(isIntegerMember) !== true) return set.page(from, limit);
-          return { items: collectMembersWithinLimit(all), next: undefined };
+          return { items: finishSteps(collectMembersWithinLimit(all)), next: undefined };
         },
       }
     );
@@ -251,38 +266,49 @@ function sscan(client: RespClient, args: readonly Buffer[], reply: ReplyWriter):
 
 function combining(operation: SetOperation): CommandHandler {
   return (client, args, reply) => {
-    const sets = args.map((_, at) => setAt(client, args, at));
-    writeSet(reply, collectMembersWithinLimit(combineSets(operation, sets)));
+    return readInSlices(client, reply, function* (view, keys) {
+      const sets = keyArgumentsFrom(args, 0).map((key) => readSet(view, keys, key));
+      const members = yield* collectMembersWithinLimit(combineSets(operation, sets));
+      return (out) => writeSet(out, members);
+    });
   };
 }
 
 function storing(operation: SetOperation): CommandHandler {
-  return ({ session }, args, reply) => {
-    const keys = session.keys();
-    const size = session.write((tx) => {
-      const sets = keyArgumentsFrom(args, 1).map((key) => readSet(tx, keys, key));
-      const members = collectMembersWithinLimit(combineSets(operation, sets));
-      return storeSet(tx, keys, {
-        key: keyArgumentAt(args, 0),
-        members,
-        event: `s${operation}store`,
-      });
-    });
-    reply.integer(size);
+  const event = `s${operation}store`;
+  return (client, args, reply) => {
+    const write: SlicedKeyWrite<number> = {
+      keys: keyArgumentsFrom(args, 0),
+      *steps(tx, keys) {
+        const sets = write.keys.slice(1).map((key) => readSet(tx, keys, key));
+        const members = yield* collectMembersWithinLimit(combineSets(operation, sets));
+        return yield* storeSet(tx, keys, { key: keyArgumentAt(args, 0), members, event });
+      },
+    };
+    return writeInSlices(client, write, (size) => reply.integer(size));
   };
 }
 
-function sintercard(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
+function sintercard(
+  client: RespClient,
+  args: readonly Buffer[],
+  reply: ReplyWriter,
+): void | Promise<void> {
   const count = parsePositiveIntegerAt(args, 0, "numkeys");
   if (count >= args.length) {
     throw new ReplyError("ERR Number of keys can't be greater than number of args");
   }
   const limit = parseCardinalityLimit(args, 1 + count);
-  const sets = Array.from({ length: count }, (_, at) => setAt(client, args, 1 + at));
-  reply.integer(countUpTo(combineSets("inter", sets), limit));
+  return readInSlices(client, reply, function* (view, keys) {
+    const sets = keyArgumentsFrom(args.slice(0, 1 + count), 1).map((key) =>
+      readSet(view, keys, key),
+    );
+    const size = yield* countUpTo(combineSets("inter", sets), limit);
+    return (out) => out.integer(size);
+  });
 }
 
-function writeSet(reply: ReplyWriter, members: readonly Key[]): void {
+function writeSet(reply: ReplyWriter, members: readonly Key[]): Steps<void> {
   reply.set(members.length);
-  for (const member of members) reply.binary(member);
+  return writeBinaries(reply, members);
 }

@@ -1,6 +1,7 @@
 /** Implements SORT and SORT_RO. */
-import { keyAfterPrefix, keyToBytes } from "../../../base/key.ts";
+import { keyAfterPrefix } from "../../../base/key.ts";
 import type { Key } from "../../../base/key.ts";
+import { finishSteps, forEachInSteps } from "../../../base/steps.ts";
 import { toBinaryString } from "../../../engine/auth/binary.ts";
 import { redisAclCategoriesByCommand } from "../../../engine/operations/redis-categories.ts";
 import { sortElements, sortAndStore } from "../../../models/keys/sort.ts";
@@ -16,6 +17,8 @@ import {
   upperCaseArgumentAt,
   slowWriteFlags,
 } from "./arguments.ts";
+import { readInSlices, writeInSlices } from "../sliced-commands.ts";
+import type { SlicedKeyWrite } from "../../../engine/keys/sliced-key-writer.ts";
 
 const unknown = { type: "unknown", spec: {} };
 const keySearch = { begin: unknown, find: unknown };
@@ -70,13 +73,27 @@ function sortAs(command: string): CommandHandler {
   return (client, args, reply) => {
     const { session } = client;
     const { request, store } = parse(client, command, args);
-    const keys = session.keys();
-    if (store !== undefined) {
-      return reply.integer(session.write((tx) => sortAndStore(tx, keys, { request, key: store })));
+    if (store === undefined) {
+      return readInSlices(client, reply, function* (view, keys) {
+        const values = yield* sortElements(view, keys, request);
+        return (out) => {
+          out.array(values.length);
+          return forEachInSteps(values, (value) => {
+            if (value === undefined) out.null();
+            else out.binary(value);
+            return value?.length ?? 0;
+          });
+        };
+      });
     }
-    const values = sortElements(session.view(), keys, request);
-    reply.array(values.length);
-    for (const value of values) reply.bulkOrNull(value === undefined ? value : keyToBytes(value));
+    const write: SlicedKeyWrite<number> = {
+      keys: [request.key, store],
+      steps: (tx, keys) => sortAndStore(tx, keys, { request, key: store }),
+    };
+    if (!hasPatterns(args)) return writeInSlices(client, write, (size) => reply.integer(size));
+    // Patterns read keys that are not known in advance, so their changes would go unnoticed.
+    const keys = session.keys();
+    return reply.integer(session.write((tx) => finishSteps(write.steps(tx, keys))));
   };
 }
 

@@ -41,6 +41,9 @@ import {
 import { parsePositiveExpiry, parseSetOptions } from "./expiry-options.ts";
 import type { ParsedSetOptions, ExpiryFormat } from "./expiry-options.ts";
 import { handleLcsCommand } from "./lcs.ts";
+import { bulksReply, readInSlices } from "../sliced-commands.ts";
+
+const MGET_STEP_KEYS = 256;
 
 export const stringCommands = defineCommands(
   { group: "string", keys: firstKeyPositions },
@@ -300,10 +303,21 @@ function getset({ session }: RespClient, args: readonly Buffer[], reply: ReplyWr
   reply.bulkOrNull(old);
 }
 
-function mget({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
-  const values = getStrings(session.view(), session.keys(), keyArgumentsFrom(args, 0));
-  reply.array(values.length);
-  for (const value of values) reply.bulkOrNull(value);
+function mget(
+  client: RespClient,
+  args: readonly Buffer[],
+  reply: ReplyWriter,
+): void | Promise<void> {
+  return readInSlices(client, reply, function* (view, keys) {
+    const values: (Buffer | undefined)[] = [];
+    for (let at = 0; at < args.length; at += MGET_STEP_KEYS) {
+      if (at > 0) yield;
+      values.push(
+        ...getStrings(view, keys, keyArgumentsFrom(args.slice(at, at + MGET_STEP_KEYS), 0)),
+      );
+    }
+    return bulksReply(values);
+  });
 }
 
 function pairsOf(args: readonly Buffer[], name: string): [string, Buffer][] {

@@ -25,7 +25,9 @@ import {
   keyArgumentAt,
 } from "../arguments.ts";
 import { parseCardinalityLimit, countUpTo } from "../member-arguments.ts";
-import { writeScoredMembers } from "./replies.ts";
+import { writeScoredMembersInSteps } from "./replies.ts";
+import { readInSlices, writeInSlices } from "../../sliced-commands.ts";
+import type { SlicedKeyWrite } from "../../../../engine/keys/sliced-key-writer.ts";
 
 const reads = {
   arity: -3,
@@ -88,31 +90,50 @@ export const sortedSetCombineCommands = defineCommands(
 );
 
 function reading(operation: SetOperation): CommandHandler {
-  return ({ session }, args, reply) => {
-    const sources = sourcesOf(session.view(), session.keys(), { name: `z${operation}`, args });
-    const combination = withOptions({ operation, sources }, args, true);
-    writeScoredMembers(reply, combineSortedSets(combination), combination.withScores);
+  return (client, args, reply) => {
+    return readInSlices(client, reply, function* (view, keys) {
+      const sources = sourcesOf(view, keys, { name: `z${operation}`, args });
+      const combination = withOptions({ operation, sources }, args, true);
+      const entries = yield* combineSortedSets(combination);
+      return (out) => writeScoredMembersInSteps(out, entries, combination.withScores);
+    });
   };
 }
 
 function storing(operation: SetOperation): CommandHandler {
   const name = `z${operation}store`;
-  return ({ session }, all, reply) => {
+  return (client, all, reply) => {
     const args = all.slice(1);
-    const keys = session.keys();
-    const size = session.write((tx) => {
-      const sources = sourcesOf(tx, keys, { name, args });
-      const entries = combineSortedSets(withOptions({ operation, sources }, args, false));
-      return storeSortedSet(tx, keys, { key: keyArgumentAt(all, 0), entries, event: name });
-    });
-    reply.integer(size);
+    const write: SlicedKeyWrite<number> = {
+      keys: stores.findKeys(all).map((at) => keyArgumentAt(all, at)),
+      *steps(tx, keys) {
+        const sources = sourcesOf(tx, keys, { name, args });
+        const entries = yield* combineSortedSets(withOptions({ operation, sources }, args, false));
+        return yield* storeSortedSet(tx, keys, {
+          key: keyArgumentAt(all, 0),
+          entries,
+          event: name,
+        });
+      },
+    };
+    return writeInSlices(client, write, (size) => reply.integer(size));
   };
 }
 
-function zintercard({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
-  const sources = sourcesOf(session.view(), session.keys(), { name: "zintercard", args });
-  const limit = parseCardinalityLimit(args, 1 + sources.length);
-  reply.integer(countUpTo(combineSortedSetsUnordered({ operation: "inter", sources }), limit));
+function zintercard(
+  client: RespClient,
+  args: readonly Buffer[],
+  reply: ReplyWriter,
+): void | Promise<void> {
+  return readInSlices(client, reply, function* (view, keys) {
+    const sources = sourcesOf(view, keys, { name: "zintercard", args });
+    const limit = parseCardinalityLimit(args, 1 + sources.length);
+    const size = yield* countUpTo(
+      combineSortedSetsUnordered({ operation: "inter", sources }),
+      limit,
+    );
+    return (out) => out.integer(size);
+  });
 }
 
 /** Opens the source keys. `args` must start with the number of keys. */

@@ -29,7 +29,9 @@ import {
   slowRemoveFlags,
   slowWriteFlags,
 } from "../arguments.ts";
-import { readSortedSetArgument, writeScoredMembers } from "./replies.ts";
+import { readSortedSetArgument, writeScoredMembersInSteps } from "./replies.ts";
+import { readInSlices, writeInSlices } from "../../sliced-commands.ts";
+import type { SlicedKeyWrite } from "../../../../engine/keys/sliced-key-writer.ts";
 
 export const sortedSetRangeCommands = defineCommands(
   { group: "sorted-set", keys: firstKeyPositions },
@@ -132,22 +134,31 @@ interface Form {
 function reading(form: Form): CommandHandler {
   return (client, args, reply) => {
     const query = queryOf(args, form);
-    writeScoredMembers(
-      reply,
-      readSortedSetRange(readSortedSetArgument(client, args), query),
-      query.withScores,
-    );
+    return readInSlices(client, reply, function* (view, keys) {
+      const set = readSortedSet(view, keys, keyArgumentAt(args, 0));
+      const entries = yield* readSortedSetRange(set, query);
+      return (out) => writeScoredMembersInSteps(out, entries, query.withScores);
+    });
   };
 }
 
-function zrangestore({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
+function zrangestore(
+  client: RespClient,
+  args: readonly Buffer[],
+  reply: ReplyWriter,
+): void | Promise<void> {
   const query = queryOf(args.slice(1), { stores: true });
-  const keys = session.keys();
-  const size = session.write((tx) => {
-    const entries = readSortedSetRange(readSortedSet(tx, keys, keyArgumentAt(args, 1)), query);
-    return storeSortedSet(tx, keys, { key: keyArgumentAt(args, 0), entries, event: "zrangestore" });
-  });
-  reply.integer(size);
+  const key = keyArgumentAt(args, 0);
+  const source = keyArgumentAt(args, 1);
+  const write: SlicedKeyWrite<number> = {
+    keys: [key, source],
+    *steps(tx, keys) {
+      const entries = yield* readSortedSetRange(readSortedSet(tx, keys, source), query);
+      if (query.reverse === true) entries.reverse();
+      return yield* storeSortedSet(tx, keys, { key, entries, event: "zrangestore" });
+    },
+  };
+  return writeInSlices(client, write, (size) => reply.integer(size));
 }
 
 function counting(by: ScoreOrLexRange["by"]): CommandHandler {
@@ -159,10 +170,13 @@ function counting(by: ScoreOrLexRange["by"]): CommandHandler {
 }
 
 function removing(by: SortedSetRange["by"]): CommandHandler {
-  return ({ session }, args, reply) => {
+  return (client, args, reply) => {
     const request = { key: keyArgumentAt(args, 0), range: rangeOf(args, by, false) };
-    const keys = session.keys();
-    reply.integer(session.write((tx) => removeSortedRange(tx, keys, request)));
+    return writeInSlices(
+      client,
+      { keys: [request.key], steps: (tx, keys) => removeSortedRange(tx, keys, request) },
+      (count) => reply.integer(count),
+    );
   };
 }
 

@@ -1,4 +1,6 @@
 /** Provides the helpers with which sorted set commands read their key and write scores. */
+import { finishSteps, forEachInSteps } from "../../../../base/steps.ts";
+import type { Steps } from "../../../../base/steps.ts";
 import { formatScore } from "../../../../models/keys/sorted/scores.ts";
 import type { ScoredMember, SortedSet } from "../../../../models/keys/sorted/sorted-set.ts";
 import { readSortedSet } from "../../../../models/keys/sorted/sorted-sets.ts";
@@ -31,11 +33,20 @@ export function writeScoredMembers(
   entries: readonly ScoredMember[],
   withScores: boolean,
 ): void {
+  finishSteps(writeScoredMembersInSteps(reply, entries, withScores));
+}
+
+export function writeScoredMembersInSteps(
+  reply: ReplyWriter,
+  entries: readonly ScoredMember[],
+  withScores: boolean,
+): Steps<void> {
   const isPaired = withScores && reply.version === 3;
   reply.array(withScores && !isPaired ? 2 * entries.length : entries.length);
-  for (const entry of entries) {
+  return forEachInSteps(entries, (entry) => {
     if (isPaired) reply.array(2);
     if (withScores) writeScoredMember(reply, entry);
     else reply.binary(entry.member);
-  }
+    return entry.member.length;
+  });
 }

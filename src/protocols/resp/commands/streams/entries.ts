@@ -15,6 +15,7 @@ import {
 import {
   BLOCK_ENTRIES_DEFAULT,
   BLOCK_ENTRIES_MAX,
+  Stream,
 } from "../../../../models/keys/streams/stream.ts";
 import type { StreamTrimOptions } from "../../../../models/keys/streams/stream.ts";
 import type { CommandHandler, RespClient } from "../../command.ts";
@@ -40,8 +41,9 @@ import {
   parseStreamIdsFrom,
   throwInvalidStreamId,
   readStream,
-  writeStreamEntries,
+  writeStreamEntriesInSteps,
 } from "./stream-arguments.ts";
+import { readInSlices } from "../../sliced-commands.ts";
 
 /** The maximum number of blocks that approximate trimming removes if no LIMIT is given. */
 const TRIMMED_BLOCKS_MAX = 100;
@@ -187,9 +189,12 @@ function listing({ reverse }: { readonly reverse: boolean }): CommandHandler {
       if (!isKeyword(args[at], "COUNT") || at + 1 === args.length) throw syntaxError();
       count = parseIntegerAt(args, at + 1);
     }
-    const stream = readStream(client, keyArgumentAt(args, 0));
-    if (stream !== undefined && count <= 0) reply.nullArray();
-    else writeStreamEntries(reply, stream?.range({ start, end, count, reverse }) ?? []);
+    return readInSlices(client, reply, function* (view, keys) {
+      const stream = Stream.read(view, keys, keyArgumentAt(args, 0));
+      if (stream !== undefined && count <= 0) return (out) => out.nullArray();
+      const entries = stream ? yield* stream.rangeInSteps({ start, end, count, reverse }) : [];
+      return (out) => writeStreamEntriesInSteps(out, entries);
+    });
   };
 }
 

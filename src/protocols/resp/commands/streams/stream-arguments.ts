@@ -1,5 +1,7 @@
 /** Provides the argument parsers and reply writers that the stream commands share. */
 import type { Key } from "../../../../base/key.ts";
+import { finishSteps, forEachInSteps } from "../../../../base/steps.ts";
+import type { Steps } from "../../../../base/steps.ts";
 import { parseInt64 } from "../../../../models/keys/numbers.ts";
 import { ConsumerGroup } from "../../../../models/keys/streams/consumer-group.ts";
 import {
@@ -100,11 +102,20 @@ export function streamEntryReply(entry: StreamEntry | undefined): ReplyValue {
 }
 
 export function writeStreamEntries(reply: ReplyWriter, entries: readonly StreamEntry[]): void {
+  finishSteps(writeStreamEntriesInSteps(reply, entries));
+}
+
+export function writeStreamEntriesInSteps(
+  reply: ReplyWriter,
+  entries: readonly StreamEntry[],
+): Steps<void> {
   reply.array(entries.length);
-  for (const { id, fields } of entries) {
+  return forEachInSteps(entries, ({ id, fields }) => {
+    const before = reply.length;
     reply.array(2);
     reply.binary(formatStreamId(id));
     if (fields === undefined) reply.nullArray();
     else reply.value(fields);
-  }
+    return reply.length - before;
+  });
 }

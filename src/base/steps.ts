@@ -1,0 +1,56 @@
+/**
+ * Long computations, written as generators that yield after a small amount of work. The caller
+ * decides whether to pause between two steps, so the same code serves sliced and synchronous calls.
+ */
+
+export type Steps<T> = Generator<undefined, T, undefined>;
+
+/** A step handles this many bytes, and each item counts as its size plus ITEM_BYTES. */
+const STEP_BYTES = 64 * 1024;
+const ITEM_BYTES = 256;
+const SORT_STEP_ITEMS = 1024;
+const MERGE_STEP_ITEMS = 8192;
+
+/** Runs all steps without a pause. */
+export function finishSteps<T>(steps: Steps<T>): T {
+  for (;;) {
+    const step = steps.next();
+    if (step.done === true) return step.value;
+  }
+}
+
+/** Divides a loop into steps. */
+export class StepMeter {
+  #bytes = 0;
+
+  /** Counts an item, and returns whether the loop must now yield. */
+  add(bytes: number): boolean {
+    this.#bytes += bytes + ITEM_BYTES;
+    if (this.#bytes < STEP_BYTES) return false;
+    this.#bytes = 0;
+    return true;
+  }
+}
+
+/** Calls `visit` for each item. It returns the item's approximate size in bytes. */
+export function* forEachInSteps<T>(items: Iterable<T>, visit: (item: T) => number): Steps<void> {
+  const meter = new StepMeter();
+  for (const item of items) if (meter.add(visit(item))) yield;
+}
+
+type Comparison<T> = (a: T, b: T) => number;
+
+/** Returns the items in stable order. It may reorder `items` too. */
+export function* sortInSteps<T>(items: T[], compare: Comparison<T>): Steps<T[]> {
+  if (items.length <= SORT_STEP_ITEMS) return items.sort(compare);
+  const half = items.length >> 1;
+  const left = yield* sortInSteps(items.slice(0, half), compare);
+  yield;
+  const right = yield* sortInSteps(items.slice(half), compare);
+  for (let at = 0, l = 0, r = 0; at < items.length; at++) {
+    const isLeft = r === right.length || (l < half && compare(left[l] as T, right[r] as T) <= 0);
+    items[at] = (isLeft ? left[l++] : right[r++]) as T;
+    if (at % MERGE_STEP_ITEMS === 0) yield;
+  }
+  return items;
+}

@@ -1,0 +1,22 @@
+/** Runs the steps of a long computation for one time slice. */
+import type { Steps } from "../../base/steps.ts";
+import type { Clock } from "../../ports/clock.ts";
+import { TIME_SLICE_MS } from "../../ports/scheduler.ts";
+
+/** This bounds what a slice writes, and ends a slice under a clock that stands still. */
+const SLICE_STEPS_MAX = 32;
+
+/** Work that takes only one step never reads the clock. */
+export function runSlice<T>(
+  steps: Steps<T>,
+  clock: Pick<Clock, "monotonic">,
+): IteratorResult<undefined, T> {
+  let step = steps.next();
+  if (step.done === true) return step;
+  const end = clock.monotonic() + TIME_SLICE_MS;
+  for (let count = 1; count < SLICE_STEPS_MAX && clock.monotonic() < end; count++) {
+    step = steps.next();
+    if (step.done === true) break;
+  }
+  return step;
+}

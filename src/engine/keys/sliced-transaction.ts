@@ -1,0 +1,109 @@
+/** Presents the consecutive operations of a sliced write to its model function as one transaction. */
+import { assert } from "../../base/assert.ts";
+import type { ShardTimeMs } from "../../base/ids.ts";
+import type { Key } from "../../base/key.ts";
+import { hiddenCollectionMarker } from "../../models/keys/hidden-collections.ts";
+import type { SteppedTransaction } from "../../models/keys/hidden-collections.ts";
+import type { RowMergeFunction, Transaction } from "../../shard/transaction.ts";
+import { ResumableView } from "../../store/resumable-view.ts";
+
+const noBytes = new Uint8Array(0);
+
+export class SlicedTransaction extends ResumableView implements SteppedTransaction {
+  /** The row prefix of the hidden collection, once there is one. */
+  hidden: Key | undefined;
+  readonly #olderNode: () => string | undefined;
+  #tx: Transaction;
+  #isMarked = false;
+  #hasVisibleWrites = false;
+
+  constructor(tx: Transaction, olderNode: () => string | undefined) {
+    super(tx);
+    this.#tx = tx;
+    this.#olderNode = olderNode;
+  }
+
+  get now(): ShardTimeMs {
+    return this.#tx.now;
+  }
+
+  get allowsHashIds(): boolean {
+    return this.#olderNode() === undefined;
+  }
+
+  hide(prefix: Key): void {
+    assert(this.hidden === undefined, "A sliced write must have at most one hidden collection");
+    this.hidden = prefix;
+  }
+
+  /** Continues in the next operation. */
+  override resume(tx: Transaction): void {
+    super.resume(tx);
+    this.#tx = tx;
+  }
+
+  /** Ends an operation that is not the last. */
+  endSlice(): void {
+    this.pause();
+    assert(!this.#hasVisibleWrites, "A sliced write must change keys only in its last step");
+    if (this.hidden === undefined || this.#isMarked) return;
+    this.#tx.put(hiddenCollectionMarker(this.hidden), noBytes);
+    this.#isMarked = true;
+  }
+
+  /** Ends the last operation. */
+  end(): void {
+    if (this.hidden !== undefined && this.#isMarked)
+      this.#tx.delete(hiddenCollectionMarker(this.hidden));
+  }
+
+  put(key: Key, value: Uint8Array): void {
+    this.#writing(key).put(key, value);
+  }
+
+  reserve(key: Key, length: number): Buffer {
+    return this.#writing(key).reserve(key, length);
+  }
+
+  delete(key: Key): void {
+    this.#writing(key).delete(key);
+  }
+
+  deleteRange(start: Key, end: Key | undefined): void {
+    this.#writing(start).deleteRange(start, end);
+  }
+
+  modify(key: Key, merge: RowMergeFunction): void {
+    this.#writing(key).modify(key, merge);
+  }
+
+  savepoint<T>(run: () => T): T {
+    return this.#tx.savepoint(run);
+  }
+
+  atCommit(run: (tx: Transaction) => void): void {
+    this.#tx.atCommit(run);
+  }
+
+  useReserve(bytes?: number): void {
+    this.#tx.useReserve(bytes);
+  }
+
+  onApplied(run: () => void): void {
+    this.#tx.onApplied(run);
+  }
+
+  onUndone(run: () => void): void {
+    this.#tx.onUndone(run);
+  }
+
+  onDurable(run: () => void): void {
+    this.#tx.onDurable(run);
+  }
+
+  /** Writes before hide() are not checked, because opening a key removes it if it has expired. */
+  #writing(key: Key): Transaction {
+    if (this.hidden !== undefined && !key.startsWith(this.hidden)) this.#hasVisibleWrites = true;
+    return this.#tx;
+  }
+}

@@ -1,0 +1,40 @@
+/**
+ * A write that takes several operations builds its result under a collection id that no header has
+ * yet. Nobody can read such a *hidden collection*. A marker row (rows.ts) names it until the last
+ * operation stores the header, so that its rows are removed if that never happens.
+ */
+import { keyAfterPrefix } from "../../base/key.ts";
+import type { Key } from "../../base/key.ts";
+import type { Transaction } from "../../shard/transaction.ts";
+import type { ReadView } from "../../store/base-tree.ts";
+import { elementRowPrefix, hiddenMarkerPrefix } from "./rows.ts";
+
+/**
+ * The transaction of a model function that runs in steps. If it has hide(), each step may be an
+ * operation of its own, while the keys stay unchanged. The function must then write nothing but its
+ * hidden collection until its last step, in which it must store or delete that collection.
+ */
+export interface SteppedTransaction extends Transaction {
+  /** Declares the prefix of the hidden collection. It may be called once. */
+  hide?(prefix: Key): void;
+  /** Whether a hash may be stored under an id, which nodes of earlier releases cannot read. */
+  readonly allowsHashIds?: boolean;
+}
+
+export function hiddenCollectionMarker(prefix: Key): Key {
+  return hiddenMarkerPrefix + prefix.slice(elementRowPrefix.length);
+}
+
+/** Returns the row prefixes of all hidden collections. */
+export function hiddenCollectionPrefixes(view: ReadView): Key[] {
+  const markers = view.range(hiddenMarkerPrefix, keyAfterPrefix(hiddenMarkerPrefix));
+  return Array.from(markers, ([row]) => elementRowPrefix + row.slice(hiddenMarkerPrefix.length));
+}
+
+/** Does nothing without the marker, because the rows then belong to a key or are gone. */
+export function removeHiddenCollection(tx: Transaction, prefix: Key): void {
+  const marker = hiddenCollectionMarker(prefix);
+  if (tx.get(marker) === undefined) return;
+  tx.deleteRange(prefix, keyAfterPrefix(prefix));
+  tx.delete(marker);
+}

@@ -1,0 +1,93 @@
+/** Restores lists, sets, sorted sets and large hashes in steps, as hidden collections. */
+import { keyFromBytes } from "../../../base/key.ts";
+import type { Key } from "../../../base/key.ts";
+import { forEachInSteps, sortInSteps } from "../../../base/steps.ts";
+import type { Steps } from "../../../base/steps.ts";
+import { CollectionKeyHandle } from "../collection.ts";
+import { fillHash, isLargeHash } from "../hashes.ts";
+import type { HashField } from "../hashes.ts";
+import { keyTypeCodes } from "../header.ts";
+import type { KeyTypeName } from "../header.ts";
+import type { SteppedTransaction } from "../hidden-collections.ts";
+import type { KeyOperationContext } from "../keys.ts";
+import { List } from "../lists/list.ts";
+import { fillList } from "../lists/lists.ts";
+import { MemberSet } from "../sets/member-set.ts";
+import { compareScoredMembers } from "../sorted/sorted-set.ts";
+import type { ScoredMember } from "../sorted/sorted-set.ts";
+import { storeSortedSet } from "../sorted/sorted-sets.ts";
+import { dumpTooLargeError, invalidDumpError } from "./rdb-input.ts";
+import { rdbElementByteSize } from "./value-elements.ts";
+import type { RdbValueElement } from "./value-elements.ts";
+
+/** The memory limit for a decoded value. Each part counts as its size plus PART_BYTES. */
+const DECODED_BYTES_MAX = 512 * 1024 * 1024;
+const PART_BYTES = 128;
+
+/** A decoded value. At most one of the lists has items. */
+export interface DecodedParts {
+  readonly elements: Buffer[];
+  readonly members: Key[];
+  readonly scored: ScoredMember[];
+  readonly fields: HashField[];
+  /** A string, or the parts of a stream. */
+  readonly others: RdbValueElement[];
+}
+
+export function* decodeInSteps(all: Iterable<RdbValueElement>): Steps<DecodedParts> {
+  const parts: DecodedParts = { elements: [], members: [], scored: [], fields: [], others: [] };
+  const names = new Set<Key>();
+  const newName = (bytes: Buffer): Key => {
+    const name = keyFromBytes(bytes);
+    if (names.size === names.add(name).size) throw repeatedError();
+    return name;
+  };
+  let total = 0;
+  yield* forEachInSteps(all, (part) => {
+    const bytes = rdbElementByteSize(part);
+    if ((total += bytes + PART_BYTES) > DECODED_BYTES_MAX)
+      throw dumpTooLargeError(DECODED_BYTES_MAX);
+    if (part.kind === "list") parts.elements.push(part.value);
+    else if (part.kind === "set") parts.members.push(keyFromBytes(part.value));
+    else if (part.kind === "zset")
+      parts.scored.push({ member: newName(part.value), score: part.score });
+    else if (part.kind === "hash") parts.fields.push([newName(part.name), part.value]);
+    else parts.others.push(part);
+    return bytes;
+  });
+  return parts;
+}
+
+/** Replaces the key with the value. Returns false, and writes nothing, for other kinds of values. */
+export function* storeAsHiddenCollection(
+  tx: SteppedTransaction,
+  keys: KeyOperationContext,
+  { key, parts }: { readonly key: Key; readonly parts: DecodedParts },
+): Steps<boolean> {
+  const { elements, members, scored, fields } = parts;
+  const hidden = (name: KeyTypeName) =>
+    CollectionKeyHandle.hidden(tx, keys, { key, type: keyTypeCodes[name] });
+  if (scored.length > 0) {
+    const entries = yield* sortInSteps(scored, compareScoredMembers);
+    yield* storeSortedSet(tx, keys, { key, entries, event: "restore" });
+    return true;
+  }
+  let collection: CollectionKeyHandle;
+  let list: List | undefined;
+  if (elements.length > 0) {
+    list = new List(tx, (collection = hidden("list")));
+    yield* fillList(tx, list, elements);
+  } else if (members.length > 0) {
+    const set = new MemberSet(tx, (collection = hidden("set")));
+    if (!(yield* set.fill(tx, members))) throw repeatedError();
+  } else if (tx.allowsHashIds === true && isLargeHash(fields)) {
+    yield* fillHash(tx, (collection = hidden("hash")), fields);
+  } else return false;
+  collection.removeOldValue(tx);
+  (list ?? collection).save(tx, "restore");
+  return true;
+}
+
+function repeatedError(): Error {
+  return invalidDumpError("a member or a name is repeated");
+}

@@ -1,0 +1,124 @@
+/** Runs the commands whose cost grows with the data in time slices. See docs/design/large-keys.md. */
+import { must } from "../../base/assert.ts";
+import { keyFromBytes } from "../../base/key.ts";
+import type { Key } from "../../base/key.ts";
+import { tryOrUndefined } from "../../base/or-undefined.ts";
+import { finishSteps, forEachInSteps } from "../../base/steps.ts";
+import type { Steps } from "../../base/steps.ts";
+import { runSlice } from "../../engine/keys/run-slice.ts";
+import type { SlicedKeyWrite, SlicedWriteCaller } from "../../engine/keys/sliced-key-writer.ts";
+import { connectionClosedError } from "../../engine/sessions/call-context.ts";
+import { readKeysInSlices } from "../../engine/sessions/sliced-read.ts";
+import type { KeyRead } from "../../engine/sessions/sliced-read.ts";
+import { schedulerOf } from "../../ports/scheduler.ts";
+import { commandKeys } from "./command-keys.ts";
+import {
+  mayWriteOrPublish,
+  waitUntilCommandMayStart,
+  waitUntilWritesAllowed,
+} from "./command-writes.ts";
+import type { ParsedCommand, RespClient } from "./command.ts";
+import { ReplyWriter } from "./reply-writer.ts";
+
+/** Writes the reply to a read. It returns steps if the reply can be long. */
+export type SteppedReply = (reply: ReplyWriter) => Steps<void> | void;
+
+export function readInSlices(
+  { session, tracking }: RespClient,
+  reply: ReplyWriter,
+  read: KeyRead<SteppedReply>,
+): void | Promise<void> {
+  // A tracking client's read must not pause, because its keys are tracked only after the command:
+  // it would cache a value whose invalidation it has missed.
+  const answer =
+    tracking === undefined
+      ? readKeysInSlices(session, read)
+      : finishSteps(read(session.view(), session.keys()));
+  if (answer instanceof Promise) return replyInSlices(session, reply, answer);
+  const steps = answer(reply);
+  return steps === undefined ? undefined : finishSteps(steps);
+}
+
+async function replyInSlices(
+  session: RespClient["session"],
+  reply: ReplyWriter,
+  answer: Promise<SteppedReply>,
+): Promise<void> {
+  const clock = session.sliceClock;
+  const nextSlice = schedulerOf(clock).join();
+  // The connection may send what `reply` contains at any pause, so it gets only the whole reply.
+  const whole = new ReplyWriter();
+  whole.version = reply.version;
+  const steps = (await answer)(whole);
+  if (steps !== undefined) {
+    do await nextSlice();
+    while (runSlice(steps, clock).done !== true);
+  }
+  reply.raw(must(whole.take()));
+}
+
+/** Writes the items of an array or a set. */
+export function writeBinaries(reply: ReplyWriter, texts: readonly Key[]): Steps<void> {
+  return forEachInSteps(texts, (text) => {
+    reply.binary(text);
+    return text.length;
+  });
+}
+
+/** Returns the reply that is an array of these values. */
+export function bulksReply(values: readonly (Uint8Array | undefined)[]): SteppedReply {
+  return (reply) => {
+    reply.array(values.length);
+    return forEachInSteps(values, (value) => {
+      reply.bulkOrNull(value);
+      return value?.length ?? 0;
+    });
+  };
+}
+
+/** Runs a write, and passes its result to `answer`. In a transaction, it is one operation. */
+export function writeInSlices<T>(
+  client: RespClient,
+  write: SlicedKeyWrite<T>,
+  answer: (result: T) => void,
+): void | Promise<void> {
+  const { session } = client;
+  const { context } = session;
+  if (!context.isAutocommit) {
+    const keys = session.keys();
+    return answer(context.write((tx) => finishSteps(write.steps(tx, keys))));
+  }
+  const caller: SlicedWriteCaller = {
+    keys: () => {
+      if (context.isAbandoned) throw connectionClosedError();
+      return session.keys();
+    },
+    write: (operation) => context.write(operation),
+    room: () => waitUntilWritesAllowed(client),
+  };
+  const result = session.slicedWriter.run(caller, write);
+  return result instanceof Promise ? result.then(answer) : answer(result);
+}
+
+/**
+ * Returns a promise if the command may change a key that a sliced write is using, which would make
+ * that write start again. A transaction does not wait, because it may hold locks that the write needs.
+ */
+export function waitForSlicedWrites(
+  client: RespClient,
+  command: ParsedCommand,
+): Promise<void> | undefined {
+  const { session, queue } = client;
+  const { slicedWriter, context } = session;
+  if (slicedWriter.isIdle || !context.isAutocommit) return undefined;
+  const space = tryOrUndefined(() => session.keys().space);
+  if (space === undefined) return undefined;
+  const names = (command.spec.name === "exec" ? (queue?.commands ?? []) : [command])
+    .filter((each) => mayWriteOrPublish(each) || each.spec.group === "scripting")
+    .flatMap(({ spec, args }) => commandKeys(spec, args))
+    .map((key) => space.header(keyFromBytes(key)));
+  return slicedWriter.whenFree(names)?.then(async () => {
+    await waitUntilCommandMayStart(client, command);
+    if (context.isAbandoned) throw connectionClosedError();
+  });
+}
