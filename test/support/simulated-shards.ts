@@ -89,6 +89,8 @@ export class SimulatedShards {
     const all = new SimulatedShards(plan);
     t.after(() => {
       for (const shard of all.storages.keys()) all.kill(shard);
+      // The test runner keeps this hook, so the disks of all seeds would add up.
+      all.storages.length = 0;
       assert.deepEqual(all.faults, []);
     });
     for (const shard of all.storages.keys()) await all.until(all.open(shard));
