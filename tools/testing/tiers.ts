@@ -156,6 +156,7 @@ const defaultBudgetSeconds: Readonly<Record<Tier, number>> = {
 /** Seconds of processor time for the files that need more than the default of their tier. */
 export const budgetSecondsByPath: ByPath<number> = {
   ...all(endToEnd, 9),
+  "src/protocols/resp/sliced-commands.test.ts": 5,
   "test/interruption/sample.test.ts": 12,
   "test/rights/rights.test.ts": 55,
   "test/simulation/": 25,

@@ -10,8 +10,8 @@ const SIZE = 10_000;
 const numbers = Array.from({ length: SIZE }, (_, at) => String(at));
 const pairs = numbers.flatMap((number) => [number, `m${number}`]);
 
-async function start(t: TestContext) {
-  const all = await SimulatedShards.start(t, { count: 1 });
+async function start(t: TestContext, count = 1) {
+  const all = await SimulatedShards.start(t, { count, spread: 1 });
   const tip = () => all.engine(0).shardParts.shard.tip;
   const client = all.connect(0);
   return {
@@ -70,6 +70,36 @@ test("the rows of a sliced write are removed after a kill", async (t) => {
   assertClean();
 });
 
+type World = Awaited<ReturnType<typeof start>>;
+
+const interruptions: Record<string, (world: World) => unknown> = {
+  "a disconnect": ({ client }) => client.close(),
+  "a failed write to the log": ({ all }) => all.storages[0]?.disk.failNext("write", "EIO"),
+  "a full disk": ({ all }) => all.storages[0]?.disk.setCapacity(0),
+  "a quota": ({ all }) =>
+    all.engine(0).limits.set({ kind: "namespaces", name: "global" }, { storageBytes: 1 }),
+  "a move of its slots": ({ all }) => all.shards(0).spreadOver(2),
+};
+
+for (const [name, interrupt] of Object.entries(interruptions)) {
+  test(`a sliced write that meets ${name} is all or nothing, as its reply says`, async (t) => {
+    const world = await start(t, 2);
+    const { all, client, call, untilHidden, assertClean } = world;
+    // This tag belongs to the second of two shards.
+    const [from, to] = ["{a}from", "{a}to"];
+    await call(["HSET", from, ...pairs]);
+    await call(`HSET ${to} old 1`);
+    const pending = client.call(`RENAME ${from} ${to}`);
+    await all.until(untilHidden().then(() => interrupt(world)));
+    const reply = await all.until(pending);
+    all.storages[0]?.disk.setCapacity(Number.MAX_SAFE_INTEGER);
+    await all.time.advance(5000);
+    const sizes = [await call(`HLEN ${from}`), await call(`HLEN ${to}`)];
+    assert.deepEqual(sizes, reply === "OK" ? ["0", String(SIZE)] : [String(SIZE), "1"]);
+    assertClean();
+  });
+}
+
 test("a large hash that was renamed, copied or moved is still a hash", async (t) => {
   const { all, client, call, assertClean } = await start(t);
   await call(["HSET", "a", ...pairs]);
@@ -103,4 +133,19 @@ test("a sliced read returns the state in which it began", async (t) => {
   const read = client.call("ZREVRANGE a 0 -1");
   await all.until(other.call("ZREM a m0"));
   assert.deepEqual(await all.until(read), numbers.map((number) => `m${number}`).toReversed());
+});
+
+test("a hash that is stored under an id keeps its fields when its slot moves", async (t) => {
+  const { all, call } = await start(t, 2);
+  await call(["HSET", "{a}from", ...pairs]);
+  await call("RENAME {a}from {a}to");
+  await all.spreadOver(2);
+  assert.deepEqual(all.keyCounts(), [0, 1]);
+  // A key with the tag "b" stays on the first shard.
+  assert.equal(await call("RENAME {a}to {b}to"), "OK");
+  await call("HSET {b}to 2 new");
+  assert.deepEqual(await call("HMGET {b}to 1 2"), ["m1", "new"]);
+  assert.equal(await call("HLEN {b}to"), String(SIZE));
+  for (const shard of [0, 1])
+    assert.deepEqual([...findKeyIntegrityFaults(all.engine(shard).shardParts.shard.tip)], []);
 });
