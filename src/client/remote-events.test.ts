@@ -65,6 +65,13 @@ test("createRemoteEventsApi().createGroup returns the same results as the engine
   assert.deepEqual(group, await fake.createGroup("g", "orders"));
 });
 
+test("createRemoteEventsApi().createGroup does not search all topics for the group", async (t) => {
+  const { events, fake } = await remote(t);
+  const getGroup = t.mock.method(fake, "getGroup");
+  await events.createGroup("g", "orders");
+  assert.equal(getGroup.mock.callCount(), 0);
+});
+
 test("createRemoteEventsApi().getGroup finds nothing without a name", async (t) => {
   const { events } = await remote(t);
   assert.deepEqual(await events.getGroup(""), []);

@@ -114,9 +114,12 @@ async function createGroup(calls: RpcClient, group: string, topic: string): Prom
   const call = <Answer>(rpc: string): Promise<Answer> => {
     return calls.call("ConsumerGroupService", rpc, { group_id: group, topic });
   };
-  throwIfFailed(await call<CreateConsumerGroupResponse>("CreateConsumerGroup"));
+  const created = await call<CreateConsumerGroupResponse>("CreateConsumerGroup");
+  throwIfFailed(created);
+  // A server of version 0.2.0 does not return the group.
   return groupInfoFromMessage(
-    await call<ConsumerGroupMetadataMessage>("GetConsumerGroup").catch(throwPartlyApplied),
+    created.group ??
+      (await call<ConsumerGroupMetadataMessage>("GetConsumerGroup").catch(throwPartlyApplied)),
   );
 }
 

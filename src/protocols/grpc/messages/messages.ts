@@ -258,6 +258,7 @@ export interface CreateConsumerGroupResponse {
   readonly success: boolean;
   readonly error: string;
   readonly error_code: string;
+  readonly group: ConsumerGroupMetadataMessage | null;
 }
 
 export interface GetConsumerGroupRequest {

@@ -33,8 +33,11 @@ test("GetConsumerGroup returns the group, or NOT_FOUND if the topic lacks it", a
 
 test("CreateConsumerGroup and ListConsumerGroups create and list groups", async (t) => {
   const { caller } = await serveFakeEvents(t);
-  const created = await caller.call(service, "CreateConsumerGroup", { group_id: "g", topic: "o" });
-  assert.deepEqual(created, { success: true, error: "", error_code: "" });
+  const created = await caller.call(service, "CreateConsumerGroup", {
+    group_id: "g",
+    topic: "orders",
+  });
+  assert.deepEqual(created, { success: true, error: "", error_code: "", group: stored });
   assert.deepEqual(await caller.call(service, "ListConsumerGroups"), { groups: [stored] });
   const other = { topic: "other", group_id: "g" };
   assert.deepEqual(await caller.call(service, "ListConsumerGroups", other), { groups: [] });

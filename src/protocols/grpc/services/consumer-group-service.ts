@@ -23,8 +23,8 @@ export function consumerGroupServiceHandlers(events: EventsApi): UntypedServiceI
   return {
     CreateConsumerGroup: unaryHandlerWithSuccessFlag(
       async (request: CreateConsumerGroupRequest) => {
-        await events.createGroup(request.group_id, request.topic);
-        return {};
+        const group = await events.createGroup(request.group_id, request.topic);
+        return { group: groupInfoToMessage(group) };
       },
     ),
     GetConsumerGroup: unaryHandler((request: GetConsumerGroupRequest) => getGroup(events, request)),
