@@ -51,7 +51,29 @@ export const CRON_PREVIEW_INSTANTS_MAX = 1000;
 
 /** The capacity of the LRU cache of compiled lines. */
 const compiledMax = 1024;
-const compiled = new Map<string, Cron>();
+const compiled = new Map<string, CompiledLine>();
+
+/**
+ * A line in a time zone. It remembers its last result, because many schedules with the same line
+ * are due at the same time, and croner asks Intl for the zone's offset many times per instant.
+ */
+class CompiledLine {
+  readonly pattern: Cron;
+  /** No instant is after `#from` and before `#next`. */
+  #from = 0;
+  #next = 0;
+
+  constructor(pattern: Cron) {
+    this.pattern = pattern;
+  }
+
+  nextAfter(time: number): number | undefined {
+    if (time >= this.#from && time < this.#next) return this.#next;
+    const next = this.pattern.nextRun(new Date(time))?.getTime();
+    if (next !== undefined) [this.#from, this.#next] = [time, next];
+    return next;
+  }
+}
 
 /** Throws INVALID_ARGUMENT if the line, time zone or bounds are invalid, or if no date matches. */
 export function checkCronRule({ cron, timeZone, startAt, endAt }: CronRule): void {
@@ -87,7 +109,7 @@ export function nextCronInstant(rule: CronRule, after: number): number | undefin
   const paceMs = parseIntervalRule(rule.cron);
   const instant =
     paceMs === undefined
-      ? compile(rule.cron, rule.timeZone).nextRun(new Date(from))?.getTime()
+      ? compile(rule.cron, rule.timeZone).nextAfter(from)
       : nextPeriodicInstant(paceMs, rule.startAt ?? 0, from);
   if (instant === undefined || instant > KEY_U48_MAX) return undefined;
   if (instant >= (rule.endAt ?? Infinity)) return undefined;
@@ -103,7 +125,7 @@ export function lastCronInstant(rule: CronRule, until: number): number | undefin
   const paceMs = parseIntervalRule(rule.cron);
   const instant =
     paceMs === undefined
-      ? compile(rule.cron, rule.timeZone).previousRuns(1, new Date(before))[0]?.getTime()
+      ? compile(rule.cron, rule.timeZone).pattern.previousRuns(1, new Date(before))[0]?.getTime()
       : nextPeriodicInstant(paceMs, rule.startAt ?? 0, before - 1) - paceMs;
   return instant === undefined || instant < (rule.startAt ?? -Infinity) ? undefined : instant;
 }
@@ -124,14 +146,14 @@ export function previewCronInstants(
   return instants;
 }
 
-function compile(cron: string, timeZone: string): Cron {
+function compile(cron: string, timeZone: string): CompiledLine {
   const key = `${timeZone} ${cron}`;
   const known = compiled.get(key);
-  const pattern = known ?? parse(cron, timeZone);
+  const line = known ?? new CompiledLine(parse(cron, timeZone));
   if (known !== undefined) compiled.delete(key);
   else if (compiled.size >= compiledMax) compiled.delete(compiled.keys().next().value ?? key);
-  compiled.set(key, pattern);
-  return pattern;
+  compiled.set(key, line);
+  return line;
 }
 
 function parse(cron: string, timeZone: string): Cron {

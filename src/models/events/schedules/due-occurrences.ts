@@ -53,11 +53,12 @@ export function dueOccurrences(schedule: ScheduleWithNextRun, now: number): DueO
   if (nextAt === undefined || nextAt > now) return { occurrences: [], next: nextAt };
   const isClockSet = now - nextAt < PLAUSIBLE_DOWNTIME_MS_MAX;
   if (schedule.missed === "fire-all" && isClockSet) return everyMissed(schedule, nextAt, now);
-  // Take the most recent run time, but none before the stored `nextAt`. The computed time can be
-  // earlier if the time zone's rules changed after `nextAt` was stored.
-  const newest = Math.max(nextAt, lastCronInstant(schedule, now) ?? nextAt);
+  const following = nextCronInstant(schedule, nextAt);
+  const hasMissed = following !== undefined && following <= now;
+  const newest = hasMissed ? (lastCronInstant(schedule, now) ?? following) : nextAt;
   const isDropped = schedule.missed === "skip" && now - newest >= OCCURRENCE_MISSED_AFTER_MS;
-  return { occurrences: isDropped ? [] : [newest], next: nextCronInstant(schedule, now) };
+  const next = hasMissed ? nextCronInstant(schedule, now) : following;
+  return { occurrences: isDropped ? [] : [newest], next };
 }
 
 function everyMissed(schedule: ScheduleDefinition, nextAt: number, now: number): DueOccurrences {
