@@ -6,6 +6,7 @@
  */
 import { isCronosError } from "../../base/errors.ts";
 import type { Clock, Timer } from "../../ports/clock.ts";
+import { nextUpkeepSlice } from "../../ports/scheduler.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import { earliestKeyExpiryTime, removeExpiredKeys } from "./generic.ts";
@@ -71,6 +72,10 @@ export class ExpiryRunner {
     this.#timer?.cancel();
   }
 
+  get #isDue(): boolean {
+    return !this.#closed && this.#next <= this.#options.clock.now();
+  }
+
   #arm(): void {
     this.#timer?.cancel();
     this.#timer = undefined;
@@ -82,7 +87,10 @@ export class ExpiryRunner {
     const { clock, pause, onError } = this.#options;
     this.#running = true;
     try {
-      while (!this.#closed && this.#next <= clock.now()) await (pause?.() ?? this.#removeBatch());
+      while (this.#isDue) {
+        await (pause?.() ?? this.#removeBatch());
+        if (this.#isDue) await nextUpkeepSlice(clock, "expiry of keys");
+      }
     } catch (error) {
       const isForNow = isCronosError(error) && (error.kind === "retry" || error.kind === "closed");
       if (!isForNow) onError(error);
