@@ -42,7 +42,7 @@ export class TopicAdmin {
   async configure(topic: TopicRef, settings: Partial<TopicSettings>): Promise<TopicInfo> {
     const { catalog } = this.#model;
     const configured = await this.#shard.execute((tx) => catalog.configure(tx, topic, settings));
-    this.#model.retention.touch();
+    this.#model.retention.touch(configured.id);
     return topicInfo(configured);
   }
 

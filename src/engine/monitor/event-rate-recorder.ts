@@ -9,16 +9,19 @@
  * A point's time is the start of its interval. Points whose fields are all 0 are skipped, so a
  * server without events writes nothing. Beyond RATE_POINTS_PER_INTERVAL_MAX, the remaining topics
  * of each namespace are summed into points without topic and group tags.
+ *
+ * A topic without points is not visited again until it changes.
  */
 import { isCronosError, toCronosError } from "../../base/errors.ts";
 import type { Group } from "../../models/events/groups/group.ts";
+import { TOPICS_MAX } from "../../models/events/topics/topic.ts";
 import type { Topic } from "../../models/events/topics/topic.ts";
 import type { Timer } from "../../ports/clock.ts";
+import { UpkeepPacer } from "../../ports/upkeep-pacer.ts";
 import type { WarningThrottle } from "../common/warning-throttle.ts";
 import type { Point } from "../series/results/point-lines.ts";
 import { serverStatsDatabaseName } from "../series/state/server-database.ts";
 import type { SeriesApi } from "../series/statements/series-api.ts";
-import { TimeBudget } from "./budget.ts";
 import type { MonitorDependencies } from "./budget.ts";
 import { groupStatus } from "./topic-status.ts";
 import { nonPrivateGroupsOfTopic } from "./access-filter.ts";
@@ -51,18 +54,25 @@ export class EventRateRecorder {
   readonly #deps: EventRateRecorderDependencies;
   /** The cumulative totals at the start of the current interval. */
   readonly #totals = new WeakMap<Topic | Group, Totals>();
+  /** The ids of the topics that may have points. Undefined stands for all topics. */
+  #active: Set<number> | undefined;
   #timer: Timer | undefined;
   #writing: Promise<void> | undefined;
   #lastTime = 0;
 
   constructor(deps: EventRateRecorderDependencies) {
     this.#deps = deps;
+    deps.model.lifecycle.onChanged = (topicId) => {
+      // If points are no longer requested, the ids of deleted topics must not accumulate.
+      if ((this.#active?.add(topicId).size ?? 0) > TOPICS_MAX) this.#active = undefined;
+    };
   }
 
   record(intervalMs: number): void {
     const { model } = this.#deps;
     this.#timer?.cancel();
     this.intervalMs = intervalMs;
+    this.#active = undefined;
     if (intervalMs === 0) return;
     for (const topic of model.catalog.topics()) {
       this.#totals.set(topic, totalsOf(topic));
@@ -99,14 +109,20 @@ export class EventRateRecorder {
    * Returns the local topics' points for the interval that started at `time` and has just ended.
    */
   async pointsAt(time: number): Promise<StatisticsPoint[]> {
-    const budget = new TimeBudget(this.#deps, Infinity);
+    const { clock, model } = this.#deps;
+    const pacer = new UpkeepPacer(clock, "recording of rates");
     const points: StatisticsPoint[] = [];
     const rests = new Map<string, StatisticsPoint>();
-    for (const topic of Array.from(this.#deps.model.catalog.topics())) {
-      const own = this.#pointsOf(topic, time);
+    const active = (this.#active ??= new Set(Array.from(model.catalog.topics(), ({ id }) => id)));
+    for (const id of Uint32Array.from(active).toSorted()) {
+      const topic = model.catalog.byId(id);
+      const own = topic === undefined ? [] : this.#pointsOf(topic, time);
+      if (own.length === 0) active.delete(id);
       if (points.length < RATE_POINTS_PER_INTERVAL_MAX) points.push(...own);
       else for (const each of own) add(rests, toNamespacePoint(each));
-      await budget.mayContinue();
+      if (!pacer.isSliceOver()) continue;
+      await pacer.nextSlice();
+      model.reads.checkOpen();
     }
     return [...points, ...rests.values()];
   }

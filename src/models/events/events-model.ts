@@ -169,7 +169,7 @@ export class EventsModel implements DerivedState {
       onRemoved: (topic) => this.#topicRemoved(topic),
       onRemoving: (tx, topic) => this.results.recheckTopic(tx, topic, true),
       onPartitions: (tx, topic, partitions) => {
-        this.lifecycle.connectFiring(topic);
+        this.lifecycle.connectPartitions(topic);
         this.groups.addPartitions(tx, topic, partitions);
       },
     });
@@ -180,6 +180,7 @@ export class EventsModel implements DerivedState {
       onPublishing: (topic) => this.onPublishing?.(topic),
       onPublished: (partition, { bytes, events }) => {
         this.dedup.published(partition, bytes);
+        partition.onChanged();
         this.onPublished?.(partition.topic.id, events);
       },
       onScheduled: (partition, due) => this.#firing.expect(partition, due),
@@ -200,10 +201,9 @@ export class EventsModel implements DerivedState {
       open: new OpenDeliveryRegistry(options.random),
       listener: this.#dispatchListener(listener),
     });
-    const history = new EventHistory(options, () => this.retention.touch());
+    const history = new EventHistory(options, ({ id }) => this.retention.touch(id));
     this.history = history;
     this.changes = this.#openChanges();
-    const onSettled = (): void => this.retention.touch();
     const parts = { shard, clock, dispatcher: this.dispatcher, alarm: this.#alarm };
     this.#successors = new WaitingReplacementTracker({
       ...this,
@@ -211,13 +211,7 @@ export class EventsModel implements DerivedState {
       open: this.dispatcher.open,
     });
     const results = (this.results = this.#openResults(options));
-    this.#outcomeWriter = new DeliveryOutcomeWriter({
-      ...options,
-      ...parts,
-      history,
-      results,
-      onSettled,
-    });
+    this.#outcomeWriter = new DeliveryOutcomeWriter({ ...options, ...parts, history, results });
     this.leases = new LeaseStore(parts);
     this.inWork = new CrashMarkerFile(options);
     this.responses = new DeliveryResponseHandler({
@@ -225,7 +219,7 @@ export class EventsModel implements DerivedState {
       ...parts,
       settler: this.#outcomeWriter,
     });
-    this.consumers = this.#openConsumers(options, onSettled);
+    this.consumers = this.#openConsumers(options);
     this.retention = new RetentionRunner({
       shard,
       clock,
@@ -325,7 +319,7 @@ export class EventsModel implements DerivedState {
     });
   }
 
-  #openConsumers(options: EventsModelOptions, onGroupRemoved: () => void): ConsumerManager {
+  #openConsumers(options: EventsModelOptions): ConsumerManager {
     const { catalog, groups, dispatcher } = this;
     return new ConsumerManager({
       ...options,
@@ -335,7 +329,6 @@ export class EventsModel implements DerivedState {
       settler: this.#outcomeWriter,
       responses: this.responses,
       results: this.results,
-      onGroupRemoved,
     });
   }
 
@@ -504,12 +497,13 @@ export class EventsModel implements DerivedState {
   }
 
   #created(topic: Topic): void {
-    this.lifecycle.connectFiring(topic);
+    this.lifecycle.connectPartitions(topic);
     for (const listener of this.onTopicCreated) listener(topic);
   }
 
   #topicRemoved(topic: Topic): void {
     this.lifecycle.unloadTopic(topic);
+    this.retention.forget(topic.id);
     this.onTopicRemoved(topic);
   }
 
@@ -552,7 +546,7 @@ export class EventsModel implements DerivedState {
   #becameFired(partition: Partition, spans: readonly FiredSpan[]): void {
     const last = spans.at(-1);
     if (last === undefined) return;
-    this.retention.touch();
+    partition.onChanged();
     partition.durableSequence = last.sequence + last.count;
     for (const at of partition.positions) at.offer(spans);
     const { watchers } = this.history;

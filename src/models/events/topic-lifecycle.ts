@@ -52,6 +52,8 @@ interface TopicLifecycleDependencies {
 }
 
 export class TopicLifecycle {
+  /** Called when a topic was created or loaded, and whenever Partition.onChanged is. */
+  onChanged: (topicId: number) => void = () => {};
   readonly #parts: TopicLifecycleDependencies;
 
   constructor(parts: TopicLifecycleDependencies) {
@@ -104,7 +106,7 @@ export class TopicLifecycle {
    * shards. `hasIds` is true if this shard's dedup index already has its event ids.
    */
   openTopic(ref: TopicRef, row: TopicRow, hasIds: boolean): void {
-    const { shard, alarm, catalog, groups, firing, schedules, dedup, retention } = this.#parts;
+    const { shard, alarm, catalog, groups, firing, schedules, dedup } = this.#parts;
     const topic = shard.run((tx) => {
       tx.useReserve();
       const isOther = String(catalog.find(ref)?.held) !== String(row.held);
@@ -121,7 +123,6 @@ export class TopicLifecycle {
     dedup.opened(shard.tip, topic, hasIds);
     for (const group of groups.of(topic).values()) this.startGroup(group);
     this.indexGroups(groups.of(topic).values());
-    retention.touch();
     alarm.setAfter({ wake: () => this.#removeDeserted(topic) }, CONSUMER_RECONNECT_TIMEOUT_MS);
   }
 
@@ -153,7 +154,7 @@ export class TopicLifecycle {
   /** Builds the in-memory state of a topic's partitions and groups from their rows. */
   loadTopic(view: ReadView, topic: Topic): void {
     const { groups, successors, consumers } = this.#parts;
-    this.connectFiring(topic);
+    this.connectPartitions(topic);
     for (const partition of topic.partitions) restorePartitionCounters(view, partition);
     successors.load(view, topic);
     this.#parts.runs.timers.load(view, topic);
@@ -168,11 +169,20 @@ export class TopicLifecycle {
     void indexDeadLetters(this.#parts, unindexed);
   }
 
-  /** Makes the topic's partitions fire their due events when the alarm wakes them. */
-  connectFiring(topic: Topic): void {
+  /**
+   * Makes the topic's partitions fire their due events when the alarm wakes them, and report their
+   * changes to background work.
+   */
+  connectPartitions(topic: Topic): void {
+    const onChanged = (): void => {
+      this.#parts.retention.touch(topic.id);
+      this.onChanged(topic.id);
+    };
     for (const partition of topic.partitions) {
       partition.onWake = () => this.#parts.firing.fire(partition);
+      partition.onChanged = onChanged;
     }
+    onChanged();
   }
 
   /**

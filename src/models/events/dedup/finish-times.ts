@@ -55,6 +55,7 @@ export function recordFinishTime(
     while (++at < offset + count && at % FINISH_TIMES_PER_ROW !== 0);
     putWithReserve(tx, key, row);
   }
+  partition.onChanged();
 }
 
 /** Returns the latest stored finish time of the events in [offset, end), or 0 if there is none. */

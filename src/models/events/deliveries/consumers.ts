@@ -96,8 +96,6 @@ export interface ConsumerManagerOptions {
   /** The maximum number of unacknowledged events that any subscription may have. */
   readonly creditsMax: number;
   readonly random: Random;
-  /** Called after a group was deleted, because retention may now be able to remove its events. */
-  readonly onGroupRemoved: () => void;
 }
 
 export class ConsumerManager {
@@ -237,10 +235,7 @@ export class ConsumerManager {
       this.#checkExists(group);
       this.#options.groups.remove(tx, group);
       this.#options.results.recheckTopic(tx, group.topic);
-      tx.onApplied(() => {
-        this.#options.onGroupRemoved();
-        this.end(group, `Group ${group.name} was deleted`);
-      });
+      tx.onApplied(() => this.end(group, `Group ${group.name} was deleted`));
     });
   }
 

@@ -109,7 +109,6 @@ export class DeliveryOutcomeWriter {
   readonly #history: EventHistory;
   readonly #results: EventResultStore;
   readonly #random: Random;
-  readonly #onSettled: () => void;
   #pending: Pending[] = [];
   #scheduled = false;
 
@@ -123,7 +122,6 @@ export class DeliveryOutcomeWriter {
     readonly results: EventResultStore;
     readonly random: Random;
     /** Called after outcomes were stored, which may have advanced group positions. */
-    readonly onSettled: () => void;
   }) {
     this.#shard = options.shard;
     this.#clock = options.clock;
@@ -133,7 +131,6 @@ export class DeliveryOutcomeWriter {
     this.#history = options.history;
     this.#results = options.results;
     this.#random = options.random;
-    this.#onSettled = options.onSettled;
   }
 
   /**
@@ -185,7 +182,6 @@ export class DeliveryOutcomeWriter {
       delivery.spans = delivery.spans.map(({ at, span }) => ({ at, span: { ...span } }));
       for (const at of touched) at.advance();
       this.#dispatcher.extend(delivery, Number.POSITIVE_INFINITY);
-      this.#onSettled();
     });
     tx.onDurable(() => {
       this.#dispatcher.drop(delivery);
@@ -226,7 +222,6 @@ export class DeliveryOutcomeWriter {
     for (const at of touched) at.advance();
     for (const { traced } of batch) this.#shard.traceWait(traced);
     for (const { delivery } of batch) this.#dispatcher.drop(delivery);
-    this.#onSettled();
     this.#shard.tipDurable().then(
       () => {
         for (const { at, resolve } of batch) resolve(at?.committedOffset ?? 0);

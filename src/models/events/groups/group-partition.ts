@@ -120,6 +120,7 @@ export class GroupPartition implements AlarmTarget, GroupPartitionState, CachedB
     this.parked.reset(view);
     this.#leftOut.reset(view);
     this.#dropBlock();
+    this.partition.onChanged();
   }
 
   /**
@@ -370,6 +371,7 @@ export class GroupPartition implements AlarmTarget, GroupPartitionState, CachedB
   /** Moves the in-memory position past the finished events, after the position was stored. */
   advance(): void {
     this.#spans.advance();
+    this.partition.onChanged();
     this.#dropIdleBlock();
   }
 
@@ -414,6 +416,7 @@ export class GroupPartition implements AlarmTarget, GroupPartitionState, CachedB
 
   #moveHead(): void {
     this.#spans.moveHead();
+    this.partition.onChanged();
     this.#dropIdleBlock();
   }
 

@@ -301,6 +301,7 @@ export class GroupRegistry {
     if (group.isLimited) tx.onApplied(() => this.#updateOrderedFlag(topic));
     for (const at of group.partitions.values()) {
       at.partition.positions.delete(at);
+      at.partition.onChanged();
       at.close();
     }
     tx.onUndone(() => {

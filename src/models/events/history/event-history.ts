@@ -27,13 +27,16 @@ export class EventHistory implements HistoryRecorder {
   readonly watchers: TopicWatcherRegistry;
   readonly #shard: Shard;
   readonly #clock: Clock;
-  readonly #onStored: () => void;
+  readonly #onStored: (topic: { readonly id: number }) => void;
   #window = { from: Number.NEGATIVE_INFINITY, notes: 0 };
 
   /**
    * `onStored` is called for each stored history entry, so that retention can schedule its expiry.
    */
-  constructor({ shard, clock }: { shard: Shard; clock: Clock }, onStored: () => void) {
+  constructor(
+    { shard, clock }: { shard: Shard; clock: Clock },
+    onStored: (topic: { readonly id: number }) => void,
+  ) {
     this.#onStored = onStored;
     this.#shard = shard;
     this.#clock = clock;
@@ -49,7 +52,7 @@ export class EventHistory implements HistoryRecorder {
     const brief = error === undefined ? note : { ...note, error: error.toWellFormed() };
     if (isKept) {
       this.rows.put(tx, topic, { id, note: brief });
-      this.#onStored();
+      this.#onStored(topic);
     }
     if (!isWatched) return;
     const time = tx.now;

@@ -8,6 +8,7 @@
  * in between leaves the old segments intact.
  */
 import { encodeKeyU32 } from "../../../base/key.ts";
+import type { UpkeepPacer } from "../../../ports/upkeep-pacer.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import type { TopicCatalog } from "../topics/catalog.ts";
@@ -48,7 +49,7 @@ export class ExpiredDedupIdRemover {
    * Drops the segments of the dedup index that are older than every topic's `dedupTtlMs`, after
    * indexing their still needed ids again. `now` is wall-clock time.
    */
-  async dropExpired(now: number): Promise<void> {
+  async dropExpired(now: number, pacer: UpkeepPacer): Promise<void> {
     let ttlMs = 0;
     for (const topic of this.#catalog.topics()) ttlMs = Math.max(ttlMs, topic.settings.dedupTtlMs);
     const before = now - ttlMs;
@@ -57,8 +58,13 @@ export class ExpiredDedupIdRemover {
     // Wait for outstanding writes, because the search reads only the durable state.
     await this.#shard.tipDurable();
     let ids = 0;
-    await this.#reads.run(async (view, pause) => {
+    const pause = async (): Promise<void> => {
+      await pacer.nextSlice();
+      this.#reads.checkOpen();
+    };
+    await this.#reads.run(async (view) => {
       for (const topic of Array.from(this.#catalog.topics())) {
+        if (pacer.isSliceOver()) await pause();
         for (const partition of partitionsIn(view, topic)) {
           for (const id of idsToRetain(view, partition, { before, now })) {
             if (id === undefined) await pause();

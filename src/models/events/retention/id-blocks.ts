@@ -94,6 +94,7 @@ export function scheduleIdOnlyBlockExpiry(
   if (at >= 2 ** 48) return;
   const key = checksPrefix(partition) + encodeKeyU48(at) + encodeKeyU48(block.firstOffset);
   tx.reserve(key, 4).writeUInt32LE(block.count);
+  partition.onChanged();
 }
 
 /**

@@ -75,3 +75,22 @@ test("run() rejects an unknown topic or partition, and any call after close()", 
   runner.close();
   await assert.rejects(runner.run({}), hasCode("CLOSED"));
 });
+
+test("an automatic run visits only the topics that have changed or are due", async (t) => {
+  const events = await EventsShard.open({ partitions: 1 });
+  const { model, clock } = events;
+  t.after(() => events.close());
+  const publish = (topic: string, id: string) => {
+    return events.publish([{ topic, id, at: clock.now(), payload: "p" }]);
+  };
+  const nextRun = async (): Promise<void> => {
+    await clock.advance(60_000, { patienceMs: 1000 });
+  };
+  for (let n = 0; n < 20; n++) await publish(`t${n}`, "a");
+  await nextRun();
+  const expiresAt = t.mock.method(model.history.rows, "expiresAt");
+  await publish("t7", "b");
+  await nextRun();
+  const visited = new Set(expiresAt.mock.calls.map((call) => call.arguments[1].id));
+  assert.deepEqual([...visited], [model.catalog.get("t7").id]);
+});

@@ -1,10 +1,10 @@
 /**
- * Runs retention over all topics, automatically and on request. It works in bounded operations and
- * yields to the event loop between them.
+ * Runs retention, automatically and on request. It works in bounded operations and in time slices.
  *
- * The next automatic run is scheduled for the time when the next event or id expires, but at least
- * RUN_INTERVAL_MS ahead. touch() brings it forward when events have fired or were settled.
+ * An automatic run visits only the topics that are due: those that have changed (touch()), and those
+ * in which an event, id or history entry expires. Runs are at least RUN_INTERVAL_MS apart.
  */
+import { DueQueue } from "../../../base/due-queue.ts";
 import { CronosError } from "../../../base/errors.ts";
 import { partlyAppliedError } from "../../../base/outcome.ts";
 import type { Clock } from "../../../ports/clock.ts";
@@ -25,7 +25,7 @@ import type { FinishTimeExpiryResult } from "../dedup/finish-times.ts";
 import type { TopicRef } from "../messages/topic-ref.ts";
 import type { Topic } from "../topics/topic.ts";
 import type { EventHistoryStore } from "../history/event-history-store.ts";
-import { nextUpkeepSlice } from "../../../ports/scheduler.ts";
+import { UpkeepPacer } from "../../../ports/upkeep-pacer.ts";
 
 const RUN_INTERVAL_MS = 60_000;
 
@@ -50,11 +50,12 @@ export interface RetentionTotals {
   readonly eventsHeldBack: number;
 }
 
-/** The totals of a run, and the earliest time at which more data expires. */
-interface Result {
+/** The state of one run. */
+interface Run {
+  readonly options: RetentionRunOptions;
+  readonly pacer: UpkeepPacer;
   eventsRemoved: number;
   bytesFreed: number;
-  nextAt: number;
 }
 
 export class RetentionRunner implements AlarmTarget {
@@ -75,10 +76,12 @@ export class RetentionRunner implements AlarmTarget {
    * having expired. The next scan waits `dedupTtlMs` from then.
    */
   readonly #timesKeptAt = new WeakMap<Partition, number>();
+  /** The ids of the topics, each with the time at which it must be visited. */
+  readonly #due = new DueQueue<number>();
   #running: Promise<unknown> = Promise.resolve();
-  /**
-   * Whether more data may have become removable (see touch()) since the last automatic run began.
-   */
+  /** Whether start() has run. A follower loads topics, but must not remove events. */
+  #isStarted = false;
+  /** Whether touch() was called since the last automatic run began. */
   #isTouched = false;
   /** Whether an automatic run is in progress. */
   #isWoken = false;
@@ -103,24 +106,37 @@ export class RetentionRunner implements AlarmTarget {
   }
 
   start(): void {
-    this.touch();
+    this.#isStarted = true;
+    for (const { id } of this.#catalog.topics()) this.touch(id);
+    this.#setAlarm(Number.NEGATIVE_INFINITY);
   }
 
-  /** Schedules a run, because more data may have become removable. */
-  touch(): void {
-    if (this.#isTouched || this.#closed) return;
+  /** Includes the topic in the next run, because more of its data may have become removable. */
+  touch(topicId: number): void {
+    if (!this.#isStarted) return;
+    this.#due.add(topicId, Number.NEGATIVE_INFINITY);
+    if (this.#isTouched) return;
     this.#isTouched = true;
     if (!this.#isWoken) this.#setAlarm(Number.NEGATIVE_INFINITY);
+  }
+
+  /** Cancels the next visit of a topic that was deleted. */
+  forget(topicId: number): void {
+    this.#due.delete(topicId);
   }
 
   wake(): void {
     this.#isTouched = false;
     this.#isWoken = true;
-    this.#enqueue({})
+    const ids = this.#due.takeDue(this.#clock.now());
+    this.#enqueue({}, () => ids.flatMap((id) => this.#catalog.byId(id) ?? []))
       .then(
-        ({ nextAt }) => nextAt,
-        // If the shard is rejecting writes, retry after the minimum interval.
-        () => Number.NEGATIVE_INFINITY,
+        () => this.#due.nextAt,
+        () => {
+          // If the shard is rejecting writes, retry after the minimum interval.
+          for (const id of ids) this.touch(id);
+          return Number.NEGATIVE_INFINITY;
+        },
       )
       .then((nextAt) => {
         this.#isWoken = false;
@@ -134,10 +150,12 @@ export class RetentionRunner implements AlarmTarget {
 
   /** Runs retention after any runs in progress, and resolves with the totals. */
   async run(options: RetentionRunOptions): Promise<RetentionTotals> {
-    const { eventsRemoved, bytesFreed } = await this.#enqueue(options);
+    const run = await this.#enqueue(options, () => this.#topicsOf(options));
+    const { eventsRemoved, bytesFreed, pacer } = run;
     let eventsHeldBack = 0;
     for (const topic of this.#topicsOf(options)) {
-      for (const partition of partitionsOf(topic, options.partition)) {
+      if (pacer.isSliceOver()) await pacer.nextSlice();
+      for (const partition of this.#exists(topic) ? partitionsOf(topic, options.partition) : []) {
         eventsHeldBack += countUnremovableEvents(this.#shard.tip, partition);
       }
     }
@@ -149,36 +167,36 @@ export class RetentionRunner implements AlarmTarget {
     this.#alarm.set(this, Math.max(at, this.#clock.now() + RUN_INTERVAL_MS));
   }
 
-  #enqueue(options: RetentionRunOptions): Promise<Result> {
-    const result = { eventsRemoved: 0, bytesFreed: 0, nextAt: Number.POSITIVE_INFINITY };
-    const run = this.#running
-      .then(() => this.#run(options, result))
-      .catch((error: unknown) => {
-        throw result.eventsRemoved > 0 ? partlyAppliedError(error) : error;
-      });
-    this.#running = run.catch(() => undefined);
-    return run;
-  }
-
-  async #run(options: RetentionRunOptions, result: Result): Promise<Result> {
-    const topics = this.#topicsOf(options);
-    for (const topic of topics) {
-      for (const partition of partitionsOf(topic, options.partition)) {
-        await this.#removeFired(topic, partition, { options, result });
-        await this.#removeIds(topic, partition, result);
-        await this.#removeFinishTimes(topic, partition, result);
+  #enqueue(options: RetentionRunOptions, topics: () => readonly Topic[]): Promise<Run> {
+    const result = this.#running.then(async () => {
+      const pacer = new UpkeepPacer(this.#clock, "retention of events");
+      const run = { options, pacer, eventsRemoved: 0, bytesFreed: 0 };
+      try {
+        for (const topic of topics()) await this.#visit(topic, run);
+        await this.#oldIds.dropExpired(this.#clock.now(), pacer);
+      } catch (error) {
+        throw run.eventsRemoved > 0 ? partlyAppliedError(error) : error;
       }
-      await this.#removeHistory(topic, result);
-    }
-    await this.#oldIds.dropExpired(this.#clock.now());
+      return run;
+    });
+    this.#running = result.catch(() => undefined);
     return result;
   }
 
-  async #removeFired(
-    topic: Topic,
-    partition: Partition,
-    run: { readonly options: RetentionRunOptions; readonly result: Result },
-  ): Promise<void> {
+  /** Removes the topic's expired data, and records when more of it expires. */
+  async #visit(topic: Topic, run: Run): Promise<void> {
+    const { options, pacer } = run;
+    for (const partition of partitionsOf(topic, options.partition)) {
+      if (partition.nextOffset === 0) continue;
+      await this.#removeFired(topic, partition, run);
+      await this.#removeIds(topic, partition, run);
+      await this.#removeFinishTimes(topic, partition, run);
+    }
+    await this.#removeHistory(topic);
+    if (pacer.isSliceOver()) await pacer.nextSlice();
+  }
+
+  async #removeFired(topic: Topic, partition: Partition, run: Run): Promise<void> {
     // Fix the upper bound now, so that only events that are already finished are removed. Otherwise
     // the loop could chase an active consumer, and rewrite the same block for each event that it
     // finishes.
@@ -189,13 +207,14 @@ export class RetentionRunner implements AlarmTarget {
     for (let hasMore = true; hasMore && this.#exists(topic);) {
       const removed = await this.#shard.execute((tx) => removeFiredEvents(tx, partition, rule));
       hasMore = removed.events > 0;
-      run.result.bytesFreed += removed.bytes;
+      run.bytesFreed += removed.bytes;
       if (hasMore) {
-        run.result.eventsRemoved += removed.events;
+        run.eventsRemoved += removed.events;
         this.#onRemoved(removed.events);
       } else if (removed.youngAt !== undefined && rule.firedBefore >= 0) {
-        soonest(run.result, removed.youngAt + topic.settings.retentionMs);
+        this.#visitAt(topic, removed.youngAt + topic.settings.retentionMs);
       }
+      if (run.pacer.isSliceOver()) await run.pacer.nextSlice();
     }
   }
 
@@ -203,7 +222,7 @@ export class RetentionRunner implements AlarmTarget {
    * Deletes the blocks that contain nothing but expired event ids. The scan resumes where the last
    * run stopped, and starts over after a restart.
    */
-  async #removeIds(topic: Topic, partition: Partition, result: Result): Promise<void> {
+  async #removeIds(topic: Topic, partition: Partition, run: Run): Promise<void> {
     const { dedupTtlMs } = topic.settings;
     const now = this.#clock.now();
     const seen = this.#seen.get(partition);
@@ -213,12 +232,12 @@ export class RetentionRunner implements AlarmTarget {
       const part = await this.#shard.execute((tx) =>
         removeExpiredIdOnlyBlocks(tx, partition, { from: start, now }),
       );
-      result.bytesFreed += part.bytes;
+      run.bytesFreed += part.bytes;
       from = part.next;
       hasMore = part.hasMore;
       this.#seen.set(partition, { offset: from, dedupTtlMs });
-      if (hasMore) await nextUpkeepSlice(this.#clock, "retention of events");
-      else soonest(result, part.nextAt);
+      if (hasMore) await run.pacer.nextSlice();
+      else this.#visitAt(topic, part.nextAt);
     }
   }
 
@@ -226,12 +245,12 @@ export class RetentionRunner implements AlarmTarget {
    * Deletes the records of when events finished, once deduplication no longer needs them. They last
    * `dedupTtlMs` and are scanned once per `dedupTtlMs`, so each is read about twice.
    */
-  async #removeFinishTimes(topic: Topic, partition: Partition, result: Result): Promise<void> {
+  async #removeFinishTimes(topic: Topic, partition: Partition, run: Run): Promise<void> {
     const { dedupTtlMs } = topic.settings;
     const now = this.#clock.now();
     const keptAt = this.#timesKeptAt.get(partition);
     if (keptAt !== undefined && keptAt + dedupTtlMs > now) {
-      return soonest(result, keptAt + dedupTtlMs);
+      return this.#visitAt(topic, keptAt + dedupTtlMs);
     }
     let hasKept = false;
     for (let from: number | undefined = 0; from !== undefined && this.#exists(topic);) {
@@ -241,19 +260,23 @@ export class RetentionRunner implements AlarmTarget {
       );
       hasKept ||= part.hasKept;
       from = part.next;
-      if (from !== undefined) await nextUpkeepSlice(this.#clock, "retention of events");
+      if (from !== undefined) await run.pacer.nextSlice();
     }
     if (!hasKept) return;
     this.#timesKeptAt.set(partition, now);
-    soonest(result, now + dedupTtlMs);
+    this.#visitAt(topic, now + dedupTtlMs);
   }
 
-  async #removeHistory(topic: Topic, result: Result): Promise<void> {
+  async #removeHistory(topic: Topic): Promise<void> {
     const now = this.#clock.now();
     if (this.#exists(topic) && this.#history.expiresAt(this.#shard.tip, topic) <= now) {
       await this.#shard.execute((tx) => this.#history.expire(tx, topic, now));
     }
-    if (this.#exists(topic)) soonest(result, this.#history.expiresAt(this.#shard.tip, topic));
+    if (this.#exists(topic)) this.#visitAt(topic, this.#history.expiresAt(this.#shard.tip, topic));
+  }
+
+  #visitAt({ id }: Topic, at: number): void {
+    if (this.#catalog.byId(id) !== undefined) this.#due.add(id, at);
   }
 
   #topicsOf({ topic, namespaceId }: RetentionRunOptions): readonly Topic[] {
@@ -286,8 +309,4 @@ export class RetentionRunner implements AlarmTarget {
 
 function partitionsOf(topic: Topic, number: number | undefined): readonly Partition[] {
   return number === undefined ? topic.partitions : [topic.partition(number)];
-}
-
-function soonest(result: Result, at: number): void {
-  result.nextAt = Math.min(result.nextAt, at);
 }

@@ -21,8 +21,8 @@
  * per passed slot.
  */
 import { assert } from "../../../base/assert.ts";
-import { DueHeap } from "./due-heap.ts";
-import type { HeapEntry } from "./due-heap.ts";
+import { DueHeap } from "../../../base/due-heap.ts";
+import type { HeapEntry } from "../../../base/due-heap.ts";
 import { WheelSlotBitmap } from "./wheel-slot-bitmap.ts";
 
 export interface TimingWheelOptions {

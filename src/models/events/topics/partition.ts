@@ -23,6 +23,11 @@ export interface TopicInfoForPartition {
 export class Partition implements AlarmTarget {
   /** Called when `nextDue` has come. */
   onWake: (partition: Partition) => void = () => {};
+  /**
+   * Called when events were added, fired or finished, or a group's position has changed. Background
+   * work visits a topic only after this call or at a due time. A call without a change is harmless.
+   */
+  onChanged: () => void = () => {};
   readonly topic: TopicInfoForPartition;
   readonly number: number;
   /** The priority of all events in the partition. Higher priorities are delivered first. */

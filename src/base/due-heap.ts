@@ -1,8 +1,8 @@
 /**
- * A binary min-heap by due time, which holds the overflow of the timing wheel. Each entry stores
- * its own index, so removing any entry takes O(log n) and leaves no tombstone.
+ * A binary min-heap by due time. Each entry stores its own index, so removing any entry takes
+ * O(log n) and leaves no tombstone.
  */
-import { assert } from "../../../base/assert.ts";
+import { assert } from "./assert.ts";
 
 /** An entry of the heap. It can be in only one heap at a time. */
 export interface HeapEntry {
