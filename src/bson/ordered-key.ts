@@ -27,6 +27,7 @@ import {
   encodeKeyText,
   encodeKeyU32,
   encodeKeyU8,
+  readKeyU32,
 } from "../base/key.ts";
 import { countCpuWorkForBytes, countCpuWork } from "../base/work-meter.ts";
 import { unpackDecimal128 } from "./decimal.ts";
@@ -227,6 +228,11 @@ function doubleKey(value: number): Key {
   const low = scratch.getUint32(4);
   if (high < 0) return encodeKeyU32(~high >>> 0) + encodeKeyU32(~low >>> 0);
   return encodeKeyU32(high | 0x80000000) + encodeKeyU32(low);
+}
+
+/** Returns the time in Unix ms of the date whose key starts `key`. */
+export function timeOfDateKey(key: Key): number {
+  return ((readKeyU32(key, 1) ^ 0x80000000) | 0) * 2 ** 32 + readKeyU32(key, 5);
 }
 
 function dateKey(ms: number): Key {

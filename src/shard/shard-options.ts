@@ -95,4 +95,6 @@ export interface DerivedState {
    * Rebuilds the state from the rows. It is called after a failed append has rolled writes back.
    */
   rebuild(view: ReadView): void;
+  /** Called when the shard has become read-only, for example because the disk is full. */
+  onReadOnly?(): void;
 }

@@ -110,6 +110,7 @@ export class ShardStateMachine {
     if ((cause !== undefined) === this.#isReportedReadOnly) return;
     this.#isReportedReadOnly = cause !== undefined;
     this.#options.onStateChange?.(cause);
+    if (cause !== undefined) for (const derived of this.#derived) derived.onReadOnly?.();
   }
 
   beginClosing(): void {

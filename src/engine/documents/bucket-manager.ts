@@ -44,10 +44,10 @@ export interface BucketManagerDependencies {
   readonly changes: ChangeLog;
   readonly images: VectorIndexCache;
   readonly use: QueryResourceTracker;
-  /** Called when definitions have changed. */
-  readonly onChanged: () => void;
+  /** Called when a definition was created or changed. */
+  readonly onChanged: (definitionKey: Key) => void;
   /** Called when document writes have become durable. */
-  readonly onWritten?: () => void;
+  readonly onWritten?: (bucket: Bucket) => void;
   /** Returns true while only writes that free disk space are accepted. */
   readonly isDiskFull: () => boolean;
 }
@@ -262,7 +262,7 @@ export class BucketManager {
       tx.atCommit((own) => this.#addAtCommit(own, location, unwatched), 0);
     tx.onDurable(() => {
       if (!isMove) this.#count(writer.counts);
-      this.#deps.onWritten?.();
+      this.#deps.onWritten?.(bucket);
     });
     if (vectors.length > 0) tx.onDurable(() => this.#deps.images.changed(vectors));
     return result;

@@ -81,3 +81,28 @@ test("changes that are no longer watched are deleted after a day", async () => {
   assert.throws(() => documents.watch(session.context, { bucket: "b", after }), /resume/);
   await engine.close();
 });
+
+test("a write does not make maintenance visit other buckets", async (t) => {
+  const { engine, documents, session, now, insert, advance } = await fixture();
+  await documents.createIndexes(session.context, "idle", [index]);
+  await advance(2_000);
+  await insert({ _id: 1, at: new BsonDate(now + 60_000) });
+  const find = t.mock.method(documents.shardParts.parts.buckets.catalog, "find");
+  await advance(30_000);
+  assert.deepEqual(
+    find.mock.calls.map((call) => call.arguments[2]),
+    ["b"],
+  );
+  await engine.close();
+});
+
+test("a simulated day with a watched bucket takes few timers", async (t) => {
+  const clock = new SimulatedClock();
+  const { engine, documents, session, insert } = await documentsDatabase(clock);
+  documents.watch(session.context, { bucket: "b" });
+  await insert({ _id: 1 });
+  const timers = [t.mock.method(clock, "after"), t.mock.method(clock, "at")];
+  await clock.advance(86_400_000);
+  for (const { mock } of timers) assert.ok(mock.callCount() < 50, `${mock.callCount()} timers`);
+  await engine.close();
+});

@@ -1,59 +1,56 @@
 /**
  * Background maintenance that deletes expired documents of TTL indexes, old changes and old write
- * receipts.
+ * receipts. Each of these tasks waits in a queue until it is due, so idle buckets cost nothing. The
+ * queue is only in memory: checkAll() rebuilds it from the rows.
  */
+import { DueQueue } from "../../base/due-queue.ts";
 import { toCronosError } from "../../base/errors.ts";
-import { BsonDate } from "../../bson/types.ts";
-import type { Bucket, Index } from "../../models/documents/bucket.ts";
-import { readDocumentByIdKey } from "../../models/documents/bucket-writer.ts";
+import type { Key } from "../../base/key.ts";
+import type { Bucket } from "../../models/documents/bucket.ts";
 import type { ChangeLog } from "../../models/documents/change-log.ts";
 import { isBlockedByMove } from "../../models/documents/placement.ts";
-import { invertRangeKeyEncoding, keyRangesOf } from "../../models/documents/plan/key-ranges.ts";
-import { indexEntryPrefix, idKeyOffsetInIndexEntry } from "../../models/documents/rows.ts";
+import {
+  bucketDefinitionKey,
+  bucketDefinitionRange,
+  parseBucketDefinitionKey,
+} from "../../models/documents/rows.ts";
 import type { Timer } from "../../ports/clock.ts";
-import type { Transaction } from "../../shard/transaction.ts";
-import type { QueryResourceTracker } from "./query-resource-tracker.ts";
-import type { IndexBuilderDependencies } from "./index-builder.ts";
+import { UpkeepPacer } from "../../ports/upkeep-pacer.ts";
+import { deleteExpiredDocuments, isTtlIndex, nextExpiryTime } from "./ttl-expiry.ts";
+import type { TtlExpiryDependencies } from "./ttl-expiry.ts";
 import type { RetryableWriteStore } from "./write-receipts.ts";
 
-/** The interval between checks, which determines how late an expired document is deleted. */
+/** The minimum interval between checks, which determines how late an expired document is deleted. */
 const CHECK_MS = 1_000;
 /**
- * While nothing expires and nothing is written, checks are skipped for up to this long. Otherwise
- * advancing a simulated clock by two weeks would run a million of them.
+ * A bucket with a TTL index is visited at least this often, so that the queue forgets dropped
+ * buckets.
  */
-const IDLE_MS_MAX = CHECK_MS * 4 ** 8;
+const VISIT_MS_MAX = 86_400_000;
+/** The minimum interval between two prunings of the change log. */
+const PRUNE_MS = 60_000;
+/** The interval at which receipts are pruned. Pruning has to read all receipts. */
+const RECEIPTS_MS = 300_000;
+/** The number of bucket definitions that one step lists. */
+const LISTED_BUCKETS = 200;
+const AT_ONCE = Number.NEGATIVE_INFINITY;
 
-/** The limits on the number and size of the documents that one operation deletes. */
-const BATCH_DOCUMENTS = 200;
-const BATCH_BYTES = 1024 * 1024;
-/** The change log is pruned once in this many checks. */
-const PRUNE_CHECKS = 60;
-/**
- * The receipts of retryable writes are pruned once in this many checks. Pruning has to read all
- * receipts.
- */
-const RECEIPT_CHECKS = 300;
-
-export interface DocumentMaintenanceDependencies extends IndexBuilderDependencies {
+export interface DocumentMaintenanceDependencies extends TtlExpiryDependencies {
   readonly changes: ChangeLog;
   readonly receipts: RetryableWriteStore;
-  readonly use: QueryResourceTracker;
   readonly isDiskFull: () => boolean;
 }
 
-interface Expiring {
-  readonly bucket: Bucket;
-  readonly index: Index;
-}
+/** The key of the definition of a bucket to visit, or another piece of work. */
+type Task = Key | ((pacer: UpkeepPacer) => Promise<void>);
 
 export class DocumentMaintenance {
   readonly #deps: DocumentMaintenanceDependencies;
-  #expiring: readonly Expiring[] | undefined;
+  readonly #due = new DueQueue<Task>();
   #timer: Timer | undefined;
-  #running: Promise<void> = Promise.resolve();
-  #checks = 0;
-  #isIdle = false;
+  /** When the timer fires by the wall clock, or AT_ONCE if it fires within CHECK_MS. */
+  #timerAt = Number.POSITIVE_INFINITY;
+  #running: Promise<void> | undefined;
   #isStarted = false;
   #isClosed = false;
   #warned: string | undefined;
@@ -68,18 +65,35 @@ export class DocumentMaintenance {
    */
   start(): void {
     this.#isStarted = true;
-    this.changed();
+    this.checkAll();
   }
 
-  /** Called when bucket definitions or watched scopes have changed. */
-  changed(): void {
-    this.#expiring = undefined;
-    if (this.#timer === undefined || this.#isIdle) this.#arm();
+  /** Called when any rows may have changed. */
+  checkAll(): void {
+    const tasks = [this.#listBuckets, this.#freeSpace, this.#pruneChanges, this.#pruneReceipts];
+    for (const task of tasks) this.#plan(task, AT_ONCE);
   }
 
-  /** Called after a document was written, because it may expire before the next scheduled check. */
-  written(): void {
-    if (this.#isIdle) this.#arm();
+  /** Called when a bucket's definition was created or changed. */
+  defined(definitionKey: Key): void {
+    this.#plan(definitionKey, AT_ONCE);
+  }
+
+  /** Called after a write, because its documents may expire before the bucket's next visit. */
+  written({ namespaceId, name, indexes }: Bucket): void {
+    if (indexes.some(isTtlIndex)) this.#plan(bucketDefinitionKey(namespaceId, name), AT_ONCE);
+  }
+
+  changesStored(): void {
+    this.#plan(this.#pruneChanges, this.#deps.clock.now() + PRUNE_MS);
+  }
+
+  receiptStored(): void {
+    this.#plan(this.#pruneReceipts, this.#deps.clock.now() + RECEIPTS_MS);
+  }
+
+  becameReadOnly(): void {
+    this.#plan(this.#freeSpace, AT_ONCE);
   }
 
   async close(): Promise<void> {
@@ -88,144 +102,117 @@ export class DocumentMaintenance {
     await this.#running;
   }
 
-  #arm(delayMs = CHECK_MS): void {
-    if (this.#isClosed || !this.#isStarted) return;
+  #plan(task: Task, at: number): void {
+    if (!this.#isStarted) return;
+    this.#due.add(task, at);
+    this.#arm();
+  }
+
+  #arm(): void {
+    const at = this.#due.nextAt;
+    if (at >= this.#timerAt || this.#isClosed || this.#running !== undefined) return;
     const { clock } = this.#deps;
-    const check = (): void => {
-      this.#timer = undefined;
-      this.#isIdle = false;
-      this.#running = this.#check();
-    };
     this.#timer?.cancel();
-    this.#isIdle = delayMs > CHECK_MS;
+    const isSoon = at <= clock.now() + CHECK_MS;
+    this.#timerAt = isSoon ? AT_ONCE : at;
     // Schedule a long wait by the wall clock, because documents expire by that clock and it may
     // jump in the meantime.
-    if (this.#isIdle) this.#timer = clock.at(clock.now() + delayMs, check);
-    else this.#timer = clock.after(delayMs, check);
+    this.#timer = isSoon ? clock.after(CHECK_MS, this.#wake) : clock.at(at, this.#wake);
   }
 
-  /** Returns a duration, at least `CHECK_MS`, within which no stored document expires. */
-  #idleMs(): number {
-    const now = this.#deps.clock.now();
-    const expiresWithin = (ms: number): boolean => {
-      return this.#findExpiring().some(({ index }) => {
-        return index.state !== "ready" || this.#expiredAt(index, now + ms) !== undefined;
-      });
-    };
-    let ms = CHECK_MS;
-    while (ms < IDLE_MS_MAX && !expiresWithin(4 * ms)) ms *= 4;
-    return ms;
-  }
+  readonly #wake = (): void => {
+    this.#running = this.#check().finally(() => {
+      this.#running = undefined;
+      this.#timerAt = Number.POSITIVE_INFINITY;
+      this.#arm();
+    });
+  };
 
   async #check(): Promise<void> {
-    const { changes, receipts, warn, isDiskFull } = this.#deps;
-    let idleMs = CHECK_MS;
-    try {
-      for (const each of this.#findExpiring()) while (await this.#expire(each));
-      const checks = this.#checks++;
-      // Prune the change log only on shard 0. The other shards delete their changes once shard 0
-      // has collected them.
-      const prunes = changes.hasWatchedScopes && this.#deps.buckets.shard === 0;
-      if (prunes && isDiskFull()) await this.#pruneRead();
-      if (prunes && checks % PRUNE_CHECKS === 0) await this.#prune();
-      if (receipts.isKeeping && checks % RECEIPT_CHECKS === 0) {
-        await receipts.prune(() => this.#isClosed);
-      }
-      this.#warned = undefined;
-      if (!this.#isClosed) idleMs = this.#idleMs();
-    } catch (error) {
-      const { code, message } = toCronosError(error);
-      if (!this.#isClosed && message !== this.#warned && code !== "CLOSED") {
-        this.#warned = message;
-        warn(`Expired documents could not be deleted: ${message}`);
+    const { clock, warn } = this.#deps;
+    const pacer = new UpkeepPacer(clock, "expiry of documents");
+    let problem: string | undefined;
+    for (const task of this.#due.takeDue(clock.now())) {
+      if (pacer.isSliceOver()) await pacer.nextSlice();
+      if (this.#isClosed) return;
+      try {
+        await (typeof task === "string" ? this.#visit(task, pacer) : task(pacer));
+      } catch (error) {
+        const { code, message } = toCronosError(error);
+        if (code !== "CLOSED") problem ??= message;
+        this.#due.add(task, AT_ONCE);
       }
     }
-    // If nothing can expire, no timer is set until changed() is called.
-    const isKeeping = changes.hasWatchedScopes || receipts.isKeeping;
-    if (isKeeping) this.#arm();
-    else if (this.#findExpiring().length > 0) this.#arm(idleMs);
+    const isNew = problem !== undefined && problem !== this.#warned && !this.#isClosed;
+    if (isNew) warn(`Expired documents could not be deleted: ${problem}`);
+    this.#warned = problem;
   }
 
-  #findExpiring(): readonly Expiring[] {
-    if (this.#expiring !== undefined) return this.#expiring;
-    const { buckets, shard } = this.#deps;
-    const found: Expiring[] = [];
-    for (const bucket of buckets.catalog.list(shard.tip)) {
-      if (bucket.isRemoved || isBlockedByMove(bucket)) continue;
-      for (const index of bucket.indexes) {
-        if (index.expireAfterSeconds !== undefined && index.fields.length === 1) {
-          found.push({ bucket, index });
-        }
+  readonly #listBuckets = async (pacer: UpkeepPacer): Promise<void> => {
+    const { start, end } = bucketDefinitionRange();
+    for (let from = start; !this.#isClosed;) {
+      const rows = this.#deps.shard.tip.range(from, end, { limit: LISTED_BUCKETS });
+      const keys = Array.from(rows, ([key]) => key);
+      for (const key of keys) {
+        await this.#visit(key, pacer);
+        if (pacer.isSliceOver()) await pacer.nextSlice();
       }
+      if (keys.length < LISTED_BUCKETS) return;
+      from = `${keys.at(-1)}\0`;
     }
-    this.#expiring = found;
-    return found;
-  }
+  };
 
   /**
-   * Returns the range of index entries that have expired at `time`, or undefined if there are none.
+   * Deletes a bucket's expired documents and plans its next visit. The end of a move or an index
+   * build changes the definition, so it plans a visit too.
    */
-  #expiredAt(index: Index, time: number): { start: string; end: string } | undefined {
-    const due = new BsonDate(time - (index.expireAfterSeconds as number) * 1000);
-    const node = { kind: "compare", path: "", operator: "lte", value: due } as const;
-    const dates = keyRangesOf(node)?.ranges ?? [];
-    const [range] = index.fields[0]?.isDescending === true ? invertRangeKeyEncoding(dates) : dates;
-    if (range === undefined) return undefined;
-    const head = indexEntryPrefix(index.id);
-    const start = head + range.start;
-    const end = head + range.end;
-    const [some] = this.#deps.shard.tip.range(start, end, { limit: 1 });
-    return some && { start, end };
-  }
-
-  /** Deletes one batch of expired documents. Returns true if there may be more. */
-  async #expire({ bucket, index }: Expiring): Promise<boolean> {
-    if (this.#isClosed || index.state !== "ready") return false;
-    const { shard, clock, buckets, namespaceName, use } = this.#deps;
-    const expired = this.#expiredAt(index, clock.now());
-    if (expired === undefined) return false;
-    const { start, end } = expired;
-    let count = 0;
-    const expire = (tx: Transaction): boolean => {
-      const now = buckets.catalog.find(tx, bucket.namespaceId, bucket.name);
-      const name = namespaceName(bucket.namespaceId);
-      if (now?.id !== bucket.id || now.isRemoved || name === undefined) return false;
-      if (isBlockedByMove(now)) return false;
-      const { expireAfterSeconds } = now.indexes.find(({ id }) => id === index.id) ?? {};
-      if (expireAfterSeconds !== index.expireAfterSeconds) return false;
-      const keys = new Set<string>();
-      for (const [row, value] of tx.range(start, end, { limit: BATCH_DOCUMENTS })) {
-        keys.add(row.slice(idKeyOffsetInIndexEntry(row, value)));
+  async #visit(definitionKey: Key, pacer: UpkeepPacer): Promise<void> {
+    const { buckets, shard, clock } = this.#deps;
+    const { namespaceId, name } = parseBucketDefinitionKey(definitionKey);
+    const bucket = this.#isClosed ? undefined : buckets.catalog.find(shard.tip, namespaceId, name);
+    if (bucket === undefined || bucket.isRemoved || isBlockedByMove(bucket)) return;
+    for (const index of bucket.indexes.filter(isTtlIndex)) {
+      if (index.state !== "ready") continue;
+      let at = nextExpiryTime(shard.tip, index);
+      while (at <= clock.now() && (await deleteExpiredDocuments(this.#deps, bucket, index))) {
+        if (pacer.isSliceOver()) await pacer.nextSlice();
+        if (this.#isClosed) return;
+        at = nextExpiryTime(shard.tip, index);
       }
-      const namespace = { id: bucket.namespaceId, name };
-      buckets.write(tx, { namespace, bucket: now }, (writer) => {
-        let bytes = 0;
-        count = 0;
-        for (const key of keys) {
-          const document = readDocumentByIdKey(tx, bucket.id, key);
-          if (document === undefined) continue;
-          writer.delete(document);
-          count++;
-          bytes += document.length;
-          if (bytes > BATCH_BYTES) break;
-        }
-      });
-      tx.useReserve();
-      tx.onDurable(() => use.metrics.count("documentsExpired", count));
-      return keys.size > 0;
-    };
-    return shard.execute(expire);
+      this.#due.add(definitionKey, Math.min(at, clock.now() + VISIT_MS_MAX));
+    }
   }
 
-  /** Frees space on a full disk by deleting the changes that all open feeds have already read. */
-  async #pruneRead(): Promise<void> {
-    const { shard, changes, use } = this.#deps;
+  /** Only shard 0 prunes the change log. Other shards delete the changes that it has collected. */
+  get #prunesChanges(): boolean {
+    return this.#deps.changes.hasWatchedScopes && this.#deps.buckets.shard === 0;
+  }
+
+  /** While the disk is full, deletes the changes that all open feeds have already read. */
+  readonly #freeSpace = async (): Promise<void> => {
+    const { shard, changes, use, isDiskFull } = this.#deps;
+    if (shard.cause === undefined) return;
+    this.#due.add(this.#freeSpace, AT_ONCE);
+    if (!this.#prunesChanges || !isDiskFull()) return;
     const end = Math.min(...Array.from(use.watches, ({ nextNumber }) => nextNumber), Infinity);
     await shard.execute((tx) => changes.prune(tx, end));
-  }
+  };
 
-  async #prune(): Promise<void> {
-    const { shard, changes } = this.#deps;
-    while (!this.#isClosed && (await shard.execute((tx) => changes.prune(tx))));
-  }
+  readonly #pruneChanges = async (pacer: UpkeepPacer): Promise<void> => {
+    const { shard, changes, clock } = this.#deps;
+    if (!this.#prunesChanges) return;
+    while (!this.#isClosed && (await shard.execute((tx) => changes.prune(tx)))) {
+      await pacer.nextSlice();
+    }
+    if (this.#isClosed) return;
+    const at = Math.max(changes.nextPruneAt(shard.tip), clock.now() + PRUNE_MS);
+    this.#due.add(this.#pruneChanges, at);
+  };
+
+  readonly #pruneReceipts = async (pacer: UpkeepPacer): Promise<void> => {
+    const { receipts, clock } = this.#deps;
+    if (!receipts.isKeeping) return;
+    await receipts.prune(() => this.#isClosed, pacer);
+    if (receipts.isKeeping) this.#due.add(this.#pruneReceipts, clock.now() + RECEIPTS_MS);
+  };
 }

@@ -100,16 +100,25 @@ export class DocumentService extends BucketDefinitionService {
 
   constructor(given: DocumentServiceDependencies) {
     const signal = new ChangeFeedNotifier();
-    const changes = new ChangeLog(signal.wake);
+    const changes = new ChangeLog(() => {
+      signal.wake();
+      this.#maintenance.changesStored();
+    });
     const images = new VectorIndexCache(given);
-    const onChanged = (): void => this.#maintenance.changed();
     const use = new QueryResourceTracker(given);
     const isDiskFull = (): boolean => given.shard.cause?.code === "DISK_FULL";
-    const hooks = { onChanged, isDiskFull, onWritten: () => this.#maintenance.written() };
-    const buckets = new BucketManager({ ...given, ...hooks, changes, images, use });
+    const buckets = new BucketManager({
+      ...given,
+      changes,
+      images,
+      use,
+      isDiskFull,
+      onChanged: (definitionKey) => this.#maintenance.defined(definitionKey),
+      onWritten: (bucket) => this.#maintenance.written(bucket),
+    });
     super(buckets);
     buckets.shard = readShardIdentity(given.shard.tip)?.shard ?? 0;
-    const receipts = new RetryableWriteStore(given.shard, onChanged);
+    const receipts = new RetryableWriteStore(given.shard, () => this.#maintenance.receiptStored());
     const parts = { ...given, signal, changes, buckets, images, receipts, use, isDiskFull };
     const builder = new IndexBuilder(parts);
     this.#parts = { ...parts, builder };
@@ -120,10 +129,10 @@ export class DocumentService extends BucketDefinitionService {
       changes.rebuild(tip, given.log.headTime);
       receipts.rebuild(tip);
       images.clear();
-      this.#maintenance.changed();
+      this.#maintenance.checkAll();
     };
     rebuild(given.shard.tip);
-    given.shard.attach({ rebuild });
+    given.shard.attach({ rebuild, onReadOnly: () => this.#maintenance.becameReadOnly() });
   }
 
   /**
@@ -186,7 +195,7 @@ export class DocumentService extends BucketDefinitionService {
    */
   rowsChanged(): void {
     this.#parts.images.clear();
-    this.#maintenance.changed();
+    this.#maintenance.checkAll();
   }
 
   /** Returns this shard's gauges for /metrics. */

@@ -21,6 +21,7 @@ import type {
   RetryableWriteId,
   WriteReceiptInput,
 } from "../../models/documents/retryable-write-receipts.ts";
+import type { UpkeepPacer } from "../../ports/upkeep-pacer.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
@@ -145,11 +146,12 @@ export class RetryableWriteStore {
   }
 
   /** Deletes expired receipts in batches. */
-  async prune(isClosed: () => boolean): Promise<void> {
+  async prune(isClosed: () => boolean, pacer: UpkeepPacer): Promise<void> {
     let next: Key | undefined;
     do {
       const from = next;
       next = await this.#shard.execute((tx) => pruneExpiredReceipts(tx, from));
+      if (next !== undefined) await pacer.nextSlice();
     } while (next !== undefined && !isClosed());
     this.#isKeeping = hasRetryableWriteReceipts(this.#shard.tip);
   }

@@ -53,10 +53,10 @@ interface CachedDefinition {
 
 export class BucketCatalog {
   readonly #cache = new Map<Key, CachedDefinition>();
-  readonly #onChanged: () => void;
+  readonly #onChanged: (definitionKey: Key) => void;
 
-  /** `onChanged` is called when definitions have changed. */
-  constructor(onChanged: () => void = () => {}) {
+  /** `onChanged` is called when a definition was created or changed. */
+  constructor(onChanged: (definitionKey: Key) => void = () => {}) {
     this.#onChanged = onChanged;
   }
 
@@ -112,7 +112,7 @@ export class BucketCatalog {
     const key = bucketDefinitionKey(bucket.namespaceId, bucket.name);
     tx.checkRow?.(key);
     tx.put(key, encodeBucket(bucket));
-    tx.onApplied(this.#onChanged);
+    tx.onApplied(() => this.#onChanged(key));
   }
 
   /**
@@ -125,7 +125,7 @@ export class BucketCatalog {
       key,
       (row) => row && encodeBucket(mergeMultikeyAndLongKeyFlags(this.#decode(key, row), bucket)),
     );
-    tx.onApplied(this.#onChanged);
+    tx.onApplied(() => this.#onChanged(key));
   }
 
   /** Renames a bucket. Its documents and index entries are keyed by id and do not move. */

@@ -315,6 +315,14 @@ export class ChangeLog {
     return count === PRUNED_MAX;
   }
 
+  /** Returns when prune() next has something to do, unless more changes are stored before. */
+  nextPruneAt(view: ReadView): number {
+    const [oldest] = view.range(changeLogRange.start, changeLogRange.end, { limit: 1 });
+    let at = oldest ? storedChangeTime(asBuffer(oldest[1])) + CHANGE_RETENTION_MS : Infinity;
+    for (const { until } of this.#watched.values()) at = Math.min(at, until + 1);
+    return at;
+  }
+
   /** Starts the history of a newly watched scope by storing its in-memory changes. */
   #begin(tx: Transaction, scope: WatchedScope, options: WatchOptions): ChangeHistoryStart {
     const { storesRecent = true, others } = options;

@@ -22,8 +22,6 @@ import type { BucketCallContext } from "./run-call.ts";
 const BATCH_DOCUMENTS = 1_000;
 const BATCH_BYTES = 1024 * 1024;
 const BATCH_CHANGES = 100;
-/** The timeout of one poll for changes, after which the poll is repeated. */
-const WAIT_MS = 60_000;
 
 export interface LocalBucketCallDependencies extends BucketCallContext {
   readonly use: BucketCallGuard;
@@ -97,7 +95,7 @@ class ChangeReader implements AsyncIterator<ChangeBatch, undefined> {
     const feed = this.#feed;
     try {
       while (this.#isOpen && !feed.isEnded) {
-        const changes = await feed.next(BATCH_CHANGES, WAIT_MS);
+        const changes = await feed.next(BATCH_CHANGES, Number.POSITIVE_INFINITY);
         if (changes.length === 0) continue;
         return { done: false, value: { token: feed.token, changes: changes.map(encodeChange) } };
       }

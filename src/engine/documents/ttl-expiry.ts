@@ -1,0 +1,91 @@
+/** Finds and deletes the expired documents of TTL indexes. */
+import { must } from "../../base/assert.ts";
+import { timeOfDateKey, toDescendingKey } from "../../bson/ordered-key.ts";
+import { BsonDate } from "../../bson/types.ts";
+import type { Bucket, Index } from "../../models/documents/bucket.ts";
+import { readDocumentByIdKey } from "../../models/documents/bucket-writer.ts";
+import { isBlockedByMove } from "../../models/documents/placement.ts";
+import { invertRangeKeyEncoding, keyRangesOf } from "../../models/documents/plan/key-ranges.ts";
+import { indexEntryPrefix, idKeyOffsetInIndexEntry } from "../../models/documents/rows.ts";
+import type { Transaction } from "../../shard/transaction.ts";
+import type { ReadView } from "../../store/base-tree.ts";
+import type { IndexBuilderDependencies } from "./index-builder.ts";
+import type { QueryResourceTracker } from "./query-resource-tracker.ts";
+
+/** The limits on the number and size of the documents that one operation deletes. */
+const BATCH_DOCUMENTS = 200;
+const BATCH_BYTES = 1024 * 1024;
+
+export interface TtlExpiryDependencies extends IndexBuilderDependencies {
+  readonly use: QueryResourceTracker;
+}
+
+export function isTtlIndex({ expireAfterSeconds, fields }: Index): boolean {
+  return expireAfterSeconds !== undefined && fields.length === 1;
+}
+
+/** Returns when the first document of a TTL index expires, or Infinity if none has a date. */
+export function nextExpiryTime(view: ReadView, index: Index): number {
+  const dates = entriesUntil(index, Number.MAX_SAFE_INTEGER);
+  const reverse = isDescending(index);
+  const [first] = view.range(dates.start, dates.end, { limit: 1, reverse });
+  if (first === undefined) return Number.POSITIVE_INFINITY;
+  const key = first[0].slice(indexEntryPrefix(index.id).length);
+  return timeOfDateKey(reverse ? toDescendingKey(key) : key) + lifetimeMs(index);
+}
+
+/** Deletes one batch of expired documents. Resolves to true if there may be more. */
+export function deleteExpiredDocuments(
+  { shard, clock, buckets, namespaceName, use }: TtlExpiryDependencies,
+  bucket: Bucket,
+  index: Index,
+): Promise<boolean> {
+  const { start, end } = entriesUntil(index, clock.now() - lifetimeMs(index));
+  let count = 0;
+  const expire = (tx: Transaction): boolean => {
+    const now = buckets.catalog.find(tx, bucket.namespaceId, bucket.name);
+    const name = namespaceName(bucket.namespaceId);
+    if (now?.id !== bucket.id || now.isRemoved || name === undefined) return false;
+    if (isBlockedByMove(now)) return false;
+    const { expireAfterSeconds } = now.indexes.find(({ id }) => id === index.id) ?? {};
+    if (expireAfterSeconds !== index.expireAfterSeconds) return false;
+    const keys = new Set<string>();
+    for (const [row, value] of tx.range(start, end, { limit: BATCH_DOCUMENTS })) {
+      keys.add(row.slice(idKeyOffsetInIndexEntry(row, value)));
+    }
+    const namespace = { id: bucket.namespaceId, name };
+    buckets.write(tx, { namespace, bucket: now }, (writer) => {
+      let bytes = 0;
+      count = 0;
+      for (const key of keys) {
+        const document = readDocumentByIdKey(tx, bucket.id, key);
+        if (document === undefined) continue;
+        writer.delete(document);
+        count++;
+        bytes += document.length;
+        if (bytes > BATCH_BYTES) break;
+      }
+    });
+    tx.useReserve();
+    tx.onDurable(() => use.metrics.count("documentsExpired", count));
+    return keys.size > 0;
+  };
+  return shard.execute(expire);
+}
+
+/** Returns the range of the index entries whose date is at or before `time`. */
+function entriesUntil(index: Index, time: number): { start: string; end: string } {
+  const node = { kind: "compare", path: "", operator: "lte", value: new BsonDate(time) } as const;
+  const dates = keyRangesOf(node)?.ranges ?? [];
+  const range = must((isDescending(index) ? invertRangeKeyEncoding(dates) : dates)[0]);
+  const head = indexEntryPrefix(index.id);
+  return { start: head + range.start, end: head + range.end };
+}
+
+function isDescending({ fields }: Index): boolean {
+  return fields[0]?.isDescending === true;
+}
+
+function lifetimeMs({ expireAfterSeconds }: Index): number {
+  return must(expireAfterSeconds) * 1000;
+}
