@@ -69,6 +69,8 @@ import { IndexBuilder } from "./index-builder.ts";
 import type { CreateIndexesRequest, CreateIndexesResult } from "./index-definitions.ts";
 import { IndexRebuildScheduler } from "./index-rebuild-scheduler.ts";
 import { createLocalDocumentOperations } from "./local-calls.ts";
+import { runStatementsInSlices } from "./sliced-statements.ts";
+import type { SlicedStatements } from "./sliced-statements.ts";
 import { VectorIndexCache } from "./vector-index-cache.ts";
 import { startIndexBuilds, createIndexes, dropIndexes, listIndexes } from "./index-definitions.ts";
 import { andThen, expectSync } from "./maybe-promise.ts";
@@ -276,6 +278,11 @@ export class DocumentService extends BucketDefinitionService {
     const { router } = this.#parts.buckets;
     if (router === undefined || context.transaction !== undefined) return work.run();
     return router.batching(context, work);
+  }
+
+  /** Runs the statements of a bulk request in order, and pauses between time slices. */
+  inSlices(context: SessionCallContext, statements: SlicedStatements): MaybePromise<unknown> {
+    return runStatementsInSlices(this.#parts, context, statements);
   }
 
   /**

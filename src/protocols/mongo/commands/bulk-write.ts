@@ -1,8 +1,10 @@
 /**
  * Implements the bulkWrite command, which mixes inserts, updates and deletes across collections.
  */
-import { bsonDocumentFromFields } from "../../../bson/types.ts";
-import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
+import { must } from "../../../base/assert.ts";
+import { ElementCursor } from "../../../bson/read.ts";
+import { bsonDocumentFromFields, bsonTypes } from "../../../bson/types.ts";
+import type { BsonValue } from "../../../bson/types.ts";
 import { encodeDocument } from "../../../bson/write.ts";
 import type {
   MaybePromise,
@@ -23,7 +25,7 @@ import { retryableStatementId } from "../request/retryable-statement.ts";
 import { readMaxTimeMs } from "../request/query-options.ts";
 import { RawFieldReader } from "../request/raw-fields.ts";
 import { runStatementsAsBatch } from "../request/batches.ts";
-import { checkStatementCount } from "../request/statements.ts";
+import { checkStatementCount, parseStatements } from "../request/statements.ts";
 import { omitIfEmpty, readUpdateSpec, addConstantsToLetVariables } from "./writes.ts";
 
 const kinds = ["insert", "update", "delete"] as const;
@@ -77,7 +79,15 @@ const operationOf = { insert: insertMany, update: updateMany, delete: deleteMany
 function operationsIn(call: CommandCall): readonly ScopedOperation[] {
   const targets = targetsOf(call);
   const found = new Map<string, ScopedOperation>();
+  const seen = new Set<string>();
   for (const bytes of call.args.documents("ops")) {
+    // This loop cannot pause, so it parses only one of the statements that begin alike.
+    const first = new ElementCursor(bytes);
+    if (first.next() && first.type === bsonTypes.int32) {
+      const beginning = bytes.toString("latin1", 4, first.end);
+      if (seen.has(beginning)) continue;
+      seen.add(beginning);
+    }
     const { kind, database: namespace, collection: bucket } = statementOf(bytes, targets);
     const operation = operationOf[kind];
     found.set(`${kind} ${namespace}.${bucket}`, { namespace, bucket, operation });
@@ -189,15 +199,23 @@ function runDelete(
 }
 
 function bulkWrite(call: CommandCall): MaybePromise<CommandReply> {
-  const { args, context, client } = call;
   const targets = targetsOf(call);
-  const statements = args.documents("ops").map((bytes) => statementOf(bytes, targets));
+  const encoded = call.args.documents("ops");
+  const parsed = parseStatements(call, encoded, (bytes) => statementOf(bytes, targets));
+  return andThen(parsed, (statements) => runAll(call, statements));
+}
+
+function runAll(call: CommandCall, statements: readonly Statement[]): MaybePromise<CommandReply> {
+  const { args, context, client } = call;
   checkStatementCount(statements.length);
   for (const { kind } of statements) client.server.traffic.operations[kind]++;
   const { documents } = client.server;
   const repeated: number[] = [];
   const counts: Counts = { nInserted: 0, nMatched: 0, nModified: 0, nUpserted: 0, nDeleted: 0 };
-  const outcomes = new Map<number, BsonDocument>();
+  const outcomes = new Map<number, Buffer>();
+  const show = (idx: number, fields: Outcome["shown"]): void => {
+    outcomes.set(idx, encodeDocument(bsonDocumentFromFields(fields)));
+  };
   const countsOfFailed = new Map<number, Outcome["shown"]>();
   const errors = runStatementsAsBatch(call, {
     count: statements.length,
@@ -212,7 +230,7 @@ function bulkWrite(call: CommandCall): MaybePromise<CommandReply> {
         }
         if (outcome.isRepeated === true) repeated.push(idx);
         if (args.flag("errorsOnly") === true) return;
-        outcomes.set(idx, bsonDocumentFromFields({ ok: 1, idx, ...outcome.shown }));
+        show(idx, { ok: 1, idx, ...outcome.shown });
       });
     },
     onFailed: ({ matched, modified }, idx) => {
@@ -228,10 +246,12 @@ function bulkWrite(call: CommandCall): MaybePromise<CommandReply> {
     for (const error of found) {
       const { index: idx, ...rest } = Object.fromEntries(error);
       const shown = countsOfFailed.get(Number(idx));
-      outcomes.set(Number(idx), bsonDocumentFromFields({ ok: 0, idx, ...rest, ...shown }));
+      show(Number(idx), { ok: 0, idx, ...rest, ...shown });
     }
-    const ordered = [...outcomes].toSorted(([a], [b]) => a - b);
-    const source = new ArrayBatchSource(ordered.map(([, outcome]) => encodeDocument(outcome)));
+    const ordered = Array.from(Uint32Array.from(outcomes.keys()).sort(), (idx) =>
+      must(outcomes.get(idx)),
+    );
+    const source = new ArrayBatchSource(ordered);
     const retriedStmtIds = omitIfEmpty(repeated);
     const others = bsonDocumentFromFields({ nErrors: found.length, ...counts, retriedStmtIds });
     const ns = "admin.$cmd.bulkWrite";

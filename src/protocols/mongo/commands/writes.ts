@@ -4,6 +4,7 @@ import type { BsonArray, BsonDocument, BsonValue } from "../../../bson/types.ts"
 import type {
   DeleteRequest,
   InsertResult,
+  MaybePromise,
   UpdateRequest,
 } from "../../../engine/documents/documents-api.ts";
 import { listStoppedAsFailed } from "../../../engine/documents/stopped-insert.ts";
@@ -20,7 +21,11 @@ import { retryableStatementId } from "../request/retryable-statement.ts";
 import { readMaxTimeMs } from "../request/query-options.ts";
 import { RawFieldReader } from "../request/raw-fields.ts";
 import { runWritesAsBatch, runStatementsAsBatch } from "../request/batches.ts";
-import { checkStatementCount, toWriteErrorOrRethrow } from "../request/statements.ts";
+import {
+  checkStatementCount,
+  parseStatements,
+  toWriteErrorOrRethrow,
+} from "../request/statements.ts";
 
 const writeArguments = ["ordered", "bypassDocumentValidation", "stmtId", "stmtIds"] as const;
 /**
@@ -96,11 +101,12 @@ export function readUpdateSpec(fields: FieldReader, name: string): BsonDocument 
   throw mqlError("FailedToParse", "Update argument must be either an object or an array");
 }
 
-function updateRequest(args: CommandCall["args"], bytes: Buffer): Omit<UpdateRequest, "bucket"> {
+function updateRequest(args: CommandCall["args"], bytes: Buffer, bucket: string): UpdateRequest {
   const fields = new RawFieldReader("update.updates", bytes).checkAll(updateFields);
   const update = readUpdateSpec(fields, "u");
   const isMulti = fields.flag("multi") === true;
   return {
+    bucket,
     filter: fields.requiredDocument("q"),
     update,
     isMulti,
@@ -135,50 +141,58 @@ const update: CommandDefinition = {
   inTransaction: true,
   isRetryable: true,
   run(call) {
-    const { args, context, client } = call;
+    const { args, client } = call;
     const bucket = requireCollectionName(args);
     const statements = args.documents("updates");
     checkStatementCount(statements.length);
     client.server.traffic.operations.update += statements.length;
-    const requests = statements.map((bytes) => updateRequest(args, bytes));
-    const { documents } = client.server;
-    const upserted: BsonDocument[] = [];
-    const repeated: number[] = [];
-    let n = 0;
-    let nModified = 0;
-    const errors = runStatementsAsBatch(call, {
-      count: requests.length,
-      isOrdered: args.flag("ordered") !== false,
-      run: (index) => {
-        const request = requests[index] as Omit<UpdateRequest, "bucket">;
-        const once = retryableStatementId(call, index, request.isMulti ? "multi=true" : undefined);
-        return andThen(documents.update(context, { bucket, ...request, once }), (result) => {
-          const { matched, modified, upsertedId, isRepeated } = result;
-          if (isRepeated === true) repeated.push(index);
-          n += matched + (upsertedId === undefined ? 0 : 1);
-          nModified += modified;
-          if (upsertedId !== undefined)
-            upserted.push(bsonDocumentFromFields({ index, _id: upsertedId }));
-        });
-      },
-      onFailed: ({ matched, modified }) => {
-        n += matched;
-        nModified += modified;
-      },
-    });
-    return andThen(errors, (found): CommandReply => {
-      const ids = upserted.length === 0 ? undefined : upserted;
-      return buildWriteReply(
-        { n, upserted: ids, nModified, retriedStmtIds: omitIfEmpty(repeated) },
-        found,
-      );
-    });
+    const parsed = parseStatements(call, statements, (bytes) => updateRequest(args, bytes, bucket));
+    return andThen(parsed, (requests) => runUpdates(call, requests));
   },
 };
 
+function runUpdates(
+  call: CommandCall,
+  requests: readonly UpdateRequest[],
+): MaybePromise<CommandReply> {
+  const { args, context, client } = call;
+  const { documents } = client.server;
+  const upserted: BsonDocument[] = [];
+  const repeated: number[] = [];
+  let n = 0;
+  let nModified = 0;
+  const errors = runStatementsAsBatch(call, {
+    count: requests.length,
+    isOrdered: args.flag("ordered") !== false,
+    run: (index) => {
+      const request = requests[index] as UpdateRequest;
+      const once = retryableStatementId(call, index, request.isMulti ? "multi=true" : undefined);
+      return andThen(documents.update(context, { ...request, once }), (result) => {
+        const { matched, modified, upsertedId, isRepeated } = result;
+        if (isRepeated === true) repeated.push(index);
+        n += matched + (upsertedId === undefined ? 0 : 1);
+        nModified += modified;
+        if (upsertedId !== undefined)
+          upserted.push(bsonDocumentFromFields({ index, _id: upsertedId }));
+      });
+    },
+    onFailed: ({ matched, modified }) => {
+      n += matched;
+      nModified += modified;
+    },
+  });
+  return andThen(errors, (found): CommandReply => {
+    const ids = upserted.length === 0 ? undefined : upserted;
+    return buildWriteReply(
+      { n, upserted: ids, nModified, retriedStmtIds: omitIfEmpty(repeated) },
+      found,
+    );
+  });
+}
+
 const deleteFields = ["q", "limit", "collation", "hint"] as const;
 
-function deleteRequest(args: CommandCall["args"], bytes: Buffer): Omit<DeleteRequest, "bucket"> {
+function deleteRequest(args: CommandCall["args"], bytes: Buffer, bucket: string): DeleteRequest {
   const fields = new RawFieldReader("delete.deletes", bytes).checkAll(deleteFields);
   const limit = fields.number("limit") ?? fields.missing("limit");
   if (limit !== 0 && limit !== 1) {
@@ -186,6 +200,7 @@ function deleteRequest(args: CommandCall["args"], bytes: Buffer): Omit<DeleteReq
     throw mqlError("FailedToParse", text);
   }
   return {
+    bucket,
     filter: fields.requiredDocument("q"),
     isMulti: limit === 0,
     collation: fields.document("collation"),
@@ -201,35 +216,43 @@ const remove: CommandDefinition = {
   inTransaction: true,
   isRetryable: true,
   run(call) {
-    const { args, context, client } = call;
+    const { args, client } = call;
     const bucket = requireCollectionName(args);
     const statements = args.documents("deletes");
     checkStatementCount(statements.length);
     client.server.traffic.operations.delete += statements.length;
-    const requests = statements.map((bytes) => deleteRequest(args, bytes));
-    const { documents } = client.server;
-    const repeated: number[] = [];
-    let n = 0;
-    const errors = runStatementsAsBatch(call, {
-      count: requests.length,
-      isOrdered: args.flag("ordered") !== false,
-      run: (index) => {
-        const request = requests[index] as Omit<DeleteRequest, "bucket">;
-        const once = retryableStatementId(call, index, request.isMulti ? "limit=0" : undefined);
-        return andThen(documents.delete(context, { bucket, ...request, once }), (result) => {
-          n += result.deletedIds.length;
-          if (result.isRepeated === true) repeated.push(index);
-        });
-      },
-      onFailed: ({ modified }) => {
-        n += modified;
-      },
-    });
-    return andThen(errors, (found): CommandReply => {
-      return buildWriteReply({ n, retriedStmtIds: omitIfEmpty(repeated) }, found);
-    });
+    const parsed = parseStatements(call, statements, (bytes) => deleteRequest(args, bytes, bucket));
+    return andThen(parsed, (requests) => runDeletes(call, requests));
   },
 };
+
+function runDeletes(
+  call: CommandCall,
+  requests: readonly DeleteRequest[],
+): MaybePromise<CommandReply> {
+  const { args, context, client } = call;
+  const { documents } = client.server;
+  const repeated: number[] = [];
+  let n = 0;
+  const errors = runStatementsAsBatch(call, {
+    count: requests.length,
+    isOrdered: args.flag("ordered") !== false,
+    run: (index) => {
+      const request = requests[index] as DeleteRequest;
+      const once = retryableStatementId(call, index, request.isMulti ? "limit=0" : undefined);
+      return andThen(documents.delete(context, { ...request, once }), (result) => {
+        n += result.deletedIds.length;
+        if (result.isRepeated === true) repeated.push(index);
+      });
+    },
+    onFailed: ({ modified }) => {
+      n += modified;
+    },
+  });
+  return andThen(errors, (found): CommandReply => {
+    return buildWriteReply({ n, retriedStmtIds: omitIfEmpty(repeated) }, found);
+  });
+}
 
 /** Wraps a write command so that its reply has no result if the write concern is w: 0. */
 function withoutResultForW0(command: CommandDefinition): CommandDefinition {

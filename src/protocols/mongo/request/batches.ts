@@ -4,6 +4,7 @@
  */
 import type { BsonDocument } from "../../../bson/types.ts";
 import { EarlierStatements } from "../../../engine/documents/earlier-statements.ts";
+import { andThen } from "../../../engine/documents/maybe-promise.ts";
 import { awaitMultiCommitWrite } from "../../../engine/documents/multi-commit-write.ts";
 import type { MaybePromise } from "../../../engine/documents/documents-api.ts";
 import type { CommandCall } from "../command.ts";
@@ -27,18 +28,19 @@ export function runStatementsAsBatch(
   statements: StatementBatch,
 ): MaybePromise<BsonDocument[]> {
   const earlier = new EarlierStatements();
-  let current = 0;
+  let hasRun = false;
   const run = (index: number): MaybePromise<void> => {
-    current = index;
     if (index > 0 && call.context.isAutocommit) earlier.add(call.context);
-    return statements.run(index);
+    hasRun = index > 0;
+    const done = statements.run(index);
+    return andThen(done, () => void (hasRun = statements.count > 1));
   };
   const errors = runWritesAsBatch(call, statements.count, () =>
-    runStatements({ ...statements, run }),
+    runStatements(call, { ...statements, run }),
   );
   if (!(errors instanceof Promise) || !wantsAcknowledgement(call)) return errors;
   const durable = errors.finally(() => earlier.durable);
-  return awaitMultiCommitWrite(call.context, durable, () => current > 0);
+  return awaitMultiCommitWrite(call.context, durable, () => hasRun);
 }
 
 function wantsAcknowledgement({ args }: CommandCall): boolean {

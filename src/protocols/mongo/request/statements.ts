@@ -2,9 +2,11 @@
 import { partlyAppliedError } from "../../../base/outcome.ts";
 import type { BsonDocument } from "../../../bson/types.ts";
 import type { MaybePromise } from "../../../engine/documents/documents-api.ts";
+import { andThen } from "../../../engine/documents/maybe-promise.ts";
 import { appliedCountsOf } from "../../../engine/documents/write-progress.ts";
 import type { AppliedCounts } from "../../../engine/documents/write-progress.ts";
 import { mongoErrorCodes, mqlError } from "../../../mql/mql-error.ts";
+import type { CommandCall } from "../command.ts";
 import { toMongoErrorCode, toWriteErrorEntry } from "./failure.ts";
 
 /** The maximum number of statements in one command. */
@@ -49,43 +51,46 @@ export interface StatementBatch {
   readonly onFailed: (applied: AppliedCounts, index: number) => void;
 }
 
-/**
- * Runs the statements and returns their errors. Returns a promise only if a statement is
- * asynchronous.
- */
-export function runStatements({
-  count,
-  isOrdered,
-  run,
-  onFailed,
-}: StatementBatch): MaybePromise<BsonDocument[]> {
+/** Parses all statements in time slices. A malformed one fails the command before any write. */
+export function parseStatements<T>(
+  { client, context }: CommandCall,
+  encoded: readonly Buffer[],
+  parse: (bytes: Buffer) => T,
+): MaybePromise<readonly T[]> {
+  const parsed: T[] = [];
+  const run = (index: number): boolean => {
+    parsed.push(parse(encoded[index] as Buffer));
+    return true;
+  };
+  const done = client.server.documents.inSlices(context, { count: encoded.length, run });
+  return andThen(done, () => parsed);
+}
+
+/** Runs the statements in time slices, and returns their errors. */
+export function runStatements(
+  { client, context }: CommandCall,
+  { count, isOrdered, run, onFailed }: StatementBatch,
+): MaybePromise<BsonDocument[]> {
   const errors: BsonDocument[] = [];
-  const fail = (index: number, error: unknown): void => {
+  const fail = (index: number, error: unknown): boolean => {
     errors.push(toWriteErrorOrRethrow(index, error));
     const applied = appliedCountsOf(error);
     // A reply with `writeErrors` must have counts, so fail the whole command if they are unknown.
     if (applied === undefined) throw error;
     onFailed(applied, index);
+    return !isOrdered;
   };
-  const from = (start: number): MaybePromise<BsonDocument[]> => {
-    for (let index = start; index < count; index++) {
-      try {
-        const done = run(index);
-        if (done instanceof Promise) {
-          return done.then(
-            () => from(index + 1),
-            (error: unknown) => {
-              fail(index, error);
-              return isOrdered ? errors : from(index + 1);
-            },
-          );
-        }
-      } catch (error) {
-        fail(index, error);
-        if (isOrdered) return errors;
-      }
+  const runOne = (index: number): MaybePromise<boolean> => {
+    try {
+      const done = run(index);
+      if (!(done instanceof Promise)) return true;
+      return done.then(
+        () => true,
+        (error: unknown) => fail(index, error),
+      );
+    } catch (error) {
+      return fail(index, error);
     }
-    return errors;
   };
-  return from(0);
+  return andThen(client.server.documents.inSlices(context, { count, run: runOne }), () => errors);
 }
