@@ -11,6 +11,7 @@ test("the status includes the connections of all processes, even if the disk is 
     clock: new RealClock(),
     backups: {},
     damagedReads: 0,
+    stalls: [],
     listeners: new Map([
       ["http", { address, connections: () => 1 }],
       ["udp", { address }],
