@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { BucketShards, keyedDocuments } from "../../../test/support/sharded-buckets.ts";
+import { BsonDate } from "../../bson/types.ts";
 import { indexEntryPrefix } from "../../models/documents/rows.ts";
 import { sleep } from "../../ports/sleep.ts";
 
@@ -27,4 +28,16 @@ test("no request fails and no write is lost while a bucket moves", async (t) => 
       [0, 0, 1_200],
     ],
   );
+});
+
+test("documents expire on the shards to which they have moved", async (t) => {
+  const db = await BucketShards.start(t);
+  const at = new BsonDate(db.all.time.now());
+  await db.run({ insert: "b", documents: Array.from({ length: 30 }, (_, _id) => ({ _id, at })) });
+  const indexes = [{ key: { at: 1 }, name: "at", expireAfterSeconds: 20 }];
+  await db.run({ createIndexes: "b", indexes });
+  for (const to of [1, "_id"]) await db.move("b", to);
+  assert.equal((await db.find("b", { filter: {} })).length, 30);
+  await db.all.time.advance(22_000);
+  assert.deepEqual(db.stored(), [0, 0, 0]);
 });
