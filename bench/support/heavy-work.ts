@@ -128,6 +128,7 @@ export const heavyWork: readonly HeavyWork[] = [
     run: ({ db, sized }, id) => {
       const child = defineJob<number>("child");
       const children = listOf(sized(100_000), (n) => child.call(n));
+      // oxlint-disable-next-line unicorn/no-thenable -- it is not a function
       return db.jobs.batch(id, children, { then: defineJob<string>("join").call(id) });
     },
   },
