@@ -153,6 +153,7 @@ const stepRow = objectWithFields<StepRow>({
   signal: optional(name),
   child: optional(objectWithFields({ topic: anyTopic, id: name, isDocument: optional(flag) })),
   hasChildDied: optional(flag),
+  isForced: optional(flag),
   isUndone: optional(flag),
   signalId: optional(name),
   signalNumber: optional(keyNumber),

@@ -216,3 +216,41 @@ test("a key or schema that refuses the input of a begun run does not prevent its
     assert.equal(refunds, 1);
   }
 });
+
+for (const when of ["before", "right after"]) {
+  test(`a run that starts ${when} the first worker with a limit waits for begun runs`, async (t) => {
+    const { workflows, clock } = await openLibrary(t);
+    const begun: string[] = [];
+    const run = (flow: Flow) =>
+      flow.step("begin", () => begun.push(flow.id)).then(() => wait(flow));
+    const old = workflows.work(defineWorkflow("w", run));
+    await workflows.start(defineWorkflow("w", run), "old", undefined);
+    await clock.advance(10);
+    await old.close();
+    const limited = defineWorkflow("w", run, { version: 1, key, perKey: { runs: 1 } });
+    if (when === "right after") workflows.work(limited, { concurrency: 5 });
+    for (const id of ["a", "b"]) await workflows.start(limited, id, undefined);
+    if (when === "before") workflows.work(limited, { concurrency: 5 });
+    for (const expected of [["old"], ["old", "a"], ["old", "a", "b"]]) {
+      await clock.advance(10);
+      assert.deepEqual(begun, expected);
+      await workflows.signal("w", String(expected.at(-1)), "go");
+    }
+  });
+}
+
+test("a run that fails on an older worker is undone by a newer one", async (t) => {
+  const { workflows, clock } = await openLibrary(t);
+  let refunds = 0;
+  const define = (version: number) => {
+    const options = version === 0 ? {} : { undo: () => refunds++ };
+    const run = (flow: Flow) => flow.step("charge", () => {}, options).then(fail);
+    return defineWorkflow("w", run, { version });
+  };
+  for (const version of [1, 0]) workflows.work(define(version), ignoreFailures);
+  const ids = manyIds.slice(0, 10);
+  for (const id of ids) await workflows.start(define(0), id, undefined);
+  await clock.advance(600_000);
+  const { items } = await workflows.list("w", { state: "failed" });
+  assert.deepEqual([refunds, items.length], [ids.length, ids.length]);
+});

@@ -7,8 +7,10 @@ import { PermanentError } from "../../base/permanent-error.ts";
 import { defineJob } from "../define-job.ts";
 import { defineWorkflow } from "./define-workflow.ts";
 
+const kinds = ["job", "child", "job of a child"] as const;
+
 /** Starts an order whose shipment fails once. */
-async function failOrder(t: TestContext, kind: "job" | "child", hasUndo: boolean) {
+async function failOrder(t: TestContext, kind: (typeof kinds)[number], hasUndo: boolean) {
   const db = await openLibrary(t);
   const log: string[] = [];
   let attempts = 0;
@@ -17,7 +19,13 @@ async function failOrder(t: TestContext, kind: "job" | "child", hasUndo: boolean
     log.push("ship");
   };
   const job = defineJob("ship");
-  const child = defineWorkflow("ship", (flow) => flow.step("ship", ship));
+  const child = defineWorkflow(
+    "ship",
+    (flow) => {
+      return kind === "child" ? flow.step("ship", ship) : flow.job("ship", job, 1);
+    },
+    { retentionMs: 30 * dayMs },
+  );
   const options = hasUndo ? { undo: () => log.push("refund") } : {};
   const order = defineWorkflow(
     "order",
@@ -32,11 +40,11 @@ async function failOrder(t: TestContext, kind: "job" | "child", hasUndo: boolean
   db.workflows.work(order, ignoreFailures);
   const settled = (change: Promise<unknown>) => change.then(() => db.clock.advance(1000));
   await settled(db.workflows.start(order, "1", undefined));
-  const topic = kind === "job" ? "ship" : "workflow.ship";
+  const topic = kind === "child" ? "workflow.ship" : "ship";
   return { db, log, settled, redrive: () => settled(db.events.redriveDeadLetters({ topic })) };
 }
 
-for (const kind of ["job", "child"] as const) {
+for (const kind of kinds) {
   test(`the failed ${kind} of an undone run continues only with its run`, async (t) => {
     const { db, log, settled, redrive } = await failOrder(t, kind, true);
     await redrive();
@@ -52,13 +60,15 @@ for (const kind of ["job", "child"] as const) {
   });
 }
 
-test("a retry needs force to repeat a redriven job whose result has expired", async (t) => {
-  const { db, log, settled, redrive } = await failOrder(t, "job", false);
-  await redrive();
-  await db.clock.advance(8 * dayMs);
-  await settled(db.workflows.retry("order", "1"));
-  assert.match(String((await db.workflows.get("order", "1"))?.error), /may have succeeded/);
-  assert.deepEqual(log, ["charge", "ship"]);
-  await settled(db.workflows.retry("order", "1", { force: true }));
-  assert.deepEqual(log, ["charge", "ship", "ship"]);
-});
+for (const kind of ["job", "job of a child"] as const) {
+  test(`a retry needs force to repeat a redriven ${kind} whose result has expired`, async (t) => {
+    const { db, log, settled, redrive } = await failOrder(t, kind, false);
+    await redrive();
+    await db.clock.advance(8 * dayMs);
+    await settled(db.workflows.retry("order", "1"));
+    assert.match(String((await db.workflows.get("order", "1"))?.error), /may have succeeded/);
+    assert.deepEqual(log, ["charge", "ship"]);
+    await settled(db.workflows.retry("order", "1", { force: true }));
+    assert.deepEqual(log, ["charge", "ship", "ship"]);
+  });
+}

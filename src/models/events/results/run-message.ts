@@ -5,7 +5,7 @@ import type { BatchChildOutcome } from "./batch-rows.ts";
 
 export type RunAction =
   | { kind: "startChild"; link: StepLink; request: StartRunRequest; retentionMs: number }
-  | { kind: "retryChild"; link: StepLink }
+  | { kind: "retryChild"; link: StepLink; force: boolean }
   | {
       kind: "startJob";
       link: StepLink;

@@ -67,6 +67,8 @@ export interface StepRow {
   readonly child?: { topic: string; id: string; isDocument?: boolean | undefined } | undefined;
   /** Whether the child has failed, so that somebody may have redriven it since. */
   readonly hasChildDied?: boolean | undefined;
+  /** Whether a retry with force has reopened the step. Its child is retried with force too. */
+  readonly isForced?: boolean | undefined;
   readonly result?: string | undefined;
   readonly hasUndo?: boolean | undefined;
   /** For an undo step: the name of the step that it undoes. */
@@ -148,6 +150,8 @@ export interface RunRow {
   slot?: "held" | number | undefined;
   /** Whether the run had begun when its workflow got a limit. It gets a slot even if none is free. */
   beganBeforeLimit?: boolean | undefined;
+  /** Whether new runs wait until a worker has derived the key of this run. */
+  isUncounted?: boolean | undefined;
   parent?: { topic: string; id: string; historyId?: number; retentionMs?: number } | undefined;
   /** Whether a finished child is kept because its parent may still be running. */
   isKeptForParent?: boolean | undefined;

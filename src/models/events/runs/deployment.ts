@@ -6,7 +6,7 @@ import type { Key } from "../../../base/key.ts";
 import { readJsonRow } from "../results/batch-rows.ts";
 import { encodeJsonRowValue } from "../topics/rows.ts";
 import type { DeployWorkflowRequest } from "../run-data/run-requests.ts";
-import type { OpenRun, RunOperation } from "./open-run.ts";
+import type { OpenRun, RunCounts, RunOperation } from "./open-run.ts";
 import { topicPartPrefix } from "./run-keys.ts";
 
 /** The id of the timer that applies a changed limit to the unfinished runs. No run has this id. */
@@ -19,6 +19,10 @@ export interface Deployment {
   readonly runsPerKey?: number | undefined;
   /** While a changed limit is being applied: the position in the index of states to continue at. */
   readonly applyFrom?: Key | undefined;
+  /** Whether no run may begin yet, because a new limit has not counted all begun runs. */
+  readonly isCounting?: boolean | undefined;
+  /** The number of runs with `isUncounted`. */
+  readonly uncounted?: number | undefined;
 }
 
 export function readDeployment({ tx, topic }: RunOperation): Deployment | undefined {
@@ -35,20 +39,28 @@ export function hasDeployedSettings({ version = 0, runsPerKey }: DeployWorkflowR
 }
 
 export function deployWorkflow(op: RunOperation, request: DeployWorkflowRequest): boolean {
-  const before = readDeployment(op) ?? { version: 0 };
+  const before: Deployment = readDeployment(op) ?? { version: 0 };
   const { version = 0, runsPerKey } = request;
   const changesLimit = runsPerKey !== before.runsPerKey;
   if (version < before.version || (version === before.version && !changesLimit)) return true;
   // A worker must be able to start on a full disk, to finish the runs that fill it.
   op.tx.useReserve();
   op.hasAddedRows = true;
+  const mustCount = before.runsPerKey === undefined ? hasUnfinishedRuns(op) : before.isCounting;
   writeDeployment(op, {
+    ...before,
     version,
     runsPerKey,
+    isCounting: runsPerKey !== undefined && mustCount,
     applyFrom: changesLimit ? "" : before.applyFrom,
   });
   if (changesLimit) op.setTimer(DEPLOYMENT_TIMER_ID, 0);
   return true;
+}
+
+function hasUnfinishedRuns({ tx, topic }: RunOperation): boolean {
+  const counts = readJsonRow<RunCounts>(tx, topicPartPrefix(topic.id, "counts"));
+  return (counts?.running ?? 0) + (counts?.waiting ?? 0) > 0;
 }
 
 /**

@@ -7,25 +7,35 @@ import { DEPLOYMENT_TIMER_ID, readDeployment, writeDeployment } from "./deployme
 import type { OpenRun, RunOperation } from "./open-run.ts";
 import { rowsUnder, stateIndexPrefix, TIME_KEY_BYTES, topicPartPrefix } from "./run-keys.ts";
 import { scheduleRun, wakeRun } from "./run-scheduling.ts";
+import type { Deployment } from "./deployment.ts";
 
 const RUNS_PER_OPERATION = 100;
+/** The positions in a queue start here, so that runs can also be put in front. */
+const MIDDLE_POSITION = 2 ** 32;
 
 interface KeySlots {
   held: number;
   /** The `runsPerKey` of the newest run. A limit that workers have announced replaces it. */
   limit: number;
-  /** The last position that was given to a queued run. */
+  /** The lowest and the highest position that queued runs have had. */
+  first: number;
   last: number;
 }
 
 /** Takes one of the slots of the run's key. If none is free, queues the run. */
 export function takeKeySlot(run: OpenRun): boolean {
   const { row, op } = run;
+  giveBackUnusedSlot(run);
   if (row.slot !== undefined) return row.slot === "held";
   if (row.key === undefined) return true;
   const { runsPerKey } = readDeployment(op) ?? row;
   if (runsPerKey === undefined) return true;
-  const slots = run.read<KeySlots>(keyRow(run, "keySlots")) ?? { held: 0, limit: 0, last: 0 };
+  const slots = run.read<KeySlots>(keyRow(run, "keySlots")) ?? {
+    held: 0,
+    limit: 0,
+    first: MIDDLE_POSITION,
+    last: MIDDLE_POSITION,
+  };
   slots.limit = runsPerKey;
   if (row.beganBeforeLimit === true || admitQueuedRuns(run, slots) === "free") {
     slots.held++;
@@ -38,17 +48,48 @@ export function takeKeySlot(run: OpenRun): boolean {
   return row.slot === "held";
 }
 
+/** Queues a run that got its slot before a new limit had counted the begun runs. */
+function giveBackUnusedSlot(run: OpenRun): boolean {
+  const { row, op } = run;
+  const isUnused = row.slot === "held" && row.hasBegun !== true && row.stop === undefined;
+  if (!isUnused || readDeployment(op)?.isCounting !== true) return false;
+  const slots = must(run.read<KeySlots>(keyRow(run, "keySlots")));
+  row.slot = slots.first--;
+  slots.held--;
+  run.write(keyRow(run, "keyQueue") + encodeKeyU48(row.slot), run.id);
+  run.write(keyRow(run, "keySlots"), slots);
+  return true;
+}
+
+/** Lets new runs stop waiting for the key of this run. */
+export function markCounted({ row, op }: OpenRun): void {
+  if (row.isUncounted !== true) return;
+  row.isUncounted = undefined;
+  const deployment = must(readDeployment(op));
+  continueDeployment(op, { ...deployment, uncounted: must(deployment.uncounted) - 1 });
+}
+
+/** Stores the progress. Once all begun runs are counted, another pass admits the queued runs. */
+function continueDeployment(op: RunOperation, progress: Deployment): void {
+  const { isCounting = false, applyFrom, uncounted = 0 } = progress;
+  const isCounted = isCounting && applyFrom === undefined && uncounted === 0;
+  const next = isCounted ? { ...progress, isCounting: false, applyFrom: "" } : progress;
+  writeDeployment(op, next);
+  if (next.applyFrom !== undefined) op.setTimer(DEPLOYMENT_TIMER_ID, 0);
+}
+
 /** Leaves the queue, or passes the run's slot to the first queued run. */
 export function releaseKeySlot(run: OpenRun): void {
   const { row, tx } = run;
   const { slot } = row;
   row.slot = row.beganBeforeLimit = undefined;
+  markCounted(run);
   if (slot === undefined) return;
   if (slot !== "held") return tx.delete(keyRow(run, "keyQueue") + encodeKeyU48(slot));
   const slots = must(run.read<KeySlots>(keyRow(run, "keySlots")));
   slots.held--;
-  admitQueuedRuns(run, slots);
-  if (slots.held === 0) return tx.delete(keyRow(run, "keySlots"));
+  const isIdle = admitQueuedRuns(run, slots) === "free" && slots.held === 0;
+  if (isIdle) return tx.delete(keyRow(run, "keySlots"));
   return run.write(keyRow(run, "keySlots"), slots);
 }
 
@@ -72,8 +113,7 @@ export function applyDeployedLimit(op: RunOperation): void {
     const run = must(op.find(readKeyText(position, TIME_KEY_BYTES).text));
     return !applyLimitTo(run, deployment.runsPerKey !== undefined);
   });
-  writeDeployment(op, { ...deployment, applyFrom });
-  if (applyFrom !== undefined) op.setTimer(DEPLOYMENT_TIMER_ID, 0);
+  continueDeployment(op, { ...must(readDeployment(op)), applyFrom });
 }
 
 /** Returns false if the run needs another operation. */
@@ -85,19 +125,31 @@ function applyLimitTo(run: OpenRun, isLimited: boolean): boolean {
     run.write(keyRow(run, "keySlots"), slots);
     return outcome !== "unfinished";
   }
-  if (isLimited && row.slot === undefined && row.hasBegun === true) {
-    row.beganBeforeLimit = true;
-    // Only a worker can derive a key from the run's input.
-    if (row.key === undefined) wakeRun(run);
-    else takeKeySlot(run);
-  }
+  if (giveBackUnusedSlot(run)) scheduleRun(run, Infinity);
+  else if (isLimited && row.slot === undefined && row.hasBegun === true) countBegunRun(run);
   return true;
+}
+
+function countBegunRun(run: OpenRun): void {
+  const { row, op } = run;
+  if (row.beganBeforeLimit === true) return;
+  row.beganBeforeLimit = true;
+  if (row.key !== undefined) return void takeKeySlot(run);
+  // Only a worker can derive a key from the run's input. New runs do not wait for one that is being
+  // executed, which may take hours.
+  if (row.awaited === undefined) return;
+  wakeRun(run);
+  row.isUncounted = true;
+  const deployment = must(readDeployment(op));
+  writeDeployment(op, { ...deployment, uncounted: (deployment.uncounted ?? 0) + 1 });
 }
 
 /** Gives free slots to the queued runs of this run's key, and returns whether one is left. */
 function admitQueuedRuns(run: OpenRun, slots: KeySlots): "free" | "full" | "unfinished" {
   const { tx, op } = run;
-  const { runsPerKey: limit = Infinity } = readDeployment(op) ?? { runsPerKey: slots.limit };
+  const deployment = readDeployment(op);
+  if (deployment?.isCounting === true) return "full";
+  const limit = deployment === undefined ? slots.limit : (deployment.runsPerKey ?? Infinity);
   for (let left = RUNS_PER_OPERATION; slots.held < limit; left--) {
     const [first] = rowsUnder(tx, keyRow(run, "keyQueue"), { limit: 1 });
     if (first === undefined) return "free";

@@ -31,10 +31,11 @@ export function startChild(run: OpenRun, change: StepChange, before: StepRow | u
   op.deps.events.check(eventOfRequest(request, op.now));
   run.row.hasChildren = true;
   run.write(keys.named("openChild", change.name), { topic, id });
-  const hasDied = before?.hasChildDied === true;
+  const force = before?.isForced === true;
+  const hasDied = before?.hasChildDied === true && !force;
   if (change.kind === "job")
     op.send(request, { kind: "startJob", link, request, isRetry, hasDied });
-  else if (isRetry) op.send(request, { kind: "retryChild", link });
+  else if (isRetry) op.send(request, { kind: "retryChild", link, force });
   else op.send(request, { kind: "startChild", link, request, retentionMs: run.retentionMs });
 }
 

@@ -14,7 +14,12 @@ import {
   retryRun,
 } from "./end-run.ts";
 import type { RunOperation } from "./open-run.ts";
-import { eventOfRequest, receiveChildEnd, repeatChildCancellation } from "./run-children.ts";
+import {
+  cancelChildren,
+  eventOfRequest,
+  receiveChildEnd,
+  repeatChildCancellation,
+} from "./run-children.ts";
 import type { RunAction, RunMessage } from "../results/run-message.ts";
 import { needsForceError } from "./run-errors.ts";
 import { scheduleRun } from "./run-scheduling.ts";
@@ -32,7 +37,7 @@ export function receiveRunMessage(op: RunOperation, { id, action }: RunMessage):
     case "startJob":
       return startJob(op, action);
     case "retryChild":
-      return retryChildRun(op, id, action.link);
+      return retryChildRun(op, id, action);
     case "cancelChild":
       return cancelChild(op, id, action);
     case "disownChild":
@@ -77,17 +82,17 @@ function startChildRun(op: RunOperation, { link, request, retentionMs }: Action<
   return scheduleRun(run, firstDueTime(run));
 }
 
-function retryChildRun(op: RunOperation, id: string, link: StepLink): void {
+function retryChildRun(op: RunOperation, id: string, { link, force }: Action<"retryChild">): void {
   const run = op.find(id);
   // An expired child is not started again, or its steps would take effect twice.
   if (run?.row.parent?.historyId !== link.historyId) {
     return reply(op, link, { state: "dead", error: "The history of the child run has expired" });
   }
-  if (run.row.state === "failed" && run.row.stop?.needsForce === true) {
+  if (run.row.state === "failed" && run.row.stop?.needsForce === true && !force) {
     return reply(op, link, { state: "dead", error: needsForceError(run).message });
   }
   putLink(op, id, link);
-  retryRun(run, false);
+  retryRun(run, force);
   if (!isRunUnfinished(run.row)) reportEnd(run);
 }
 
@@ -131,8 +136,12 @@ function disownChild(op: RunOperation, id: string, { link, stop }: Action<"disow
     if (job?.end?.state === "dead") deps.events.purgeDeadLetter(tx, topic, job.position);
     else if (job !== undefined && job.end === undefined) deps.events.cancel(tx, topic, id);
   } else if (run.row.parent?.historyId === link.historyId) {
-    if (!isRunUnfinished(run.row)) purgeDeadLetter(run);
-    else if (acceptsCancel(run.row, stop.skipsUndo !== true)) cancelRun(run, stop);
+    if (run.row.state === "failed") {
+      purgeDeadLetter(run);
+      if (run.row.hasChildren === true) cancelChildren(run);
+    } else if (isRunUnfinished(run.row) && acceptsCancel(run.row, stop.skipsUndo !== true)) {
+      cancelRun(run, stop);
+    }
   }
 }
 

@@ -92,6 +92,7 @@ function changedStep(run: OpenRun, change: StepChange, before: StepRow | undefin
     hasUndo,
     undoes,
     hasChildDied: state === "running" ? before?.hasChildDied : undefined,
+    isForced: state === "running" ? before?.isForced : undefined,
     round: before?.round,
     firstSequence: before?.firstSequence,
   };
@@ -118,11 +119,11 @@ export function stepNamesIn(run: OpenRun, part: RunDataPart): string[] {
 }
 
 /** Makes a step run again when the function next requests it. */
-export function reopenStep(run: OpenRun, step: StepRow): void {
+export function reopenStep(run: OpenRun, step: StepRow, isForced?: true): void {
   const { index, name, kind, attempts, child, hasChildDied, undoes } = step;
   const round = step.isUndone === true ? (step.round ?? 0) + 1 : step.round;
   const firstSequence = step.firstSequence ?? (step.isUndone === true ? step.sequence : undefined);
-  const fresh = { state: "running", startedAt: run.op.now, failures: 0 } as const;
+  const fresh = { state: "running", startedAt: run.op.now, failures: 0, isForced } as const;
   putStep(run, {
     index,
     name,
@@ -143,7 +144,7 @@ export function reopenMarkedSteps(run: OpenRun, which: "all" | "forced" | "undo"
     const step = must(findStep(run.tx, run.keys, name));
     const isPending = step.state === "failed" || step.isUndone === true;
     if (!isPending || (which === "undo" && step.kind !== "undo")) continue;
-    reopenStep(run, which === "forced" ? { ...step, hasChildDied: undefined } : step);
+    reopenStep(run, step, which === "forced" || undefined);
   }
   if (which !== "undo") deleteRows(run.tx, run.keys.part("retryStep"));
 }

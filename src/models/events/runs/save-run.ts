@@ -28,7 +28,8 @@ import { changeStep, findStep, markForRetry } from "./run-steps.ts";
 import { isRunUnfinished } from "../run-data/run-types.ts";
 import type { StepRow } from "../run-data/run-types.ts";
 import { setInput } from "./start-run.ts";
-import { takeKeySlot } from "./key-slots.ts";
+import { markCounted, takeKeySlot } from "./key-slots.ts";
+import { isOlderThanCode, requireNewestCode } from "./deployment.ts";
 
 export function saveRun(
   op: RunOperation,
@@ -59,6 +60,8 @@ export function saveRun(
   const waits = row.stop === undefined ? openWaits(run, request.waits) : undefined;
   const ended = waits === undefined || isDeferred ? [] : endWaits(run, waits);
   const isSettled = !isInterrupted && ended.length === 0 && conclude(run, request, waits);
+  // The worker has had the chance to give the run a key.
+  if (isSettled) markCounted(run);
   const changes = steps.length + ended.length + documentSignals.length;
   if (changes > 0 || isSettled || failure || prepared) row.revision++;
   return { now: op.now, revision: row.revision, isSettled, ended, stop: row.stop };
@@ -112,7 +115,8 @@ function conclude(run: OpenRun, request: SaveRunRequest, waits: StepRow[] | unde
   const { row } = run;
   const { prepared, wait, end, restart } = request;
   if (prepared !== undefined && prepare(run, prepared)) return true;
-  if (end !== undefined) {
+  if (end !== undefined && leavesUndoToNewerCode(run)) scheduleRun(run, run.op.now);
+  else if (end !== undefined) {
     if (row.stop !== undefined) row.undoError = end.undoError;
     finishRun(run, row.stop === undefined ? end.result : undefined);
   } else if (restart !== undefined && row.stop === undefined) {
@@ -121,6 +125,13 @@ function conclude(run: OpenRun, request: SaveRunRequest, waits: StepRow[] | unde
   } else if (wait !== undefined) suspend(run, waits, wait.at);
   else return false;
   return true;
+}
+
+/** A run that an older worker has stopped ends on a newer one, which may have more to undo. */
+function leavesUndoToNewerCode(run: OpenRun): boolean {
+  const { stop, documentSignals } = run.row;
+  if (stop === undefined || stop.needsForce === true || stop.skipsUndo === true) return false;
+  return documentSignals === undefined && isOlderThanCode(run) && requireNewestCode(run);
 }
 
 /** Stores the parsed input. A run that gets its key is queued again, so that its limits apply. */
