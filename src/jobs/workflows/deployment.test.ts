@@ -99,6 +99,7 @@ async function openLimited(t: TestContext) {
       worker = db.workflows.work(workflow, { concurrency: 50 });
       await db.clock.advance(10);
     },
+    closeWorker: () => worker?.close(),
     start: (ids: string[]) =>
       thenWork(Promise.all(ids.map((id) => db.workflows.start(workflow, id, undefined)))),
     end: (ids: string[]) =>
@@ -253,4 +254,13 @@ test("a run that fails on an older worker is undone by a newer one", async (t) =
   await clock.advance(600_000);
   const { items } = await workflows.list("w", { state: "failed" });
   assert.deepEqual([refunds, items.length], [ids.length, ids.length]);
+});
+
+test("a lowered limit per key applies to due runs that no worker has taken", async (t) => {
+  const { begun, deploy, closeWorker, start } = await openLimited(t);
+  await deploy({ key, perKey: { runs: 3 } });
+  await closeWorker();
+  await start(["a", "b", "c"]);
+  await deploy({ key, perKey: { runs: 1 } });
+  assert.equal(begun.length, 1);
 });

@@ -72,3 +72,17 @@ for (const kind of ["job", "job of a child"] as const) {
     assert.deepEqual(log, ["charge", "ship", "ship"]);
   });
 }
+
+test("a failed job that its run has caught cannot be redriven after a cancellation", async (t) => {
+  const { jobs, workflows, events, clock } = await openLibrary(t);
+  const job = defineJob("ship");
+  const order = defineWorkflow("order", (flow) => {
+    return flow.job("ship", job, 1).catch(() => flow.waitFor("help"));
+  });
+  jobs.work(job, ignoreFailures, () => Promise.reject(new PermanentError("Down")));
+  workflows.work(order);
+  await workflows.start(order, "1", undefined);
+  await clock.advance(1000);
+  await workflows.cancel(order, "1");
+  assert.equal(await events.redriveDeadLetters({ topic: "ship" }), 0);
+});

@@ -19,7 +19,7 @@ export interface Deployment {
   readonly runsPerKey?: number | undefined;
   /** While a changed limit is being applied: the position in the index of states to continue at. */
   readonly applyFrom?: Key | undefined;
-  /** Whether no run may begin yet, because a new limit has not counted all begun runs. */
+  /** Whether no run may begin yet, because a new or lower limit has not counted all begun runs. */
   readonly isCounting?: boolean | undefined;
   /** The number of runs with `isUncounted`. */
   readonly uncounted?: number | undefined;
@@ -46,7 +46,8 @@ export function deployWorkflow(op: RunOperation, request: DeployWorkflowRequest)
   // A worker must be able to start on a full disk, to finish the runs that fill it.
   op.tx.useReserve();
   op.hasAddedRows = true;
-  const mustCount = before.runsPerKey === undefined ? hasUnfinishedRuns(op) : before.isCounting;
+  const isTighter = (runsPerKey ?? Infinity) < (before.runsPerKey ?? Infinity);
+  const mustCount = isTighter ? hasUnfinishedRuns(op) : before.isCounting;
   writeDeployment(op, {
     ...before,
     version,

@@ -3,6 +3,7 @@ import { must } from "../../../base/assert.ts";
 import { readKeyText } from "../../../base/key.ts";
 import type { EventFields } from "../messages/event-encoder.ts";
 import { decodeJsonRowValue, prefixUpperBound } from "../topics/rows.ts";
+import { emptyValue } from "./open-run.ts";
 import type { OpenRun } from "./open-run.ts";
 import type { ChildEnd } from "./run-inbox.ts";
 import type { RunAddress, StartRunRequest, StepChange } from "../run-data/run-requests.ts";
@@ -30,6 +31,7 @@ export function startChild(run: OpenRun, change: StepChange, before: StepRow | u
   // The receiver of a message cannot refuse it.
   op.deps.events.check(eventOfRequest(request, op.now));
   run.row.hasChildren = true;
+  if (isRetry) run.tx.delete(keys.named("deadChild", change.name));
   run.write(keys.named("openChild", change.name), { topic, id });
   const force = before?.isForced === true;
   const hasDied = before?.hasChildDied === true && !force;
@@ -44,6 +46,7 @@ export function receiveChildEnd(run: OpenRun, link: StepLink, end: ChildEnd): vo
   if (link.historyId !== run.row.historyId || run.tx.get(open) === undefined) return;
   run.tx.delete(open);
   run.write(run.keys.named("childEnd", link.step), end);
+  if (end.state === "dead") run.tx.put(run.keys.named("deadChild", link.step), emptyValue);
   if (run.row.stop === undefined) wakeRun(run);
 }
 
@@ -55,8 +58,10 @@ export function cancelChildren(run: OpenRun): void {
   const { state, skipsUndo, isResumable = state === "failed" } = must(row.stop);
   const stop = { state: "cancelled", skipsUndo, isResumable } as const;
   if (row.cancelChildrenAfter === undefined) {
-    for (const { name, child } of stepsWithFailedChildren(run))
-      op.send(must(child), { kind: "disownChild", link: linkTo(run, name), stop });
+    for (const name of stepNamesIn(run, "deadChild")) {
+      const child = must(findStep(tx, keys, name)?.child);
+      op.send(child, { kind: "disownChild", link: linkTo(run, name), stop });
+    }
   }
   const limit = CANCELS_PER_OPERATION;
   const names = Array.from(tx.range(start, prefixUpperBound(prefix), { limit }), ([key, value]) => {
@@ -65,16 +70,6 @@ export function cancelChildren(run: OpenRun): void {
     return link.step;
   });
   row.cancelChildrenAfter = names[limit - 1];
-}
-
-/** Returns the steps whose child has failed, unless the workflow's code has handled that. */
-function stepsWithFailedChildren(run: OpenRun): StepRow[] {
-  const stepOf = (name: string): StepRow => must(findStep(run.tx, run.keys, name));
-  const unread = stepNamesIn(run, "childEnd").filter((name) => {
-    return run.read<ChildEnd>(run.keys.named("childEnd", name))?.state === "dead";
-  });
-  const fatal = stepNamesIn(run, "retryStep").map(stepOf);
-  return [...unread.map(stepOf), ...fatal.filter(({ hasChildDied }) => hasChildDied === true)];
 }
 
 /** Cancels a child again, because the first cancellation may have overtaken its start. */

@@ -19,7 +19,7 @@ const topicParts = {
   deployment: 8,
 } as const;
 
-/** A restart deletes the parts from `step` to `readSignal`. */
+/** A restart deletes the parts from `step` to `readSignal`, and `deadChild`. */
 const dataParts = {
   input: 0,
   result: 1,
@@ -35,6 +35,7 @@ const dataParts = {
   signalIdByTime: 11,
   chunk: 12,
   jobOutput: 13,
+  deadChild: 14,
 } as const;
 
 export type RunDataPart = keyof typeof dataParts;

@@ -159,6 +159,7 @@ function suspend(run: OpenRun, waits: readonly StepRow[] | undefined, retryAt = 
 function restartRun(run: OpenRun, input: RunInput): void {
   const { row, tx, keys, op } = run;
   deleteRows(tx, keys.part("step"), keys.part("unreadSignal"));
+  if (row.hasChildren === true) deleteRows(tx, keys.part("deadChild"));
   forgetOldSignalIds(run);
   deleteOldOutput(run);
   setInput(run, input);
