@@ -9,7 +9,7 @@ import { rowsUnder, stateIndexPrefix, TIME_KEY_BYTES, topicPartPrefix } from "./
 import { scheduleRun, wakeRun } from "./run-scheduling.ts";
 import type { Deployment } from "./deployment.ts";
 
-const RUNS_PER_OPERATION = 100;
+export const RUNS_PER_OPERATION = 100;
 /** The positions in a queue start here, so that runs can also be put in front. */
 const MIDDLE_POSITION = 2 ** 32;
 
@@ -97,31 +97,31 @@ export function releaseKeySlot(run: OpenRun): void {
  * Applies a changed limit to a page of the unfinished runs, oldest first. It merges the indexes of
  * both states, because a run moves between them and could otherwise be missed.
  */
-export function applyDeployedLimit(op: RunOperation): void {
+export function applyDeployedLimit(op: RunOperation, runsMax: number): void {
   const { tx, topic } = op;
   const deployment = must(readDeployment(op));
   const positionsIn = (prefix: Key): Key[] => {
     const start = prefix + must(deployment.applyFrom);
-    const rows = tx.range(start, prefixUpperBound(prefix), { limit: RUNS_PER_OPERATION + 1 });
+    const rows = tx.range(start, prefixUpperBound(prefix), { limit: runsMax + 1 });
     return Array.from(rows, ([key]) => key.slice(prefix.length));
   };
   const positions = [stateIndexPrefix(topic.id, "running"), stateIndexPrefix(topic.id, "waiting")]
     .flatMap(positionsIn)
     .toSorted();
-  const applyFrom = positions.find((position) => {
-    if (op.openRunCount >= RUNS_PER_OPERATION) return true;
+  const applyFrom = positions.find((position, at) => {
+    if (at > 0 && op.openRunCount >= runsMax) return true;
     const run = must(op.find(readKeyText(position, TIME_KEY_BYTES).text));
-    return !applyLimitTo(run, deployment.runsPerKey !== undefined);
+    return !applyLimitTo(run, deployment.runsPerKey !== undefined, runsMax);
   });
   continueDeployment(op, { ...must(readDeployment(op)), applyFrom });
 }
 
 /** Returns false if the run needs another operation. */
-function applyLimitTo(run: OpenRun, isLimited: boolean): boolean {
+function applyLimitTo(run: OpenRun, isLimited: boolean, runsMax: number): boolean {
   const { row } = run;
   if (typeof row.slot === "number") {
     const slots = must(run.read<KeySlots>(keyRow(run, "keySlots")));
-    const outcome = admitQueuedRuns(run, slots);
+    const outcome = admitQueuedRuns(run, slots, runsMax);
     run.write(keyRow(run, "keySlots"), slots);
     return outcome !== "unfinished";
   }
@@ -145,12 +145,16 @@ function countBegunRun(run: OpenRun): void {
 }
 
 /** Gives free slots to the queued runs of this run's key, and returns whether one is left. */
-function admitQueuedRuns(run: OpenRun, slots: KeySlots): "free" | "full" | "unfinished" {
+function admitQueuedRuns(
+  run: OpenRun,
+  slots: KeySlots,
+  runsMax = RUNS_PER_OPERATION,
+): "free" | "full" | "unfinished" {
   const { tx, op } = run;
   const deployment = readDeployment(op);
   if (deployment?.isCounting === true) return "full";
   const limit = deployment === undefined ? slots.limit : (deployment.runsPerKey ?? Infinity);
-  for (let left = RUNS_PER_OPERATION; slots.held < limit; left--) {
+  for (let left = runsMax; slots.held < limit; left--) {
     const [first] = rowsUnder(tx, keyRow(run, "keyQueue"), { limit: 1 });
     if (first === undefined) return "free";
     if (left === 0) return "unfinished";

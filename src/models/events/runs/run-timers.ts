@@ -2,6 +2,7 @@
  * Does the background work of runs when their timer rows are due: timeouts, expiry, and the rest of
  * a large fork, cancellation or change of a limit.
  */
+import { isCronosError } from "../../../base/errors.ts";
 import { readKeyText, readKeyU48 } from "../../../base/key.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { Shard } from "../../../shard/shard.ts";
@@ -19,7 +20,7 @@ import { cancelChildren } from "./run-children.ts";
 import { rowsUnder, TIME_KEY_BYTES, topicPartPrefix } from "./run-keys.ts";
 import { isRunUnfinished } from "../run-data/run-types.ts";
 import { DEPLOYMENT_TIMER_ID } from "./deployment.ts";
-import { applyDeployedLimit } from "./key-slots.ts";
+import { applyDeployedLimit, RUNS_PER_OPERATION } from "./key-slots.ts";
 
 const TIMERS_PER_OPERATION = 64;
 const WRITE_AGAIN_MS = 1000;
@@ -67,7 +68,7 @@ export class RunTimers {
       return topic?.isWhole === true ? topic : undefined;
     };
     try {
-      await shard.execute((tx) => this.#runDue(tx, topicHere()));
+      await this.#writeDue(topicHere, RUNS_PER_OPERATION);
       this.#timers.delete(topicId);
       const topic = topicHere();
       if (topic !== undefined) this.load(shard.tip, topic);
@@ -78,7 +79,17 @@ export class RunTimers {
     }
   }
 
-  #runDue(tx: Transaction, topic: Topic | undefined): void {
+  /** Halves the page of a changed limit until it fits into one operation. */
+  async #writeDue(topicHere: () => Topic | undefined, runsMax: number): Promise<void> {
+    try {
+      await this.#deps.shard.execute((tx) => this.#runDue(tx, topicHere(), runsMax));
+    } catch (error) {
+      if (runsMax === 1 || !isCronosError(error, "TOO_LARGE")) throw error;
+      await this.#writeDue(topicHere, Math.ceil(runsMax / 2));
+    }
+  }
+
+  #runDue(tx: Transaction, topic: Topic | undefined, runsMax: number): void {
     if (topic === undefined) return;
     for (const { id, at } of firstTimers(tx, topic, TIMERS_PER_OPERATION)) {
       if (at > this.#deps.clock.now()) return;
@@ -87,7 +98,7 @@ export class RunTimers {
         if (run?.row.copying === undefined) tx.useReserve();
         if (run !== undefined && timerOfRun(run.row) === at) return continueRun(run);
         tx.delete(op.timerKey(id, at));
-        if (id === DEPLOYMENT_TIMER_ID) applyDeployedLimit(op);
+        if (id === DEPLOYMENT_TIMER_ID) applyDeployedLimit(op, runsMax);
         else if (run === undefined) checkJobOutput(op, id);
       });
       // A page of a fork, a cancellation or a changed limit fills an operation.
