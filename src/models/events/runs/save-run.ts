@@ -141,6 +141,8 @@ function prepare(run: OpenRun, input: RunInput): boolean {
   setInput(run, input);
   if (row.key === key) return false;
   row.hasBegun = row.steps > 0;
+  // A new limit may have counted the run as begun while a worker was only deriving its key.
+  if (!row.hasBegun) row.beganBeforeLimit = undefined;
   row.claims = 0;
   scheduleRun(run, takeKeySlot(run) ? run.op.now : Infinity);
   return true;
