@@ -33,6 +33,24 @@ function randomChange(random: SeededRandom): string[] {
   return must(commands[random.below(commands.length)]);
 }
 
+/** Returns the error of every command that fails the COMMIT on one shard. Commits nothing. */
+async function commitErrorsOf(one: TopicShards, commands: string[][]): Promise<string[]> {
+  const client = one.all.connect(0);
+  const errorOf = async (some: string[][]): Promise<string> => {
+    const failing = ["EVENT.RESCHEDULE", "a", "AT", "-6", "e0"];
+    return must((await one.done(client.raw(...transactionOf([...some, failing], 1)))).at(-1));
+  };
+  const none = await errorOf([]);
+  const valid: string[][] = [];
+  const errors: string[] = [];
+  for (const command of commands) {
+    const error = await errorOf([...valid, command]);
+    if (error === none) valid.push(command);
+    else errors.push(error);
+  }
+  return errors;
+}
+
 for (const seed of seeds(1, 30)) {
   test(`RESP transactions answer as on one shard, and move no topic, seed ${seed}`, async (t) => {
     const world = await TopicShards.start(t, { seed, balancer: "new" });
@@ -50,7 +68,13 @@ for (const seed of seeds(1, 30)) {
       const move = { namespace: "global", topic: "a", shard: random.below(3) };
       if (round > 40 && round % 4 === 0) world.all.shards(0).moveTopic(move);
       const got = await world.done(must(clients[random.below(3)]).raw(...sent));
-      assert.deepEqual([sent, got], [sent, await one.done(reference.raw(...sent))]);
+      const expected = await one.done(reference.raw(...sent));
+      // Shards check their changes independently, so any of several errors can end the commit.
+      if (sent[0]?.[0] === "BEGIN" && expected.at(-1)?.startsWith("-") === true) {
+        const errors = await commitErrorsOf(one, commands);
+        expected.splice(-1, 1, errors.find((error) => error === got.at(-1)) ?? must(errors[0]));
+      }
+      assert.deepEqual([sent, got], [sent, expected]);
     }
     assert.deepEqual(
       [world.homesOf("b"), world.homesOf("c")],
