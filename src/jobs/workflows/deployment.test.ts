@@ -264,3 +264,25 @@ test("a lowered limit per key applies to due runs that no worker has taken", asy
   await deploy({ key, perKey: { runs: 1 } });
   assert.equal(begun.length, 1);
 });
+
+test("a new limit per key counts a run whose steps are being undone", async (t) => {
+  const { workflows, clock } = await openLibrary(t);
+  const log: string[] = [];
+  let failuresLeft = 2;
+  const undo = () => (failuresLeft-- > 0 ? assert.fail("Try again") : log.push("refund"));
+  const run = async (flow: Flow) => {
+    await flow.step("charge", () => log.push(`charge ${flow.id}`), { undo });
+    await wait(flow);
+  };
+  const old = workflows.work(defineWorkflow("w", run), ignoreFailures);
+  await workflows.start(defineWorkflow("w", run), "old", undefined);
+  await clock.advance(10);
+  await workflows.cancel("w", "old");
+  await clock.advance(10);
+  await old.close();
+  const limited = defineWorkflow("w", run, { version: 1, key, perKey: { runs: 1 } });
+  workflows.work(limited, { ...ignoreFailures, concurrency: 5 });
+  await workflows.start(limited, "new", undefined);
+  await clock.advance(60_000);
+  assert.deepEqual(log, ["charge old", "refund", "charge new"]);
+});

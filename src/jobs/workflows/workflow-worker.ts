@@ -165,8 +165,9 @@ async function beginExecution(session: RunSession): Promise<WorkflowExecution | 
   );
   if (input === undefined) return execution;
   const { value, prepared } = input;
-  if (prepared !== undefined && session.stop === undefined && (await session.save({ prepared })))
-    return undefined;
+  // A stopping run needs only its key, so that a limit counts it while its steps are undone.
+  const mustStore = session.stop === undefined || prepared?.key !== undefined;
+  if (prepared !== undefined && mustStore && (await session.save({ prepared }))) return undefined;
   if (prepared !== undefined) execution.firstClaim = { ...session.claimed, ...prepared };
   execution.begin(value);
   return execution;

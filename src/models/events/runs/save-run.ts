@@ -144,7 +144,9 @@ function prepare(run: OpenRun, input: RunInput): boolean {
   // A new limit may have counted the run as begun while a worker was only deriving its key.
   if (!row.hasBegun) row.beganBeforeLimit = undefined;
   row.claims = 0;
-  scheduleRun(run, takeKeySlot(run) ? run.op.now : Infinity);
+  // A stopping run never waits for a slot, but it keeps new runs out if it began before the limit.
+  const needsNoSlot = row.stop !== undefined && row.beganBeforeLimit !== true;
+  scheduleRun(run, needsNoSlot || takeKeySlot(run) ? run.op.now : Infinity);
   return true;
 }
 
