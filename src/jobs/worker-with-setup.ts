@@ -5,10 +5,14 @@ import type { EventDelivery, EventWorker, WorkOptions } from "../engine/events/e
 import type { JobStore } from "./job-store.ts";
 import { retryUntilAvailable } from "./until-available.ts";
 import { CronosError, isCronosError } from "../base/errors.ts";
+import type { HandlerWithSetup } from "../engine/events/worker.ts";
 
 export interface WorkerWithSetupOptions {
   readonly options: WorkOptions;
-  /** Runs the setup step, which must be idempotent. A permanent error ends the worker. */
+  /**
+   * Runs the setup step, at the start and after the topic was deleted. It must be idempotent. A
+   * permanent error ends the worker.
+   */
   prepare(): Promise<unknown>;
   /** Subscribes only after the setup, because that sets limits which must apply to every event. */
   readonly subscribesLate?: boolean;
@@ -24,14 +28,19 @@ export function startWorkerWithSetup(store: JobStore, plan: WorkerWithSetupOptio
   const prepared = retryUntilAvailable(prepare, closing.signal).then(() => (isPrepared = true));
   // Avoid an unhandled rejection if work() throws before the handler below is attached.
   prepared.catch(() => {});
-  const work = () =>
-    store.data().events.work(plan.options, (event) => {
-      if (isPrepared) return plan.handle(event);
-      return prepared.then(
-        () => plan.handle(event),
-        () => event.postpone(0),
-      );
+  const handler: HandlerWithSetup = (event) => {
+    if (isPrepared) return plan.handle(event);
+    return prepared.then(
+      () => plan.handle(event),
+      () => event.postpone(0),
+    );
+  };
+  handler.restoreSettings = async () => {
+    await retryUntilAvailable(prepare, closing.signal).catch((error: unknown) => {
+      if (!closing.signal.aborted) throw error;
     });
+  };
+  const work = () => store.data().events.work(plan.options, handler);
   let worker = plan.subscribesLate === true ? undefined : work();
   const onClosing = (): void => {
     closing.abort();

@@ -214,4 +214,23 @@ export const jobScenarios: Readonly<Record<string, (db: Database) => Promise<voi
     await assert.rejects(handle.result(), { state: "cancelled" });
     await until(() => signal.aborted);
   },
+
+  "workers store their limits and retry policy again after their topics are deleted": async (
+    db,
+  ) => {
+    const perKey = { concurrency: 1 };
+    const workflow = defineWorkflow("wiped", async () => "done", { key: () => "k", perKey });
+    const job = defineJob("wiped", { retry: { attempts: 1 } });
+    let attempts = 0;
+    db.workflows.work(workflow);
+    db.jobs.work(job, ignoreFailures, () => assert.fail(`Attempt ${++attempts}`));
+    for (const round of [1, 2]) {
+      assert.equal(await (await db.workflows.start(workflow, "a", undefined)).result(), "done");
+      const [group] = await db.events.listGroups("workflow.wiped");
+      assert.equal(group?.limits?.perKey?.concurrency, 1);
+      await assert.rejects((await db.jobs.add(job, undefined)).result(), JobError);
+      assert.equal(attempts, round);
+      for (const topic of ["workflow.wiped", "wiped"]) await db.events.deleteTopic(topic);
+    }
+  },
 };

@@ -36,6 +36,11 @@ const WARN_INTERVAL_MS = 1000;
 type CloseOptions = NonNullable<Parameters<EventWorker["close"]>[0]>;
 const closeOptionsShape = objectWithFields<CloseOptions>({ timeoutMs: optional(numberShape) });
 
+export interface HandlerWithSetup extends WorkHandler {
+  /** Stores the worker's settings again, after they were deleted with its topic or group. */
+  restoreSettings?(): Promise<void>;
+}
+
 export interface WorkerDependencies {
   readonly clock: Clock;
   readonly subscribe: (options: SubscribeOptions) => PullSubscription;
@@ -46,7 +51,7 @@ export interface WorkerDependencies {
 export class Worker implements EventWorker {
   readonly done: Promise<void>;
   readonly #options: WorkOptions;
-  readonly #handler: WorkHandler;
+  readonly #handler: HandlerWithSetup;
   readonly #deps: WorkerDependencies;
   readonly #concurrency: number;
   readonly #running = new Set<InProgressDelivery>();
@@ -122,7 +127,7 @@ export class Worker implements EventWorker {
         event = await source.take();
       } catch (error) {
         if (!isWorthRetrying(error)) throw error;
-        await (this.#renewal ??= this.#resubscribe(source));
+        await (this.#renewal ??= this.#resubscribe(source, error));
         continue;
       }
       if (event !== undefined) await this.#handle(event, source);
@@ -132,8 +137,10 @@ export class Worker implements EventWorker {
   }
 
   /** Resubscribes after a delay. All runners share the new subscription. */
-  async #resubscribe(ended: PullSubscription): Promise<void> {
+  async #resubscribe(ended: PullSubscription, reason: CronosError): Promise<void> {
     await Promise.all([ended.close(), this.#pause()]);
+    // After a mere reconnection, an old worker would overwrite the settings of a newer one.
+    if (!this.#isClosing && isDeletion(reason)) await this.#handler.restoreSettings?.();
     if (!this.#isClosing) this.#source = this.#subscribe();
     this.#renewal = undefined;
   }
@@ -335,7 +342,12 @@ function checkOptions({ concurrency = 1, timeoutMs }: WorkOptions, handler: Work
  * Returns true if the subscription ended for a transient reason, such as a restart, a deleted
  * topic or a failed write to the log.
  */
-function isWorthRetrying(error: unknown): boolean {
+function isWorthRetrying(error: unknown): error is CronosError {
   if (!isCronosError(error)) return false;
   return error.kind === "retry" || error.kind === "closed" || error.code === "IO";
+}
+
+/** Every end of a subscription has the same code, so only the text names the cause. */
+function isDeletion({ message }: CronosError): boolean {
+  return message.includes(" was deleted");
 }
