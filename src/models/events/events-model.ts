@@ -279,7 +279,7 @@ export class EventsModel implements DerivedState {
     });
   }
 
-  #openRuns({ shard, clock, olderNode }: EventsModelOptions): WorkflowRuns {
+  #openRuns({ shard, clock, listener, olderNode }: EventsModelOptions): WorkflowRuns {
     return new WorkflowRuns({
       ...this,
       olderNode,
@@ -287,6 +287,7 @@ export class EventsModel implements DerivedState {
       clock,
       alarm: this.#alarm,
       quota: new NewRunWorkQuota(this),
+      warn: (message) => listener.warn(message),
       publish: (tx, list, { namespaceId, isNewWork }) => {
         this.#publisher.publish(tx, list, { namespaceId, knownIds: "replace" });
         if (isNewWork) this.#reportStored(tx, namespaceId);

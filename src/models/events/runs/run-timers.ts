@@ -2,7 +2,7 @@
  * Does the background work of runs when their timer rows are due: timeouts, expiry, and the rest of
  * a large fork, cancellation or change of a limit.
  */
-import { isCronosError } from "../../../base/errors.ts";
+import { isCronosError, toCronosError } from "../../../base/errors.ts";
 import { readKeyText, readKeyU48 } from "../../../base/key.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { Shard } from "../../../shard/shard.ts";
@@ -30,6 +30,7 @@ export interface RunTimerDependencies {
   readonly clock: Clock;
   readonly alarm: Alarm;
   readonly catalog: TopicCatalog;
+  warn(message: string): void;
   operate(tx: Transaction, topic: Topic, change: (op: RunOperation) => void): void;
 }
 
@@ -40,6 +41,7 @@ interface TopicTimer extends AlarmTarget {
 export class RunTimers {
   readonly #deps: RunTimerDependencies;
   readonly #timers = new Map<number, TopicTimer>();
+  #lastWarning = "";
 
   constructor(deps: RunTimerDependencies) {
     this.#deps = deps;
@@ -72,11 +74,19 @@ export class RunTimers {
       this.#timers.delete(topicId);
       const topic = topicHere();
       if (topic !== undefined) this.load(shard.tip, topic);
-    } catch {
-      // The shard is rejecting writes and reports that itself, so just retry later.
+    } catch (error) {
+      this.#warnOf(error, topicHere());
       this.#timers.delete(topicId);
       this.wakeAt(topicId, clock.now() + WRITE_AGAIN_MS);
     }
+  }
+
+  /** A shard that rejects writes reports that itself. Other failures would repeat unnoticed. */
+  #warnOf(thrown: unknown, topic: Topic | undefined): void {
+    const { kind, code, message } = toCronosError(thrown);
+    if (kind === "retry" || kind === "closed" || code === "IO" || topic === undefined) return;
+    const text = `Cannot process the timeouts and expiry of ${topic.name}, retrying: ${message}`;
+    if (text !== this.#lastWarning) this.#deps.warn((this.#lastWarning = text));
   }
 
   /** Halves the page of a changed limit until it fits into one operation. */
