@@ -34,7 +34,7 @@ export function decodeMember(tail: Key, value: Uint8Array): Key {
   return value.length === 0 ? tail : keyFromBytes(value);
 }
 
-/** Tells when one operation cannot delete the members, so that the others must be copied instead. */
+/** Counts the bytes of deletions. If they exceed one operation, the remaining members are copied. */
 export class DeletionBudget {
   #bytes = 0;
 
