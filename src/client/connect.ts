@@ -53,6 +53,7 @@ import { tlsOptionShape } from "./tls-credentials.ts";
 import type { ConnectTls } from "./connect-tls.ts";
 import type { TransactOptions } from "../engine/library/run-transaction.ts";
 import { RemoteHomeNamespace } from "./remote-home.ts";
+import { nextSlice } from "../ports/scheduler.ts";
 
 const connectTimeoutMsDefault = 5_000;
 /** The default timeout with several addresses is longer, because a failover may be in progress. */
@@ -259,5 +260,6 @@ export async function connect(
     [Symbol.asyncDispose]: close,
   });
   const transact = { async: transactOver(calls, consumers, clock) };
-  return withJobAndWorkflowApis(members, transact, new RemoteHomeNamespace(calls));
+  const home = new RemoteHomeNamespace(calls);
+  return withJobAndWorkflowApis(members, transact, { home, nextSlice: () => nextSlice(clock) });
 }

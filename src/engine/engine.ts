@@ -73,6 +73,7 @@ export type {
   EngineDependencies,
   FollowerEngineDependencies,
 } from "./parts/engine-dependencies.ts";
+import { nextSlice } from "../ports/scheduler.ts";
 
 /** The state to refresh on a follower. "logins" is like "keys", but bypasses the rate limit. */
 export type FollowerRefreshScope = "keys" | "logins" | "all";
@@ -229,7 +230,15 @@ export class Engine implements EmbeddedDatabase, StatsSource {
       series: this.seriesWrites,
       eventsIn: (tx, namespaceId) => this.eventsIn(tx, namespaceId),
       checkEvent: (event) => this.checkEvent(event),
+      model: this.#model,
+      olderNode: this.#deps.leading?.olderNode,
+      now: () => this.#deps.clock.now(),
     });
+  }
+
+  /** Pauses long work of the library between two of its time slices. */
+  nextSlice(): Promise<void> {
+    return nextSlice(this.#deps.clock);
   }
 
   get namespaces(): NamespacesApi {

@@ -16,11 +16,14 @@ import type { Awaitable, JobStore, JobTransaction } from "./job-store.ts";
 import { resolveAwaitables, chainAwaitable } from "./job-store.ts";
 import { checkJsonAgainstSchema, toSizeLimitedJson } from "./json-values.ts";
 import { newId } from "./new-id.ts";
+import type { BatchInput } from "../engine/events/results-api.ts";
 
 /**
  * The tag that holds the batch id on a join, which is the job that runs after a batch's children.
  */
 export const JOIN_JOB_BATCH_ID_TAG = "cronos.batch";
+
+const JOBS_PER_SLICE = 1024;
 
 interface Publisher extends Pick<JobTransaction, "isSync"> {
   readonly events: { publish(event: AnyEventInput, options: PublishOptions): unknown };
@@ -48,9 +51,28 @@ export function addJob(
 
 export function addJobBatch(
   store: JobStore,
-  { events, isSync }: JobTransaction,
-  ...[id, calls, options]: Parameters<JobsScope["batch"]>
+  tx: JobTransaction,
+  ...args: Parameters<JobsScope["batch"]>
 ): Awaitable<Handle<unknown>> {
+  return chainAwaitable(batchOfJobs(store, args, tx.isSync), (batch) =>
+    startJobBatch(store, tx, batch),
+  );
+}
+
+export function startJobBatch(
+  store: JobStore,
+  { events }: JobTransaction,
+  batch: BatchInput,
+): Awaitable<Handle<unknown>> {
+  const started: unknown = events.startBatch(batch);
+  return chainAwaitable(started, () => new JobHandle(store, batch.join.topic, batch.join.id));
+}
+
+export function batchOfJobs(
+  store: JobStore,
+  [id, calls, options]: Parameters<JobsScope["batch"]>,
+  isSync: boolean,
+): Awaitable<BatchInput> {
   checkIdFormat("jobs.batch() id", id);
   checkShape(listOf(jobCallShape), calls, "jobs.batch() children");
   checkShape(batchOptionsShape, options, "jobs.batch() options");
@@ -58,14 +80,29 @@ export function addJobBatch(
   const { then: last, onFailure } = options;
   const meta = { ...last.options.meta, [JOIN_JOB_BATCH_ID_TAG]: id };
   const joinCall = { ...last, options: { ...last.options, id: last.options.id ?? id, meta } };
+  const jobs = [joinCall, ...calls];
+  const isShort = isSync || jobs.length <= JOBS_PER_SLICE;
   return chainAwaitable(
-    resolveAwaitables([joinCall, ...calls].map((call) => eventOfJob(call, isSync))),
+    isShort ? eventsOfJobs(jobs, isSync) : eventsInSlices(store, jobs),
     (all) => {
-      const join = must(all[0]);
-      const started: unknown = events.startBatch({ id, join, children: all.slice(1), onFailure });
-      return chainAwaitable(started, () => new JobHandle(store, join.topic, join.id));
+      return { id, join: must(all[0]), children: all.slice(1), onFailure };
     },
   );
+}
+
+function eventsOfJobs(calls: readonly JobCall[], isSync: boolean) {
+  return resolveAwaitables(calls.map((call) => eventOfJob(call, isSync)));
+}
+
+async function eventsInSlices(store: JobStore, calls: readonly JobCall[]) {
+  const events: AnyEventInput[] = [];
+  while (events.length < calls.length) {
+    await store.nextSlice?.();
+    events.push(
+      ...(await eventsOfJobs(calls.slice(events.length, events.length + JOBS_PER_SLICE), false)),
+    );
+  }
+  return events;
 }
 
 export function eventOfJob(

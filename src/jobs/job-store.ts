@@ -21,6 +21,8 @@ export interface JobStore {
   /** Workers load it before their first handler, because the names below depend on it. */
   readonly home: HomeNamespace;
   readonly clock: DatabaseClock;
+  /** Lets other work of the process run. A store that adds no large batches needs none. */
+  readonly nextSlice?: () => Promise<void>;
   /** The name of the namespace. */
   readonly namespace: string;
   /** Whether `tx` uses another namespace unless one is named. */

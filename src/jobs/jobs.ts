@@ -5,7 +5,7 @@ import { checkDelay } from "../engine/events/check-delay.ts";
 import { checkPositiveIntegerUpTo } from "../engine/events/subscribe-request.ts";
 import type { Handle, Job, JobsApi, JobWorkOptions, Run } from "../engine/library/jobs-api.ts";
 import { isThenable } from "../engine/library/transact.ts";
-import { addJobBatch, addJob } from "./add-job.ts";
+import { addJob, batchOfJobs, startJobBatch } from "./add-job.ts";
 import { jobShape } from "./job-arguments.ts";
 import { JobBatcher } from "./job-batcher.ts";
 import { JobHandle } from "./job-handle.ts";
@@ -25,9 +25,11 @@ export function createJobsApi(store: JobStore): JobsApi {
       const publisher = { events: store.data().events, isSync: false };
       return addJob(store, publisher, ...args) as Promise<Handle<never>>;
     },
-    batch: (...args) => {
+    batch: async (...args) => {
+      // Build the events first: many take long, and a repeated transaction can use them again.
+      const batch = await batchOfJobs(store, args, false);
       return store.transact(
-        async (tx) => addJobBatch(store, tx, ...args) as Promise<Handle<never>>,
+        async (tx) => startJobBatch(store, tx, batch) as Promise<Handle<never>>,
       );
     },
     batchState: async (id) => {

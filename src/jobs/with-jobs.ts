@@ -25,7 +25,7 @@ import { createTransactDispatcher } from "../engine/library/transact-dispatcher.
 import { checkNamespace } from "../engine/library/transact-arguments.ts";
 import { isInAsyncTransaction } from "../engine/library/transaction-limiter.ts";
 import { addJobBatch, addJob } from "./add-job.ts";
-import type { HomeNamespace, JobStore, JobTransaction } from "./job-store.ts";
+import type { JobStore, JobTransaction } from "./job-store.ts";
 import { createJobsApi } from "./jobs.ts";
 import { transactionInNamespace } from "./transaction-in-namespace.ts";
 import { workflowWriteOperations } from "./workflows/transaction-workflows.ts";
@@ -45,6 +45,7 @@ export function createLibraryDatabase(engine: EmbeddedDatabase): Database {
     withJobAndWorkflowApis(
       withDatabaseArgumentChecks(engine),
       createArgumentCheckedTransact(engine),
+      { home: globalNamespace, nextSlice: () => engine.nextSlice() },
     ),
   );
 }
@@ -52,7 +53,7 @@ export function createLibraryDatabase(engine: EmbeddedDatabase): Database {
 export function withJobAndWorkflowApis(
   db: DatabaseWithoutTransact,
   core: SyncAndAsyncTransact<SyncTransactionWithoutJobs, AsyncTransactionWithoutJobs>,
-  home: HomeNamespace = globalNamespace,
+  { home, nextSlice }: Required<Pick<JobStore, "home" | "nextSlice">>,
 ): Database {
   const { clock, namespace: coreNamespace, close: closeCore } = db;
   const onClosing = new Set<() => void>();
@@ -60,6 +61,7 @@ export function withJobAndWorkflowApis(
     clock,
     onClosing,
     home,
+    nextSlice,
     get namespace() {
       return namespace ?? home.name;
     },

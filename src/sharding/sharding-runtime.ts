@@ -323,9 +323,10 @@ export class ShardingRuntime implements CrossShardServices {
       useOwn: () => coordinator.use(META_SHARD, false),
       changeEvents: (namespaceId, change) => {
         const changes = this.topics.changesOf(coordinator);
-        if (change.kind === "batch") changes.addBatch(namespaceId, change.batch);
+        if ("batch" in change) changes.addBatch(namespaceId, change.batch);
         else changes.add({ ...change, namespaceId });
       },
+      reservations: this.topics.reservations,
       close: () => coordinator.close(),
     };
   }

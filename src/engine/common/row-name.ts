@@ -93,6 +93,7 @@ const eventsRows = new Map([
   [25, "ids of events"],
   [26, "ids of events"],
   [27, "ids of events"],
+  [38, "events"],
 ]);
 
 function eventsRowName(

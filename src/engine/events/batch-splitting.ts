@@ -52,7 +52,7 @@ export interface EncodedSubBatches {
  * Splits an encoded PublishBatchRequest. Throws INVALID_ARGUMENT if it is malformed, and TOO_LARGE
  * if it has too many events.
  */
-export function splitEncodedBatch(batch: Uint8Array): EncodedSubBatches {
+export function splitEncodedBatch(batch: Uint8Array, partEvents = PART_EVENTS): EncodedSubBatches {
   const parts: Uint8Array[] = [];
   const reader = new ProtobufFieldReader().over(batch, 0, batch.length);
   let options: Map<number, number> | undefined;
@@ -65,7 +65,7 @@ export function splitEncodedBatch(batch: Uint8Array): EncodedSubBatches {
     if (isOption) (options ??= new Map()).set(field, reader.varint);
     if (field !== 1 || wireType !== 2) continue;
     checkBatchEventCount(++all);
-    if (++events < PART_EVENTS && at - start < PART_BYTES) continue;
+    if (++events < partEvents && at - start < PART_BYTES) continue;
     parts.push(batch.subarray(start, at));
     start = at;
     events = 0;

@@ -83,6 +83,8 @@ export class EventLookupAndChangeService {
   }
 
   async listPending(query: WithTopicRef<PendingQuery>): Promise<Page<StoredEvent>> {
+    const publishing = this.#model.largeBatches.backlog.whenPublished(query.topic);
+    if (publishing !== undefined) await publishing;
     const topic = this.#model.catalog.get(query.topic);
     const { from = 0, to = KEY_U48_MAX + 1, after } = query;
     const now = this.#clock.now();

@@ -31,12 +31,14 @@ export class EventResultsService {
    */
   result(topicOf: () => TopicRef, id: string, options: ResultOptions) {
     checkWellFormedUnicode("Event id", id);
-    const { catalog, results } = this.#model;
+    const { catalog, results, largeBatches } = this.#model;
     const find = () => {
       const topic = catalog.find(topicOf());
       return topic && results.find(this.#shard.tip, topic, id);
     };
     return awaitResult(this.#clock, options, async (waitMs) => {
+      const publishing = largeBatches.backlog.whenPublished(topicOf());
+      if (publishing !== undefined) await publishing;
       let found = find();
       if (waitMs > 0 && found !== undefined && !isResultFinalOrUpdated(found.value, options)) {
         await this.changeOf(found.place, waitMs, options.signal);

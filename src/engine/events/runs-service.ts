@@ -118,6 +118,9 @@ export class RunsService implements RunsApi {
     read: (reader: RunReads) => Reply,
   ): Promise<Reply> {
     checkRunRequest(operation, request);
+    const { backlog } = this.#parts.options.model.largeBatches;
+    const publishing = backlog.whenPublished(topicRef(this.#namespaceId(), request.topic));
+    if (publishing !== undefined) await publishing;
     const reply = read(this.#reader(request.topic));
     await this.#parts.options.shard.tipDurable();
     return reply;

@@ -71,6 +71,7 @@ const checkedFunctions = createArgumentCheckWrapper<Functions>("db", {
 
 export interface EmbeddedDatabase extends DatabaseWithoutJobs, CommandItemLimitOptions {
   readonly transactAsync: AsyncTransact;
+  nextSlice(): Promise<void>;
 }
 
 export function createArgumentCheckedTransact(

@@ -5,6 +5,7 @@ import type { EventsScope } from "../events/events-scope-api.ts";
 import type { BatchInput } from "../events/results-api.ts";
 import type { DeliveryOutcome } from "../../models/events/deliveries/delivery-outcome-writer.ts";
 import type { RunCommand } from "../../models/events/run-data/run-requests.ts";
+import type { ReservedBatch } from "../../models/events/results/batches.ts";
 
 export type DeferredEventOperation =
   | { readonly kind: "publish"; readonly event: AnyEventInput; readonly options: PublishOptions }
@@ -13,6 +14,12 @@ export type DeferredEventOperation =
   | { readonly kind: "cancel"; readonly selector: EventSelector }
   | { readonly kind: "reschedule"; readonly selector: EventSelector; readonly at: number }
   | { readonly kind: "settle"; readonly deliveryId: string; readonly outcome: DeliveryOutcome };
+
+/** Starts a large batch, whose children have been reserved (reserved-batch.ts). */
+export interface ReservedBatchOperation {
+  readonly kind: "reservedBatch";
+  readonly batch: ReservedBatch;
+}
 
 export function applyDeferredEventOperation(
   events: EventsScope,

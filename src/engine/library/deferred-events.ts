@@ -14,6 +14,8 @@ import type { DeferredEventOperation } from "./deferred-event-operation.ts";
 import type { RunCommand } from "../../models/events/run-data/run-requests.ts";
 import { checkRunCommand } from "../events/run-request-shapes.ts";
 import { withCallerTrace } from "../events/run-trace.ts";
+import type { BatchInput } from "../events/results-api.ts";
+import { SMALL_BATCH_CHILDREN_MAX } from "./reserved-batch.ts";
 
 /** The approximate storage overhead of an event, excluding its payload. */
 const EVENT_ROWS_BYTES = 512;
@@ -23,6 +25,8 @@ export interface DeferredEventsDependencies {
   checkEvent(event: AnyEventInput): void;
   /** Queues a change for commit. `heldBytes` estimates how much it will write. */
   atCommit(change: DeferredEventOperation, heldBytes: number): void;
+  /** Queues a large batch in time slices. Returns undefined if that is not possible. */
+  startLargeBatch?(batch: BatchInput): Promise<void> | undefined;
 }
 
 export function createDeferredEventsApi(deps: DeferredEventsDependencies): RemoteTransactionEvents {
@@ -46,10 +50,13 @@ export function createDeferredEventsApi(deps: DeferredEventsDependencies): Remot
     startBatch: async (given) => {
       checkBatchEventCount(given.children.length);
       const join = checkedCopy(given.join);
+      const isLarge = given.children.length > SMALL_BATCH_CHILDREN_MAX;
+      const started = isLarge ? deps.startLargeBatch?.({ ...given, join }) : undefined;
+      if (started !== undefined) return started;
       const children = given.children.map(checkedCopy);
       const batch = { ...given, join, children };
       const bytes = children.reduce((sum, child) => sum + payloadBytes(child), payloadBytes(join));
-      await defer({ kind: "batch", batch }, bytes);
+      return defer({ kind: "batch", batch }, bytes);
     },
     cancel: async (given) => defer({ kind: "cancel", selector: copyOfSelector(given) }),
     reschedule: async (given, at) => {

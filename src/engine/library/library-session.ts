@@ -22,7 +22,7 @@ import { isDocumentWriteCall } from "../operations/document-operations.ts";
 import type { RemoteTransactionEvents } from "./async-transaction-api.ts";
 import { createDeferredEventsApi } from "./deferred-events.ts";
 import { applyDeferredEventOperation } from "./deferred-event-operation.ts";
-import type { DeferredEventOperation } from "./deferred-event-operation.ts";
+import type { DeferredEventOperation, ReservedBatchOperation } from "./deferred-event-operation.ts";
 import { writeSeriesAtCommit } from "./deferred-series.ts";
 import type { SeriesWriteService, LineWriteRequest } from "../series/results/write-service.ts";
 import { createNamespaceKeysApi } from "./namespace-keys.ts";
@@ -32,6 +32,12 @@ import type { Session, TransactionControl } from "../sessions/session.ts";
 import type { ZMapApi } from "../keys/zmap-api.ts";
 import { createNamespaceZMapApi } from "./namespace-zmap.ts";
 import type { NamespaceZMapOptions } from "./namespace-zmap.ts";
+import { BatchReserver, localReservations } from "./reserved-batch.ts";
+import type { ChildReservationCalls } from "./reserved-batch.ts";
+import { checkIdFormat } from "../events/batch-queries.ts";
+import type { BatchInput } from "../events/results-api.ts";
+import type { EventsModel } from "../../models/events/events-model.ts";
+import { schedulerOf } from "../../ports/scheduler.ts";
 
 /** A session whose keys and ordered maps are on several shards. */
 export interface CrossShardSession {
@@ -41,7 +47,11 @@ export interface CrossShardSession {
   /** Must be called before the transaction uses local data other than keys and ordered maps. */
   useOwn(): void;
   /** Queues a change to be applied at commit on the topic's shard. It is absent on a follower. */
-  readonly changeEvents?: (namespaceId: number, change: DeferredEventOperation) => void;
+  readonly changeEvents?: (
+    namespaceId: number,
+    change: DeferredEventOperation | ReservedBatchOperation,
+  ) => void;
+  readonly reservations?: ChildReservationCalls;
   close(): void;
 }
 
@@ -56,11 +66,16 @@ export interface LibrarySessionDependencies {
   readonly eventsIn: (tx: Transaction, namespaceId: number) => EventsScope;
   /** Throws INVALID_ARGUMENT unless the event can be published. */
   readonly checkEvent: (event: AnyEventInput) => void;
+  readonly model: Pick<EventsModel, "largeBatches" | "results">;
+  /** Returns the name of a node of the cluster that runs an earlier release, if any. */
+  readonly olderNode?: (() => string | undefined) | undefined;
+  readonly now: () => number;
 }
 
 export class LibrarySession {
   readonly #deps: LibrarySessionDependencies;
   readonly #transactions: TransactionControl;
+  readonly #reservers: BatchReserver[] = [];
 
   constructor(deps: LibrarySessionDependencies) {
     this.#deps = deps;
@@ -83,6 +98,7 @@ export class LibrarySession {
   async begin(isExclusive = false): Promise<void> {
     const { session } = this.#deps;
     if (session.transaction !== undefined) this.#transactions.rollback(session.transaction);
+    void this.#releaseBatches();
     await this.#transactions.begin(isExclusive);
   }
 
@@ -93,7 +109,13 @@ export class LibrarySession {
   async commit(token?: Key): Promise<void> {
     const { transaction } = this;
     if (transaction !== undefined) {
-      await this.#transactions.commit(transaction, token);
+      try {
+        await this.#transactions.commit(transaction, token);
+      } catch (error) {
+        void this.#releaseBatches();
+        throw error;
+      }
+      if (this.#reservers.length > 0) await this.#releaseBatches();
       return;
     }
     const { stamp } = await this.#transactions.outcomeOf(must(token));
@@ -105,6 +127,7 @@ export class LibrarySession {
   async rollback(): Promise<void> {
     const { session } = this.#deps;
     if (session.transaction !== undefined) this.#transactions.rollback(session.transaction);
+    void this.#releaseBatches();
     await session.settled();
   }
 
@@ -112,6 +135,20 @@ export class LibrarySession {
   close(): void {
     this.#deps.spread?.close();
     this.#deps.session.close();
+    void this.#releaseBatches();
+  }
+
+  /** Returns a function that waits for the next time slice, and throws if the transaction has ended. */
+  slices(): () => Promise<void> {
+    const { transaction } = this;
+    const nextSlice = schedulerOf(this.#deps.session.sliceClock).join();
+    return async () => {
+      await nextSlice();
+      this.#checkCurrent(transaction);
+      // The transaction is not idle.
+      this.#deps.spread?.useOwn();
+      transaction?.savepoint(() => {});
+    };
   }
 
   namespace(name: string): { readonly keys: KeysApi; readonly zmap: ZMapApi } {
@@ -156,7 +193,49 @@ export class LibrarySession {
         }, heldBytes);
         spread?.changeEvents?.(id, change);
       },
+      startLargeBatch: (batch) => {
+        const calls = spread ? spread.reservations : localReservations(this.#deps.model);
+        // An earlier release would not publish the children if it became the leader.
+        if (calls === undefined || this.#deps.olderNode?.() !== undefined) return undefined;
+        return this.#startLargeBatch(name, batch, calls);
+      },
     });
+  }
+
+  async #startLargeBatch(name: string, given: BatchInput, calls: ChildReservationCalls) {
+    const { spread, model, now } = this.#deps;
+    const { id, join, onFailure } = given;
+    checkIdFormat("Batch id", id);
+    const { transaction } = this;
+    const namespaceId = this.#sessionIn(name).namespace.id;
+    const reserver = new BatchReserver({ calls, now, pause: this.slices() });
+    let operation: ReservedBatchOperation;
+    try {
+      const events = [...given.children];
+      const { reserved, bytes } = await reserver.reserve(namespaceId, events);
+      this.#checkCurrent(transaction);
+      const children = events.map((child) => ({ topic: child.topic, id: child.id }));
+      const cancelsRest = onFailure === "cancel-rest";
+      const batch = { namespaceId, id, join, cancelsRest, children, reserved };
+      operation = { kind: "reservedBatch", batch };
+      this.#sessionIn(name).writeAtCommit((tx) => {
+        if (spread === undefined) model.results.batches.start(tx, batch);
+      }, bytes);
+    } catch (error) {
+      void reserver.release();
+      throw error;
+    }
+    this.#reservers.push(reserver);
+    spread?.changeEvents?.(namespaceId, operation);
+  }
+
+  async #releaseBatches(): Promise<void> {
+    await Promise.all(this.#reservers.splice(0).map((reserver) => reserver.release()));
+  }
+
+  #checkCurrent(transaction: InteractiveTransaction | undefined): void {
+    this.#checkBegun();
+    if (this.transaction !== transaction) throw new CronosError("CLOSED", "Transaction has ended");
   }
 
   /** Writes points at commit. Throws NOT_FOUND for an unknown database or policy. */

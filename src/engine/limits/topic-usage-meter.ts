@@ -65,12 +65,12 @@ export class TopicUsageMeter {
       const topics = namespaceAndDatabaseIds(id).flatMap((each) => [
         ...model.catalog.topicsIn(each),
       ]);
-      for (const { id: topicId, jobs, away, partitions } of topics) {
+      for (const { id: topicId, jobs, away, partitions, backlog } of topics) {
         if (jobs.hasRunRows === true && away === undefined) runTopics.add(topicId);
         work += partitions.length;
-        for (const partition of partitions) {
-          pending += partition.pending;
-          bytes += partition.bytes;
+        for (const events of [...partitions, ...backlog]) {
+          pending += events.pending;
+          bytes += events.bytes;
         }
       }
     }

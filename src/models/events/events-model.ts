@@ -68,6 +68,7 @@ import { EventHistory } from "./history/event-history.ts";
 import { TopicLifecycle } from "./topic-lifecycle.ts";
 import { WorkflowRuns } from "./runs/workflow-runs.ts";
 import { NewRunWorkQuota } from "./runs/new-work-quota.ts";
+import { LargeBatches } from "./results/large-batches.ts";
 
 export interface EventsModelOptions {
   readonly shard: Shard;
@@ -128,6 +129,7 @@ export class EventsModel implements DerivedState {
   readonly changes: CancelRescheduleService;
   readonly history: EventHistory;
   readonly results: EventResultStore;
+  readonly largeBatches: LargeBatches;
   readonly runs: WorkflowRuns;
   readonly reads: LongReadRunner;
   readonly schedules: ScheduleRunner;
@@ -177,6 +179,7 @@ export class EventsModel implements DerivedState {
     this.dedup = new DedupIndexMaintainer(shard, clock, this.catalog);
     this.#publisher = new Publisher(this.catalog, this.dedup.index, {
       wallNow: () => clock.now(),
+      beforePublish: (tx, list, id) => this.largeBatches.beforePublish(tx, list, id),
       onPublishing: (topic) => this.onPublishing?.(topic),
       onPublished: (partition, { bytes, events }) => {
         this.dedup.published(partition, bytes);
@@ -203,6 +206,7 @@ export class EventsModel implements DerivedState {
     });
     const history = new EventHistory(options, ({ id }) => this.retention.touch(id));
     this.history = history;
+    this.largeBatches = this.#openLargeBatches(options);
     this.changes = this.#openChanges();
     const parts = { shard, clock, dispatcher: this.dispatcher, alarm: this.#alarm };
     this.#successors = new WaitingReplacementTracker({
@@ -241,6 +245,17 @@ export class EventsModel implements DerivedState {
     shard.attach(this);
   }
 
+  #openLargeBatches(options: EventsModelOptions): LargeBatches {
+    return new LargeBatches({
+      ...options,
+      alarm: this.#alarm,
+      catalog: this.catalog,
+      changes: () => this.changes,
+      publish: (tx, list, how) => this.#publisher.publish(tx, list, how),
+      onStored: (view, usage) => this.onStored?.({ view, ...usage }),
+    });
+  }
+
   #openChanges(): CancelRescheduleService {
     return new CancelRescheduleService({
       shard: this.#shard,
@@ -248,6 +263,7 @@ export class EventsModel implements DerivedState {
       wallNow: () => this.#clock.now(),
       catalog: this.catalog,
       dedup: this.dedup.index,
+      backlog: this.largeBatches.backlog,
       history: this.history,
       onScheduled: (partition, due) => this.#firing.expect(partition, due),
       onFired: (partition, spans) => this.#becameFired(partition, spans),
@@ -272,6 +288,7 @@ export class EventsModel implements DerivedState {
       clock,
       alarm: this.#alarm,
       groups: this.groups,
+      largeBatches: this.largeBatches,
       isMeta,
       runs: () => this.runs,
       republish: (tx, topic, events) => this.#publishAgain(tx, { topic }, events),
@@ -386,6 +403,7 @@ export class EventsModel implements DerivedState {
     restoreMissingDedupIds({ ...this, shard: this.#shard }, this.#clock.now());
     this.retention.start();
     this.lifecycle.indexGroups(this.allGroups());
+    this.largeBatches.backlog.finishAtStart();
   }
 
   /** Rebuilds all in-memory state after the shard rolled back writes that were not durable. */
@@ -437,6 +455,7 @@ export class EventsModel implements DerivedState {
 
   /** Publishes the events, replacing any unfinished events that have the same ids. */
   publishReplacing(tx: Transaction, events: ReplacementRequest): ReplacementResult {
+    this.largeBatches.beforePublish(tx, events.list, events.namespaceId);
     return this.runs.whileReplacing(() => publishReplacingSameIds(tx, this.#replacement, events));
   }
 

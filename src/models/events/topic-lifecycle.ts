@@ -30,6 +30,7 @@ import type { EventHistory } from "./history/event-history.ts";
 import { deletePartitionsExcept } from "./topics/divided-rows.ts";
 import { encodeGroupPosition } from "./topics/position.ts";
 import type { WorkflowRuns } from "./runs/workflow-runs.ts";
+import type { LargeBatches } from "./results/large-batches.ts";
 
 interface TopicLifecycleDependencies {
   readonly shard: Shard;
@@ -49,6 +50,7 @@ interface TopicLifecycleDependencies {
   readonly history: EventHistory;
   readonly results: EventResultStore;
   readonly runs: WorkflowRuns;
+  readonly largeBatches: LargeBatches;
 }
 
 export class TopicLifecycle {
@@ -158,6 +160,7 @@ export class TopicLifecycle {
     for (const partition of topic.partitions) restorePartitionCounters(view, partition);
     successors.load(view, topic);
     this.#parts.runs.timers.load(view, topic);
+    this.#parts.largeBatches.load(view, topic);
     for (const removedGroup of groups.load(view, topic)) {
       consumers.end(removedGroup, `Group ${removedGroup.name} could not be stored`);
     }

@@ -160,7 +160,8 @@ export class CommittedChangeApplier {
    */
   #withoutTopic(tx: Transaction, change: PreparedTopicChange): TopicChangeResult {
     const { outbox } = this.#deps.model.results;
-    if (change.kind === "children") outbox.send(tx, { kind: "recheck", number: change.number });
+    if (change.kind === "children" || change.kind === "reserved")
+      outbox.send(tx, { kind: "recheck", number: change.number });
     if (change.kind === "message") outbox.send(tx, change.message);
     return change.tried ?? {};
   }

@@ -193,13 +193,17 @@ export class EventTransactionParticipant {
         ? open.singleIds(must(open.find(change.deliveryId)))
         : undefined;
       const tried = change.mayFail === true ? results[at] : undefined;
-      const named =
-        change.kind === "run"
-          ? { ...change, command: withRunId(this.#deps.model, change.command) }
-          : change;
-      return { ...named, topicId: this.#topicOf(change)?.id, singleIds, tried };
+      return { ...this.#toStore(change), topicId: this.#topicOf(change)?.id, singleIds, tried };
     });
     return tx.atFinish(FINISHER, encodePreparedTopicChanges({ ...all, changes }));
+  }
+
+  /** Adds what the change needs to be applied after a restart. */
+  #toStore(change: ShardTopicChange): ShardTopicChange {
+    const { model } = this.#deps;
+    if (change.kind === "run") return { ...change, command: withRunId(model, change.command) };
+    if (change.kind !== "reserved") return change;
+    return { ...change, decidedChunks: model.largeBatches.chunksOf(change.key) };
   }
 
   #try(tx: Transaction, { changes }: Pick<EventChangeRequest, "changes">): TopicChangeResult[] {

@@ -47,6 +47,7 @@ import { isUnassignedTopic, shardsOfTopic } from "./topic-location.ts";
 import type { TopicLocation } from "./topic-location.ts";
 import type { TopicPlacerCalls } from "./topic-placer.ts";
 import type { TopicCallGate } from "./topic-call-gate.ts";
+import type { ReservedBatch } from "../../models/events/results/batches.ts";
 
 /** The maximum size of the changes, which equals the write limit of any interactive transaction. */
 const BYTES_MAX = 64 * 1024 * 1024;
@@ -114,7 +115,7 @@ export class TransactionTopicChangeRouter implements ChangesDeferredToCommit {
   }
 
   /** Adds the changes that create a batch, unless it already exists. Runs on the meta shard. */
-  addBatch(namespaceId: number, batch: BatchInput): void {
+  addBatch(namespaceId: number, batch: BatchInput | ReservedBatch): void {
     const {
       shard: { tip, now },
       model,

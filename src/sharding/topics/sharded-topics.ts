@@ -38,6 +38,8 @@ import { isUnassignedTopic, copyTopicLocation, shardOfPartition } from "./topic-
 import { TopicPlacer } from "./topic-placer.ts";
 import type { TopicPlacerCalls, TopicPlacerDependencies } from "./topic-placer.ts";
 import { TopicCallGate } from "./topic-call-gate.ts";
+import { routeChildReservations } from "./routed-reservations.ts";
+import type { ChildReservationCalls } from "../../engine/library/reserved-batch.ts";
 
 type ShardedTopicsDependencies = EventParticipantDependencies &
   Pick<LocalShardServices, "held" | "tasks"> &
@@ -55,6 +57,7 @@ export class ShardedTopicService {
    */
   readonly placer: TopicPlacer | undefined;
   readonly places: TopicLocationDirectory;
+  readonly reservations: ChildReservationCalls;
   readonly counts: EventStatisticsAggregator["read"];
   onMoved: TopicMover["onMoved"] = () => {};
   readonly #deps: TopicRoutingDependencies;
@@ -75,6 +78,7 @@ export class ShardedTopicService {
     const locations = new TopicLocationDirectory(parts, routes);
     const topicParts = serveDividedTopicShardCalls(parts);
     this.places = locations;
+    this.reservations = routeChildReservations({ ...parts, routes, places: locations });
     const placer: EventRouterDependencies["placer"] = {
       gather: (topic) => this.placer?.gather(topic),
       create: async (refs, settings) => this.placer?.newTopics.create(refs, settings),

@@ -17,7 +17,11 @@ import type { EventsModel } from "../../models/events/events-model.ts";
 import { decodeUnverifiedTopicPartition } from "../../models/events/groups/delivery-id.ts";
 import { eventIdOf } from "../../models/events/messages/stored-event.ts";
 import { createBatchDefinition } from "../../models/events/results/batches.ts";
-import type { BatchDefinition, NewBatchChildren } from "../../models/events/results/batches.ts";
+import type {
+  BatchDefinition,
+  NewBatchChildren,
+  ReservedBatch,
+} from "../../models/events/results/batches.ts";
 import type { OutboxMessage } from "../../models/events/results/outbox.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import { parsePublishCallEvents } from "./publish-call.ts";
@@ -25,6 +29,7 @@ import type { PublishCall } from "./publish-call.ts";
 import { partitionsOnShard, shardOfPartition, shardsOfTopic } from "./topic-location.ts";
 import type { TopicLocation } from "./topic-location.ts";
 import type { RunCommand, RunReply } from "../../models/events/run-data/run-requests.ts";
+import type { CommittedChildren } from "../../models/events/results/large-batches.ts";
 
 export interface TopicChangeOptions {
   readonly namespaceId: number;
@@ -57,6 +62,7 @@ export type TopicChange = (Exclude<DeferredEventOperation, { kind: "batch" }> | 
  */
 export type JobBatchChange =
   | ({ readonly kind: "children"; readonly topic: string } & NewBatchChildren)
+  | ({ readonly kind: "reserved" } & CommittedChildren)
   | { readonly kind: "join"; readonly event: AnyEventInput }
   | { readonly kind: "record"; readonly batch: BatchDefinition }
   | { readonly kind: "message"; readonly message: OutboxMessage };
@@ -101,6 +107,7 @@ export function eventIdsAffectedBy(
   if (change.kind === "children") return change.events.map(({ id }) => id);
   if (change.kind === "message") return "id" in change.message ? [change.message.id] : undefined;
   if (change.kind === "record") return [];
+  if (change.kind === "reserved") return undefined;
   if (change.kind === "run") {
     const { request } = withRunId(model, change.command);
     if ("newId" in request) return [request.id, request.newId];
@@ -132,6 +139,7 @@ export function applyTopicChange(
   if ("selector" in change) return { count: applyDeferredEventOperation(events, change) as number };
   if (change.kind === "settle") applyDeferredEventOperation(events, change);
   else if (change.kind === "children") results.batches.addChildren(tx, change);
+  else if (change.kind === "reserved") model.largeBatches.commit(tx, change);
   else if (change.kind === "join") results.batches.addJoin(tx, change);
   else if (change.kind === "record") results.batches.record(tx, change.batch);
   else results.receive(tx, change.message);
@@ -177,21 +185,29 @@ function publishCallOf(change: TopicChange): PublishCall | undefined {
  * event that follows them (the join event), and one for the batch's record on the meta shard.
  */
 export function changesToCreateJobBatch(
-  { id, children, join, onFailure }: BatchInput,
+  given: BatchInput | ReservedBatch,
   { namespaceId, number, now }: Record<"namespaceId" | "number" | "now", number>,
 ): TopicChange[] {
+  const cancelsRest = "reserved" in given ? given.cancelsRest : given.onFailure === "cancel-rest";
+  const batch = createBatchDefinition({ ...given, namespaceId, cancelsRest }, number, now);
+  return [
+    ...changesOfChildren(given, { namespaceId, number }),
+    { kind: "join", namespaceId, event: given.join },
+    { kind: "record", namespaceId, batch },
+  ];
+}
+
+function changesOfChildren(
+  batch: BatchInput | ReservedBatch,
+  about: Record<"namespaceId" | "number", number>,
+): TopicChange[] {
+  if ("reserved" in batch)
+    return batch.reserved.map((each) => ({ kind: "reserved", ...each, ...about }));
+  const { children } = batch;
   const byTopic = new Map<string, number[]>();
   for (const [index, { topic }] of children.entries()) pushToMapList(byTopic, topic, index);
-  const parts = Array.from(byTopic, ([topic, indexes]): TopicChange => {
+  return Array.from(byTopic, ([topic, indexes]): TopicChange => {
     const events = indexes.map((index) => must(children[index]));
-    return { kind: "children", namespaceId, topic, number, events, indexes };
+    return { kind: "children", ...about, topic, events, indexes };
   });
-  const cancelsRest = onFailure === "cancel-rest";
-  const batch = createBatchDefinition(
-    { namespaceId, id, children, join, cancelsRest },
-    number,
-    now,
-  );
-  parts.push({ kind: "join", namespaceId, event: join }, { kind: "record", namespaceId, batch });
-  return parts;
 }

@@ -39,6 +39,7 @@ import type { EventSelectorInput } from "./select.ts";
 import { findEventIdByteRange } from "../messages/stored-event.ts";
 import type { WithTopicRef, TopicRef } from "../messages/topic-ref.ts";
 import type { Topic } from "../topics/topic.ts";
+import type { ChildBacklog } from "../results/child-backlog.ts";
 
 /** One operation of a bulk change accepts no more events once it reaches either limit. */
 const CHANGED_EVENTS = 1024;
@@ -81,6 +82,7 @@ export interface CancelRescheduleOptions extends Hooks {
   readonly reads: LongReadRunner;
   readonly catalog: TopicCatalog;
   readonly dedup: DedupIndex;
+  readonly backlog: ChildBacklog;
 }
 
 export class CancelRescheduleService {
@@ -88,6 +90,7 @@ export class CancelRescheduleService {
   readonly #reads: LongReadRunner;
   readonly #catalog: TopicCatalog;
   readonly #dedup: DedupIndex;
+  readonly #backlog: ChildBacklog;
   readonly #hooks: StepHooks;
 
   constructor(options: CancelRescheduleOptions) {
@@ -95,6 +98,7 @@ export class CancelRescheduleService {
     this.#reads = options.reads;
     this.#catalog = options.catalog;
     this.#dedup = options.dedup;
+    this.#backlog = options.backlog;
     const onCancelled = (location: EventLocation, block: EventBlock): void =>
       this.#forgetId(location, block);
     this.#hooks = { ...options, onCancelled };
@@ -108,6 +112,7 @@ export class CancelRescheduleService {
   ): EventCountsByState {
     const wanted = this.#resolveSelector(selector);
     if (wanted instanceof EventCountsByState) return wanted;
+    for (const id of selector.ids ?? [undefined]) this.#backlog.publishNow(tx, wanted.topic, id);
     const step = new ChangeStep(tx, change, this.#hooks);
     const views = { tip: tx, view: tx };
     for (const found of searchEvents(views, this.#dedup, wanted)) {
@@ -123,6 +128,8 @@ export class CancelRescheduleService {
     selector: WithTopicRef<EventSelectorInput>,
     change: EventChange,
   ): Promise<EventCountsByState> {
+    const publishing = this.#backlog.whenPublished(selector.topic);
+    if (publishing !== undefined) await publishing;
     const wanted = this.#resolveSelector(selector);
     if (wanted instanceof EventCountsByState) return wanted;
     const counts = new EventCountsByState();
@@ -198,8 +205,9 @@ export class CancelRescheduleService {
   }
 
   /** Returns whether an event with this id would be a duplicate. */
-  isKnown(ref: TopicRef, id: Buffer): boolean {
-    return this.#someRemembered(ref, id, () => true);
+  isKnown(ref: TopicRef, id: Buffer, tip: ReadView = this.#shard.tip): boolean {
+    if (this.#catalog.find(ref)?.backlog.some((set) => set.has(String(id))) === true) return true;
+    return this.#someRemembered({ ref, id, tip }, () => true);
   }
 
   /**
@@ -208,7 +216,7 @@ export class CancelRescheduleService {
    */
   originOf(ref: TopicRef, id: Buffer): EventCreationOrder | undefined {
     let oldest: EventCreationOrder | undefined;
-    this.#someRemembered(ref, id, (origin) => {
+    this.#someRemembered({ ref, id, tip: this.#shard.tip }, (origin) => {
       if (wasEventStoredBefore(origin, oldest)) oldest = origin;
       return false;
     });
@@ -216,13 +224,11 @@ export class CancelRescheduleService {
   }
 
   #someRemembered(
-    ref: TopicRef,
-    id: Buffer,
+    { ref, id, tip }: { ref: TopicRef; id: Buffer; tip: ReadView },
     accept: (origin: EventCreationOrder) => boolean,
   ): boolean {
     const topic = this.#catalog.find(ref);
     if (topic === undefined) return false;
-    const { tip } = this.#shard;
     const now = this.#hooks.wallNow();
     const [hash1, hash2] = dedupHashesOf(topic, id);
     return this.#dedup.candidates(hash1, hash2, tip, (number, offset) => {
@@ -266,6 +272,8 @@ export class CancelRescheduleService {
    * Finds the durable event with this id. If several match, prefers the newest unfinished event.
    */
   async find(ref: TopicRef, id: string): Promise<EventLocation | undefined> {
+    const publishing = this.#backlog.whenPublished(ref);
+    if (publishing !== undefined) await publishing;
     const topic = this.#catalog.find(ref);
     if (topic === undefined) return undefined;
     const { tip, durable } = this.#shard;

@@ -35,6 +35,8 @@ import type { Topic } from "../topics/topic.ts";
 export interface PublishHooks {
   /** Returns the wall-clock time in Unix milliseconds. */
   wallNow(): number;
+  /** Called first. It may publish other events. */
+  beforePublish?(tx: Transaction, list: EventList, namespaceId: number): void;
   /** Called before events are added to the topic. It may throw to undo the operation. */
   onPublishing?(topic: Topic): void;
   /**
@@ -206,6 +208,7 @@ export class Publisher {
    * publish. In-memory offsets and counters are restored if the operation is undone.
    */
   publish(tx: Transaction, list: EventList, how: PublisherOptions): PublishOutcome {
+    this.#hooks.beforePublish?.(tx, list, how.namespaceId);
     const { outcome } = this;
     outcome.reset(list.count);
     this.#fixedPartition = how.partition;

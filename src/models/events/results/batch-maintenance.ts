@@ -36,6 +36,7 @@ import {
   readJsonRow,
 } from "./batch-rows.ts";
 import type { CrossShardOutbox, BatchChildrenCheckRequest } from "./outbox.ts";
+import type { LargeBatches } from "./large-batches.ts";
 
 /**
  * The due time of a sweep: the task that checks a batch's unfinished child events. It is 0, so that
@@ -52,6 +53,7 @@ export interface BatchMaintenanceDependencies {
   readonly catalog: TopicCatalog;
   readonly changes: CancelRescheduleService;
   readonly outbox: CrossShardOutbox;
+  readonly largeBatches: LargeBatches;
   /** Returns the event's state, or undefined if the event is unknown. */
   stateOf(tip: ReadView, topic: Topic, id: string): EventState | undefined;
 }
@@ -152,10 +154,11 @@ export class BatchMaintenanceRunner implements AlarmTarget {
     const { number, lastTopicId = 0 } = sweep;
     const cancelled: EventLocation[] = [];
     for (const [index, id] of sweep.children) {
+      if (sweep.cancels) this.#deps.largeBatches.backlog.publishNow(tx, topic, id);
       const key = batchRowKeys.link(topic?.id ?? 0, id);
       const isLinked = readJsonRow<BatchNumberAndChildIndex>(tx, key)?.[0] === number;
       // Skip a child event if the row that links it to the batch is gone although its topic was not
-      // deleted. The child has already ended, and its notification to the batch is in flight.
+      // deleted. The child is not published yet, or its end is on its way to the batch.
       if (!isLinked && topic !== undefined && topic.id <= lastTopicId) continue;
       const state = topic && isLinked ? stateOf(tx, topic, id) : undefined;
       if (topic === undefined || state === undefined || !isUnfinished(state)) {

@@ -12,10 +12,12 @@
  * counts the child deletes the link, so a child counts once however often it is delivered.
  */
 import { must } from "../../../base/assert.ts";
+import { CronosError } from "../../../base/errors.ts";
 import type { Key } from "../../../base/key.ts";
 import { encodeKeyText, encodeKeyU32, encodeKeyU48, encodeKeyU8 } from "../../../base/key.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import {
+  childBacklogRowPrefix,
   jobBatchChildRowPrefix,
   jobBatchRowPrefix,
   decodeJsonRowValue,
@@ -75,7 +77,15 @@ export const batchRowKeys = {
     batchTasksPrefix + encodeKeyU48(at) + encodeKeyU48(number),
   links: (topicId: number): Key => jobBatchChildRowPrefix + encodeKeyU32(topicId),
   link: (topicId: number, id: string): Key => batchRowKeys.links(topicId) + encodeKeyText(id),
+  backlog: (topicId: number): Key => childBacklogRowPrefix + encodeKeyU32(topicId),
+  backlogChunk: (topicId: number, number: number, position: number): Key =>
+    batchRowKeys.backlog(topicId) + encodeKeyU48(number) + encodeKeyU32(position),
 };
+
+export function childIdInUseError({ topic, id }: Record<"topic" | "id", string>): CronosError {
+  const text = `Event ${topic}/${id} already exists: the events of a batch need new ids`;
+  return new CronosError("ALREADY_EXISTS", text);
+}
 
 export function readJsonRow<T>(view: ReadView, key: Key): T | undefined {
   const value = view.get(key);

@@ -35,12 +35,14 @@ import {
   batchRowKeys,
   BATCH_CHILDREN_PER_CHUNK,
   allChildrenEnded,
+  childIdInUseError,
   readJsonRow,
 } from "./batch-rows.ts";
 import type { OutboxMessage } from "./outbox.ts";
 import type { StepLink } from "../run-data/run-types.ts";
 import { readKeyText } from "../../../base/key.ts";
 import { isUnfinished } from "../changes/event-state.ts";
+import type { ReservedChildren } from "./large-batches.ts";
 
 type NewEvent = EventFields | DelayedEventFields;
 type Link = BatchNumberAndChildIndex | StepLink;
@@ -51,6 +53,12 @@ export interface NewBatch {
   readonly children: readonly NewEvent[];
   readonly join: NewEvent;
   readonly cancelsRest: boolean;
+}
+
+/** A large batch, whose children are in reservations. See large-batches.ts. */
+export interface ReservedBatch extends Omit<NewBatch, "children"> {
+  readonly children: readonly Pick<NewEvent, "topic" | "id">[];
+  readonly reserved: readonly ReservedChildren[];
 }
 
 interface Publishing {
@@ -74,13 +82,14 @@ export interface BatchDefinition extends Omit<BatchRow, keyof BatchState> {
 }
 
 export function createBatchDefinition(
-  batch: NewBatch,
+  batch: Omit<ReservedBatch, "reserved">,
   number: number,
   now: number,
 ): BatchDefinition {
   const { topic, id, at } = withAbsoluteDueTime(batch.join, now);
   const children = batch.children.map((child): BatchChildTopicAndId => [child.topic, child.id]);
-  return { ...batch, number, children, join: { topic, id, at } };
+  const { namespaceId, cancelsRest } = batch;
+  return { namespaceId, id: batch.id, children, join: { topic, id, at }, cancelsRest, number };
 }
 
 export interface BatchCoordinatorDependencies extends BatchMaintenanceDependencies {
@@ -102,11 +111,17 @@ export class BatchCoordinator {
    * Stores a batch and publishes its events. Returns false if the batch already exists. Throws
    * ALREADY_EXISTS if the id of one of its events is in use.
    */
-  start(tx: Transaction, batch: NewBatch): boolean {
-    const { namespaceId, id, children, join } = batch;
+  start(tx: Transaction, batch: NewBatch | ReservedBatch): boolean {
+    const { namespaceId, id, join } = batch;
     if (tx.get(batchRowKeys.name(namespaceId, id)) !== undefined) return false;
     const number = this.newNumber(tx);
-    this.addChildren(tx, { namespaceId, number, events: children, indexes: [...children.keys()] });
+    if ("reserved" in batch) {
+      for (const children of batch.reserved)
+        this.#deps.largeBatches.commit(tx, { ...children, namespaceId, number });
+    } else {
+      const events = batch.children;
+      this.addChildren(tx, { namespaceId, number, events, indexes: [...events.keys()] });
+    }
     this.addJoin(tx, { namespaceId, event: join });
     this.record(tx, createBatchDefinition(batch, number, tx.now));
     return true;
@@ -128,7 +143,7 @@ export class BatchCoordinator {
         const key = batchRowKeys.link(must(topics.get(child.topic)).id, child.id);
         // Reject an id that already belongs to a batch. The publish above does not catch this if
         // the topic has deduplication turned off.
-        if (tx.get(key) !== undefined) throw idInUse(child);
+        if (tx.get(key) !== undefined) throw childIdInUseError(child);
         tx.put(
           key,
           encodeJsonRowValue([number, must(indexes[from + at])] satisfies BatchNumberAndChildIndex),
@@ -188,7 +203,7 @@ export class BatchCoordinator {
     // A closed topic is the copy that a move has left behind. Its events continue on another shard.
     if (topic.jobs.hasBatches !== true || topic.away !== undefined) return;
     const prefix = batchRowKeys.links(topic.id);
-    const numbers = new Set<number>();
+    const numbers = new Set(topic.backlog.map(({ number }) => number));
     const awaitedBySteps: string[] = [];
     for (const [key, value] of tx.range(prefix, prefixUpperBound(prefix))) {
       const link = decodeJsonRowValue<Link>(value);
@@ -270,16 +285,11 @@ export class BatchCoordinator {
     }
     const knownIds = isDecided ? "replace" : "refuse";
     const { duplicates, duplicate } = publish(tx, list, { namespaceId, knownIds });
-    if (duplicates > 0) throw idInUse(must(events[duplicate.indexOf(1)]));
+    if (duplicates > 0) throw childIdInUseError(must(events[duplicate.indexOf(1)]));
     return topics;
   }
 }
 
 function storedNumber(view: ReadView): number {
   return readJsonRow<number>(view, batchRowKeys.counter) ?? 0;
-}
-
-function idInUse({ topic, id }: NewEvent): CronosError {
-  const text = `Event ${topic}/${id} already exists: the events of a batch need new ids`;
-  return new CronosError("ALREADY_EXISTS", text);
 }

@@ -46,6 +46,7 @@ import { TOPICS_MAX } from "../topics/topic.ts";
 import type { NewRunWorkQuota } from "./new-work-quota.ts";
 import { tagsOfRun } from "./run-scheduling.ts";
 import { deployWorkflow, hasDeployedSettings } from "./deployment.ts";
+import type { LargeBatches } from "../results/large-batches.ts";
 
 /**
  * The retry policy of a run's event, which fails only if a worker crashes or loses the database.
@@ -56,6 +57,7 @@ const eventRetry = { attempts: 1_000_000, backoffMs: 1000, maxBackoffMs: 30_000 
 export type WorkflowRunsDependencies = RunEventAdapterDependencies &
   Omit<RunTimerDependencies, "operate"> & {
     readonly quota: NewRunWorkQuota;
+    readonly largeBatches: LargeBatches;
     readonly olderNode: (() => string | undefined) | undefined;
   };
 
@@ -65,12 +67,14 @@ export class WorkflowRuns {
   readonly #deps: RunDependencies;
   readonly #olderNode: WorkflowRunsDependencies["olderNode"];
   readonly #quota: NewRunWorkQuota;
+  readonly #backlog: LargeBatches["backlog"];
   #isReplacing = false;
 
   constructor(deps: WorkflowRunsDependencies) {
     const { catalog, clock, results } = deps;
     this.#catalog = catalog;
     this.#quota = deps.quota;
+    this.#backlog = deps.largeBatches.backlog;
     this.#olderNode = deps.olderNode;
     this.timers = new RunTimers({ ...deps, operate: this.#operate.bind(this) });
     this.#deps = {
@@ -92,6 +96,9 @@ export class WorkflowRuns {
     const creates = ["startRun", "importRun", "deployWorkflow"].includes(operation);
     const topic = creates ? this.#catalog.ensureWhole(tx, ref) : this.#catalog.findWhole(ref);
     if (topic !== undefined) this.#allowRunRows(tx, topic);
+    // A run may so far be only an unpublished child of a batch.
+    for (const id of ["id" in request && request.id, "newId" in request && request.newId])
+      if (typeof id === "string") this.#backlog.publishNow(tx, topic, id);
     const reply =
       topic === undefined
         ? replyWithoutTopic(command)
@@ -133,6 +140,7 @@ export class WorkflowRuns {
       const ended = { kind: "parentEnded", at: 0 } as const;
       return this.#deps.send(tx, { ...message, ...action.child, action: ended });
     }
+    this.#backlog.publishNow(tx, topic, message.id);
     if (addsLink) this.#catalog.changeJobs(tx, topic, { hasBatches: true });
     if (action.kind === "startChild") this.#allowRunRows(tx, topic);
     return this.#operate(tx, topic, (op) => receiveRunMessage(op, message));

@@ -42,6 +42,7 @@
  *   35 decided step    transaction id text, index u32                       committed-changes.ts
  *   36 task progress   topic id, task id u32                                JSON
  *   37 workflow        topic id, part u8, …                                 runs/run-keys.ts
+ *   38 child backlog   topic id, batch number u48, position u32             child-set.ts
  *
  * Topics of the namespace "global" are rows of kind 1, those of others of kind 14.
  *
@@ -116,6 +117,7 @@ export const outboxPrefix: Key = rowKindPrefix(34);
 export const committedTxStepRowPrefix: Key = rowKindPrefix(35);
 export const bulkTaskProgressPrefix: Key = rowKindPrefix(36);
 export const workflowRowPrefix: Key = rowKindPrefix(37);
+export const childBacklogRowPrefix: Key = rowKindPrefix(38);
 
 /** The row kinds whose keys continue with the topic id. Deleting a topic deletes these rows. */
 export const perTopicPrefixes: readonly Key[] = [
@@ -146,6 +148,7 @@ export const perTopicPrefixes: readonly Key[] = [
   postponedKeyKind,
   bulkTaskProgressPrefix,
   workflowRowPrefix,
+  childBacklogRowPrefix,
 ];
 
 /**

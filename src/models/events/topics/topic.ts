@@ -11,6 +11,7 @@ import type { Retry } from "../messages/retry-policy.ts";
 import { Partition } from "./partition.ts";
 import { topicRefName, topicRefNamespaceId, topicRef } from "../messages/topic-ref.ts";
 import type { TopicRef } from "../messages/topic-ref.ts";
+import type { ChildSet } from "../results/child-set.ts";
 
 /** The settings of a topic. TopicSettings in engine/events/events-api.ts describes the fields. */
 export interface TopicSettings {
@@ -166,6 +167,8 @@ export class Topic {
   hasArrived = false;
   /** Whether the topic is about to move to another shard, which suspends its deliveries. */
   isLeaving = false;
+  /** The committed children of large batches that are not published yet, oldest first. */
+  backlog: readonly ChildSet[] = [];
 
   constructor(ref: TopicRef, row: TopicRow) {
     this.name = topicRefName(ref);
@@ -292,6 +295,7 @@ export class Topic {
   get pending(): number {
     let pending = 0;
     for (const partition of this.partitions) pending += partition.pending;
+    for (const children of this.backlog) pending += children.pending;
     return pending;
   }
 }

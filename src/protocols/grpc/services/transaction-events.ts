@@ -22,6 +22,8 @@ import { tryOrUndefined } from "../../../base/or-undefined.ts";
 import { checkShape } from "../../../engine/common/shape.ts";
 import { runCommandShape } from "../../../engine/events/run-request-shapes.ts";
 import type { RunCommand } from "../../../models/events/run-data/run-requests.ts";
+import { splitEncodedBatch } from "../../../engine/events/batch-splitting.ts";
+import { SMALL_BATCH_CHILDREN_MAX } from "../../../engine/library/reserved-batch.ts";
 
 export interface EventOperationRequest extends TransactionRequest {
   /** Looks up the topic of a delivery in any namespace, for the permission check. */
@@ -67,7 +69,7 @@ export async function runEventOperation(
       return events.publish(event, options);
     }
     case "events.startBatch": {
-      const children = decodedEvents(args.bytes(1));
+      const children = await decodeInSlices(conversation, args.bytes(1));
       const [join] = decodedEvents(args.bytes(2));
       if (join === undefined)
         throw invalidArgumentError("events.startBatch join", join, "an event");
@@ -109,6 +111,18 @@ function authorizedRunCommand(change: EventOperationRequest): RunCommand {
   checkShape(runCommandShape, command, "events.changeRun command");
   authorizeOperation(change, eventOperations[command.operation], [command.request]);
   return command;
+}
+
+async function decodeInSlices(conversation: LibrarySession, request: Bytes) {
+  const bytes = typeof request === "string" ? Buffer.from(request) : request;
+  const [first = bytes, ...rest] = splitEncodedBatch(bytes, SMALL_BATCH_CHILDREN_MAX).parts;
+  const pause = conversation.slices();
+  const events = decodedEvents(first);
+  for (const part of rest) {
+    await pause();
+    events.push(...decodedEvents(part));
+  }
+  return events;
 }
 
 function decodedEvents(request: Bytes): AnyEventInput[] {

@@ -1,0 +1,167 @@
+/**
+ * Publishes the children of large batches in time slices. The commit stores them as a few large
+ * rows, the topic's *backlog*. See docs/design/jobs.md.
+ *
+ * Invariant: an unpublished child counts as an existing event. An operation that depends on one
+ * first publishes it, and a read waits for it.
+ */
+import { must } from "../../../base/assert.ts";
+import { readKeyU32, readKeyU48 } from "../../../base/key.ts";
+import type { Clock } from "../../../ports/clock.ts";
+import { nextUpkeepSlice } from "../../../ports/scheduler.ts";
+import type { Shard } from "../../../shard/shard.ts";
+import type { Transaction } from "../../../shard/transaction.ts";
+import type { ReadView } from "../../../store/base-tree.ts";
+import { EventList } from "../messages/event-list.ts";
+import type { TopicRef } from "../messages/topic-ref.ts";
+import type { PublisherOptions } from "../publish/publish.ts";
+import type { Alarm } from "../timing/alarm.ts";
+import type { TopicCatalog } from "../topics/catalog.ts";
+import { encodeJsonRowValue, prefixUpperBound } from "../topics/rows.ts";
+import type { Topic } from "../topics/topic.ts";
+import { batchRowKeys } from "./batch-rows.ts";
+import type { BatchNumberAndChildIndex } from "./batch-rows.ts";
+import { ChildSet, listedEventId, scanChildChunk } from "./child-set.ts";
+
+const WRITE_AGAIN_MS = 1000;
+const BATCH_NUMBER_BYTES = 6;
+
+export interface ChildBacklogDependencies {
+  readonly shard: Shard;
+  readonly clock: Clock;
+  readonly alarm: Alarm;
+  readonly catalog: TopicCatalog;
+  /** Publishes events without checking quotas. */
+  publish(tx: Transaction, list: EventList, how: PublisherOptions): unknown;
+}
+
+export class ChildBacklog {
+  readonly #deps: ChildBacklogDependencies;
+  readonly #list = new EventList();
+  /** The topics that may have a backlog. */
+  readonly #topics = new Set<Topic>();
+  #isRunning = false;
+  #isPublishing = false;
+
+  constructor(deps: ChildBacklogDependencies) {
+    this.#deps = deps;
+  }
+
+  get isEmpty(): boolean {
+    return this.#topics.size === 0;
+  }
+
+  /** Stores the children of a batch, whose ids must be new. */
+  add(tx: Transaction, topic: Topic, children: ChildSet): void {
+    for (const { position, bytes } of children.chunks)
+      tx.put(batchRowKeys.backlogChunk(topic.id, children.number, position), bytes);
+    this.#setBacklog(tx, topic, [...topic.backlog, children]);
+    this.#watch(topic);
+  }
+
+  load(view: ReadView, topic: Topic): void {
+    const sets: ChildSet[] = [];
+    topic.backlog = sets;
+    if (topic.jobs.hasBatches !== true) return;
+    const prefix = batchRowKeys.backlog(topic.id);
+    for (const [key, value] of view.range(prefix, prefixUpperBound(prefix))) {
+      const number = readKeyU48(key, prefix.length);
+      if (sets.at(-1)?.number !== number) sets.push(Object.assign(new ChildSet(), { number }));
+      const position = readKeyU32(key, prefix.length + BATCH_NUMBER_BYTES);
+      const chunk = { position, bytes: Buffer.from(value) };
+      must(sets.at(-1)).add(chunk, this.#list, this.#deps.clock.now());
+    }
+    if (sets.length > 0) this.#watch(topic);
+  }
+
+  /** Publishes what a crash has left, so that no client sees a part of a batch after a restart. */
+  finishAtStart(): void {
+    try {
+      for (const topic of this.#topics) {
+        while (topic.backlog.length > 0) this.#deps.shard.run((tx) => this.#publishNext(tx, topic));
+      }
+    } catch {
+      // The shard is rejecting writes and reports that itself. The alarm is set for another try.
+    }
+  }
+
+  /** Publishes the children up to the one with this id, if there is one, or else all of them. */
+  publishNow(tx: Transaction, topic: Topic | undefined, id?: string): void {
+    if (topic === undefined || this.#isPublishing) return;
+    while (topic.backlog.some((set) => id === undefined || set.has(id)))
+      this.#publishNext(tx, topic);
+  }
+
+  /** Returns a promise if the topic has unpublished children, which resolves when they are stored. */
+  whenPublished(ref: TopicRef): Promise<void> | undefined {
+    const topic = this.isEmpty ? undefined : this.#deps.catalog.find(ref);
+    if (topic === undefined || topic.backlog.length === 0) return undefined;
+    const numbers = new Set(topic.backlog.map(({ number }) => number));
+    return this.#publishWhile(topic, () => topic.backlog.some(({ number }) => numbers.has(number)));
+  }
+
+  wake(): void {
+    if (!this.#isRunning) void this.#publishAll();
+  }
+
+  #watch(topic: Topic): void {
+    this.#topics.add(topic);
+    this.#deps.alarm.set(this, this.#deps.clock.now());
+  }
+
+  async #publishAll(): Promise<void> {
+    const { alarm, clock } = this.#deps;
+    this.#isRunning = true;
+    for (const topic of this.#topics) {
+      // A failure is reported by the shard, and to the calls that wait for the children.
+      await this.#publishWhile(topic, () => topic.backlog.length > 0).catch(() => {});
+      if (!this.#isOpen(topic) || topic.backlog.length === 0) this.#topics.delete(topic);
+    }
+    this.#isRunning = false;
+    if (!this.isEmpty) alarm.set(this, clock.now() + WRITE_AGAIN_MS);
+  }
+
+  async #publishWhile(topic: Topic, isLeft: () => boolean): Promise<void> {
+    const { shard, clock } = this.#deps;
+    const mustPublish = (): boolean => this.#isOpen(topic) && isLeft();
+    while (mustPublish()) {
+      await nextUpkeepSlice(clock, "publishing a large batch");
+      await shard.execute((tx) => mustPublish() && this.#publishNext(tx, topic));
+    }
+    // Another caller may have published the last chunk.
+    await shard.tipDurable();
+  }
+
+  /** Returns false if the topic was deleted or has moved, and its rows with it. */
+  #isOpen(topic: Topic): boolean {
+    return this.#deps.catalog.byId(topic.id) === topic;
+  }
+
+  #publishNext(tx: Transaction, topic: Topic): void {
+    const children = must(topic.backlog[0]);
+    const { position, bytes } = must(children.chunks[children.next++]);
+    tx.onUndone(() => children.next--);
+    if (children.next === children.chunks.length)
+      this.#setBacklog(tx, topic, topic.backlog.slice(1));
+    // The batch is committed, so a full disk must not refuse its children.
+    tx.useReserve();
+    tx.delete(batchRowKeys.backlogChunk(topic.id, children.number, position));
+    const list = this.#list;
+    for (const [i, index] of scanChildChunk(bytes, list).entries()) {
+      const link: BatchNumberAndChildIndex = [children.number, index];
+      tx.put(batchRowKeys.link(topic.id, listedEventId(list, i)), encodeJsonRowValue(link));
+    }
+    this.#isPublishing = true;
+    try {
+      this.#deps.publish(tx, list, { namespaceId: topic.namespaceId, knownIds: "replace" });
+    } finally {
+      this.#isPublishing = false;
+    }
+  }
+
+  #setBacklog(tx: Transaction, topic: Topic, sets: readonly ChildSet[]): void {
+    const before = topic.backlog;
+    topic.backlog = sets;
+    tx.onUndone(() => (topic.backlog = before));
+  }
+}
