@@ -86,3 +86,34 @@ test("a failed job that its run has caught cannot be redriven after a cancellati
   await workflows.cancel(order, "1");
   assert.equal(await events.redriveDeadLetters({ topic: "ship" }), 0);
 });
+
+for (const then of ["nothing", "a cancellation"]) {
+  test(`a retry, followed by ${then}, meets a child that is still being undone`, async (t) => {
+    const { workflows, clock } = await openLibrary(t);
+    const log: string[] = [];
+    let isBroken = true;
+    const release = () => (isBroken ? assert.fail("Down") : log.push("release"));
+    const seat = defineWorkflow("seat", async (flow) => {
+      await flow.step("reserve", () => log.push("reserve"), { undo: release });
+      await flow.sleep("provision", 2000);
+    });
+    const order = defineWorkflow("order", async (flow) => {
+      await flow.step("charge", () => log.push("charge"), { undo: () => log.push("refund") });
+      const child = flow.child("seat", seat, undefined);
+      await flow.sleep("pause", 100);
+      await flow.step("mail", () => assert.ok(!isBroken), { attempts: 1 });
+      await child;
+    });
+    for (const workflow of [seat, order]) workflows.work(workflow, ignoreFailures);
+    await workflows.start(order, "1", undefined);
+    await clock.advance(200);
+    isBroken = false;
+    await workflows.retry(order, "1");
+    await clock.advance(10);
+    if (then !== "nothing") await workflows.cancel(order, "1");
+    await clock.advance(60_000);
+    const rest = then === "nothing" ? "release reserve completed" : "refund release cancelled";
+    const { state } = (await workflows.get(order, "1")) ?? {};
+    assert.equal([...log, state].join(" "), `charge reserve refund charge ${rest}`);
+  });
+}

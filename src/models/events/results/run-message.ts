@@ -17,6 +17,8 @@ export type RunAction =
   | { kind: "cancelChild"; link: StepLink; stop: RunStop }
   /** Keeps a failed child run or job from being redriven, because its parent is being undone. */
   | { kind: "disownChild"; link: StepLink; stop: RunStop }
+  /** Makes a child run that is being undone continue afterwards, because its parent is retried. */
+  | { kind: "resumeChild"; link: StepLink; force: boolean }
   | { kind: "childEnded"; link: StepLink; end: BatchChildOutcome; at: number }
   /** Notifies a parent that has moved that its former shard has only now started its child. */
   | { kind: "childStartedLate"; link: StepLink }

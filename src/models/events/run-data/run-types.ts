@@ -171,6 +171,8 @@ export interface RunRow {
   deadLetter?: { partition: number; offset: number } | undefined;
   /** The name of the step after which cancelling the children continues. */
   cancelChildrenAfter?: string | undefined;
+  /** Set if the parent was retried while this run was being undone. It continues after the undo. */
+  retryAfterUndo?: { readonly force: boolean } | undefined;
   forkOf?: string | undefined;
   /** The steps that a fork has yet to copy. */
   copying?: { epoch: number; from: number; to: number } | undefined;

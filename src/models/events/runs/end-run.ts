@@ -30,7 +30,7 @@ export function cancelRun(run: OpenRun, stop: RunStop, isEventGone = false): voi
   // library cancels the document itself, together with the event.
   const hasDocument = row.documentSignals !== undefined && !isEventGone;
   row.stop = stop;
-  row.deadline = row.copying = row.cancelChildrenAfter = undefined;
+  row.deadline = row.copying = row.cancelChildrenAfter = row.retryAfterUndo = undefined;
   purgeDeadLetter(run);
   if (row.hasChildren === true) cancelChildren(run);
   if (!hasDocument && (!mustUndo || stop.skipsUndo === true)) {
@@ -68,7 +68,7 @@ export function markFinished(run: OpenRun): void {
   row.state = row.undoError === undefined ? (row.stop?.state ?? "completed") : "failed";
   row.finishedAt = op.now;
   row.revision++;
-  row.awaited = row.deadline = row.copying = row.refusals = undefined;
+  row.awaited = row.deadline = row.copying = row.refusals = row.retryAfterUndo = undefined;
   row.isKeptForParent = row.parent?.historyId === undefined ? undefined : true;
   planExpiry(run, op.now);
   releaseKeySlot(run);
@@ -118,6 +118,21 @@ export function retryRun(run: OpenRun, force: boolean): boolean {
   return true;
 }
 
+/** Continues an undone run whose parent has been retried meanwhile. Returns false if it must end. */
+export function continueAfterUndo(run: OpenRun): boolean {
+  const { row, op } = run;
+  const { stop, retryAfterUndo } = row;
+  if (stop === undefined || retryAfterUndo === undefined || row.undoError !== undefined)
+    return false;
+  if (!isRunRetryable({ ...row, state: stop.state })) return false;
+  if (stop.needsForce === true && !retryAfterUndo.force) return false;
+  row.retryAfterUndo = undefined;
+  reopenRun(run, retryAfterUndo.force);
+  if (retryAfterUndo.force) row.mustReach = undefined;
+  scheduleRun(run, op.now);
+  return true;
+}
+
 /** Makes a failed run unfinished. If its cancellation failed, only the undo is repeated. */
 export function reopenRun(run: OpenRun, force = false): void {
   const { row } = run;
@@ -125,7 +140,7 @@ export function reopenRun(run: OpenRun, force = false): void {
   row.mustReach = row.stop?.lastStep;
   row.stop = row.cancelChildrenAfter = undefined;
   setDeadline(row, run.op.now);
-  reopenFailedChildren(run);
+  reopenFailedChildren(run, force);
   return resumeRun(run, force ? "forced" : "all");
 }
 

@@ -80,8 +80,13 @@ export function repeatChildCancellation(run: OpenRun, link: StepLink): void {
   run.op.send(child, { kind: "cancelChild", link, stop: { state, skipsUndo, isResumable } });
 }
 
-/** Makes a retry include the children that failed after their parent had. */
-export function reopenFailedChildren(run: OpenRun): void {
+/** Makes a retry include the children that failed after their parent had, or are being undone. */
+export function reopenFailedChildren(run: OpenRun, force: boolean): void {
+  for (const name of stepNamesIn(run, "openChild")) {
+    const { kind, child } = must(findStep(run.tx, run.keys, name));
+    if (kind === "child")
+      run.op.send(must(child), { kind: "resumeChild", link: linkTo(run, name), force });
+  }
   for (const name of stepNamesIn(run, "childEnd")) {
     const key = run.keys.named("childEnd", name);
     const { state } = must(run.read<ChildEnd>(key));

@@ -13,7 +13,7 @@ import {
   reportEnd,
   retryRun,
 } from "./end-run.ts";
-import type { RunOperation } from "./open-run.ts";
+import type { OpenRun, RunOperation } from "./open-run.ts";
 import {
   cancelChildren,
   eventOfRequest,
@@ -42,6 +42,8 @@ export function receiveRunMessage(op: RunOperation, { id, action }: RunMessage):
       return cancelChild(op, id, action);
     case "disownChild":
       return disownChild(op, id, action);
+    case "resumeChild":
+      return run && resumeChild(run, action);
     case "childEnded":
       return run && receiveChildEnd(run, action.link, { ...action.end, at: action.at });
     case "childStartedLate":
@@ -86,14 +88,26 @@ function retryChildRun(op: RunOperation, id: string, { link, force }: Action<"re
   const run = op.find(id);
   // An expired child is not started again, or its steps would take effect twice.
   if (run?.row.parent?.historyId !== link.historyId) {
-    return reply(op, link, { state: "dead", error: "The history of the child run has expired" });
+    return reply(op, link, {
+      state: "dead",
+      error: "The history of the child run has expired, or was deleted",
+    });
   }
   if (run.row.state === "failed" && run.row.stop?.needsForce === true && !force) {
     return reply(op, link, { state: "dead", error: needsForceError(run).message });
   }
   putLink(op, id, link);
+  resumeChild(run, { link, force });
   retryRun(run, force);
   if (!isRunUnfinished(run.row)) reportEnd(run);
+}
+
+function resumeChild(
+  { op, id, row }: OpenRun,
+  { link, force }: Omit<Action<"resumeChild">, "kind">,
+) {
+  const isUndoing = isRunUnfinished(row) && row.stop !== undefined;
+  if (isUndoing && isSameLink(linkOf(op, id), link)) row.retryAfterUndo = { force };
 }
 
 function startJob(op: RunOperation, action: Action<"startJob">): void {
@@ -123,8 +137,12 @@ function cancelChild(op: RunOperation, id: string, { link, stop }: Action<"cance
   const run = op.find(id);
   if (run === undefined) {
     deps.events.cancel(tx, topic, id);
-    op.afterwards(() => deps.reportEnd(tx, { topicId: topic.id, id }, { state: "cancelled" }));
-  } else if (acceptsCancel(run.row, stop.skipsUndo !== true)) cancelRun(run, stop);
+    return op.afterwards(() =>
+      deps.reportEnd(tx, { topicId: topic.id, id }, { state: "cancelled" }),
+    );
+  }
+  run.row.retryAfterUndo = undefined;
+  if (acceptsCancel(run.row, stop.skipsUndo !== true)) cancelRun(run, stop);
 }
 
 function disownChild(op: RunOperation, id: string, { link, stop }: Action<"disownChild">): void {

@@ -4,7 +4,7 @@
  */
 import { invalidArgumentError } from "../../../base/invalid-argument.ts";
 import { unknownDeliveryError } from "../deliveries/delivery-errors.ts";
-import { finishRun } from "./end-run.ts";
+import { continueAfterUndo, finishRun } from "./end-run.ts";
 import type { OpenRun, RunOperation } from "./open-run.ts";
 import { deleteOldOutput } from "./output-streams.ts";
 import { cancelChildren, startChild } from "./run-children.ts";
@@ -118,7 +118,7 @@ function conclude(run: OpenRun, request: SaveRunRequest, waits: StepRow[] | unde
   if (end !== undefined && leavesUndoToNewerCode(run)) scheduleRun(run, run.op.now);
   else if (end !== undefined) {
     if (row.stop !== undefined) row.undoError = end.undoError;
-    finishRun(run, row.stop === undefined ? end.result : undefined);
+    if (!continueAfterUndo(run)) finishRun(run, row.stop === undefined ? end.result : undefined);
   } else if (restart !== undefined && row.stop === undefined) {
     for (const step of new Set(request.unreceived)) returnSignal(run, step);
     restartRun(run, restart);
