@@ -117,3 +117,25 @@ for (const then of ["nothing", "a cancellation"]) {
     assert.equal([...log, state].join(" "), `charge reserve refund charge ${rest}`);
   });
 }
+
+test("a redriven run and its child do not expire while they wait for a worker", async (t) => {
+  const { workflows, events, clock } = await openLibrary(t);
+  const log: string[] = [];
+  let isBroken = true;
+  const ship = defineWorkflow("ship", async (flow) => {
+    await flow.step("pack", () => log.push("pack"));
+    await flow.step("send", () => assert.ok(!isBroken), { attempts: 1 });
+  });
+  const order = defineWorkflow("order", (flow) => flow.child("ship", ship, undefined));
+  workflows.work(ship, ignoreFailures);
+  const stopped = workflows.work(order, ignoreFailures);
+  await workflows.start(order, "1", undefined);
+  await clock.advance(6 * dayMs);
+  await stopped.close();
+  isBroken = false;
+  assert.equal(await events.redriveDeadLetters({ topic: "workflow.order" }), 1);
+  await clock.advance(20 * dayMs);
+  workflows.work(order);
+  await clock.advance(1000);
+  assert.deepEqual([log, (await workflows.get(order, "1"))?.state], [["pack"], "completed"]);
+});

@@ -13,7 +13,7 @@ import { setDeadline } from "./start-run.ts";
 import { isOlderThanCode, mayNeedUndo, requireNewestCode } from "./deployment.ts";
 import { releaseKeySlot } from "./key-slots.ts";
 
-const PARENT_CHECK_MS_MIN = 60_000;
+export const EXPIRY_CHECK_MS_MIN = 60_000;
 
 /** Returns why the run has failed or was cancelled, and which steps were not undone. */
 export function errorOfRun({ stop, undoError }: RunRow): string | undefined {
@@ -77,7 +77,7 @@ export function markFinished(run: OpenRun): void {
 
 export function planExpiry({ row, retentionMs }: OpenRun, from: number): void {
   // A child checks once per retention time of its parent, so it sees when the parent has ended.
-  const checkMs = Math.max(row.parent?.retentionMs ?? 0, PARENT_CHECK_MS_MIN);
+  const checkMs = Math.max(row.parent?.retentionMs ?? 0, EXPIRY_CHECK_MS_MIN);
   const delayMs = row.isKeptForParent === true ? checkMs : retentionMs;
   row.expiresAt = Math.min(from + delayMs, INDEFINITE_DUE_TIME);
 }
@@ -152,6 +152,13 @@ export function resumeRun(run: OpenRun, steps: "all" | "forced" | "undo"): void 
   row.epoch = ++row.revision;
   row.claims = 0;
   row.finishedAt = row.expiresAt = row.undoError = row.deadLetter = undefined;
+}
+
+/** Whether the dead letter of a failed run was redriven, and no worker has taken it yet. */
+export function isRedriven({ row, op, id }: OpenRun): boolean {
+  if (row.deadLetter === undefined) return false;
+  const event = op.deps.events.find(op.tx, op.topic, id);
+  return event !== undefined && event.end === undefined;
 }
 
 /** Deletes a finished run together with its dead letter, which nobody could redrive. */

@@ -8,6 +8,7 @@ import { encodeJsonRowValue } from "../topics/rows.ts";
 import {
   cancelRun,
   deleteRun,
+  isRedriven,
   planExpiry,
   purgeDeadLetter,
   reportEnd,
@@ -56,9 +57,9 @@ export function receiveRunMessage(op: RunOperation, { id, action }: RunMessage):
       return cancelRun(run, { state: "cancelled", error });
     }
     case "checkParent": {
-      const parent = run?.row.historyId === action.historyId ? run.row : undefined;
-      if (parent !== undefined && isRunUnfinished(parent)) return;
-      return op.send(action.child, { kind: "parentEnded", at: parent?.finishedAt ?? 0 });
+      const parent = run?.row.historyId === action.historyId ? run : undefined;
+      if (parent !== undefined && (isRunUnfinished(parent.row) || isRedriven(parent))) return;
+      return op.send(action.child, { kind: "parentEnded", at: parent?.row.finishedAt ?? 0 });
     }
     case "parentEnded":
       if (run?.row.finishedAt === undefined) return;

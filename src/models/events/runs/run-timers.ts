@@ -11,7 +11,7 @@ import type { ReadView } from "../../../store/base-tree.ts";
 import type { Alarm, AlarmTarget } from "../timing/alarm.ts";
 import type { TopicCatalog } from "../topics/catalog.ts";
 import type { Topic } from "../topics/topic.ts";
-import { deleteRun, planExpiry } from "./end-run.ts";
+import { deleteRun, EXPIRY_CHECK_MS_MIN, isRedriven, planExpiry } from "./end-run.ts";
 import { continueFork } from "./fork-run.ts";
 import { timerOfRun } from "./open-run.ts";
 import type { OpenRun, RunOperation } from "./open-run.ts";
@@ -129,7 +129,8 @@ function continueRun(run: OpenRun): void {
     const { historyId } = row.parent;
     planExpiry(run, op.now);
     op.send(row.parent, { kind: "checkParent", historyId, child: { topic, id } });
-  } else deleteRun(run);
+  } else if (isRedriven(run)) planExpiry(run, op.now + EXPIRY_CHECK_MS_MIN);
+  else deleteRun(run);
 }
 
 function firstTimers(view: ReadView, topic: Topic, limit: number): { at: number; id: string }[] {
