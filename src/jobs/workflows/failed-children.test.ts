@@ -139,3 +139,28 @@ test("a redriven run and its child do not expire while they wait for a worker", 
   await clock.advance(1000);
   assert.deepEqual([log, (await workflows.get(order, "1"))?.state], [["pack"], "completed"]);
 });
+
+test("cancel() reaches the children and jobs from before a restart", async (t) => {
+  const { workflows, jobs, clock } = await openLibrary(t);
+  const log: string[] = [];
+  const fee = defineJob("fee");
+  const dunning = defineWorkflow("dunning", async (flow) => {
+    await flow.sleep("grace", 10 * dayMs);
+    await flow.step("charge", () => log.push("charge"));
+  });
+  const plan = defineWorkflow<number, void>("plan", async (flow, month) => {
+    void flow.child("dunning", dunning, undefined);
+    // More than one operation cancels.
+    for (let n = 0; n < 60; n++) void flow.job(`fee-${n}`, fee, n, { in: 10 * dayMs });
+    await flow.sleep("month", dayMs);
+    return flow.restart(month + 1);
+  });
+  jobs.work(fee, {}, () => log.push("fee"));
+  workflows.work(dunning);
+  workflows.work(plan);
+  await workflows.start(plan, "1", 0);
+  await clock.advance(2.5 * dayMs);
+  await workflows.cancel(plan, "1");
+  await clock.advance(12 * dayMs);
+  assert.deepEqual(log, []);
+});

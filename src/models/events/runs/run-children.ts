@@ -1,6 +1,8 @@
 /** A parent's side of its child runs and jobs. run-messages.ts has the other side. */
 import { must } from "../../../base/assert.ts";
 import { readKeyText } from "../../../base/key.ts";
+import type { Key } from "../../../base/key.ts";
+import { rowsUnder } from "./run-keys.ts";
 import type { EventFields } from "../messages/event-encoder.ts";
 import { decodeJsonRowValue, prefixUpperBound } from "../topics/rows.ts";
 import { emptyValue } from "./open-run.ts";
@@ -9,9 +11,14 @@ import type { ChildEnd } from "./run-inbox.ts";
 import type { RunAddress, StartRunRequest, StepChange } from "../run-data/run-requests.ts";
 import { wakeRun } from "./run-scheduling.ts";
 import { findStep, reopenStep, stepNamesIn } from "./run-steps.ts";
-import type { StepLink, StepRow } from "../run-data/run-types.ts";
+import type { RunStop, StepLink, StepRow } from "../run-data/run-types.ts";
 
 const CANCELS_PER_OPERATION = 100;
+
+interface EarlierChild {
+  readonly child: RunAddress;
+  readonly link: StepLink;
+}
 
 export function eventOfRequest(request: StartRunRequest, now: number): EventFields {
   const { topic, id, input: payload, priority = 0 } = request;
@@ -43,7 +50,8 @@ export function startChild(run: OpenRun, change: StepChange, before: StepRow | u
 
 export function receiveChildEnd(run: OpenRun, link: StepLink, end: ChildEnd): void {
   const open = run.keys.named("openChild", link.step);
-  if (link.historyId !== run.row.historyId || run.tx.get(open) === undefined) return;
+  if (link.historyId !== run.row.historyId) return run.tx.delete(earlierChildKey(run, link));
+  if (run.tx.get(open) === undefined) return;
   run.tx.delete(open);
   run.write(run.keys.named("childEnd", link.step), end);
   if (end.state === "dead") run.tx.put(run.keys.named("deadChild", link.step), emptyValue);
@@ -69,7 +77,36 @@ export function cancelChildren(run: OpenRun): void {
     op.send(decodeJsonRowValue<RunAddress>(value), { kind: "cancelChild", link, stop });
     return link.step;
   });
-  row.cancelChildrenAfter = names[limit - 1];
+  const hasMore = (!isResumable && cancelEarlierChildren(run, stop)) || names.length === limit;
+  row.cancelChildrenAfter = hasMore ? (names.at(-1) ?? row.cancelChildrenAfter ?? "") : undefined;
+}
+
+/**
+ * Remembers the unfinished children before a restart deletes their steps, so that a cancellation
+ * still reaches them. Returns whether the run has such children.
+ */
+export function keepEarlierChildren(run: OpenRun): boolean {
+  for (const name of stepNamesIn(run, "openChild")) {
+    const link = linkTo(run, name);
+    const child = must(run.read<RunAddress>(run.keys.named("openChild", name)));
+    run.write(earlierChildKey(run, link), { child, link } satisfies EarlierChild);
+  }
+  return [...rowsUnder(run.tx, run.keys.part("earlierChild"), { limit: 1 })].length > 0;
+}
+
+/** Returns whether more may be left. */
+function cancelEarlierChildren({ tx, keys, op }: OpenRun, stop: RunStop): boolean {
+  const rows = [...rowsUnder(tx, keys.part("earlierChild"), { limit: CANCELS_PER_OPERATION })];
+  for (const [key, value] of rows) {
+    const { child, link } = decodeJsonRowValue<EarlierChild>(value);
+    op.send(child, { kind: "cancelChild", link, stop });
+    tx.delete(key);
+  }
+  return rows.length === CANCELS_PER_OPERATION;
+}
+
+function earlierChildKey({ keys }: OpenRun, { historyId, step }: StepLink): Key {
+  return keys.named("earlierChild", `${historyId} ${step}`);
 }
 
 /** Cancels a child again, because the first cancellation may have overtaken its start. */

@@ -36,6 +36,7 @@ const dataParts = {
   chunk: 12,
   jobOutput: 13,
   deadChild: 14,
+  earlierChild: 15,
 } as const;
 
 export type RunDataPart = keyof typeof dataParts;

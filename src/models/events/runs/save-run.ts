@@ -7,7 +7,7 @@ import { unknownDeliveryError } from "../deliveries/delivery-errors.ts";
 import { continueAfterUndo, finishRun } from "./end-run.ts";
 import type { OpenRun, RunOperation } from "./open-run.ts";
 import { deleteOldOutput } from "./output-streams.ts";
-import { cancelChildren, startChild } from "./run-children.ts";
+import { cancelChildren, keepEarlierChildren, startChild } from "./run-children.ts";
 import { runTakenError } from "./run-errors.ts";
 import {
   addSignal,
@@ -162,6 +162,7 @@ function suspend(run: OpenRun, waits: readonly StepRow[] | undefined, retryAt = 
 /** Begins a new history. The unread signals, the key and the deadline stay. */
 function restartRun(run: OpenRun, input: RunInput): void {
   const { row, tx, keys, op } = run;
+  const hasChildren = row.hasChildren === true && keepEarlierChildren(run);
   deleteRows(tx, keys.part("step"), keys.part("unreadSignal"));
   if (row.hasChildren === true) deleteRows(tx, keys.part("deadChild"));
   forgetOldSignalIds(run);
@@ -170,6 +171,7 @@ function restartRun(run: OpenRun, input: RunInput): void {
   row.historyId = row.epoch = ++row.revision;
   row.generation++;
   row.steps = row.sequence = row.claims = 0;
-  row.firstVersion = row.hasUndo = row.hasChildren = row.mustReach = undefined;
+  row.firstVersion = row.hasUndo = row.mustReach = undefined;
+  row.hasChildren = hasChildren || undefined;
   scheduleRun(run, op.now);
 }
