@@ -286,3 +286,16 @@ test("a new limit per key counts a run whose steps are being undone", async (t) 
   await clock.advance(60_000);
   assert.deepEqual(log, ["charge old", "refund", "charge new"]);
 });
+
+test("an older worker does not change the limits per key of a newer one", async (t) => {
+  const { workflows, events, clock } = await openLibrary(t);
+  for (const [version, concurrency] of [
+    [1, 1],
+    [0, 5],
+  ] as const) {
+    workflows.work(defineWorkflow("w", wait, { version, key, perKey: { concurrency } }));
+    await clock.advance(10);
+  }
+  const [group] = await events.listGroups("workflow.w");
+  assert.equal(group?.limits?.perKey?.concurrency, 1);
+});

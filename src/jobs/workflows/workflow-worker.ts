@@ -47,13 +47,17 @@ export function startWorkflowWorker(
     },
   };
   let isAnnounced = false;
-  const announce = async (): Promise<void> => {
-    isAnnounced = await announceSettings(worker);
+  const announce = async (): Promise<boolean | undefined> => {
+    const isNewest = await announceSettings(worker);
+    isAnnounced = isNewest !== undefined;
+    return isNewest;
   };
   return startWorkerWithSetup(store, {
     options: { ...options, topic: workflowTopic(workflow) },
     subscribesLate: workflow.key !== undefined,
-    prepare: () => Promise.all([setKeyLimits(worker), announce()]),
+    prepare: async () => {
+      if ((await announce()) !== false) await setKeyLimits(worker);
+    },
     onClosing: () => {
       isClosing = true;
       cache.clear();
@@ -68,14 +72,17 @@ export function startWorkflowWorker(
   });
 }
 
-/** Returns false if the server is too old for that. It may be upgraded while the worker runs. */
-async function announceSettings({ store, workflow }: WorkerContext): Promise<boolean> {
+/**
+ * Returns whether this worker has the highest version, or undefined if the server is too old to
+ * tell. It may be upgraded while the worker runs.
+ */
+async function announceSettings({ store, workflow }: WorkerContext): Promise<boolean | undefined> {
   const { version, runsPerKey } = settingsOf(workflow);
   const request = { topic: workflowTopic(workflow), version, runsPerKey };
   try {
     return await store.data().events.deployWorkflow(request);
   } catch (error) {
-    if (isCronosError(error, "INVALID_ARGUMENT")) return false;
+    if (isCronosError(error, "INVALID_ARGUMENT")) return undefined;
     throw error;
   }
 }

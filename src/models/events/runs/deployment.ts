@@ -38,11 +38,13 @@ export function hasDeployedSettings({ version = 0, runsPerKey }: DeployWorkflowR
   return version > 0 || runsPerKey !== undefined;
 }
 
+/** Returns false if a worker with a higher version has been deployed. */
 export function deployWorkflow(op: RunOperation, request: DeployWorkflowRequest): boolean {
   const before: Deployment = readDeployment(op) ?? { version: 0 };
   const { version = 0, runsPerKey } = request;
   const changesLimit = runsPerKey !== before.runsPerKey;
-  if (version < before.version || (version === before.version && !changesLimit)) return true;
+  if (version < before.version) return false;
+  if (version === before.version && !changesLimit) return true;
   // A worker must be able to start on a full disk, to finish the runs that fill it.
   op.tx.useReserve();
   op.hasAddedRows = true;
