@@ -211,3 +211,24 @@ test("an undone step wins its race again in a late retry", async (t) => {
   await clock.advance(10);
   assert.equal(await handle.result(), "reserved");
 });
+
+test("a run cannot be forked from a step while it is being undone", async (t) => {
+  const { workflows, clock } = await openLibrary(t);
+  const log: string[] = [];
+  const order = defineWorkflow("order", async (flow) => {
+    await flow.step("charge", () => log.push("charge"), { undo: () => log.push("refund") });
+    await flow.sleep("pause", 1000);
+  });
+  const worker = workflows.work(order);
+  await workflows.start(order, "1", undefined);
+  await clock.advance(10);
+  await worker.close();
+  await workflows.cancel(order, "1");
+  const fork = () => workflows.fork(order, "1", { id: "2", from: "pause" });
+  await assert.rejects(fork(), /Run 1 of workflow order is being undone/);
+  workflows.work(order);
+  await clock.advance(10);
+  await fork();
+  await clock.advance(10);
+  assert.deepEqual(log, ["charge", "refund", "charge"]);
+});

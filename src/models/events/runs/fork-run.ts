@@ -2,13 +2,14 @@
 import { must } from "../../../base/assert.ts";
 import { cancelRun } from "./end-run.ts";
 import type { OpenRun, RunOperation } from "./open-run.ts";
-import { unknownRunError, unknownStepError } from "./run-errors.ts";
+import { forkDuringUndoError, unknownRunError, unknownStepError } from "./run-errors.ts";
 import { readTextRow } from "./run-keys.ts";
 import type { ForkRunRequest } from "../run-data/run-requests.ts";
 import { scheduleRun } from "./run-scheduling.ts";
 import { findStep, putStep, readSteps } from "./run-steps.ts";
 import { createRun, firstDueTime, isRunIdTaken, publishFirstEvent } from "./start-run.ts";
 import { addSignal } from "./run-inbox.ts";
+import { isRunUnfinished } from "../run-data/run-types.ts";
 
 export function forkRun(op: RunOperation, request: ForkRunRequest): boolean {
   const { topic, newId: id, from } = request;
@@ -17,6 +18,9 @@ export function forkRun(op: RunOperation, request: ForkRunRequest): boolean {
   const first = from === undefined ? { index: 0 } : findStep(op.tx, source.keys, from);
   if (first === undefined) throw unknownStepError(request, must(from));
   if (isRunIdTaken(op, id)) return false;
+  // The copy would keep a charge that is being refunded.
+  if (first.index > 0 && source.row.stop !== undefined && isRunUnfinished(source.row))
+    throw forkDuringUndoError(request);
   const input = must(readTextRow(op.tx, source.keys.part("input")));
   const run = createRun(op, { ...source.row, topic, id, input });
   run.row.version = Math.max(run.row.version, request.version ?? 0);

@@ -30,3 +30,8 @@ export function needsForceError(run: RunAddress): CronosError {
   const text = `${formatRunLabel(run)} is not retried: ${cause}. ${advice}`;
   return new CronosError("INVALID_ARGUMENT", text);
 }
+
+export function forkDuringUndoError(run: RunAddress): CronosError {
+  const text = `${formatRunLabel(run)} is being undone: fork it from a step after it has ended`;
+  return new CronosError("INVALID_ARGUMENT", text);
+}
