@@ -54,6 +54,8 @@ const alreadyDurable: Promise<void> = Promise.resolve();
 
 const mustWrite = { mayRead: false };
 
+export type WriteOutcomeListener = (isApplied: boolean) => void;
+
 export class Shard {
   /** Decides which of several conflicting transactions goes first. */
   readonly retryPriorities: RetryPriorityRegistry;
@@ -62,9 +64,10 @@ export class Shard {
   readonly watched = new RowWatchRegistry();
   /**
    * A final check of each operation before its writes are applied. It may throw to undo the
-   * operation.
+   * operation. If the writes are applied only later or never, the caller reports that to the
+   * returned function.
    */
-  guard: ((operation: OperationTransaction) => void) | undefined;
+  guard: ((operation: OperationTransaction) => WriteOutcomeListener | void) | undefined;
   crossShard: CrossShardHooks | undefined;
   readonly #leadership: Leadership | undefined;
   readonly #clock: Clock;

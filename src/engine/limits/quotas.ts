@@ -17,7 +17,7 @@ import { namespacePathFromId } from "../../models/namespaces/databases.ts";
 import { namespacePathsById } from "../../models/namespaces/namespaces.ts";
 import type { Clock, Timer } from "../../ports/clock.ts";
 import type { OperationTransaction } from "../../shard/operation.ts";
-import type { Shard } from "../../shard/shard.ts";
+import type { Shard, WriteOutcomeListener } from "../../shard/shard.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { NamespacesService } from "../keys/namespaces-service.ts";
 import type { WarningThrottle } from "../common/warning-throttle.ts";
@@ -201,12 +201,13 @@ export class QuotaEnforcer {
     if (this.#owners !== undefined) this.#owners = this.#newOwners();
   }
 
-  #checkRows(operation: OperationTransaction): void {
+  #checkRows(operation: OperationTransaction): WriteOutcomeListener | undefined {
     this.#followNamespaces();
-    if (this.#owners === undefined) return;
+    if (this.#owners === undefined) return undefined;
     const changes = computeStorageUsageDeltas(operation, this.#deps.shard.tip, this.#owners);
     for (const [use, { adds, bytes }] of changes) if (adds) this.#checkStorage(use, bytes);
-    for (const [{ rows }, change] of changes) rows?.add(change);
+    const listeners = Array.from(changes, ([{ rows }, change]) => rows?.add(change));
+    return (isApplied) => listeners.forEach((listener) => listener?.(isApplied));
   }
 
   #checkEvents(usage: PublishQuotaUsage): void {

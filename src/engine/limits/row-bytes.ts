@@ -24,7 +24,7 @@ import { Keyspace } from "../../models/keys/rows.ts";
 import { namespaceAndDatabaseIdRanges } from "../../models/namespaces/databases.ts";
 import { subtreeNamespaceIds } from "../../models/namespaces/namespaces.ts";
 import { ZMapKeyspace } from "../../models/zmap/rows.ts";
-import type { Shard } from "../../shard/shard.ts";
+import type { Shard, WriteOutcomeListener } from "../../shard/shard.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { StorageUsageDelta } from "./row-changes.ts";
 import { bucketAndIndexIds } from "./row-owners.ts";
@@ -60,6 +60,7 @@ export class RowStorageMeter {
   #isStale = true;
   #runTopics: ReadonlySet<number> = new Set();
   #reading: Reading | undefined;
+  #steps = 0;
 
   constructor(shard: Pick<Shard, "tip">, path: string) {
     this.#shard = shard;
@@ -95,16 +96,31 @@ export class RowStorageMeter {
     }
   }
 
-  /** Accounts for an operation that is about to be applied. */
-  add({ rows, bytes, isIncomplete }: StorageUsageDelta): void {
-    this.bytes = Math.max(0, this.bytes + bytes);
-    this.#isStale ||= isIncomplete;
+  /**
+   * Accounts for an operation that is about to be applied. A prepared transaction, which counts
+   * from now on, reports its outcome to the returned function.
+   */
+  add(change: StorageUsageDelta): WriteOutcomeListener {
+    const steps = this.#steps;
+    this.#count(change, 1);
+    return (isApplied) => {
+      // A scan since then has not seen the rows.
+      if (this.#steps !== steps) this.measureAgain();
+      else if (!isApplied) this.#count(change, -1);
+    };
+  }
+
+  #count({ rows, bytes, isIncomplete }: StorageUsageDelta, sign: 1 | -1): void {
+    // A negative sum shows that the estimate was too low.
+    this.#isStale ||= isIncomplete || this.bytes + sign * bytes < 0;
+    this.bytes = Math.max(0, this.bytes + sign * bytes);
     const reading = this.#reading;
     if (reading === undefined) return;
-    for (const [key, grown] of rows) if (key < reading.next) reading.bytes += grown;
+    for (const [key, grown] of rows) if (key < reading.next) reading.bytes += sign * grown;
   }
 
   step(): void {
+    this.#steps++;
     const { tip } = this.#shard;
     if (this.#reading === undefined) {
       const parts = meteredRangesOf(tip, this.#path, this.#runTopics);

@@ -35,3 +35,24 @@ test("connections and storage are counted over all shards", async (t) => {
   await all.time.advance(300);
   assert.equal(await all.connect(2).call("GET none"), undefined);
 });
+
+test("an aborted transaction on several shards does not change the used storage", async (t) => {
+  const all = await SimulatedShards.start(t, { count: 3 });
+  const { limits } = all.engine(0);
+  const [a, b, c] = all.keys();
+  await limits.set({ kind: "namespaces", name: "global" }, { storageBytes: 10_000 });
+  const [client, other] = [all.connect(1), all.connect(2)];
+  const used = async () => {
+    await all.time.advance(1000);
+    return limits.list()[0]?.used;
+  };
+  await client.call(["MSET", a, "0", c, "x".repeat(4_000)]);
+  const before = await used();
+  await client.pipeline("BEGIN", `GET ${a}`, `SET ${a} 5`, ["SET", b, "x".repeat(4_000)]);
+  await other.call(["SET", a, "1"]);
+  assert.match(String(await client.call("COMMIT")), /^-NOT_COMMITTED /);
+  assert.equal(await used(), before);
+  const refused = ["MULTI", `DEL ${c}`, ["SET", a, "x".repeat(20_000)], "EXEC"];
+  assert.match(String((await client.pipeline(...refused)).at(-1)), /OOM/);
+  assert.equal(await used(), before);
+});

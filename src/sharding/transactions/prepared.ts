@@ -26,6 +26,7 @@ import {
 } from "./prepared-writes.ts";
 import { DocumentReadWriteSet } from "./document-read-write-set.ts";
 import { preparedTransactionPrefix, rowsWithPrefix } from "../../engine/layout/rows.ts";
+import type { WriteOutcomeListener } from "../../shard/shard.ts";
 
 const OUTCOME_TIMEOUT_MS = 5_000;
 
@@ -63,6 +64,8 @@ interface Entry extends PreparedTransaction {
    * it differs at the end, quota usage is measured again.
    */
   readonly version: number;
+  /** Corrects the quota usage, which includes the writes since they were prepared. */
+  onOutcome?: WriteOutcomeListener | undefined;
   isAsking: boolean;
   /**
    * Whether the transaction has committed or aborted, or undefined until this shard learns the
@@ -126,13 +129,19 @@ export class PreparedTransactionStore {
     trial.operation.peek(promised.footprint.writing);
     promised.footprint.reads.removeKeysOf(promised.footprint.writes);
     this.#own.held.require(promised.footprint);
-    shard.guard?.(trial.operation);
     const row = encodePreparedWrites(promised, trial, shard.tip);
-    shard.run((tx) => {
-      if (shard.cause !== undefined && trial.operation.freesSpace) tx.useReserve();
-      tx.put(preparedTransactionPrefix + promised.id, row);
-    });
+    const onOutcome = shard.guard?.(trial.operation) ?? undefined;
+    try {
+      shard.run((tx) => {
+        if (shard.cause !== undefined && trial.operation.freesSpace) tx.useReserve();
+        tx.put(preparedTransactionPrefix + promised.id, row);
+      });
+    } catch (error) {
+      onOutcome?.(false);
+      throw error;
+    }
     const entry = this.#remember(promised, hooksOf(trial.operation));
+    entry.onOutcome = onOutcome;
     return shard.tipDurable().catch((error: unknown) => {
       this.#forget(entry);
       throw error;
@@ -206,6 +215,8 @@ export class PreparedTransactionStore {
     withoutQuotas(shard, () => {
       locks.asHolder(entry.lock, () => held.unchecked(() => shard.run(finish)));
     });
+    entry.onOutcome?.(isCommitted);
+    entry.onOutcome = undefined;
     // Measure quota usage again if it was measured while this transaction was prepared, because
     // that missed its rows.
     if (namespaces.version !== entry.version) namespaces.touch();
