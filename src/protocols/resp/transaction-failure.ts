@@ -10,7 +10,11 @@ import { CronosError, isCronosError, toCronosError } from "../../base/errors.ts"
 import { KeyCommandLimitError } from "../../models/keys/key-error.ts";
 import { mongoCodeOf, mongoErrorCodes } from "../../mql/mql-error.ts";
 import type { InteractiveTransaction } from "../../shard/interactive.ts";
-import { convertUnknownOutcomeToAbort } from "../../sharding/links/local-shard.ts";
+import {
+  abortReasonBucketMoved,
+  convertUnknownOutcomeToAbort,
+  transactionAbortedError,
+} from "../../sharding/links/local-shard.ts";
 import { errorReplyText, isReplyError, ReplyError, TransactionAbortError } from "./reply-error.ts";
 import { runWriteCommands } from "./workflows/workflow-command-names.ts";
 
@@ -81,8 +85,11 @@ export function toSerializableError(error: unknown): CronosError {
  * Converts another shard's error reply to an error. The prefix ERR does not show whether it aborts
  * the transaction. If it does, that shard has already aborted its part, so the commit will fail.
  */
-export function parseErrorReply(reply: Buffer): ReplyError {
+export function parseErrorReply(reply: Buffer): ReplyError | CronosError {
   const text = reply.toString("utf8", 1, reply.length - 2);
+  // Keep this reason, for which a script or an EXEC begins again.
+  const moved = text.startsWith("NOT_COMMITTED") && transactionAbortedError(abortReasonBucketMoved);
+  if (moved && text.endsWith(moved.message)) return moved;
   const [code] = text.split(" ", 1);
   return failureCodes.has(code) ? new TransactionAbortError(text) : new ReplyError(text);
 }

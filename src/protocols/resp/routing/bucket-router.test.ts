@@ -53,3 +53,24 @@ test("a cursor is continued, listed and closed on its shard", async (t) => {
   assert.deepEqual([id, next === id], ["1", false]);
   assert.equal((await ask(`BUCKET.ADVANCE DELETE ${next}`, "BUCKET.COUNT b"))[1], "1");
 });
+
+test("a script gets no conflict while its bucket moves", async (t) => {
+  const db = await BucketShards.start(t, { delayMsMax: 3 });
+  await db.run({ create: "b" });
+  const source =
+    "redis.call('bucket.insert', 'b', 'DOCS', '{}') return redis.call('incr', KEYS[1])";
+  const counts = [0, 0, 0];
+  for (const to of [2, 1, 0, 2, 0, 1]) {
+    const state = { isMoving: true };
+    void db.beginMove("b", to).then(() => (state.isMoving = false));
+    const repeat = async (shard: number): Promise<void> => {
+      const client = db.all.connect(shard);
+      while (state.isMoving) {
+        const reply = await client.call(["EVAL", source, "1", db.all.keyOn(shard)]);
+        assert.equal(reply, `${(counts[shard] = Number(counts[shard]) + 1)}`);
+      }
+    };
+    await db.all.until(Promise.all([1, 2].map(repeat)));
+  }
+  assert.equal((await db.find("b")).length, Number(counts[1]) + Number(counts[2]));
+});
