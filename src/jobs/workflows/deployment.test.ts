@@ -299,3 +299,24 @@ test("an older worker does not change the limits per key of a newer one", async 
   const [group] = await events.listGroups("workflow.w");
   assert.equal(group?.limits?.perKey?.concurrency, 1);
 });
+
+test("a limit per key counts a run whose failed undo is repeated", async (t) => {
+  const { workflows, clock } = await openLibrary(t);
+  const log: string[] = [];
+  let failuresLeft = 3;
+  const undo = () => (failuresLeft-- > 0 ? assert.fail("Try again") : log.push("refund"));
+  const run = async (flow: Flow) => {
+    await flow.step("charge", () => log.push(`charge ${flow.id}`), { undo, attempts: 2 });
+    await wait(flow);
+  };
+  const limited = defineWorkflow("w", run, { key, perKey: { runs: 1 } });
+  workflows.work(limited, { ...ignoreFailures, concurrency: 5 });
+  await workflows.start(limited, "old", undefined);
+  for (const _ of ["fails", "is repeated"]) {
+    await clock.advance(10_000);
+    await workflows.cancel("w", "old");
+  }
+  await workflows.start(limited, "new", undefined);
+  await clock.advance(10_000);
+  assert.deepEqual(log, ["charge old", "refund", "charge new"]);
+});

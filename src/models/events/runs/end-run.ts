@@ -11,7 +11,7 @@ import { isRunRetryable, isRunUnfinished } from "../run-data/run-types.ts";
 import type { RunRow, RunStop } from "../run-data/run-types.ts";
 import { setDeadline } from "./start-run.ts";
 import { isOlderThanCode, mayNeedUndo, requireNewestCode } from "./deployment.ts";
-import { releaseKeySlot } from "./key-slots.ts";
+import { releaseKeySlot, takeKeySlot } from "./key-slots.ts";
 
 export const EXPIRY_CHECK_MS_MIN = 60_000;
 
@@ -152,6 +152,10 @@ export function resumeRun(run: OpenRun, steps: "all" | "forced" | "undo"): void 
   row.epoch = ++row.revision;
   row.claims = 0;
   row.finishedAt = row.expiresAt = row.undoError = row.deadLetter = undefined;
+  if (steps !== "undo") return;
+  // An undo never waits for a slot, but it keeps new runs of its key out.
+  row.beganBeforeLimit = true;
+  takeKeySlot(run);
 }
 
 /** Whether the dead letter of a failed run was redriven, and no worker has taken it yet. */
