@@ -155,7 +155,7 @@ test("cancel() reaches the children and jobs from before a restart", async (t) =
     await flow.sleep("month", dayMs);
     return flow.restart(month + 1);
   });
-  jobs.work(fee, {}, () => log.push("fee"));
+  jobs.work(fee, {}, () => void log.push("fee"));
   workflows.work(dunning);
   workflows.work(plan);
   await workflows.start(plan, "1", 0);

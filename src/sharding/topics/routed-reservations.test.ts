@@ -49,7 +49,7 @@ for (const fault of ["kill", "move"]) {
         () => false,
       );
       await world.pass(ms);
-      const wasDone = isDone;
+      const wasDone: boolean = isDone;
       await (fault === "kill" ? world.all.restart(2) : world.move("t", 1));
       const isAcknowledged = await world.done(started);
       isDone = wasDone;
