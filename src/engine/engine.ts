@@ -391,7 +391,8 @@ export class Engine implements EmbeddedDatabase, StatsSource {
 
   async stats(): Promise<EngineStats> {
     const own = await collectShardStatistics(this.#shard, this.#deps);
-    const events = (await this.shards?.topics.counts()) ?? this.#services.events.counts();
+    const events =
+      (await this.shards?.topics.counts()) ?? (await this.#services.events.countsInSlices());
     const models = { ...events, ...(await this.documents.countsOfAllShards()) };
     return { ...models, ...own, ...this.seriesWork.statistics() };
   }

@@ -19,6 +19,8 @@ export function createMessageCodec(find: () => Type): MessageCodec {
   const type = (): Type => (found ??= find());
   return {
     serialize(message) {
+      // A long response is encoded already: see services/long-list.ts.
+      if (Buffer.isBuffer(message)) return message;
       const bytes = type().encode(type().fromObject(message)).finish();
       return Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes);
     },

@@ -16,7 +16,7 @@ export type EventCounts = Pick<
   | "deadLetters"
 >;
 
-type Waiting = Pick<SchedulerStatus, "pending" | "ready">;
+export type Waiting = Pick<SchedulerStatus, "pending" | "ready">;
 
 /** Computes the statistics of the given topics. This scans all schedules and open deliveries. */
 export function eventCountsOf(

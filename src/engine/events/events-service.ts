@@ -300,7 +300,7 @@ export class EventsService extends RunsService implements NamespaceEventsApi {
   }
 
   async listTopics(): Promise<readonly TopicInfo[]> {
-    return this.#visible(this.#parts.topics.list(this.#namespaceId()));
+    return this.#visible(await this.#parts.topics.list(this.#namespaceId()));
   }
 
   async deleteTopic(topic: string): Promise<boolean> {
@@ -312,11 +312,11 @@ export class EventsService extends RunsService implements NamespaceEventsApi {
   }
 
   async getGroup(group: string): Promise<readonly GroupInfo[]> {
-    return this.#visible(this.#parts.groups.get(group, this.#namespaceId()));
+    return this.#visible(await this.#parts.groups.get(group, this.#namespaceId()));
   }
 
   async listGroups(topic?: string): Promise<readonly GroupInfo[]> {
-    const groups = this.#parts.groups.list(this.#optionalTopic(topic), this.#namespaceId());
+    const groups = await this.#parts.groups.list(this.#optionalTopic(topic), this.#namespaceId());
     return this.#visible(groups);
   }
 
@@ -348,7 +348,7 @@ export class EventsService extends RunsService implements NamespaceEventsApi {
 
   async listPartitions(topic?: string): Promise<readonly PartitionInfo[]> {
     const { topics } = this.#parts;
-    return this.#visible(topics.partitions(this.#optionalTopic(topic), this.#namespaceId()));
+    return this.#visible(await topics.partitions(this.#optionalTopic(topic), this.#namespaceId()));
   }
 
   async schedulerStatus(partition?: number): Promise<SchedulerStatus> {
@@ -405,17 +405,20 @@ export class EventsService extends RunsService implements NamespaceEventsApi {
     return { topic: topic.name, namespace };
   }
 
-  countsOfTopics(): EventCounts | Promise<EventCounts> {
+  async countsOfTopics(): Promise<EventCounts> {
     const topics = this.#visibleTopics();
     return eventCountsOf(
       this.#model,
       topics,
-      this.#parts.topics.schedulerStatus(undefined, topics),
+      await this.#parts.topics.schedulerStatus(undefined, topics),
     );
   }
 
-  counts(): EventCounts {
-    const { pending, ready } = this.#parts.topics.schedulerStatus(undefined);
+  async countsInSlices(): Promise<EventCounts> {
+    return this.counts(await this.#parts.topics.schedulerStatus(undefined));
+  }
+
+  counts({ pending, ready } = this.#parts.topics.waitingNow()): EventCounts {
     let subscriptions = 0;
     let deadLetters = 0;
     for (const group of this.#model.allGroups()) {

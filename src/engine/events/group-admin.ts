@@ -113,16 +113,19 @@ export class GroupAdmin {
   }
 
   /** Returns the group's state in every topic in which it has a position. */
-  get(name: string, namespaceId: number): readonly GroupInfo[] {
-    const all = this.#all(this.#model.catalog.topicsIn(namespaceId));
-    const found = all.filter((group) => group.name === name);
-    return found.map(groupInfo);
+  get(name: string, namespaceId: number): Promise<readonly GroupInfo[]> {
+    const { catalog, groups, reads } = this.#model;
+    const found = Array.from(catalog.topicsIn(namespaceId), (topic) => groups.of(topic).get(name));
+    return reads.map(
+      found.filter((group): group is Group => group?.ephemeral === false),
+      groupInfo,
+    );
   }
 
-  list(topic: TopicRef | undefined, namespaceId: number): readonly GroupInfo[] {
-    const { catalog } = this.#model;
+  list(topic: TopicRef | undefined, namespaceId: number): Promise<readonly GroupInfo[]> {
+    const { catalog, reads } = this.#model;
     const topics = topic === undefined ? catalog.topicsIn(namespaceId) : [catalog.get(topic)];
-    return this.#all(topics).map(groupInfo);
+    return reads.map(this.#all(topics), groupInfo);
   }
 
   async remove(name: string, topicName: TopicRef): Promise<boolean> {

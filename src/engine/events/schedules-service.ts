@@ -5,13 +5,14 @@
 import { isDeepStrictEqual } from "node:util";
 import { previewCronInstants } from "../../models/events/schedules/cron.ts";
 import type { EventsModel } from "../../models/events/events-model.ts";
-import { listSchedules, readSchedule } from "../../models/events/schedules/schedules.ts";
+import { readSchedule, readSchedules } from "../../models/events/schedules/schedules.ts";
 import { rejectTimeInSeconds } from "../../models/events/messages/time-in-seconds.ts";
 import type { TopicRef } from "../../models/events/messages/topic-ref.ts";
 import { scheduleKey } from "../../models/events/topics/rows.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { EventsApi, RunReceipt, Schedule, ScheduleInput } from "./events-api.ts";
+import type { ReadView } from "../../store/base-tree.ts";
 
 const PREVIEW_COUNT_DEFAULT = 10;
 
@@ -56,13 +57,17 @@ export class SchedulesService {
 
   /** Lists the schedules of a topic, or of all topics in the namespace. */
   async list(topic: TopicRef | undefined, namespaceId: number): Promise<readonly Schedule[]> {
-    const { catalog } = this.#model;
+    const { catalog, reads } = this.#model;
     const found = topic === undefined ? [...catalog.topicsIn(namespaceId)] : [catalog.find(topic)];
     const ids = found.flatMap((each) => (each?.isWhole !== true ? [] : [each.id]));
     // Opening the database may have advanced the schedules to the current time. Wait until those
     // writes are durable or rolled back.
     await this.#shard.tipDurable().catch(() => undefined);
-    return ids.toSorted((a, b) => a - b).flatMap((id) => listSchedules(this.#shard.current, id));
+    const sorted = ids.toSorted((a, b) => a - b);
+    const all = await reads.run((view) =>
+      reads.map(schedulesOfTopics(view, sorted), (each) => each),
+    );
+    return all.filter((each) => each !== undefined);
   }
 
   pause(topic: TopicRef, name: string, paused: boolean): Promise<Schedule> {
@@ -102,5 +107,16 @@ export class SchedulesService {
     const now = this.#clock.now();
     rejectTimeInSeconds("Schedule startAt", startAt, now);
     rejectTimeInSeconds("Schedule endAt", endAt, now);
+  }
+}
+
+/** Yields undefined after each topic, so that many topics without schedules can pause too. */
+function* schedulesOfTopics(
+  view: ReadView,
+  ids: readonly number[],
+): Iterable<Schedule | undefined> {
+  for (const id of ids) {
+    yield* readSchedules(view, id);
+    yield undefined;
   }
 }

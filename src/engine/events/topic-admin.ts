@@ -14,6 +14,7 @@ import type { Shard } from "../../shard/shard.ts";
 import type { PartitionInfo, SchedulerStatus, TopicInfo, TopicSettings } from "./events-api.ts";
 import type { DeliveryLagStats } from "./delivery-lag-stats.ts";
 import { WORKFLOW_TOPIC_PREFIX } from "../../models/events/run-data/run-types.ts";
+import type { Waiting } from "./event-counts.ts";
 
 /** The maximum number of topic names searched for a typo suggestion. */
 const COMPARED_MAX = 1000;
@@ -57,18 +58,18 @@ export class TopicAdmin {
     return topicInfo(topic);
   }
 
-  list(namespaceId: number): readonly TopicInfo[] {
-    return this.#knownIn(namespaceId).map(topicInfo);
+  list(namespaceId: number): Promise<readonly TopicInfo[]> {
+    return this.#model.reads.map(this.#knownIn(namespaceId), topicInfo);
   }
 
   remove(topic: TopicRef): Promise<boolean> {
     return this.#shard.execute((tx) => this.#model.catalog.remove(tx, topic));
   }
 
-  partitions(topic: TopicRef | undefined, namespaceId: number): readonly PartitionInfo[] {
-    const { catalog } = this.#model;
+  async partitions(topic: TopicRef | undefined, namespaceId: number): Promise<PartitionInfo[]> {
+    const { catalog, reads } = this.#model;
     const topics = topic === undefined ? this.#knownIn(namespaceId) : [catalog.get(topic)];
-    return topics.flatMap(({ partitions }) => partitions.map((each) => this.#partitionInfo(each)));
+    return reads.map(partitionsOf(topics), (each) => this.#partitionInfo(each));
   }
 
   /** The number of topics in all namespaces, excluding placeholders created only by subscribing. */
@@ -119,25 +120,27 @@ export class TopicAdmin {
   }
 
   /** Sums the status over `topics` (default: all), optionally for one partition number only. */
-  schedulerStatus(
+  async schedulerStatus(
     number: number | undefined,
     topics: Iterable<Topic> = this.#model.catalog.topics(),
-  ): SchedulerStatus {
-    let pending = 0;
-    let ready = 0;
-    for (const topic of topics) {
-      for (const partition of topic.partitions) {
-        if (number !== undefined && partition.number !== number) continue;
-        pending += partition.pending;
-        ready += this.#readyIn(partition);
-      }
-    }
-    return {
-      pending,
-      ready,
-      delayMsAverage: this.#fireLag.averageMs,
-      delayMsMax: this.#fireLag.maxMs,
-    };
+  ): Promise<SchedulerStatus> {
+    const sum = { pending: 0, ready: 0 };
+    await this.#model.reads.map(partitionsOf([...topics]), (partition) => {
+      if (number === undefined || partition.number === number) this.#addWaiting(sum, partition);
+    });
+    return { ...sum, delayMsAverage: this.#fireLag.averageMs, delayMsMax: this.#fireLag.maxMs };
+  }
+
+  /** Counts the waiting events of all topics at one moment. */
+  waitingNow(): Waiting {
+    const sum = { pending: 0, ready: 0 };
+    for (const each of partitionsOf(this.#model.catalog.topics())) this.#addWaiting(sum, each);
+    return sum;
+  }
+
+  #addWaiting(sum: { pending: number; ready: number }, partition: Partition): void {
+    sum.pending += partition.pending;
+    sum.ready += this.#readyIn(partition);
   }
 
   /** Counts the fired events that the slowest group has not received yet. */
@@ -167,6 +170,10 @@ export class TopicAdmin {
       bytes: partition.bytes,
     };
   }
+}
+
+function* partitionsOf(topics: Iterable<Topic>): Iterable<Partition> {
+  for (const { partitions } of topics) yield* partitions;
 }
 
 function topicInfo(topic: Topic): TopicInfo {

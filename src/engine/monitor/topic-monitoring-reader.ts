@@ -113,14 +113,14 @@ export class LocalTopicMonitoringReader implements TopicMonitoringReader {
   }
 
   topics(ids: TopicIds) {
-    return mapInTimeSlices(this.#deps, ids, (id) => {
+    return this.#deps.model.reads.map(ids, (id) => {
       const [topic] = this.#find([id]);
       return topic && topicStatus(this.#deps, topic);
     });
   }
 
   groups(groupRefs: readonly GroupRef[]) {
-    return mapInTimeSlices(this.#deps, groupRefs, ({ topicId, group: name }) => {
+    return this.#deps.model.reads.map(groupRefs, ({ topicId, group: name }) => {
       const [topic] = this.#find([topicId]);
       const group = topic && this.#deps.model.groups.of(topic).get(name);
       return group && groupStatus(this.#deps, group);
@@ -188,7 +188,7 @@ export class LocalTopicMonitoringReader implements TopicMonitoringReader {
   }
 
   withLastRuns(schedules: readonly TopicSchedule[]) {
-    return mapInTimeSlices(this.#deps, schedules, ([topicId, schedule]) => {
+    return this.#deps.model.reads.map(schedules, ([topicId, schedule]) => {
       return withLastRun(this.#deps.shard.tip, schedule, scheduleKey(topicId, schedule.name));
     });
   }
@@ -223,19 +223,4 @@ export class LocalTopicMonitoringReader implements TopicMonitoringReader {
   #find(ids: TopicIds): Topic[] {
     return ids.flatMap((id) => this.#deps.model.catalog.byId(id) ?? []);
   }
-}
-
-/** Maps `read` over the items, yielding to the event loop between time slices. */
-export async function mapInTimeSlices<Item, Result>(
-  deps: Pick<BulkTaskStepDependencies, "shard" | "clock" | "model">,
-  items: readonly Item[],
-  read: (item: Item) => Result,
-): Promise<Result[]> {
-  const budget = new TimeBudget(deps, Infinity);
-  const results: Result[] = [];
-  for (const item of items) {
-    results.push(read(item));
-    await budget.mayContinue();
-  }
-  return results;
 }

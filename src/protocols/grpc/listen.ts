@@ -118,7 +118,7 @@ export async function listenGrpc(options: GrpcListenOptions): Promise<GrpcListen
     token: engine.shards?.locator?.token,
   });
   const relayed = options.front && new MetaShardCallRelay(options.front, live);
-  addServices(server, engine, { live, relayed });
+  addServices(server, engine, { live, relayed, clock });
   const services = serviceNames.map(fullServiceName);
   // "" stands for the whole server.
   const health = new HealthService(["", ...services]);
@@ -172,11 +172,13 @@ function interceptors(options: GrpcListenOptions): ServerInterceptor[] {
 function addServices(
   server: Server,
   engine: GrpcEngine,
-  {
-    live,
-    relayed,
-  }: { readonly live: LongLivedCallRegistry; readonly relayed: MetaShardCallRelay | undefined },
+  options: {
+    readonly live: LongLivedCallRegistry;
+    readonly relayed: MetaShardCallRelay | undefined;
+    readonly clock: Clock;
+  },
 ): void {
+  const { live, relayed, clock } = options;
   const serve = (all: ServiceDefinition, handlers: UntypedServiceImplementation): void => {
     const own = relayed?.addTo(server, all) ?? all;
     if (Object.keys(own).length === 0) return;
@@ -191,10 +193,10 @@ function addServices(
     serve(definition, dispatchByNamespace(engine, make));
   };
   add("EventService", (each) => eventServiceHandlers(each, live));
-  add("ConsumerGroupService", ({ events }) => consumerGroupServiceHandlers(events));
-  add("PartitionService", partitionServiceHandlers);
-  add("TopicService", ({ events }) => topicServiceHandlers(events));
-  add("ScheduleService", ({ events }) => scheduleServiceHandlers(events));
+  add("ConsumerGroupService", ({ events }) => consumerGroupServiceHandlers(events, clock));
+  add("PartitionService", (each) => partitionServiceHandlers(each, clock));
+  add("TopicService", ({ events }) => topicServiceHandlers(events, clock));
+  add("ScheduleService", ({ events }) => scheduleServiceHandlers(events, clock));
   const { data, seriesAccess, limits } = engine;
   if (data === undefined) return;
   const parts = {

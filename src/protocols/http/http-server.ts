@@ -70,6 +70,7 @@ import {
   backendForRequest,
 } from "./request-scope.ts";
 import { sendResponse } from "./send-response.ts";
+import { serializeLongJson } from "./long-json.ts";
 
 /** The default size limit of a body. Routes that accept large bodies override it. */
 const bodyBytesMaxDefault = 1024 * 1024;
@@ -317,7 +318,13 @@ function fastifyRoute(each: Route, options: HttpOptions, endless: Set<() => void
       const writes = each.operation?.writes(args) ?? isWriteRoute(each);
       const held = isPausable && waitIfPaused(request, writes);
       if (held) await held;
-      return sendResponse(await handle(routeRequest, scoped, request), reply, endless);
+      const answer = await handle(routeRequest, scoped, request);
+      const serialize = (body: object) => reply.code(answer.status).serialize(body) as string;
+      const json = answer.contentType
+        ? undefined
+        : serializeLongJson(backend.clock, answer.body, serialize);
+      const text = json && { body: await json, contentType: "application/json; charset=utf-8" };
+      return sendResponse({ ...answer, ...text }, reply, endless);
     },
   };
 }

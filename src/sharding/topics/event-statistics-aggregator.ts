@@ -35,7 +35,7 @@ export class EventStatisticsAggregator {
       if (counts !== undefined) this.#last.set(shard, counts);
       return this.#last.get(shard);
     });
-    const own = events.counts();
+    const own = await events.countsInSlices();
     const others = (await Promise.all(answers)).filter((each) => each !== undefined);
     return sumFields(own, others, summedEventCountNames);
   };

@@ -69,7 +69,7 @@ export class TopicCallDispatcher {
           args,
         );
       },
-      counts: () => events.counts(),
+      counts: () => events.countsInSlices(),
     });
   }
 

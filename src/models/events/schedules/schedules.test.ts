@@ -12,13 +12,15 @@ import type {
 } from "./schedule.ts";
 import {
   deleteSchedule,
-  listSchedules,
+  readSchedules,
   putSchedule,
   readSchedule,
   readNextScheduleRun,
   setSchedulePaused,
   publishDueOccurrences,
 } from "./schedules.ts";
+
+const listSchedules = (...args: Parameters<typeof readSchedules>) => [...readSchedules(...args)];
 
 const start = Date.parse("2025-06-01T12:00:00Z");
 const minute = 60_000;

@@ -113,15 +113,13 @@ export function readSchedule(view: ReadView, key: Key): Schedule | undefined {
 }
 
 /** Returns the schedules of a topic, or of all topics, ordered by topic id and name. */
-export function listSchedules(view: ReadView, topicId?: number): Schedule[] {
+export function* readSchedules(view: ReadView, topicId?: number): Iterable<Schedule> {
   const prefix = schedulesPrefix(topicId);
-  const schedules: Schedule[] = [];
   let definition: Uint8Array | undefined;
   for (const [key, value] of view.range(prefix, prefixUpperBound(prefix))) {
     if (!key.endsWith(progressEnding)) definition = value;
-    else if (definition !== undefined) schedules.push(toSchedule(storedOf(definition, value)));
+    else if (definition !== undefined) yield toSchedule(storedOf(definition, value));
   }
-  return schedules;
 }
 
 /** The key of a schedule and its next occurrence. */

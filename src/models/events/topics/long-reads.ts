@@ -8,6 +8,7 @@ import type { Clock } from "../../../ports/clock.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import type { Snapshot } from "../../../store/base-tree.ts";
 import { nextSlice } from "../../../ports/scheduler.ts";
+import { mapInSlices } from "../../../ports/map-in-slices.ts";
 
 /** Yields to the event loop. Rejects with CLOSED if the database is closing. */
 export type EventLoopYield = () => Promise<void>;
@@ -56,6 +57,11 @@ export class LongReadRunner {
   async pause(): Promise<void> {
     await nextSlice(this.#clock);
     this.checkOpen();
+  }
+
+  /** Maps the items in time slices. Throws CLOSED if the database closes meanwhile. */
+  map<Item, Result>(items: Iterable<Item>, map: (item: Item) => Result): Promise<Result[]> {
+    return mapInSlices({ clock: this.#clock, onResume: () => this.checkOpen() }, items, map);
   }
 
   /** Throws CLOSED when the database is closing: no more reads are allowed. */

@@ -18,8 +18,13 @@ import type {
   SeekGroupRequest,
 } from "../messages/messages.ts";
 import { unaryHandlerWithSuccessFlag, unaryHandler } from "./unary.ts";
+import { listResponse } from "./long-list.ts";
+import type { Clock } from "../../../ports/clock.ts";
 
-export function consumerGroupServiceHandlers(events: EventsApi): UntypedServiceImplementation {
+export function consumerGroupServiceHandlers(
+  events: EventsApi,
+  clock: Clock,
+): UntypedServiceImplementation {
   return {
     CreateConsumerGroup: unaryHandlerWithSuccessFlag(
       async (request: CreateConsumerGroupRequest) => {
@@ -28,9 +33,12 @@ export function consumerGroupServiceHandlers(events: EventsApi): UntypedServiceI
       },
     ),
     GetConsumerGroup: unaryHandler((request: GetConsumerGroupRequest) => getGroup(events, request)),
-    ListConsumerGroups: unaryHandler(async (request: ListConsumerGroupsRequest) => ({
-      groups: (await listGroups(events, request)).map(groupInfoToMessage),
-    })),
+    ListConsumerGroups: unaryHandler(async (request: ListConsumerGroupsRequest) => {
+      const all = await listGroups(events, request);
+      return listResponse({ clock, type: "ListConsumerGroupsResponse" }, all, (groups) => {
+        return { groups: groups.map(groupInfoToMessage) };
+      });
+    }),
     RebalanceConsumerGroup: unaryHandlerWithSuccessFlag(
       async (request: RebalanceConsumerGroupRequest) => {
         await requireGroup(events, request.group_id);

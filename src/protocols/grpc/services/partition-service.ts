@@ -23,16 +23,24 @@ import type {
   WALStatusMessage,
 } from "../messages/messages.ts";
 import { unaryHandlerWithSuccessFlag, unaryHandler } from "./unary.ts";
+import { listResponse } from "./long-list.ts";
+import type { Clock } from "../../../ports/clock.ts";
 
 const hourMs = 3_600_000;
 
-export function partitionServiceHandlers(engine: GrpcEngine): UntypedServiceImplementation {
+export function partitionServiceHandlers(
+  engine: GrpcEngine,
+  clock: Clock,
+): UntypedServiceImplementation {
   const { events, admin } = engine;
   return {
     GetPartition: unaryHandler((request: GetPartitionRequest) => getPartition(engine, request)),
     ListPartitions: unaryHandler(async (request: ListPartitionsRequest) => {
       const partitions = await events.listPartitions(fieldIfSet("topic", request.topic).topic);
-      return { partitions: await withNodeDetails(admin, partitions) };
+      const toMessage = await partitionConverter(admin);
+      return listResponse({ clock, type: "ListPartitionsResponse" }, partitions, (some) => {
+        return { partitions: some.map(toMessage) };
+      });
     }),
     GetSchedulerStatus: unaryHandler((request: GetSchedulerStatusRequest) => {
       return schedulerStatus(engine, request);
@@ -63,11 +71,8 @@ async function getPartition(
 ): Promise<PartitionInfoMessage> {
   const all = await events.listPartitions(fieldIfSet("topic", topic).topic);
   const found = all.filter((info) => info.partition === partition);
-  const [message] = await withNodeDetails(
-    admin,
-    topic === "" ? [mergePartitions(found)].flat() : found,
-  );
-  if (message !== undefined) return message;
+  const [info] = topic === "" ? [mergePartitions(found)].flat() : found;
+  if (info !== undefined) return (await partitionConverter(admin))(info);
   const where = topic === "" ? "" : ` of topic ${topic}`;
   throw new CronosError("NOT_FOUND", `Get partition ${partition}${where}: there is none`);
 }
@@ -92,15 +97,14 @@ function mergePartitions(partitions: readonly PartitionInfo[]): PartitionInfo | 
   );
 }
 
-async function withNodeDetails(
+/** Returns a function that converts a partition, and adds the details of this node. */
+async function partitionConverter(
   admin: AdminApi | undefined,
-  partitions: readonly PartitionInfo[],
-): Promise<PartitionInfoMessage[]> {
-  const messages = partitions.map(partitionInfoToMessage);
-  if (admin === undefined) return messages;
+): Promise<(info: PartitionInfo) => PartitionInfoMessage> {
+  if (admin === undefined) return partitionInfoToMessage;
   const count = await (admin.segmentCount?.() ?? segmentsIn(admin));
-  const node = { leader_id: admin.nodeId, replica_ids: [admin.nodeId] };
-  return messages.map((message) => ({ ...message, ...node, segment_count: count }));
+  const node = { leader_id: admin.nodeId, replica_ids: [admin.nodeId], segment_count: count };
+  return (info) => ({ ...partitionInfoToMessage(info), ...node });
 }
 
 async function segmentsIn(admin: AdminApi): Promise<number> {

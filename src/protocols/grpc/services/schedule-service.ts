@@ -17,15 +17,24 @@ import type {
 } from "../messages/messages.ts";
 import { paginateSchedules } from "./schedule-pages.ts";
 import { unaryHandler } from "./unary.ts";
+import { listResponse } from "./long-list.ts";
+import type { Clock } from "../../../ports/clock.ts";
 
-export function scheduleServiceHandlers(events: EventsApi): UntypedServiceImplementation {
+export function scheduleServiceHandlers(
+  events: EventsApi,
+  clock: Clock,
+): UntypedServiceImplementation {
   return {
     CreateSchedule: unaryHandler(async (request: CreateScheduleRequest) =>
       scheduleToMessage(await events.schedule(scheduleInputFromRequest(request))),
     ),
     ListSchedules: unaryHandler(async (request: ListSchedulesRequest) => {
       const schedules = await events.listSchedules(fieldIfSet("topic", request.topic).topic);
-      return paginateSchedules(schedules, request);
+      if (request.limit !== 0 || request.page_token !== "")
+        return paginateSchedules(schedules, request);
+      return listResponse({ clock, type: "ListSchedulesResponse" }, schedules, (some) => {
+        return paginateSchedules(some, request);
+      });
     }),
     PauseSchedule: unaryHandler(async (request: PauseScheduleRequest) => {
       const { topic, name, resume } = request;

@@ -8,17 +8,28 @@ import type {
   PauseTopicRequest,
 } from "../messages/messages.ts";
 import { unaryHandler } from "./unary.ts";
+import { listResponse } from "./long-list.ts";
+import type { Clock } from "../../../ports/clock.ts";
 
-export function topicServiceHandlers(events: EventsApi): UntypedServiceImplementation {
+export function topicServiceHandlers(
+  events: EventsApi,
+  clock: Clock,
+): UntypedServiceImplementation {
   return {
     ConfigureTopic: unaryHandler(async (request: ConfigureTopicRequest) =>
       topicInfoToMessage(
         await events.configureTopic(request.topic, topicSettingsFromRequest(request)),
       ),
     ),
-    ListTopics: unaryHandler(async () => ({
-      topics: (await events.listTopics()).map(topicInfoToMessage),
-    })),
+    ListTopics: unaryHandler(async () => {
+      return listResponse(
+        { clock, type: "ListTopicsResponse" },
+        await events.listTopics(),
+        (topics) => {
+          return { topics: topics.map(topicInfoToMessage) };
+        },
+      );
+    }),
     PauseTopic: unaryHandler(async (request: PauseTopicRequest) =>
       topicInfoToMessage(await events.pauseTopic(request.topic, !request.resume)),
     ),

@@ -19,6 +19,7 @@ import {
 import type { InferSchemaValue } from "../schema.ts";
 import { groupStatusFieldSchemas } from "../monitor/monitor-json.ts";
 import { findMonitor } from "../monitor/monitor-of.ts";
+import { mapInSlices } from "../../../ports/map-in-slices.ts";
 
 export const groupNameSchema = stringSchema({
   description: "Name of the group",
@@ -281,7 +282,7 @@ function seekPosition(position: InferSchemaValue<typeof Seek>["position"]): Seek
 
 async function withStatus(groups: readonly GroupInfo[], backend: HttpBackend): Promise<object[]> {
   const standings = await findMonitor(backend)?.groups(groups);
-  return groups.map((group, at) => ({ ...groupJson(group), ...standings?.[at] }));
+  return mapInSlices(backend, groups, (group, at) => ({ ...groupJson(group), ...standings?.[at] }));
 }
 
 function groupJson(info: GroupInfo): InferSchemaValue<typeof GroupSchema> {

@@ -33,6 +33,7 @@ import {
 import type { InferSchemaValue } from "../schema.ts";
 import { afterPageTokenSchema, pageLimitSchema, nextPageTokenSchema } from "./event-routes.ts";
 import { publishBytesMax, publishReceiptFieldSchemas } from "./publish-routes.ts";
+import { mapInSlices } from "../../../ports/map-in-slices.ts";
 
 const DAY_MS = 86_400_000;
 
@@ -250,7 +251,8 @@ async function schedulesJson(
   schedules: readonly Schedule[],
   backend: HttpBackend,
 ): Promise<object[]> {
-  return ((await findMonitor(backend)?.withLastRuns(schedules)) ?? schedules).map(scheduleToJson);
+  const listed = (await findMonitor(backend)?.withLastRuns(schedules)) ?? schedules;
+  return mapInSlices(backend, listed, (schedule) => scheduleToJson(schedule));
 }
 
 async function scheduleResponse(schedule: Schedule, backend: HttpBackend): Promise<RouteResult> {

@@ -15,6 +15,7 @@ import {
 import type { TopicInfo } from "../../../engine/events/events-api.ts";
 import { topicStatusFieldSchemas } from "../monitor/monitor-json.ts";
 import { findMonitor } from "../monitor/monitor-of.ts";
+import { mapInSlices } from "../../../ports/map-in-slices.ts";
 
 const params = objectSchema({ topic: topicNameSchema });
 
@@ -172,5 +173,5 @@ export const topicRoutes = defineRouteGroup("Topics", {
 
 async function withStatus(topics: readonly TopicInfo[], backend: HttpBackend): Promise<object[]> {
   const standings = await findMonitor(backend)?.topics(topics.map(({ topic }) => topic));
-  return topics.map((topic, at) => ({ ...topic, ...standings?.[at] }));
+  return mapInSlices(backend, topics, (topic, at) => ({ ...topic, ...standings?.[at] }));
 }
