@@ -280,6 +280,7 @@ export class EventsModel implements DerivedState {
     shard,
     clock,
     listener,
+    olderNode,
     isMeta = () => true,
   }: EventsModelOptions): EventResultStore {
     return new EventResultStore({
@@ -289,6 +290,7 @@ export class EventsModel implements DerivedState {
       alarm: this.#alarm,
       groups: this.groups,
       largeBatches: this.largeBatches,
+      olderNode,
       isMeta,
       runs: () => this.runs,
       republish: (tx, topic, events) => this.#publishAgain(tx, { topic }, events),

@@ -225,6 +225,7 @@ export class ConsumerManager {
         if (known !== undefined) this.#seek(tx, { group, at: known, target });
         else this.#options.groups.ensurePosition(tx, group, { partition: each, target });
       }
+      this.#options.results.recheckTopic(tx, group.topic);
     });
     this.#dispatcher.requestPump(group);
   }
@@ -331,6 +332,7 @@ export class ConsumerManager {
       if (known === undefined) groups.ensurePosition(tx, group, seekRequest);
       else if (request.replay) this.#seek(tx, { group, at: known, target: request.from });
     }
+    if (request.replay) this.#options.results.recheckTopic(tx, group.topic);
     return group;
   }
 
@@ -356,7 +358,6 @@ export class ConsumerManager {
     });
     this.#options.groups.seek(tx, group, { at, target });
     this.#dispatcher.revokePartition(group, at, `Group ${group.name} was moved`);
-    this.#options.results.recheckTopic(tx, group.topic);
   }
 
   #join(

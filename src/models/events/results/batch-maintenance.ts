@@ -37,6 +37,7 @@ import {
 } from "./batch-rows.ts";
 import type { CrossShardOutbox, BatchChildrenCheckRequest } from "./outbox.ts";
 import type { LargeBatches } from "./large-batches.ts";
+import { LinkRechecker } from "./link-recheck.ts";
 
 /**
  * The due time of a sweep: the task that checks a batch's unfinished child events. It is 0, so that
@@ -54,23 +55,33 @@ export interface BatchMaintenanceDependencies {
   readonly changes: CancelRescheduleService;
   readonly outbox: CrossShardOutbox;
   readonly largeBatches: LargeBatches;
+  readonly olderNode: (() => string | undefined) | undefined;
   /** Returns the event's state, or undefined if the event is unknown. */
   stateOf(tip: ReadView, topic: Topic, id: string): EventState | undefined;
 }
 
 export class BatchMaintenanceRunner implements AlarmTarget {
   readonly #deps: BatchMaintenanceDependencies;
+  readonly #links: LinkRechecker;
   #nextAt = Number.POSITIVE_INFINITY;
   #isRunning = false;
 
   constructor(deps: BatchMaintenanceDependencies) {
     this.#deps = deps;
+    this.#links = new LinkRechecker(deps);
   }
 
   /** Sets the alarm to the time of the first stored task. */
   load(view: ReadView): void {
     this.#nextAt = Number.POSITIVE_INFINITY;
-    this.#wakeAt(firstTask(view)?.at ?? this.#nextAt);
+    this.#wakeAt(this.#links.hasWork(view) ? SWEEP_AT : (firstTask(view)?.at ?? this.#nextAt));
+  }
+
+  /** See link-recheck.ts. Returns whether the check continues in the background. */
+  recheck(tx: Transaction, topic: Topic, isRemoved: boolean): boolean {
+    const isLeft = this.#links.begin(tx, topic, isRemoved);
+    if (isLeft) tx.onApplied(() => this.#wakeAt(SWEEP_AT));
+    return isLeft;
   }
 
   planSweep(tx: Transaction, number: number): void {
@@ -104,6 +115,7 @@ export class BatchMaintenanceRunner implements AlarmTarget {
   }
 
   #runNext(tx: Transaction): boolean {
+    if (this.#links.continue(tx)) return true;
     const task = firstTask(tx);
     if (task === undefined || task.at > this.#deps.clock.now()) return false;
     tx.useReserve();

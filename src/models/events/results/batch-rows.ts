@@ -7,6 +7,7 @@
  *   1  number u48, 0, chunk u32        [topic, id] of BATCH_CHILDREN_PER_CHUNK children
  *   1  number u48, 1, index u32        BatchChildOutcome
  *   2  time u48, number u48            a task of batch-maintenance.ts: the next chunk
+ *   3  topic id u32                    the progress of link-recheck.ts
  *
  * An unfinished child also has a link, [number, index], under its topic and id. The record that
  * counts the child deletes the link, so a child counts once however often it is delivered.
@@ -62,6 +63,7 @@ export type BatchChildTopicAndId = readonly [topic: string, id: string];
 export type BatchNumberAndChildIndex = readonly [number: number, index: number];
 
 export const batchTasksPrefix: Key = jobBatchRowPrefix + encodeKeyU8(2);
+export const linkRechecksPrefix: Key = jobBatchRowPrefix + encodeKeyU8(3);
 
 export const batchRowKeys = {
   counter: jobBatchRowPrefix,
@@ -75,6 +77,7 @@ export const batchRowKeys = {
     batchRowKeys.batch(number) + encodeKeyU8(1) + encodeKeyU32(index),
   task: (at: number, number: number): Key =>
     batchTasksPrefix + encodeKeyU48(at) + encodeKeyU48(number),
+  recheck: (topicId: number): Key => linkRechecksPrefix + encodeKeyU32(topicId),
   links: (topicId: number): Key => jobBatchChildRowPrefix + encodeKeyU32(topicId),
   link: (topicId: number, id: string): Key => batchRowKeys.links(topicId) + encodeKeyText(id),
   backlog: (topicId: number): Key => childBacklogRowPrefix + encodeKeyU32(topicId),

@@ -20,7 +20,7 @@ import { INDEFINITE_DUE_TIME } from "../messages/schedule-time.ts";
 import { topicRef } from "../messages/topic-ref.ts";
 import type { PublisherOptions, PublishOutcome } from "../publish/publish.ts";
 import { findStoredEvent } from "../topics/lookup.ts";
-import { encodeJsonRowValue, prefixUpperBound, decodeJsonRowValue } from "../topics/rows.ts";
+import { encodeJsonRowValue } from "../topics/rows.ts";
 import type { Topic } from "../topics/topic.ts";
 import { BatchMaintenanceRunner } from "./batch-maintenance.ts";
 import type { BatchMaintenanceDependencies } from "./batch-maintenance.ts";
@@ -40,8 +40,6 @@ import {
 } from "./batch-rows.ts";
 import type { OutboxMessage } from "./outbox.ts";
 import type { StepLink } from "../run-data/run-types.ts";
-import { readKeyText } from "../../../base/key.ts";
-import { isUnfinished } from "../changes/event-state.ts";
 import type { ReservedChildren } from "./large-batches.ts";
 
 type NewEvent = EventFields | DelayedEventFields;
@@ -194,38 +192,15 @@ export class BatchCoordinator {
     return outbox.send(tx, { kind: "run", namespaceId, topic: link.topic, id: link.id, action });
   }
 
-  /**
-   * Asks the batches with child events in this topic to check them again. Deleting the topic or a
-   * consumer group, or moving a group's position, can end children without a delivery. The check
-   * counts those as cancelled.
-   */
-  recheck(tx: Transaction, topic: Topic, isRemoved: boolean): void {
-    // A closed topic is the copy that a move has left behind. Its events continue on another shard.
-    if (topic.jobs.hasBatches !== true || topic.away !== undefined) return;
-    const prefix = batchRowKeys.links(topic.id);
-    const numbers = new Set(topic.backlog.map(({ number }) => number));
-    const awaitedBySteps: string[] = [];
-    for (const [key, value] of tx.range(prefix, prefixUpperBound(prefix))) {
-      const link = decodeJsonRowValue<Link>(value);
-      if (!("step" in link)) numbers.add(link[0]);
-      else if (link.topic !== topic.name) awaitedBySteps.push(readKeyText(key, prefix.length).text);
-    }
-    for (const id of awaitedBySteps) {
-      const state = isRemoved ? undefined : this.#deps.stateOf(tx, topic, id);
-      if (state !== undefined && isUnfinished(state)) continue;
-      this.count(tx, { topicId: topic.id, id }, { state: "cancelled" });
-    }
-    if (numbers.size > 0) tx.useReserve();
-    for (const number of numbers) this.#deps.outbox.send(tx, { kind: "recheck", number });
-  }
-
   receive(tx: Transaction, message: Exclude<OutboxMessage, { kind: "copy" | "run" }>): void {
     const { maintenance } = this;
     if ("topic" in message) {
       const topic = this.#deps.catalog.find(topicRef(message.namespaceId, message.topic));
       if (message.kind === "sweep") maintenance.sweepTopic(tx, topic, message);
       else if (message.kind === "probe") maintenance.probe(tx, topic, message);
-      else if (topic !== undefined) this.#release(tx, topic, message);
+      else if (topic === undefined) return;
+      else if (message.kind === "recheckLinks") maintenance.recheck(tx, topic, false);
+      else this.#release(tx, topic, message);
       return;
     }
     const batch = readJsonRow<BatchRow>(tx, batchRowKeys.batch(message.number));

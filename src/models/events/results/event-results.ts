@@ -189,11 +189,12 @@ export class EventResultStore {
 
   /**
    * Makes batches, and callers that wait for results, check their events again. Call it when events
-   * of the topic may have ended without a delivery.
+   * of the topic may have ended without a delivery. Returns whether that continues in the
+   * background.
    */
-  recheckTopic(tx: Transaction, topic: Topic, isRemoved = false): void {
-    this.batches.recheck(tx, topic, isRemoved);
+  recheckTopic(tx: Transaction, topic: Topic, isRemoved = false): boolean {
     tx.onApplied(() => this.waiters.wakeAll());
+    return this.batches.maintenance.recheck(tx, topic, isRemoved);
   }
 
   progressed(tx: Transaction, location: EventLocation, progress: string): void {

@@ -47,6 +47,8 @@ export type TopicOutboxMessage = { readonly namespaceId: number; readonly topic:
      * Asks whether a batch's final (join) event is still known. If it is not, the batch is deleted.
      */
     | { readonly kind: "probe"; readonly id: string; readonly number: number }
+    /** Restarts link-recheck.ts for a topic that has moved before it was done. */
+    | { readonly kind: "recheckLinks" }
     | ({ readonly kind: "sweep" } & BatchChildrenCheckRequest)
   );
 

@@ -11,6 +11,7 @@ import { TOPIC_CHARACTERS_MAX } from "../messages/event-error.ts";
 import {
   catalogCountersKey,
   encodeJsonRowValue,
+  jobBatchChildRowPrefix,
   perTopicPrefixes,
   prefixUpperBound,
   decodeJsonRowValue,
@@ -39,8 +40,11 @@ interface Counters {
 export interface TopicCatalogHooks {
   onCreated(topic: Topic): void;
   onRemoved(topic: Topic): void;
-  /** Called in the operation that deletes the topic, before its rows are deleted. */
-  onRemoving?(tx: Transaction, topic: Topic): void;
+  /**
+   * Called in the operation that deletes the topic, before its rows are deleted. Returns true if it
+   * still needs the links of the topic's children, and deletes them later.
+   */
+  onRemoving?(tx: Transaction, topic: Topic): boolean;
   /** Called in the operation that adds partitions for a new priority to the topic. */
   onPartitions(tx: Transaction, topic: Topic, partitions: readonly Partition[]): void;
 }
@@ -243,9 +247,9 @@ export class TopicCatalog {
   remove(tx: Transaction, ref: TopicRef): boolean {
     const topic = this.find(ref);
     if (topic === undefined) return false;
-    this.#onRemoving?.(tx, topic);
+    const keepsLinks = this.#onRemoving?.(tx, topic);
     tx.delete(topicRowKey(ref));
-    deleteTopicRows(tx, topic.id);
+    deleteTopicRows(tx, topic.id, keepsLinks);
     this.#forget(topic);
     tx.onUndone(() => this.#remember(topic));
     tx.onApplied(() => this.#onRemoved(topic));
@@ -382,8 +386,9 @@ function hasSamePlacement({ away, held }: Topic, row: TopicRow): boolean {
 }
 
 /** Deletes all rows of a topic except for its catalog row. */
-export function deleteTopicRows(tx: Transaction, topicId: number): void {
+export function deleteTopicRows(tx: Transaction, topicId: number, keepsLinks = false): void {
   for (const prefix of perTopicPrefixes) {
+    if (keepsLinks && prefix === jobBatchChildRowPrefix) continue;
     const start = prefix + encodeKeyU32(topicId);
     tx.deleteRange(start, prefixUpperBound(start));
   }
