@@ -320,3 +320,30 @@ test("a limit per key counts a run whose failed undo is repeated", async (t) => 
   await clock.advance(10_000);
   assert.deepEqual(log, ["charge old", "refund", "charge new"]);
 });
+
+test("an added undo applies although a step was added before it", async (t) => {
+  const { workflows, clock } = await openLibrary(t);
+  const log: string[] = [];
+  const define = (version: number) => {
+    const run = async (flow: Flow) => {
+      if (version > 0) await flow.step("check", () => log.push("check"));
+      else await flow.step("removed", () => {});
+      const options = version > 0 ? { undo: () => log.push("refund") } : {};
+      await flow.step("charge", () => log.push("charge"), options);
+      await wait(flow);
+    };
+    return defineWorkflow("w", run, { version });
+  };
+  const old = workflows.work(define(0));
+  await workflows.start(define(0), "1", undefined);
+  await clock.advance(10);
+  await old.close();
+  workflows.work(define(1));
+  await clock.advance(10);
+  await workflows.cancel("w", "1");
+  await clock.advance(10);
+  assert.deepEqual(
+    [log, (await workflows.get("w", "1"))?.state],
+    [["charge", "refund"], "cancelled"],
+  );
+});

@@ -77,7 +77,13 @@ async function stepsToUndo(execution: WorkflowExecution): Promise<KnownStep[]> {
   });
   const isMissing = ({ name, hasUndo }: KnownStep) =>
     hasUndo === true && !requested.has(name) && !undoable.has(name);
-  const missing = done.filter(isMissing).map(({ name }) => name);
+  // Newer code may have added an undo, which only a replay up to its step shows.
+  const isOlderThanCode = session.claimed.version < (session.worker.workflow.version ?? 0);
+  const mayHaveUndo = ({ name, kind }: KnownStep) =>
+    isOlderThanCode && (kind === "step" || kind === "transact") && !requested.has(name);
+  const missing = done
+    .filter((step) => isMissing(step) || mayHaveUndo(step))
+    .map(({ name }) => name);
   if (missing.length > 0) {
     const replay = await replayUpTo(execution, missing);
     for (const [name, plan] of replay.undoable) if (!undoable.has(name)) undoable.set(name, plan);
