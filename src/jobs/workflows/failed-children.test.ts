@@ -87,8 +87,12 @@ test("a failed job that its run has caught cannot be redriven after a cancellati
   assert.equal(await events.redriveDeadLetters({ topic: "ship" }), 0);
 });
 
-for (const then of ["nothing", "a cancellation"]) {
-  test(`a retry, followed by ${then}, meets a child that is still being undone`, async (t) => {
+for (const [state, then] of [
+  ["goes on", "nothing"],
+  ["goes on", "a cancellation"],
+  ["has failed", "nothing"],
+]) {
+  test(`a retry, followed by ${then}, meets a child whose undo ${state}`, async (t) => {
     const { workflows, clock } = await openLibrary(t);
     const log: string[] = [];
     let isBroken = true;
@@ -106,15 +110,15 @@ for (const then of ["nothing", "a cancellation"]) {
     });
     for (const workflow of [seat, order]) workflows.work(workflow, ignoreFailures);
     await workflows.start(order, "1", undefined);
-    await clock.advance(200);
+    await clock.advance(state === "goes on" ? 200 : 60_000);
     isBroken = false;
     await workflows.retry(order, "1");
     await clock.advance(10);
     if (then !== "nothing") await workflows.cancel(order, "1");
     await clock.advance(60_000);
     const rest = then === "nothing" ? "release reserve completed" : "refund release cancelled";
-    const { state } = (await workflows.get(order, "1")) ?? {};
-    assert.equal([...log, state].join(" "), `charge reserve refund charge ${rest}`);
+    const run = await workflows.get(order, "1");
+    assert.equal([...log, run?.state].join(" "), `charge reserve refund charge ${rest}`);
   });
 }
 
@@ -163,4 +167,12 @@ test("cancel() reaches the children and jobs from before a restart", async (t) =
   await workflows.cancel(plan, "1");
   await clock.advance(12 * dayMs);
   assert.deepEqual(log, []);
+});
+
+test("a failed child of a refunded order is retried alone only with force", async (t) => {
+  const { db, log, settled } = await failOrder(t, "child", true);
+  const retry = (force: boolean) => db.workflows.retry("ship", "order/1/ship", { force });
+  await assert.rejects(retry(false), /its parent was undone or cancelled/);
+  await settled(retry(true));
+  assert.deepEqual(log, ["charge", "refund", "ship"]);
 });

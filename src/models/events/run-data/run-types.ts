@@ -171,6 +171,8 @@ export interface RunRow {
   deadLetter?: { partition: number; offset: number } | undefined;
   /** The name of the step after which cancelling the children continues. */
   cancelChildrenAfter?: string | undefined;
+  /** Whether this failed run's parent was undone, so that a retry of it alone needs `force`. */
+  isDisowned?: true | undefined;
   /** Set if the parent was retried while this run was being undone. It continues after the undo. */
   retryAfterUndo?: { readonly force: boolean } | undefined;
   forkOf?: string | undefined;

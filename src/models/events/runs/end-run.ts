@@ -3,7 +3,7 @@ import { withoutUndefined } from "../../../base/without-undefined.ts";
 import { INDEFINITE_DUE_TIME } from "../messages/schedule-time.ts";
 import type { OpenRun } from "./open-run.ts";
 import { cancelChildren, reopenFailedChildren } from "./run-children.ts";
-import { needsForceError } from "./run-errors.ts";
+import { disownedChildError, needsForceError } from "./run-errors.ts";
 import { readTextRow } from "./run-keys.ts";
 import { scheduleRun, settleDelivery } from "./run-scheduling.ts";
 import { reopenMarkedSteps } from "./run-steps.ts";
@@ -110,6 +110,8 @@ export function retryRun(run: OpenRun, force: boolean): boolean {
   } else {
     if (!isRunRetryable(row)) return false;
     if (row.stop?.needsForce === true && !force) throw needsForceError(run);
+    if (row.isDisowned === true && !force) throw disownedChildError(run);
+    row.isDisowned = undefined;
     purgeDeadLetter(run);
     reopenRun(run, force);
     if (force) row.mustReach = undefined;

@@ -35,3 +35,8 @@ export function forkDuringUndoError(run: RunAddress): CronosError {
   const text = `${formatRunLabel(run)} is being undone: fork it from a step after it has ended`;
   return new CronosError("INVALID_ARGUMENT", text);
 }
+
+export function disownedChildError(run: RunAddress): CronosError {
+  const cause = "its parent was undone or cancelled. Retry the parent, or this run with force";
+  return new CronosError("INVALID_ARGUMENT", `${formatRunLabel(run)} is not retried: ${cause}`);
+}

@@ -98,8 +98,9 @@ function retryChildRun(op: RunOperation, id: string, { link, force }: Action<"re
     return reply(op, link, { state: "dead", error: needsForceError(run).message });
   }
   putLink(op, id, link);
-  resumeChild(run, { link, force });
+  run.row.isDisowned = undefined;
   retryRun(run, force);
+  resumeChild(run, { link, force });
   if (!isRunUnfinished(run.row)) reportEnd(run);
 }
 
@@ -157,6 +158,7 @@ function disownChild(op: RunOperation, id: string, { link, stop }: Action<"disow
   } else if (run.row.parent?.historyId === link.historyId) {
     if (run.row.state === "failed") {
       purgeDeadLetter(run);
+      run.row.isDisowned = true;
       if (run.row.hasChildren === true) cancelChildren(run);
     } else if (isRunUnfinished(run.row) && acceptsCancel(run.row, stop.skipsUndo !== true)) {
       cancelRun(run, stop);
