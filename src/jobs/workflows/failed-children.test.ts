@@ -176,3 +176,19 @@ test("a failed child of a refunded order is retried alone only with force", asyn
   await settled(retry(true));
   assert.deepEqual(log, ["charge", "refund", "ship"]);
 });
+
+for (const others of [0, 1000]) {
+  test(`a batch with ${others} other children refuses the id of a stored run`, async (t) => {
+    const { workflows, jobs } = await openLibrary(t);
+    const bill = defineWorkflow<number, void>("bill", async () => {});
+    await workflows.start(bill, "ann", 1);
+    await workflows.cancel(bill, "ann");
+    const calls = [
+      ...Array.from({ length: others }, () => bill.call(0)),
+      bill.call(2, { id: "ann" }),
+    ];
+    // oxlint-disable-next-line unicorn/no-thenable -- it is not a function
+    const batch = jobs.batch("b", calls, { then: defineJob("join").call(1) });
+    await assert.rejects(batch, { code: "ALREADY_EXISTS" });
+  });
+}

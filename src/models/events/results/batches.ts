@@ -41,6 +41,7 @@ import {
 import type { OutboxMessage } from "./outbox.ts";
 import type { StepLink } from "../run-data/run-types.ts";
 import type { ReservedChildren } from "./large-batches.ts";
+import { isRunStored } from "../runs/run-keys.ts";
 
 type NewEvent = EventFields | DelayedEventFields;
 type Link = BatchNumberAndChildIndex | StepLink;
@@ -258,6 +259,8 @@ export class BatchCoordinator {
       catalog.changeJobs(tx, topic, { hasBatches: true });
       topics.set(event.topic, topic);
     }
+    const taken = events.find(({ topic, id }) => isRunStored(tx, must(topics.get(topic)), id));
+    if (taken !== undefined && !isDecided) throw childIdInUseError(taken);
     const knownIds = isDecided ? "replace" : "refuse";
     const { duplicates, duplicate } = publish(tx, list, { namespaceId, knownIds });
     if (duplicates > 0) throw childIdInUseError(must(events[duplicate.indexOf(1)]));

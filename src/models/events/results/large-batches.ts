@@ -16,6 +16,7 @@ import { batchRowKeys, childIdInUseError } from "./batch-rows.ts";
 import { ChildBacklog } from "./child-backlog.ts";
 import type { ChildBacklogDependencies } from "./child-backlog.ts";
 import { ChildSet, listedEventId } from "./child-set.ts";
+import { isRunStored } from "../runs/run-keys.ts";
 
 /** A reservation is this old only if the process of its transaction has died. */
 const RESERVATION_MS_MAX = 600_000;
@@ -190,7 +191,7 @@ export class LargeBatches {
     const topic = this.#deps.catalog.find(ref);
     if (topic === undefined) return false;
     if (this.#deps.changes().isKnown(ref, Buffer.from(id), view)) return true;
-    return view.get(batchRowKeys.link(topic.id, id)) !== undefined;
+    return view.get(batchRowKeys.link(topic.id, id)) !== undefined || isRunStored(view, topic, id);
   }
 
   #get(key: string): Reservation {

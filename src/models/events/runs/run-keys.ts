@@ -6,6 +6,7 @@ import type { ReadView } from "../../../store/base-tree.ts";
 import { prefixUpperBound, workflowRowPrefix } from "../topics/rows.ts";
 import { runStates } from "../run-data/run-types.ts";
 import type { RunState } from "../run-data/run-types.ts";
+import type { Topic } from "../topics/topic.ts";
 
 const topicParts = {
   run: 0,
@@ -51,6 +52,11 @@ export function topicPartPrefix(topicId: number, part: keyof typeof topicParts):
 
 export function runRowKey(topicId: number, id: string): Key {
   return topicPartPrefix(topicId, "run") + encodeKeyText(id);
+}
+
+/** A run outlives its events, so its id can be in use although deduplication does not know it. */
+export function isRunStored(view: ReadView, topic: Topic, id: string): boolean {
+  return topic.jobs.hasRunRows === true && view.get(runRowKey(topic.id, id)) !== undefined;
 }
 
 export function stateIndexPrefix(topicId: number, state: RunState): Key {
