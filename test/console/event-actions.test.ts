@@ -1,6 +1,7 @@
 /** Performs each console action on events once, and checks its effect in the database. */
 import assert from "node:assert/strict";
 import { after, before, describe, test } from "node:test";
+import { Redis } from "ioredis";
 import type { Browser } from "playwright-core";
 import { PermanentError } from "../../src/base/permanent-error.ts";
 import { defineWorkflow } from "../../src/jobs/workflows/define-workflow.ts";
@@ -373,5 +374,19 @@ describe("console actions on events", { skip: skipWithoutBrowser }, () => {
     await visitor.submit("Cancel 2 runs");
     await visitor.sees("Cancelled 2");
     assert.equal((await db.workflows.list(idle, { state: "cancelled" })).items.length, 2);
+  });
+
+  test("a group's page names the script that has held the thread, and its client", async () => {
+    const { visitor, db, server } = own;
+    await db.events.createGroup("g", "late");
+    const redis = new Redis(server.respPort, "127.0.0.1");
+    const stalls = async () =>
+      (await (await fetch(server.url("/api/v1/server"))).json()).stalls ?? [];
+    const isEval = ({ operation }: { operation: string }) => /eval/i.test(operation);
+    for (let rounds = 1e6; !(await stalls()).some(isEval); rounds *= 2)
+      await redis.eval(`local x = 0 for i = 1, ${rounds} do x = x + i % 7 end`, 0);
+    redis.disconnect();
+    await visitor.open("group?topic=late&group=g");
+    await visitor.sees(/Due events waited .* for eval of .*127\.0\.0\.1/i);
   });
 });
