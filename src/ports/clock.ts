@@ -20,6 +20,11 @@ export interface Clock {
    */
   monotonic(): number;
   /**
+   * Returns the processor time of the process in milliseconds. Without this method, all time counts
+   * as processor time.
+   */
+  processorMs?(): number;
+  /**
    * Runs `fire` once, as soon as now() >= at and never earlier. If the wall clock jumps forward
    * past `at`, the timer fires within 250 ms of real time; if it jumps back, the timer waits.
    * Timers fire in order of `at`. A timer that is already due fires in a later tick of the event

@@ -65,6 +65,11 @@ export class RealClock implements Clock {
     return wallTimeMs(this.#wallTime());
   }
 
+  processorMs(): number {
+    const { user, system } = process.cpuUsage();
+    return (user + system) / 1_000;
+  }
+
   monotonic(): number {
     return monotonicTime();
   }

@@ -24,6 +24,10 @@ export class TimerlessClock implements Clock {
     return this.#clock.monotonic();
   }
 
+  processorMs(): number {
+    return this.#clock.processorMs?.() ?? this.#clock.monotonic();
+  }
+
   at(): Timer {
     return never;
   }

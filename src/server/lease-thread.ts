@@ -12,12 +12,10 @@ import { RealClock } from "../ports/real-clock.ts";
 const port = workerData as MessagePort;
 let last: LeaseHeartbeatMessage = null;
 
+const clock = new RealClock();
 const watch = new StallWatchdog({
-  clock: new RealClock(),
-  processorMs: () => {
-    const { user, system } = process.cpuUsage();
-    return (user + system) / 1_000;
-  },
+  clock,
+  processorMs: () => clock.processorMs(),
   // The NATS client is loaded on demand, because the thread rarely needs it.
   connect: async () => {
     const { place } = must(last);

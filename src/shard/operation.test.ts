@@ -11,6 +11,7 @@ import {
 import { AssertionError } from "../base/assert.ts";
 import { logIndex } from "../base/ids.ts";
 import type { Log } from "../log/log.ts";
+import { MemoryLog } from "../log/memory/memory-log.ts";
 import { keyBytesMax } from "../store/base-tree.ts";
 import type { Transaction } from "./transaction.ts";
 
@@ -161,6 +162,23 @@ test("OperationTransaction over half a record is TOO_LARGE, before it allocates 
   caught();
   await shard.tipDurable();
   assert.equal(formatRows(shard.durable), "a=1");
+});
+
+test("OperationTransaction.observed() lets an operation fill what is left of its record", async () => {
+  const { shard, log } = await openTestShard({}, { log: new MemoryLog(64 * 1024) });
+  const write = (key: string, share: number, factor: number): void => {
+    const length = Math.floor(share * log.bodyBytesMax);
+    shard.run((tx) => tx.observed?.({ factor, found: () => {} }, () => tx.reserve(key, length)));
+  };
+  assert.throws(() => write("a", 0.8, 1.5), hasCode("TOO_LARGE"));
+  assert.throws(() => write("a", 1, 10), hasCode("TOO_LARGE"));
+  write("a", 0.25, 1);
+  assert.throws(() => write("b", 0.8, 10), hasCode("TOO_LARGE"));
+  write("b", 0.7, 10);
+  write("c", 0.4, 1);
+  await shard.tipDurable();
+  const keys = Array.from(shard.durable.range("", undefined), ([key]) => key);
+  assert.deepEqual(keys, ["a", "b", "c"]);
 });
 
 test("OperationTransaction.savepoint() undoes the part that threw and its hooks, and nothing else", async () => {

@@ -15,7 +15,8 @@ import type { ArenaSavepoint, MutationArena } from "../log/mutation-arena.ts";
 import type { RangeScanOptions, ReadView, Row } from "../store/base-tree.ts";
 import { checkRowKey } from "../store/store.ts";
 import { isSpaceFreedByWrites } from "./frees-space.ts";
-import type { RowMergeFunction, Transaction } from "./transaction.ts";
+import { ObservedView } from "./observed-view.ts";
+import type { OperationObserver, RowMergeFunction, Transaction } from "./transaction.ts";
 import type { WriteSink } from "./write-overlay.ts";
 import { WriteOverlay } from "./write-overlay.ts";
 
@@ -27,6 +28,8 @@ export class OperationTransaction implements Transaction {
   readonly #tip: ReadView;
   readonly #bytesMax: number;
   readonly #stamp: () => Uint8Array;
+  /** The tip, while observed() is running. */
+  #observed: ObservedView | undefined;
   #arena: MutationArena | undefined;
   #mark: ArenaSavepoint | undefined;
   #startBytes = 0;
@@ -134,6 +137,15 @@ export class OperationTransaction implements Transaction {
     }
   }
 
+  observed<T>(observer: OperationObserver, run: () => T): T {
+    this.#observed = new ObservedView(this.#tip, observer);
+    try {
+      return run();
+    } finally {
+      this.#observed = undefined;
+    }
+  }
+
   takeAppliedHooks(): Hooks {
     const hooks = this.#applied ?? noHooks;
     this.#applied = undefined;
@@ -154,12 +166,13 @@ export class OperationTransaction implements Transaction {
   get(key: Key): Uint8Array | undefined {
     this.#running();
     const own = this.#overlay.lookup(key);
-    return own === undefined ? this.#tip.get(key) : (own ?? undefined);
+    return own === undefined ? (this.#observed ?? this.#tip).get(key) : (own ?? undefined);
   }
 
   range(start: Key, end: Key | undefined, options?: RangeScanOptions): Iterable<Row> {
     this.#running();
-    return this.#overlay.overRange(this.#tip, start, end).range(start, end, options);
+    const below = this.#observed ?? this.#tip;
+    return this.#overlay.overRange(below, start, end).range(start, end, options);
   }
 
   put(key: Key, value: Uint8Array): void {
@@ -227,9 +240,15 @@ export class OperationTransaction implements Transaction {
   #writing(bytes: number): MutationArena {
     const arena = this.#running();
     const after = arena.byteLength - this.#startBytes + bytes + MUTATION_OVERHEAD_BYTES_MAX;
+    if (after <= this.#bytesMax) return arena;
+    // A record holds twice the usual limit, including the earlier operations of its batch.
+    const bytesMax = Math.min(
+      Math.floor(this.#bytesMax * (this.#observed?.observer.factor ?? 1)),
+      Math.max(this.#bytesMax, 2 * this.#bytesMax - this.#startBytes),
+    );
     // Use `!(a <= b)` rather than `a > b` to reject NaN too. A value without a length produces NaN,
     // and would corrupt the batch.
-    if (!(after <= this.#bytesMax)) throw invalidWriteSizeError(after, this.#bytesMax);
+    if (!(after <= bytesMax)) throw invalidWriteSizeError(after, bytesMax);
     return arena;
   }
 }

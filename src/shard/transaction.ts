@@ -86,6 +86,14 @@ export interface ConflictCheckedView extends ReadView {
   checked?<T>(run: () => T): T;
 }
 
+/** Follows an operation whose size depends on the data that it finds. */
+export interface OperationObserver {
+  /** Called for each read of a row that existed before the operation. */
+  found(row: Key): void;
+  /** Multiplies the operation's limit on writes, as far as its log record has space. */
+  readonly factor: number;
+}
+
 export interface Transaction extends ConflictCheckedView {
   /**
    * The shard's time. It is constant during the operation, and never earlier than the last record.
@@ -110,6 +118,8 @@ export interface Transaction extends ConflictCheckedView {
    * fails the whole transaction even if it is caught.
    */
   savepoint<T>(run: () => T): T;
+  /** Calls `run` with an observer. Interactive transactions do not have this method. */
+  observed?<T>(observer: OperationObserver, run: () => T): T;
   /**
    * Runs a blind write, such as incrementing a counter. An operation runs it at once. An
    * interactive transaction runs it at commit, after the read set is checked, so it never causes a

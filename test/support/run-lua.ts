@@ -15,7 +15,7 @@ export function evalLua(
   options: Partial<ScriptLimits & TimeAndHeapGauges> = {},
 ): CallResults {
   const limits = { steps: 1e8, memoryBytes: 1e8, depth: 200, timeMs: 1_000, ...options };
-  const gauges = { monotonicMs: () => 0, heapBytes: () => scriptUsage.allocatedBytes, ...options };
+  const gauges = { processorMs: () => 0, heapBytes: () => scriptUsage.allocatedBytes, ...options };
   return runLua({ limits, gauges, seed: 1 }, () => {
     return callLuaValue(compileLuaChunk(source, "user_script", globals), []);
   });

@@ -89,13 +89,16 @@ export interface EngineSettings {
   readonly queryRowsMax: number;
   /** Maximum number of keys, fields or other items in one command. */
   readonly commandItemsMax: number;
-  /** Maximum number of steps of a Lua script. The limits of scripts cannot be turned off. */
+  /**
+   * Maximum number of steps of a Lua script. The limits of scripts cannot be turned off: here, for
+   * the memory and for the time, 0 means a limit that grows with the data that the script reads.
+   */
   readonly scriptStepsMax: number;
   /** Maximum memory of a script. */
   readonly scriptMemoryBytes: number;
   /** Maximum number of nested calls in a script. */
   readonly scriptDepthMax: number;
-  /** Maximum run time of a script. */
+  /** Maximum processor time of a script. */
   readonly scriptTimeoutMs: number;
 }
 
@@ -128,10 +131,10 @@ export const defaultEngineSettings: EngineSettings = Object.freeze({
   queryMemoryBytes: 512 * 1024 * 1024,
   queryRowsMax: 50_000_000,
   commandItemsMax: 0,
-  scriptStepsMax: 200_000_000,
-  scriptMemoryBytes: 128 * 1024 * 1024,
+  scriptStepsMax: 0,
+  scriptMemoryBytes: 0,
   scriptDepthMax: 1_000,
-  scriptTimeoutMs: 5_000,
+  scriptTimeoutMs: 0,
 });
 
 /** Returns a frozen copy of the default settings with `overrides` applied. */

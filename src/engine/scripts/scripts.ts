@@ -6,10 +6,11 @@ import { getHeapStatistics } from "node:v8";
 import { CronosError, isCronosError } from "../../base/errors.ts";
 import { SOURCE_BYTES_MAX } from "../../lua/compiler/parse.ts";
 import { ScriptLimitExceeded } from "../../lua/runtime/meter.ts";
-import type { TimeAndHeapGauges, ScriptLimits } from "../../lua/runtime/meter.ts";
+import type { TimeAndHeapGauges } from "../../lua/runtime/meter.ts";
 import { runLua } from "../../lua/runtime/state.ts";
 import type { Value } from "../../lua/runtime/values.ts";
 import type { Clock } from "../../ports/clock.ts";
+import { ProcessorStopwatch } from "../../ports/processor-stopwatch.ts";
 import type { Random } from "../../ports/random.ts";
 import { isInternalError } from "../../shard/operation.ts";
 import type { Shard } from "../../shard/shard.ts";
@@ -20,6 +21,7 @@ import type { Session } from "../sessions/session.ts";
 import { LuaFunctionService } from "./functions.ts";
 import { currentRedisLuaState, sha1Hex } from "./redis-library.ts";
 import type { ScriptCommandExecutor } from "./redis-library.ts";
+import { ScriptBudget } from "./script-budget.ts";
 import {
   evalScriptStore,
   deleteAllScripts,
@@ -54,8 +56,6 @@ export interface ScriptRunOptions<T> extends Pick<ScriptCallRequest, "script" | 
   readonly host: ScriptCommandExecutor;
   /** The random seed, itself random by default. The same seed and replies reproduce a run. */
   readonly seed?: number;
-  /** Time that earlier runs of the same call have taken. */
-  readonly spentMs?: number;
   /**
    * Converts the result. It runs under the script's limits, because tables can be shared or cyclic.
    */
@@ -85,13 +85,14 @@ export class LuaScriptService {
     },
   });
   readonly #shard: Shard;
+  readonly #clock: Clock;
   readonly #random: Random;
   readonly #gauges: TimeAndHeapGauges;
   readonly #warnings: WarningThrottle;
   readonly #warn: (message: string) => void;
   /** The compiled scripts by SHA-1, least recently used first. */
   readonly #cache = new Map<string, Cached>();
-  #limits: ScriptLimits;
+  #settings: EngineSettings;
   #cachedBytes = 0;
   #added = 0;
   #generation = 0;
@@ -103,13 +104,20 @@ export class LuaScriptService {
     this.#warnings = warnings;
     this.#shard = shard;
     this.#random = deps.random;
-    this.#limits = limitsOf(deps.settings);
-    this.#gauges = { monotonicMs: () => deps.clock.monotonic(), heapBytes };
+    this.#clock = deps.clock;
+    this.#settings = deps.settings;
+    const stopwatch = new ProcessorStopwatch(deps.clock);
+    this.#gauges = { processorMs: () => stopwatch.read(), heapBytes };
     this.#warn = (message) => warnings.warn("log", `A script logged ${JSON.stringify(message)}`);
   }
 
   changeSettings(settings: EngineSettings): void {
-    this.#limits = limitsOf(settings);
+    this.#settings = settings;
+  }
+
+  /** Returns the limits for a new call. */
+  newBudget(): ScriptBudget {
+    return new ScriptBudget(this.#settings);
   }
 
   /** How many scripts are compiled, and the size of their sources. */
@@ -179,11 +187,12 @@ export class LuaScriptService {
    * back.
    */
   run<T>(session: Session, run: ScriptRunOptions<T>): T {
-    return session.asScript(() => this.call(run));
+    const budget = this.newBudget();
+    return session.asScript(() => this.call(run, budget), budget);
   }
 
-  /** Like run(), for a host that makes the commands atomic itself. */
-  call<T>(run: ScriptRunOptions<T>): T {
+  /** Like run(), for a host that makes the commands atomic, and counts their rows, itself. */
+  call<T>(run: ScriptRunOptions<T>, budget: ScriptBudget): T {
     const { script, keys, args, host, convert, seed = this.#random.below(2 ** 31) } = run;
     const work = (): T => {
       const redis = currentRedisLuaState();
@@ -191,25 +200,26 @@ export class LuaScriptService {
       redis.warn = this.#warn;
       return convert(this.#timed(script, keys, args), redis.version);
     };
-    return this.#limited(seed, work, run.spentMs);
+    return this.#limited(seed, work, budget);
   }
 
-  #limited<T>(seed: number, work: () => T, spentMs = 0): T {
-    const all = this.#limits;
-    const limits = spentMs === 0 ? all : { ...all, timeMs: all.timeMs - spentMs };
+  #limited<T>(seed: number, work: () => T, budget = this.newBudget()): T {
+    const since = this.#gauges.processorMs();
     try {
-      return runLua({ limits, gauges: this.#gauges, seed }, work);
+      return runLua({ limits: budget, gauges: this.#gauges, seed }, work);
     } catch (error) {
-      throw error instanceof ScriptLimitExceeded ? limitError(error, this.#limits) : error;
+      throw error instanceof ScriptLimitExceeded ? limitError(error, budget) : error;
+    } finally {
+      budget.spentMs += this.#gauges.processorMs() - since;
     }
   }
 
   #timed(script: CompiledLuaScript, keys: readonly string[], args: readonly string[]): Value {
-    const since = this.#gauges.monotonicMs();
+    const since = this.#clock.monotonic();
     try {
       return callScript(script, keys, args);
     } finally {
-      const ms = Math.ceil(this.#gauges.monotonicMs() - since);
+      const ms = Math.ceil(this.#clock.monotonic() - since);
       if (this.slowMs > 0 && ms > this.slowMs) {
         const text = `Script ${script.functionName ?? script.sha} blocked its shard for ${ms} ms`;
         this.#warnings.warn("slow", `${text}: busy-reply-threshold is ${this.slowMs} ms`);
@@ -271,21 +281,12 @@ function heapBytes(): number {
   return heap.used_heap_size + heap.external_memory;
 }
 
-function limitsOf(settings: EngineSettings): ScriptLimits {
-  return {
-    steps: settings.scriptStepsMax,
-    memoryBytes: settings.scriptMemoryBytes,
-    depth: settings.scriptDepthMax,
-    timeMs: settings.scriptTimeoutMs,
-  };
-}
-
-function limitError({ limit }: ScriptLimitExceeded, limits: ScriptLimits): CronosError {
+function limitError({ limit }: ScriptLimitExceeded, limits: ScriptBudget): CronosError {
   const reasons = {
     steps: `it took more than ${limits.steps} steps (--script-max-steps)`,
     memoryBytes: `it needed more than ${limits.memoryBytes} bytes (--script-max-memory)`,
     depth: `it nested more than ${limits.depth} calls (--script-max-depth)`,
-    timeMs: `it ran for more than ${limits.timeMs} ms (--script-timeout)`,
+    timeMs: `it used more than ${limits.totalMs} ms of processor time (--script-timeout)`,
     stack: "its calls, patterns or data are nested too deeply for the stack",
   };
   const message = `Script was stopped and rolled back: ${reasons[limit]}`;

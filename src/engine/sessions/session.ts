@@ -16,7 +16,7 @@ import type { PendingWrites } from "../../shard/batch.ts";
 import type { CommitPosition, CommitRunner } from "../../shard/interactive-host.ts";
 import type { InteractiveTransaction } from "../../shard/interactive.ts";
 import type { Shard } from "../../shard/shard.ts";
-import type { Transaction } from "../../shard/transaction.ts";
+import type { OperationObserver, Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import { requireLiveNamespace } from "../keys/expected-namespace.ts";
 import type { ExpectedNamespaceResolution } from "../keys/expected-namespace.ts";
@@ -258,11 +258,14 @@ export class Session {
    * Like atomically(), but freezes the time so that no key expires, and restores the namespace
    * afterwards. It also works on a read-only shard, as long as it does not write.
    */
-  asScript<T>(run: () => T): T {
+  asScript<T>(run: () => T, observer: OperationObserver): T {
     const { name } = this.#namespace;
     this.#state.scriptTime = this.#clock.now();
     try {
-      return this.atomically(run);
+      return this.write((tx) => {
+        const atomic = (): T => this.within(tx, run);
+        return tx.observed === undefined ? atomic() : tx.observed(observer, atomic);
+      });
     } finally {
       this.#state.scriptTime = undefined;
       if (this.#namespace.name !== name) this.enterNamespace(name);

@@ -32,8 +32,8 @@ test("every kind of work meets a limit, which pcall and xpcall do not catch", ()
 
 test("a run ends at its deadline", () => {
   let now = 0;
-  const monotonicMs = (): number => (now += 400);
-  assert.throws(() => evalLua("while true do end", { monotonicMs }), { limit: "timeMs" });
+  const processorMs = (): number => (now += 400);
+  assert.throws(() => evalLua("while true do end", { processorMs }), { limit: "timeMs" });
 });
 
 test("collected garbage does not count as memory, and a caught error restores the call depth", () => {

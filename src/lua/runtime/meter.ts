@@ -10,6 +10,7 @@
 import { assert } from "../../base/assert.ts";
 import { isError } from "../../base/any-realm.ts";
 
+/** All limits except `depth` may grow during a run. */
 export interface ScriptLimits {
   readonly steps: number;
   readonly memoryBytes: number;
@@ -19,7 +20,7 @@ export interface ScriptLimits {
 }
 
 export interface TimeAndHeapGauges {
-  monotonicMs(): number;
+  processorMs(): number;
   heapBytes(): number;
 }
 
@@ -47,8 +48,8 @@ const stackFiller: readonly number[] = new Array<number>(20 * 1024).fill(0);
 interface Run {
   readonly limits: ScriptLimits;
   readonly gauges: TimeAndHeapGauges;
-  readonly deadline: number;
-  /** The remaining step budget, excluding the steps already granted in `meter.slice`. */
+  readonly startedAtMs: number;
+  /** The steps granted so far, including those that are left in `scriptUsage.slice`. */
   steps: number;
   /** The smallest heap size seen during the run, from which heap growth is measured. */
   heapBytes: number;
@@ -76,12 +77,11 @@ export function runWithLimits<T>(
   scriptUsage.slice = Math.min(limits.steps, SLICE_STEPS);
   scriptUsage.allocatedBytes = scriptUsage.depth = scriptUsage.nesting = 0;
   scriptUsage.depthMax = limits.depth;
-  const deadline = gauges.monotonicMs() + limits.timeMs;
   current = {
     limits,
     gauges,
-    deadline,
-    steps: limits.steps - scriptUsage.slice,
+    startedAtMs: gauges.processorMs(),
+    steps: scriptUsage.slice,
     heapBytes: Infinity,
   };
   try {
@@ -115,9 +115,9 @@ export function chargeAllocation(bytes: number): void {
 
 /** Throws if the deadline has passed. Use it after work in the host, which steps do not measure. */
 export function checkDeadline(): void {
-  if (current !== undefined && current.gauges.monotonicMs() > current.deadline) {
-    throw new ScriptLimitExceeded("timeMs");
-  }
+  if (current === undefined) return;
+  const usedMs = current.gauges.processorMs() - current.startedAtMs;
+  if (usedMs > current.limits.timeMs) throw new ScriptLimitExceeded("timeMs");
 }
 
 /** Overflows the stack now if it is nearly full, so that this cannot happen inside the host. */
@@ -133,10 +133,10 @@ function nextSlice(neededBytes: number): void {
     return;
   }
   checkMemory(run, neededBytes);
-  run.steps += scriptUsage.slice;
-  if (run.steps < 0) throw new ScriptLimitExceeded("steps");
-  scriptUsage.slice = Math.min(run.steps, SLICE_STEPS);
-  run.steps -= scriptUsage.slice;
+  const usedSteps = run.steps - scriptUsage.slice;
+  if (usedSteps > run.limits.steps) throw new ScriptLimitExceeded("steps");
+  scriptUsage.slice = Math.min(run.limits.steps - usedSteps, SLICE_STEPS);
+  run.steps = usedSteps + scriptUsage.slice;
   checkDeadline();
 }
 

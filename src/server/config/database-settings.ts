@@ -4,6 +4,7 @@ import {
   durationValidator,
   integerValidator,
   enumValidator,
+  orAuto,
   sizeValidator,
 } from "./setting-checks.ts";
 import { formatDuration, formatSize } from "./units.ts";
@@ -207,16 +208,16 @@ export const databaseSettings = {
   },
   "script-max-steps": {
     form: "number",
-    default: String(engine.scriptStepsMax),
-    help: "Steps after which a Lua script is stopped and rolled back",
-    check: integerValidator(10_000, Number.MAX_SAFE_INTEGER),
+    default: "auto",
+    help: "Steps after which a Lua script is rolled back; auto: 200 million, more for much data",
+    check: orAuto(integerValidator(10_000, Number.MAX_SAFE_INTEGER)),
     reload: "yes",
   },
   "script-max-memory": {
     form: "size",
-    default: formatSize(engine.scriptMemoryBytes),
-    help: "Memory that a Lua script may use",
-    check: sizeValidator(2 ** 20, 2 ** 30),
+    default: "auto",
+    help: "Memory that a Lua script may use; auto: 128MB, more for much data",
+    check: orAuto(sizeValidator(2 ** 20, 2 ** 30)),
     reload: "yes",
   },
   "script-max-depth": {
@@ -228,9 +229,9 @@ export const databaseSettings = {
   },
   "script-timeout": {
     form: "duration",
-    default: formatDuration(engine.scriptTimeoutMs),
-    help: "Time after which a Lua script is stopped and rolled back",
-    check: durationValidator(1, day),
+    default: "auto",
+    help: "Processor time after which a Lua script is rolled back; auto: 5s, more for much data",
+    check: orAuto(durationValidator(1, day)),
     plausibleMin: 100,
     reload: "yes",
   },

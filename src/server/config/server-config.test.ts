@@ -16,6 +16,14 @@ test("buildServerConfig: with a password, all listeners except UDP may be public
   assert.throws(() => configOf(udp), /Refused --udp-addr/);
 });
 
+test("buildServerConfig: a limit of scripts is automatic unless it is set", () => {
+  const timeoutOf = (flags: Record<string, string>) => configOf(flags).engine.scriptTimeoutMs;
+  assert.equal(timeoutOf({}), 0);
+  assert.equal(timeoutOf({ "script-timeout": "auto" }), 0);
+  assert.equal(timeoutOf({ "script-timeout": "5s" }), 5_000);
+  assert.throws(() => timeoutOf({ "script-timeout": "0" }), /expected a duration .*, or auto/);
+});
+
 test("buildServerConfig: TLS needs a certificate and its key", () => {
   const given = { "tls-cert": "c", "tls-key": "k" };
   assert.equal(configOf({}).tls, undefined);

@@ -47,6 +47,17 @@ export function durationValidator(min: number, max: number) {
   return bounded(parseDuration, { min, max, expected });
 }
 
+/** Returns a validator that also accepts the word "auto", as 0. */
+export function orAuto(validator: z.ZodType<number>) {
+  return z.unknown().transform((value, context): number => {
+    if (plainWord(value) === "auto") return 0;
+    const result = validator.safeParse(value);
+    if (result.success) return result.data;
+    context.addIssue({ code: "custom", message: `${result.error.issues[0]?.message}, or auto` });
+    return z.NEVER;
+  });
+}
+
 /** Returns a validator that accepts one of the given words, ignoring case. */
 export function enumValidator<const T extends readonly string[]>(values: T) {
   return z.preprocess(plainWord, z.enum(values, { error: values.join(", ") }));

@@ -53,6 +53,8 @@ export function elementsPrefixOfRow(row: Key): Key | undefined {
 }
 
 export class FetchedRowsView implements ReadView {
+  /** The number of stored rows that were fetched. */
+  foundRows = 0;
   readonly #local: ReadView;
   readonly #values = new Map<Key, Uint8Array | undefined>();
   /**
@@ -119,6 +121,7 @@ export class FetchedRowsView implements ReadView {
   add(shard: number, request: RowRequest, answer: RowReply): void {
     const [value, span] = answer;
     this.count(rowReplyBytes(answer) + (span?.rows.length ?? 0) * ROW_OVERHEAD_BYTES);
+    this.foundRows += (value === undefined ? 0 : 1) + (span?.rows.length ?? 0);
     if (typeof request === "string") {
       this.#values.set(request, value ?? this.#values.get(request));
       const prefix = value && span && elementsPrefixOfHeader(request, value);

@@ -12,6 +12,7 @@
 import { CronosError } from "../../../base/errors.ts";
 import { META_SHARD } from "../../../cluster/slot-map.ts";
 import type { ScriptCommandExecutor } from "../../../engine/scripts/redis-library.ts";
+import type { ScriptBudget } from "../../../engine/scripts/script-budget.ts";
 import type { ScriptCallRequest } from "../../../engine/scripts/scripts.ts";
 import type { Value } from "../../../lua/runtime/values.ts";
 import { LockPlan } from "../../../sharding/keys/several-keys.ts";
@@ -95,6 +96,7 @@ class CrossShardScriptRunner implements ScriptCommandExecutor {
   readonly #work: CrossShardKeyRunner;
   readonly #call: ScriptCallRequest;
   readonly #commands: ScriptCommandRunner;
+  readonly #budget: ScriptBudget;
   readonly #replies: Buffer[] = [];
   /** The first command that has no reply yet. It has already passed the checks. */
   #next: { readonly command: CommandWithStats; readonly version: RespVersion } | undefined;
@@ -108,23 +110,20 @@ class CrossShardScriptRunner implements ScriptCommandExecutor {
     this.#work = work;
     this.#call = call;
     this.#commands = new ScriptCommandRunner(routingContext.client, call.keys, call.isReadOnly);
+    this.#budget = routingContext.client.server.engine.scripts.newBudget();
   }
 
   async complete(seed: number): Promise<Buffer> {
     const { client, coordinator } = this.#routingContext;
-    const {
-      session,
-      server: { clock },
-    } = client;
+    const { session } = client;
     const { namespaceName } = session;
     try {
       if (clientNamespaceExists(client)) this.#work.expect(this.#call.keys);
-      for (let runs = 0, spentMs = 0; runs < RUNS_MAX; runs++) {
+      for (let runs = 0; runs < RUNS_MAX; runs++) {
         await (this.#work.isGuessing ? this.#work.fetch() : this.#sendNext());
-        const since = clock.monotonic();
-        const reply = this.#run(seed, spentMs);
+        this.#budget.rows = this.#work.rows.foundRows;
+        const reply = this.#run(seed);
         if (reply !== undefined) return reply;
-        spentMs += clock.monotonic() - since;
       }
       const why = `it needed more than ${RUNS_MAX} round trips between shards`;
       throw new CronosError("TOO_LARGE", `Script was stopped and rolled back: ${why}`);
@@ -156,7 +155,7 @@ class CrossShardScriptRunner implements ScriptCommandExecutor {
   }
 
   /** Runs the script once. Returns its reply, or undefined if it must run again. */
-  #run(seed: number, spentMs: number): Buffer | undefined {
+  #run(seed: number): Buffer | undefined {
     const { client } = this.#routingContext;
     const { engine, clients } = client.server;
     this.#position = 0;
@@ -169,7 +168,7 @@ class CrossShardScriptRunner implements ScriptCommandExecutor {
       }) as Buffer;
     };
     try {
-      return engine.scripts.call({ ...this.#call, host: this, seed, spentMs, convert });
+      return engine.scripts.call({ ...this.#call, host: this, seed, convert }, this.#budget);
     } catch (error) {
       if (error === endOfRun || this.#work.isGuessing) return undefined;
       throw error;
