@@ -39,7 +39,10 @@ const ID_AT = 2;
 const SEQUENCE_AT = ID_AT + ID_BYTES;
 const HEADER_BYTES = SEQUENCE_AT + 4;
 const ALIVE_MS = 4_000;
-/** A stream is closed if its other end has sent nothing for this long. */
+/**
+ * A stream is closed if its other end has sent nothing for this long. The time during which either
+ * node is blocked, for example by a script, does not count.
+ */
 const SILENT_MS = 3 * ALIVE_MS;
 
 const FINISH_MS = 5_000;
@@ -54,7 +57,7 @@ export interface OpenStreamRequest {
 export interface InterNodeMultiplexerOptions {
   readonly clock: Clock;
   readonly random: Random;
-  readonly peers: Pick<PeerMessaging, "send" | "onMessage">;
+  readonly peers: Pick<PeerMessaging, "send" | "onMessage" | "onBlocked">;
   readonly node: string;
   /** Called with each stream that another node opens. It returns false to reject the stream. */
   readonly onStream: (port: string, stream: InterNodeStream) => boolean;
@@ -75,6 +78,10 @@ export class InterNodeMultiplexer {
   constructor(options: InterNodeMultiplexerOptions) {
     this.#options = options;
     options.peers.onMessage((message) => this.#receive(message));
+    options.peers.onBlocked?.((node) => {
+      for (const open of this.#open.values())
+        if (open.stream.node === node) open.heardAt = options.clock.monotonic();
+    });
   }
 
   get size(): number {
@@ -135,7 +142,7 @@ export class InterNodeMultiplexer {
     // Errors need no handling here, because a "close" event always follows.
     stream.on("error", () => {});
     this.#open.set(key, { stream, heardAt: this.#options.clock.monotonic() });
-    this.#timer ??= this.#options.clock.after(ALIVE_MS, () => this.#checkLiveness());
+    this.#timer ??= this.#checkLater();
     return stream;
   }
 
@@ -160,15 +167,23 @@ export class InterNodeMultiplexer {
     if (!this.#options.onStream(request.port, stream)) stream.destroy();
   }
 
-  #checkLiveness(): void {
+  #checkLater(): Timer {
+    const { clock } = this.#options;
+    const dueAt = clock.monotonic() + ALIVE_MS;
+    return clock.after(ALIVE_MS, () => this.#checkLiveness(dueAt));
+  }
+
+  /**
+   * Measures silence up to the time at which the check was due. A check is late if this thread was
+   * blocked, and the frames of that time are then still unread.
+   */
+  #checkLiveness(dueAt: number): void {
     this.#timer = undefined;
-    const since = this.#options.clock.monotonic() - SILENT_MS;
     for (const { stream, heardAt } of this.#open.values()) {
-      if (heardAt < since) stream.destroy();
+      if (heardAt < dueAt - SILENT_MS) stream.destroy();
       else stream.sendKeepAlive();
     }
-    if (this.#open.size === 0) return;
-    this.#timer = this.#options.clock.after(ALIVE_MS, () => this.#checkLiveness());
+    if (this.#open.size > 0) this.#timer = this.#checkLater();
   }
 
   #send(node: string, key: string, { kind, place, payload }: InterNodeFrame): void {

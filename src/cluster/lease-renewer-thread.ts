@@ -4,6 +4,7 @@
  */
 import { MessageChannel, receiveMessageOnPort, Worker } from "node:worker_threads";
 import type { MessagePort } from "node:worker_threads";
+import { onBusy } from "../ports/busy-signal.ts";
 import type { LeaseRenewal, BackgroundLeaseRenewer } from "./lease-claim.ts";
 import type { LeaseRenewerOptions } from "./nats-lease-renewer.ts";
 
@@ -20,6 +21,7 @@ export class LeaseRenewerThread implements BackgroundLeaseRenewer {
   readonly #worker: Worker;
   readonly #port: MessagePort;
   readonly #getOptions: () => LeaseRenewerOptions;
+  readonly #stopListening = onBusy(() => this.#port.postMessage("busy", []));
 
   constructor(
     program: string,
@@ -54,6 +56,7 @@ export class LeaseRenewerThread implements BackgroundLeaseRenewer {
   }
 
   async close(): Promise<void> {
+    this.#stopListening();
     await this.#worker.terminate();
   }
 }

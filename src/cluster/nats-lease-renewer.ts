@@ -3,6 +3,7 @@ import { connectFirstNatsServer } from "../log/jetstream/connect-nats.ts";
 import type { NatsCredentials, NatsOptions } from "../log/jetstream/connect-nats.ts";
 import { NatsShardStream } from "../log/jetstream/nats-shard-stream.ts";
 import type { ShardStreamSettings } from "../log/jetstream/stream-config.ts";
+import { repeatHeartbeat } from "./nats-peer-messaging.ts";
 import type { SentHeartbeat } from "./nats-peer-messaging.ts";
 import type { LeaseRenewerConnection } from "./stall-watchdog.ts";
 
@@ -28,7 +29,7 @@ export async function connectLeaseRenewer(
   const credentials = login && (() => login);
   const connection = await connectFirstNatsServer(servers, { ...options, credentials });
   const publishHeartbeats = (): void => {
-    for (const { subject, data } of news) connection.publish(subject, data);
+    for (const heartbeat of news) repeatHeartbeat(connection, heartbeat);
   };
   const close = () => connection.close();
   try {

@@ -5,8 +5,9 @@ import { openNatsAccount } from "../../test/support/nats-account.ts";
 import { requireServer } from "../../test/support/real-server.ts";
 import { hasCode } from "../../test/support/test-shard.ts";
 import { until } from "../../test/support/until.ts";
+import { must } from "../base/assert.ts";
 import { connectNatsCluster } from "../log/jetstream/connect-nats.ts";
-import { NatsPeerMessaging } from "./nats-peer-messaging.ts";
+import { NatsPeerMessaging, repeatHeartbeat } from "./nats-peer-messaging.ts";
 
 test("NatsPeerMessaging broadcasts to all nodes and sends requests to one", async (t) => {
   const program = requireServer(t, "nats-server");
@@ -30,7 +31,7 @@ test("NatsPeerMessaging broadcasts to all nodes and sends requests to one", asyn
         return Buffer.from(`${node} heard ${String(question)}`);
       });
       await connection.flush();
-      return { peers, heard, hear };
+      return { connection, peers, heard, hear };
     }),
   );
   const [a, , c] = nodes;
@@ -49,6 +50,9 @@ test("NatsPeerMessaging broadcasts to all nodes and sends requests to one", asyn
   a.peers.broadcast(Buffer.from("news"));
   await Promise.all(nodes.map(({ hear }) => hear));
   assert.deepEqual(c.heard, ["news"]);
+  const blocked = new Promise((resolve) => c.peers.onBlocked(resolve));
+  repeatHeartbeat(a.connection, must(a.peers.lastHeartbeat));
+  assert.deepEqual([await blocked, c.heard], ["a", ["news", "news"]]);
   c.peers.close();
   await assert.rejects(a.peers.request("c", Buffer.from("hello")), hasCode("UNAVAILABLE"));
 });

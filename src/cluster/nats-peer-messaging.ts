@@ -31,6 +31,8 @@ const ANSWER_TIMEOUTS = 5;
  * chunk.
  */
 const nextHeader = "Cronosdb-Next";
+/** The header with the name of a node whose heartbeat is repeated while its thread is blocked. */
+const blockedHeader = "Cronosdb-Blocked";
 
 export interface NatsPeerMessagingOptions extends ClusterNameOptions {
   /** The shard's name. Shard and node names consist of letters, digits, "-" and "_". */
@@ -49,7 +51,15 @@ export function heartbeatSubjectOf(options: NatsPeerMessagingOptions): string {
 
 export interface SentHeartbeat {
   readonly subject: string;
+  readonly node: string;
   readonly data: Uint8Array;
+}
+
+/** Publishes a heartbeat again, for a node whose main thread is blocked. */
+export function repeatHeartbeat(connection: NatsConnection, heartbeat: SentHeartbeat): void {
+  const named = headers();
+  named.set(blockedHeader, heartbeat.node);
+  connection.publish(heartbeat.subject, heartbeat.data, { headers: named });
 }
 
 export class NatsPeerMessaging implements PeerMessaging {
@@ -60,6 +70,7 @@ export class NatsPeerMessaging implements PeerMessaging {
   readonly #answerMsMax: number;
   readonly #longAnswers = new ResponseChunker(new RealClock());
   readonly #subscriptions: Subscription[] = [];
+  readonly #blockedListeners: ((node: string) => void)[] = [];
 
   /** The caller keeps ownership of the connection and must close it. */
   constructor(connection: NatsConnection, options: NatsPeerMessagingOptions) {
@@ -72,14 +83,27 @@ export class NatsPeerMessaging implements PeerMessaging {
   broadcast(heartbeat: Uint8Array): void {
     // Keep the heartbeat for the lease renewal thread to repeat. Copy its bytes, because passing a
     // view to that thread would clone the whole underlying buffer.
-    this.lastHeartbeat = { subject: this.#subject, data: new Uint8Array(heartbeat) };
+    this.lastHeartbeat = {
+      subject: this.#subject,
+      node: this.#node,
+      data: new Uint8Array(heartbeat),
+    };
     // Losing a heartbeat while disconnected is harmless, because the next one follows within a
     // second.
     if (!this.#connection.isClosed()) this.#connection.publish(this.#subject, heartbeat);
   }
 
   onBroadcast(listener: (heartbeat: Buffer) => void): void {
-    this.#subscribe(this.#subject, (data) => listener(data));
+    this.#subscribe(this.#subject, (data, message) => {
+      const blocked = message.headers?.get(blockedHeader);
+      if (blocked) for (const each of this.#blockedListeners) each(blocked);
+      listener(data);
+    });
+  }
+
+  /** Shares the subscription of onBroadcast(), because a second one would double the heartbeats. */
+  onBlocked(listener: (node: string) => void): void {
+    this.#blockedListeners.push(listener);
   }
 
   async request(node: string, question: Uint8Array): Promise<Buffer> {

@@ -17,6 +17,7 @@ class Node {
   readonly main: NodeClock;
   readonly thread: NodeClock;
   readonly lease: LeaderLease;
+  readonly watch: StallWatchdog;
   isBusy = true;
   connections = 0;
   reported = 0;
@@ -37,6 +38,7 @@ class Node {
       },
       onRenewed: (renewal) => (newest = renewal),
     });
+    this.watch = watch;
     const standIn: BackgroundLeaseRenewer = {
       beat: (held) => this.thread.after(random.below(50), () => watch.beat(held)),
       renewed: () => ([newest, (newest = undefined)] as const)[0],
@@ -87,6 +89,19 @@ test("a leader whose event loop is blocked holds the lease when it continues", a
   a.main.resume();
   await world.time.advance(5_000);
   assert.deepEqual([a.lease.isHeld, a.lease.claim.epoch, a.connections], [true, 1, 0]);
+});
+
+test("a blocked leader keeps the lease for as long as its work signals that it is running", async () => {
+  const world = new World();
+  const [a, b] = await world.start();
+  a.main.pause();
+  for (let signals = 0; signals < 3; signals++) {
+    await world.time.advance(STALLED_LEASE_RENEWAL_MS_MAX - 1_000);
+    assert.deepEqual([a.lease.isHeld, b.lease.isHeld], [true, false]);
+    a.watch.busy();
+  }
+  await world.time.advance(STALLED_LEASE_RENEWAL_MS_MAX + 3_000);
+  assert.deepEqual([a.lease.isHeld, b.lease.isHeld], [false, true]);
 });
 
 const stalls: [string, number, (node: Node) => void][] = [

@@ -47,6 +47,8 @@ export interface StallWatchdogDependencies {
 export class StallWatchdog {
   readonly #deps: StallWatchdogDependencies;
   #beat: Beat | undefined;
+  /** When beat() or busy() was last called. */
+  #aliveAt = 0;
   #timer: Timer | undefined;
 
   constructor(deps: StallWatchdogDependencies) {
@@ -62,6 +64,7 @@ export class StallWatchdog {
     this.#timer?.cancel();
     const beat = held && { held, at: clock.monotonic(), processorMs: processorMs() };
     this.#beat = beat;
+    this.#aliveAt = clock.monotonic();
     if (beat === undefined) return;
     // Start renewing the lease unless beat() is called again in time. Connection errors are
     // ignored: the lease then expires, and the main thread reports that.
@@ -71,12 +74,20 @@ export class StallWatchdog {
     );
   }
 
+  /** Records that the main thread is blocked by work that has its own limit (busy-signal.ts). */
+  busy(): void {
+    this.#aliveAt = this.#deps.clock.monotonic();
+  }
+
   async #renewWhileBlocked(beat: Beat): Promise<void> {
     const { clock, processorMs, connect } = this.#deps;
     let connection: LeaseRenewerConnection | undefined;
     let last = beat;
     try {
-      while (this.#beat === beat && clock.monotonic() - beat.at < STALLED_LEASE_RENEWAL_MS_MAX) {
+      while (
+        this.#beat === beat &&
+        clock.monotonic() - this.#aliveAt < STALLED_LEASE_RENEWAL_MS_MAX
+      ) {
         const now = { ...beat, at: clock.monotonic(), processorMs: processorMs() };
         if (now.processorMs - last.processorMs >= BUSY_SHARE_MIN * (now.at - last.at)) {
           connection ??= await connect();

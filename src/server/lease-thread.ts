@@ -24,7 +24,8 @@ const watch = new StallWatchdog({
   onRenewed: (renewal) => port.postMessage(renewal),
 });
 
-port.on("message", (message: LeaseHeartbeatMessage) => {
+port.on("message", (message: LeaseHeartbeatMessage | "busy") => {
+  if (message === "busy") return watch.busy();
   last = message;
   watch.beat(message?.held);
 });

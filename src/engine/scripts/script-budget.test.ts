@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { memoryEngine } from "../../../test/support/memory-engine.ts";
+import { onBusy } from "../../ports/busy-signal.ts";
 import { RealClock } from "../../ports/real-clock.ts";
 import { SeededRandom } from "../../ports/seeded-random.ts";
 import { resolveEngineSettings } from "../common/settings.ts";
@@ -83,6 +84,16 @@ test("the time during which a script waits for the processor does not count", as
   const { time, run } = await start(t);
   time.waitMs = 1_000;
   assert.equal(run("for n = 1, 100 do call('get', 1) end return 1", { scriptTimeoutMs: 60 }), "1");
+});
+
+test("a running script signals once a second that its process is not hung", async (t) => {
+  const { run } = await start(t);
+  const signal = t.mock.fn();
+  t.after(onBusy(signal));
+  run("call('get', 1)");
+  assert.equal(signal.mock.callCount(), 0);
+  run(`for n = 1, ${3_500 / COMMAND_MS} do call('get', 1) end`);
+  assert.equal(signal.mock.callCount(), 3);
 });
 
 test("ScriptBudget grows up to a maximum, and never changes a limit that is set", () => {

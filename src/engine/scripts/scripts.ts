@@ -9,6 +9,7 @@ import { ScriptLimitExceeded } from "../../lua/runtime/meter.ts";
 import type { TimeAndHeapGauges } from "../../lua/runtime/meter.ts";
 import { runLua } from "../../lua/runtime/state.ts";
 import type { Value } from "../../lua/runtime/values.ts";
+import { signalBusy } from "../../ports/busy-signal.ts";
 import type { Clock } from "../../ports/clock.ts";
 import { ProcessorStopwatch } from "../../ports/processor-stopwatch.ts";
 import type { Random } from "../../ports/random.ts";
@@ -34,6 +35,7 @@ import type { CompiledLuaScript } from "./script.ts";
 
 const CACHED_SCRIPTS_MAX = 1_000;
 const SHA_LENGTH = 40;
+const BUSY_SIGNAL_MS = 1_000;
 
 export interface LuaScriptServiceDependencies {
   readonly clock: Clock;
@@ -87,12 +89,15 @@ export class LuaScriptService {
   readonly #shard: Shard;
   readonly #clock: Clock;
   readonly #random: Random;
-  readonly #gauges: TimeAndHeapGauges;
+  readonly #stopwatch: ProcessorStopwatch;
+  readonly #gauges: TimeAndHeapGauges = { processorMs: () => this.#readTime(), heapBytes };
   readonly #warnings: WarningThrottle;
   readonly #warn: (message: string) => void;
   /** The compiled scripts by SHA-1, least recently used first. */
   readonly #cache = new Map<string, Cached>();
   #settings: EngineSettings;
+  /** When the running script began, or last signalled that it is busy. */
+  #signalledAt = 0;
   #cachedBytes = 0;
   #added = 0;
   #generation = 0;
@@ -106,8 +111,7 @@ export class LuaScriptService {
     this.#random = deps.random;
     this.#clock = deps.clock;
     this.#settings = deps.settings;
-    const stopwatch = new ProcessorStopwatch(deps.clock);
-    this.#gauges = { processorMs: () => stopwatch.read(), heapBytes };
+    this.#stopwatch = new ProcessorStopwatch(deps.clock);
     this.#warn = (message) => warnings.warn("log", `A script logged ${JSON.stringify(message)}`);
   }
 
@@ -204,14 +208,25 @@ export class LuaScriptService {
   }
 
   #limited<T>(seed: number, work: () => T, budget = this.newBudget()): T {
-    const since = this.#gauges.processorMs();
+    this.#signalledAt = this.#clock.monotonic();
+    const since = this.#stopwatch.read(this.#signalledAt);
     try {
       return runLua({ limits: budget, gauges: this.#gauges, seed }, work);
     } catch (error) {
       throw error instanceof ScriptLimitExceeded ? limitError(error, budget) : error;
     } finally {
-      budget.spentMs += this.#gauges.processorMs() - since;
+      budget.spentMs += this.#stopwatch.read() - since;
     }
+  }
+
+  /** A running script reads the time regularly, which shows that the process is not hung. */
+  #readTime(): number {
+    const now = this.#clock.monotonic();
+    if (now - this.#signalledAt >= BUSY_SIGNAL_MS) {
+      this.#signalledAt = now;
+      signalBusy();
+    }
+    return this.#stopwatch.read(now);
   }
 
   #timed(script: CompiledLuaScript, keys: readonly string[], args: readonly string[]): Value {

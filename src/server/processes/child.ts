@@ -10,10 +10,13 @@ import type { SupervisorCommand, ShardToSupervisorMessage, ShardStartMessage } f
 type Kind = ShardToSupervisorMessage["kind"];
 type MessageOf<Wanted extends Kind> = Extract<ShardToSupervisorMessage, { readonly kind: Wanted }>;
 
+/** The number of missed pings after which a process gets no new clients. */
+export const UNRESPONSIVE_AFTER_PINGS = 2;
+
 export class ShardChildProcess {
   /** Resolves with the reason when the process has exited. */
   readonly ended: Promise<CronosError>;
-  /** The number of pings sent since the process's last message. */
+  /** The number of pings sent since the process's last message. See watch-children.ts. */
   unanswered = 0;
   readonly #process: ChildProcess;
   /** The latest received message of each kind. */
@@ -37,7 +40,8 @@ export class ShardChildProcess {
     this.#process = child;
     child.on("message", (message: ShardToSupervisorMessage, socket?: Socket) => {
       this.#lastMessages.set(message.kind, message);
-      this.unanswered = 0;
+      // A busy process is not killed, but gets no new clients either.
+      this.unanswered = message.kind === "busy" ? UNRESPONSIVE_AFTER_PINGS : 0;
       onMessage(message, socket);
     });
     this.ended = new Promise((resolve) => {

@@ -90,6 +90,8 @@ export type ShardToSupervisorMessage =
   | { readonly kind: "offered"; readonly isTaken: boolean }
   | { readonly kind: "reloaded"; readonly values: SettingValues }
   | { readonly kind: "pong" }
+  /** Reports that the process cannot answer pings, because a script is holding its thread. */
+  | { readonly kind: "busy" }
   /** Reports that other nodes have replaced this replica, so that it can be removed. */
   | { readonly kind: "surplus" }
   /**

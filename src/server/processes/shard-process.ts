@@ -16,6 +16,7 @@ import type { ShardOpenOptions } from "../../engine/open/open.ts";
 import { shardDirectory } from "../../engine/layout/directories.ts";
 import { findLogDirectory } from "../../log/segments/log-directory.ts";
 import { ShardAdminService } from "../../sharding/shard-admin-service.ts";
+import { onBusy } from "../../ports/busy-signal.ts";
 import { removeDirectory } from "../../ports/real-directories.ts";
 import { RealDisk } from "../../ports/real-disk.ts";
 import { RealNetwork } from "../../ports/real-network.ts";
@@ -127,6 +128,7 @@ export class ShardProcess {
       else if (order === "followed") this.#planner.acknowledged();
       else this.#awaitedCommand(order).resolve();
     });
+    onBusy(() => void sendToSupervisor({ kind: "busy" }));
     if (!process.connected) return exitCodes.fault;
     let stop: Stop;
     try {

@@ -26,7 +26,7 @@ import { createPrivateTempDirectory, removeDirectory } from "../../ports/real-di
 import { sleep } from "../../ports/sleep.ts";
 import type { ServerConfig } from "../config/server-config.ts";
 import type { ServerReadyAnnouncement, ServerDependencies } from "../server.ts";
-import { ShardChildProcess } from "./child.ts";
+import { ShardChildProcess, UNRESPONSIVE_AFTER_PINGS } from "./child.ts";
 import type {
   ProcessPlanMessage,
   ShardReadyMessage,
@@ -38,7 +38,7 @@ import type { SettingValues } from "../config/declaration.ts";
 import { buildServerConfig } from "../config/server-config.ts";
 import { ClientConnectionDistributor } from "./client-connection-distributor.ts";
 import { sharesMongoPort } from "./messages.ts";
-import { UNRESPONSIVE_AFTER_PINGS, startShardProcessWatchdog } from "./watch-children.ts";
+import { startShardProcessWatchdog } from "./watch-children.ts";
 
 /** The delay before restarting a process, which doubles after each failed start. */
 const RESTART_BACKOFF = { firstMs: 100, maxMs: 30_000 };

@@ -2,8 +2,7 @@
 import type { ServerDependencies } from "../server.ts";
 import type { ShardChildProcess } from "./child.ts";
 
-/** The numbers of missed pings after which a process gets no clients, is logged, and is killed. */
-export const UNRESPONSIVE_AFTER_PINGS = 2;
+/** The numbers of missed pings after which a process is logged, and is killed. */
 const REPORTED_PINGS = 5;
 const FATAL_PINGS = 30;
 const PING_MS = 1_000;
