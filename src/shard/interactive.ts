@@ -216,9 +216,10 @@ export class InteractiveTransaction implements Transaction {
     this.#rows.read(key, true);
   }
 
-  checked<T>(run: () => T): T {
+  /** With `isChecked` false, the reads of `run` are not checked, because a lock protects them. */
+  checked<T>(run: () => T, isChecked = true): T {
     const { snapshotReads } = this;
-    this.snapshotReads = false;
+    this.snapshotReads = !isChecked;
     try {
       return run();
     } finally {

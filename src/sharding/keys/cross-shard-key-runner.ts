@@ -24,6 +24,7 @@ import {
   decodeExpiryRowKey,
   shortenLongName,
 } from "../../models/keys/rows.ts";
+import { nextSlice } from "../../ports/scheduler.ts";
 import { SeededRandom } from "../../ports/seeded-random.ts";
 import type { OperationTransaction } from "../../shard/operation.ts";
 import { WriteOverlay } from "../../shard/write-overlay.ts";
@@ -41,6 +42,9 @@ import { DryRunExecutor } from "../transactions/prepared-writes.ts";
 import { elementsPrefixOfRow, FetchedRowsView } from "./fetched-rows.ts";
 import { RuntimeDiscoveredLocks } from "./discovered-locks.ts";
 import type { LockPlan } from "./several-keys.ts";
+
+/** The rows in one call, which holds the thread of their shard. */
+const CALL_ROWS_MAX = 2_000;
 
 const trials = new DryRunExecutor();
 
@@ -102,6 +106,7 @@ export class CrossShardKeyRunner {
   readonly #coordinator: CrossShardCoordinator;
   readonly #session: Session;
   readonly #now: WallTimeMs;
+  readonly #locksAllKeys: boolean;
   readonly #writes = new WriteOverlay();
   readonly #guesses = new WriteOverlay();
   readonly #view: ReadView;
@@ -111,6 +116,8 @@ export class CrossShardKeyRunner {
    * determine its hash slot.
    */
   readonly #longKeys = new Map<Key, Key>();
+  /** The field rows to fetch together with each missed header row. */
+  readonly #expectedFields = new Map<Key, Key[]>();
   /** The owning shard of each header row, and of each prefix of field or element rows. */
   readonly #owners = new Map<Key, number>();
   /**
@@ -125,6 +132,7 @@ export class CrossShardKeyRunner {
     this.#coordinator = coordinator;
     this.#session = session;
     this.#now = session.now;
+    this.#locksAllKeys = coordinator.locksAllKeys();
     this.#seed = session.random.below(2 ** 31);
     this.#view = layered(this.#guesses, layered(this.#writes, this.rows));
   }
@@ -145,6 +153,16 @@ export class CrossShardKeyRunner {
       if (needsNameShortening(key)) this.#longKeys.set(shortenLongName(key), key);
       this.rows.get(space.header(key));
     }
+  }
+
+  /** Declares that the next operation reads these fields, which saves a fetch if the key is new. */
+  expectFields(key: Key, fields: readonly Key[]): void {
+    const { space } = this.#session.keys();
+    const name = space.header(key);
+    if (!this.rows.isMissed(name)) return;
+    const prefix = space.hashFields(key);
+    const rows = fields.map((field) => prefix + shortenLongName(field));
+    for (const row of rows) pushToMapList(this.#expectedFields, name, row);
   }
 
   /**
@@ -186,13 +204,21 @@ export class CrossShardKeyRunner {
    * rows.
    */
   async fetch(): Promise<void> {
-    const { names, others } = this.rows.takeMisses();
+    const { names, others, readsAhead } = this.rows.takeMisses();
     const byShard = new Map<number, RowRequest[]>();
     this.#guesses.clear();
     for (const [shard, request] of others) pushToMapList(byShard, shard, request);
-    for (const name of names)
-      for (const shard of this.#locate(name)) pushToMapList(byShard, shard, name);
-    await this.#onShards(byShard, (shard, requests) => this.#fetchFrom(shard, requests));
+    for (const name of names) {
+      const fields = readsAhead ? [] : (this.#expectedFields.get(name) ?? []);
+      for (const shard of this.#locate(name)) {
+        pushToMapList(byShard, shard, name);
+        for (const field of fields) pushToMapList(byShard, shard, field);
+      }
+    }
+    this.#expectedFields.clear();
+    await this.#onShards(byShard, (shard, requests) =>
+      this.#fetchFrom(shard, requests, readsAhead),
+    );
   }
 
   /**
@@ -212,8 +238,12 @@ export class CrossShardKeyRunner {
     this.#writes.clear();
     this.rows.clear();
     coordinator.afterCommit(this.#hooks.splice(0));
-    const sent = this.#onShards(byShard, (shard, writes) => {
-      return coordinator.operate({ ...this.#use(shard), isWrite: true }, "writeRows", writes);
+    const sent = this.#onShards(byShard, async (shard, writes) => {
+      const use = { ...this.#use(shard), isWrite: true };
+      for (let done = 0; done < writes.length; done += CALL_ROWS_MAX) {
+        if (done > 0) await nextSlice(this.#session.sliceClock);
+        await coordinator.operate(use, "writeRows", writes.slice(done, done + CALL_ROWS_MAX));
+      }
     });
     const usesOtherData = found.usesMeta || found.topics !== undefined || found.maps.size > 0;
     const knowsWriters = isLast && !usesOtherData && !found.usesAllKeys;
@@ -233,22 +263,27 @@ export class CrossShardKeyRunner {
     const slot = hashSlotOfKey(keyToBytes(key));
     const owner = map.ownerOf(slot);
     const source = map.sourceOf(slot);
-    this.found.keys.set(name, key);
+    // A restart fetches the listed keys from their former shards, even if it locks all keys.
+    if (source !== undefined || !this.#locksAllKeys) this.found.keys.set(name, key);
     this.#owners.set(name, owner);
     return source === undefined ? [owner] : [owner, source];
   }
 
-  async #fetchFrom(shard: number, all: readonly RowRequest[]): Promise<void> {
+  async #fetchFrom(shard: number, all: readonly RowRequest[], readsAhead: boolean): Promise<void> {
     await this.#coordinator.join(shard);
-    for (let requests = all; requests.length > 0;) {
-      const use = { ...this.#use(shard), isWrite: false, further: requests.filter(isHeaderRow) };
-      const answers = await this.#coordinator.operate(use, "readRows", requests);
+    const how = { readsAhead, locksAllKeys: this.#coordinator.locksAllKeys([shard]) };
+    for (let done = 0; done < all.length;) {
+      if (done > 0) await nextSlice(this.#session.sliceClock);
+      const requests = all.slice(done, done + CALL_ROWS_MAX);
+      const further = how.locksAllKeys ? [] : requests.filter(isHeaderRow);
+      const use = { ...this.#use(shard), isWrite: false, further };
+      const answers = await this.#coordinator.operate(use, "readRows", requests, how);
       for (const [at, answer] of answers.entries()) {
         const request = requests[at] as RowRequest;
         if (isHeaderRow(request) && answer[0] !== undefined) this.#foundOn(shard, request);
         this.rows.add(shard, request, answer);
       }
-      requests = requests.slice(answers.length);
+      done += answers.length;
     }
   }
 

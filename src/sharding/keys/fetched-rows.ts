@@ -3,7 +3,8 @@
  * fetched is a *miss*, which is recorded for the next fetch. On a miss, get() returns undefined, so
  * that the reader continues and reveals which other rows it needs; range() throws.
  *
- * Read-ahead grows with the number of fetches for a key, and with the length of a scan.
+ * Read-ahead grows with the number of fetches for a key, and with the length of a scan. A fetch for
+ * very many keys has none, because it would cost more than the round trip that it saves.
  */
 import { assert } from "../../base/assert.ts";
 import { CronosError } from "../../base/errors.ts";
@@ -28,6 +29,7 @@ import type { RowReply, RowRequest, FetchedRowRange } from "../transactions/key-
 const FETCHED_BYTES_MAX = 256 * 1024 * 1024;
 const ROW_OVERHEAD_BYTES = 100;
 const SCAN_GROWTH = 8;
+const READ_AHEAD_KEYS_MAX = 1_000;
 const NAMESPACE_END = headerRowPrefix.length + 4;
 const missedRange = new Error("The rows of this range are not fetched yet");
 
@@ -43,6 +45,7 @@ export interface UnfetchedRows {
   /** The keys of the header rows that were read but have not been fetched. */
   readonly names: readonly Key[];
   readonly others: readonly (readonly [shard: number, request: RowRequest])[];
+  readonly readsAhead: boolean;
 }
 
 /** The prefix that a field or element row shares with the other rows of its key. */
@@ -55,8 +58,10 @@ export function elementsPrefixOfRow(row: Key): Key | undefined {
 export class FetchedRowsView implements ReadView {
   /** The number of stored rows that were fetched. */
   foundRows = 0;
+  bytesMax = FETCHED_BYTES_MAX;
   readonly #local: ReadView;
-  readonly #values = new Map<Key, Uint8Array | undefined>();
+  /** The fetched rows. Null means that the row does not exist. */
+  readonly #values = new Map<Key, Uint8Array | null>();
   /**
    * The fetched field or element rows, by row prefix. Fetching a key's header adds its prefix, and
    * headers are read first, so a prefix that is missing here has no rows.
@@ -77,13 +82,14 @@ export class FetchedRowsView implements ReadView {
 
   get(row: Key): Uint8Array | undefined {
     if (!row.startsWith(keysModelPrefix)) return this.#local.get(row);
-    if (this.#values.has(row)) return this.#values.get(row);
-    if (row.startsWith(headerRowPrefix)) this.#missedNames.add(row);
+    const known = this.#values.get(row);
+    if (known !== undefined) return known ?? undefined;
+    if (row.startsWith(headerRowPrefix)) return void this.#missedNames.add(row);
     const body = this.#bodyOf(row);
     if (body === undefined || spanAt(body, row, false) !== undefined) return undefined;
     const isFirst = !this.#missed.has(body);
     this.#miss(body, row);
-    if (!isFirst) return undefined;
+    if (!isFirst || this.#missed.size > READ_AHEAD_KEYS_MAX) return undefined;
     const ahead = { bytes: readAhead(body) / 2, isOptional: true };
     const end = keyAfterPrefix(body.prefix) as Key;
     this.#miss(body, { ...ahead, start: body.prefix, end: row, reverse: true });
@@ -106,6 +112,11 @@ export class FetchedRowsView implements ReadView {
     return this.#bodies.get(prefix)?.shard;
   }
 
+  /** Whether the header row was read, and is not fetched yet. */
+  isMissed(name: Key): boolean {
+    return this.#missedNames.has(name);
+  }
+
   takeMisses(): UnfetchedRows {
     const names = [...this.#missedNames];
     const others = [...this.#missed].flatMap(([body, requests]) => {
@@ -114,7 +125,7 @@ export class FetchedRowsView implements ReadView {
     });
     this.#missedNames.clear();
     this.#missed.clear();
-    return { names, others };
+    return { names, others, readsAhead: names.length <= READ_AHEAD_KEYS_MAX };
   }
 
   /** Adds a shard's reply to the view. Throws TOO_LARGE if the memory limit is exceeded. */
@@ -123,8 +134,11 @@ export class FetchedRowsView implements ReadView {
     this.count(rowReplyBytes(answer) + (span?.rows.length ?? 0) * ROW_OVERHEAD_BYTES);
     this.foundRows += (value === undefined ? 0 : 1) + (span?.rows.length ?? 0);
     if (typeof request === "string") {
-      this.#values.set(request, value ?? this.#values.get(request));
-      const prefix = value && span && elementsPrefixOfHeader(request, value);
+      // While a key is moving, two shards are asked for it.
+      if (value !== undefined || !this.#values.has(request))
+        this.#values.set(request, value ?? null);
+      const isHeader = value !== undefined && request.startsWith(headerRowPrefix);
+      const prefix = isHeader ? elementsPrefixOfHeader(request, value) : undefined;
       if (prefix !== undefined) this.#bodies.set(prefix, { prefix, shard, spans: [], fetches: 0 });
     }
     if (span === undefined) return;
@@ -138,8 +152,8 @@ export class FetchedRowsView implements ReadView {
    */
   count(bytes: number): void {
     this.#bytes += bytes + ROW_OVERHEAD_BYTES;
-    if (this.#bytes <= FETCHED_BYTES_MAX) return;
-    const text = `A command over several shards must hold at most ${FETCHED_BYTES_MAX} bytes`;
+    if (this.#bytes <= this.bytesMax) return;
+    const text = `A command over several shards must hold at most ${this.bytesMax} bytes`;
     throw new CronosError("TOO_LARGE", `${text}: give its keys the same {hash tag}`);
   }
 

@@ -28,6 +28,8 @@ export interface BranchBeginRequest {
    * The purpose of a transaction with `lock`, if it is an EXEC or moves keys to their new owner.
    */
   readonly purpose?: "exec" | "move" | undefined;
+  /** Whether the coordinator may be silent for long. See TransactionBranch.prolong(). */
+  readonly isLong?: boolean;
 }
 
 export interface BranchCommitRequest {

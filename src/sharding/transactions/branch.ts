@@ -47,6 +47,10 @@ import { allDocumentRowsRange, DocumentReadWriteSet } from "./document-read-writ
  * How long a transaction keeps its key lock on this shard without a message from its coordinator.
  */
 const LOCK_MS_MAX = 10_000;
+/** The same after prolong(). */
+const LONG_LOCK_MS_MAX = 180_000;
+/** The memory limit of a transaction that locks all keys. Only one such transaction can write. */
+const ALL_KEYS_BYTES_MAX = 256 * 1024 * 1024;
 const allKeys: KeyLockRequest = { names: undefined, isWrite: true };
 
 export interface TransactionBranchDependencies extends CommandAdmissionDependencies {
@@ -68,6 +72,7 @@ interface OpenTransaction extends Omit<BranchBeginRequest, "lock">, TransactionA
   /** The transaction's commit stamp, if it was requested before the commit. */
   stamp: Uint8Array | undefined;
   isEnding: boolean;
+  isLong: boolean;
 }
 
 const bySession = new WeakMap<Session, TransactionBranch>();
@@ -143,6 +148,7 @@ export class TransactionBranch {
       placement: undefined,
       stamp: undefined,
       isEnding: false,
+      isLong: request.isLong === true,
     };
     // With two branches of one transaction on this shard, CommitDecisionStore could abort one while
     // the other still commits.
@@ -167,7 +173,9 @@ export class TransactionBranch {
     if (request.lock === undefined || request.isExclusive === true) {
       await this.#beginInteractive(open);
     } else {
-      const transaction = shard.begin();
+      const size = request.lock.names === undefined && { bytesMax: ALL_KEYS_BYTES_MAX };
+      // The lock's timer ends an idle transaction.
+      const transaction = shard.begin({ ...size, idleTimeoutMs: 2 * LONG_LOCK_MS_MAX });
       this.session.useTransaction(transaction);
       transaction.earlyStamp = () => (open.stamp ??= shard.stamps.next());
     }
@@ -245,10 +253,19 @@ export class TransactionBranch {
     const open = this.#open;
     if (open?.lock === undefined) return;
     open.timer?.cancel();
-    open.timer = this.#host.clock.after(LOCK_MS_MAX, () => {
+    open.timer = this.#host.clock.after(open.isLong ? LONG_LOCK_MS_MAX : LOCK_MS_MAX, () => {
       this.session.transaction?.end(transactionAbortedError("it held its keys for too long"));
       if (!open.isEnding) this.#unlock(open);
     });
+  }
+
+  /**
+   * Waits longer for the coordinator from now on, because it runs a long script. If its process
+   * hangs, it is killed or replaced, and the closed link ends the transaction.
+   */
+  prolong(): void {
+    if (this.#open !== undefined) this.#open.isLong = true;
+    this.keepAlive();
   }
 
   /** Runs operations outside of the transaction, on keys that the transaction has locked. */
@@ -292,6 +309,7 @@ export class TransactionBranch {
         coordinator: this.#coordinator,
         lock,
         footprint,
+        ...(open.isLong && { outcomeTimeoutMs: LONG_LOCK_MS_MAX }),
       };
       const durable = this.#host.prepared.add(promised, operation);
       open.lock = undefined;

@@ -57,7 +57,7 @@ export interface TransactionBranchAddress {
  */
 export interface TransactionBranchCalls {
   begin(client: number, request: BranchBeginRequest): boolean;
-  keepAlive(client: number): void;
+  keepAlive(client: number, isLong?: boolean): void;
   operate(client: number, request: KeyOperationRequest): unknown;
   /** Returns when an entry of an ordered map has changed, or the client has disconnected. */
   watch(client: number, request: KeyWatchRequest): void;
@@ -112,7 +112,10 @@ export class TransactionBranchServer {
     this.#all = createPerShardArray(() => new Map());
     this.service = links.offer<TransactionBranchCalls>("branch", {
       begin: (from, client, request) => this.of(from, client).begin(request),
-      keepAlive: (from, client) => this.find(from, client)?.keepAlive(),
+      keepAlive: (from, client, isLong) => {
+        const branch = this.find(from, client);
+        return isLong === true ? branch?.prolong() : branch?.keepAlive();
+      },
       operate: (from, client, request) => operate(host, this.of(from, client), request),
       watch: (from, client, request) => watch(host, this.of(from, client), request),
       assume: (from, client, namespaces) => assume(this.of(from, client), namespaces),

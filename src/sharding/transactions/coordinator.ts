@@ -132,6 +132,16 @@ export class CrossShardCoordinator implements TransactionControl {
     return this.#open?.isLocked === true;
   }
 
+  /** Whether the open transaction locks all keys of these shards, by default of all shards. */
+  locksAllKeys(shards = this.map.shards): boolean {
+    return shards.every((shard) => this.#open?.whollyLocked.has(shard));
+  }
+
+  /** Keeps the open transaction's locks while this process is blocked for a long time. */
+  async prolong(): Promise<void> {
+    await this.#open?.prolong();
+  }
+
   /** Whether the open transaction has a consistent snapshot of all shards. */
   get isAligned(): boolean {
     return this.#open?.isAligned === true;

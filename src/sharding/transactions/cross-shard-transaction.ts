@@ -69,6 +69,8 @@ export class CrossShardTransaction {
   readonly links = new Map<number, object>();
   /** The shards that take part in the commit. */
   readonly used = new Set<number>();
+  /** The shards on which the transaction locks all keys. */
+  readonly whollyLocked = new Set<number>();
   /** Whether the transaction has a consistent snapshot of all shards. */
   isAligned = false;
   hasWrites = false;
@@ -84,6 +86,7 @@ export class CrossShardTransaction {
   readonly #conflictShards: Set<number>;
   #keptAliveAt: number;
   #isAbandoned = false;
+  #isLong = false;
 
   constructor(host: Host, { id, map, isLocked, client, conflictShards }: TransactionOptions) {
     this.id = id;
@@ -103,7 +106,8 @@ export class CrossShardTransaction {
     const link = this.#host.links.linkToken(shard);
     if (link === undefined) throw shardDownError(shard);
     this.links.set(shard, link);
-    const request = { ...how, id: this.id, version: this.map.version };
+    if (how.lock !== undefined && how.lock.names === undefined) this.whollyLocked.add(shard);
+    const request = { ...how, id: this.id, version: this.map.version, isLong: this.#isLong };
     return this.#service.call(shard, "begin", this.#client, request);
   }
 
@@ -126,6 +130,13 @@ export class CrossShardTransaction {
       if (links.linkToken(each) !== undefined)
         this.#service.notify(each, "keepAlive", this.#client);
     }
+  }
+
+  /** Makes all shards wait longer for this process. A shard that fails is noticed at its next use. */
+  async prolong(): Promise<void> {
+    this.#isLong = true;
+    const call = (shard: number) => this.#service.call(shard, "keepAlive", this.#client, true);
+    await Promise.allSettled(Array.from(this.links.keys(), call));
   }
 
   /** Validates and ends the transaction on a shard where it has only read. */

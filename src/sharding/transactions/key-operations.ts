@@ -17,7 +17,7 @@ import { createTransactionZMapApi } from "../../engine/keys/zmap-scope.ts";
 import type { Session } from "../../engine/sessions/session.ts";
 import { abortReasonAlreadyEnded, transactionAbortedError } from "../links/local-shard.ts";
 import { readRequestedRows, applyRemoteRowWrites } from "./key-rows.ts";
-import type { RowReply, RowRequest, RowWrite } from "./key-rows.ts";
+import type { RowReadOptions, RowReply, RowRequest, RowWrite } from "./key-rows.ts";
 
 export interface KeyListSliceRequest {
   readonly prefix: Key;
@@ -64,10 +64,11 @@ export const keyOperations = {
     const keys = session.keys();
     return session.write((tx) => names.filter((key) => deleteKey(tx, keys, key)).length);
   },
-  readRows(session: Session, requests: readonly RowRequest[]): RowReply[] {
+  readRows(session: Session, requests: readonly RowRequest[], how?: RowReadOptions): RowReply[] {
     const transaction = transactionOf(session);
+    const read = () => readRequestedRows(transaction, requests, how?.readsAhead);
     // Check these reads at commit even with SNAPSHOTREAD, because writes may depend on them.
-    return transaction.checked(() => readRequestedRows(transaction, requests));
+    return transaction.checked(read, how?.locksAllKeys !== true);
   },
   writeRows(session: Session, writes: readonly RowWrite[]): void {
     applyRemoteRowWrites(transactionOf(session), writes, session.keys().watcher);

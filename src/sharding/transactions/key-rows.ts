@@ -7,7 +7,7 @@ import type { Key } from "../../base/key.ts";
 import { expiryFromHeader, keyNameFromHeader } from "../../models/keys/header.ts";
 import { elementsPrefix } from "../../models/keys/key-types.ts";
 import { addToKeyCounts } from "../../models/keys/keys.ts";
-import type { KeyWatcher } from "../../models/keys/keys.ts";
+import type { KeyCounts, KeyWatcher } from "../../models/keys/keys.ts";
 import {
   expiryPrefix,
   headerRowPrefix,
@@ -45,6 +45,13 @@ export interface FetchedRowRange {
 export type RowRequest = Key | RowRangeRequest;
 export type RowReply = readonly [value: Uint8Array | undefined, span?: FetchedRowRange];
 
+export interface RowReadOptions {
+  /** Whether a header comes with the first elements of its key. */
+  readonly readsAhead: boolean;
+  /** Whether the transaction locks all keys of the shard, so that its reads cannot conflict. */
+  readonly locksAllKeys: boolean;
+}
+
 /** A put if it has a value, a range deletion if it has an end key, and otherwise a delete. */
 export type RowWrite = readonly [row: Key, valueOrEnd?: Uint8Array | Key];
 
@@ -62,12 +69,17 @@ export function elementsPrefixOfHeader(name: Key, header: Uint8Array): Key | und
   return elementsPrefix(new Keyspace(namespaceId), keyNameFromHeader(tail, header), header);
 }
 
-export function readRequestedRows(view: ReadView, requests: readonly RowRequest[]): RowReply[] {
+export function readRequestedRows(
+  view: ReadView,
+  requests: readonly RowRequest[],
+  readsAhead = true,
+): RowReply[] {
+  const read = (row: Key): RowReply => (readsAhead ? readRow(view, row) : [view.get(row)]);
   const answers: RowReply[] = [];
   let bytes = 0;
   for (const request of requests) {
     const answer: RowReply =
-      typeof request === "string" ? readRow(view, request) : [undefined, readSpan(view, request)];
+      typeof request === "string" ? read(request) : [undefined, readSpan(view, request)];
     answers.push(answer);
     bytes += rowReplyBytes(answer);
     if (bytes > REPLY_BYTES_MAX) break;
@@ -118,25 +130,35 @@ export function applyRemoteRowWrites(
   writes: readonly RowWrite[],
   watcher: KeyWatcher,
 ): void {
+  const counts: CountChanges = new Map();
   for (const [row, value] of writes) {
     if (typeof value === "string") {
       tx.deleteRange(row, value);
       continue;
     }
-    if (row.startsWith(headerRowPrefix)) countChange(tx, row, value);
+    if (row.startsWith(headerRowPrefix)) countChange(counts, row, [tx.get(row), value]);
     if (value === undefined) tx.delete(row);
     else tx.put(row, value);
     if (value !== undefined && row.startsWith(expiryPrefix)) {
       tx.onApplied(() => watcher.expiresAt(decodeExpiryRowKey(row).at));
     }
   }
+  for (const [id, change] of counts) addToKeyCounts(tx, new Keyspace(id), change);
 }
 
-function countChange(tx: Transaction, name: Key, after: Uint8Array | undefined): void {
-  const before = tx.get(name);
+/** The changes of the key counts, by namespace id. */
+type CountChanges = Map<number, KeyCounts>;
+
+function countChange(
+  counts: CountChanges,
+  name: Key,
+  [before, after]: readonly [Uint8Array | undefined, Uint8Array | undefined],
+): void {
   const expires = (header?: Uint8Array) => header !== undefined && expiryFromHeader(header) !== 0;
   const keys = Number(after !== undefined) - Number(before !== undefined);
   const timed = Number(expires(after)) - Number(expires(before));
   if (keys === 0 && timed === 0) return;
-  addToKeyCounts(tx, new Keyspace(parseHeaderRowKey(name).namespaceId), { keys, timed });
+  const { namespaceId } = parseHeaderRowKey(name);
+  const sum = counts.get(namespaceId) ?? { keys: 0, timed: 0 };
+  counts.set(namespaceId, { keys: sum.keys + keys, timed: sum.timed + timed });
 }

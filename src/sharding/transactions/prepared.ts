@@ -39,6 +39,8 @@ export interface PreparedTransaction {
   readonly lock: KeyLock;
   /** The document rows to lock. No other transaction may have locked them. */
   readonly footprint: DocumentReadWriteSet;
+  /** How long to wait for the outcome. Asking for it aborts a transaction that is undecided. */
+  readonly outcomeTimeoutMs?: number;
 }
 
 /**
@@ -225,12 +227,13 @@ export class PreparedTransactionStore {
   }
 
   #remember(promised: PreparedTransaction, hooks: Entry["hooks"]): Entry {
-    const timer = this.#own.clock.after(OUTCOME_TIMEOUT_MS, () => this.resolve(promised.id));
+    const { id, outcomeTimeoutMs = OUTCOME_TIMEOUT_MS } = promised;
+    const timer = this.#own.clock.after(outcomeTimeoutMs, () => this.resolve(id));
     const { version } = this.#own.namespaces;
     const state = { isAsking: false, isCommitted: undefined, finishing: undefined };
     const hold = promised.footprint.isEmpty ? undefined : this.#own.held.hold(promised.footprint);
     const entry = { ...promised, ...state, hooks, hold, timer, version };
-    this.#entries.set(promised.id, entry);
+    this.#entries.set(id, entry);
     this.count++;
     return entry;
   }

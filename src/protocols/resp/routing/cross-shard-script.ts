@@ -8,10 +8,14 @@
  * the script continues for a while with guessed replies, so that one fetch serves many commands. A
  * command on other data or on the whole keyspace ends the run, and is sent to its shards as in
  * BEGIN … COMMIT.
+ *
+ * A script that works through very many keys starts over with all keys locked, which costs far less
+ * than a lock and a read check for each key.
  */
 import { CronosError } from "../../../base/errors.ts";
 import { META_SHARD } from "../../../cluster/slot-map.ts";
 import type { ScriptCommandExecutor } from "../../../engine/scripts/redis-library.ts";
+import { SCRIPT_MEMORY_BYTES_MAX } from "../../../engine/scripts/script-budget.ts";
 import type { ScriptBudget } from "../../../engine/scripts/script-budget.ts";
 import type { ScriptCallRequest } from "../../../engine/scripts/scripts.ts";
 import type { Value } from "../../../lua/runtime/values.ts";
@@ -30,6 +34,7 @@ import {
   transactionAbortedError,
 } from "../../../sharding/links/local-shard.ts";
 import type { CommandWithStats, SingleShardScript } from "../command.ts";
+import { keyArgumentAt, keyArgumentsFrom } from "../commands/arguments.ts";
 import { TransactionAbortError } from "../reply-error.ts";
 import type { ReplyWriter, RespVersion } from "../reply-writer.ts";
 import { runCommand } from "../run-command.ts";
@@ -49,9 +54,16 @@ import { isDeferredToCommit } from "./topic-routes.ts";
 const RUNS_MAX = 5_000;
 /**
  * The number of replies that one run of a script may guess, to discover further keys to fetch. It
- * may guess two more per command that it completes, so the total cost is linear.
+ * may guess two more per command that was completed in the last GUESSING_RUNS runs, so the total
+ * cost is linear. Several runs count because a key's header and its elements may take a fetch each.
  */
 const GUESSES_MIN = 16;
+const GUESSING_RUNS = 3;
+/** After this time or this many stored rows, the shards are asked to wait longer for the script. */
+const LONG = { ms: 500, rows: 10_000 };
+/** A script locks all keys once it has found LONG.rows rows and has reached both of these sizes. */
+const LARGE = { keys: 5_000, keysAndRows: 200_000 };
+const fieldReads: ReadonlySet<string> = new Set(["hget", "hmget", "hexists"]);
 const endOfRun = new Error("The script needs another process");
 
 /** Runs a script in a cross-shard transaction, and resolves with its reply. */
@@ -102,6 +114,10 @@ class CrossShardScriptRunner implements ScriptCommandExecutor {
   #next: { readonly command: CommandWithStats; readonly version: RespVersion } | undefined;
   #position = 0;
   #guessesLeft = 0;
+  /** The number of replies at the start of each of the last runs, oldest first. */
+  readonly #completedBefore: number[] = [];
+  /** The time at which the script counts as long, or Infinity once the shards know that. */
+  #longAt: number;
   /** Whether commands were sent to shards, so that a failure must abort the whole transaction. */
   #hasSent = false;
 
@@ -111,6 +127,7 @@ class CrossShardScriptRunner implements ScriptCommandExecutor {
     this.#call = call;
     this.#commands = new ScriptCommandRunner(routingContext.client, call.keys, call.isReadOnly);
     this.#budget = routingContext.client.server.engine.scripts.newBudget();
+    this.#longAt = routingContext.client.server.clock.monotonic() + LONG.ms;
   }
 
   async complete(seed: number): Promise<Buffer> {
@@ -121,7 +138,7 @@ class CrossShardScriptRunner implements ScriptCommandExecutor {
       if (clientNamespaceExists(client)) this.#work.expect(this.#call.keys);
       for (let runs = 0; runs < RUNS_MAX; runs++) {
         await (this.#work.isGuessing ? this.#work.fetch() : this.#sendNext());
-        this.#budget.rows = this.#work.rows.foundRows;
+        await this.#adaptToSize();
         const reply = this.#run(seed);
         if (reply !== undefined) return reply;
       }
@@ -147,11 +164,37 @@ class CrossShardScriptRunner implements ScriptCommandExecutor {
     const { command } = this.#next;
     if (isSent(command)) throw endOfRun;
     const outcome = this.#attempt(command, version);
-    return this.#work.isGuessing ? guessed(outcome) : replyToLua(this.#record(outcome));
+    if (this.#work.isGuessing) return guessed(outcome);
+    const reply = this.#record(outcome);
+    if (this.#isNewlyLong) throw endOfRun;
+    return replyToLua(reply);
   }
 
   mayCall(words: readonly string[]): boolean | undefined {
     return this.#commands.mayCall(words);
+  }
+
+  get #isNewlyLong(): boolean {
+    return this.#routingContext.client.server.clock.monotonic() >= this.#longAt;
+  }
+
+  /** Adjusts limits and locks to what the script has done so far. */
+  async #adaptToSize(): Promise<void> {
+    const { coordinator } = this.#routingContext;
+    const { found, rows } = this.#work;
+    const keys = found.keys.size;
+    const hasManyRows = rows.foundRows >= LONG.rows;
+    const isLarge = keys >= LARGE.keys && keys + rows.foundRows >= LARGE.keysAndRows;
+    this.#budget.rows = rows.foundRows;
+    if (hasManyRows && coordinator.locksAllKeys()) {
+      rows.bytesMax = Math.max(rows.bytesMax, SCRIPT_MEMORY_BYTES_MAX);
+    } else if (hasManyRows && isLarge && coordinator.isLocked) {
+      found.usesAllKeys = true;
+      throw transactionAbortedError(abortReasonLocksNeeded);
+    }
+    if (this.#longAt === Infinity || !(hasManyRows || this.#isNewlyLong)) return;
+    this.#longAt = Infinity;
+    await coordinator.prolong();
   }
 
   /** Runs the script once. Returns its reply, or undefined if it must run again. */
@@ -159,7 +202,9 @@ class CrossShardScriptRunner implements ScriptCommandExecutor {
     const { client } = this.#routingContext;
     const { engine, clients } = client.server;
     this.#position = 0;
-    this.#guessesLeft = GUESSES_MIN;
+    const { length } = this.#replies;
+    if (this.#completedBefore.push(length) > GUESSING_RUNS) this.#completedBefore.shift();
+    this.#guessesLeft = GUESSES_MIN + 2 * (length - (this.#completedBefore[0] ?? 0));
     const convert = (result: Value, version: RespVersion): Buffer => {
       if (this.#next !== undefined) throw endOfRun;
       return captureReply(client, (reply) => {
@@ -185,8 +230,11 @@ class CrossShardScriptRunner implements ScriptCommandExecutor {
   #attempt(command: CommandWithStats, version: RespVersion): AttemptOutcome<Buffer> {
     const { client } = this.#routingContext;
     const { spec, args } = command;
-    if (routeOfCommand(command) === "keys" && clientNamespaceExists(client))
+    if (routeOfCommand(command) === "keys" && clientNamespaceExists(client)) {
       this.#work.expect(commandKeyNames(command));
+      if (this.#work.isGuessing && fieldReads.has(spec.name))
+        this.#work.expectFields(keyArgumentAt(args, 0), keyArgumentsFrom(args, 1));
+    }
     return this.#work.attempt(() => {
       const handle = (reply: ReplyWriter) => spec.handler(client, args, reply);
       const reply = captureReply({ server: client.server, version }, handle);
