@@ -36,6 +36,8 @@ import { SessionWatchedKeys } from "./session-watches.ts";
 import type { ZMapWatch, ZMapWatchRegistry } from "../keys/zmap-watch-registry.ts";
 import type { SlicedKeyWriter } from "../keys/sliced-key-writer.ts";
 
+const FROZEN_TTL_ORIGIN_MS = 1_000;
+
 /** The engine services that a session depends on. */
 export interface SessionDependencies {
   readonly shard: Shard;
@@ -194,6 +196,15 @@ export class Session {
   /** The wall-clock time that expiry is compared with. It is frozen while a script runs. */
   get now(): WallTimeMs {
     return this.#state.scriptTime ?? this.#clock.now();
+  }
+
+  /**
+   * Returns the time from which a TTL counts, given the command's `now`. In a long script it is the
+   * real time, as in Redis 7.0: a lock that the script takes would otherwise have expired already.
+   */
+  ttlOrigin(now: number): number {
+    const actual = this.isInScript ? this.#clock.now() : now;
+    return actual - now < FROZEN_TTL_ORIGIN_MS ? now : actual;
   }
 
   get random(): Random {

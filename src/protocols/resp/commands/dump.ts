@@ -48,7 +48,7 @@ function restore(
 ): void | Promise<void> {
   const options = optionsIn(args);
   const ttl = parseInt64At(args, 1);
-  const { now } = client.session.keys();
+  const now = client.session.ttlOrigin(client.session.now);
   if (ttl < 0n) throw new ReplyError("ERR Invalid TTL value, must be >= 0");
   const form = { unitMs: 1, absolute: options.has("ABSTTL") } as const;
   const request = {

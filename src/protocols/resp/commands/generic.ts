@@ -214,7 +214,9 @@ function expireAs(form: ExpiryFormat, command: string) {
   return ({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void => {
     const condition = parseExpireCondition(args, 2);
     const at = session.keys();
-    const expiresAt = expiryToUnixMs(parseInt64At(args, 1), { form, now: at.now, command });
+    const time = parseInt64At(args, 1);
+    const now = time > 0n ? session.ttlOrigin(at.now) : at.now;
+    const expiresAt = expiryToUnixMs(time, { form, now, command });
     const change = { key: keyArgumentAt(args, 0), expiresAt, condition };
     reply.integer(session.write((tx) => setKeyExpiry(tx, at, change)) ? 1 : 0);
   };
@@ -229,7 +231,7 @@ function expiryReader({ unitMs, absolute }: ExpiryFormat) {
       reply.integer(expiry);
       return;
     }
-    const ms = absolute ? expiry : expiry - keys.now;
+    const ms = absolute ? expiry : Math.max(0, expiry - session.ttlOrigin(keys.now));
     reply.integer(unitMs === 1 ? ms : Math.floor((ms + 500) / 1000));
   };
 }

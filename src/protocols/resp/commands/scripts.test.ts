@@ -4,8 +4,10 @@ import type { TestContext } from "node:test";
 import { startLeaderAndFollower } from "../../../../test/support/following-server.ts";
 import { LocalRespClient } from "../../../../test/support/local-resp-client.ts";
 import { respDatabase } from "../../../../test/support/resp-database.ts";
+import { wallTimeMs } from "../../../base/ids.ts";
 import { resolveEngineSettings } from "../../../engine/common/settings.ts";
 import { sha1Hex } from "../../../engine/scripts/redis-library.ts";
+import { ScriptBudget } from "../../../engine/scripts/script-budget.ts";
 import { RealClock } from "../../../ports/real-clock.ts";
 
 const patient = { scriptTimeoutMs: 600_000 };
@@ -127,4 +129,27 @@ test("a script never blocks, and waiting clients get only what it has committed"
   assert.match(await run("redis.call('lpush', 'jobs', 'x') string.rep('a', 2^30)"), /rolled back/);
   assert.equal(await run("for i = 1, 2 do redis.call('lpush', 'jobs', i) end return 1"), "1");
   await waiter.expect("*2\r\n$4\r\njobs\r\n$1\r\n2\r\n");
+});
+
+test("in a long script a TTL counts from its command, but no key expires", async (t) => {
+  const clock = new RealClock();
+  const database = await respDatabase(clock);
+  t.after(() => database.close());
+  const client = new LocalRespClient(database.engine, clock);
+  let now = clock.now();
+  t.mock.method(clock, "now", () => now);
+  t.mock.method(database.engine.scripts, "newBudget", () => {
+    const budget = new ScriptBudget(resolveEngineSettings(patient));
+    // Reading the stored key "slow" takes a minute.
+    budget.found = (row) => void (row.endsWith("slow") && (now = wallTimeMs(now + 60_000)));
+    return budget;
+  });
+  await client.call("SET", "slow", "1");
+  const source = `local call = redis.call
+    call('set', 'early', 1, 'px', 30000) call('mset', 'b', 1, 'gone', 1) call('get', 'slow')
+    call('set', 'a', 1, 'px', 30000) call('pexpire', 'b', 30000) call('pexpire', 'gone', 0)
+    return {call('get', 'early'), call('pttl', 'a'), call('exists', 'gone')}`;
+  assert.equal(String(await client.call("EVAL", source, "0")), "1,30000,0");
+  for (const [key, ttl] of Object.entries({ early: "-2", a: "30000", b: "30000" }))
+    assert.equal(String(await client.call("PTTL", key)), ttl, key);
 });

@@ -228,7 +228,7 @@ function set({ session }: RespClient, args: readonly Buffer[], reply: ReplyWrite
     return;
   }
   const words = parseSetOptions(args, 2, "set");
-  const expiry = newExpiry(words, { now: at.now, command: "set" });
+  const expiry = newExpiry(words, { now: session.ttlOrigin(at.now), command: "set" });
   const { only, get: wantsOld } = words;
   const options = { key, value, expiry: words.keep ? "keep" : expiry, wantsOld } as const;
   const result = session.write((tx): SetStringResult => {
@@ -267,7 +267,7 @@ function setExpiring(
   const time: ExpiryFormat = { unitMs: form.unitMs, absolute: false };
   const expiry = parsePositiveExpiry(argumentAt(args, 1), {
     form: time,
-    now: at.now,
+    now: session.ttlOrigin(at.now),
     command: form.name,
   });
   const change = { key: keyArgumentAt(args, 0), value: argumentAt(args, 2), expiry };
@@ -284,7 +284,8 @@ function getex({ session }: RespClient, args: readonly Buffer[], reply: ReplyWri
     reply.bulkOrNull(value);
     return;
   }
-  const expiry: ExpiryUpdate = newExpiry(words, { now: at.now, command: "getex" });
+  const now = session.ttlOrigin(at.now);
+  const expiry: ExpiryUpdate = newExpiry(words, { now, command: "getex" });
   reply.bulkOrNull(session.write((tx) => getStringAndSetExpiry(tx, at, { key, expiry })));
 }
 
