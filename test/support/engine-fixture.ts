@@ -143,8 +143,9 @@ export class EngineFixture {
       this.log.failNext(new CronosError("IO", "Killed"));
       this.log.release();
       await waitForIdle();
-      await this.log.recover();
     } else this.log.release();
+    // A new process opens the log again, also if an earlier append has failed.
+    await this.log.recover();
     this.#engine = undefined;
     // The timers of the killed process must not fire, so the new process gets a new clock.
     this.clock = this.#newClock(this.now + downMs);
