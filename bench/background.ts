@@ -52,7 +52,8 @@ export function benchIdle({ count, waitMs, checkout }: BackgroundOptions): Promi
       await db.bucket(topic).createIndex({ at: 1 }, { expireAfterSeconds: DAY_MS / 1000 });
       await db.bucket(topic).insert({ at: new Date() });
     });
-    await sleep(waitMs);
+    // The flushes and garbage collections that the preparation causes take up to a minute.
+    await sleep(3 * waitMs);
     return { cpuPercent: await cpuPercent(pid, 3 * waitMs) };
   });
 }

@@ -381,7 +381,7 @@ describe("console actions on events", { skip: skipWithoutBrowser }, () => {
     await db.events.createGroup("g", "late");
     const redis = new Redis(server.respPort, "127.0.0.1");
     const stalls = async () =>
-      (await (await fetch(server.url("/api/v1/server"))).json()).stalls ?? [];
+      JSON.parse(await (await fetch(server.url("/api/v1/server"))).text()).stalls ?? [];
     const isEval = ({ operation }: { operation: string }) => /eval/i.test(operation);
     for (let rounds = 1e6; !(await stalls()).some(isEval); rounds *= 2)
       await redis.eval(`local x = 0 for i = 1, ${rounds} do x = x + i % 7 end`, 0);
