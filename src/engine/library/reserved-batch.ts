@@ -10,7 +10,7 @@ import { EventList } from "../../models/events/messages/event-list.ts";
 import { topicRef } from "../../models/events/messages/topic-ref.ts";
 import type { TopicRef } from "../../models/events/messages/topic-ref.ts";
 import { BATCH_CHILDREN_PER_CHUNK } from "../../models/events/results/batch-rows.ts";
-import { encodeChildChunk } from "../../models/events/results/child-set.ts";
+import { encodeChildChunk } from "../../models/events/topics/child-set.ts";
 import type { ReservedChildren } from "../../models/events/results/large-batches.ts";
 import type { AnyEventInput } from "../events/events-api.ts";
 import type { EventsModel } from "../../models/events/events-model.ts";

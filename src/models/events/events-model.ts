@@ -69,6 +69,7 @@ import { TopicLifecycle } from "./topic-lifecycle.ts";
 import { WorkflowRuns } from "./runs/workflow-runs.ts";
 import { NewRunWorkQuota } from "./runs/new-work-quota.ts";
 import { LargeBatches } from "./results/large-batches.ts";
+import { isRunStored } from "./runs/run-keys.ts";
 
 export interface EventsModelOptions {
   readonly shard: Shard;
@@ -251,6 +252,7 @@ export class EventsModel implements DerivedState {
       alarm: this.#alarm,
       catalog: this.catalog,
       changes: () => this.changes,
+      isRunStored,
       publish: (tx, list, how) => this.#publisher.publish(tx, list, how),
       onStored: (view, usage) => this.onStored?.({ view, ...usage }),
     });
@@ -292,6 +294,7 @@ export class EventsModel implements DerivedState {
       largeBatches: this.largeBatches,
       olderNode,
       isMeta,
+      isRunStored,
       runs: () => this.runs,
       republish: (tx, topic, events) => this.#publishAgain(tx, { topic }, events),
       warn: (message) => listener.warn(message),

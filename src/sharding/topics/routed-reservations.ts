@@ -15,7 +15,7 @@ interface Dependencies extends TopicRoutingDependencies {
 }
 
 interface ShardCalls {
-  reserve(topic: TopicRef, chunk: Uint8Array, key: string | undefined): string;
+  reserve(request: { topic: TopicRef; chunk: Uint8Array; key: string | undefined }): string;
   forget(key: string): void;
   published(topic: TopicRef): void;
 }
@@ -23,7 +23,7 @@ interface ShardCalls {
 export function routeChildReservations(deps: Dependencies): ChildReservationCalls {
   const { links, model, routes, places } = deps;
   const service = links.offer<ShardCalls>("batch children", {
-    reserve: (_from, topic, chunk, key) => model.largeBatches.reserve(topic, chunk, key),
+    reserve: (_from, { topic, chunk, key }) => model.largeBatches.reserve(topic, chunk, key),
     forget: (_from, key) => model.largeBatches.release(key),
     published: (_from, topic) => model.largeBatches.backlog.whenPublished(topic),
   });
@@ -36,7 +36,7 @@ export function routeChildReservations(deps: Dependencies): ChildReservationCall
   return {
     reserve: (ref, chunk, given) => {
       return onShardOf(ref, async (shard) => {
-        const key = await service.call(shard, "reserve", ref, chunk, given);
+        const key = await service.call(shard, "reserve", { topic: ref, chunk, key: given });
         shardOfKey.set(key, shard);
         return key;
       }).catch((error: unknown) => Promise.reject(convertUnknownOutcomeToAbort(error)));

@@ -39,7 +39,6 @@ import type { EventSelectorInput } from "./select.ts";
 import { findEventIdByteRange } from "../messages/stored-event.ts";
 import type { WithTopicRef, TopicRef } from "../messages/topic-ref.ts";
 import type { Topic } from "../topics/topic.ts";
-import type { ChildBacklog } from "../results/child-backlog.ts";
 
 /** One operation of a bulk change accepts no more events once it reaches either limit. */
 const CHANGED_EVENTS = 1024;
@@ -75,6 +74,12 @@ type Hooks = Omit<StepHooks, "onCancelled">;
 interface ReplacedEvents {
   readonly id: string;
   readonly places: readonly EventLocation[];
+}
+
+/** The committed children of large batches that are not published yet (results/child-backlog.ts). */
+interface ChildBacklog {
+  publishNow(tx: Transaction, topic: Topic, id: string | undefined): void;
+  whenPublished(topic: TopicRef): Promise<void> | undefined;
 }
 
 export interface CancelRescheduleOptions extends Hooks {

@@ -9,17 +9,14 @@
 import type { Key } from "../../../base/key.ts";
 import { readKeyU48 } from "../../../base/key.ts";
 import { pushToMapList } from "../../../base/maps.ts";
-import type { Clock } from "../../../ports/clock.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import type { CancelRescheduleService } from "../changes/event-changes.ts";
-import type { EventState } from "../changes/event-state.ts";
 import { isUnfinished } from "../changes/event-state.ts";
 import type { EventLocation } from "../dedup/find-event.ts";
 import { topicRef } from "../messages/topic-ref.ts";
 import type { Alarm, AlarmTarget } from "../timing/alarm.ts";
-import type { TopicCatalog } from "../topics/catalog.ts";
 import {
   encodeJsonRowValue,
   prefixUpperBound,
@@ -35,9 +32,10 @@ import {
   allChildrenEnded,
   readJsonRow,
 } from "./batch-rows.ts";
-import type { CrossShardOutbox, BatchChildrenCheckRequest } from "./outbox.ts";
+import type { BatchChildrenCheckRequest } from "./outbox.ts";
 import type { LargeBatches } from "./large-batches.ts";
 import { LinkRechecker } from "./link-recheck.ts";
+import type { LinkRecheckDependencies } from "./link-recheck.ts";
 
 /**
  * The due time of a sweep: the task that checks a batch's unfinished child events. It is 0, so that
@@ -47,17 +45,11 @@ const SWEEP_AT = 0;
 const EXPIRY_CHECK_MS = { min: 60_000, max: 86_400_000 };
 const WRITE_AGAIN_MS = 1000;
 
-export interface BatchMaintenanceDependencies {
+export interface BatchMaintenanceDependencies extends LinkRecheckDependencies {
   readonly shard: Shard;
-  readonly clock: Clock;
   readonly alarm: Alarm;
-  readonly catalog: TopicCatalog;
   readonly changes: CancelRescheduleService;
-  readonly outbox: CrossShardOutbox;
   readonly largeBatches: LargeBatches;
-  readonly olderNode: (() => string | undefined) | undefined;
-  /** Returns the event's state, or undefined if the event is unknown. */
-  stateOf(tip: ReadView, topic: Topic, id: string): EventState | undefined;
 }
 
 export class BatchMaintenanceRunner implements AlarmTarget {

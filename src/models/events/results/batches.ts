@@ -41,7 +41,6 @@ import {
 import type { OutboxMessage } from "./outbox.ts";
 import type { StepLink } from "../run-data/run-types.ts";
 import type { ReservedChildren } from "./large-batches.ts";
-import { isRunStored } from "../runs/run-keys.ts";
 
 type NewEvent = EventFields | DelayedEventFields;
 type Link = BatchNumberAndChildIndex | StepLink;
@@ -93,6 +92,7 @@ export function createBatchDefinition(
 
 export interface BatchCoordinatorDependencies extends BatchMaintenanceDependencies {
   publish(tx: Transaction, list: EventList, how: PublisherOptions): PublishOutcome;
+  isRunStored(view: ReadView, topic: Topic, id: string): boolean;
 }
 
 export class BatchCoordinator {
@@ -259,7 +259,9 @@ export class BatchCoordinator {
       catalog.changeJobs(tx, topic, { hasBatches: true });
       topics.set(event.topic, topic);
     }
-    const taken = events.find(({ topic, id }) => isRunStored(tx, must(topics.get(topic)), id));
+    const taken = events.find(({ topic, id }) =>
+      this.#deps.isRunStored(tx, must(topics.get(topic)), id),
+    );
     if (taken !== undefined && !isDecided) throw childIdInUseError(taken);
     const knownIds = isDecided ? "replace" : "refuse";
     const { duplicates, duplicate } = publish(tx, list, { namespaceId, knownIds });

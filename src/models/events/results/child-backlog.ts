@@ -21,7 +21,7 @@ import { encodeJsonRowValue, prefixUpperBound } from "../topics/rows.ts";
 import type { Topic } from "../topics/topic.ts";
 import { batchRowKeys } from "./batch-rows.ts";
 import type { BatchNumberAndChildIndex } from "./batch-rows.ts";
-import { ChildSet, listedEventId, scanChildChunk } from "./child-set.ts";
+import { ChildSet, listedEventId, scanChildChunk } from "../topics/child-set.ts";
 
 const WRITE_AGAIN_MS = 1000;
 const BATCH_NUMBER_BYTES = 6;

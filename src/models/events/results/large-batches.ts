@@ -15,8 +15,7 @@ import type { Topic } from "../topics/topic.ts";
 import { batchRowKeys, childIdInUseError } from "./batch-rows.ts";
 import { ChildBacklog } from "./child-backlog.ts";
 import type { ChildBacklogDependencies } from "./child-backlog.ts";
-import { ChildSet, listedEventId } from "./child-set.ts";
-import { isRunStored } from "../runs/run-keys.ts";
+import { ChildSet, listedEventId } from "../topics/child-set.ts";
 
 /** A reservation is this old only if the process of its transaction has died. */
 const RESERVATION_MS_MAX = 600_000;
@@ -50,6 +49,7 @@ interface Reservation {
 export interface LargeBatchDependencies extends ChildBacklogDependencies {
   readonly random: Random;
   readonly changes: () => Pick<CancelRescheduleService, "isKnown">;
+  isRunStored(view: ReadView, topic: Topic, id: string): boolean;
   /** Checks the quotas for events that the running operation has stored. */
   onStored(tx: Transaction, usage: Record<"namespaceId" | "pending" | "bytes", number>): void;
 }
@@ -191,7 +191,10 @@ export class LargeBatches {
     const topic = this.#deps.catalog.find(ref);
     if (topic === undefined) return false;
     if (this.#deps.changes().isKnown(ref, Buffer.from(id), view)) return true;
-    return view.get(batchRowKeys.link(topic.id, id)) !== undefined || isRunStored(view, topic, id);
+    return (
+      view.get(batchRowKeys.link(topic.id, id)) !== undefined ||
+      this.#deps.isRunStored(view, topic, id)
+    );
   }
 
   #get(key: string): Reservation {

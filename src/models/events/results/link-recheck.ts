@@ -13,9 +13,12 @@ import { isUnfinished } from "../changes/event-state.ts";
 import type { StepLink } from "../run-data/run-types.ts";
 import { decodeJsonRowValue, encodeJsonRowValue, prefixUpperBound } from "../topics/rows.ts";
 import type { Topic } from "../topics/topic.ts";
-import type { BatchMaintenanceDependencies } from "./batch-maintenance.ts";
 import { batchRowKeys, linkRechecksPrefix } from "./batch-rows.ts";
 import type { BatchNumberAndChildIndex } from "./batch-rows.ts";
+import type { Clock } from "../../../ports/clock.ts";
+import type { EventState } from "../changes/event-state.ts";
+import type { TopicCatalog } from "../topics/catalog.ts";
+import type { CrossShardOutbox } from "./outbox.ts";
 
 const LINKS_PER_OPERATION = 250;
 
@@ -27,10 +30,19 @@ interface Recheck {
   readonly from: Key;
 }
 
-export class LinkRechecker {
-  readonly #deps: BatchMaintenanceDependencies;
+export interface LinkRecheckDependencies {
+  readonly clock: Clock;
+  readonly catalog: TopicCatalog;
+  readonly outbox: CrossShardOutbox;
+  readonly olderNode: (() => string | undefined) | undefined;
+  /** Returns the event's state, or undefined if the event is unknown. */
+  stateOf(tip: ReadView, topic: Topic, id: string): EventState | undefined;
+}
 
-  constructor(deps: BatchMaintenanceDependencies) {
+export class LinkRechecker {
+  readonly #deps: LinkRecheckDependencies;
+
+  constructor(deps: LinkRecheckDependencies) {
     this.#deps = deps;
   }
 

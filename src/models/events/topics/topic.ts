@@ -11,7 +11,7 @@ import type { Retry } from "../messages/retry-policy.ts";
 import { Partition } from "./partition.ts";
 import { topicRefName, topicRefNamespaceId, topicRef } from "../messages/topic-ref.ts";
 import type { TopicRef } from "../messages/topic-ref.ts";
-import type { ChildSet } from "../results/child-set.ts";
+import type { ChildSet } from "./child-set.ts";
 
 /** The settings of a topic. TopicSettings in engine/events/events-api.ts describes the fields. */
 export interface TopicSettings {
