@@ -60,8 +60,8 @@ function check(
   const log = `${id} (${kind}): ${JSON.stringify(end)} after ${JSON.stringify(runs)}`;
   const isFatal = kind === "throwing" || kind === "hanging" || kind === "deadly";
   // The server cannot tell which of several events crashed a process, or which events a third-party
-  // client had only buffered.
-  const killed = runs.filter(({ killedAt }) => killedAt !== undefined).length;
+  // client had only buffered. An acknowledgement that was lost with the server counts as a failure.
+  const killed = runs.filter((each) => each.killedAt !== undefined || each.isUnnoticed).length;
   const begun = new Set(runs.map(({ attempt }) => attempt)).size;
   const unseen = end.hasForeign ? maxAttempts - begun : 0;
   const failed = killed + unseen + (kind === "flaky" ? 1 : 0);
