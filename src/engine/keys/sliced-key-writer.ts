@@ -153,7 +153,12 @@ export class SlicedKeyWriter {
     const { caller, write } = running;
     const { shard, clock, olderNode } = this.#options;
     const keys = caller.keys();
-    if (running.paused?.watch.hasChanged(keys) === true) this.#endAttempt(running);
+    const { paused } = running;
+    if (
+      paused !== undefined &&
+      (paused.watch.hasChanged(keys) || paused.attempt.tx.isFormatOutdated)
+    )
+      this.#endAttempt(running);
     let attempt = running.paused?.attempt;
     let isSliced = attempt !== undefined;
     let step: IteratorResult<undefined, T>;

@@ -16,6 +16,7 @@ export class SlicedTransaction extends ResumableView implements SteppedTransacti
   #tx: Transaction;
   #isMarked = false;
   #hasVisibleWrites = false;
+  #hasAllowedHashIds = false;
 
   constructor(tx: Transaction, olderNode: () => string | undefined) {
     super(tx);
@@ -28,7 +29,14 @@ export class SlicedTransaction extends ResumableView implements SteppedTransacti
   }
 
   get allowsHashIds(): boolean {
-    return this.#olderNode() === undefined;
+    const isAllowed = this.#olderNode() === undefined;
+    this.#hasAllowedHashIds ||= isAllowed;
+    return isAllowed;
+  }
+
+  /** Whether a node of an earlier release has joined since the write chose its stored form. */
+  get isFormatOutdated(): boolean {
+    return this.#hasAllowedHashIds && this.#olderNode() !== undefined;
   }
 
   hide(prefix: Key): void {

@@ -6,10 +6,11 @@ import { tryOrUndefined } from "../../base/or-undefined.ts";
 import { finishSteps, forEachInSteps } from "../../base/steps.ts";
 import type { Steps } from "../../base/steps.ts";
 import { runSlice } from "../../engine/keys/run-slice.ts";
-import type { SlicedKeyWrite, SlicedWriteCaller } from "../../engine/keys/sliced-key-writer.ts";
+import type { SlicedKeyWrite } from "../../engine/keys/sliced-key-writer.ts";
 import { connectionClosedError } from "../../engine/sessions/call-context.ts";
 import { readKeysInSlices } from "../../engine/sessions/sliced-read.ts";
 import type { KeyRead } from "../../engine/sessions/sliced-read.ts";
+import { writeKeysInSlices } from "../../engine/sessions/sliced-write.ts";
 import { schedulerOf } from "../../ports/scheduler.ts";
 import { commandKeys } from "./command-keys.ts";
 import {
@@ -82,21 +83,7 @@ export function writeInSlices<T>(
   write: SlicedKeyWrite<T>,
   answer: (result: T) => void,
 ): void | Promise<void> {
-  const { session } = client;
-  const { context } = session;
-  if (!context.isAutocommit) {
-    const keys = session.keys();
-    return answer(context.write((tx) => finishSteps(write.steps(tx, keys))));
-  }
-  const caller: SlicedWriteCaller = {
-    keys: () => {
-      if (context.isAbandoned) throw connectionClosedError();
-      return session.keys();
-    },
-    write: (operation) => context.write(operation),
-    room: () => waitUntilWritesAllowed(client),
-  };
-  const result = session.slicedWriter.run(caller, write);
+  const result = writeKeysInSlices(client.session, write, () => waitUntilWritesAllowed(client));
   return result instanceof Promise ? result.then(answer) : answer(result);
 }
 
