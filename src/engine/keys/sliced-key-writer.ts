@@ -15,6 +15,7 @@ import type { SteppedTransaction } from "../../models/keys/hidden-collections.ts
 import type { KeyOperationContext } from "../../models/keys/keys.ts";
 import type { Clock } from "../../ports/clock.ts";
 import { schedulerOf } from "../../ports/scheduler.ts";
+import { notWritableError } from "../../shard/shard-errors.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import { HiddenCollectionCleaner } from "./hidden-collection-cleaner.ts";
@@ -127,7 +128,7 @@ export class SlicedKeyWriter {
     const slice = (): Result<T> => {
       shard.longWrites.checkTime();
       // The client's reply will report the lost slices, so the write must not take effect.
-      if (this.#rollbacks !== rollbacks) throw shard.cause ?? lostSlicesError();
+      if (this.#rollbacks !== rollbacks) throw lostSlicesError(shard.cause);
       // An exclusive transaction may have begun while this slice waited for a lock.
       if (shard.retryPriorities.exclusive !== undefined) return undefined;
       let result = this.#slice(running);
@@ -220,6 +221,7 @@ function lacksSpace(error: unknown): boolean {
   return isCronosError(error, "DISK_FULL") || isCronosError(error, "LIMIT_EXCEEDED");
 }
 
-function lostSlicesError(): CronosError {
+function lostSlicesError(cause: CronosError | undefined): CronosError {
+  if (cause !== undefined) return notWritableError(cause);
   return new CronosError("UNAVAILABLE", "Write was interrupted by a failure of the log");
 }
