@@ -38,6 +38,17 @@ export function* forEachInSteps<T>(items: Iterable<T>, visit: (item: T) => numbe
   for (const item of items) if (meter.add(visit(item))) yield;
 }
 
+/** Works like Array.map(), for a function that takes about as long as reading a row. */
+export function* mapInSteps<T, R>(items: Iterable<T>, map: (item: T) => R): Steps<R[]> {
+  const meter = new StepMeter();
+  const results: R[] = [];
+  for (const item of items) {
+    results.push(map(item));
+    if (meter.add(0)) yield;
+  }
+  return results;
+}
+
 type Comparison<T> = (a: T, b: T) => number;
 
 /** Returns the items in stable order. It may reorder `items` too. */

@@ -121,11 +121,8 @@ export class TransactionListOperations extends CollectionOperationsBase implemen
   }
 
   remove(key: Bytes, value: Value, count = 0): number {
-    return this.write(key, removeElements, {
-      key: toBinaryKey(key),
-      value: valueToBytes(value),
-      count,
-    });
+    const removal = { key: toBinaryKey(key), value: valueToBytes(value), count };
+    return this.write(key, (tx, keys) => finishSteps(removeElements(tx, keys, removal)), removal);
   }
 }
 

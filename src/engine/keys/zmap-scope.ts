@@ -3,6 +3,7 @@ import { CronosError } from "../../base/errors.ts";
 import type { Key } from "../../base/key.ts";
 import { keyFromBytes, keyToBytes } from "../../base/key.ts";
 import { stringifyIfNumber } from "../../base/number-text.ts";
+import { finishSteps } from "../../base/steps.ts";
 import { createAtomicMutation } from "../../models/zmap/mutations.ts";
 import {
   decodeD128,
@@ -45,7 +46,7 @@ export function createTransactionZMapApi(tx: Transaction, space: ZMapKeyspace): 
       tx.savepoint(() => deleteZMapRange(tx, space, range));
     },
     range: (range) => {
-      const entries = getZMapRange(tx, space, rangeOf(range));
+      const entries = finishSteps(getZMapRange(tx, space, rangeOf(range)));
       return entries.map(({ key, value }) => ({ key: keyToBytes(key), value: Buffer.from(value) }));
     },
     key: (key, selector) => {

@@ -2,6 +2,10 @@
  * Bit operations on byte strings. Bit 0 is the highest bit of the first byte; bits past the end
  * read as 0.
  */
+import { StepMeter } from "../../base/steps.ts";
+import type { Steps } from "../../base/steps.ts";
+
+const STEP_BYTES = 64 * 1024;
 
 export function bitAt(bytes: Uint8Array, offset: number): 0 | 1 {
   const byte = bytes[Math.floor(offset / 8)] ?? 0;
@@ -53,23 +57,34 @@ export function findBit(
 export type BitOperation = "AND" | "OR" | "XOR" | "NOT";
 
 /** Combines the sources bitwise, as BITOP does. Shorter sources are padded with zeros. */
-export function combineBits(operation: BitOperation, sources: readonly Uint8Array[]): Buffer {
+export function* combineBits(
+  operation: BitOperation,
+  sources: readonly Uint8Array[],
+): Steps<Buffer> {
   const length = sources.reduce((longest, each) => Math.max(longest, each.length), 0);
   const result = Buffer.alloc(length);
   const [first = result, ...others] = sources;
   result.set(first);
-  for (let at = 0; at < length; at++) {
-    let byte = result[at] as number;
-    if (operation === "NOT") byte = ~byte;
-    for (const other of others) {
-      const next = other[at] ?? 0;
-      if (operation === "AND") byte &= next;
-      else if (operation === "OR") byte |= next;
-      else byte ^= next;
+  const meter = new StepMeter();
+  for (const other of operation === "NOT" ? [first] : others) {
+    for (let from = 0; from < length; from += STEP_BYTES) {
+      const part = result.subarray(from, from + STEP_BYTES);
+      combineInto(part, operation, other.subarray(from, from + STEP_BYTES));
+      if (meter.add(part.length)) yield;
     }
-    result[at] = byte;
   }
   return result;
+}
+
+function combineInto(target: Uint8Array, operation: BitOperation, other: Uint8Array): void {
+  for (let at = 0; at < other.length; at++) {
+    const byte = target[at] as number;
+    const next = other[at] as number;
+    if (operation === "AND") target[at] = byte & next;
+    else if (operation === "OR") target[at] = byte | next;
+    else target[at] = operation === "XOR" ? byte ^ next : ~next;
+  }
+  if (operation === "AND") target.fill(0, other.length);
 }
 
 /** An integer type of the BITFIELD command: u1 … u63 or i1 … i64. */

@@ -7,7 +7,7 @@ import { isInt64 } from "../../base/bigints.ts";
 import type { Key } from "../../base/key.ts";
 import { keyAfterPrefix } from "../../base/key.ts";
 import { must } from "../../base/assert.ts";
-import { forEachInSteps, StepMeter } from "../../base/steps.ts";
+import { forEachInSteps, mapInSteps, StepMeter } from "../../base/steps.ts";
 import type { Steps } from "../../base/steps.ts";
 import type { RowPrecondition, Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
@@ -68,15 +68,15 @@ export function getHashField(
 }
 
 /** Implements HMGET. Returns one entry per name, which is undefined for a missing field. */
-export function getHashFields(
+export function* getHashFields(
   view: ReadView,
   keys: KeyOperationContext,
   { key, names }: { readonly key: Key; readonly names: readonly Key[] },
-): (Buffer | undefined)[] {
+): Steps<(Buffer | undefined)[]> {
   const header = hashHeader(view, keys, key);
   if (header === undefined) return names.map(() => undefined);
   const prefix = fieldsPrefix(keys, key, header);
-  return names.map((name) => {
+  return yield* mapInSteps(names, (name) => {
     const row = view.get(prefix + shortenLongName(name));
     return row === undefined ? undefined : fieldValue(row);
   });

@@ -1,4 +1,7 @@
 /** Finds the longest common subsequence of two byte strings by dynamic programming. */
+import type { Steps } from "../../base/steps.ts";
+
+const STEP_CELLS = 64 * 1024;
 
 export interface LcsTable {
   readonly first: Uint8Array;
@@ -10,17 +13,29 @@ export interface LcsTable {
 }
 
 /** Fills the table: time and memory are the product of the lengths. */
-export function buildLcsTable(first: Uint8Array, second: Uint8Array): LcsTable {
+export function* buildLcsTable(first: Uint8Array, second: Uint8Array): Steps<LcsTable> {
   const width = second.length + 1;
   const lengths = new Uint32Array((first.length + 1) * width);
-  for (let i = 1; i <= first.length; i++) {
-    for (let j = 1; j < width; j++) {
-      const at = i * width + j;
-      if (first[i - 1] === second[j - 1]) lengths[at] = (lengths[at - width - 1] as number) + 1;
+  for (let from = width; from < lengths.length; from += STEP_CELLS) {
+    if (from > width) yield;
+    fillCells({ first, second, lengths }, from, Math.min(from + STEP_CELLS, lengths.length));
+  }
+  return { first, second, lengths, length: lengths.at(-1) as number };
+}
+
+function fillCells(table: Omit<LcsTable, "length">, from: number, to: number): void {
+  const { first, second, lengths } = table;
+  const width = second.length + 1;
+  for (let i = Math.floor(from / width); i * width < to; i++) {
+    const byte = first[i - 1];
+    const row = i * width;
+    const end = Math.min(width, to - row);
+    for (let j = Math.max(1, from - row); j < end; j++) {
+      const at = row + j;
+      if (byte === second[j - 1]) lengths[at] = (lengths[at - width - 1] as number) + 1;
       else lengths[at] = Math.max(lengths[at - width] as number, lengths[at - 1] as number);
     }
   }
-  return { first, second, lengths, length: lengths.at(-1) as number };
 }
 
 /** A contiguous run of bytes that occurs in both strings. */

@@ -7,8 +7,10 @@
 import { keyFromBytes, keyToBytes } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
 import { sha256 } from "../../base/sha256.ts";
+import { StepMeter } from "../../base/steps.ts";
+import type { Steps } from "../../base/steps.ts";
 import type { Random } from "../../ports/random.ts";
-import { ResultSizeLimiter } from "./result-limit.ts";
+import { collectInSteps, ResultSizeLimiter } from "./result-limit.ts";
 
 export const LONG_MEMBER_BYTES_MIN = 1800;
 /** Up to this many members are always removed one by one. */
@@ -18,6 +20,8 @@ const DELETIONS_BYTES_MAX = 24 * 1024 * 1024;
 const DELETION_OVERHEAD_BYTES = 64;
 /** Drawing one random member costs about as much as reading this many members in order. */
 const DRAW_ROWS = 32;
+/** The work of one draw, as a size for StepMeter. */
+const DRAW_BYTES = 4096;
 
 const noBytes = new Uint8Array(0);
 
@@ -57,36 +61,37 @@ export interface RandomSampleSource<T> {
  * Returns up to `count` distinct random items. A negative count returns -count items, which may
  * repeat.
  */
-export function randomSample<T>(from: RandomSampleSource<T>, count: number, random: Random): T[] {
+export function* randomSample<T>(
+  from: RandomSampleSource<T>,
+  count: number,
+  random: Random,
+): Steps<T[]> {
   const wanted = count < 0 ? -count : Math.min(count, from.size);
-  const counted =
-    (limit = new ResultSizeLimiter()) =>
-    (item: T): T => {
-      limit.add(from.memberOf(item).length);
-      return item;
-    };
-  const all = wanted * DRAW_ROWS >= from.size ? Array.from(from.all(), counted()) : undefined;
-  const keep = counted();
-  if (count < 0) {
-    const items: T[] = [];
-    while (items.length < wanted) items.push(keep(all?.[random.below(all.length)] ?? from.draw()));
-    return items;
+  const bytesOf = (item: T): number => from.memberOf(item).length;
+  const readsAll = wanted * DRAW_ROWS >= from.size;
+  const all = readsAll ? yield* collectInSteps(from.all(), bytesOf) : undefined;
+  if (all !== undefined && count >= 0) return yield* shuffledStart(all, wanted, random);
+  const limit = new ResultSizeLimiter();
+  const meter = new StepMeter();
+  const seen = count < 0 ? undefined : new Set<Key>();
+  const items: T[] = [];
+  while (items.length < wanted) {
+    const item = all?.[random.below(all.length)] ?? from.draw();
+    limit.add(bytesOf(item));
+    if (seen === undefined || seen.size < seen.add(from.memberOf(item)).size) items.push(item);
+    if (meter.add(bytesOf(item) + (readsAll ? 0 : DRAW_BYTES))) yield;
   }
-  if (all !== undefined) return shuffledStart(all, wanted, random);
-  const drawn = new Map<Key, T>();
-  while (drawn.size < wanted) {
-    const item = keep(from.draw());
-    drawn.set(from.memberOf(item), item);
-  }
-  return [...drawn.values()];
+  return items;
 }
 
-function shuffledStart<T>(items: T[], length: number, random: Random): T[] {
+function* shuffledStart<T>(items: T[], length: number, random: Random): Steps<T[]> {
+  const meter = new StepMeter();
   for (let at = 0; at < length && length < items.length; at++) {
     const other = at + random.below(items.length - at);
     const item = items[other] as T;
     items[other] = items[at] as T;
     items[at] = item;
+    if (meter.add(0)) yield;
   }
   return items.slice(0, length);
 }

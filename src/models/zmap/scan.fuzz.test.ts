@@ -5,6 +5,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
+import { finishSteps } from "../../base/steps.ts";
 import { RowStore } from "../../../test/support/row-store.ts";
 import type { Key } from "../../base/key.ts";
 import { UNHASHED_KEY_BYTES_MAX, ZMapKeyspace } from "./rows.ts";
@@ -72,7 +73,7 @@ test("zmap: writes and reads agree with a sorted list", () => {
         for (const write of writes) apply(store, space, { write, model });
         const entries = [...model].sort(([a], [b]) => (a < b ? -1 : 1));
         for (const read of reads) {
-          const found = getZMapRange(store, space, read);
+          const found = finishSteps(getZMapRange(store, space, read));
           const texts = found.map(({ key, value }) => [key, Buffer.from(value).toString()]);
           assert.deepEqual(texts, expectedRange(entries, read));
         }

@@ -5,6 +5,8 @@
 import { CronosError } from "../../base/errors.ts";
 import type { Key } from "../../base/key.ts";
 import { keyAfterPrefix } from "../../base/key.ts";
+import { StepMeter } from "../../base/steps.ts";
+import type { Steps } from "../../base/steps.ts";
 import type { RowMergeFunction, Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import { needsKeyHashing, decodeZMapEntry, encodeRowValue, decodeRowValue } from "./rows.ts";
@@ -112,18 +114,20 @@ export interface RangeReadRequest extends RangeWithSelectors {
 }
 
 /** Entries of a range, both ends included unless selectors say otherwise. */
-export function getZMapRange(
+export function* getZMapRange(
   view: ReadView,
   space: ZMapKeyspace,
   read: RangeReadRequest,
-): DecodedZMapEntry[] {
+): Steps<DecodedZMapEntry[]> {
   const { limit = RANGE_LIMIT_DEFAULT, reverse = false } = read;
   const range = resolveRangeSelectors(view, space, read);
   const entries: DecodedZMapEntry[] = [];
   if (range === undefined || limit <= 0) return entries;
+  const meter = new StepMeter();
   for (const entry of scanZMap(view, space, { ...range, reverse })) {
     entries.push(entry);
     if (entries.length >= limit) break;
+    if (meter.add(entry.key.length + entry.value.length)) yield;
   }
   return entries;
 }

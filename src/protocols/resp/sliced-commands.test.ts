@@ -149,3 +149,45 @@ test("a hash that is stored under an id keeps its fields when its slot moves", a
   for (const shard of [0, 1])
     assert.deepEqual([...findKeyIntegrityFaults(all.engine(shard).shardParts.shard.tip)], []);
 });
+
+test("a long list is searched, thinned out and popped in slices", async (t) => {
+  const { all, client, other, call, untilHidden, assertClean } = await start(t);
+  const values = numbers.flatMap((number) => [number, "x"]);
+  await call(["RPUSH", "a", ...values]);
+  await call("EXPIRE a 1000");
+  assert.equal(await call("LPOS a 9999"), "19998");
+  assert.equal(await call("LINSERT a AFTER 9999 end"), "20001");
+  const removed = client.call("LREM a -9999 x");
+  const replies = untilHidden().then(() => other.pipeline("LLEN a", "RPUSH a late"));
+  assert.deepEqual(await all.until(replies), ["20001", "10003"]);
+  assert.equal(await removed, "9999");
+  assert.notEqual(await call("TTL a"), "-1");
+  assert.deepEqual(await call("RPOP a 10000"), ["late", "end", ...numbers.slice(2).toReversed()]);
+  assert.deepEqual(await call("LMPOP 2 none a LEFT COUNT 5"), ["a", ["0", "x", "1"]]);
+  assertClean();
+});
+
+test("many members of a sorted set are drawn and popped in slices", async (t) => {
+  const { call, assertClean } = await start(t);
+  await call(["ZADD", "a", ...pairs]);
+  assert.equal(new Set((await call("ZRANDMEMBER a 9000")) as string[]).size, 9000);
+  const popped = numbers.slice(0, 9000).flatMap((number) => [`m${number}`, number]);
+  assert.deepEqual(await call("ZPOPMIN a 9000"), popped);
+  assert.deepEqual(await call("ZMPOP 2 none a MAX"), ["a", [["m9999", "9999"]]]);
+  assert.equal(await call("ZCARD a"), "999");
+  assertClean();
+});
+
+test("BITOP and LCS give the same results when they take several steps", async (t) => {
+  const { call } = await start(t);
+  await call("SETBIT a 20000000 1");
+  await call("SETBIT a 600000 1");
+  await call("SETBIT b 600000 1");
+  const counts = { "AND to a b": 1, "OR to b a": 2, "XOR to a b": 1, "NOT to b": 600_007 };
+  for (const [operation, count] of Object.entries(counts)) {
+    await call(`BITOP ${operation}`);
+    assert.equal(await call("BITCOUNT to"), String(count), operation);
+  }
+  await call(["MSET", "a", "ab".repeat(800), "b", "ac".repeat(900)]);
+  assert.equal(await call("LCS a b"), "a".repeat(800));
+});

@@ -21,7 +21,7 @@ import {
 import type { ParsedCommand, RespClient } from "./command.ts";
 import { ReplyWriter } from "./reply-writer.ts";
 
-/** Writes the reply to a read. It returns steps if the reply can be long. */
+/** Writes the reply to a command. It returns steps if the reply can be long. */
 export type SteppedReply = (reply: ReplyWriter) => Steps<void> | void;
 
 export function readInSlices(
@@ -35,6 +35,25 @@ export function readInSlices(
     tracking === undefined
       ? readKeysInSlices(session, read)
       : finishSteps(read(session.view(), session.keys()));
+  return writeReply(session, reply, answer);
+}
+
+/** Runs a write whose reply can be long. */
+export function writeAndReplyInSlices(
+  client: RespClient,
+  reply: ReplyWriter,
+  write: SlicedKeyWrite<SteppedReply>,
+): void | Promise<void> {
+  const { session } = client;
+  const answer = writeKeysInSlices(session, write, () => waitUntilWritesAllowed(client));
+  return writeReply(session, reply, answer);
+}
+
+function writeReply(
+  session: RespClient["session"],
+  reply: ReplyWriter,
+  answer: SteppedReply | Promise<SteppedReply>,
+): void | Promise<void> {
   if (answer instanceof Promise) return replyInSlices(session, reply, answer);
   const steps = answer(reply);
   return steps === undefined ? undefined : finishSteps(steps);
@@ -66,15 +85,24 @@ export function writeBinaries(reply: ReplyWriter, texts: readonly Key[]): Steps<
   });
 }
 
-/** Returns the reply that is an array of these values. */
-export function bulksReply(values: readonly (Uint8Array | undefined)[]): SteppedReply {
+/** Returns the reply that is an array with one element for each item. */
+export function arrayReply<T>(
+  items: readonly T[],
+  write: (reply: ReplyWriter, item: T) => void,
+): SteppedReply {
   return (reply) => {
-    reply.array(values.length);
-    return forEachInSteps(values, (value) => {
-      reply.bulkOrNull(value);
-      return value?.length ?? 0;
+    reply.array(items.length);
+    return forEachInSteps(items, (item) => {
+      const before = reply.length;
+      write(reply, item);
+      return reply.length - before;
     });
   };
+}
+
+/** Returns the reply that is an array of these values. */
+export function bulksReply(values: readonly (Uint8Array | undefined)[]): SteppedReply {
+  return arrayReply(values, (reply, value) => reply.bulkOrNull(value));
 }
 
 /** Runs a write, and passes its result to `answer`. In a transaction, it is one operation. */

@@ -31,7 +31,7 @@ for (const seed of seeds(1, 1)) {
     const random = new SeededRandom(seed);
     let model = Array.from({ length: 900 }, (_, n) => (n < 750 && n % 3 === 0 ? 0 : n));
     const db = await listOf(model);
-    db.run((tx, at) => removeElements(tx, at, { key, value: bytes(0), count: 0 }));
+    db.run((tx, at) => finishSteps(removeElements(tx, at, { key, value: bytes(0), count: 0 })));
     model = model.filter((n) => n !== 0);
     for (let n = 1_000; model.length > 0; n++) {
       const index = random.below(model.length);
@@ -42,10 +42,10 @@ for (const seed of seeds(1, 1)) {
       const end = side === 0 ? "left" : "right";
       db.run((tx, at) => {
         if (choice < 3) {
-          insertElement(tx, at, { key, pivot, value, isAfter: side === 1 });
+          finishSteps(insertElement(tx, at, { key, pivot, value, isAfter: side === 1 }));
           model.splice(index + side, 0, n);
         } else if (choice === 3) {
-          removeElements(tx, at, { key, value: pivot, count: -side });
+          finishSteps(removeElements(tx, at, { key, value: pivot, count: -side }));
           model.splice(index, 1);
         } else if (choice === 4) {
           setElement(tx, at, { key, index, value });
@@ -77,10 +77,13 @@ test("operations on a long list touch few rows, and its header stays small", asy
   const pop = work((tx, at) => popElements(tx, at, { key, end, count: 1 }));
   assert.deepEqual(pop, { gets: 2, ranges: 0, writes: 2 });
   const insertion = { key, pivot, value, isAfter: true };
-  assert.equal(work((tx, at) => insertElement(tx, at, insertion)).writes, 2);
-  assert.equal(work((tx, at) => removeElements(tx, at, { key, value: pivot, count: 1 })).writes, 2);
+  assert.equal(work((tx, at) => finishSteps(insertElement(tx, at, insertion))).writes, 2);
+  assert.equal(
+    work((tx, at) => finishSteps(removeElements(tx, at, { key, value: pivot, count: 1 }))).writes,
+    2,
+  );
 
-  db.run((tx, at) => removeElements(tx, at, { key, value, count: 0 }));
+  db.run((tx, at) => finishSteps(removeElements(tx, at, { key, value, count: 0 })));
   assert.ok(Number(db.shard.tip.get(db.context().space.header(key))?.length) < 300);
   const read = work((tx, at) => getElement(tx, at, { key, index: 4_000 }));
   assert.deepEqual(read, { gets: 4, ranges: 0, writes: 0 });

@@ -1,11 +1,12 @@
 /** The operations on lists, as in Redis 7. A negative index counts from the right end. */
 import type { Key } from "../../../base/key.ts";
-import { StepMeter } from "../../../base/steps.ts";
+import { finishSteps, StepMeter } from "../../../base/steps.ts";
 import type { Steps } from "../../../base/steps.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import { CollectionKeyHandle } from "../collection.ts";
 import { keyTypeCodes } from "../header.ts";
+import type { SteppedTransaction } from "../hidden-collections.ts";
 import { KeyCommandError, noSuchKeyMessage } from "../key-error.ts";
 import type { KeyOperationContext } from "../keys.ts";
 import { collectInSteps, ResultSizeLimiter } from "../result-limit.ts";
@@ -34,6 +35,8 @@ const NEW_HEADER_BYTES = 128;
  * (list-run-tree.ts).
  */
 const GAP_BYTES = 192;
+/** LREM copies the remaining elements in steps if it would leave more gaps than this. */
+const GAPS_MAX = 8192;
 
 /** Implements LLEN. */
 export function listLength(view: ReadView, keys: KeyOperationContext, key: Key): number {
@@ -74,17 +77,13 @@ export interface ListSearchRequest {
 }
 
 /** Implements LPOS. Returns the indexes of the matches. */
-export function findElementIndexes(
+export function* findElementIndexes(
   view: ReadView,
   keys: KeyOperationContext,
   search: ListSearchRequest & Element,
-): number[] {
+): Steps<number[]> {
   const list = readList(view, keys, search.key);
-  const limit = new ResultSizeLimiter();
-  return Array.from(list === undefined ? [] : matches(list, search), (index) => {
-    limit.add(0);
-    return index;
-  });
+  return list === undefined ? [] : yield* findMatches(list, search);
 }
 
 export interface ListPushRequest {
@@ -107,17 +106,38 @@ export function pushElements(
   return list.length;
 }
 
+export interface ListPopRequest {
+  readonly key: Key;
+  readonly end: ListEnd;
+  readonly count: number;
+}
+
 /** Implements LPOP and RPOP. Returns undefined if the key does not exist. */
 export function popElements(
   tx: Transaction,
   keys: KeyOperationContext,
-  { key, end, count }: { readonly key: Key; readonly end: ListEnd; readonly count: number },
+  pop: ListPopRequest,
 ): Uint8Array[] | undefined {
+  if (pop.count !== 1) return finishSteps(popElementsInSteps(tx, keys, pop));
+  const list = findList(tx, keys, pop.key);
+  if (list === undefined) return undefined;
+  const span = spanAt(list, pop.end, 1);
+  const value = list.get(span.from);
+  list.remove(tx, span);
+  list.save(tx, popEvent(pop.end));
+  return [value];
+}
+
+export function* popElementsInSteps(
+  tx: Transaction,
+  keys: KeyOperationContext,
+  { key, end, count }: ListPopRequest,
+): Steps<Uint8Array[] | undefined> {
   const list = findList(tx, keys, key);
   if (list === undefined) return undefined;
   if (count === 0) return [];
   const span = spanAt(list, end, count);
-  const values = collect(list, span, end === "right");
+  const values = yield* collectInSteps(list.values(span, end === "right"), ({ length }) => length);
   list.remove(tx, span);
   list.save(tx, popEvent(end));
   return values;
@@ -169,14 +189,15 @@ export function setElement(
  * Implements LINSERT. Returns the new length, 0 if the key is missing, or -1 if the pivot is
  * missing.
  */
-export function insertElement(
+export function* insertElement(
   tx: Transaction,
   keys: KeyOperationContext,
   insertion: Element & { readonly pivot: Uint8Array; readonly isAfter: boolean },
-): number {
+): Steps<number> {
   const list = findList(tx, keys, insertion.key);
   if (list === undefined) return 0;
-  const [index] = matches(list, { value: insertion.pivot, rank: 1, count: 1, comparedMax: 0 });
+  const search = { value: insertion.pivot, rank: 1, count: 1, comparedMax: 0 };
+  const [index] = yield* findMatches(list, search);
   if (index === undefined) return -1;
   list.insert(tx, insertion.isAfter ? index + 1 : index, [insertion.value]);
   list.save(tx, "linsert");
@@ -186,17 +207,18 @@ export function insertElement(
 /**
  * Implements LREM. Returns the number removed. A negative count starts at the right; 0 removes all.
  */
-export function removeElements(
-  tx: Transaction,
+export function* removeElements(
+  tx: SteppedTransaction,
   keys: KeyOperationContext,
   { key, value, count }: Element & { readonly count: number },
-): number {
-  const list = findList(tx, keys, key);
-  if (list === undefined) return 0;
+): Steps<number> {
+  const collection = CollectionKeyHandle.find(tx, keys, { key, type });
+  if (collection === undefined) return 0;
+  const list = new List(tx, collection);
   const search = { value, rank: count < 0 ? -1 : 1, count: Math.abs(count), comparedMax: 0 };
   const spans: { from: number; to: number }[] = [];
   const limit = new ResultSizeLimiter();
-  for (const index of matches(list, search)) {
+  const removed = yield* forEachMatch(list, search, (index) => {
     const last = spans.at(-1);
     if (last?.to === index) last.to++;
     else if (last?.from === index + 1) last.from--;
@@ -204,14 +226,31 @@ export function removeElements(
       limit.add(0);
       spans.push({ from: index, to: index + 1 });
     }
+  });
+  if (removed === 0) return 0;
+  if (count < 0) spans.reverse();
+  if (spans.length > GAPS_MAX && tx.hide !== undefined) {
+    const rest = new List(tx, collection.successor(tx));
+    yield* fillList(tx, rest, valuesOutside(list, spans));
+    collection.clear(tx);
+    rest.save(tx, "lrem");
+    return removed;
   }
-  const before = list.length;
   // Remove from right to left, so that the remaining indexes stay valid.
-  for (const span of count < 0 ? spans : spans.toReversed()) list.remove(tx, span);
-  if (spans.length === 0) return 0;
+  for (const span of spans.toReversed()) list.remove(tx, span);
   tx.useReserve(GAP_BYTES * spans.length);
   list.save(tx, "lrem");
-  return before - list.length;
+  return removed;
+}
+
+/** Yields the elements that are in none of the spans, which must be in ascending order. */
+function* valuesOutside(list: List, spans: readonly ListIndexRange[]): Generator<Uint8Array> {
+  let from = 0;
+  for (const span of spans) {
+    yield* list.values({ from, to: span.from }, false);
+    from = span.to;
+  }
+  yield* list.values({ from, to: list.length }, false);
 }
 
 /** Implements LTRIM. Keeps only the range. */
@@ -261,36 +300,43 @@ function popEvent(end: ListEnd): string {
   return end === "left" ? "lpop" : "rpop";
 }
 
-function* matches(list: List, search: ListSearchRequest): Generator<number, void> {
+function* findMatches(list: List, search: ListSearchRequest): Steps<number[]> {
+  const limit = new ResultSizeLimiter();
+  const indexes: number[] = [];
+  yield* forEachMatch(list, search, (index) => {
+    limit.add(0);
+    indexes.push(index);
+  });
+  return indexes;
+}
+
+/** Calls `visit` with the index of each match, and returns the number of matches. */
+function* forEachMatch(
+  list: List,
+  search: ListSearchRequest,
+  visit: (index: number) => void,
+): Steps<number> {
   const { value, rank, count, comparedMax } = search;
   const reverse = rank < 0;
   const span = spanAt(list, reverse ? "right" : "left", comparedMax || list.length);
+  const meter = new StepMeter();
   let index = reverse ? list.length - 1 : 0;
   let found = 1 - Math.abs(rank);
   for (const element of list.values(span, reverse)) {
     if (isSame(element, value) && ++found > 0) {
-      yield index;
-      if (found === count) return;
+      visit(index);
+      if (found === count) break;
     }
     index += reverse ? -1 : 1;
+    if (meter.add(element.length)) yield;
   }
+  return Math.max(0, found);
 }
 
 /** Compares the last byte first. Ids usually differ there, which avoids the native call. */
 function isSame(a: Uint8Array, b: Uint8Array): boolean {
   const { length } = a;
   return length === b.length && a[length - 1] === b[length - 1] && Buffer.compare(a, b) === 0;
-}
-
-function collect(list: List, span: ListIndexRange, reverse: boolean): Uint8Array[] {
-  if (span.to - span.from === 1) return [list.get(span.from)];
-  const limit = new ResultSizeLimiter();
-  const values: Uint8Array[] = [];
-  for (const value of list.values(span, reverse)) {
-    limit.add(value.length);
-    values.push(value);
-  }
-  return values;
 }
 
 function indexIn({ length }: List, index: number): number | undefined {

@@ -40,7 +40,9 @@ async function filled(type: keyof typeof contents): Promise<KeysFixture & { pref
     builder.finish();
     // These changes fragment the list, so that its piece tree gets inner nodes.
     for (const pivot of type === "list" ? values.slice(0, 20) : []) {
-      insertElement(tx, keys, { key, pivot, value: Buffer.from(`${pivot}+`), isAfter: true });
+      finishSteps(
+        insertElement(tx, keys, { key, pivot, value: Buffer.from(`${pivot}+`), isAfter: true }),
+      );
     }
     setKeyExpiry(tx, keys, { key, expiresAt, condition: {} });
     const header = must(tx.get(keys.space.header(key)));

@@ -112,7 +112,7 @@ export class MemberSet {
   }
 
   /** Returns up to `count` distinct random members. A negative count allows repeats. */
-  sample(count: number, random: Random): Key[] {
+  sample(count: number, random: Random): Steps<Key[]> {
     const { size } = this;
     // Widen the window of candidate rows after each repeated draw, so that all members can be drawn
     // even if an adversary gave many the same hash.

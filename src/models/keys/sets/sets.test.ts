@@ -15,7 +15,7 @@ for (const seed of seeds(1, 10)) {
     const random = new SeededRandom(seed);
     db.run((tx, keys) => addToSet(tx, keys, { key, members: [...members, ...members] }));
     const set = readSet(db.shard.tip, db.context(), key) ?? assert.fail();
-    const drawn = Array.from({ length: 4_000 }, () => set.sample(2, random));
+    const drawn = Array.from({ length: 4_000 }, () => finishSteps(set.sample(2, random)));
     assert.ok(drawn.every(([a, b]) => a !== b));
     assert.deepEqual(new Set(drawn.flat()), new Set(members));
     const paged: string[] = [];

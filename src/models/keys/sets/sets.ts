@@ -68,9 +68,11 @@ export function* popFromSet(
 ): Steps<readonly Key[]> {
   const set = openSet(tx, keys, key);
   if (set.size === 0 || count === 0) return [];
-  if (Math.min(count, set.size) > FEW_MEMBERS_MAX && 2 * count >= set.size)
+  // A copy is worth more if it lets other work run meanwhile.
+  const prefersCopy = set.size <= (tx.hide === undefined ? 2 : 4) * count;
+  if (Math.min(count, set.size) > FEW_MEMBERS_MAX && prefersCopy)
     return yield* popByCopying(tx, set, { count, random });
-  const members = set.sample(count, random);
+  const members = yield* set.sample(count, random);
   const budget = new DeletionBudget();
   if (tx.hide !== undefined && !members.every((member) => budget.add(member)))
     return yield* popByCopying(tx, set, { count, random });

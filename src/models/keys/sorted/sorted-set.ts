@@ -270,7 +270,7 @@ export class SortedSet {
   }
 
   /** Returns up to `count` distinct random members. A negative count allows repeats. */
-  sample(count: number, random: Random): ScoredMember[] {
+  sample(count: number, random: Random): Steps<ScoredMember[]> {
     const { size } = this;
     const all = () => this.all();
     const draw = () => this.at(random.below(size));

@@ -131,18 +131,24 @@ export function popFromSortedSet(
   keys: KeyOperationContext,
   pop: SortedSetPopRequest,
 ): ScoredMember[] {
+  return finishSteps(popFromSortedSetInSteps(tx, keys, pop));
+}
+
+export function* popFromSortedSetInSteps(
+  tx: SteppedTransaction,
+  keys: KeyOperationContext,
+  pop: SortedSetPopRequest,
+): Steps<ScoredMember[]> {
   const set = findSorted(tx, keys, pop.key);
   if (set === undefined || pop.count === 0) return [];
   const reverse = pop.end === "max";
   const limit = Math.min(pop.count, set.size);
   const slice = { places: fullSortKeyRange, reverse, skip: 0, limit };
   const next = limit === 1 && !reverse ? set.peekCachedLowest() : undefined;
-  const entries = next === undefined ? finishSteps(collectScoredMembers(set.read(slice))) : [next];
+  const entries = next === undefined ? yield* collectScoredMembers(set.read(slice)) : [next];
   const event = reverse ? "zpopmax" : "zpopmin";
   if (limit > FEW_MEMBERS_MAX) {
-    finishSteps(
-      removeRanks(tx, set, { from: reverse ? set.size - limit : 0, count: limit, event }),
-    );
+    yield* removeRanks(tx, set, { from: reverse ? set.size - limit : 0, count: limit, event });
     return entries;
   }
   for (const entry of entries) set.remove(tx, entry);

@@ -1,4 +1,5 @@
 /** Implements the bitmap and bitfield commands of Redis 7. */
+import { forEachInSteps } from "../../../base/steps.ts";
 import {
   bitAt,
   combineBits,
@@ -16,6 +17,7 @@ import { editStringBytes, getString, setString } from "../../../models/keys/stri
 import type { RespClient } from "../command.ts";
 import { ReplyError, syntaxError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
+import { writeAndReplyInSlices } from "../sliced-commands.ts";
 import {
   argumentAt,
   defineCommands,
@@ -184,23 +186,33 @@ function bitpos({ session }: RespClient, args: readonly Buffer[], reply: ReplyWr
 
 const operations: readonly string[] = ["AND", "OR", "XOR", "NOT"];
 
-function bitop({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
+function bitop(
+  client: RespClient,
+  args: readonly Buffer[],
+  reply: ReplyWriter,
+): void | Promise<void> {
   const operation = upperCaseArgumentAt(args, 0);
   if (!operations.includes(operation)) throw syntaxError();
   if (operation === "NOT" && args.length !== 3) {
     throw new ReplyError("ERR BITOP NOT must be called with a single source key.");
   }
-  const at = session.keys();
   const key = keyArgumentAt(args, 1);
   const sources = keyArgumentsFrom(args, 2);
-  const length = session.write((tx) => {
-    const strings = sources.map((source) => getString(tx, at, source) ?? none);
-    const value = combineBits(operation as BitOperation, strings);
-    if (value.length > 0) setString(tx, at, { key, value });
-    else deleteKey(tx, at, key);
-    return value.length;
+  return writeAndReplyInSlices(client, reply, {
+    keys: [key, ...sources],
+    *steps(tx, keys) {
+      const strings: Uint8Array[] = [];
+      yield* forEachInSteps(sources, (source) => {
+        const value = getString(tx, keys, source) ?? none;
+        strings.push(value);
+        return value.length;
+      });
+      const value = yield* combineBits(operation as BitOperation, strings);
+      if (value.length > 0) setString(tx, keys, { key, value });
+      else deleteKey(tx, keys, key);
+      return (out) => out.integer(value.length);
+    },
   });
-  reply.integer(length);
 }
 
 /** One GET, SET or INCRBY operation of a BITFIELD command. */

@@ -49,7 +49,7 @@ export function replyOrBlock<T>(
     : command.answer(result);
 }
 
-export function tryKeysUntilResult<T>(
+function tryKeysUntilResult<T>(
   keys: readonly Key[],
   attempt: (key: Key) => T | undefined,
 ): T | undefined {

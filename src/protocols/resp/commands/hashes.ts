@@ -1,5 +1,6 @@
 /** Implements the hash commands of Redis 7. HSCAN is in scan.ts. */
 import { forEachInSteps } from "../../../base/steps.ts";
+import type { Steps } from "../../../base/steps.ts";
 import {
   countHashFields,
   deleteHashFields,
@@ -32,7 +33,7 @@ import {
 } from "./arguments.ts";
 import { validateRandomMemberCount, parseRandomMemberCount } from "./member-arguments.ts";
 import { handleHscanCommand } from "./scan.ts";
-import { readInSlices } from "../sliced-commands.ts";
+import { bulksReply, readInSlices } from "../sliced-commands.ts";
 
 export const hashCommands = defineCommands(
   { group: "hash", keys: firstKeyPositions },
@@ -195,14 +196,15 @@ function hget({ session }: RespClient, args: readonly Buffer[], reply: ReplyWrit
   reply.bulkOrNull(fieldOf(session, args));
 }
 
-function hmget({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
-  const names = keyArgumentsFrom(args, 1);
-  const values = getHashFields(session.view(), session.keys(), {
-    key: keyArgumentAt(args, 0),
-    names,
+function hmget(
+  client: RespClient,
+  args: readonly Buffer[],
+  reply: ReplyWriter,
+): void | Promise<void> {
+  return readInSlices(client, reply, function* (view, keys) {
+    const request = { key: keyArgumentAt(args, 0), names: keyArgumentsFrom(args, 1) };
+    return bulksReply(yield* getHashFields(view, keys, request));
   });
-  reply.array(values.length);
-  for (const value of values) reply.bulkOrNull(value);
 }
 
 function listing(parts: { readonly names: boolean; readonly values: boolean }): CommandHandler {
@@ -262,21 +264,27 @@ function hrandfield(
       memberOf: ([name]: HashField) => name,
     };
     const chosen =
-      fields.length === 0 ? [] : randomSample(population, validateRandomMemberCount(count), random);
+      fields.length === 0
+        ? []
+        : yield* randomSample(population, validateRandomMemberCount(count), random);
     return (out) => {
-      if (args.length > 1) writeFields(chosen, out, args.length === 3);
-      else if (chosen[0] === undefined) out.null();
-      else out.binary(chosen[0][0]);
+      if (args.length > 1) return writeFields(chosen, out, args.length === 3);
+      return chosen[0] === undefined ? out.null() : out.binary(chosen[0][0]);
     };
   });
 }
 
-function writeFields(fields: readonly HashField[], reply: ReplyWriter, withValues: boolean): void {
+function writeFields(
+  fields: readonly HashField[],
+  reply: ReplyWriter,
+  withValues: boolean,
+): Steps<void> {
   const isPaired = withValues && reply.version === 3;
   reply.array(withValues && !isPaired ? 2 * fields.length : fields.length);
-  for (const [name, value] of fields) {
+  return forEachInSteps(fields, ([name, value]) => {
     if (isPaired) reply.array(2);
     reply.binary(name);
     if (withValues) reply.bulk(value);
-  }
+    return name.length + value.length;
+  });
 }

@@ -6,40 +6,46 @@ import {
   buildLcsTable,
   longestCommonSubsequence,
 } from "../../../models/keys/lcs.ts";
+import type { LcsTable } from "../../../models/keys/lcs.ts";
 import { getString } from "../../../models/keys/strings.ts";
 import type { RespClient } from "../command.ts";
 import { ReplyError, syntaxError, TransactionAbortError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
+import { readInSlices } from "../sliced-commands.ts";
 import { parseIntegerAt, keyArgumentAt, upperCaseArgumentAt } from "./arguments.ts";
 
-/** The maximum size of the LCS table. Filling it blocks the thread for a few tenths of a second. */
+/** The maximum size of the LCS table, which needs four bytes of memory for each cell. */
 const CELLS_MAX = 32 * 1024 * 1024;
 
 export function handleLcsCommand(
-  { session }: RespClient,
+  client: RespClient,
   args: readonly Buffer[],
   reply: ReplyWriter,
-): void {
-  const stringAt = (at: number): Buffer => {
-    const key = keyArgumentAt(args, at);
-    const type = typeOfKey(session.view(), session.keys(), key);
-    if (type !== undefined && type !== keyTypeCodes.string) {
-      throw new ReplyError("ERR The specified keys must contain string values");
+): void | Promise<void> {
+  return readInSlices(client, reply, function* (view, keys) {
+    const stringAt = (at: number): Buffer => {
+      const key = keyArgumentAt(args, at);
+      const type = typeOfKey(view, keys, key);
+      if (type !== undefined && type !== keyTypeCodes.string) {
+        throw new ReplyError("ERR The specified keys must contain string values");
+      }
+      return getString(view, keys, key) ?? Buffer.alloc(0);
+    };
+    const first = stringAt(0);
+    const second = stringAt(1);
+    const options = lcsOptions(args);
+    if ((first.length + 1) * (second.length + 1) > CELLS_MAX) {
+      throw new TransactionAbortError(
+        "ERR Insufficient memory, transient memory for LCS exceeds proto-max-bulk-len",
+      );
     }
-    return getString(session.view(), session.keys(), key) ?? Buffer.alloc(0);
-  };
-  const first = stringAt(0);
-  const second = stringAt(1);
-  const options = lcsOptions(args);
-  if ((first.length + 1) * (second.length + 1) > CELLS_MAX) {
-    throw new TransactionAbortError(
-      "ERR Insufficient memory, transient memory for LCS exceeds proto-max-bulk-len",
-    );
-  }
-  const table = buildLcsTable(first, second);
-  if (options.length) reply.integer(table.length);
-  else if (options.indexes) writeMatches(table, options, reply);
-  else reply.bulk(longestCommonSubsequence(table));
+    const table = yield* buildLcsTable(first, second);
+    return (out) => {
+      if (options.length) out.integer(table.length);
+      else if (options.indexes) writeMatches(table, options, out);
+      else out.bulk(longestCommonSubsequence(table));
+    };
+  });
 }
 
 interface LcsOptions {
@@ -67,7 +73,7 @@ function lcsOptions(args: readonly Buffer[]): LcsOptions {
 }
 
 function writeMatches(
-  table: ReturnType<typeof buildLcsTable>,
+  table: LcsTable,
   { lengthMin, withLength }: LcsOptions,
   reply: ReplyWriter,
 ): void {

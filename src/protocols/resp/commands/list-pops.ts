@@ -1,12 +1,13 @@
 /** Implements the commands that pop or move list elements, including their blocking forms. */
 import type { Key } from "../../../base/key.ts";
 import { keyTypeCodes } from "../../../models/keys/header.ts";
-import { moveElement, popElements } from "../../../models/keys/lists/lists.ts";
+import { moveElement, popElements, popElementsInSteps } from "../../../models/keys/lists/lists.ts";
 import type { ListEnd } from "../../../models/keys/lists/lists.ts";
 import type { CommandHandler, RespClient } from "../command.ts";
 import { arityError, syntaxError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
 import { keySpecForNumKeysArgument } from "../command-keys.ts";
+import { bulksReply, writeAndReplyInSlices } from "../sliced-commands.ts";
 import {
   defineCommands,
   firstKeyPositions,
@@ -17,12 +18,7 @@ import {
   fastRemoveFlags,
   slowWriteFlags,
 } from "./arguments.ts";
-import {
-  tryKeysUntilResult,
-  clientMayBlock,
-  replyOrBlock,
-  parseBlockTimeoutAt,
-} from "./blocking.ts";
+import { clientMayBlock, replyOrBlock, parseBlockTimeoutAt } from "./blocking.ts";
 import { parseMultiPopArguments, parsePopCount } from "./member-arguments.ts";
 
 const type = keyTypeCodes.list;
@@ -77,10 +73,7 @@ export const listPopCommands = defineCommands(
       ...keySpecForNumKeysArgument(1),
       since: "7.0.0",
       summary: "Removes and returns elements of the first list that exists",
-      run: (client, args, reply) => {
-        const { keys, attempt, answer } = multiPop(client, args, reply);
-        answer(tryKeysUntilResult(keys, attempt));
-      },
+      run: lmpop,
     },
     blmpop: {
       arity: -5,
@@ -117,12 +110,39 @@ function popFrom(
 function pop(end: ListEnd): CommandHandler {
   return (client, args, reply) => {
     if (args.length > 2) throw arityError(end === "left" ? "lpop" : "rpop");
-    const count = parsePopCount(args);
-    const popped = popFrom(client, { key: keyArgumentAt(args, 0), end, count });
-    if (args.length === 1) reply.bulkOrNull(popped?.values[0]);
-    else if (popped === undefined) reply.nullArray();
-    else reply.value(popped.values);
+    const request = { key: keyArgumentAt(args, 0), end, count: parsePopCount(args) };
+    if (args.length === 1) return reply.bulkOrNull(popFrom(client, request)?.values[0]);
+    return writeAndReplyInSlices(client, reply, {
+      keys: [request.key],
+      *steps(tx, keys) {
+        const values = yield* popElementsInSteps(tx, keys, request);
+        return values === undefined ? (out) => out.nullArray() : bulksReply(values);
+      },
+    });
   };
+}
+
+function lmpop(
+  client: RespClient,
+  args: readonly Buffer[],
+  reply: ReplyWriter,
+): void | Promise<void> {
+  const { keys: names, end, count } = parseMultiPopArguments(args, endAt);
+  return writeAndReplyInSlices(client, reply, {
+    keys: names,
+    *steps(tx, keys) {
+      for (const key of names) {
+        const values = yield* popElementsInSteps(tx, keys, { key, end, count });
+        if (values === undefined) continue;
+        return (out) => {
+          out.array(2);
+          out.binary(key);
+          return bulksReply(values)(out);
+        };
+      }
+      return (out) => out.nullArray();
+    },
+  });
 }
 
 function bpop(end: ListEnd): CommandHandler {

@@ -31,7 +31,7 @@ import {
   fastWriteFlags,
   slowWriteFlags,
 } from "./arguments.ts";
-import { bulksReply, readInSlices } from "../sliced-commands.ts";
+import { arrayReply, bulksReply, readInSlices, writeInSlices } from "../sliced-commands.ts";
 
 export const listCommands = defineCommands(
   { group: "list", keys: firstKeyPositions, since: "1.0.0" },
@@ -162,7 +162,11 @@ function lset(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): 
   reply.ok();
 }
 
-function lpos({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
+function lpos(
+  client: RespClient,
+  args: readonly Buffer[],
+  reply: ReplyWriter,
+): void | Promise<void> {
   const value = argumentAt(args, 1);
   const search = { key: keyArgumentAt(args, 0), value, rank: 1, count: 1, comparedMax: 0 };
   let hasCount = false;
@@ -176,8 +180,11 @@ function lpos({ session }: RespClient, args: readonly Buffer[], reply: ReplyWrit
     else throw syntaxError();
     hasCount ||= word === "COUNT";
   }
-  const indexes = findElementIndexes(session.view(), session.keys(), search);
-  reply.value(hasCount ? indexes : indexes[0]);
+  return readInSlices(client, reply, function* (view, keys) {
+    const indexes = yield* findElementIndexes(view, keys, search);
+    if (hasCount) return arrayReply(indexes, (out, index) => out.integer(index));
+    return (out) => out.value(indexes[0]);
+  });
 }
 
 function rankAt(args: readonly Buffer[], at: number): number {
@@ -189,24 +196,38 @@ function rankAt(args: readonly Buffer[], at: number): number {
   );
 }
 
-function linsert({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
+function linsert(
+  client: RespClient,
+  args: readonly Buffer[],
+  reply: ReplyWriter,
+): void | Promise<void> {
   const isAfter = isKeyword(args[1], "AFTER");
   if (!isAfter && !isKeyword(args[1], "BEFORE")) throw syntaxError();
-  const at = session.keys();
   const key = keyArgumentAt(args, 0);
   const pivot = argumentAt(args, 2);
   const value = argumentAt(args, 3);
-  reply.integer(session.write((tx) => insertElement(tx, at, { key, pivot, value, isAfter })));
+  return writeInSlices(
+    client,
+    { keys: [key], steps: (tx, keys) => insertElement(tx, keys, { key, pivot, value, isAfter }) },
+    (length) => reply.integer(length),
+  );
 }
 
-function lrem({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
-  const at = session.keys();
+function lrem(
+  client: RespClient,
+  args: readonly Buffer[],
+  reply: ReplyWriter,
+): void | Promise<void> {
   const removal = {
     key: keyArgumentAt(args, 0),
     count: parseIntegerAt(args, 1),
     value: argumentAt(args, 2),
   };
-  reply.integer(session.write((tx) => removeElements(tx, at, removal)));
+  return writeInSlices(
+    client,
+    { keys: [removal.key], steps: (tx, keys) => removeElements(tx, keys, removal) },
+    (removed) => reply.integer(removed),
+  );
 }
 
 function ltrim({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {

@@ -1,6 +1,7 @@
 /** Implements the set commands of Redis 7. */
+import { keyFromBytes } from "../../../base/key.ts";
 import type { Key } from "../../../base/key.ts";
-import { finishSteps } from "../../../base/steps.ts";
+import { finishSteps, mapInSteps } from "../../../base/steps.ts";
 import type { Steps } from "../../../base/steps.ts";
 import {
   addToSet,
@@ -41,7 +42,14 @@ import {
   parseRandomMemberCount,
 } from "./member-arguments.ts";
 import { collectElementsIfAllSmall, scanKeyElementsPage } from "./scan.ts";
-import { readInSlices, writeBinaries, writeInSlices } from "../sliced-commands.ts";
+import {
+  arrayReply,
+  readInSlices,
+  writeAndReplyInSlices,
+  writeBinaries,
+  writeInSlices,
+} from "../sliced-commands.ts";
+import type { SteppedReply } from "../sliced-commands.ts";
 import type { SlicedKeyWrite } from "../../../engine/keys/sliced-key-writer.ts";
 
 export const setCommands = defineCommands(
@@ -194,10 +202,16 @@ function sismember(client: RespClient, args: readonly Buffer[], reply: ReplyWrit
   reply.integer(setAt(client, args)?.has(keyArgumentAt(args, 1)) === true ? 1 : 0);
 }
 
-function smismember(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
-  const set = setAt(client, args);
-  reply.array(args.length - 1);
-  for (const member of keyArgumentsFrom(args, 1)) reply.integer(set?.has(member) === true ? 1 : 0);
+function smismember(
+  client: RespClient,
+  args: readonly Buffer[],
+  reply: ReplyWriter,
+): void | Promise<void> {
+  return readInSlices(client, reply, function* (view, keys) {
+    const set = readSet(view, keys, keyArgumentAt(args, 0));
+    const found = yield* mapInSteps(args.slice(1), (member) => set?.has(keyFromBytes(member)));
+    return arrayReply(found, (out, has) => out.integer(has === true ? 1 : 0));
+  });
 }
 
 function smove({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
@@ -221,25 +235,33 @@ function spop(
     count: parsePopCount(args),
     random: client.session.random,
   };
-  return writeInSlices(
-    client,
-    { keys: [pop.key], steps: (tx, keys) => popFromSet(tx, keys, pop) },
-    (members) => {
-      if (args.length === 2) finishSteps(writeSet(reply, members));
-      else if (members[0] === undefined) reply.null();
-      else reply.binary(members[0]);
+  return writeAndReplyInSlices(client, reply, {
+    keys: [pop.key],
+    *steps(tx, keys) {
+      const members = yield* popFromSet(tx, keys, pop);
+      return args.length === 2 ? (out) => writeSet(out, members) : firstMemberReply(members);
     },
-  );
+  });
 }
 
-function srandmember(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
+function srandmember(
+  client: RespClient,
+  args: readonly Buffer[],
+  reply: ReplyWriter,
+): void | Promise<void> {
   if (args.length > 2) throw syntaxError();
   const count = args.length === 2 ? parseRandomMemberCount(args, "") : 1;
   const { random } = client.session;
-  const members = setAt(client, args)?.sample(validateRandomMemberCount(count), random) ?? [];
-  if (args.length === 2) reply.binaries(members);
-  else if (members[0] === undefined) reply.null();
-  else reply.binary(members[0]);
+  return readInSlices(client, reply, function* (view, keys) {
+    const set = readSet(view, keys, keyArgumentAt(args, 0));
+    const members = set ? yield* set.sample(validateRandomMemberCount(count), random) : [];
+    if (args.length === 1) return firstMemberReply(members);
+    return arrayReply(members, (out, member) => out.binary(member));
+  });
+}
+
+function firstMemberReply([member]: readonly Key[]): SteppedReply {
+  return (reply) => (member === undefined ? reply.null() : reply.binary(member));
 }
 
 function sscan(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {

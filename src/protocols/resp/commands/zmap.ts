@@ -19,6 +19,7 @@ import type { Key } from "../../../base/key.ts";
 import type { RespClient } from "../command.ts";
 import { arityError, notAnIntegerError, ReplyError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
+import { arrayReply, readInSlices } from "../sliced-commands.ts";
 import {
   argumentAt,
   defineCommands,
@@ -155,26 +156,28 @@ interface RangeOptions {
 }
 
 function getRange(
-  { session, account }: RespClient,
+  client: RespClient,
   args: readonly Buffer[],
   reply: ReplyWriter,
-): void {
+): void | Promise<void> {
   if (args.length > RANGE_ARGUMENTS_MAX) throw arityError("ZGETRANGE");
+  const { session, account } = client;
   const space = session.zmap;
   const { begin, end } = halfOpenRange(args);
-  const entries = getZMapRange(session.view(), space, {
+  const range = {
     begin,
     end,
     ...rangeOptions(args),
     within:
       begin === undefined ? undefined : account.access.readableRangeAround(begin, rangeCommand),
+  };
+  return readInSlices(client, reply, function* (view) {
+    return arrayReply(yield* getZMapRange(view, space, range), (out, { key, value }) => {
+      out.array(2);
+      out.binary(key);
+      out.bulk(value);
+    });
   });
-  reply.array(entries.length);
-  for (const { key, value } of entries) {
-    reply.array(2);
-    reply.binary(key);
-    reply.bulk(value);
-  }
 }
 
 function rangeOptions(args: readonly Buffer[]): RangeOptions {

@@ -1,12 +1,19 @@
 /** Implements the commands on individual members of sorted sets. */
+import { keyFromBytes } from "../../../../base/key.ts";
+import { mapInSteps } from "../../../../base/steps.ts";
 import { notFloatMessage } from "../../../../models/keys/key-error.ts";
 import { parseScore, formatScore } from "../../../../models/keys/sorted/scores.ts";
 import type { ScoredMember } from "../../../../models/keys/sorted/sorted-set.ts";
-import { addToSortedSet, removeFromSortedSet } from "../../../../models/keys/sorted/sorted-sets.ts";
+import {
+  addToSortedSet,
+  readSortedSet,
+  removeFromSortedSet,
+} from "../../../../models/keys/sorted/sorted-sets.ts";
 import type { SortedSetAddRequest } from "../../../../models/keys/sorted/sorted-sets.ts";
 import type { CommandHandler, RespClient } from "../../command.ts";
 import { arityError, ReplyError, syntaxError } from "../../reply-error.ts";
 import type { ReplyWriter } from "../../reply-writer.ts";
+import { arrayReply, readInSlices } from "../../sliced-commands.ts";
 import {
   defineCommands,
   firstKeyPositions,
@@ -24,7 +31,7 @@ import {
   scanKeyElementsPage,
   UNPAGED_SCAN_ELEMENTS_MAX,
 } from "../scan.ts";
-import { readSortedSetArgument, writeScoredMembers, writeScore } from "./replies.ts";
+import { readSortedSetArgument, writeScoredMembersInSteps, writeScore } from "./replies.ts";
 
 export const sortedSetMemberCommands = defineCommands(
   { group: "sorted-set", keys: firstKeyPositions },
@@ -165,10 +172,16 @@ function zscore(client: RespClient, args: readonly Buffer[], reply: ReplyWriter)
   writeScore(reply, readSortedSetArgument(client, args)?.scoreOf(keyArgumentAt(args, 1)));
 }
 
-function zmscore(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
-  const set = readSortedSetArgument(client, args);
-  reply.array(args.length - 1);
-  for (const member of keyArgumentsFrom(args, 1)) writeScore(reply, set?.scoreOf(member));
+function zmscore(
+  client: RespClient,
+  args: readonly Buffer[],
+  reply: ReplyWriter,
+): void | Promise<void> {
+  return readInSlices(client, reply, function* (view, keys) {
+    const set = readSortedSet(view, keys, keyArgumentAt(args, 0));
+    const scores = yield* mapInSteps(args.slice(1), (member) => set?.scoreOf(keyFromBytes(member)));
+    return arrayReply(scores, writeScore);
+  });
 }
 
 /** Returns the handler of ZRANK or ZREVRANK, which supports the WITHSCORE option of Redis 7.2. */
@@ -187,14 +200,21 @@ function ranking(name: "zrank" | "zrevrank"): CommandHandler {
   };
 }
 
-function zrandmember(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
+function zrandmember(
+  client: RespClient,
+  args: readonly Buffer[],
+  reply: ReplyWriter,
+): void | Promise<void> {
   const count = args.length > 1 ? parseRandomMemberCount(args, "WITHSCORES") : 1;
   const { random } = client.session;
-  const entries =
-    readSortedSetArgument(client, args)?.sample(validateRandomMemberCount(count), random) ?? [];
-  if (args.length > 1) writeScoredMembers(reply, entries, args.length === 3);
-  else if (entries[0] === undefined) reply.null();
-  else reply.binary(entries[0].member);
+  return readInSlices(client, reply, function* (view, keys) {
+    const set = readSortedSet(view, keys, keyArgumentAt(args, 0));
+    const entries = set ? yield* set.sample(validateRandomMemberCount(count), random) : [];
+    return (out) => {
+      if (args.length > 1) return writeScoredMembersInSteps(out, entries, args.length === 3);
+      return entries[0] === undefined ? out.null() : out.binary(entries[0].member);
+    };
+  });
 }
 
 function zscan(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {

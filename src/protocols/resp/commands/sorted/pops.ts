@@ -1,13 +1,19 @@
 /** Implements the commands that pop members from sorted sets, including their blocking forms. */
 import type { Key } from "../../../../base/key.ts";
+import { finishSteps } from "../../../../base/steps.ts";
 import { keyTypeCodes } from "../../../../models/keys/header.ts";
 import type { ScoredMember } from "../../../../models/keys/sorted/sorted-set.ts";
-import { popFromSortedSet } from "../../../../models/keys/sorted/sorted-sets.ts";
+import {
+  popFromSortedSet,
+  popFromSortedSetInSteps,
+} from "../../../../models/keys/sorted/sorted-sets.ts";
 import type { SortedSetPopRequest } from "../../../../models/keys/sorted/sorted-sets.ts";
 import { keySpecForNumKeysArgument } from "../../command-keys.ts";
 import type { CommandHandler, RespClient } from "../../command.ts";
 import { syntaxError } from "../../reply-error.ts";
 import type { ReplyWriter } from "../../reply-writer.ts";
+import { arrayReply, writeAndReplyInSlices } from "../../sliced-commands.ts";
+import type { SteppedReply } from "../../sliced-commands.ts";
 import {
   defineCommands,
   firstKeyPositions,
@@ -16,9 +22,9 @@ import {
   keyArgumentsFrom,
   fastRemoveFlags,
 } from "../arguments.ts";
-import { tryKeysUntilResult, replyOrBlock, parseBlockTimeoutAt } from "../blocking.ts";
+import { replyOrBlock, parseBlockTimeoutAt } from "../blocking.ts";
 import { parseMultiPopArguments, parsePopCount } from "../member-arguments.ts";
-import { writeScoredMembers, writeScoredMember } from "./replies.ts";
+import { writeScoredMembersInSteps, writeScoredMember } from "./replies.ts";
 
 const type = keyTypeCodes.zset;
 const plain = { arity: -2, flags: fastRemoveFlags, keys: firstKeyPositions, since: "5.0.0" };
@@ -42,10 +48,7 @@ export const sortedSetPopCommands = defineCommands(
       ...keySpecForNumKeysArgument(1),
       since: "7.0.0",
       summary: "Removes and returns members of the first sorted set that has some",
-      run: (client, args, reply) => {
-        const { keys, attempt, answer } = multiPop(client, args, reply);
-        answer(tryKeysUntilResult(keys, attempt));
-      },
+      run: zmpop,
     },
     bzmpop: {
       arity: -5,
@@ -80,8 +83,16 @@ function pop(end: SortedSetPopRequest["end"]): CommandHandler {
   return (client, args, reply) => {
     if (args.length > 2) throw syntaxError();
     const request = { key: keyArgumentAt(args, 0), end, count: parsePopCount(args) };
+    if (args.length === 2) {
+      return writeAndReplyInSlices(client, reply, {
+        keys: [request.key],
+        *steps(tx, keys) {
+          const popped = yield* popFromSortedSetInSteps(tx, keys, request);
+          return (out) => writeScoredMembersInSteps(out, popped, true);
+        },
+      });
+    }
     const entries = popFrom(client, request)?.entries ?? [];
-    if (args.length === 2) return writeScoredMembers(reply, entries, true);
     reply.array(2 * entries.length);
     for (const entry of entries) writeScoredMember(reply, entry);
   };
@@ -110,15 +121,39 @@ function multiPop(client: RespClient, args: readonly Buffer[], reply: ReplyWrite
     keys,
     attempt: (key: Key) => popFrom(client, { key, end, count }),
     answer: (popped: Popped | undefined): void => {
-      if (popped === undefined) return reply.nullArray();
-      reply.array(2);
-      reply.binary(popped.key);
-      reply.array(popped.entries.length);
-      for (const entry of popped.entries) {
-        reply.array(2);
-        writeScoredMember(reply, entry);
-      }
+      const steps = multiPopReply(popped)(reply);
+      if (steps !== undefined) finishSteps(steps);
     },
+  };
+}
+
+function zmpop(
+  client: RespClient,
+  args: readonly Buffer[],
+  reply: ReplyWriter,
+): void | Promise<void> {
+  const { keys: names, end, count } = parseMultiPopArguments(args, endAt);
+  return writeAndReplyInSlices(client, reply, {
+    keys: names,
+    *steps(tx, keys) {
+      for (const key of names) {
+        const entries = yield* popFromSortedSetInSteps(tx, keys, { key, end, count });
+        if (entries.length > 0) return multiPopReply({ key, entries });
+      }
+      return multiPopReply(undefined);
+    },
+  });
+}
+
+function multiPopReply(popped: Popped | undefined): SteppedReply {
+  return (reply) => {
+    if (popped === undefined) return reply.nullArray();
+    reply.array(2);
+    reply.binary(popped.key);
+    return arrayReply(popped.entries, (out, entry) => {
+      out.array(2);
+      writeScoredMember(out, entry);
+    })(reply);
   };
 }
 

@@ -1,5 +1,5 @@
 /** Provides the helpers with which sorted set commands read their key and write scores. */
-import { finishSteps, forEachInSteps } from "../../../../base/steps.ts";
+import { forEachInSteps } from "../../../../base/steps.ts";
 import type { Steps } from "../../../../base/steps.ts";
 import { formatScore } from "../../../../models/keys/sorted/scores.ts";
 import type { ScoredMember, SortedSet } from "../../../../models/keys/sorted/sorted-set.ts";
@@ -28,14 +28,6 @@ export function writeScoredMember(reply: ReplyWriter, { member, score }: ScoredM
 }
 
 /** Writes members and, optionally, scores. RESP3 nests each pair, while RESP2 uses a flat array. */
-export function writeScoredMembers(
-  reply: ReplyWriter,
-  entries: readonly ScoredMember[],
-  withScores: boolean,
-): void {
-  finishSteps(writeScoredMembersInSteps(reply, entries, withScores));
-}
-
 export function writeScoredMembersInSteps(
   reply: ReplyWriter,
   entries: readonly ScoredMember[],
