@@ -5,6 +5,7 @@ import { must } from "../../base/assert.ts";
 import { epoch, logIndex } from "../../base/ids.ts";
 import { finishSteps } from "../../base/steps.ts";
 import { MemoryLog } from "../../log/memory/memory-log.ts";
+import { setManyHashFields } from "../../models/keys/bulk-adds.ts";
 import { findKeyIntegrityFaults } from "../../models/keys/check-keys.ts";
 import { copyKey, renameKey } from "../../models/keys/generic.ts";
 import { countHashFields, setHashFields } from "../../models/keys/hashes.ts";
@@ -70,6 +71,7 @@ async function startLeader(t: TestContext) {
 const hashWrites: Record<string, Write> = {
   RENAME: (tx, keys) => renameKey(tx, keys, { from: "from", to: "to", onlyIfAbsent: false }),
   COPY: (tx, keys) => copyKey(tx, keys, { from: "from", to: "to", replace: true }),
+  HSET: (tx, keys) => setManyHashFields(tx, keys, { key: "to", fields }),
   RESTORE: (tx, keys) => {
     const payload = must(finishSteps(dumpKey(tx, keys, "from")));
     return restoreKey(tx, keys, { key: "to", payload, expiry: 0, replace: true });

@@ -123,13 +123,13 @@ export function* readHashFields(
 export function* fillHash(
   tx: Transaction,
   hash: CollectionKeyHandle,
-  fields: readonly HashField[],
+  fields: Iterable<readonly [Key, Uint8Array]>,
 ): Steps<void> {
   yield* forEachInSteps(fields, ([name, value]) => {
     putField(tx, hash.prefix + shortenLongName(name), { name, value });
+    hash.count++;
     return name.length + value.length;
   });
-  hash.count = fields.length;
 }
 
 /** Whether a hash is worth an id, so that it can be written in several operations. */
@@ -149,11 +149,16 @@ export function countHashFields(view: ReadView, keys: KeyOperationContext, key: 
   return header === undefined ? 0 : hashFieldCountFromHeader(header);
 }
 
+export interface HashFieldsRequest {
+  readonly key: Key;
+  readonly fields: readonly (readonly [Key, Uint8Array])[];
+}
+
 /** Implements HSET. Returns the number of new fields. */
 export function setHashFields(
   tx: Transaction,
   keys: KeyOperationContext,
-  { key, fields }: { readonly key: Key; readonly fields: readonly (readonly [Key, Uint8Array])[] },
+  { key, fields }: HashFieldsRequest,
 ): number {
   const before = findHeaderWithConflictScope(tx, keys, { key, restsOn: "type" });
   requireKeyType(before, keyTypeCodes.hash);

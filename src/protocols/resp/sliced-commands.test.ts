@@ -191,3 +191,52 @@ test("BITOP and LCS give the same results when they take several steps", async (
   await call(["MSET", "a", "ab".repeat(800), "b", "ac".repeat(900)]);
   assert.equal(await call("LCS a b"), "a".repeat(800));
 });
+
+const half = SIZE / 2;
+const twice = numbers.map((_, at) => String(at % 7000));
+const scored = twice.flatMap((member, at) => [String((at * 7) % 100), member]);
+/** Each case has a command that prepares the key, one with many items, and one that reads the key. */
+const bulkAdds: Record<string, readonly [string[], string[], string]> = {
+  SADD: [["SADD", "1", "old"], ["SADD", ...twice], "SMEMBERS"],
+  ZADD: [["ZADD", "50", "1", "inf", "old"], ["ZADD", "CH", ...scored], "ZRANGE 0 -1 WITHSCORES"],
+  "ZADD GT": [["ZADD", "50", "1"], ["ZADD", "GT", "CH", ...scored], "ZRANGE 0 -1 WITHSCORES"],
+  "ZADD XX": [["ZADD", "50", "1"], ["ZADD", "XX", "CH", ...scored], "ZRANGE 0 -1 WITHSCORES"],
+  "ZADD with a bad score": [["ZADD", "50", "1"], ["ZADD", ...scored, "x", "y"], "ZCARD"],
+  LPUSH: [["RPUSH", "a", "b"], ["LPUSH", ...numbers], "LRANGE 0 -1"],
+  RPUSH: [["RPUSH", "a", "b"], ["RPUSH", ...numbers], "LRANGE 0 -1"],
+  RPUSHX: [["DEL"], ["RPUSHX", ...numbers.slice(half)], "EXISTS"],
+  "RPUSH to a set": [["SADD", "a"], ["RPUSH", ...numbers.slice(half)], "SCARD"],
+  HSET: [["DEL"], ["HSET", ...pairs, ...scored.toReversed()], "HGETALL"],
+};
+
+for (const [name, [prepare, add, read]] of Object.entries(bulkAdds)) {
+  test(`${name} of many items has the same result in slices as in EXEC`, async (t) => {
+    const { all, client, call, assertClean } = await start(t);
+    const on = (key: string, [command = "", ...args]: string[]) => [command, key, ...args];
+    for (const key of ["a", "b"]) {
+      await call(on(key, prepare));
+      await call(`PEXPIREAT ${key} 9999999999999`);
+    }
+    await all.until(client.call("MULTI"));
+    await all.until(client.call(on("a", add)));
+    assert.deepEqual([await call(on("b", add))], await all.until(client.call("EXEC")));
+    for (const words of [read.split(" "), ["PEXPIRETIME"]])
+      assert.deepEqual(await call(on("b", words)), await call(on("a", words)));
+    assertClean();
+  });
+}
+
+for (const [name, interrupt] of Object.entries(interruptions)) {
+  test(`ZADD of many members that meets ${name} is all or nothing`, async (t) => {
+    const world = await start(t, 2);
+    const { all, client, call, untilHidden, assertClean } = world;
+    await call("ZADD {a} 1 old");
+    const pending = client.call(["ZADD", "{a}", ...pairs]);
+    await all.until(untilHidden().then(() => interrupt(world)));
+    const reply = await all.until(pending);
+    all.storages[0]?.disk.setCapacity(Number.MAX_SAFE_INTEGER);
+    await all.time.advance(5000);
+    assert.equal(await call("ZCARD {a}"), String(reply === String(SIZE) ? SIZE + 1 : 1));
+    assertClean();
+  });
+}

@@ -59,17 +59,14 @@ export function addToSortedSet(
   keys: KeyOperationContext,
   add: SortedSetAddRequest,
 ): SortedSetAddResult {
-  const { key, only, onlyIf, increments = false } = add;
+  const { key, increments = false } = add;
   const set = new SortedSet(tx, CollectionKeyHandle.open(tx, keys, { key, type }));
   const result = { added: 0, updated: 0, score: undefined as number | undefined };
   for (const entry of add.entries) {
     const before = set.scoreOf(entry.member);
-    if (only === (before === undefined ? "present" : "absent")) continue;
     const score = increments ? entry.score + (before ?? 0) : entry.score;
+    if (!meetsAddConditions(add, before, score)) continue;
     if (Number.isNaN(score)) throw new KeyCommandError("ERR resulting score is not a number (NaN)");
-    if (before !== undefined && onlyIf !== undefined) {
-      if (onlyIf === "greater" ? score <= before : score >= before) continue;
-    }
     result.score = score;
     if (score === before) continue;
     set.set(tx, increments ? { member: entry.member, score } : entry, before);
@@ -78,6 +75,17 @@ export function addToSortedSet(
   }
   if (result.added + result.updated > 0) set.save(tx, increments ? "zincr" : "zadd");
   return result;
+}
+
+/** Whether the options of ZADD allow a member with the score `before` to get a new score. */
+export function meetsAddConditions(
+  { only, onlyIf }: Pick<SortedSetAddRequest, "only" | "onlyIf">,
+  before: number | undefined,
+  score: number,
+): boolean {
+  if (before === undefined) return only !== "present";
+  if (only === "absent") return false;
+  return onlyIf === undefined || !(onlyIf === "greater" ? score <= before : score >= before);
 }
 
 /** Implements ZREM. Returns the number of removed members. */

@@ -3,6 +3,8 @@
  */
 import { decodeLatin1 } from "../../../base/buffer-view.ts";
 import type { Key } from "../../../base/key.ts";
+import { mapInSteps } from "../../../base/steps.ts";
+import type { Steps } from "../../../base/steps.ts";
 import { parseInt64 } from "../../../models/keys/numbers.ts";
 import type { CommandFlag, CommandHandler, CommandSpec, KeyPositions } from "../command.ts";
 import { ReplyError } from "../reply-error.ts";
@@ -58,6 +60,19 @@ export function keyArgumentsFrom(args: readonly Buffer[], from: number): Key[] {
   const keys: Key[] = [];
   for (let at = from; at < args.length; at++) keys.push(keyArgumentAt(args, at));
   return keys;
+}
+
+/** Calls `parse` with the index of each pair of arguments from index `from` onward, in steps. */
+export function parsePairsInSteps<T>(
+  args: readonly Buffer[],
+  from: number,
+  parse: (args: readonly Buffer[], at: number) => T,
+): Steps<T[]> {
+  return mapInSteps(pairIndexes(from, args.length), (at) => parse(args, at));
+}
+
+function* pairIndexes(from: number, end: number): Generator<number> {
+  for (let at = from; at < end; at += 2) yield at;
 }
 
 /** Parses a 64-bit integer, or throws "value is not an integer or out of range". */

@@ -1,6 +1,8 @@
 /** Implements the hash commands of Redis 7. HSCAN is in scan.ts. */
 import { forEachInSteps } from "../../../base/steps.ts";
 import type { Steps } from "../../../base/steps.ts";
+import type { SlicedKeyWrite } from "../../../engine/keys/sliced-key-writer.ts";
+import { FEW_FIELDS_MAX, setManyHashFields } from "../../../models/keys/bulk-adds.ts";
 import {
   countHashFields,
   deleteHashFields,
@@ -24,6 +26,7 @@ import {
   defineCommands,
   firstKeyPositions,
   parseInt64At,
+  parsePairsInSteps,
   keyArgumentAt,
   keyArgumentsFrom,
   fastReadFlags,
@@ -33,7 +36,7 @@ import {
 } from "./arguments.ts";
 import { validateRandomMemberCount, parseRandomMemberCount } from "./member-arguments.ts";
 import { handleHscanCommand } from "./scan.ts";
-import { bulksReply, readInSlices } from "../sliced-commands.ts";
+import { bulksReply, readInSlices, writeInSlices } from "../sliced-commands.ts";
 
 export const hashCommands = defineCommands(
   { group: "hash", keys: firstKeyPositions },
@@ -44,7 +47,7 @@ export const hashCommands = defineCommands(
       flags: fastWriteFlags,
       since: "2.0.0",
       summary: "Stores fields and returns how many of them are new",
-      run: (client, args, reply) => reply.integer(setAll(client, args, "hset")),
+      run: setting("hset", (reply, added) => reply.integer(added)),
     },
     hmset: {
       arity: -4,
@@ -52,10 +55,7 @@ export const hashCommands = defineCommands(
       flags: fastWriteFlags,
       since: "2.0.0",
       summary: "Stores fields; the old form of HSET",
-      run: (client, args, reply) => {
-        setAll(client, args, "hmset");
-        reply.ok();
-      },
+      run: setting("hmset", (reply) => reply.ok()),
     },
     hsetnx: {
       arity: 4,
@@ -164,15 +164,35 @@ export const hashCommands = defineCommands(
 
 type KeySession = RespClient["session"];
 
-function setAll({ session }: RespClient, args: readonly Buffer[], name: string): number {
-  if (args.length % 2 !== 1) throw arityError(name);
-  const fields: [string, Buffer][] = [];
-  for (let index = 1; index < args.length; index += 2) {
-    fields.push([keyArgumentAt(args, index), argumentAt(args, index + 1)]);
-  }
-  const at = session.keys();
-  const key = keyArgumentAt(args, 0);
-  return session.write((tx) => setHashFields(tx, at, { key, fields }));
+function setting(
+  name: string,
+  answer: (reply: ReplyWriter, added: number) => void,
+): CommandHandler {
+  return (client, args, reply) => {
+    if (args.length % 2 !== 1) throw arityError(name);
+    const key = keyArgumentAt(args, 0);
+    if (args.length - 1 <= 2 * FEW_FIELDS_MAX) {
+      const fields: HashField[] = [];
+      for (let index = 1; index < args.length; index += 2) fields.push(fieldAt(args, index));
+      const at = client.session.keys();
+      return answer(
+        reply,
+        client.session.write((tx) => setHashFields(tx, at, { key, fields })),
+      );
+    }
+    const write: SlicedKeyWrite<number> = {
+      keys: [key],
+      *steps(tx, keys) {
+        const fields = yield* parsePairsInSteps(args, 1, fieldAt);
+        return yield* setManyHashFields(tx, keys, { key, fields });
+      },
+    };
+    return writeInSlices(client, write, (added) => answer(reply, added));
+  };
+}
+
+function fieldAt(args: readonly Buffer[], at: number): HashField {
+  return [keyArgumentAt(args, at), argumentAt(args, at + 1)];
 }
 
 function hsetnx({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {

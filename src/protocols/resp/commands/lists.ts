@@ -1,4 +1,5 @@
 /** Implements the list commands of Redis 7. The pop commands are in list-pops.ts. */
+import { FEW_ITEMS_MAX, pushManyElements } from "../../../models/keys/bulk-adds.ts";
 import { noSuchKeyMessage } from "../../../models/keys/key-error.ts";
 import {
   findElementIndexes,
@@ -115,10 +116,17 @@ export const listCommands = defineCommands(
 );
 
 function pushing(end: ListEnd, { onlyIfExists }: { onlyIfExists: boolean }): CommandHandler {
-  return ({ session }, args, reply) => {
-    const at = session.keys();
+  return (client, args, reply) => {
     const push = { key: keyArgumentAt(args, 0), end, values: args.slice(1), onlyIfExists };
-    reply.integer(session.write((tx) => pushElements(tx, at, push)));
+    if (push.values.length <= FEW_ITEMS_MAX) {
+      const at = client.session.keys();
+      return reply.integer(client.session.write((tx) => pushElements(tx, at, push)));
+    }
+    return writeInSlices(
+      client,
+      { keys: [push.key], steps: (tx, keys) => pushManyElements(tx, keys, push) },
+      (length) => reply.integer(length),
+    );
   };
 }
 

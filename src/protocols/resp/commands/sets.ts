@@ -3,6 +3,7 @@ import { keyFromBytes } from "../../../base/key.ts";
 import type { Key } from "../../../base/key.ts";
 import { finishSteps, mapInSteps } from "../../../base/steps.ts";
 import type { Steps } from "../../../base/steps.ts";
+import { addManyToSet, FEW_ITEMS_MAX } from "../../../models/keys/bulk-adds.ts";
 import {
   addToSet,
   combineSets,
@@ -60,14 +61,14 @@ export const setCommands = defineCommands(
       flags: fastWriteFlags,
       since: "1.0.0",
       summary: "Adds members and returns how many of them are new",
-      run: changing(addToSet),
+      run: sadd,
     },
     srem: {
       arity: -3,
       flags: fastRemoveFlags,
       since: "1.0.0",
       summary: "Removes members and returns how many of them existed",
-      run: changing(removeFromSet),
+      run: srem,
     },
     scard: {
       arity: 2,
@@ -190,12 +191,32 @@ function setAt({ session }: RespClient, args: readonly Buffer[]) {
   return readSet(session.view(), session.keys(), keyArgumentAt(args, 0));
 }
 
-function changing(change: typeof addToSet): CommandHandler {
-  return ({ session }, args, reply) => {
+function sadd(
+  client: RespClient,
+  args: readonly Buffer[],
+  reply: ReplyWriter,
+): void | Promise<void> {
+  const { session } = client;
+  const key = keyArgumentAt(args, 0);
+  if (args.length - 1 <= FEW_ITEMS_MAX) {
     const keys = session.keys();
-    const request = { key: keyArgumentAt(args, 0), members: keyArgumentsFrom(args, 1) };
-    reply.integer(session.write((tx) => change(tx, keys, request)));
-  };
+    const add = { key, members: keyArgumentsFrom(args, 1) };
+    return reply.integer(session.write((tx) => addToSet(tx, keys, add)));
+  }
+  return writeAndReplyInSlices(client, reply, {
+    keys: [key],
+    *steps(tx, keys) {
+      const members = yield* mapInSteps(args.slice(1), keyFromBytes);
+      const added = yield* addManyToSet(tx, keys, { key, members });
+      return (out) => out.integer(added);
+    },
+  });
+}
+
+function srem({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
+  const keys = session.keys();
+  const request = { key: keyArgumentAt(args, 0), members: keyArgumentsFrom(args, 1) };
+  reply.integer(session.write((tx) => removeFromSet(tx, keys, request)));
 }
 
 function sismember(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {

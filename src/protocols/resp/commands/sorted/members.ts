@@ -1,6 +1,7 @@
 /** Implements the commands on individual members of sorted sets. */
 import { keyFromBytes } from "../../../../base/key.ts";
 import { mapInSteps } from "../../../../base/steps.ts";
+import { addManyToSortedSet, FEW_ITEMS_MAX } from "../../../../models/keys/bulk-adds.ts";
 import { notFloatMessage } from "../../../../models/keys/key-error.ts";
 import { parseScore, formatScore } from "../../../../models/keys/sorted/scores.ts";
 import type { ScoredMember } from "../../../../models/keys/sorted/sorted-set.ts";
@@ -9,17 +10,21 @@ import {
   readSortedSet,
   removeFromSortedSet,
 } from "../../../../models/keys/sorted/sorted-sets.ts";
-import type { SortedSetAddRequest } from "../../../../models/keys/sorted/sorted-sets.ts";
+import type {
+  SortedSetAddRequest,
+  SortedSetAddResult,
+} from "../../../../models/keys/sorted/sorted-sets.ts";
 import type { CommandHandler, RespClient } from "../../command.ts";
 import { arityError, ReplyError, syntaxError } from "../../reply-error.ts";
 import type { ReplyWriter } from "../../reply-writer.ts";
-import { arrayReply, readInSlices } from "../../sliced-commands.ts";
+import { arrayReply, readInSlices, writeAndReplyInSlices } from "../../sliced-commands.ts";
 import {
   defineCommands,
   firstKeyPositions,
   isKeyword,
   keyArgumentAt,
   keyArgumentsFrom,
+  parsePairsInSteps,
   fastReadFlags,
   slowReadFlags,
   fastRemoveFlags,
@@ -114,7 +119,7 @@ const addOptions = ["NX", "XX", "GT", "LT", "CH", "INCR"] as const;
 type AddOption = (typeof addOptions)[number];
 
 function adding(implied: readonly AddOption[]): CommandHandler {
-  return ({ session }, args, reply) => {
+  return (client, args, reply) => {
     const options = [...implied];
     let at = 1;
     for (; at < args.length; at++) {
@@ -123,18 +128,38 @@ function adding(implied: readonly AddOption[]): CommandHandler {
       options.push(option);
     }
     const add = addRequest(args, at, options);
-    const keys = session.keys();
-    const { added, updated, score } = session.write((tx) => addToSortedSet(tx, keys, add));
-    if (add.increments === true) writeScore(reply, score);
-    else reply.integer(options.includes("CH") ? added + updated : added);
+    const countOf = ({ added, updated }: Omit<SortedSetAddResult, "score">): number =>
+      options.includes("CH") ? added + updated : added;
+    if (args.length - at > 2 * FEW_ITEMS_MAX) {
+      return writeAndReplyInSlices(client, reply, {
+        keys: [add.key],
+        *steps(tx, keys) {
+          const entries = yield* parsePairsInSteps(args, at, entryAt);
+          const result = yield* addManyToSortedSet(tx, keys, { ...add, entries });
+          return (out) => out.integer(countOf(result));
+        },
+      });
+    }
+    for (; at < args.length; at += 2) add.entries.push(entryAt(args, at));
+    const keys = client.session.keys();
+    const result = client.session.write((tx) => addToSortedSet(tx, keys, add));
+    if (add.increments === true) return writeScore(reply, result.score);
+    return reply.integer(countOf(result));
   };
 }
 
+function entryAt(args: readonly Buffer[], at: number): ScoredMember {
+  const score = parseScore(keyArgumentAt(args, at));
+  if (Number.isNaN(score)) throw new ReplyError(notFloatMessage);
+  return { member: keyArgumentAt(args, at + 1), score };
+}
+
+/** Checks the options, and returns the request without its entries. */
 function addRequest(
   args: readonly Buffer[],
   from: number,
   options: AddOption[],
-): SortedSetAddRequest {
+): SortedSetAddRequest & { readonly entries: ScoredMember[] } {
   const has = (option: AddOption): boolean => options.includes(option);
   const pairs = (args.length - from) / 2;
   if (pairs === 0 || !Number.isInteger(pairs)) throw syntaxError();
@@ -147,15 +172,9 @@ function addRequest(
   if (has("INCR") && pairs > 1) {
     throw new ReplyError("ERR INCR option supports a single increment-element pair");
   }
-  const entries: ScoredMember[] = [];
-  for (let at = from; at < args.length; at += 2) {
-    const score = parseScore(keyArgumentAt(args, at));
-    if (Number.isNaN(score)) throw new ReplyError(notFloatMessage);
-    entries.push({ member: keyArgumentAt(args, at + 1), score });
-  }
   return {
     key: keyArgumentAt(args, 0),
-    entries,
+    entries: [],
     only: has("NX") ? "absent" : has("XX") ? "present" : undefined,
     onlyIf: has("GT") ? "greater" : has("LT") ? "less" : undefined,
     increments: has("INCR"),
