@@ -27,6 +27,7 @@ import type { TopicToBucketBindingManager } from "./documents/bindings/binding-m
 import type { BucketApi } from "./documents/library/bucket-api.ts";
 import type { AnyDocument } from "./documents/library/document-types.ts";
 import type { BucketCallExecutor } from "./documents/library/bucket-call-executor.ts";
+import { AutocommitKeyCallRunner } from "./library/key-call-runner.ts";
 import { LibrarySession } from "./library/library-session.ts";
 import { parseCloseTimeoutMs } from "./library/close-options.ts";
 import type {
@@ -287,7 +288,7 @@ export class Engine implements EmbeddedDatabase, StatsSource {
   zmap(name: string = globalNamespace.name): ZMapApi {
     this.#transactor.checkOutside();
     const { keysShard: shard, namespaces, zmapWatches: watches } = this.#services;
-    const own = { shard, namespaces, watches, namespace: name };
+    const own = { shard, namespaces, watches, namespace: name, runner: this.#keyCallsIn(name) };
     return this.shards?.zmapOf(name) ?? createNamespaceZMapApi(own);
   }
 
@@ -384,9 +385,15 @@ export class Engine implements EmbeddedDatabase, StatsSource {
     const parts = this.#services.keyParts;
     return createNamespaceKeysApi({
       namespace,
+      runner: this.#keyCallsIn(namespace),
       waits: createLocalKeyWaitProvider(this.#shard, parts),
       ...parts,
     });
+  }
+
+  #keyCallsIn(namespace: string): AutocommitKeyCallRunner {
+    const { keysShard } = this.#services;
+    return new AutocommitKeyCallRunner(keysShard, () => this.openSession(), namespace);
   }
 
   async stats(): Promise<EngineStats> {

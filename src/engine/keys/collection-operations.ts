@@ -2,32 +2,22 @@
  * Implements lists, sets and sorted sets inside a transaction. Outside a transaction, key-waits.ts
  * adds blocking to take() and wait().
  */
-import { keyFromBytes, keyToBytes } from "../../base/key.ts";
-import type { Key } from "../../base/key.ts";
-import { finishSteps } from "../../base/steps.ts";
 import type { KeyOperationContext } from "../../models/keys/keys.ts";
 import {
   getElement,
-  getElements,
   listLength,
   popElements,
   pushElements,
-  removeElements,
   setElement,
   trimList,
 } from "../../models/keys/lists/lists.ts";
-import { ResultSizeLimiter } from "../../models/keys/result-limit.ts";
 import { addToSet, readSet, removeFromSet } from "../../models/keys/sets/sets.ts";
 import { sortKeyRangeOf } from "../../models/keys/sorted/ranges.ts";
-import type { ScoreOrLexRange } from "../../models/keys/sorted/ranges.ts";
-import type { ScoredMember } from "../../models/keys/sorted/sorted-set.ts";
 import {
   addToSortedSet,
   popFromSortedSet,
   readSortedSet,
   removeFromSortedSet,
-  removeSortedRange,
-  readSortedSetRange,
 } from "../../models/keys/sorted/sorted-sets.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type {
@@ -41,6 +31,19 @@ import type {
   SortedScope,
 } from "./collections-api.ts";
 import { writeKeyAtomically, translateKeyErrors } from "./scope-errors.ts";
+import { finishKeyCall } from "./stepped-call.ts";
+import type { SteppedKeyCall } from "./stepped-call.ts";
+import {
+  entryOf,
+  listRangeCall,
+  listRemoveCall,
+  memberOf,
+  scoreRange,
+  setMembersCall,
+  sortedDeleteByRankCall,
+  sortedDeleteByScoreCall,
+  sortedRangeCall,
+} from "./stepped-key-calls.ts";
 import type { Bytes, Value } from "./zmap-api.ts";
 import { copyBytes, toBinaryKey, valueToBytes } from "./zmap-scope.ts";
 
@@ -61,6 +64,10 @@ class CollectionOperationsBase {
 
   protected read<Request, T>(key: Bytes, run: ModelFunction<Request, T>, request: Request): T {
     return translateKeyErrors(key, () => run(this.#tx, this.#keys, request));
+  }
+
+  protected finish<T>(call: SteppedKeyCall<T>): T {
+    return finishKeyCall(this.#tx, this.#keys, call);
   }
 
   protected write<Request, T>(key: Bytes, run: ModelFunction<Request, T>, request: Request): T {
@@ -111,18 +118,16 @@ export class TransactionListOperations extends CollectionOperationsBase implemen
     this.write(key, setElement, { key: toBinaryKey(key), index, value: valueToBytes(value) });
   }
 
-  range(key: Bytes, start = 0, stop = -1): Buffer[] {
-    const values = this.read(key, getElements, { key: toBinaryKey(key), start, stop });
-    return finishSteps(values).map((value) => Buffer.from(value));
+  range(key: Bytes, start?: number, stop?: number): Buffer[] {
+    return this.finish(listRangeCall(key, start, stop));
   }
 
   trim(key: Bytes, start: number, stop: number): void {
     this.write(key, trimList, { key: toBinaryKey(key), start, stop });
   }
 
-  remove(key: Bytes, value: Value, count = 0): number {
-    const removal = { key: toBinaryKey(key), value: valueToBytes(value), count };
-    return this.write(key, (tx, keys) => finishSteps(removeElements(tx, keys, removal)), removal);
+  remove(key: Bytes, value: Value, count?: number): number {
+    return this.finish(listRemoveCall(key, value, count));
   }
 }
 
@@ -146,14 +151,8 @@ export class TransactionSetOperations extends CollectionOperationsBase implement
     return this.read(key, readSet, toBinaryKey(key))?.size ?? 0;
   }
 
-  members(key: Bytes, { after, limit }: SetPageOptions = {}): Buffer[] {
-    const set = this.read(key, readSet, toBinaryKey(key));
-    if (set === undefined || limit === 0) return [];
-    const result = new ResultSizeLimiter();
-    return Array.from(set.members(after === undefined ? after : memberOf(after), limit), (each) => {
-      result.add(each.length);
-      return keyToBytes(each);
-    });
+  members(key: Bytes, options?: SetPageOptions): Buffer[] {
+    return this.finish(setMembersCall(key, options));
   }
 }
 
@@ -201,11 +200,8 @@ export class TransactionSortedSetOperations
     return set?.countIn(sortKeyRangeOf(set, scoreRange(bounds))) ?? 0;
   }
 
-  range(key: Bytes, options: SortedRangeOptions = {}): SortedEntry[] {
-    const { offset = 0, limit: count = -1 } = options;
-    const query = { range: scoreRange(options), reverse: options.reverse === true, offset, count };
-    const set = this.read(key, readSortedSet, toBinaryKey(key));
-    return finishSteps(readSortedSetRange(set, query)).map(entryOf);
+  range(key: Bytes, options?: SortedRangeOptions): SortedEntry[] {
+    return this.finish(sortedRangeCall(key, options));
   }
 
   delete(key: Bytes, ...members: Value[]): number {
@@ -216,17 +212,11 @@ export class TransactionSortedSetOperations
   }
 
   deleteByScore(key: Bytes, bounds: ScoreBounds): number {
-    return this.write(key, removeSortedRangeAtOnce, {
-      key: toBinaryKey(key),
-      range: scoreRange(bounds),
-    });
+    return this.finish(sortedDeleteByScoreCall(key, bounds));
   }
 
   deleteByRank(key: Bytes, min: number, max: number): number {
-    return this.write(key, removeSortedRangeAtOnce, {
-      key: toBinaryKey(key),
-      range: { by: "rank", min, max },
-    });
+    return this.finish(sortedDeleteByRankCall(key, min, max));
   }
 
   popMin(key: Bytes): SortedEntry | undefined {
@@ -250,24 +240,4 @@ export class TransactionSortedSetOperations
       entryOf,
     )[0];
   }
-}
-
-function removeSortedRangeAtOnce(...args: Parameters<typeof removeSortedRange>): number {
-  return finishSteps(removeSortedRange(...args));
-}
-
-function memberOf(member: Value): Key {
-  return keyFromBytes(valueToBytes(member));
-}
-
-function entryOf({ member, score }: ScoredMember): SortedEntry {
-  return { member: keyToBytes(member), score };
-}
-
-function scoreRange({ gt, gte = -Infinity, lt, lte = Infinity }: ScoreBounds): ScoreOrLexRange {
-  return {
-    by: "score",
-    min: { value: Math.max(gt ?? gte, gte), isExclusive: gt !== undefined && gt >= gte },
-    max: { value: Math.min(lt ?? lte, lte), isExclusive: lt !== undefined && lt <= lte },
-  };
 }

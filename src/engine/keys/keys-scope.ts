@@ -15,7 +15,6 @@ import {
   deleteHashFields,
   getHashField,
   incrementHashField,
-  listHashFields,
   setHashFields,
 } from "../../models/keys/hashes.ts";
 import { keyTypeCodes } from "../../models/keys/header.ts";
@@ -42,6 +41,8 @@ import type {
   KeysScope,
 } from "./keys-api.ts";
 import { writeKeyAtomically, translateKeyErrors } from "./scope-errors.ts";
+import { finishKeyCall } from "./stepped-call.ts";
+import { hashGetAllCall } from "./stepped-key-calls.ts";
 import type { Bytes, Value } from "./zmap-api.ts";
 import { copyBytes, toBinaryKey, valueToBytes } from "./zmap-scope.ts";
 
@@ -217,12 +218,7 @@ class TransactionHashOperations implements HashScope {
   }
 
   getAll(key: Bytes): HashEntry[] {
-    const fields = translateKeyErrors(key, () =>
-      listHashFields(this.#tx, this.#keys, { key: toBinaryKey(key) }),
-    );
-    return fields.map(([name, value]) => {
-      return { field: keyToBytes(name), value: Buffer.from(value) };
-    });
+    return finishKeyCall(this.#tx, this.#keys, hashGetAllCall(key));
   }
 
   increment(key: Bytes, field: Bytes, by: bigint | number = 1n): bigint {

@@ -3,7 +3,8 @@ import { CronosError } from "../../base/errors.ts";
 import type { Key } from "../../base/key.ts";
 import { keyFromBytes, keyToBytes } from "../../base/key.ts";
 import { stringifyIfNumber } from "../../base/number-text.ts";
-import { finishSteps } from "../../base/steps.ts";
+import { finishSteps, mapInSteps } from "../../base/steps.ts";
+import type { Steps } from "../../base/steps.ts";
 import { createAtomicMutation } from "../../models/zmap/mutations.ts";
 import {
   decodeD128,
@@ -29,7 +30,8 @@ import {
   readModifyWriteZMapValue,
 } from "../../models/zmap/zmap.ts";
 import type { Transaction } from "../../shard/transaction.ts";
-import type { Bytes, Value, ZMapNumbers, ZMapRange, ZMapScope } from "./zmap-api.ts";
+import type { ReadView } from "../../store/base-tree.ts";
+import type { Bytes, Value, ZMapEntry, ZMapNumbers, ZMapRange, ZMapScope } from "./zmap-api.ts";
 
 /**
  * Returns the ordered-map operations bound to a running transaction and a namespace. Single-row
@@ -45,10 +47,7 @@ export function createTransactionZMapApi(tx: Transaction, space: ZMapKeyspace): 
       const range = { begin: optionalKey(begin), end: optionalKey(end) };
       tx.savepoint(() => deleteZMapRange(tx, space, range));
     },
-    range: (range) => {
-      const entries = finishSteps(getZMapRange(tx, space, rangeOf(range)));
-      return entries.map(({ key, value }) => ({ key: keyToBytes(key), value: Buffer.from(value) }));
-    },
+    range: (range) => finishSteps(readZMapEntries(tx, space, range)),
     key: (key, selector) => {
       const found = resolveKeySelector(tx, space, { key: toBinaryKey(key), selector });
       return found === undefined ? undefined : keyToBytes(found);
@@ -63,6 +62,17 @@ export function createTransactionZMapApi(tx: Transaction, space: ZMapKeyspace): 
     f64: numbers(tx, space, f64),
     d128: numbers(tx, space, d128),
   };
+}
+
+/** Implements range(). */
+export function* readZMapEntries(
+  view: ReadView,
+  space: ZMapKeyspace,
+  range: ZMapRange,
+): Steps<ZMapEntry[]> {
+  return yield* mapInSteps(yield* getZMapRange(view, space, rangeOf(range)), ({ key, value }) => {
+    return { key: keyToBytes(key), value: Buffer.from(value) };
+  });
 }
 
 /** The encoding of a numeric type `T`. `Taken` is the additional type accepted as input. */

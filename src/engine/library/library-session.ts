@@ -25,6 +25,7 @@ import { applyDeferredEventOperation } from "./deferred-event-operation.ts";
 import type { DeferredEventOperation, ReservedBatchOperation } from "./deferred-event-operation.ts";
 import { writeSeriesAtCommit } from "./deferred-series.ts";
 import type { SeriesWriteService, LineWriteRequest } from "../series/results/write-service.ts";
+import type { KeyCallRunner } from "./key-call-runner.ts";
 import { createNamespaceKeysApi } from "./namespace-keys.ts";
 import type { NamespaceKeysOptions } from "./namespace-keys.ts";
 import type { KeysApi } from "../keys/keys-api.ts";
@@ -58,7 +59,7 @@ export interface CrossShardSession {
 export interface LibrarySessionDependencies {
   readonly session: Session;
   readonly spread?: CrossShardSession | undefined;
-  readonly keys: Omit<NamespaceKeysOptions, "shard">;
+  readonly keys: NamespaceKeysOptions;
   readonly zmap: NamespaceZMapOptions;
   readonly documents: DocumentService;
   readonly series: SeriesWriteService;
@@ -157,17 +158,13 @@ export class LibrarySession {
       this.#checkBegun();
       return { keys: spread.keysOf(name), zmap: spread.zmapOf(name) };
     }
-    const execute = async <T>(operation: (tx: Transaction) => T): Promise<T> => {
-      return this.#sessionIn(name).write(operation);
+    const runner: KeyCallRunner = {
+      execute: async (operation) => this.#sessionIn(name).write(operation),
+      inSession: async (run) => run(this.#sessionIn(name)),
     };
-    const { shard } = zmap;
     return {
-      keys: createNamespaceKeysApi({ ...keys, shard: { execute }, namespace: name }),
-      zmap: createNamespaceZMapApi({
-        ...zmap,
-        shard: { execute, tip: shard.tip, tipDurable: () => shard.tipDurable() },
-        namespace: name,
-      }),
+      keys: createNamespaceKeysApi({ ...keys, runner, namespace: name }),
+      zmap: createNamespaceZMapApi({ ...zmap, runner, namespace: name }),
     };
   }
 

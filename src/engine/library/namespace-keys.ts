@@ -3,6 +3,7 @@
  * namespace by name.
  */
 import type { Key } from "../../base/key.ts";
+import { tryOrUndefined } from "../../base/or-undefined.ts";
 import { findLiveKeyHeader } from "../../models/keys/keys.ts";
 import type { KeyOperationContext } from "../../models/keys/keys.ts";
 import type { Clock } from "../../ports/clock.ts";
@@ -20,34 +21,63 @@ import {
 import type { ScanPage } from "../keys/keys-scope.ts";
 import type { SharedKeyspaceServices } from "../keys/shared-keyspace-services.ts";
 import type { NamespacesService } from "../keys/namespaces-service.ts";
+import { findSteppedKeyCall } from "../keys/stepped-key-calls.ts";
+import type { Bytes } from "../keys/zmap-api.ts";
+import { toBinaryKey } from "../keys/zmap-scope.ts";
 import { keyOperations } from "../operations/key-operations.ts";
+import type { KeyOperation } from "../operations/key-operations.ts";
 import { createApiFromOperations, createMethodInvoker } from "../operations/operation.ts";
 import { nextSlice } from "../../ports/scheduler.ts";
+import { callKeyInSlices } from "../sessions/sliced-calls.ts";
+import type { BusyCheck, KeyCallRunner } from "./key-call-runner.ts";
 
 export interface NamespaceKeysOptions {
-  readonly shard: Pick<Shard, "execute">;
   readonly clock: Clock;
   readonly keys: SharedKeyspaceServices;
   readonly namespaces: NamespacesService;
 }
 
-type Target = NamespaceKeysOptions & BlockingCallContext;
+type Target = NamespaceKeysOptions & BlockingCallContext & { readonly runner: KeyCallRunner };
 
-export const createNamespaceKeysApi = createApiFromOperations<KeysApi, Target>(
+export const createNamespaceKeysApi = createApiFromOperations<KeysApi, Target, KeyOperation>(
   keyOperations,
-  (name) => {
+  (name, operation) => {
     if (name === "scan") return (target, [options = {}]) => scan(target, options as KeyScanOptions);
     const call = createMethodInvoker(name);
     return withBlockingRetry(name, (target: Target, args) => {
-      return execute(target, (tx, keys) => call(createTransactionKeysApi(tx, keys), args));
+      const whenBusy = () => waitForSlicedWrite(target, operation, args);
+      // A call with invalid arguments takes the usual path, which rejects it.
+      const stepped = tryOrUndefined(() => findSteppedKeyCall(name, args));
+      if (stepped !== undefined)
+        return target.runner.inSession((session) => callKeyInSlices(session, stepped), whenBusy);
+      return execute(
+        target,
+        (tx, keys) => call(createTransactionKeysApi(tx, keys), args),
+        whenBusy,
+      );
     });
   },
 );
 
+/** Keeps the calls on a key in order, and keeps a write from restarting a sliced write. */
+function waitForSlicedWrite(
+  { keys, namespaces, namespace }: Target,
+  { reach, writes }: KeyOperation,
+  args: readonly unknown[],
+): Promise<void> | undefined {
+  if (keys.slicedWriter.isIdle) return undefined;
+  const found = namespaces.findNewest(namespace);
+  if (found === undefined) return undefined;
+  const space = keys.spaceOf(found);
+  const used = (reach === "keys" ? args : args.slice(0, 1)) as readonly Bytes[];
+  const names = used.map((key) => space.header(toBinaryKey(key)));
+  return keys.slicedWriter.whenFree(names, { isWrite: writes(args) });
+}
+
 /** Implements blocking on keys for a database with a single shard. */
 export function createLocalKeyWaitProvider(
   shard: Shard,
-  parts: Omit<NamespaceKeysOptions, "shard">,
+  parts: NamespaceKeysOptions,
 ): KeyWaitProvider {
   const until: KeyWaitProvider["until"] = async ({ namespace, key, type, timeoutMs, signal }) => {
     const context = (): KeyOperationContext => resolveKeyContext(shard.tip, parts, namespace);
@@ -75,8 +105,10 @@ async function* scan(target: Target, options: KeyScanOptions): AsyncGenerator<Bu
 function execute<T>(
   target: Target,
   run: (tx: Transaction, keys: KeyOperationContext) => T,
+  whenBusy?: BusyCheck,
 ): Promise<T> {
-  return target.shard.execute((tx) => run(tx, resolveKeyContext(tx, target, target.namespace)));
+  const { runner, namespace } = target;
+  return runner.execute((tx) => run(tx, resolveKeyContext(tx, target, namespace)), whenBusy);
 }
 
 /**
@@ -84,7 +116,7 @@ function execute<T>(
  */
 export function resolveKeyContext(
   view: ReadView,
-  { clock, keys, namespaces }: Omit<NamespaceKeysOptions, "shard">,
+  { clock, keys, namespaces }: NamespaceKeysOptions,
   namespace: string,
 ): KeyOperationContext {
   const space = keys.spaceOf(namespaces.find(view, namespace));

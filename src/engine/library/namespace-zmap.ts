@@ -5,14 +5,16 @@
 import type { Shard } from "../../shard/shard.ts";
 import { ZMapKeyspace } from "../../models/zmap/rows.ts";
 import type { NamespacesService } from "../keys/namespaces-service.ts";
-import type { ZMapApi } from "../keys/zmap-api.ts";
+import type { ZMapApi, ZMapRange } from "../keys/zmap-api.ts";
 import { toBinaryKey, createTransactionZMapApi } from "../keys/zmap-scope.ts";
 import type { ZMapWatchRegistry } from "../keys/zmap-watch-registry.ts";
 import { orderedMapOperations } from "../operations/key-operations.ts";
 import { createApiFromOperations, createMethodInvoker } from "../operations/operation.ts";
+import { readZMapInSlices } from "../sessions/sliced-calls.ts";
+import type { KeyCallRunner } from "./key-call-runner.ts";
 
 export interface NamespaceZMapOptions {
-  readonly shard: Pick<Shard, "execute" | "tip" | "tipDurable">;
+  readonly shard: Pick<Shard, "tip" | "tipDurable">;
   readonly namespaces: NamespacesService;
   readonly watches: ZMapWatchRegistry;
 }
@@ -21,15 +23,20 @@ type WatchArguments = Parameters<ZMapApi["watch"]>;
 
 interface Target extends NamespaceZMapOptions {
   readonly namespace: string;
+  readonly runner: KeyCallRunner;
 }
 
 export const createNamespaceZMapApi = createApiFromOperations<ZMapApi, Target>(
   orderedMapOperations,
   (name) => {
     if (name === "watch") return (target, args) => watch(target, ...(args as WatchArguments));
+    if (name === "range") {
+      return ({ runner }, [range]) =>
+        runner.inSession((session) => readZMapInSlices(session, range as ZMapRange));
+    }
     const call = createMethodInvoker(name);
-    return ({ shard, namespaces, namespace }, args) => {
-      return shard.execute((tx) => {
+    return ({ runner, namespaces, namespace }, args) => {
+      return runner.execute((tx) => {
         return call(
           createTransactionZMapApi(tx, new ZMapKeyspace(namespaces.find(tx, namespace).id)),
           args,

@@ -286,10 +286,9 @@ export class EngineServices {
   }
 
   get keyParts(): NamespaceKeysOptions {
-    const shard = this.keysShard;
     const keys = this.#keys;
     const namespaces = this.namespaces;
-    return { shard, keys, namespaces, clock: this.#deps.clock };
+    return { keys, namespaces, clock: this.#deps.clock };
   }
 
   changeSettings(settings: EngineSettings): void {

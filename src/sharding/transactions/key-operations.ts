@@ -13,8 +13,11 @@ import {
 import type { ListedKey } from "../../models/keys/list-keys-by-prefix.ts";
 import { getStrings, setString } from "../../models/keys/strings.ts";
 import { createTransactionKeysApi } from "../../engine/keys/keys-scope.ts";
+import { findSteppedKeyCall } from "../../engine/keys/stepped-key-calls.ts";
+import type { ZMapRange } from "../../engine/keys/zmap-api.ts";
 import { createTransactionZMapApi } from "../../engine/keys/zmap-scope.ts";
 import type { Session } from "../../engine/sessions/session.ts";
+import { callKeyInSlices, readZMapInSlices } from "../../engine/sessions/sliced-calls.ts";
 import { abortReasonAlreadyEnded, transactionAbortedError } from "../links/local-shard.ts";
 import { readRequestedRows, applyRemoteRowWrites } from "./key-rows.ts";
 import type { RowReadOptions, RowReply, RowRequest, RowWrite } from "./key-rows.ts";
@@ -34,12 +37,15 @@ export interface KeyListSlice {
 
 export const keyOperations = {
   call(session: Session, method: string, args: readonly unknown[]): unknown {
+    const stepped = findSteppedKeyCall(method, args);
+    if (stepped !== undefined) return callKeyInSlices(session, stepped);
     const keys = session.keys();
     return session.write((tx) =>
       createMethodInvoker(method)(createTransactionKeysApi(tx, keys), args),
     );
   },
   callMap(session: Session, method: string, args: readonly unknown[]): unknown {
+    if (method === "range") return readZMapInSlices(session, args[0] as ZMapRange);
     const space = session.zmap;
     return session.write((tx) =>
       createMethodInvoker(method)(createTransactionZMapApi(tx, space), args),
