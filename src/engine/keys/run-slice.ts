@@ -1,7 +1,8 @@
-/** Runs the steps of a long computation for one time slice. */
+/** Runs the steps of a long computation in time slices. */
 import type { Steps } from "../../base/steps.ts";
 import type { Clock } from "../../ports/clock.ts";
-import { TIME_SLICE_MS } from "../../ports/scheduler.ts";
+import { schedulerOf, TIME_SLICE_MS } from "../../ports/scheduler.ts";
+import type { SchedulerClock } from "../../ports/scheduler.ts";
 
 /** This bounds what a slice writes, and ends a slice under a clock that stands still. */
 const SLICE_STEPS_MAX = 32;
@@ -19,4 +20,14 @@ export function runSlice<T>(
     if (step.done === true) break;
   }
   return step;
+}
+
+/** Runs all steps, with pauses. The steps must not read the store, whose views do not last. */
+export async function runInSlices<T>(steps: Steps<T>, clock: SchedulerClock): Promise<T> {
+  const nextSlice = schedulerOf(clock).join();
+  for (;;) {
+    const step = runSlice(steps, clock);
+    if (step.done === true) return step.value;
+    await nextSlice();
+  }
 }

@@ -156,9 +156,18 @@ export class SessionCallContext {
    * TOO_LARGE as Shard.run() does.
    */
   write<T>(operation: (tx: Transaction) => T): T {
+    const { pausedReads } = this.#state;
+    if (pausedReads !== undefined) for (const complete of pausedReads) complete();
     const transaction = this.#state.operation ?? this.transaction;
     if (transaction !== undefined) return transaction.savepoint(() => operation(transaction));
     return this.#commitAlone(operation);
+  }
+
+  /** Calls `complete` before each write() of the session, until the returned function is called. */
+  beforeWrite(complete: () => void): () => void {
+    const reads = (this.#state.pausedReads ??= new Set());
+    reads.add(complete);
+    return () => void reads.delete(complete);
   }
 
   /** Writes data that interactive transactions do not cover, such as the namespace tree. */

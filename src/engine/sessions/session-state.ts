@@ -29,6 +29,8 @@ export class SessionState {
   readonly assumedPaths = new Map<number, string>();
   /** The names of the namespaces that the transaction has used, for messages about conflicts. */
   readonly namespaceNames = new Map<number, string>();
+  /** Completes each read of the transaction that is paused between two time slices. */
+  pausedReads: Set<() => void> | undefined;
   /** How often the session was reset or closed. */
   resets = 0;
 

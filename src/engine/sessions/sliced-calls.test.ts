@@ -85,6 +85,17 @@ for (const [where, start] of Object.entries({ "one shard": oneShard, "two shards
     });
     assertClean(owner);
   });
+
+  test(`a long read in a transaction does not see later calls, on ${where}`, async (t) => {
+    const { engine, until } = await start(t);
+    await until(engine.keys.list.push(key, ...numbers));
+    const done = engine.transactAsync(async (tx) => {
+      const { list } = tx.keys();
+      const [before] = await Promise.all([list.range(key), list.set(key, -1, "new")]);
+      return [before, await list.range(key)].map((values) => String(values.at(-1)));
+    });
+    assert.deepEqual(await until(done), ["9999", "new"]);
+  });
 }
 
 test("long reads let other work run before they end", async (t) => {

@@ -1,13 +1,16 @@
 /**
  * Runs a read of keys in time slices. The first slice reads the session's usual view, and most
  * reads end there. A longer read continues on a snapshot of the same state, at the same time of
- * expiry. In a transaction, a script or an EXEC, a read never pauses.
+ * expiry. An interactive transaction has its own snapshot. A read in a script never pauses.
  */
+import type { Key } from "../../base/key.ts";
 import { finishSteps } from "../../base/steps.ts";
 import type { Steps } from "../../base/steps.ts";
 import type { KeyOperationContext } from "../../models/keys/keys.ts";
 import type { Clock } from "../../ports/clock.ts";
 import { schedulerOf } from "../../ports/scheduler.ts";
+import type { InteractiveTransaction } from "../../shard/interactive.ts";
+import type { ConflictCheckedView, RowPrecondition } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import { ResumableView } from "../../store/resumable-view.ts";
 import { runSlice } from "../keys/run-slice.ts";
@@ -15,23 +18,87 @@ import { connectionClosedError } from "./call-context.ts";
 import type { SessionCallContext } from "./call-context.ts";
 import type { Session } from "./session.ts";
 
+/**
+ * After this long, a read in a transaction ends without further pauses. The transaction may hold
+ * locks on other shards, which expire after twice this time.
+ */
+const TRANSACTION_PAUSES_MS_MAX = 5_000;
+
 export type KeyRead<T> = (view: ReadView, keys: KeyOperationContext) => Steps<T>;
 
 /** Returns a promise only if the read needs more than one slice. */
 export function readKeysInSlices<T>(session: Session, read: KeyRead<T>): T | Promise<T> {
   const { context } = session;
-  if (!context.isAutocommit) return finishSteps(read(context.view(), session.keys()));
-  const view = new ResumableView(context.view());
+  const { transaction } = context;
+  // An exclusive transaction blocks all writes, so a pause would only delay them further.
+  if (context.isAtomic || transaction?.holdsWrites === true)
+    return finishSteps(read(context.view(), session.keys()));
+  const view = transaction
+    ? new ResumableTransactionView(transaction)
+    : new ResumableView(context.view());
   const { space, now, watcher } = session.keys();
   const steps = read(view, { space, now, watcher });
   const step = runSlice(steps, watcher.sliceClock);
   if (step.done === true) return step.value;
-  return continueOnSnapshot(context, { view, steps }, watcher.sliceClock);
+  const continueRead = transaction === undefined ? continueOnSnapshot : continueInTransaction;
+  return continueRead(context, { view, steps }, watcher.sliceClock);
+}
+
+interface PausedRead<T> {
+  readonly view: ResumableView;
+  readonly steps: Steps<T>;
+}
+
+class ResumableTransactionView extends ResumableView implements ConflictCheckedView {
+  readonly #transaction: InteractiveTransaction;
+
+  constructor(transaction: InteractiveTransaction) {
+    super(transaction);
+    this.#transaction = transaction;
+  }
+
+  assume(key: Key, assumption: RowPrecondition): void {
+    this.#transaction.assume(key, assumption);
+  }
+}
+
+/**
+ * The transaction may receive another call while the read is paused. If that call can write, the
+ * read is completed first, so that it does not see the write.
+ */
+async function continueInTransaction<T>(
+  context: SessionCallContext,
+  { view, steps }: PausedRead<T>,
+  clock: Clock,
+): Promise<T> {
+  const nextSlice = schedulerOf(clock).join();
+  const deadline = clock.monotonic() + TRANSACTION_PAUSES_MS_MAX;
+  let outcome: (() => T) | undefined;
+  const advance = (isLast: boolean): void => {
+    try {
+      context.throwIfEnded();
+      const step = isLast ? { done: true, value: finishSteps(steps) } : runSlice(steps, clock);
+      if (step.done === true) outcome = () => step.value as T;
+    } catch (error) {
+      outcome = () => {
+        throw error;
+      };
+    }
+    view.pause();
+    if (outcome !== undefined) forget();
+  };
+  const forget = context.beforeWrite(() => advance(true));
+  view.pause();
+  for (;;) {
+    await nextSlice();
+    if (outcome === undefined) advance(clock.monotonic() >= deadline);
+    if (outcome !== undefined) return outcome();
+  }
 }
 
 async function continueOnSnapshot<T>(
   context: SessionCallContext,
-  { view, steps }: { readonly view: ResumableView; readonly steps: Steps<T> },
+  { view, steps }: PausedRead<T>,
   clock: Clock,
 ): Promise<T> {
   const nextSlice = schedulerOf(clock).join();

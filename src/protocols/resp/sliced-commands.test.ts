@@ -240,3 +240,36 @@ for (const [name, interrupt] of Object.entries(interruptions)) {
     assertClean();
   });
 }
+
+test("a sliced read in BEGIN conflicts with a write to any row that it has read", async (t) => {
+  const { all, client, other, call } = await start(t);
+  await call(["HSET", "a", ...pairs]);
+  for (const field of ["0", "9999"]) {
+    await all.until(client.pipeline("BEGIN", "HSET a 5 own"));
+    const order: string[] = [];
+    const read = client.call("HVALS a").finally(() => order.push("read"));
+    await all.until(other.call("PING").then(() => order.push("ping")));
+    await all.until(other.call(`HSET a ${field} new`));
+    const values = (await all.until(read)) as string[];
+    assert.deepEqual(order, ["ping", "read"]);
+    assert.ok(values.length === SIZE && values.includes("own") && values.includes(`m${field}`));
+    assert.match(String(await all.until(client.call("COMMIT"))), /conflict|not committed/i);
+  }
+});
+
+test("a long read in an EXEC over several shards does not see its later writes", async (t) => {
+  const { all, client, call } = await start(t, 2);
+  await all.spreadOver(2);
+  for (const key of ["a", "b"]) await call(["RPUSH", key, ...numbers]);
+  const commands = ["LRANGE a 0 -1", "LRANGE b 0 -1", "LSET a -1 x", "LSET b -1 x"];
+  const replies = await all.until(client.pipeline("MULTI", ...commands, "EXEC"));
+  assert.deepEqual(replies.at(-1), [numbers, numbers, "OK", "OK"]);
+});
+
+test("KEYS merges the long lists of several shards", async (t) => {
+  const { all, call } = await start(t, 2);
+  await all.spreadOver(2);
+  const names = numbers.flatMap((number) => [number, `{b}${number}`, `{b}-${number}`]);
+  await call(["MSET", ...names.flatMap((name) => [name, "1"])]);
+  assert.deepEqual(await call("KEYS *"), names.toSorted());
+});

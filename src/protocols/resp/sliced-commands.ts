@@ -25,14 +25,15 @@ import { ReplyWriter } from "./reply-writer.ts";
 export type SteppedReply = (reply: ReplyWriter) => Steps<void> | void;
 
 export function readInSlices(
-  { session, tracking }: RespClient,
+  { session, tracking, isInForwardedExec }: RespClient,
   reply: ReplyWriter,
   read: KeyRead<SteppedReply>,
 ): void | Promise<void> {
   // A tracking client's read must not pause, because its keys are tracked only after the command:
-  // it would cache a value whose invalidation it has missed.
+  // it would cache a value whose invalidation it has missed. The reads of an EXEC would add up
+  // their pauses while it holds locks.
   const answer =
-    tracking === undefined
+    tracking === undefined && isInForwardedExec !== true
       ? readKeysInSlices(session, read)
       : finishSteps(read(session.view(), session.keys()));
   return writeReply(session, reply, answer);

@@ -1,14 +1,20 @@
 /** Runs a command on all shards or in all processes, and merges the replies. */
+import { must } from "../../../base/assert.ts";
 import { globPrefix } from "../../../base/glob.ts";
+import { compareKeys } from "../../../base/key.ts";
 import type { Key } from "../../../base/key.ts";
+import { forEachInSteps, sortInSteps } from "../../../base/steps.ts";
+import type { Steps } from "../../../base/steps.ts";
 import { META_SHARD } from "../../../cluster/slot-map.ts";
 import { allSettledOrThrow } from "../../../engine/common/all-settled-or-throw.ts";
+import { runInSlices } from "../../../engine/keys/run-slice.ts";
 import type { KeyListSlice } from "../../../sharding/transactions/key-operations.ts";
 import { LockPlan, listKeysAcrossShards } from "../../../sharding/keys/several-keys.ts";
 import { keyTypeCodes } from "../../../models/keys/header.ts";
 import type { RespClient, ParsedCommand } from "../command.ts";
 import { matchesScanOptions, parseScanRequest } from "../commands/scan.ts";
-import type { ReplyWriter } from "../reply-writer.ts";
+import { ReplyWriter } from "../reply-writer.ts";
+import { writeBinaries } from "../sliced-commands.ts";
 import { parseErrorReply } from "../transaction-failure.ts";
 import { mergeInfoReplies } from "./merge-info.ts";
 import type { RoutingContext } from "./routing-context.ts";
@@ -16,6 +22,7 @@ import { isWriteCommand, fullCommandName } from "./command-routes.ts";
 import {
   bulkReplyPayload,
   findFirstErrorReply,
+  replyElements,
   splitReplyElements,
   parseReplyHeaderNumber,
 } from "./read-reply.ts";
@@ -56,12 +63,6 @@ const merges: Readonly<Record<string, Merge>> = {
         all.reduce((total, items) => total + parseReplyHeaderNumber(items[at + 1] ?? zero), 0),
       );
     }
-  },
-  keys: (reply, { replies }) => {
-    const keys = replies
-      .flatMap(splitReplyElements)
-      .map((item) => bulkReplyPayload(item).toString("latin1"));
-    reply.binaries(keys.sort());
   },
   randomkey: (reply, { replies, client }) => {
     const found = replies.filter((each) => parseReplyHeaderNumber(each) >= 0);
@@ -104,7 +105,24 @@ export async function runOnAllShards(
     throwIfError(all);
     return all;
   });
-  (merges[command.spec.name] ?? first)(reply, { replies, args: command.args, client });
+  if (command.spec.name === "keys")
+    return reply.raw(await runInSlices(mergeKeyLists(replies), client.session.sliceClock));
+  return (merges[command.spec.name] ?? first)(reply, { replies, args: command.args, client });
+}
+
+/** Merges the replies to KEYS into one sorted reply. */
+function* mergeKeyLists(replies: readonly Buffer[]): Steps<Buffer> {
+  const keys: Key[] = [];
+  for (const each of replies) {
+    yield* forEachInSteps(replyElements(each), (item) => {
+      keys.push(bulkReplyPayload(item).toString("latin1"));
+      return item.length;
+    });
+  }
+  const merged = new ReplyWriter();
+  merged.array(keys.length);
+  yield* writeBinaries(merged, yield* sortInSteps(keys, compareKeys));
+  return must(merged.take());
 }
 
 /**

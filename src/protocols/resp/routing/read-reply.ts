@@ -26,13 +26,15 @@ export function bulkReplyPayload(reply: Buffer): Buffer {
 
 /** Splits an array or map reply into its encoded elements. */
 export function splitReplyElements(reply: Buffer): Buffer[] {
-  const items: Buffer[] = [];
+  return [...replyElements(reply)];
+}
+
+export function* replyElements(reply: Buffer): Generator<Buffer> {
   for (let at = reply.indexOf("\n") + 1; at < reply.length;) {
     const end = endOf(reply, at);
-    items.push(reply.subarray(at, end));
+    yield reply.subarray(at, end);
     at = end;
   }
-  return items;
 }
 
 function endOf(reply: Buffer, start: number): number {
