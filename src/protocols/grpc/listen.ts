@@ -33,6 +33,7 @@ import { consumerGroupServiceHandlers } from "./services/consumer-group-service.
 import { directShardCallPath } from "./messages/direct-calls.ts";
 import { fieldCountLimitInterceptor, withRequestFieldCountLimit } from "./messages/field-limit.ts";
 import { eventServiceDefinition, eventServiceHandlers } from "./services/event-service.ts";
+import { withSerializedReplies } from "./messages/data-replies.ts";
 import { dataServiceHandlers } from "./services/data-service.ts";
 import { documentHandlers } from "./services/document-handlers.ts";
 import type { GrpcEngine } from "./services/grpc-engine.ts";
@@ -207,11 +208,11 @@ function addServices(
   // Use a getter, because a configuration reload can change the setting.
   Object.defineProperty(parts, "commandItemsMax", { get: () => engine.commandItemsMax });
   const handlers = {
-    ...dataServiceHandlers(parts, live),
+    ...dataServiceHandlers(parts, live, clock),
     ...documentHandlers(parts, live),
     ...seriesHandlers(engine, live),
   };
-  const service = serviceDefinition("DataService");
+  const service = withSerializedReplies(serviceDefinition("DataService"));
   serve(
     { ...service, DirectCall: { ...must(service["Call"]), path: directShardCallPath } },
     handlers,

@@ -13,7 +13,10 @@ import { sameBytes } from "../../../shard/read-refresh.ts";
 import type { DataValue } from "../messages/data-values.ts";
 import type { DataServiceBackend } from "./data-operations.ts";
 import { findOperation, namespaceOfRequest } from "./data-operations.ts";
-import { decodeDataValue, encodeDataValue } from "../messages/data-values.ts";
+import type { SchedulerClock } from "../../../ports/scheduler.ts";
+import { encodeCallReply } from "../messages/data-replies.ts";
+import type { DataReply } from "../messages/data-replies.ts";
+import { decodeDataValue } from "../messages/data-values.ts";
 import { directShardOperationPattern } from "../messages/direct-calls.ts";
 import type { DataRequest, DataValueMessage } from "../messages/messages.ts";
 import type { GrpcEngine } from "./grpc-engine.ts";
@@ -33,10 +36,11 @@ export interface WatchMapRequest {
 export function dataServiceHandlers(
   engine: GrpcEngine & { readonly data: DataServiceBackend },
   live: LongLivedCallRegistry,
+  clock: SchedulerClock,
 ): UntypedServiceImplementation {
   const { data } = engine;
   const callHandler = (check?: (operation: string) => void) => {
-    return (call: DataCall, callback: sendUnaryData<DataValueMessage>) => {
+    return (call: DataCall, callback: sendUnaryData<DataReply>) => {
       const serve = unaryHandler(async (request: DataRequest) => {
         check?.(request.operation);
         const values = request.arguments.map((each) => decodeDataValue(each));
@@ -48,7 +52,7 @@ export function dataServiceHandlers(
         const itemsMax = engine.commandItemsMax;
         const caller = { database: data, account, namespace, itemsMax, signal: blocking?.signal };
         try {
-          return encodeDataValue((await operation.run(caller, values)) as DataValue);
+          return encodeCallReply((await operation.run(caller, values)) as DataValue, clock);
         } finally {
           blocking?.end();
         }
@@ -65,7 +69,7 @@ export function dataServiceHandlers(
     }),
     Locate: locateShardHandler(engine),
     WatchMap: watchHandler(engine, live),
-    Transact: transactHandler(engine, live),
+    Transact: transactHandler(engine, live, clock),
   };
 }
 

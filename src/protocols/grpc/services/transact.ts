@@ -23,9 +23,12 @@ import { checkCommitToken } from "../../../models/commits/commit-tokens.ts";
 import { DataCallArgumentReader } from "../messages/data-call-argument-reader.ts";
 import { enforceRequestLimits, countPublishedEvents } from "./call-limits.ts";
 import { findOperation, namespaceOfRequest } from "./data-operations.ts";
+import type { SchedulerClock } from "../../../ports/scheduler.ts";
+import { encodeTransactReply } from "../messages/data-replies.ts";
+import type { DataReply } from "../messages/data-replies.ts";
 import { decodeDataValue, encodeDataValue } from "../messages/data-values.ts";
 import type { DataValue } from "../messages/data-values.ts";
-import type { DataRequest, DataValueMessage } from "../messages/messages.ts";
+import type { DataRequest } from "../messages/messages.ts";
 import type { GrpcEngine } from "./grpc-engine.ts";
 import { failCall } from "./long-lived-call-registry.ts";
 import type { LongLivedCallRegistry } from "./long-lived-call-registry.ts";
@@ -39,7 +42,7 @@ import { eventsOfRunOperation } from "../../../engine/operations/run-operations.
 import { readUnvalidatedField } from "../../../engine/operations/operation.ts";
 import { operationsByName } from "../../../engine/operations/table.ts";
 
-type TransactCall = ServerDuplexStream<DataRequest, DataValueMessage>;
+type TransactCall = ServerDuplexStream<DataRequest, DataReply>;
 
 const unlimited: ReadonlySet<string> = new Set([
   "begin",
@@ -53,6 +56,7 @@ const unlimited: ReadonlySet<string> = new Set([
 export function transactHandler(
   engine: GrpcEngine,
   live: LongLivedCallRegistry,
+  clock: SchedulerClock,
 ): (call: TransactCall) => void {
   return (call) => {
     if (live.draining) {
@@ -79,7 +83,7 @@ export function transactHandler(
     let last = Promise.resolve();
     call.on("data", (request: DataRequest) => {
       call.pause();
-      const step = { call, conversation, cursors, request, topicOfDelivery };
+      const step = { call, conversation, cursors, request, topicOfDelivery, clock };
       last = respondTo(engine, step).then((answer) => {
         if (!call.cancelled && !call.writableEnded) call.write(answer);
         call.resume();
@@ -96,6 +100,7 @@ interface Step {
   readonly conversation: LibrarySession;
   readonly cursors: TransactionCursorRegistry;
   readonly request: DataRequest;
+  readonly clock: SchedulerClock;
   readonly topicOfDelivery: EncodedEventsApi["topicOfDelivery"];
 }
 
@@ -103,11 +108,11 @@ interface Step {
  * Runs a request and returns { value }, or { code, message } on an error. The transaction stays
  * open.
  */
-async function respondTo(engine: GrpcEngine, step: Step): Promise<DataValueMessage> {
+async function respondTo(engine: GrpcEngine, step: Step): Promise<DataReply> {
   try {
     const account = authenticateCaller(engine, step.call);
     if (engine.limits?.isOn === true) admit(step);
-    return encodeDataValue({ value: (await run(engine, step, account)) ?? undefined });
+    return await encodeTransactReply((await run(engine, step, account)) ?? undefined, step.clock);
   } catch (thrown) {
     const { code, message } = toCronosError(thrown);
     return encodeDataValue({ code, message });
