@@ -13,6 +13,7 @@ import {
   pushManyElements,
   setManyHashFields,
 } from "../../models/keys/bulk-adds.ts";
+import { removeManyFromSet, removeManyFromSortedSet } from "../../models/keys/bulk-removals.ts";
 import { readHashFields } from "../../models/keys/hashes.ts";
 import { getElements, removeElements } from "../../models/keys/lists/lists.ts";
 import type { ListEnd } from "../../models/keys/lists/lists.ts";
@@ -45,9 +46,11 @@ const calls: Readonly<Record<string, (...args: never[]) => SteppedKeyCall<unknow
   "list.unshift": (key: Bytes, ...values: Value[]) => listPushCall(key, "left", values),
   "list.range": listRangeCall,
   "list.remove": listRemoveCall,
-  "sets.add": setAddCall,
+  "sets.add": membersCall(addManyToSet),
+  "sets.delete": membersCall(removeManyFromSet),
   "sets.members": setMembersCall,
   "sorted.addMany": sortedAddCall,
+  "sorted.delete": membersCall(removeManyFromSortedSet),
   "sorted.range": sortedRangeCall,
   "sorted.deleteByScore": sortedDeleteByScoreCall,
   "sorted.deleteByRank": sortedDeleteByRankCall,
@@ -115,10 +118,12 @@ export function listRemoveCall(key: Bytes, value: Value, count = 0): SteppedKeyC
   return { key, name: removal.key, write: (tx, keys) => removeElements(tx, keys, removal) };
 }
 
-function setAddCall(key: Bytes, ...members: Value[]): SteppedKeyCall<number> | undefined {
-  if (members.length <= FEW_ITEMS_MAX) return undefined;
-  const add = { key: toBinaryKey(key), members: members.map(memberOf) };
-  return { key, name: add.key, write: (tx, keys) => addManyToSet(tx, keys, add) };
+function membersCall(change: typeof addManyToSet) {
+  return (key: Bytes, ...members: Value[]): SteppedKeyCall<number> | undefined => {
+    if (members.length <= FEW_ITEMS_MAX) return undefined;
+    const request = { key: toBinaryKey(key), members: members.map(memberOf) };
+    return { key, name: request.key, write: (tx, keys) => change(tx, keys, request) };
+  };
 }
 
 export function setMembersCall(

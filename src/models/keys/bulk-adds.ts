@@ -137,7 +137,7 @@ function isWorthCopying(
 }
 
 /** Passes the elements to `keep`, which returns their sizes. Returns false if they are too large. */
-function* readAll<T>(elements: Iterable<T>, keep: (element: T) => number): Steps<boolean> {
+export function* readAll<T>(elements: Iterable<T>, keep: (element: T) => number): Steps<boolean> {
   const meter = new StepMeter();
   let total = 0;
   for (const element of elements) {

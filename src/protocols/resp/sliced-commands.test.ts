@@ -196,12 +196,16 @@ const half = SIZE / 2;
 const twice = numbers.map((_, at) => String(at % 7000));
 const scored = twice.flatMap((member, at) => [String((at * 7) % 100), member]);
 /** Each case has a command that prepares the key, one with many items, and one that reads the key. */
-const bulkAdds: Record<string, readonly [string[], string[], string]> = {
+const bulkChanges: Record<string, readonly [string[], string[], string]> = {
   SADD: [["SADD", "1", "old"], ["SADD", ...twice], "SMEMBERS"],
   ZADD: [["ZADD", "50", "1", "inf", "old"], ["ZADD", "CH", ...scored], "ZRANGE 0 -1 WITHSCORES"],
   "ZADD GT": [["ZADD", "50", "1"], ["ZADD", "GT", "CH", ...scored], "ZRANGE 0 -1 WITHSCORES"],
   "ZADD XX": [["ZADD", "50", "1"], ["ZADD", "XX", "CH", ...scored], "ZRANGE 0 -1 WITHSCORES"],
   "ZADD with a bad score": [["ZADD", "50", "1"], ["ZADD", ...scored, "x", "y"], "ZCARD"],
+  SREM: [["SADD", ...numbers], ["SREM", "none", ...twice], "SMEMBERS"],
+  "SREM of a whole set": [["SADD", ...twice], ["SREM", ...numbers], "EXISTS"],
+  "SREM from a small set": [["SADD", "1", "old"], ["SREM", ...numbers], "SMEMBERS"],
+  ZREM: [["ZADD", ...scored], ["ZREM", ...numbers.slice(2000)], "ZRANGE 0 -1 WITHSCORES"],
   LPUSH: [["RPUSH", "a", "b"], ["LPUSH", ...numbers], "LRANGE 0 -1"],
   RPUSH: [["RPUSH", "a", "b"], ["RPUSH", ...numbers], "LRANGE 0 -1"],
   RPUSHX: [["DEL"], ["RPUSHX", ...numbers.slice(half)], "EXISTS"],
@@ -209,8 +213,8 @@ const bulkAdds: Record<string, readonly [string[], string[], string]> = {
   HSET: [["DEL"], ["HSET", ...pairs, ...scored.toReversed()], "HGETALL"],
 };
 
-for (const [name, [prepare, add, read]] of Object.entries(bulkAdds)) {
-  test(`${name} of many items has the same result in slices as in EXEC`, async (t) => {
+for (const [name, [prepare, change, read]] of Object.entries(bulkChanges)) {
+  test(`${name}: many items have the same result in slices as in EXEC`, async (t) => {
     const { all, client, call, assertClean } = await start(t);
     const on = (key: string, [command = "", ...args]: string[]) => [command, key, ...args];
     for (const key of ["a", "b"]) {
@@ -218,8 +222,8 @@ for (const [name, [prepare, add, read]] of Object.entries(bulkAdds)) {
       await call(`PEXPIREAT ${key} 9999999999999`);
     }
     await all.until(client.call("MULTI"));
-    await all.until(client.call(on("a", add)));
-    assert.deepEqual([await call(on("b", add))], await all.until(client.call("EXEC")));
+    await all.until(client.call(on("a", change)));
+    assert.deepEqual([await call(on("b", change))], await all.until(client.call("EXEC")));
     for (const words of [read.split(" "), ["PEXPIRETIME"]])
       assert.deepEqual(await call(on("b", words)), await call(on("a", words)));
     assertClean();

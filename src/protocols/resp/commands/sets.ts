@@ -3,7 +3,8 @@ import { keyFromBytes } from "../../../base/key.ts";
 import type { Key } from "../../../base/key.ts";
 import { finishSteps, mapInSteps } from "../../../base/steps.ts";
 import type { Steps } from "../../../base/steps.ts";
-import { addManyToSet, FEW_ITEMS_MAX } from "../../../models/keys/bulk-adds.ts";
+import { addManyToSet } from "../../../models/keys/bulk-adds.ts";
+import { removeManyFromSet } from "../../../models/keys/bulk-removals.ts";
 import {
   addToSet,
   combineSets,
@@ -34,6 +35,7 @@ import {
   fastWriteFlags,
   slowWriteFlags,
 } from "./arguments.ts";
+import { changeMembers } from "./change-members.ts";
 import {
   validateRandomMemberCount,
   parseCardinalityLimit,
@@ -61,14 +63,14 @@ export const setCommands = defineCommands(
       flags: fastWriteFlags,
       since: "1.0.0",
       summary: "Adds members and returns how many of them are new",
-      run: sadd,
+      run: changeMembers(addToSet, addManyToSet),
     },
     srem: {
       arity: -3,
       flags: fastRemoveFlags,
       since: "1.0.0",
       summary: "Removes members and returns how many of them existed",
-      run: srem,
+      run: changeMembers(removeFromSet, removeManyFromSet),
     },
     scard: {
       arity: 2,
@@ -189,34 +191,6 @@ export const setCommands = defineCommands(
 
 function setAt({ session }: RespClient, args: readonly Buffer[]) {
   return readSet(session.view(), session.keys(), keyArgumentAt(args, 0));
-}
-
-function sadd(
-  client: RespClient,
-  args: readonly Buffer[],
-  reply: ReplyWriter,
-): void | Promise<void> {
-  const { session } = client;
-  const key = keyArgumentAt(args, 0);
-  if (args.length - 1 <= FEW_ITEMS_MAX) {
-    const keys = session.keys();
-    const add = { key, members: keyArgumentsFrom(args, 1) };
-    return reply.integer(session.write((tx) => addToSet(tx, keys, add)));
-  }
-  return writeAndReplyInSlices(client, reply, {
-    keys: [key],
-    *steps(tx, keys) {
-      const members = yield* mapInSteps(args.slice(1), keyFromBytes);
-      const added = yield* addManyToSet(tx, keys, { key, members });
-      return (out) => out.integer(added);
-    },
-  });
-}
-
-function srem({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
-  const keys = session.keys();
-  const request = { key: keyArgumentAt(args, 0), members: keyArgumentsFrom(args, 1) };
-  reply.integer(session.write((tx) => removeFromSet(tx, keys, request)));
 }
 
 function sismember(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {

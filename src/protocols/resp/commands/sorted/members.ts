@@ -2,6 +2,7 @@
 import { keyFromBytes } from "../../../../base/key.ts";
 import { mapInSteps } from "../../../../base/steps.ts";
 import { addManyToSortedSet, FEW_ITEMS_MAX } from "../../../../models/keys/bulk-adds.ts";
+import { removeManyFromSortedSet } from "../../../../models/keys/bulk-removals.ts";
 import { notFloatMessage } from "../../../../models/keys/key-error.ts";
 import { parseScore, formatScore } from "../../../../models/keys/sorted/scores.ts";
 import type { ScoredMember } from "../../../../models/keys/sorted/sorted-set.ts";
@@ -23,13 +24,13 @@ import {
   firstKeyPositions,
   isKeyword,
   keyArgumentAt,
-  keyArgumentsFrom,
   parsePairsInSteps,
   fastReadFlags,
   slowReadFlags,
   fastRemoveFlags,
   fastWriteFlags,
 } from "../arguments.ts";
+import { changeMembers } from "../change-members.ts";
 import { validateRandomMemberCount, parseRandomMemberCount } from "../member-arguments.ts";
 import {
   collectElementsIfAllSmall,
@@ -61,7 +62,7 @@ export const sortedSetMemberCommands = defineCommands(
       flags: fastRemoveFlags,
       since: "1.2.0",
       summary: "Removes members and returns how many of them existed",
-      run: zrem,
+      run: changeMembers(removeFromSortedSet, removeManyFromSortedSet),
     },
     zcard: {
       arity: 2,
@@ -179,12 +180,6 @@ function addRequest(
     onlyIf: has("GT") ? "greater" : has("LT") ? "less" : undefined,
     increments: has("INCR"),
   };
-}
-
-function zrem({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
-  const keys = session.keys();
-  const request = { key: keyArgumentAt(args, 0), members: keyArgumentsFrom(args, 1) };
-  reply.integer(session.write((tx) => removeFromSortedSet(tx, keys, request)));
 }
 
 function zscore(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
