@@ -35,7 +35,7 @@ import type { SessionNamespace } from "../common/session-namespace.ts";
 import type { NamespacesApi } from "./namespaces-api.ts";
 
 /** The number of namespaces deleted per purge step. Each has 16 numbered databases to clear. */
-const PURGE_STEP = 100;
+const PURGE_STEP = 20;
 /** The maximum number of cached path lookups. */
 const KNOWN_MAX = 10_000;
 
