@@ -1,0 +1,63 @@
+/**
+ * States for each command how long it can hold the thread, outside of a transaction and on one
+ * shard. docs/design/large-keys.md has the details and the exceptions.
+ *
+ *   bounded    by a fixed limit, by the size of the request or of one value, or by the number of
+ *              connections and users
+ *   sliced     the work that grows with the data runs in time slices, and the rest is bounded
+ *   user       it runs a script or a transaction of the client
+ *   unsliced   it can grow with the data, and does not pause
+ */
+export type CommandCost = "bounded" | "sliced" | "user" | "unsliced";
+
+/** The lower-case command names for each cost. A subcommand with its own cost is `command|word`. */
+export const commandNamesByCost: Readonly<Record<CommandCost, readonly string[]>> = {
+  bounded: words(`
+    ping echo hello auth quit reset select client session.attribute session.close
+    acl kr.admin volume.admin time tick role command config memory slowlog lastsave save bgsave
+    latency monitor cluster readonly readwrite asking wait dbsize flushdb flushall swapdb
+    subscribe psubscribe ssubscribe unsubscribe punsubscribe sunsubscribe publish spublish pubsub
+    del unlink type expire pexpire expireat pexpireat ttl pttl expiretime pexpiretime persist object
+    scan hscan sscan zscan randomkey
+    get set setnx setex psetex getex getdel getset mset msetnx append strlen getrange substr setrange
+    incr decr incrby decrby incrbyfloat setbit getbit bitcount bitpos bitfield bitfield_ro
+    pfadd pfcount pfmerge
+    xlen xdel xsetid xgroup xack xclaim
+    llen lindex lset blpop brpop lmove rpoplpush blmove brpoplpush
+    hsetnx hget hlen hstrlen hexists hdel hincrby hincrbyfloat
+    scard sismember smove
+    zincrby zcard zscore zrank zrevrank zcount zlexcount bzpopmin bzpopmax
+    zset zget zdel zdelrange zgetkey zgetrangesize zmutate zwatch
+    zset.i64 zinc.i64 zget.i64 zset.f64 zinc.f64 zget.f64 zset.d128 zinc.d128 zget.d128
+    begin commit rollback snapshotread getreadversion getapproximatesize multi discard watch unwatch
+    script namespace
+    event.publish event.cancel event.reschedule event.pending event.get event.state event.subscribe
+    event.unsubscribe event.ack event.nack event.postpone event.extend event.take event.progress
+    event.result event.batch event.replay series.stream series.unstream
+    workflow.get workflow.steps workflow.list workflow.read workflow.start workflow.signal
+    workflow.cancel workflow.retry workflow.fork workflow.claim workflow.step workflow.wait
+    workflow.end workflow.save workflow.write
+    bucket.create bucket.locate bucket.remove bucket.purge bucket.insert bucket.close bucket.cursors
+    bucket.watch`),
+  sliced: words(`
+    exists touch keys move copy rename renamenx sort_ro mget lcs bitop xrange xrevrange
+    lpush rpush lpushx rpushx lrange lpos linsert lrem lpop rpop lmpop
+    hset hmset hmget hgetall hkeys hvals hrandfield
+    sadd srem smismember smembers spop srandmember sinter sunion sdiff sinterstore sunionstore
+    sdiffstore sintercard
+    zadd zrem zmscore zrandmember zrange zrevrange zrangebyscore zrevrangebyscore zrangebylex
+    zrevrangebylex zrangestore zremrangebyrank zremrangebyscore zremrangebylex zpopmin zpopmax zmpop
+    zunion zunionstore zinter zinterstore zdiff zdiffstore zintercard
+    zgetrange namespace|purge
+    bucket.divide bucket.query bucket.update bucket.delete bucket.advance bucket.count
+    bucket.distinct bucket.aggregate bucket.findandmodify bucket.explain bucket.vector bucket.index`),
+  user: words("exec eval evalsha eval_ro evalsha_ro fcall fcall_ro function"),
+  unsliced: words(`
+    xread xreadgroup xpending xautoclaim xinfo xgroup|delconsumer xadd xtrim dump restore
+    blmpop bzmpop ltrim sort memory|usage
+    info namespace|list namespace|move bucket.list`),
+};
+
+function words(text: string): string[] {
+  return text.trim().split(/\s+/);
+}
