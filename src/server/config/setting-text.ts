@@ -11,13 +11,14 @@ import { formatDuration, formatSize } from "./units.ts";
 /** Returns a setting's canonical text, so that equal values match however they were written. */
 export function formatSettingValue(name: SettingName, values: SettingValues): string {
   const value = values[name];
-  const { form }: SettingDeclaration = settingDeclarations[name];
+  const { form, default: initial }: SettingDeclaration = settingDeclarations[name];
   if (typeof value === "object") {
     if ("port" in value) return formatListenAddress(value);
     const texts = value.map((each) => (typeof each === "string" ? each : formatAllowedHost(each)));
     return texts.join(",") || "off";
   }
   if (typeof value !== "number") return String(value);
+  if (value === 0 && initial === "auto") return initial;
   if (form === "size") return formatSize(value);
   return form === "duration" ? formatDuration(value) : String(value);
 }
