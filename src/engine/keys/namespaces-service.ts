@@ -5,7 +5,6 @@
  * a path may resolve to a different namespace than before.
  */
 import { encodeKeyU32, readKeyU32 } from "../../base/key.ts";
-import { tryOrUndefined } from "../../base/or-undefined.ts";
 import { keyCountPrefix, keyCountPrefixEnd, Keyspace } from "../../models/keys/rows.ts";
 import {
   NUMBERED_DATABASE_IDS_START,
@@ -111,11 +110,6 @@ export class NamespacesService {
     const found = { id: requireNamespaceId(view, path), name: path };
     this.#known.set(path, found);
     return found;
-  }
-
-  /** Returns the namespace at a path in the newest state, or undefined if there is none. */
-  findNewest(path: string): SessionNamespace | undefined {
-    return tryOrUndefined(() => this.find(this.#shard.tip, path));
   }
 
   /** Returns the path of the namespace with this id, or undefined if it was removed. */

@@ -31,8 +31,6 @@ export interface SlicedKeyWrite<T> {
   readonly keys: readonly Key[];
   /** Returns a second keyspace in which the write uses the same names. */
   readonly alsoIn?: () => KeyOperationContext;
-  /** Whether later reads by the library wait for the write, so that its calls stay in order. */
-  readonly delaysReads?: boolean;
   /** Starts the write. It may be called again, so it must have no other effects. */
   steps(tx: SteppedTransaction, keys: KeyOperationContext): Steps<T>;
 }
@@ -79,7 +77,7 @@ export class SlicedKeyWriter {
   readonly #options: SlicedKeyWriterOptions;
   readonly #cleaner: HiddenCollectionCleaner;
   /** The end of each write that needs several slices, with the header rows of its keys. */
-  readonly #running = new Map<ReadonlySet<Key>, { ended: Promise<void>; delaysReads: boolean }>();
+  readonly #running = new Map<ReadonlySet<Key>, Promise<void>>();
   #rollbacks = 0;
 
   constructor(options: SlicedKeyWriterOptions) {
@@ -93,9 +91,8 @@ export class SlicedKeyWriter {
   }
 
   /** Returns a promise if a sliced write uses one of these header rows. Ask again afterwards. */
-  whenFree(names: readonly Key[], { isWrite } = { isWrite: true }): Promise<void> | undefined {
-    for (const [used, { ended, delaysReads }] of this.#running)
-      if ((isWrite || delaysReads) && names.some((it) => used.has(it))) return ended;
+  whenFree(names: readonly Key[]): Promise<void> | undefined {
+    for (const [used, ended] of this.#running) if (names.some((it) => used.has(it))) return ended;
     return undefined;
   }
 
@@ -115,8 +112,7 @@ export class SlicedKeyWriter {
         this.#endAttempt(running);
       });
     const ignore = (): void => {};
-    const ended = done.then(ignore, ignore);
-    this.#running.set(used, { ended, delaysReads: write.delaysReads === true });
+    this.#running.set(used, done.then(ignore, ignore));
     return done;
   }
 

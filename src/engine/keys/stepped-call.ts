@@ -1,6 +1,6 @@
 /**
- * A call of the library on one key, written as steps because its cost grows with the data. A
- * synchronous transaction runs the steps at once, and other callers run them in time slices.
+ * A call of the library on one key, written as steps because its cost grows with the data. Reads
+ * outside of a synchronous transaction run them in time slices.
  */
 import type { Key } from "../../base/key.ts";
 import { finishSteps } from "../../base/steps.ts";

@@ -3,16 +3,13 @@ import type { Shard } from "../../shard/shard.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { Session } from "../sessions/session.ts";
 
-/** Returns a promise if a sliced write is using the call's keys. It is asked again afterwards. */
-export type BusyCheck = () => Promise<void> | undefined;
-
 export interface KeyCallRunner {
-  execute<T>(operation: (tx: Transaction) => T, whenBusy?: BusyCheck): Promise<T>;
+  execute<T>(operation: (tx: Transaction) => T): Promise<T>;
   /** Runs a call that may take several time slices, with a session in the call's namespace. */
-  inSession<T>(run: (session: Session) => T | Promise<T>, whenBusy?: BusyCheck): Promise<T>;
+  inSession<T>(run: (session: Session) => T | Promise<T>): Promise<T>;
 }
 
-/** Runs each call as a transaction of its own. Calls on the same key take effect in order. */
+/** Runs each call as a transaction of its own. Calls take effect in the order in which they are made. */
 export class AutocommitKeyCallRunner implements KeyCallRunner {
   readonly #shard: Shard;
   readonly #openSession: () => Session;
@@ -24,18 +21,11 @@ export class AutocommitKeyCallRunner implements KeyCallRunner {
     this.#namespace = namespace;
   }
 
-  execute<T>(operation: (tx: Transaction) => T, whenBusy?: BusyCheck): Promise<T> {
-    const shard = this.#shard;
-    const room = shard.backpressure();
-    if (room === undefined && whenBusy?.() === undefined) return shard.execute(operation);
-    return this.#after(room, whenBusy, async () => {
-      const result = shard.run(operation, { mayRead: true });
-      await shard.tipDurable();
-      return result;
-    });
+  execute<T>(operation: (tx: Transaction) => T): Promise<T> {
+    return this.#shard.execute(operation);
   }
 
-  inSession<T>(run: (session: Session) => T | Promise<T>, whenBusy?: BusyCheck): Promise<T> {
+  inSession<T>(run: (session: Session) => T | Promise<T>): Promise<T> {
     const start = async (): Promise<T> => {
       const session = this.#openSession();
       session.enterNamespace(this.#namespace);
@@ -46,24 +36,6 @@ export class AutocommitKeyCallRunner implements KeyCallRunner {
       await session.settled();
       return result;
     };
-    return this.#after(this.#shard.backpressure(), whenBusy, start);
-  }
-
-  #after<T>(
-    room: Promise<void> | undefined,
-    whenBusy: BusyCheck | undefined,
-    start: () => Promise<T>,
-  ): Promise<T> {
-    if (room !== undefined) return room.then(() => this.#after(undefined, whenBusy, start));
-    let wait: Promise<unknown> | undefined = whenBusy?.();
-    if (wait === undefined) return start();
-    const { retryPriorities, longWrites } = this.#shard;
-    return longWrites.run(async () => {
-      while (wait !== undefined) {
-        await wait;
-        wait = whenBusy?.() ?? retryPriorities.exclusive?.ended;
-      }
-      return start();
-    });
+    return this.#shard.backpressure()?.then(start) ?? start();
   }
 }

@@ -22,14 +22,11 @@ import type { ScanPage } from "../keys/keys-scope.ts";
 import type { SharedKeyspaceServices } from "../keys/shared-keyspace-services.ts";
 import type { NamespacesService } from "../keys/namespaces-service.ts";
 import { findSteppedKeyCall } from "../keys/stepped-key-calls.ts";
-import type { Bytes } from "../keys/zmap-api.ts";
-import { toBinaryKey } from "../keys/zmap-scope.ts";
 import { keyOperations } from "../operations/key-operations.ts";
-import type { KeyOperation } from "../operations/key-operations.ts";
 import { createApiFromOperations, createMethodInvoker } from "../operations/operation.ts";
 import { nextSlice } from "../../ports/scheduler.ts";
 import { callKeyInSlices } from "../sessions/sliced-calls.ts";
-import type { BusyCheck, KeyCallRunner } from "./key-call-runner.ts";
+import type { KeyCallRunner } from "./key-call-runner.ts";
 
 export interface NamespaceKeysOptions {
   readonly clock: Clock;
@@ -39,40 +36,20 @@ export interface NamespaceKeysOptions {
 
 type Target = NamespaceKeysOptions & BlockingCallContext & { readonly runner: KeyCallRunner };
 
-export const createNamespaceKeysApi = createApiFromOperations<KeysApi, Target, KeyOperation>(
+export const createNamespaceKeysApi = createApiFromOperations<KeysApi, Target>(
   keyOperations,
-  (name, operation) => {
+  (name) => {
     if (name === "scan") return (target, [options = {}]) => scan(target, options as KeyScanOptions);
     const call = createMethodInvoker(name);
     return withBlockingRetry(name, (target: Target, args) => {
-      const whenBusy = () => waitForSlicedWrite(target, operation, args);
       // A call with invalid arguments takes the usual path, which rejects it.
       const stepped = tryOrUndefined(() => findSteppedKeyCall(name, args));
       if (stepped !== undefined)
-        return target.runner.inSession((session) => callKeyInSlices(session, stepped), whenBusy);
-      return execute(
-        target,
-        (tx, keys) => call(createTransactionKeysApi(tx, keys), args),
-        whenBusy,
-      );
+        return target.runner.inSession((session) => callKeyInSlices(session, stepped));
+      return execute(target, (tx, keys) => call(createTransactionKeysApi(tx, keys), args));
     });
   },
 );
-
-/** Keeps the calls on a key in order, and keeps a write from restarting a sliced write. */
-function waitForSlicedWrite(
-  { keys, namespaces, namespace }: Target,
-  { reach, writes }: KeyOperation,
-  args: readonly unknown[],
-): Promise<void> | undefined {
-  if (keys.slicedWriter.isIdle) return undefined;
-  const found = namespaces.findNewest(namespace);
-  if (found === undefined) return undefined;
-  const space = keys.spaceOf(found);
-  const used = (reach === "keys" ? args : args.slice(0, 1)) as readonly Bytes[];
-  const names = used.map((key) => space.header(toBinaryKey(key)));
-  return keys.slicedWriter.whenFree(names, { isWrite: writes(args) });
-}
 
 /** Implements blocking on keys for a database with a single shard. */
 export function createLocalKeyWaitProvider(
@@ -105,10 +82,9 @@ async function* scan(target: Target, options: KeyScanOptions): AsyncGenerator<Bu
 function execute<T>(
   target: Target,
   run: (tx: Transaction, keys: KeyOperationContext) => T,
-  whenBusy?: BusyCheck,
 ): Promise<T> {
   const { runner, namespace } = target;
-  return runner.execute((tx) => run(tx, resolveKeyContext(tx, target, namespace)), whenBusy);
+  return runner.execute((tx) => run(tx, resolveKeyContext(tx, target, namespace)));
 }
 
 /**

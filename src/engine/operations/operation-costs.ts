@@ -4,7 +4,7 @@
  *
  *   bounded    by a fixed limit, by a page, or by the size of the request or of one value
  *   sliced     the work that grows with the data runs in time slices, and the rest is bounded
- *   unsliced   it grows with the number of namespaces, buckets or list fragments, and does not pause
+ *   unsliced   it can grow with the data, and does not pause
  */
 export type OperationCost = "bounded" | "sliced" | "unsliced";
 
@@ -18,10 +18,10 @@ function names(wordsByPrefix: Readonly<Record<string, string>>): string[] {
 export const operationNamesByCost: Readonly<Record<OperationCost, readonly string[]>> = {
   bounded: names({
     keys: "get set delete exists expire ttl persist increment type",
-    "keys.hash": "get delete increment",
-    "keys.list": "pop shift take wait length at set",
-    "keys.sets": "has size",
-    "keys.sorted": "add increment score rank size count popMin popMax take wait",
+    "keys.hash": "get set delete increment",
+    "keys.list": "push unshift pop shift take wait length at set",
+    "keys.sets": "add delete has size",
+    "keys.sorted": "add addMany delete increment score rank size count popMin popMax take wait",
     zmap: `get set delete deleteRange key mutate watch i64.get i64.set i64.increment f64.get f64.set
       f64.increment d128.get d128.set d128.increment`,
     namespaces: "create exists remove",
@@ -35,10 +35,10 @@ export const operationNamesByCost: Readonly<Record<OperationCost, readonly strin
   }),
   sliced: names({
     keys: "scan",
-    "keys.hash": "set getAll",
-    "keys.list": "push unshift range remove",
-    "keys.sets": "add delete members",
-    "keys.sorted": "addMany range delete deleteByScore deleteByRank",
+    "keys.hash": "getAll",
+    "keys.list": "range",
+    "keys.sets": "members",
+    "keys.sorted": "range",
     zmap: "range",
     namespaces: "purge",
     bucket: `insert insertMany find findOne aggregate count countDocuments distinct updateOne updateMany
@@ -49,5 +49,10 @@ export const operationNamesByCost: Readonly<Record<OperationCost, readonly strin
       deleteTopic listTopics listPartitions schedulerStatus runRetention getGroup listGroups
       deleteGroup seekGroup publishBatchEncoded replayEncoded`,
   }),
-  unsliced: names({ "keys.list": "trim", namespaces: "list move", bucket: "list dropAll" }),
+  unsliced: names({
+    "keys.list": "trim remove",
+    "keys.sorted": "deleteByScore deleteByRank",
+    namespaces: "list move",
+    bucket: "list dropAll",
+  }),
 };

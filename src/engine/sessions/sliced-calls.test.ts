@@ -41,12 +41,6 @@ async function twoShards(t: TestContext): Promise<World> {
   return { engine: all.engine(0), owner: all.engine(1), until: (promise) => all.until(promise) };
 }
 
-/** Resolves between two slices of a write that has stored a part of its result. */
-async function untilHidden({ shardParts: { clock, shard } }: Engine): Promise<void> {
-  while (hiddenCollectionPrefixes(shard.tip).length === 0)
-    await new Promise<void>((resolve) => clock.soon(resolve));
-}
-
 function assertClean({ shardParts: { shard } }: Engine): void {
   assert.deepEqual(hiddenCollectionPrefixes(shard.tip), []);
   assert.deepEqual([...findKeyIntegrityFaults(shard.tip)], []);
@@ -65,10 +59,9 @@ for (const [where, start] of Object.entries({ "one shard": oneShard, "two shards
         sorted.add(key, { member: "late", score: SIZE }),
         sorted.deleteByRank(key, 0, 1),
         sorted.size(key),
-        untilHidden(owner),
       ]),
     );
-    assert.deepEqual(results, [SIZE, SIZE, numbers, SIZE - 1000, true, 2, 999, undefined]);
+    assert.deepEqual(results, [SIZE, SIZE, numbers, SIZE - 1000, true, 2, 999]);
     assertClean(owner);
   });
 
@@ -126,18 +119,19 @@ test("a sliced call copies its arguments", async (t) => {
   assert.equal(String(await keys.list.at(key, -1)), "x");
 });
 
-test("a sliced call fails, and leaves nothing, if its namespace is removed", async (t) => {
+test("no later call overtakes a large write that is not awaited", async (t) => {
   const { engine } = await oneShard(t);
-  await engine.namespaces.create("shop");
-  const added = engine.namespace("shop").keys.sorted.addMany(key, entries);
-  const failed = assert.rejects(added, { code: "NOT_FOUND" });
-  await untilHidden(engine);
-  await engine.namespaces.remove("shop");
-  await failed;
-  assertClean(engine);
+  const later = {
+    "a synchronous transaction": () => engine.transact((tx) => tx.keys().delete(key)),
+    "an asynchronous transaction": () => engine.transactAsync((tx) => tx.keys().delete(key)),
+  };
+  for (const [name, remove] of Object.entries(later)) {
+    const results = await Promise.all([engine.keys.sets.add(key, ...numbers), remove()]);
+    assert.deepEqual(results, [SIZE, 1], name);
+  }
 });
 
-test("close() waits for a sliced call that writes, and for the calls behind it", async (t) => {
+test("close() waits for a sliced call, and for the calls behind it", async (t) => {
   const { engine } = await oneShard(t);
   const { sorted } = engine.keys;
   const calls = Promise.all([

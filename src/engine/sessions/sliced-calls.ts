@@ -1,12 +1,15 @@
-/** Runs the library's long calls on keys and ordered maps in time slices, for a session. */
+/**
+ * Runs the library's long calls on keys and ordered maps, for a session. Reads run in time slices.
+ * A write is one operation, because later calls that do not await it must not overtake it.
+ */
 import { translateKeyErrorsInSteps } from "../keys/scope-errors.ts";
+import { finishKeyCall } from "../keys/stepped-call.ts";
 import type { SteppedKeyCall } from "../keys/stepped-call.ts";
 import type { ZMapEntry, ZMapRange } from "../keys/zmap-api.ts";
 import { readZMapEntries } from "../keys/zmap-scope.ts";
 import type { Session } from "./session.ts";
 import { readKeysInSlices } from "./sliced-read.ts";
 import type { KeyRead } from "./sliced-read.ts";
-import { writeKeysInSlices } from "./sliced-write.ts";
 
 export function callKeyInSlices<T>(session: Session, call: SteppedKeyCall<T>): T | Promise<T> {
   const { key } = call;
@@ -14,11 +17,8 @@ export function callKeyInSlices<T>(session: Session, call: SteppedKeyCall<T>): T
     return readNewest(session, (view, keys) =>
       translateKeyErrorsInSteps(key, call.read(view, keys)),
     );
-  return writeKeysInSlices(session, {
-    keys: [call.name],
-    delaysReads: true,
-    steps: (tx, keys) => translateKeyErrorsInSteps(key, call.write(tx, keys)),
-  });
+  const keys = session.keys();
+  return session.write((tx) => finishKeyCall(tx, keys, call));
 }
 
 export function readZMapInSlices(
