@@ -151,15 +151,22 @@ export class RetentionRunner implements AlarmTarget {
   /** Runs retention after any runs in progress, and resolves with the totals. */
   async run(options: RetentionRunOptions): Promise<RetentionTotals> {
     const run = await this.#enqueue(options, () => this.#topicsOf(options));
-    const { eventsRemoved, bytesFreed, pacer } = run;
-    let eventsHeldBack = 0;
+    const { eventsRemoved, bytesFreed } = run;
+    const eventsHeldBack = await this.#countHeldBack(run).catch((error: unknown) => {
+      throw eventsRemoved > 0 ? partlyAppliedError(error) : error;
+    });
+    return { eventsRemoved, bytesFreed, eventsHeldBack };
+  }
+
+  async #countHeldBack({ options, pacer }: Run): Promise<number> {
+    let count = 0;
     for (const topic of this.#topicsOf(options)) {
       if (pacer.isSliceOver()) await pacer.nextSlice();
       for (const partition of this.#exists(topic) ? partitionsOf(topic, options.partition) : []) {
-        eventsHeldBack += countUnremovableEvents(this.#shard.tip, partition);
+        count += countUnremovableEvents(this.#shard.tip, partition);
       }
     }
-    return { eventsRemoved, bytesFreed, eventsHeldBack };
+    return count;
   }
 
   #setAlarm(at: number): void {
