@@ -159,6 +159,7 @@ const stepRow = objectWithFields<StepRow>({
   signalNumber: optional(keyNumber),
   round: optional(count),
   firstSequence: optional(count),
+  undoneResult: optional(payload),
   isCopy: optional(flag),
 });
 

@@ -2,6 +2,7 @@
 import { PermanentError } from "../../base/permanent-error.ts";
 import { WorkflowExecution } from "./execution.ts";
 import { RunHistory } from "./run-history.ts";
+import type { KnownStep } from "./run-history.ts";
 import { readInput } from "./run-inputs.ts";
 import { RunSession } from "./run-session.ts";
 import { decodeValue } from "./stored-values.ts";
@@ -17,7 +18,8 @@ export async function replayWithout(
   const claimed = { ...execution.firstClaim, stop: { state: "failed" } } as const;
   const history = new RunHistory(claimed);
   const withheld = new Set(steps);
-  history.load([...execution.history.steps.values()].filter(({ name }) => !withheld.has(name)));
+  const all = Array.from(execution.history.steps.values(), beforeRepetition);
+  history.load(all.filter(({ name }) => !withheld.has(name)));
   const replay = new WorkflowExecution(new RunSession(worker, { event, claimed, history }));
   // A schema that was added after the run began may refuse its input, but not prevent its undo.
   const unchecked = () => ({ value: decodeValue(claimed.input ?? "null") });
@@ -36,7 +38,7 @@ export async function replayUpTo(
 ): Promise<WorkflowExecution> {
   const { history } = execution;
   const last = wanted.reduce((max, name) => Math.max(max, history.get(name).sequence ?? 0), 0);
-  const failed = [...history.steps.values()].filter(
+  const failed = Array.from(history.steps.values(), beforeRepetition).filter(
     ({ state, sequence = 0 }) => state === "failed" && sequence > last,
   );
   const replay = await replayWithout(
@@ -48,6 +50,13 @@ export async function replayUpTo(
     await replay.skipOpenSteps(missingResult);
   }
   return replay;
+}
+
+/** An undone step that a retry has not finished again gives its old result, as later steps saw it. */
+function beforeRepetition(step: KnownStep): KnownStep {
+  const { state, firstSequence, undoneResult } = step;
+  if (state === "done" || firstSequence === undefined) return step;
+  return { ...step, state: "done", result: undoneResult, sequence: firstSequence };
 }
 
 function missingResult(step: string): unknown {

@@ -42,7 +42,8 @@ async function runForward(execution: WorkflowExecution): Promise<boolean> {
     const { outcome, plans } = execution;
     if (!isReplayChecked && (outcome !== undefined || execution.newSteps > 0)) {
       isReplayChecked = true;
-      warnOfSkippedWait(execution);
+      // A function that has failed has skipped nothing.
+      if (outcome === undefined || !("error" in outcome)) warnOfSkippedWait(execution);
     }
     // After a step fails, let parallel steps finish, so that a retry does not repeat them.
     if (outcome !== undefined && !(runner.active.size > 0 && isStepFailure(outcome))) {

@@ -117,6 +117,7 @@ export class RunHistory {
       child: before?.child ?? (start && { topic: start.topic, id: start.id }),
       round: before?.round,
       firstSequence: before?.firstSequence,
+      undoneResult: before?.undoneResult,
     };
     this.steps.set(step.name, step);
     this.open.add(step.name);

@@ -232,3 +232,35 @@ test("a run cannot be forked from a step while it is being undone", async (t) =>
   await clock.advance(10);
   assert.deepEqual(log, ["charge", "refund", "charge"]);
 });
+
+for (const retry of ["fails at an undone step", "is cancelled before it begins"]) {
+  test(`a failed refund can be repeated after a retry that ${retry}`, async (t) => {
+    const { workflows, clock } = await openLibrary(t);
+    const log: string[] = [];
+    let isDown = true;
+    const warn = t.mock.method(process, "emitWarning", () => {});
+    const trip = defineWorkflow("trip", async (flow) => {
+      const reserve = () => (isDown ? { seat: "B1" } : assert.fail("Sold out"));
+      const { seat } = await flow.step("reserve", reserve, { undo: () => {}, attempts: 1 });
+      const undo = () => (isDown ? assert.fail("Down") : log.push(`refund ${seat}`));
+      await flow.step("charge", () => log.push(`charge ${seat}`), { undo, attempts: 1 });
+      void flow.waitFor("go");
+      await flow.step("ticket", () => assert.fail("Down"), { attempts: 1 });
+    });
+    const worker = workflows.work(trip, ignoreFailures);
+    await workflows.start(trip, "1", undefined);
+    await clock.advance(10);
+    isDown = false;
+    if (retry !== "fails at an undone step") await worker.close();
+    await workflows.retry(trip, "1");
+    await clock.advance(10);
+    await workflows.cancel(trip, "1");
+    workflows.work(trip, ignoreFailures);
+    await clock.advance(60_000);
+    assert.deepEqual(log, ["charge B1", "refund B1"]);
+    assert.deepEqual(
+      [(await workflows.get(trip, "1"))?.state, warn.mock.callCount()],
+      ["cancelled", 0],
+    );
+  });
+}

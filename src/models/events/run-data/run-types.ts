@@ -78,6 +78,8 @@ export interface StepRow {
   readonly round?: number | undefined;
   /** The first `sequence` of such a step. It keeps that place in the replay order. */
   readonly firstSequence?: number | undefined;
+  /** The result that was undone, until the step is done again. A replay for an undo needs it. */
+  readonly undoneResult?: string | undefined;
   /** Whether a fork has copied the step. Only the original run may undo it. */
   readonly isCopy?: boolean | undefined;
 }

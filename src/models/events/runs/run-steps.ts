@@ -95,6 +95,7 @@ function changedStep(run: OpenRun, change: StepChange, before: StepRow | undefin
     isForced: state === "running" ? before?.isForced : undefined,
     round: before?.round,
     firstSequence: before?.firstSequence,
+    undoneResult: state === "done" ? undefined : before?.undoneResult,
   };
 }
 
@@ -135,6 +136,7 @@ export function reopenStep(run: OpenRun, step: StepRow, isForced?: true): void {
     undoes,
     round,
     firstSequence,
+    undoneResult: step.isUndone === true ? step.result : step.undoneResult,
   });
 }
 
