@@ -91,6 +91,7 @@ for (const [state, then] of [
   ["goes on", "nothing"],
   ["goes on", "a cancellation"],
   ["has failed", "nothing"],
+  ["was repeated", "nothing"],
 ]) {
   test(`a retry, followed by ${then}, meets a child whose undo ${state}`, async (t) => {
     const { workflows, clock } = await openLibrary(t);
@@ -112,13 +113,15 @@ for (const [state, then] of [
     await workflows.start(order, "1", undefined);
     await clock.advance(state === "goes on" ? 200 : 60_000);
     isBroken = false;
+    if (state === "was repeated") await workflows.cancel(seat, "order/1/seat");
     await workflows.retry(order, "1");
     await clock.advance(10);
     if (then !== "nothing") await workflows.cancel(order, "1");
     await clock.advance(60_000);
     const rest = then === "nothing" ? "release reserve completed" : "refund release cancelled";
     const run = await workflows.get(order, "1");
-    assert.equal([...log, run?.state].join(" "), `charge reserve refund charge ${rest}`);
+    const after = state === "was repeated" ? "release charge reserve completed" : `charge ${rest}`;
+    assert.equal([...log, run?.state].join(" "), `charge reserve refund ${after}`);
   });
 }
 

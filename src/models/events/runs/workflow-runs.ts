@@ -268,6 +268,10 @@ function cancel(op: RunOperation, { undo = true, ...target }: CancelRunRequest):
   const run = findOrCreateRun(op, target);
   if (run === undefined || !acceptsCancel(run.row, undo)) return false;
   op.tx.useReserve();
-  cancelRun(run, { state: "cancelled", skipsUndo: undo ? undefined : true });
+  const { stop, undoError, parent } = run.row;
+  // Repeating the failed undo of a child must not keep a retry of its parent from continuing it.
+  const isRepair =
+    undo && undoError !== undefined && parent !== undefined && stop?.isResumable === true;
+  cancelRun(run, isRepair ? stop : { state: "cancelled", skipsUndo: undo ? undefined : true });
   return true;
 }
