@@ -18,6 +18,7 @@ const engineMembers: ReadonlySet<string> = new Set([
   "constructor",
   "inNamespace",
   "counts",
+  "countsInSlices",
   "close",
   "stopWorkers",
   "withTopics",
