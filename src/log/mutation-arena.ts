@@ -110,6 +110,17 @@ export class MutationArena {
     }
   }
 
+  /** Adds the mutations of another arena without copying them. It must not change afterwards. */
+  append(other: MutationArena): void {
+    assert(!this.#isSealed, "A sealed batch cannot be written to");
+    for (const chunk of [this.#used(), ...other.#full, other.#used()]) {
+      this.#full.push(chunk);
+      this.#fullBytes += chunk.end - chunk.start;
+    }
+    this.#start = this.#at;
+    this.#mutationCount += other.#mutationCount;
+  }
+
   /** Returns the current position, so that rewind() can undo later mutations. */
   mark(): ArenaSavepoint {
     return { chunkCount: this.#full.length, at: this.#at, mutationCount: this.#mutationCount };
@@ -148,6 +159,10 @@ export class MutationArena {
     return new MutationArena({ buffer: this.#current, start: this.#at });
   }
 
+  #used(): FullChunk {
+    return { buffer: this.#current, start: this.#start, end: this.#at };
+  }
+
   #open(op: number, bytes: number): void {
     assert(!this.#isSealed, "A sealed batch cannot be written to");
     if (this.#at + bytes + MUTATION_OVERHEAD_BYTES_MAX > this.#current.length)
@@ -159,7 +174,7 @@ export class MutationArena {
   #addChunk(bytes: number): void {
     // Keep the chunk even if it is empty, so that rewind() can find a position that mark() saved in
     // it.
-    this.#full.push({ buffer: this.#current, start: this.#start, end: this.#at });
+    this.#full.push(this.#used());
     this.#fullBytes += this.#at - this.#start;
     const regular = Math.min(chunkBytesMax, 2 * this.#current.length);
     this.#current = Buffer.allocUnsafeSlow(Math.max(regular, bytes + MUTATION_OVERHEAD_BYTES_MAX));

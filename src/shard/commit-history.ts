@@ -18,12 +18,15 @@
 import { assert } from "../base/assert.ts";
 import type { Key } from "../base/key.ts";
 import { OrderedTree, TreeCursor } from "../store/ordered-tree.ts";
+import { StagedHistoryPart } from "./staged-history-part.ts";
+import type { StagedWrites } from "./staged-writes.ts";
 import type { WriteSink } from "./write-overlay.ts";
 
 /** The memory limit of the commit history, for its older and newer generation together. */
 const HISTORY_BYTES_MAX = 64 * 1024 * 1024;
 /** The memory overhead of an entry, excluding its key. */
 const ENTRY_BYTES = 48;
+const GROUP_RANGES = 256;
 
 /** The keys with start <= key < end. An undefined `end` means that there is no upper bound. */
 export interface KeyRange {
@@ -94,15 +97,17 @@ export class CommitHistory implements WriteSink {
   }
 
   /**
-   * Returns a sink that records the writes of operation `version`. It is valid until the next call.
+   * Records the staged writes of operation `version`, and returns a sink for its other writes. It
+   * is valid until the next call.
    */
-  sinkFor(version: number): WriteSink {
+  sinkFor(version: number, staged?: StagedWrites): WriteSink {
     if (this.#newer.bytes > this.#bytesMax / 2) {
       this.#floor = this.#older.newestVersion;
       this.#older = this.#newer;
       this.#newer = new Generation();
     }
     this.#version = version;
+    if (staged !== undefined) this.#newer.addStaged(staged, version);
     return this;
   }
 
@@ -126,24 +131,54 @@ export class CommitHistory implements WriteSink {
 
   #conflict(reads: ReadSet, seen: number, isConflict: ConflictFilter): ReadConflict | undefined {
     if (seen < this.#floor) return "too-old";
-    const ranges = mergeRanges(reads.ranges);
     for (const generation of [this.#older, this.#newer]) {
-      if (generation.newestVersion <= seen) continue;
-      for (const key of reads.keys) {
-        if (generation.versionOf(key) > seen && isConflict(key)) return { key };
-      }
-      for (const range of ranges) {
-        const key = generation.writtenIn(range, seen, isConflict);
-        if (key !== undefined) return { key };
+      for (const part of generation.partsAfter(seen)) {
+        for (const key of reads.keys)
+          if (part.isWritten(key, seen) && isConflict(key)) return { key };
+        for (const range of mergeRanges(doubtfulRanges(reads.ranges, part, seen))) {
+          const key = part.writtenIn(range, seen, isConflict);
+          if (key !== undefined) return { key };
+        }
       }
     }
     return undefined;
   }
 }
 
+/** Some of the recorded writes. */
+export interface HistoryPart {
+  /** Whether the key was written after operation `seen`. */
+  isWritten(key: Key, seen: number): boolean;
+  /** Returns a key in the range that was written after operation `seen`, if there is one. */
+  writtenIn(range: KeyRange, seen: number, isConflict: ConflictFilter): Key | undefined;
+  /** A quick test, which may return true wrongly. */
+  mayBeWrittenIn(range: KeyRange, seen: number): boolean;
+}
+
+/** Rules out many ranges in groups, because ranges that are read in a row tend to be close. */
+function doubtfulRanges(
+  ranges: readonly KeyRange[],
+  part: HistoryPart,
+  seen: number,
+): readonly KeyRange[] {
+  if (ranges.length <= GROUP_RANGES) return ranges;
+  const doubtful: KeyRange[] = [];
+  for (let at = 0; at < ranges.length; at += GROUP_RANGES) {
+    const group = ranges.slice(at, at + GROUP_RANGES);
+    let { start, end } = group[0] as KeyRange;
+    for (const range of group) {
+      if (range.start < start) start = range.start;
+      if (end !== undefined && (range.end === undefined || range.end > end)) end = range.end;
+    }
+    if (part.mayBeWrittenIn({ start, end }, seen)) doubtful.push(...group);
+  }
+  return doubtful;
+}
+
 /** The writes of a consecutive sequence of operations. */
-class Generation {
+class Generation implements HistoryPart {
   newestVersion = 0;
+  readonly #staged: StagedHistoryPart[] = [];
   readonly #written = new OrderedTree<number>();
   /**
    * The version of the newest range deletion that covers each key, as a step function: an entry
@@ -171,11 +206,34 @@ class Generation {
     if (end !== undefined && behind !== undefined) this.#setStep(end, behind);
   }
 
-  versionOf(key: Key): number {
-    return Math.max(this.#written.get(key) ?? 0, this.#deleted.floor(key) ?? 0);
+  addStaged({ index, arena }: StagedWrites, version: number): void {
+    this.newestVersion = version;
+    this.#staged.push(new StagedHistoryPart(index, version));
+    this.#bytes += arena.byteLength + index.entryCount * ENTRY_BYTES;
   }
 
-  /** Returns a key in the range that was written after operation `seen`, if there is one. */
+  partsAfter(seen: number): readonly HistoryPart[] {
+    if (this.newestVersion <= seen) return [];
+    return [this, ...this.#staged.filter(({ version }) => version > seen)];
+  }
+
+  isWritten(key: Key, seen: number): boolean {
+    return Math.max(this.#written.get(key) ?? 0, this.#deleted.floor(key) ?? 0) > seen;
+  }
+
+  mayBeWrittenIn(range: KeyRange, seen: number): boolean {
+    if ((this.#deleted.floor(range.start) ?? 0) > seen) return true;
+    return [this.#written, this.#deleted].some((tree) => {
+      const cursor = new TreeCursor(tree.capture());
+      let left = GROUP_RANGES;
+      for (cursor.seek(range.start); cursor.key !== undefined; cursor.next()) {
+        if (range.end !== undefined && cursor.key >= range.end) return false;
+        if ((cursor.value ?? 0) > seen || left-- === 0) return true;
+      }
+      return false;
+    });
+  }
+
   writtenIn(range: KeyRange, seen: number, isConflict: ConflictFilter): Key | undefined {
     if ((this.#deleted.floor(range.start) ?? 0) > seen) return range.start;
     for (const key of newerIn(this.#written, range, seen)) if (isConflict(key)) return key;

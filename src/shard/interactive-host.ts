@@ -3,6 +3,7 @@ import type { LogIndex, ShardTimeMs } from "../base/ids.ts";
 import type { ReadTrackerDependencies } from "./transaction-reads.ts";
 import type { Transaction } from "./transaction.ts";
 import type { RetryPriority, RetryPriorityRegistry } from "./retry-priorities.ts";
+import type { CommitStager } from "./staged-commits.ts";
 
 export interface InteractiveTransactionOptions {
   readonly bytesMax?: number;
@@ -11,6 +12,8 @@ export interface InteractiveTransactionOptions {
   readonly onTimeout?: (timeoutMs: number) => void;
   /** The number of rows that advanceSnapshot() compares before it yields to the event loop. */
   readonly stepRows?: number;
+  /** From this number of writes on, the commit is prepared in time slices. */
+  readonly stagedWritesMin?: number;
   /**
    * The priority over conflicting transactions that this one gets as the retry of a failed attempt.
    * It is released when the transaction ends.
@@ -33,6 +36,7 @@ export type CommitRunner = <T>(operation: (tx: Transaction) => T) => Promise<T>;
 /** The services that a shard provides to an interactive transaction. */
 export interface InteractiveTransactionServices extends ReadTrackerDependencies {
   readonly turns: RetryPriorityRegistry;
+  readonly stager: CommitStager;
   /** The shard time at which the transaction began. */
   readonly now: ShardTimeMs;
   /** The maximum number of bytes that one operation, such as a commit, may write. */

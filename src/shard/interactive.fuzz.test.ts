@@ -3,7 +3,7 @@
  * transactions, mixed with plain operations, lost records and flushes, must give the same reads and
  * rows as running the committed transactions serially in commit order. A read-only transaction may
  * be placed at any moment before its end. During the test, open transactions are moved to newer
- * snapshots, one row per step.
+ * snapshots, one row per step. Many commits are staged, as large ones are.
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -161,9 +161,13 @@ class History {
   }
 
   async run(action: Action): Promise<void> {
+    this.#recordMoment();
+    await this.#run(action);
+  }
+
+  #recordMoment(): void {
     const moment = { rows: this.#newestRows(), after: this.#serial };
     for (const open of this.#open) open?.entry.moments.push(moment);
-    await this.#run(action);
   }
 
   async #run(action: Action): Promise<void> {
@@ -235,7 +239,7 @@ class History {
   #step(slot: number, step: Step): void {
     const name = `t${this.#names++}`;
     const open = (this.#open[slot] ??= {
-      tx: this.#parts.shard.begin({ stepRows: 1 }),
+      tx: this.#parts.shard.begin({ stepRows: 1, stagedWritesMin: slot === 0 ? 1 : 3 }),
       entry: {
         steps: [],
         seen: [],
@@ -265,8 +269,10 @@ class History {
       this.#settling.push(committed.catch((error) => assert.ok(isCronosError(error, "CONFLICT"))));
       return;
     }
-    // commit() applies the writes synchronously, unless there is a conflict.
-    this.#serial = [...this.#serial, entry];
+    tx.onApplied(() => {
+      this.#serial = [...this.#serial, entry];
+      this.#recordMoment();
+    });
     this.#settle(tx.commit(), entry);
   }
 

@@ -4,7 +4,8 @@
  * Reads see the transaction's own writes on top of a snapshot of the tip (the newest state). Writes
  * are buffered in memory. commit() checks the read set against everything applied since the
  * snapshot, and applies the writes as one operation. This is serializable, and the first committer
- * wins. The loser gets a CONFLICT error that names the key.
+ * wins. The loser gets a CONFLICT error that names the key. Many writes are first prepared in time
+ * slices (staged-writes.ts).
  *
  * The snapshot is not of the durable state, which is one fsync old: under heavy writing, a
  * transaction would conflict with writes from before it began. Reads may therefore return data that
@@ -33,6 +34,7 @@ import type {
   InteractiveTransactionOptions,
 } from "./interactive-host.ts";
 import { isInternalError } from "./operation.ts";
+import type { StagedWrites } from "./staged-writes.ts";
 import { TransactionHooks } from "./transaction-hooks.ts";
 import type { TransactionHook } from "./transaction-hooks.ts";
 import { readOfLostWritesError, TransactionReadTracker } from "./transaction-reads.ts";
@@ -54,6 +56,8 @@ const TRANSACTION_BYTES_MAX = 64 * 1024 * 1024;
 const IDLE_TIMEOUT_MS = 60_000;
 /** The assumed size of an atCommit() write if the caller gives none. */
 const SMALL_ROW_BYTES = 64;
+/** Fewer writes are applied within about 30 ms, which is not worth the flush that staging causes. */
+const STAGED_WRITES_MIN = 8_192;
 
 export interface MultiStepSavepoint {
   /** Runs one step of the statement. */
@@ -75,6 +79,9 @@ export class InteractiveTransaction implements Transaction {
   earlyStamp: (() => Uint8Array) | undefined;
   /** Whether the commit failed because of a row that the transaction read but did not write. */
   hasReadConflict = false;
+  /** Completes a write that has paused. It is called before any other use of the transaction. */
+  completePausedWrite: (() => void) | undefined;
+  readonly #stagedWritesMin: number;
   readonly #host: InteractiveTransactionServices;
   readonly #reads: TransactionReadTracker;
   readonly #size: TransactionSizeTracker;
@@ -105,6 +112,7 @@ export class InteractiveTransaction implements Transaction {
       use: () => this.#use(),
     });
     this.#priority = options.turn;
+    this.#stagedWritesMin = options.stagedWritesMin ?? STAGED_WRITES_MIN;
     this.#begunAt = host.clock.monotonic();
     const idleTimeoutMs = options.idleTimeoutMs ?? IDLE_TIMEOUT_MS;
     this.#idle = new IdleTimer(host.clock, idleTimeoutMs, () => {
@@ -178,6 +186,7 @@ export class InteractiveTransaction implements Transaction {
 
   /** Whether commit() would write something. */
   get hasWrites(): boolean {
+    this.completePausedWrite?.();
     return this.#rows.hasWrites || this.#hooks.atCommit.length > 0;
   }
 
@@ -303,6 +312,7 @@ export class InteractiveTransaction implements Transaction {
     let isAlone = true;
     return {
       write: (run) => {
+        this.completePausedWrite?.();
         isAlone &&= writtenBytes === this.#size.writtenBytes;
         this.#rows.undoLog = undoLog;
         try {
@@ -378,21 +388,24 @@ export class InteractiveTransaction implements Transaction {
       return undefined;
     }
     let isApplied = false;
-    try {
+    const finish = async (staged?: StagedWrites): Promise<CommitPosition> => {
       if (this.#reads.isTooOld) await this.#reads.catchUp();
       for (let left = through === undefined ? RETRY_PRIORITY_WAITS_MAX : 0; left > 0; left--) {
         const blockingRetry = this.blockingRetry;
         if (blockingRetry === undefined) break;
         await blockingRetry.ended;
       }
-      return await (through ?? this.#host.execute)((tx) => {
+      return (through ?? this.#host.execute)((tx) => {
         tx.onApplied(() => {
           isApplied = true;
           this.#priority?.end();
         });
-        this.#apply(tx);
+        this.#apply(tx, staged);
         return this.#host.commitPosition();
       });
+    };
+    try {
+      return await (this.#isStaged ? this.#host.stager.run(this.#rows.stage(), finish) : finish());
     } catch (error) {
       if (isCronosError(error, "CONFLICT")) {
         this.#failed = { reads: this.#reads.toKeySet(), writes: this.#written() };
@@ -439,11 +452,17 @@ export class InteractiveTransaction implements Transaction {
     }
   }
 
-  #apply(tx: Transaction): void {
-    this.#reads.check();
+  /** A transaction that keeps other commits waiting does not pause. */
+  get #isStaged(): boolean {
+    if (this.#rows.writeCount < this.#stagedWritesMin) return false;
+    return !this.holdsWrites && this.earlyStamp === undefined;
+  }
+
+  #apply(tx: Transaction, staged: StagedWrites | undefined): void {
+    const correct = this.#reads.check();
     for (const check of this.#hooks.checks) check(tx);
-    this.#reads.applyCorrections(tx);
-    this.#rows.applyTo(tx);
+    correct(tx);
+    this.#rows.applyTo(tx, staged);
     this.#hooks.applyTo(tx);
   }
 
@@ -454,6 +473,7 @@ export class InteractiveTransaction implements Transaction {
   }
 
   #use(): void {
+    this.completePausedWrite?.();
     if (this.#ended !== undefined) throw this.#ended;
     this.#idle.reset();
     if (this.#priority !== undefined) this.#host.turns.markUsed(this.#priority);

@@ -13,9 +13,13 @@ import type { Key } from "../base/key.ts";
 import { MUTATION_OVERHEAD_BYTES_MAX } from "../log/mutation-arena.ts";
 import type { ArenaSavepoint, MutationArena } from "../log/mutation-arena.ts";
 import type { RangeScanOptions, ReadView, Row } from "../store/base-tree.ts";
+import { LayeredView } from "../store/layered-view.ts";
+import type { Memtable } from "../store/memtable.ts";
 import { checkRowKey } from "../store/store.ts";
 import { isSpaceFreedByWrites } from "./frees-space.ts";
 import { ObservedView } from "./observed-view.ts";
+import { addEarlierWrites } from "./staged-writes.ts";
+import type { StagedWrites } from "./staged-writes.ts";
 import type { OperationObserver, RowMergeFunction, Transaction } from "./transaction.ts";
 import type { WriteSink } from "./write-overlay.ts";
 import { WriteOverlay } from "./write-overlay.ts";
@@ -23,9 +27,16 @@ import { WriteOverlay } from "./write-overlay.ts";
 type Hooks = readonly (() => void)[];
 const noHooks: Hooks = [];
 
+/** Thrown by applyStaged() if the log record has other writes. The shard then starts a new one. */
+export class RecordNotEmptyError extends Error {}
+
 export class OperationTransaction implements Transaction {
-  readonly #overlay = new WriteOverlay({ isBelowFixed: true });
+  /** The writes, or those that follow the staged ones. */
+  #overlay = new WriteOverlay({ isBelowFixed: true });
   readonly #tip: ReadView;
+  /** The rows under `#overlay`: the tip, with the staged writes and those before them. */
+  #below: ReadView;
+  #staged: { readonly earlier: WriteOverlay; readonly writes: StagedWrites } | undefined;
   readonly #bytesMax: number;
   readonly #stamp: () => Uint8Array;
   /** The tip, while observed() is running. */
@@ -47,6 +58,7 @@ export class OperationTransaction implements Transaction {
    */
   constructor(tip: ReadView, bytesMax: number, stamp: () => Uint8Array) {
     this.#tip = tip;
+    this.#below = tip;
     this.#bytesMax = bytesMax;
     this.#stamp = stamp;
   }
@@ -83,21 +95,40 @@ export class OperationTransaction implements Transaction {
   }
 
   get hasWrites(): boolean {
-    return this.#overlay.size > 0;
+    return this.#overlay.size > 0 || this.#staged !== undefined;
+  }
+
+  get staged(): StagedWrites | undefined {
+    return this.#staged?.writes;
   }
 
   /** Sends the writes of the running operation to `sink`, in order, without ending it. */
   peek(sink: WriteSink): void {
+    this.#staged?.earlier.replayInto(sink);
+    this.#staged?.writes.list.replayInto(sink);
     this.#overlay.replayInto(sink);
   }
 
-  /** Completes the operation and sends its writes to `sink`. Returns whether there were any. */
-  finish(sink: WriteSink): boolean {
-    const wrote = this.#overlay.size > 0;
-    if (wrote) {
+  /** Works like peek(), but leaves out the staged writes. */
+  peekUnstaged(sink: WriteSink): void {
+    this.#staged?.earlier.replayInto(sink);
+    this.#overlay.replayInto(sink);
+  }
+
+  /**
+   * Completes the operation and sends its writes to `sink`. Returns whether there were any. If
+   * `stack` is given, it first receives the staged writes, with those before them, as a memtable.
+   */
+  finish(sink: WriteSink, stack?: (memtable: Memtable) => void): boolean {
+    const wrote = this.hasWrites;
+    const staged = this.#staged;
+    if (staged !== undefined && stack !== undefined) {
+      addEarlierWrites(staged.writes, staged.earlier);
+      stack(staged.writes.memtable);
       this.#overlay.replayInto(sink);
-      this.#overlay.clear();
-    }
+    } else if (wrote) this.peek(sink);
+    this.#dropStaged();
+    if (wrote) this.#overlay.clear();
     this.#arena = undefined;
     this.#undone = undefined;
     return wrote;
@@ -106,6 +137,7 @@ export class OperationTransaction implements Transaction {
   /** Discards the operation's writes and runs its onUndone hooks. */
   undo(): void {
     this.#running().rewind(this.#mark as ArenaSavepoint);
+    this.#dropStaged();
     this.#overlay.clear();
     this.#arena = undefined;
     this.#failure = undefined;
@@ -119,7 +151,8 @@ export class OperationTransaction implements Transaction {
   savepoint<T>(run: () => T): T {
     const arena = this.#running();
     const writes = this.#overlay.mark();
-    const mark = writes === 0 ? (this.#mark as ArenaSavepoint) : arena.mark();
+    const mark = this.hasWrites ? arena.mark() : (this.#mark as ArenaSavepoint);
+    const staged = this.#staged;
     const applied = this.#applied?.length ?? 0;
     const durable = this.#durable?.length ?? 0;
     const undone = this.#undone?.length ?? 0;
@@ -128,6 +161,7 @@ export class OperationTransaction implements Transaction {
     } catch (error) {
       if (isInternalError(error)) this.fail(error);
       arena.rewind(mark);
+      if (this.#staged !== staged) this.#dropStaged();
       this.#overlay.truncate(writes);
       this.#applied?.splice(applied);
       this.#durable?.splice(durable);
@@ -138,7 +172,7 @@ export class OperationTransaction implements Transaction {
   }
 
   observed<T>(observer: OperationObserver, run: () => T): T {
-    this.#observed = new ObservedView(this.#tip, observer);
+    this.#observed = new ObservedView(this.#below, observer);
     try {
       return run();
     } finally {
@@ -166,12 +200,12 @@ export class OperationTransaction implements Transaction {
   get(key: Key): Uint8Array | undefined {
     this.#running();
     const own = this.#overlay.lookup(key);
-    return own === undefined ? (this.#observed ?? this.#tip).get(key) : (own ?? undefined);
+    return own === undefined ? (this.#observed ?? this.#below).get(key) : (own ?? undefined);
   }
 
   range(start: Key, end: Key | undefined, options?: RangeScanOptions): Iterable<Row> {
     this.#running();
-    const below = this.#observed ?? this.#tip;
+    const below = this.#observed ?? this.#below;
     return this.#overlay.overRange(below, start, end).range(start, end, options);
   }
 
@@ -195,6 +229,16 @@ export class OperationTransaction implements Transaction {
   deleteRange(start: Key, end: Key | undefined): void {
     this.#writing(start.length + (end?.length ?? 0)).deleteRange(start, end);
     this.#overlay.deleteRange(start, end);
+  }
+
+  applyStaged(writes: StagedWrites): void {
+    assert(this.#staged === undefined, "An operation must apply staged writes at most once");
+    // A memtable holds whole records, so the staged one cannot follow other operations in a record.
+    if (this.#startBytes > 0) throw new RecordNotEmptyError();
+    this.#writing(writes.arena.byteLength - MUTATION_OVERHEAD_BYTES_MAX).append(writes.arena);
+    this.#staged = { earlier: this.#overlay, writes };
+    this.#below = new LayeredView(writes.index, [], this.#overlay.over(this.#tip));
+    this.#overlay = new WriteOverlay({ isBelowFixed: true });
   }
 
   atCommit(run: (tx: Transaction) => void): void {
@@ -226,6 +270,14 @@ export class OperationTransaction implements Transaction {
   onDurable(run: () => void): void {
     this.#running();
     (this.#durable ??= []).push(run);
+  }
+
+  /** Forgets the staged writes and all later ones. */
+  #dropStaged(): void {
+    if (this.#staged === undefined) return;
+    this.#overlay = this.#staged.earlier;
+    this.#below = this.#tip;
+    this.#staged = undefined;
   }
 
   #running(): MutationArena {

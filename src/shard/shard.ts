@@ -22,6 +22,7 @@ import type { LogRecord } from "../log/log.ts";
 import type { Clock } from "../ports/clock.ts";
 import { activeRecordingSpan } from "../ports/tracing.ts";
 import type { ReadView, Snapshot } from "../store/base-tree.ts";
+import type { Memtable } from "../store/memtable.ts";
 import type { Store } from "../store/store.ts";
 import type { RequestTraceSpan } from "./batch-spans.ts";
 import type { PendingWrites, SealedBatchPosition } from "./batch.ts";
@@ -32,7 +33,7 @@ import type { InteractiveTransaction } from "./interactive.ts";
 import { LongWriteTracker } from "./long-writes.ts";
 import { DurableRecordFeed } from "./durable-record-feed.ts";
 import { TransactionRegistry } from "./transaction-registry.ts";
-import { OperationTransaction } from "./operation.ts";
+import { OperationTransaction, RecordNotEmptyError } from "./operation.ts";
 import { replayLogIntoReplica } from "./replay.ts";
 import { openReplica } from "./replica.ts";
 import type { Replica } from "./replica.ts";
@@ -42,6 +43,7 @@ import { ShardStateMachine } from "./shard-state-machine.ts";
 import { ShardStorage } from "./shard-storage.ts";
 import { RowsLockedError } from "./cross-shard-hooks.ts";
 import type { CrossShardHooks } from "./cross-shard-hooks.ts";
+import { CommitStager } from "./staged-commits.ts";
 import { CommitStampGenerator } from "./stamps.ts";
 import type { Transaction } from "./transaction.ts";
 import { RetryPriorityRegistry } from "./retry-priorities.ts";
@@ -60,6 +62,7 @@ export class Shard {
   /** Decides which of several conflicting transactions goes first. */
   readonly retryPriorities: RetryPriorityRegistry;
   readonly longWrites: LongWriteTracker;
+  readonly stager: CommitStager;
   readonly stamps: CommitStampGenerator;
   readonly watched = new RowWatchRegistry();
   /**
@@ -88,6 +91,12 @@ export class Shard {
     this.#clock = clock;
     this.retryPriorities = new RetryPriorityRegistry(clock);
     this.longWrites = new LongWriteTracker(clock);
+    this.stager = new CommitStager({
+      clock,
+      store,
+      longWrites: this.longWrites,
+      layerFlushed: () => this.#layerFlushed(),
+    });
     this.#store = store;
     this.#lastTime = log.headTime;
     this.#storage = new ShardStorage(options, replica, {
@@ -122,6 +131,7 @@ export class Shard {
       snapshots: this.#storage.snapshots,
       clock: this.#clock,
       turns: this.retryPriorities,
+      stager: this.stager,
       now: () => this.now,
       checkOpen: () => this.#status.checkOpen(),
       execute: (operation, priority) => {
@@ -248,14 +258,17 @@ export class Shard {
       this.guard?.(tx);
     } catch (error) {
       tx.undo();
-      throw error;
+      if (!(error instanceof RecordNotEmptyError)) throw error;
+      this.#commits.seal();
+      return this.run(operation, { mayRead });
     }
     const { history } = this.#transactions;
-    if (history.active) tx.peek(history.sinkFor(this.written + 1));
+    if (history.active) tx.peekUnstaged(history.sinkFor(this.written + 1, tx.staged));
     if (this.watched.active) tx.peek(this.watched);
     const copy = this.crossShard?.copying(tx);
     if (copy !== undefined) (this.#commits.open.copies ??= new Set()).add(copy);
-    const wrote = tx.finish(this.#store);
+    const mayStack = tx.staged !== undefined && !isFull && this.#store.canStack;
+    const wrote = tx.finish(this.#store, mayStack ? this.#stack : undefined);
     const applied = tx.takeAppliedHooks();
     const durable = tx.takeDurableHooks();
     if (wrote) {
@@ -266,6 +279,16 @@ export class Shard {
     for (const hook of applied) hook();
     if (!wrote) this.#whenTipDurable(durable);
     return result;
+  }
+
+  readonly #stack = (memtable: Memtable): void => {
+    this.#store.stack(memtable, this.#commits.tipIndex);
+  };
+
+  async #layerFlushed(): Promise<void> {
+    // A flush starts when a record has become durable.
+    await this.tipDurable().catch(() => {});
+    await this.#storage.flusher.layerDone();
   }
 
   /**
@@ -306,7 +329,10 @@ export class Shard {
   }
 
   #storageBackpressure(): Promise<void> | undefined {
-    if (this.#store.frozenCount >= FROZEN_MAX) return this.#waitForFlush();
+    // A memtable that a large commit has frozen early does not count, or jobs would wait for it.
+    const { frozenCount } = this.#store;
+    if (frozenCount >= FROZEN_MAX && (frozenCount > FROZEN_MAX || this.#store.canStack))
+      return this.#waitForFlush();
     return this.#storage.disk?.backpressure() ?? this.#commits.backpressure();
   }
 

@@ -28,6 +28,7 @@ import { nextSlice } from "../ports/scheduler.ts";
  * The number of times that a commit compares its read set with a newer state before it gives up.
  */
 const REFRESHES_MAX = 3;
+const FEW_ASSUMPTIONS = 256;
 
 /** The snapshot that a transaction reads, with access to the writes made since. */
 export interface TransactionSnapshot {
@@ -98,6 +99,8 @@ export class TransactionReadTracker implements ReadSet {
    */
   #isPinned = false;
   #isReleased = false;
+  /** Whether the commit history names every row that differs between the first read and the tip. */
+  #hasFullHistory = true;
   /** The comparison that advanceSnapshot() is running, if any. */
   #comparison: ReadSetComparison | undefined;
 
@@ -155,7 +158,9 @@ export class TransactionReadTracker implements ReadSet {
    * the transaction has already read something or has ended.
    */
   extend(writes: WriteOverlay): void {
-    if (this.#isUnused) this.#snapshot.view = writes.over(this.#snapshot.view);
+    if (!this.#isUnused) return;
+    this.#snapshot.view = writes.over(this.#snapshot.view);
+    this.#hasFullHistory = false;
   }
 
   /**
@@ -172,18 +177,11 @@ export class TransactionReadTracker implements ReadSet {
   }
 
   /**
-   * Calls each RowPrecondition's `correct` callback with the row's value at commit, to correct
-   * writes that were computed from an older value.
-   */
-  applyCorrections(tx: Transaction): void {
-    for (const [key, { correct }] of this.#assumptions) correct?.(tx, tx.get(key));
-  }
-
-  /**
    * Throws CONFLICT if something that was read has been written since, or was undone by a failed
-   * log append.
+   * log append. Otherwise returns the function that calls the `correct` callbacks with the rows'
+   * values at commit, to correct writes that were computed from older values.
    */
-  check(): void {
+  check(): (tx: Transaction) => void {
     if (this.#snapshot.pending?.state === "lost") throw readOfLostWritesError();
     const conflict = this.#conflict();
     if (conflict === "too-old") {
@@ -194,8 +192,26 @@ export class TransactionReadTracker implements ReadSet {
     }
     if (conflict !== undefined) throw conflictAt(conflict.key);
     const { tip } = this.#host;
-    const broken = this.#assumptions.find(([key, { holds }]) => !holds(tip.get(key)));
+    const assumptions = this.#doubtfulAssumptions();
+    const broken = assumptions.find(([key, { holds }]) => !holds(tip.get(key)));
     if (broken !== undefined) throw conflictAt(broken[0]);
+    return (tx) => {
+      for (const [key, { correct }] of assumptions) correct?.(tx, tx.get(key));
+    };
+  }
+
+  /** Leaves out the rows that nobody has written, because reading many again takes long. */
+  #doubtfulAssumptions(): readonly (readonly [Key, RowPrecondition])[] {
+    const all = this.#assumptions;
+    if (!this.#hasFullHistory || all.length <= FEW_ASSUMPTIONS) return all;
+    const written = new Set<Key>();
+    this.#snapshot.conflict({ keys: all.map(([key]) => key), ranges: [] }, (key) => {
+      written.add(key);
+      return false;
+    });
+    return all.filter(([key, { isCheckedIfUnchanged }]) => {
+      return isCheckedIfUnchanged === true || (written.size > 0 && written.has(key));
+    });
   }
 
   /**
@@ -333,6 +349,7 @@ export class TransactionReadTracker implements ReadSet {
       throw error;
     }
     this.#snapshot = after;
+    this.#hasFullHistory = false;
     before.release();
   }
 }

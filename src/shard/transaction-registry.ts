@@ -16,6 +16,7 @@ import { readOfLostWritesError } from "./transaction-reads.ts";
 import type { TransactionSnapshot } from "./transaction-reads.ts";
 import type { Transaction } from "./transaction.ts";
 import type { RetryPriority, RetryPriorityRegistry } from "./retry-priorities.ts";
+import type { CommitStager } from "./staged-commits.ts";
 
 /** The maximum number of interactive transactions that are open at once. */
 const OPEN_MAX = 1024;
@@ -29,6 +30,7 @@ export interface TransactionRegistryDependencies {
   readonly snapshots: SnapshotTracker;
   readonly clock: Clock;
   readonly turns: RetryPriorityRegistry;
+  readonly stager: CommitStager;
   readonly now: () => ShardTimeMs;
   /** Throws CLOSED if the shard is closing, after which snapshots cannot be read. */
   readonly checkOpen: () => void;
@@ -63,7 +65,7 @@ export class TransactionRegistry {
 
   /** Starts a transaction on a snapshot of the tip (the newest state). */
   begin(options: InteractiveTransactionOptions): InteractiveTransaction {
-    const { store, commits, clock, turns, now, checkOpen, execute } = this.#host;
+    const { store, commits, clock, turns, stager, now, checkOpen, execute } = this.#host;
     checkOpen();
     if (this.#open.size >= OPEN_MAX) {
       const state = `${OPEN_MAX} are open`;
@@ -73,6 +75,7 @@ export class TransactionRegistry {
       {
         clock,
         turns,
+        stager,
         now: now(),
         tip: store.tip,
         takeSnapshot: (onEnd) => this.#takeSnapshot(onEnd),

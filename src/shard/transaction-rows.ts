@@ -8,10 +8,14 @@
  * their key is read first, which turns them into ordinary writes.
  */
 import type { Key } from "../base/key.ts";
+import { StepMeter } from "../base/steps.ts";
+import type { Steps } from "../base/steps.ts";
 import type { RangeScanOptions, ReadView, Row } from "../store/base-tree.ts";
 import { checkRowKey } from "../store/store.ts";
 import { placeholderCommitStamp, throwCommitStampUnknown } from "./interactive-errors.ts";
 import type { QueryReadSet } from "./query-reads.ts";
+import { stageWrites } from "./staged-writes.ts";
+import type { StagedWrites } from "./staged-writes.ts";
 import type { TransactionHook } from "./transaction-hooks.ts";
 import type { TransactionReadTracker, ScannedKeyRange } from "./transaction-reads.ts";
 import { QUERY_OVERHEAD_BYTES, READ_OVERHEAD_BYTES } from "./transaction-size.ts";
@@ -27,7 +31,7 @@ import type { WriteSink } from "./write-overlay.ts";
 
 /** The modify() functions that are applied to one row at commit. */
 interface DeferredMerges {
-  readonly merges: RowMergeFunction[];
+  merges: RowMergeFunction[];
   /** The result of applying the modify() functions to the row as it is in the snapshot `seenIn`. */
   value: Uint8Array | undefined;
   seenIn: ReadView;
@@ -76,6 +80,10 @@ export class TransactionRowView {
     return this.#overlay.size + this.#changes.size > 0;
   }
 
+  get writeCount(): number {
+    return this.#overlay.size;
+  }
+
   /** Returns whether the key was put or deleted. Pending modify() calls do not count. */
   isWritten(key: Key): boolean {
     return this.#overlay.lookup(key) !== undefined;
@@ -94,8 +102,8 @@ export class TransactionRowView {
    */
   assume(key: Key, assumption: RowPrecondition): void {
     this.#use();
-    if (this.#overlay.lookup(key) !== undefined) return;
     if (this.#keyAdded === key) this.#reads.keys.delete(key);
+    else if (this.#overlay.lookup(key) !== undefined) return;
     if (this.#settings.snapshotReads && assumption.correct === undefined) return;
     this.#size.add(key.length + READ_OVERHEAD_BYTES);
     const dropCorrection = this.#reads.assume(key, assumption);
@@ -244,12 +252,29 @@ export class TransactionRowView {
     for (const key of this.#changes.keys()) sink.delete(key);
   }
 
+  /** Prepares applyTo(). The transaction must not write afterwards. */
+  *stage(): Steps<StagedWrites> {
+    const meter = new StepMeter();
+    for (const changes of this.#changes.values()) {
+      const merges: RowMergeFunction[] = [];
+      for (const merge of changes.merges) {
+        const both = merges.at(-1)?.combine?.(merge);
+        if (both === undefined) merges.push(merge);
+        else merges[merges.length - 1] = both;
+        if (meter.add(0)) yield;
+      }
+      changes.merges = merges;
+    }
+    return yield* stageWrites(this.#overlay);
+  }
+
   /**
    * Applies the buffered writes, and then the pending modify() calls, to `tx`, the operation that
    * commits the transaction.
    */
-  applyTo(tx: Transaction): void {
-    this.#overlay.replayInto(tx);
+  applyTo(tx: Transaction, staged: StagedWrites | undefined): void {
+    if (staged === undefined || tx.applyStaged === undefined) this.#overlay.replayInto(tx);
+    else tx.applyStaged(staged);
     for (const [key, changes] of this.#changes) {
       tx.modify(key, (before, stamp) => {
         return changes.merges.reduce((value, merge) => merge(value, stamp), before);

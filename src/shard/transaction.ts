@@ -9,6 +9,7 @@ import type { ShardTimeMs } from "../base/ids.ts";
 import type { Key } from "../base/key.ts";
 import type { ReadView } from "../store/base-tree.ts";
 import type { KeyRange } from "./commit-history.ts";
+import type { StagedWrites } from "./staged-writes.ts";
 
 /**
  * Computes a row's new value from its current value, where undefined means no row. It must not
@@ -16,10 +17,11 @@ import type { KeyRange } from "./commit-history.ts";
  * than the stamps of all earlier commits. The stamp is unknown before the commit, so reading a
  * stamped value earlier throws INVALID_ARGUMENT.
  */
-export type RowMergeFunction = (
-  before: Uint8Array | undefined,
-  stamp: () => Uint8Array,
-) => Uint8Array | undefined;
+export interface RowMergeFunction {
+  (before: Uint8Array | undefined, stamp: () => Uint8Array): Uint8Array | undefined;
+  /** Returns one function with the effect of this one followed by `next`, if there is one. */
+  readonly combine?: (next: RowMergeFunction) => RowMergeFunction | undefined;
+}
 
 /**
  * A condition that a row must still meet at commit, for a reader that does not depend on the row's
@@ -33,6 +35,8 @@ export interface RowPrecondition {
    * given the row's value at commit. It runs before the transaction's own writes are applied.
    */
   readonly correct?: (tx: Transaction, row: Uint8Array | undefined) => void;
+  /** Otherwise an unchanged row must meet the condition and need no correction. */
+  readonly isCheckedIfUnchanged?: boolean;
 }
 
 /** The state that a transaction has read, without its own writes, and the state at its commit. */
@@ -118,6 +122,11 @@ export interface Transaction extends ConflictCheckedView {
    * fails the whole transaction even if it is caught.
    */
   savepoint<T>(run: () => T): T;
+  /**
+   * Adds writes that stageWrites() has prepared, in a time that does not depend on their number.
+   * The operation may be undone and run again first. Only operations have this method.
+   */
+  applyStaged?(writes: StagedWrites): void;
   /** Calls `run` with an observer. Interactive transactions do not have this method. */
   observed?<T>(observer: OperationObserver, run: () => T): T;
   /**

@@ -7,7 +7,10 @@
  * undefined, and a range deletion also has its end in `ends`.
  */
 import type { Key } from "../base/key.ts";
+import { StepMeter } from "../base/steps.ts";
+import type { Steps } from "../base/steps.ts";
 import type { ValueOrTombstone, ReadView } from "../store/base-tree.ts";
+import type { LayerSnapshot } from "../store/layer-snapshot.ts";
 import { LayeredView } from "../store/layered-view.ts";
 import type { MemtableLayer } from "../store/layered-view.ts";
 import { BufferedWriteIndex } from "./write-index.ts";
@@ -27,6 +30,8 @@ const longScansMax = 8;
 
 /** Arrays longer than this are freed instead of being reused for the next transaction. */
 const keptWritesMax = 1024;
+
+const INDEX_STEP_WRITES = 256;
 
 const noLayers: readonly MemtableLayer[] = [];
 
@@ -110,14 +115,28 @@ export class WriteOverlay {
 
   /** Sends every write to `sink`, in order. */
   replayInto(sink: WriteSink): void {
+    for (let at = 0; at < this.#keys.length; at++) this.#replay(at, sink);
+  }
+
+  replayNewestFirst(sink: WriteSink): void {
+    for (let at = this.#keys.length - 1; at >= 0; at--) this.#replay(at, sink);
+  }
+
+  *replayInSteps(sink: WriteSink): Steps<void> {
+    const meter = new StepMeter();
     for (let at = 0; at < this.#keys.length; at++) {
-      const key = this.#keys[at] as Key;
-      const value = this.#values[at];
-      const end = this.#ends[at] as End;
-      if (value !== undefined) sink.put(key, value);
-      else if (end === single) sink.delete(key);
-      else sink.deleteRange(key, end);
+      this.#replay(at, sink);
+      if (meter.add(this.#values[at]?.length ?? 0)) yield;
     }
+  }
+
+  /** Returns an ordered snapshot of all writes. */
+  *indexInSteps(): Steps<LayerSnapshot> {
+    while (this.#indexedCount + INDEX_STEP_WRITES < this.size) {
+      this.#indexed(this.#indexedCount + INDEX_STEP_WRITES);
+      yield;
+    }
+    return this.#indexed().image();
   }
 
   /** Returns the written value, null if the key was deleted, or undefined if it was not written. */
@@ -167,9 +186,18 @@ export class WriteOverlay {
     this.#ends.push(end);
   }
 
-  #indexed(): BufferedWriteIndex {
+  #replay(at: number, sink: WriteSink): void {
+    const key = this.#keys[at] as Key;
+    const value = this.#values[at];
+    const end = this.#ends[at] as End;
+    if (value !== undefined) sink.put(key, value);
+    else if (end === single) sink.delete(key);
+    else sink.deleteRange(key, end);
+  }
+
+  #indexed(count = this.#keys.length): BufferedWriteIndex {
     const index = (this.#index ??= new BufferedWriteIndex(this.#isBelowFixed));
-    for (; this.#indexedCount < this.#keys.length; this.#indexedCount++) {
+    for (; this.#indexedCount < count; this.#indexedCount++) {
       const key = this.#keys[this.#indexedCount] as Key;
       const end = this.#ends[this.#indexedCount] as End;
       let replaced: ValueOrTombstone | undefined;

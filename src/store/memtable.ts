@@ -154,6 +154,13 @@ export class Memtable {
     addDeletedRange(this.#hidden, start, end);
   }
 
+  /** Works like deleteRange(), but keeps this memtable's own entries. */
+  hideLowerLayers(start: Key, end: Key | undefined): void {
+    if (end !== undefined && end <= start) return;
+    this.#snapshot = undefined;
+    addDeletedRange(this.#hidden, start, end);
+  }
+
   /**
    * Records a key range in which a scan at `version` found only deleted rows, excluding the keys
    * that were put since.

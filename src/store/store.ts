@@ -76,6 +76,8 @@ class Mark extends LayeredView<MemtableSnapshot> implements StoreSavepoint {
 class FrozenLayer extends MemtableLayer {
   readonly index: LogIndex;
   readonly version: number;
+  /** Whether stack() has frozen the memtable before it was full. */
+  isEarly = false;
 
   constructor(image: MemtableSnapshot, boundary: { index: LogIndex; version: number }) {
     super(image);
@@ -187,6 +189,11 @@ export class Store {
     return this.#frozen.length;
   }
 
+  /** Whether stack() may be called. Only one memtable that it has frozen may wait for its flush. */
+  get canStack(): boolean {
+    return !this.#frozen.some((layer) => layer.isEarly);
+  }
+
   stats(): StoreStats {
     return {
       activeBytes: this.#active.bytes,
@@ -206,7 +213,7 @@ export class Store {
 
   /** Deletes a row in the active memtable. The row does not have to exist. */
   delete(key: Key): void {
-    if (key.length > keyBytesMax || key.length === 0) return;
+    if (!isRowKey(key)) return;
     this.#version++;
     this.#active.set(key, null);
   }
@@ -280,6 +287,19 @@ export class Store {
   }
 
   /**
+   * Freezes like freeze(), and continues with a memtable that already has the first writes of the
+   * next record. The cost does not depend on their number.
+   */
+  stack(memtable: Memtable, index: LogIndex): void {
+    const [before] = this.#frozen;
+    this.freeze(index);
+    const [frozen] = this.#frozen;
+    if (frozen !== undefined && frozen !== before) frozen.isEarly = true;
+    this.#active = memtable;
+    this.#version++;
+  }
+
+  /**
    * Writes the oldest frozen memtable to the base tree if its records are durable, and frees it.
    * Returns the base tree's applied index. A failed flush keeps the memtable and can be retried.
    * Calls must not overlap.
@@ -341,6 +361,11 @@ export class Store {
     );
     return mark;
   }
+}
+
+/** Whether a row can have this key. */
+export function isRowKey(key: Key): boolean {
+  return key.length > 0 && key.length <= keyBytesMax;
 }
 
 /** Throws TOO_LARGE if the key is too long for a row. */

@@ -12,12 +12,14 @@
  * nothing that is counted.
  */
 import { toCronosError } from "../../base/errors.ts";
+import type { Steps } from "../../base/steps.ts";
 import type { EventsModel, PublishQuotaUsage } from "../../models/events/events-model.ts";
 import { namespacePathFromId } from "../../models/namespaces/databases.ts";
 import { namespacePathsById } from "../../models/namespaces/namespaces.ts";
 import type { Clock, Timer } from "../../ports/clock.ts";
 import type { OperationTransaction } from "../../shard/operation.ts";
 import type { Shard, WriteOutcomeListener } from "../../shard/shard.ts";
+import type { StagedWrites } from "../../shard/staged-writes.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { NamespacesService } from "../keys/namespaces-service.ts";
 import type { WarningThrottle } from "../common/warning-throttle.ts";
@@ -26,7 +28,8 @@ import type { SeriesModels } from "../series/state/series-models.ts";
 import type { LimitName } from "./limit-names.ts";
 import { PointStorageMeter } from "./point-bytes.ts";
 import { RowStorageMeter } from "./row-bytes.ts";
-import { computeStorageUsageDeltas } from "./row-changes.ts";
+import { computeStorageUsageDeltas, measureStagedWrites } from "./row-changes.ts";
+import type { StagedUsage } from "./row-changes.ts";
 import { QuotaOwnerCache } from "./row-owners.ts";
 import { RemotePointStorageMeter } from "./remote-point-bytes.ts";
 import type { LimitSubject } from "./subject.ts";
@@ -51,6 +54,11 @@ interface NamespaceUse {
   readonly rows: RowStorageMeter | undefined;
 }
 
+interface StagedMeasurement {
+  readonly owners: QuotaOwnerCache<NamespaceUse> | undefined;
+  readonly usage: StagedUsage<NamespaceUse>;
+}
+
 /** A measurement that runs in steps of a few milliseconds. */
 interface Measure {
   readonly isDue: boolean;
@@ -73,6 +81,8 @@ export class QuotaEnforcer {
   readonly #points: readonly [PointStorageMeter, RemotePointStorageMeter];
   #uses = new Map<LimitSubject, NamespaceUse>();
   #owners: QuotaOwnerCache<NamespaceUse> | undefined;
+  /** A measurement is valid until `#owners` is replaced. */
+  readonly #staged = new WeakMap<StagedWrites, StagedMeasurement>();
   #measures: readonly Measure[] = [];
   /** The measurements that have not had a step yet in the current round. */
   #round: Measure[] = [];
@@ -120,6 +130,7 @@ export class QuotaEnforcer {
     this.#owners = namespaces.length === 0 ? undefined : this.#newOwners();
     // Install the write check even without storage quotas, because it also detects new namespaces.
     shard.guard = namespaces.length === 0 ? undefined : (operation) => this.#checkRows(operation);
+    shard.stager.inspect = namespaces.length === 0 ? undefined : (it) => this.#measureStaged(it);
     model.onStored = namespaces.length === 0 ? undefined : (events) => this.#checkEvents(events);
     const databases = [...this.#subjects.of("databases").values()];
     const hasPoints = databases.some(({ max }) => max.storageBytes !== undefined);
@@ -201,10 +212,21 @@ export class QuotaEnforcer {
     if (this.#owners !== undefined) this.#owners = this.#newOwners();
   }
 
+  *#measureStaged(staged: StagedWrites): Steps<void> {
+    this.#followNamespaces();
+    const owners = this.#owners;
+    const usage = yield* measureStagedWrites(staged, this.#deps.shard.tip, this.#newOwners());
+    this.#staged.set(staged, { owners, usage });
+  }
+
   #checkRows(operation: OperationTransaction): WriteOutcomeListener | undefined {
     this.#followNamespaces();
     if (this.#owners === undefined) return undefined;
-    const changes = computeStorageUsageDeltas(operation, this.#deps.shard.tip, this.#owners);
+    const measured = operation.staged && this.#staged.get(operation.staged);
+    const changes =
+      measured?.owners === this.#owners
+        ? measured.usage(operation)
+        : computeStorageUsageDeltas(operation, this.#deps.shard.tip, this.#owners);
     for (const [use, { adds, bytes }] of changes) if (adds) this.#checkStorage(use, bytes);
     const listeners = Array.from(changes, ([{ rows }, change]) => rows?.add(change));
     return (isApplied) => listeners.forEach((listener) => listener?.(isApplied));

@@ -3,11 +3,16 @@
  * shard/frees-space.ts, it inspects the written rows rather than the command name, so it covers
  * every command.
  */
+import { must } from "../../base/assert.ts";
 import { isCronosError } from "../../base/errors.ts";
 import type { Key } from "../../base/key.ts";
+import { forEachInSteps } from "../../base/steps.ts";
+import type { Steps } from "../../base/steps.ts";
 import type { OperationTransaction } from "../../shard/operation.ts";
+import type { StagedWrites } from "../../shard/staged-writes.ts";
 import type { WriteSink } from "../../shard/write-overlay.ts";
 import type { ReadView } from "../../store/base-tree.ts";
+import { LayeredView } from "../../store/layered-view.ts";
 import { bucketAndIndexIds, kindOfRow } from "./row-owners.ts";
 import type { QuotaRowKind, QuotaOwnerCache } from "./row-owners.ts";
 
@@ -52,17 +57,46 @@ export function computeStorageUsageDeltas<Owner>(
   owners.forgetOld();
   const touched = new WrittenRowCollector(before, owners);
   operation.peek(touched);
-  for (const [key, { kind, owners: own }] of touched.rows) {
-    const old = touched.bytesIn(before, key);
-    const next = touched.bytesIn(operation, key);
-    if (old === next) continue;
-    for (const change of touched.changesOf(own)) {
-      change.rows.push([key, next - old]);
-      change.bytes += next - old;
-      if (kind !== "entry" && kind !== "run") change.ownBytes += next - old;
-    }
-  }
+  for (const key of touched.rows.keys()) touched.measure(key, operation);
   return touched.changes;
+}
+
+/** Returns the size changes of an operation whose staged writes were measured in advance. */
+export type StagedUsage<Owner> = (
+  operation: Pick<OperationTransaction, "peekUnstaged" | "get">,
+) => ReadonlyMap<Owner, StorageUsageDelta>;
+
+/**
+ * Measures staged writes in steps. Others may write the same rows before these are applied, so the
+ * result is marked as incomplete. Nothing else may use `owners`.
+ */
+export function* measureStagedWrites<Owner>(
+  staged: StagedWrites,
+  tip: ReadView,
+  owners: QuotaOwnerCache<Owner>,
+): Steps<StagedUsage<Owner>> {
+  const touched = new WrittenRowCollector(tip, owners);
+  const after = new LayeredView(staged.index, [], tip);
+  yield* staged.list.replayInSteps(touched);
+  yield* forEachInSteps(touched.rows.keys(), (key) => {
+    touched.measure(key, after);
+    return 0;
+  });
+  return (operation) => {
+    const rest = new WrittenRowCollector(tip, owners);
+    for (const [owner, change] of touched.changes) {
+      rest.changes.set(
+        owner,
+        Object.assign(new StorageUsageDelta(), change, {
+          rows: change.rows.slice(),
+          isIncomplete: true,
+        }),
+      );
+    }
+    operation.peekUnstaged(rest);
+    for (const key of rest.rows.keys()) if (!touched.rows.has(key)) rest.measure(key, operation);
+    return rest.changes;
+  };
 }
 
 class WrittenRowCollector<Owner> implements WriteSink {
@@ -103,7 +137,19 @@ class WrittenRowCollector<Owner> implements WriteSink {
     if (kind === "bucket" || !this.#touchRange(start, end, kind)) this.#incomplete(owners);
   }
 
-  changesOf(owners: readonly Owner[]): readonly StorageUsageDelta[] {
+  /** Adds the size change of a touched row, whose new value is in `after`. */
+  measure(key: Key, after: Pick<ReadView, "get">): void {
+    const { kind, owners } = must(this.rows.get(key));
+    const grown = this.#bytesIn(after, key) - this.#bytesIn(this.#before, key);
+    if (grown === 0) return;
+    for (const change of this.#changesOf(owners)) {
+      change.rows.push([key, grown]);
+      change.bytes += grown;
+      if (kind !== "entry" && kind !== "run") change.ownBytes += grown;
+    }
+  }
+
+  #changesOf(owners: readonly Owner[]): readonly StorageUsageDelta[] {
     return owners.map((owner) => {
       const change = this.changes.get(owner) ?? new StorageUsageDelta();
       this.changes.set(owner, change);
@@ -115,7 +161,7 @@ class WrittenRowCollector<Owner> implements WriteSink {
    * Returns a touched row's size. A damaged row counts as 0, so it can still be replaced or
    * deleted.
    */
-  bytesIn(view: Pick<ReadView, "get">, key: Key): number {
+  #bytesIn(view: Pick<ReadView, "get">, key: Key): number {
     const { kind = "data", owners = [] } = this.rows.get(key) ?? {};
     try {
       const value = view.get(key);
@@ -161,7 +207,7 @@ class WrittenRowCollector<Owner> implements WriteSink {
   }
 
   #incomplete(owners: readonly Owner[]): readonly StorageUsageDelta[] {
-    const changes = this.changesOf(owners);
+    const changes = this.#changesOf(owners);
     for (const change of changes) change.isIncomplete = true;
     return changes;
   }

@@ -135,6 +135,7 @@ export class ChangeLog {
     if (tx.assume === undefined) return false;
     tx.get(watchedScopesKey);
     tx.assume(watchedScopesKey, {
+      isCheckedIfUnchanged: true,
       holds: (row) =>
         writes?.fits !== false || !row || !isWatched(decodeWatched(row), changedBucket),
     });

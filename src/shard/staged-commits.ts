@@ -1,0 +1,40 @@
+/** Prepares large commits in time slices, and paces them by the flushes that they cause. */
+import { runInSlices } from "../ports/run-slice.ts";
+import type { Steps } from "../base/steps.ts";
+import type { Clock } from "../ports/clock.ts";
+import type { Store } from "../store/store.ts";
+import type { LongWriteTracker } from "./long-writes.ts";
+import type { StagedWrites } from "./staged-writes.ts";
+
+export interface CommitStagerDependencies {
+  readonly clock: Clock;
+  readonly store: Store;
+  readonly longWrites: LongWriteTracker;
+  /** Resolves when the next flush of a memtable, if any, has succeeded or failed. */
+  readonly layerFlushed: () => Promise<void>;
+}
+
+export class CommitStager {
+  /** Does in advance what the shard's guard would have to do for each row. */
+  inspect: ((staged: StagedWrites) => Steps<void>) | undefined;
+  readonly #deps: CommitStagerDependencies;
+
+  constructor(deps: CommitStagerDependencies) {
+    this.#deps = deps;
+  }
+
+  /** Runs the steps that stage the writes, and then `apply`. Closing the shard waits for both. */
+  run<T>(steps: Steps<StagedWrites>, apply: (staged: StagedWrites) => Promise<T>): Promise<T> {
+    const { clock, store, longWrites, layerFlushed } = this.#deps;
+    return longWrites.run(async () => {
+      const staged = await runInSlices(steps, clock);
+      if (this.inspect !== undefined) await runInSlices(this.inspect(staged), clock);
+      // If flushes make no progress, the writes are applied one by one.
+      for (let seen = -1; !store.canStack && store.appliedIndex > seen;) {
+        seen = store.appliedIndex;
+        await layerFlushed();
+      }
+      return apply(staged);
+    });
+  }
+}
