@@ -1,7 +1,8 @@
 /**
  * Runs a large write on keys in time slices, and keeps it atomic. Each slice is one operation. All
  * but the last write only a hidden collection (hidden-collections.ts), and most writes end in their
- * first slice. See docs/design/large-keys.md.
+ * first slice. A write that changes keys before its end, or has very many, runs in a transaction
+ * instead (transaction-write.ts). See docs/design/large-keys.md.
  *
  * Invariant: a slice runs only if the write's keys are as its first slice saw them. So the write
  * takes effect as if all of it had run in its last slice. If a key has changed, it starts again.
@@ -9,47 +10,32 @@
  */
 import { CronosError, isCronosError } from "../../base/errors.ts";
 import type { Key } from "../../base/key.ts";
-import { finishSteps } from "../../base/steps.ts";
+import { finishSteps, forEachInSteps } from "../../base/steps.ts";
 import type { Steps } from "../../base/steps.ts";
-import type { SteppedTransaction } from "../../models/keys/hidden-collections.ts";
 import type { KeyOperationContext } from "../../models/keys/keys.ts";
 import type { Clock } from "../../ports/clock.ts";
+import { runInSlices, runSlice } from "../../ports/run-slice.ts";
 import { schedulerOf } from "../../ports/scheduler.ts";
 import { notWritableError } from "../../shard/shard-errors.ts";
 import type { Shard } from "../../shard/shard.ts";
-import type { Transaction } from "../../shard/transaction.ts";
 import { HiddenCollectionCleaner } from "./hidden-collection-cleaner.ts";
 import { KeyChangeDetector } from "./key-change-detector.ts";
-import { runSlice } from "./run-slice.ts";
+import type { SlicedKeyWrite, SlicedWriteCaller, SlicedWriteRoute } from "./sliced-key-write.ts";
 import { SlicedTransaction } from "./sliced-transaction.ts";
+import { abandonSteps, writeInTransaction } from "./transaction-write.ts";
+import type { TransactionWrite } from "./transaction-write.ts";
+
+export type { SlicedKeyWrite, SlicedWriteCaller, SlicedWriteRoute };
 
 /** After this many attempts, the write runs without pauses, so that nothing can interfere. */
 const PAUSED_ATTEMPTS_MAX = 3;
+/** Starting to watch more keys than this takes longer than a slice. */
+const WATCHED_KEYS_MAX = 1_024;
+/** A transaction costs about twice as much, so an operation first gets this long to end. */
+const SINGLE_OPERATION_MS = 16;
 
-export interface SlicedKeyWrite<T> {
-  /** All keys that the write reads or changes. */
-  readonly keys: readonly Key[];
-  /** Returns a second keyspace in which the write uses the same names. */
-  readonly alsoIn?: () => KeyOperationContext;
-  /** Starts the write. It may be called again, so it must have no other effects. */
-  steps(tx: SteppedTransaction, keys: KeyOperationContext): Steps<T>;
-}
-
-/** The client on whose behalf a sliced write runs. */
-export interface SlicedWriteCaller {
-  /** Returns the context for an operation that starts now. Throws if the write must end. */
-  keys(): KeyOperationContext;
-  write<T>(operation: (tx: Transaction) => T): T;
-  /** Returns a promise if the client must not write now. */
-  room(): Promise<void> | undefined;
-}
-
-/** With several shards, keeps a write's keys on this shard until leave(). */
-export interface SlicedWriteRoute {
-  /** Calls `run` once no cross-shard transaction holds the keys with these header rows. */
-  whenUnlocked<T>(names: readonly Key[], run: () => T): T | Promise<T>;
-  leave(): void;
-}
+/** Undoes an operation that could neither end nor pause. */
+class NeedsTransaction extends Error {}
 
 export interface SlicedKeyWriterOptions {
   readonly shard: Shard;
@@ -68,6 +54,7 @@ interface Running<T> {
   /** The attempt that the next slice continues, unless its keys have changed. */
   paused?: { readonly attempt: Attempt<T>; readonly watch: KeyChangeDetector } | undefined;
   attempts: number;
+  transaction: "possible" | "needed" | "impossible";
 }
 
 type Result<T> = { readonly value: T } | undefined;
@@ -79,6 +66,8 @@ export class SlicedKeyWriter {
   /** The end of each write that needs several slices, with the header rows of its keys. */
   readonly #running = new Map<ReadonlySet<Key>, Promise<void>>();
   #rollbacks = 0;
+  /** Writes in transactions run one at a time, because each holds all its rows in memory. */
+  #lastTransaction: Promise<unknown> = Promise.resolve();
 
   constructor(options: SlicedKeyWriterOptions) {
     this.#options = options;
@@ -98,20 +87,16 @@ export class SlicedKeyWriter {
 
   /** Returns a promise only if the write needs more than one slice. */
   run<T>(caller: SlicedWriteCaller, write: SlicedKeyWrite<T>): T | Promise<T> {
-    const running: Running<T> = { caller, write, attempts: 0 };
+    const running: Running<T> = { caller, write, attempts: 0, transaction: "possible" };
     const result = this.#slice(running);
     if (result !== undefined) return result.value;
-    const names = spacesOf(write, caller.keys()).flatMap(({ space }) =>
-      write.keys.map((key) => space.header(key)),
-    );
-    const used = new Set(names);
+    const used = new Set<Key>();
     const done = this.#options.shard.longWrites
-      .run(() => this.#continue(running, names))
+      .run(() => this.#continue(running, used))
       .finally(() => {
         this.#running.delete(used);
         this.#endAttempt(running);
       });
-    const ignore = (): void => {};
     this.#running.set(used, done.then(ignore, ignore));
     return done;
   }
@@ -120,33 +105,58 @@ export class SlicedKeyWriter {
     this.#cleaner.close();
   }
 
-  async #continue<T>(running: Running<T>, names: readonly Key[]): Promise<T> {
+  async #continue<T>(running: Running<T>, used: Set<Key>): Promise<T> {
     const { shard, clock } = this.#options;
+    const { caller, write } = running;
     const nextSlice = schedulerOf(clock).join();
     const route = this.enterRoute?.();
     const rollbacks = this.#rollbacks;
+    const names: Key[] = [];
+    const whenWritable = async <R>(run: () => R): Promise<R> => {
+      const checked = (): Result<R> => {
+        shard.longWrites.checkTime();
+        // The client's reply will report the lost slices, so the write must not take effect.
+        if (this.#rollbacks !== rollbacks) throw lostSlicesError(shard.cause);
+        // An exclusive transaction may have begun while this slice waited for a lock.
+        return shard.retryPriorities.exclusive === undefined ? { value: run() } : undefined;
+      };
+      for (; ; await nextSlice()) {
+        const room = caller.room();
+        if (room !== undefined) await room;
+        const result = await (route === undefined ? checked() : route.whenUnlocked(names, checked));
+        if (result !== undefined) return result.value;
+      }
+    };
     const slice = (): Result<T> => {
-      shard.longWrites.checkTime();
-      // The client's reply will report the lost slices, so the write must not take effect.
-      if (this.#rollbacks !== rollbacks) throw lostSlicesError(shard.cause);
-      // An exclusive transaction may have begun while this slice waited for a lock.
-      if (shard.retryPriorities.exclusive !== undefined) return undefined;
       let result = this.#slice(running);
       while (result === undefined && running.attempts > PAUSED_ATTEMPTS_MAX)
         result = this.#slice(running);
       return result;
     };
     try {
+      await runInSlices(listHeaderRows(write, caller.keys(), { names, used }), clock);
       for (;;) {
         await nextSlice();
-        const room = running.caller.room();
-        if (room !== undefined) await room;
-        const result = await (route === undefined ? slice() : route.whenUnlocked(names, slice));
+        const result = await (running.transaction === "needed"
+          ? this.#inTransaction(running, { shard, clock, caller, write, nextSlice, whenWritable })
+          : whenWritable(slice));
         if (result !== undefined) return result.value;
       }
     } finally {
       route?.leave();
     }
+  }
+
+  async #inTransaction<T>(running: Running<T>, request: TransactionWrite<T>): Promise<Result<T>> {
+    const attempt = this.#lastTransaction
+      .then(request.nextSlice)
+      .then(() => writeInTransaction(request));
+    this.#lastTransaction = attempt.then(ignore, ignore);
+    const outcome = await attempt;
+    if (typeof outcome === "object") return outcome;
+    if (outcome === "unsuitable" || ++running.attempts >= PAUSED_ATTEMPTS_MAX)
+      running.transaction = "impossible";
+    return undefined;
   }
 
   /** Runs the next slice, and returns the result if it was the last. */
@@ -167,7 +177,7 @@ export class SlicedKeyWriter {
       step = caller.write((operation) => {
         attempt ??= startAttempt(new SlicedTransaction(operation, olderNode), write, keys);
         attempt.tx.resume(operation);
-        const last = runSlice(attempt.steps, clock);
+        const last = runOperationSteps(attempt, running, clock);
         isSliced ||= last.done !== true;
         if (last.done === true) attempt.tx.end();
         else attempt.tx.endSlice();
@@ -175,6 +185,12 @@ export class SlicedKeyWriter {
       });
     } catch (error) {
       attempt?.tx.pause();
+      if (error instanceof NeedsTransaction) {
+        if (attempt !== undefined) abandonSteps(attempt.steps);
+        this.#endAttempt(running);
+        running.transaction = "needed";
+        return undefined;
+      }
       if (!isSliced || !lacksSpace(error)) throw error;
       // The old value and the hidden one need space at the same time. In a single operation, only
       // their difference counts.
@@ -186,7 +202,7 @@ export class SlicedKeyWriter {
     if (attempt !== undefined && running.paused === undefined) {
       running.paused = {
         attempt,
-        watch: new KeyChangeDetector(shard, spacesOf(write, keys), write.keys),
+        watch: new KeyChangeDetector(shard, spacesOf(write, keys), [...write.keys]),
       };
       running.attempts++;
     }
@@ -201,6 +217,40 @@ export class SlicedKeyWriter {
     if (hidden !== undefined) this.#cleaner.release(hidden);
   }
 }
+
+/** Runs the steps of one operation. It may pause only if it has changed nothing that can be seen. */
+function runOperationSteps<T>(
+  { tx, steps }: Attempt<T>,
+  running: Running<T>,
+  clock: Clock,
+): IteratorResult<undefined, T> {
+  const step = runSlice(steps, clock);
+  if (step.done === true) return step;
+  const isPossible = running.transaction === "possible" && running.attempts < PAUSED_ATTEMPTS_MAX;
+  if (!tx.hasVisibleWrites && !(isPossible && running.write.keys.length > WATCHED_KEYS_MAX))
+    return step;
+  if (!isPossible) return { done: true, value: finishSteps(steps) };
+  const last = runSlice(steps, clock, SINGLE_OPERATION_MS);
+  if (last.done !== true) throw new NeedsTransaction();
+  return last;
+}
+
+function* listHeaderRows<T>(
+  write: SlicedKeyWrite<T>,
+  keys: KeyOperationContext,
+  { names, used }: { readonly names: Key[]; readonly used: Set<Key> },
+): Steps<void> {
+  for (const space of spacesOf(write, keys).map((it) => it.space)) {
+    yield* forEachInSteps(write.keys, (key) => {
+      const row = space.header(key);
+      names.push(row);
+      used.add(row);
+      return row.length;
+    });
+  }
+}
+
+function ignore(): void {}
 
 function startAttempt<T>(
   tx: SlicedTransaction,

@@ -50,10 +50,20 @@ export class SlicedTransaction extends ResumableView implements SteppedTransacti
     this.#tx = tx;
   }
 
+  /** If so, the operation must be the last one, or be undone. */
+  get hasVisibleWrites(): boolean {
+    return this.#hasVisibleWrites;
+  }
+
+  unnoticed(run: () => void): void {
+    const before = this.#hasVisibleWrites;
+    run();
+    this.#hasVisibleWrites = before;
+  }
+
   /** Ends an operation that is not the last. */
   endSlice(): void {
     this.pause();
-    assert(!this.#hasVisibleWrites, "A sliced write must change keys only in its last step");
     if (this.hidden === undefined || this.#isMarked) return;
     this.#tx.put(hiddenCollectionMarker(this.hidden), noBytes);
     this.#isMarked = true;
@@ -109,9 +119,8 @@ export class SlicedTransaction extends ResumableView implements SteppedTransacti
     this.#tx.onDurable(run);
   }
 
-  /** Writes before hide() are not checked, because opening a key removes it if it has expired. */
   #writing(key: Key): Transaction {
-    if (this.hidden !== undefined && !key.startsWith(this.hidden)) this.#hasVisibleWrites = true;
+    if (this.hidden === undefined || !key.startsWith(this.hidden)) this.#hasVisibleWrites = true;
     return this.#tx;
   }
 }

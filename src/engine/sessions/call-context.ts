@@ -156,11 +156,15 @@ export class SessionCallContext {
    * TOO_LARGE as Shard.run() does.
    */
   write<T>(operation: (tx: Transaction) => T): T {
-    const { pausedReads } = this.#state;
-    if (pausedReads !== undefined) for (const complete of pausedReads) complete();
+    this.completePausedReads();
     const transaction = this.#state.operation ?? this.transaction;
     if (transaction !== undefined) return transaction.savepoint(() => operation(transaction));
     return this.#commitAlone(operation);
+  }
+
+  completePausedReads(): void {
+    const { pausedReads } = this.#state;
+    if (pausedReads !== undefined) for (const complete of pausedReads) complete();
   }
 
   /** Calls `complete` before each write() of the session, until the returned function is called. */

@@ -13,16 +13,11 @@ import type { InteractiveTransaction } from "../../shard/interactive.ts";
 import type { ConflictCheckedView, RowPrecondition } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import { ResumableView } from "../../store/resumable-view.ts";
-import { runSlice } from "../keys/run-slice.ts";
+import { runSlice } from "../../ports/run-slice.ts";
 import { connectionClosedError } from "./call-context.ts";
 import type { SessionCallContext } from "./call-context.ts";
 import type { Session } from "./session.ts";
-
-/**
- * After this long, a read in a transaction ends without further pauses. The transaction may hold
- * locks on other shards, which expire after twice this time.
- */
-const TRANSACTION_PAUSES_MS_MAX = 5_000;
+import { continueStepsInTransaction } from "./transaction-pauses.ts";
 
 export type KeyRead<T> = (view: ReadView, keys: KeyOperationContext) => Steps<T>;
 
@@ -66,34 +61,25 @@ class ResumableTransactionView extends ResumableView implements ConflictCheckedV
  * The transaction may receive another call while the read is paused. If that call can write, the
  * read is completed first, so that it does not see the write.
  */
-async function continueInTransaction<T>(
+function continueInTransaction<T>(
   context: SessionCallContext,
   { view, steps }: PausedRead<T>,
   clock: Clock,
 ): Promise<T> {
-  const nextSlice = schedulerOf(clock).join();
-  const deadline = clock.monotonic() + TRANSACTION_PAUSES_MS_MAX;
-  let outcome: (() => T) | undefined;
-  const advance = (isLast: boolean): void => {
+  let forget: (() => void) | undefined;
+  const advance = (isLast: boolean): IteratorResult<undefined, T> => {
+    forget?.();
     try {
       context.throwIfEnded();
-      const step = isLast ? { done: true, value: finishSteps(steps) } : runSlice(steps, clock);
-      if (step.done === true) outcome = () => step.value as T;
-    } catch (error) {
-      outcome = () => {
-        throw error;
-      };
+      return isLast ? { done: true, value: finishSteps(steps) } : runSlice(steps, clock);
+    } finally {
+      view.pause();
     }
-    view.pause();
-    if (outcome !== undefined) forget();
   };
-  const forget = context.beforeWrite(() => advance(true));
   view.pause();
-  for (;;) {
-    await nextSlice();
-    if (outcome === undefined) advance(clock.monotonic() >= deadline);
-    if (outcome !== undefined) return outcome();
-  }
+  return continueStepsInTransaction(advance, clock, (complete) => {
+    forget = context.beforeWrite(complete);
+  });
 }
 
 async function continueOnSnapshot<T>(

@@ -1,11 +1,18 @@
 /** Runs a session's write on keys in time slices. See docs/design/large-keys.md. */
+import { toCronosError } from "../../base/errors.ts";
 import { finishSteps } from "../../base/steps.ts";
+import type { Steps } from "../../base/steps.ts";
+import { runSlice } from "../../ports/run-slice.ts";
+import type { InteractiveTransaction } from "../../shard/interactive.ts";
+import { isInternalError } from "../../shard/operation.ts";
 import type { SlicedKeyWrite, SlicedWriteCaller } from "../keys/sliced-key-writer.ts";
+import { abandonSteps, keysAtFixedTime } from "../keys/transaction-write.ts";
 import { connectionClosedError } from "./call-context.ts";
 import type { Session } from "./session.ts";
+import { continueStepsInTransaction } from "./transaction-pauses.ts";
 
 /**
- * Returns a promise only if the write needs more than one slice. In a transaction, it is one
+ * Returns a promise only if the write needs more than one slice. In a script or an EXEC, it is one
  * operation. `room` returns a promise if the next slice must wait.
  */
 export function writeKeysInSlices<T>(
@@ -14,10 +21,10 @@ export function writeKeysInSlices<T>(
   room: SlicedWriteCaller["room"] = () => session.room(),
 ): T | Promise<T> {
   const { context } = session;
-  if (!context.isAutocommit) {
-    const keys = session.keys();
-    return context.write((tx) => finishSteps(write.steps(tx, keys)));
-  }
+  const { transaction } = context;
+  // An exclusive transaction blocks all writes, so a pause would only delay them further.
+  if (context.isAtomic || transaction?.holdsWrites === true) return writeKeysAtOnce(session, write);
+  if (transaction !== undefined) return writeInOpenTransaction(session, transaction, write);
   const caller: SlicedWriteCaller = {
     keys: () => {
       if (context.isAbandoned) throw connectionClosedError();
@@ -27,4 +34,45 @@ export function writeKeysInSlices<T>(
     room,
   };
   return session.slicedWriter.run(caller, write);
+}
+
+export function writeKeysAtOnce<T>(session: Session, write: SlicedKeyWrite<T>): T {
+  const keys = session.keys();
+  return session.write((tx) => finishSteps(write.steps(tx, keys)));
+}
+
+/**
+ * The transaction may receive another call while the write is paused. The write is then completed
+ * first, so that the call sees all of it or, if it fails, nothing.
+ */
+function writeInOpenTransaction<T>(
+  session: Session,
+  transaction: InteractiveTransaction,
+  write: SlicedKeyWrite<T>,
+): T | Promise<T> {
+  const { context, sliceClock } = session;
+  const keys = keysAtFixedTime(session.keys());
+  context.completePausedReads();
+  const savepoint = transaction.longSavepoint();
+  let steps: Steps<T> | undefined;
+  const advance = (isLast: boolean): IteratorResult<undefined, T> => {
+    transaction.completePausedWrite = undefined;
+    try {
+      context.throwIfEnded();
+      return savepoint.write(() => {
+        steps ??= write.steps(transaction, keys);
+        return isLast ? { done: true, value: finishSteps(steps) } : runSlice(steps, sliceClock);
+      });
+    } catch (error) {
+      if (steps !== undefined) abandonSteps(steps);
+      if (isInternalError(error)) transaction.end(toCronosError(error));
+      savepoint.undo(error);
+      throw error;
+    }
+  };
+  const first = advance(false);
+  if (first.done === true) return first.value;
+  return continueStepsInTransaction(advance, sliceClock, (complete) => {
+    transaction.completePausedWrite = complete;
+  });
 }

@@ -3,7 +3,7 @@
  */
 import type { Key } from "../../base/key.ts";
 import { keyAfterPrefix, encodeKeyU8 } from "../../base/key.ts";
-import { forEachInSteps } from "../../base/steps.ts";
+import { forEachInSteps, StepMeter } from "../../base/steps.ts";
 import type { Steps } from "../../base/steps.ts";
 import type { Random } from "../../ports/random.ts";
 import type { Transaction } from "../../shard/transaction.ts";
@@ -66,6 +66,21 @@ export function deleteKey(tx: Transaction, keys: KeyOperationContext, key: Key):
   removeKey(tx, keys, { key, row });
   notifyKeyChanged(tx, keys, { event: "del", key });
   return true;
+}
+
+/** Implements DEL. Returns the number of keys that existed. */
+export function* deleteKeys(
+  tx: Transaction,
+  keys: KeyOperationContext,
+  names: Iterable<Key>,
+): Steps<number> {
+  const meter = new StepMeter();
+  let count = 0;
+  for (const key of names) {
+    if (deleteKey(tx, keys, key)) count++;
+    if (meter.add(key.length)) yield;
+  }
+  return count;
 }
 
 /**

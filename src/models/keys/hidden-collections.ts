@@ -11,12 +11,15 @@ import { elementRowPrefix, hiddenMarkerPrefix } from "./rows.ts";
 
 /**
  * The transaction of a model function that runs in steps. If it has hide(), each step may be an
- * operation of its own, while the keys stay unchanged. The function must then write nothing but its
- * hidden collection until its last step, in which it must store or delete that collection.
+ * operation of its own, while the keys stay unchanged. The function should then write nothing but its
+ * hidden collection until its last step, in which it must store or delete that collection. If it
+ * writes anything else earlier, it is started again in an interactive transaction.
  */
 export interface SteppedTransaction extends Transaction {
   /** Declares the prefix of the hidden collection. It may be called once. */
   hide?(prefix: Key): void;
+  /** Runs writes that change nothing for a reader, such as the removal of an expired key. */
+  unnoticed?(run: () => void): void;
   /** Whether a hash may be stored under an id, which nodes of earlier releases cannot read. */
   readonly allowsHashIds?: boolean;
 }

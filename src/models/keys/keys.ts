@@ -8,7 +8,12 @@ import { asBuffer } from "../../base/as-buffer.ts";
 import { isCronosError } from "../../base/errors.ts";
 import type { Key } from "../../base/key.ts";
 import { keyAfterPrefix } from "../../base/key.ts";
-import type { RowPrecondition, ConflictCheckedView, Transaction } from "../../shard/transaction.ts";
+import type {
+  RowMergeFunction,
+  RowPrecondition,
+  ConflictCheckedView,
+  Transaction,
+} from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import { resetDamagedKey } from "./damaged-key.ts";
 import {
@@ -19,6 +24,7 @@ import {
   writeCommonHeaderFields,
 } from "./header.ts";
 import type { KeyAndType, KeyType } from "./header.ts";
+import type { SteppedTransaction } from "./hidden-collections.ts";
 import { WrongTypeError } from "./key-error.ts";
 import { elementsPrefix, keyTypeInfo, keyTypeInfoOfHeader } from "./key-types.ts";
 import { keyCountPrefix, keyCountPrefixEnd } from "./rows.ts";
@@ -71,6 +77,8 @@ export interface KeyOperationContext {
   /** Wall clock, Unix ms. */
   readonly now: number;
   readonly watcher: KeyWatcher;
+  /** The context that identifies the client, if this is a copy of it. */
+  readonly client?: KeyOperationContext;
 }
 
 /** Reports what happened to a key, once it is durable. */
@@ -82,7 +90,7 @@ export function notifyKeyChanged(
   const { watcher } = keys;
   if (event === "expired") tx.onApplied(() => watcher.expired?.());
   if (!watcher.enabled) return;
-  const change = { namespaceId: keys.space.namespaceId, event, key, by: keys };
+  const change = { namespaceId: keys.space.namespaceId, event, key, by: keys.client ?? keys };
   tx.onDurable(() => watcher.changed(change));
 }
 
@@ -146,7 +154,7 @@ export function findHeaderForWrite(
  * names.
  */
 export function findHeaderWithConflictScope(
-  tx: Transaction,
+  tx: SteppedTransaction,
   keys: KeyOperationContext,
   change: { readonly key: Key; readonly restsOn: KeyConflictScope },
 ): Uint8Array | undefined {
@@ -176,7 +184,9 @@ export function findHeaderWithConflictScope(
     tx.checkRow?.(header);
   }
   if (row === undefined || isFound) return row;
-  removeKey(tx, keys, { key, row });
+  const remove = (): void => removeKey(tx, keys, { key, row });
+  if (tx.unnoticed === undefined) remove();
+  else tx.unnoticed(remove);
   notifyKeyChanged(tx, keys, { event: "expired", key });
   return undefined;
 }
@@ -407,10 +417,33 @@ export interface KeyCounts {
 
 export function addToKeyCounts(tx: Transaction, space: Keyspace, delta: KeyCounts): void {
   // modify() does not count as a read, so two transactions that add keys do not conflict.
-  tx.modify(space.countKey, (before) => {
+  tx.modify(space.countKey, keyCountMerge(delta));
+}
+
+type KeyCountMerge = RowMergeFunction & { readonly delta: KeyCounts };
+
+function newKeyCountMerge(delta: KeyCounts): KeyCountMerge {
+  const merge = (before: Uint8Array | undefined): Uint8Array => {
     const { keys, timed } = decodeKeyCounts(before);
     return countsRow({ keys: keys + delta.keys, timed: timed + delta.timed });
-  });
+  };
+  const combine = (next: RowMergeFunction | KeyCountMerge): RowMergeFunction | undefined => {
+    if (!("delta" in next)) return undefined;
+    return keyCountMerge({
+      keys: delta.keys + next.delta.keys,
+      timed: delta.timed + next.delta.timed,
+    });
+  };
+  return Object.assign(merge, { delta, combine });
+}
+
+/** Nearly all changes are by one key, so their functions are shared. */
+const smallKeyCountMerges = [-1, 0, 1].map((keys) =>
+  [-1, 0, 1].map((timed) => newKeyCountMerge({ keys, timed })),
+);
+
+function keyCountMerge(delta: KeyCounts): KeyCountMerge {
+  return smallKeyCountMerges[delta.keys + 1]?.[delta.timed + 1] ?? newKeyCountMerge(delta);
 }
 
 /** Stores the count of keys of a namespace. */

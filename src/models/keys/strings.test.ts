@@ -17,6 +17,7 @@ import {
   setStringWithOptions,
   substring,
 } from "./strings.ts";
+import { finishSteps } from "../../base/steps.ts";
 
 const bytes = (text: string): Buffer => Buffer.from(text);
 
@@ -84,12 +85,12 @@ test("setStringsIfAllAbsent: an expired key is absent", async () => {
     ["b", value],
   ] as const;
   assert.equal(
-    db.run((tx, keys) => setStringsIfAllAbsent(tx, keys, pairs)),
+    db.run((tx, keys) => finishSteps(setStringsIfAllAbsent(tx, keys, pairs))),
     false,
   );
   db.clock.step(5);
   assert.equal(
-    db.run((tx, keys) => setStringsIfAllAbsent(tx, keys, pairs)),
+    db.run((tx, keys) => finishSteps(setStringsIfAllAbsent(tx, keys, pairs))),
     true,
   );
 });

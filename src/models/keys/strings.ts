@@ -4,6 +4,8 @@
  */
 import { isInt64 } from "../../base/bigints.ts";
 import type { Key } from "../../base/key.ts";
+import { forEachInSteps, StepMeter } from "../../base/steps.ts";
+import type { Steps } from "../../base/steps.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import {
@@ -182,14 +184,33 @@ export function getAndDeleteString(
   return stringValueFromHeader(row);
 }
 
-/** Implements MSETNX. Stores all pairs and returns true only if none of the keys exists. */
-export function setStringsIfAllAbsent(
+/** Keys with their values. They may be iterated several times. */
+export type StringPairs = Iterable<readonly [Key, Uint8Array]>;
+
+/** Implements MSET. */
+export function setStrings(
   tx: Transaction,
   keys: KeyOperationContext,
-  pairs: readonly (readonly [Key, Uint8Array])[],
-): boolean {
-  for (const [key] of pairs) if (findHeaderForWrite(tx, keys, key) !== undefined) return false;
-  for (const [key, value] of pairs) setString(tx, keys, { key, value });
+  pairs: StringPairs,
+): Steps<void> {
+  return forEachInSteps(pairs, ([key, value]) => {
+    setString(tx, keys, { key, value });
+    return value.length;
+  });
+}
+
+/** Implements MSETNX. Stores all pairs and returns true only if none of the keys exists. */
+export function* setStringsIfAllAbsent(
+  tx: Transaction,
+  keys: KeyOperationContext,
+  pairs: StringPairs,
+): Steps<boolean> {
+  const meter = new StepMeter();
+  for (const [key] of pairs) {
+    if (findHeaderForWrite(tx, keys, key) !== undefined) return false;
+    if (meter.add(key.length)) yield;
+  }
+  yield* setStrings(tx, keys, pairs);
   return true;
 }
 

@@ -17,9 +17,9 @@ export const commandNamesByCost: Readonly<Record<CommandCost, readonly string[]>
     acl kr.admin volume.admin time tick role command config memory slowlog lastsave save bgsave
     latency monitor cluster readonly readwrite asking wait dbsize flushdb flushall swapdb
     subscribe psubscribe ssubscribe unsubscribe punsubscribe sunsubscribe publish spublish pubsub
-    del unlink type expire pexpire expireat pexpireat ttl pttl expiretime pexpiretime persist object
+    type expire pexpire expireat pexpireat ttl pttl expiretime pexpiretime persist object
     scan hscan sscan zscan randomkey
-    get set setnx setex psetex getex getdel getset mset msetnx append strlen getrange substr setrange
+    get set setnx setex psetex getex getdel getset append strlen getrange substr setrange
     incr decr incrby decrby incrbyfloat setbit getbit bitcount bitpos bitfield bitfield_ro
     pfadd pfcount pfmerge
     xlen xdel xsetid xgroup xack xclaim
@@ -48,7 +48,7 @@ export const commandNamesByCost: Readonly<Record<CommandCost, readonly string[]>
     zadd zrem zmscore zrandmember zrange zrevrange zrangebyscore zrevrangebyscore zrangebylex
     zrevrangebylex zrangestore zremrangebyrank zremrangebyscore zremrangebylex zpopmin zpopmax zmpop
     zunion zunionstore zinter zinterstore zdiff zdiffstore zintercard
-    zgetrange namespace|purge
+    del unlink mset msetnx zgetrange namespace|purge
     bucket.divide bucket.query bucket.update bucket.delete bucket.advance bucket.count
     bucket.distinct bucket.aggregate bucket.findandmodify bucket.explain bucket.vector bucket.index`),
   user: words("exec eval evalsha eval_ro evalsha_ro fcall fcall_ro function"),

@@ -5,13 +5,14 @@ import type { Key } from "../../base/key.ts";
 import { tryOrUndefined } from "../../base/or-undefined.ts";
 import { finishSteps, forEachInSteps } from "../../base/steps.ts";
 import type { Steps } from "../../base/steps.ts";
-import { runSlice } from "../../engine/keys/run-slice.ts";
+import { runSlice } from "../../ports/run-slice.ts";
 import type { SlicedKeyWrite } from "../../engine/keys/sliced-key-writer.ts";
 import { connectionClosedError } from "../../engine/sessions/call-context.ts";
 import { readKeysInSlices } from "../../engine/sessions/sliced-read.ts";
 import type { KeyRead } from "../../engine/sessions/sliced-read.ts";
-import { writeKeysInSlices } from "../../engine/sessions/sliced-write.ts";
+import { writeKeysAtOnce, writeKeysInSlices } from "../../engine/sessions/sliced-write.ts";
 import { schedulerOf } from "../../ports/scheduler.ts";
+import { keyArgumentAt } from "./commands/arguments.ts";
 import { commandKeys } from "./command-keys.ts";
 import {
   mayWriteOrPublish,
@@ -45,9 +46,37 @@ export function writeAndReplyInSlices(
   reply: ReplyWriter,
   write: SlicedKeyWrite<SteppedReply>,
 ): void | Promise<void> {
+  return writeReply(client.session, reply, runWrite(client, write));
+}
+
+function runWrite<T>(client: RespClient, write: SlicedKeyWrite<T>): T | Promise<T> {
   const { session } = client;
-  const answer = writeKeysInSlices(session, write, () => waitUntilWritesAllowed(client));
-  return writeReply(session, reply, answer);
+  if (client.isInForwardedExec === true) return writeKeysAtOnce(session, write);
+  return writeKeysInSlices(session, write, () => waitUntilWritesAllowed(client));
+}
+
+/** Returns every `stride`th argument as a key. They are converted only as they are used. */
+export function keyArguments(args: readonly Buffer[], stride = 1): SlicedKeyWrite<unknown>["keys"] {
+  return new KeyArguments(args, stride);
+}
+
+class KeyArguments {
+  readonly #args: readonly Buffer[];
+  readonly #stride: number;
+
+  constructor(args: readonly Buffer[], stride: number) {
+    this.#args = args;
+    this.#stride = stride;
+  }
+
+  get length(): number {
+    return this.#args.length / this.#stride;
+  }
+
+  *[Symbol.iterator](): Iterator<Key> {
+    for (let at = 0; at < this.#args.length; at += this.#stride)
+      yield keyArgumentAt(this.#args, at);
+  }
 }
 
 function writeReply(
@@ -106,13 +135,13 @@ export function bulksReply(values: readonly (Uint8Array | undefined)[]): Stepped
   return arrayReply(values, (reply, value) => reply.bulkOrNull(value));
 }
 
-/** Runs a write, and passes its result to `answer`. In a transaction, it is one operation. */
+/** Runs a write, and passes its result to `answer`. */
 export function writeInSlices<T>(
   client: RespClient,
   write: SlicedKeyWrite<T>,
   answer: (result: T) => void,
 ): void | Promise<void> {
-  const result = writeKeysInSlices(client.session, write, () => waitUntilWritesAllowed(client));
+  const result = runWrite(client, write);
   return result instanceof Promise ? result.then(answer) : answer(result);
 }
 

@@ -5,7 +5,7 @@
 import type { ServiceDefinition } from "@grpc/grpc-js";
 import { encodeBytesField } from "../../../base/protobuf.ts";
 import type { Steps } from "../../../base/steps.ts";
-import { runInSlices } from "../../../engine/keys/run-slice.ts";
+import { runInSlices } from "../../../ports/run-slice.ts";
 import type { SchedulerClock } from "../../../ports/scheduler.ts";
 import { encodeDataValue } from "./data-values.ts";
 import type { DataValue } from "./data-values.ts";

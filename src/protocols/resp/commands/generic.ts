@@ -5,7 +5,7 @@
 import { keyFromBytes } from "../../../base/key.ts";
 import { forEachInSteps } from "../../../base/steps.ts";
 import {
-  deleteKey,
+  deleteKeys,
   redisObjectEncodingOf,
   setKeyExpiry,
   expiryOfKey,
@@ -32,7 +32,7 @@ import {
 } from "./arguments.ts";
 import { parseExpireCondition, expiryToUnixMs } from "./expiry-options.ts";
 import type { ExpiryFormat } from "./expiry-options.ts";
-import { readInSlices, writeInSlices } from "../sliced-commands.ts";
+import { keyArguments, readInSlices, writeInSlices } from "../sliced-commands.ts";
 
 const objectKeys: KeyPositions = { first: 2, last: 2, step: 1 };
 const objectWords = [
@@ -177,16 +177,17 @@ export const genericKeyCommands = defineCommands(
   },
 );
 
-function del({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
-  const at = session.keys();
-  const removed = session.write((tx) => {
-    let count = 0;
-    for (let index = 0; index < args.length; index++) {
-      if (deleteKey(tx, at, keyArgumentAt(args, index))) count++;
-    }
-    return count;
-  });
-  reply.integer(removed);
+function del(
+  client: RespClient,
+  args: readonly Buffer[],
+  reply: ReplyWriter,
+): void | Promise<void> {
+  const names = keyArguments(args);
+  return writeInSlices(
+    client,
+    { keys: names, steps: (tx, keys) => deleteKeys(tx, keys, names) },
+    (count) => reply.integer(count),
+  );
 }
 
 function exists(

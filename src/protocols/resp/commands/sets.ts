@@ -297,7 +297,7 @@ function storing(operation: SetOperation): CommandHandler {
     const write: SlicedKeyWrite<number> = {
       keys: keyArgumentsFrom(args, 0),
       *steps(tx, keys) {
-        const sets = write.keys.slice(1).map((key) => readSet(tx, keys, key));
+        const sets = keyArgumentsFrom(args, 1).map((key) => readSet(tx, keys, key));
         const members = yield* collectMembersWithinLimit(combineSets(operation, sets));
         return yield* storeSet(tx, keys, { key: keyArgumentAt(args, 0), members, event });
       },

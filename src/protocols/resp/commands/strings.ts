@@ -11,11 +11,13 @@ import {
   incrementFloat,
   incrementString,
   overwriteStringRange,
+  setStrings,
   setStringsIfAllAbsent,
   setString,
   setStringWithOptions,
   substring,
 } from "../../../models/keys/strings.ts";
+import type { StringPairs } from "../../../models/keys/strings.ts";
 import type { ExpiryUpdate } from "../../../models/keys/keys.ts";
 import type { SetStringResult } from "../../../models/keys/strings.ts";
 import type { RespClient } from "../command.ts";
@@ -41,7 +43,7 @@ import {
 import { parsePositiveExpiry, parseSetOptions } from "./expiry-options.ts";
 import type { ParsedSetOptions, ExpiryFormat } from "./expiry-options.ts";
 import { handleLcsCommand } from "./lcs.ts";
-import { bulksReply, readInSlices } from "../sliced-commands.ts";
+import { bulksReply, keyArguments, readInSlices, writeInSlices } from "../sliced-commands.ts";
 
 const MGET_STEP_KEYS = 256;
 
@@ -321,28 +323,40 @@ function mget(
   });
 }
 
-function pairsOf(args: readonly Buffer[], name: string): [string, Buffer][] {
+function pairsOf(args: readonly Buffer[], name: string): StringPairs {
   if (args.length % 2 !== 0) throw arityError(name);
-  const pairs: [string, Buffer][] = [];
-  for (let at = 0; at < args.length; at += 2) {
-    pairs.push([keyArgumentAt(args, at), argumentAt(args, at + 1)]);
-  }
-  return pairs;
+  return { [Symbol.iterator]: () => iteratePairs(args) };
 }
 
-function mset({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
+function* iteratePairs(args: readonly Buffer[]): Iterator<[string, Buffer]> {
+  for (let at = 0; at < args.length; at += 2)
+    yield [keyArgumentAt(args, at), argumentAt(args, at + 1)];
+}
+
+function mset(
+  client: RespClient,
+  args: readonly Buffer[],
+  reply: ReplyWriter,
+): void | Promise<void> {
   const pairs = pairsOf(args, "mset");
-  const at = session.keys();
-  session.write((tx) => {
-    for (const [key, value] of pairs) setString(tx, at, { key, value });
-  });
-  reply.ok();
+  return writeInSlices(
+    client,
+    { keys: keyArguments(args, 2), steps: (tx, keys) => setStrings(tx, keys, pairs) },
+    () => reply.ok(),
+  );
 }
 
-function msetnx({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
+function msetnx(
+  client: RespClient,
+  args: readonly Buffer[],
+  reply: ReplyWriter,
+): void | Promise<void> {
   const pairs = pairsOf(args, "msetnx");
-  const at = session.keys();
-  reply.integer(session.write((tx) => setStringsIfAllAbsent(tx, at, pairs)) ? 1 : 0);
+  return writeInSlices(
+    client,
+    { keys: keyArguments(args, 2), steps: (tx, keys) => setStringsIfAllAbsent(tx, keys, pairs) },
+    (isStored) => reply.integer(isStored ? 1 : 0),
+  );
 }
 
 function append({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {

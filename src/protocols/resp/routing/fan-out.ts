@@ -7,7 +7,7 @@ import { forEachInSteps, sortInSteps } from "../../../base/steps.ts";
 import type { Steps } from "../../../base/steps.ts";
 import { META_SHARD } from "../../../cluster/slot-map.ts";
 import { allSettledOrThrow } from "../../../engine/common/all-settled-or-throw.ts";
-import { runInSlices } from "../../../engine/keys/run-slice.ts";
+import { runInSlices } from "../../../ports/run-slice.ts";
 import type { KeyListSlice } from "../../../sharding/transactions/key-operations.ts";
 import { LockPlan, listKeysAcrossShards } from "../../../sharding/keys/several-keys.ts";
 import { keyTypeCodes } from "../../../models/keys/header.ts";
