@@ -112,19 +112,19 @@ export class EventRateRecorder {
     const { clock, model } = this.#deps;
     const pacer = new UpkeepPacer(clock, "recording of rates");
     const points: StatisticsPoint[] = [];
-    const rests = new Map<string, StatisticsPoint>();
+    const rests = new PointSums();
     const active = (this.#active ??= new Set(Array.from(model.catalog.topics(), ({ id }) => id)));
     for (const id of Uint32Array.from(active).toSorted()) {
       const topic = model.catalog.byId(id);
       const own = topic === undefined ? [] : this.#pointsOf(topic, time);
       if (own.length === 0) active.delete(id);
       if (points.length < RATE_POINTS_PER_INTERVAL_MAX) points.push(...own);
-      else for (const each of own) add(rests, toNamespacePoint(each));
+      else for (const each of own) rests.add(each, { namespace: each.tags.namespace });
       if (!pacer.isSliceOver()) continue;
       await pacer.nextSlice();
       model.reads.checkOpen();
     }
-    return [...points, ...rests.values()];
+    return [...points, ...rests.points];
   }
 
   async #write(time: number): Promise<void> {
@@ -133,10 +133,10 @@ export class EventRateRecorder {
     this.#lastTime = time;
     const own = await this.pointsAt(time);
     // Sum the points with equal tags, because each shard reports its own part of a divided topic.
-    const sums = new Map<string, StatisticsPoint>();
+    const sums = new PointSums();
     const others = (await this.#deps.awayPoints?.(time)) ?? [];
-    for (const point of [...own, ...others]) add(sums, point);
-    const points: Point[] = [...sums.values()];
+    for (const point of [...own, ...others]) sums.add(point, point.tags);
+    const points: Point[] = sums.points;
     if (points.length === 0) return;
     const database = this.#deps.series(serverStatsDatabaseName);
     await database.write(points).catch(async (error: unknown) => {
@@ -158,7 +158,8 @@ export class EventRateRecorder {
     // earlier activity has already been recorded.
     const isOld = topic.hasArrived || model.catalog.firstGroupId !== undefined;
     if (isOld && !this.#totals.has(topic)) this.#totals.set(topic, totalsOf(topic));
-    const own = { ...this.#growth(topic, totalsOf(topic)), pending: topic.pending };
+    const own = this.#growth(topic, totalsOf(topic));
+    own["pending"] = topic.pending;
     const groups = nonPrivateGroupsOfTopic(model, topic).map((group) => {
       const { waiting, retrying, out, dead, oldestDueAt, totals } = groupStatus(this.#deps, group);
       const age = Math.max(0, clock.now() - (oldestDueAt ?? Infinity)) / 1000;
@@ -169,28 +170,35 @@ export class EventRateRecorder {
     return points.filter(({ fields }) => Object.values(fields).some((value) => value !== 0));
   }
 
-  #growth(of: Topic | Group, totals: Totals): Totals {
+  #growth(of: Topic | Group, totals: Totals): Record<string, number> {
     const before = this.#totals.get(of) ?? {};
     this.#totals.set(of, totals);
-    const entries = Object.entries(totals);
-    return Object.fromEntries(
-      entries.map(([name, sum]) => [name, Math.max(0, sum - (before[name] ?? 0))]),
-    );
+    const growth: Record<string, number> = {};
+    for (const name in totals)
+      growth[name] = Math.max(0, (totals[name] ?? 0) - (before[name] ?? 0));
+    return growth;
   }
 }
 
-function toNamespacePoint(point: StatisticsPoint): StatisticsPoint {
-  return { ...point, tags: { namespace: point.tags.namespace } };
-}
+/** Sums points with the same measurement and tags. */
+class PointSums {
+  readonly #sums = new Map<string, StatisticsPoint & { fields: Record<string, number> }>();
 
-function add(points: Map<string, StatisticsPoint>, point: StatisticsPoint): void {
-  const key = JSON.stringify([point.measurement, point.tags]);
-  const before = points.get(key)?.fields ?? {};
-  const sums = Object.entries(point.fields).map(([name, value]) => {
-    const sum = before[name] ?? 0;
-    return [name, name === "age" ? Math.max(sum, value) : sum + value] as const;
-  });
-  points.set(key, { ...point, fields: Object.fromEntries(sums) });
+  get points(): StatisticsPoint[] {
+    return [...this.#sums.values()];
+  }
+
+  add({ measurement, fields, time }: StatisticsPoint, tags: StatisticsPoint["tags"]): void {
+    // No tag contains a line break.
+    const key = `${measurement}\n${tags.namespace}\n${tags["topic"] ?? ""}\n${tags["group"] ?? ""}`;
+    const sums = this.#sums.get(key)?.fields;
+    if (sums === undefined)
+      return void this.#sums.set(key, { measurement, tags, fields: { ...fields }, time });
+    for (const name in fields) {
+      const [sum, value] = [sums[name] ?? 0, fields[name] ?? 0];
+      sums[name] = name === "age" ? Math.max(sum, value) : sum + value;
+    }
+  }
 }
 
 function totalsOf({ partitions }: Topic): Totals {
