@@ -113,6 +113,15 @@ export const heavyWork: readonly HeavyWork[] = [
     run: ({ redis }, id) => redis.restore(`set-${id}`, 0, must(dumpedSet)),
   },
   {
+    name: "MSET and DEL",
+    isRedis: true,
+    run: async ({ redis, sized }, id) => {
+      const keys = listOf(sized(200_000), (n) => `${id}:${n}`);
+      await redis.mset(keys.flatMap((key) => [key, "value"]));
+      await redis.del(keys);
+    },
+  },
+  {
     name: "expiry",
     isRedis: true,
     run: async ({ redis, sized }, id) => {
