@@ -32,8 +32,8 @@ import type {
 import type { CommitDecisionStore } from "./decisions.ts";
 import { InDoubtReadDetector } from "./in-doubt-reads.ts";
 import type { QueuedRowLock } from "./row-locks.ts";
-import { lockCovers } from "./key-locks.ts";
-import type { KeyLock, KeyLockRequest } from "./key-locks.ts";
+import { allKeysLock, lockCovers } from "./key-locks.ts";
+import type { KeyLock } from "./key-locks.ts";
 import { requiredKeyLocksOf, commitStampPriorities } from "./lock-names.ts";
 import {
   abortReasonAlreadyEnded,
@@ -51,7 +51,6 @@ const LOCK_MS_MAX = 10_000;
 const LONG_LOCK_MS_MAX = 180_000;
 /** The memory limit of a transaction that locks all keys. Only one such transaction can write. */
 const ALL_KEYS_BYTES_MAX = 256 * 1024 * 1024;
-const allKeys: KeyLockRequest = { names: undefined, isWrite: true };
 
 export interface TransactionBranchDependencies extends CommandAdmissionDependencies {
   readonly prepared: PreparedTransactionStore;
@@ -158,7 +157,7 @@ export class TransactionBranch {
     this.#host.open.set(open.id, this);
     await routes.whenVersion(open.version);
     this.#stillOpen(open);
-    const wanted = request.isExclusive === true ? allKeys : request.lock;
+    const wanted = request.isExclusive === true ? allKeysLock : request.lock;
     open.lock = wanted && locks.take(wanted);
     await open.lock?.granted;
     this.#stillOpen(open);

@@ -45,6 +45,29 @@ test("releasing a waiting lock does not let later locks overtake earlier ones", 
   assert.ok(locks.asHolder(third, () => locks.isFree(write("a"))));
 });
 
+test("locks on very many names conflict exactly as other locks do", () => {
+  const many = (prefix: string) => Array.from({ length: 1_500 }, (_, n) => prefix + n);
+  const locks = new KeyLockTable();
+  const small = locks.take(write("a7"));
+  const grown = locks.take(write("b"));
+  assert.ok(locks.extend(grown, many("b")) && !locks.extend(grown, many("a")));
+  const wide = locks.take(read(...many("a")));
+  const writer = locks.take(write("a8"));
+  const others = [read("a9"), write(...many("c")), read("b1499"), read("b", ...many("d"))].map(
+    (request) => locks.take(request),
+  );
+  const held = () => [wide, writer, ...others].map((lock) => Number(locks.isHeld(lock))).join("");
+  assert.equal(held(), "001100");
+  assert.deepEqual([locks.isFree(read("c3")), locks.isFree(write("e"))], [false, true]);
+  small.release();
+  assert.equal(held(), "101100");
+  wide.release();
+  grown.release();
+  assert.equal(held(), "011111");
+  for (const lock of [writer, ...others]) lock.release();
+  assert.ok(locks.isEmpty && locks.take(write("b", "a8")).granted === undefined);
+});
+
 test("lockCovers() requires every name, and a write lock for writes", () => {
   assert.ok(lockCovers(write("a", "b"), read("a")) && lockCovers(everything, everything));
   assert.ok(!lockCovers(read("a"), write("a")) && !lockCovers(write("a"), write("b")));

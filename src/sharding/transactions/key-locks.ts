@@ -6,6 +6,9 @@
  *
  * A transaction takes one lock on each of its shards, from the highest number down, which prevents
  * deadlocks. A single command normally takes no lock, except to queue for keys that are locked.
+ *
+ * Locks are found through an index by name. A *wide* lock, on very many names or on all, is compared
+ * with each request instead, so that taking and releasing it does not update the index.
  */
 import { assert } from "../../base/assert.ts";
 import type { Key } from "../../base/key.ts";
@@ -14,13 +17,20 @@ import type { OperationTransaction } from "../../shard/operation.ts";
 import { RowsLockedError } from "../../shard/cross-shard-hooks.ts";
 import { LockNameCollector } from "./lock-names.ts";
 
+/** A lock with more names than this is wide. */
+const INDEXED_NAMES_MAX = 1_000;
+
 export interface KeyLockRequest {
   /** The names to lock (see lock-names.ts), or undefined for all keys and ordered maps. */
   readonly names: readonly Key[] | undefined;
   readonly isWrite: boolean;
 }
 
+export const allKeysLock: KeyLockRequest = { names: undefined, isWrite: true };
+
 export interface KeyLock extends KeyLockRequest {
+  /** The same names, for lookups. */
+  readonly nameSet: ReadonlySet<Key> | undefined;
   /** Resolves when the lock is granted. It is undefined if that was immediate. */
   readonly granted: Promise<void> | undefined;
   /**
@@ -32,6 +42,9 @@ export interface KeyLock extends KeyLockRequest {
 
 interface Entry extends KeyLock {
   readonly names: Key[] | undefined;
+  readonly nameSet: Set<Key> | undefined;
+  /** The number of leading names that are in the index. */
+  indexedCount: number;
   granted: Promise<void> | undefined;
   grant: (() => void) | undefined;
   /**
@@ -46,7 +59,7 @@ export class KeyLockTable {
   readonly #entries = new Set<Entry>();
   /** The queue of locks for each name, oldest first. */
   readonly #byName = new Map<Key, Entry[]>();
-  readonly #allKeysLocks = new Set<Entry>();
+  readonly #wideLocks = new Set<Entry>();
   /** The lock that the running operation holds. */
   #own: KeyLock | undefined;
 
@@ -64,8 +77,13 @@ export class KeyLockTable {
       return entry.before === 0 && entry !== this.#own && conflict(entry, request);
     };
     const { names } = request;
-    if (names === undefined) return ![...this.#entries].some(isBlocking);
-    for (const entry of this.#allKeysLocks) if (isBlocking(entry)) return false;
+    if (names === undefined) {
+      for (const entry of this.#entries) if (isBlocking(entry)) return false;
+      return true;
+    }
+    for (const entry of this.#wideLocks)
+      if (isBlocking(entry) && hasAny(entry, names)) return false;
+    if (this.#byName.size === 0) return true;
     return !names.some((name) => this.#byName.get(name)?.some(isBlocking));
   }
 
@@ -75,21 +93,23 @@ export class KeyLockTable {
     return this.#entries.has(entry) && entry.before === 0;
   }
 
-  take({ names: given, isWrite }: KeyLockRequest): KeyLock {
-    const names = given && [...new Set(given)];
-    return this.#enqueue(names, isWrite, this.#earlier({ names, isWrite }));
+  take(request: KeyLockRequest): KeyLock {
+    const { names, isWrite } = request;
+    return this.#enqueue(names && new Set(names), isWrite, this.#earlier(request));
   }
 
   /** Resolves when all locks that exist now are released. It does not delay later ones. */
   async whenReleased(): Promise<void> {
-    const barrier = this.#enqueue([], false, new Set(this.#entries));
+    const barrier = this.#enqueue(new Set(), false, new Set(this.#entries));
     barrier.release();
     await barrier.granted;
   }
 
-  #enqueue(names: Key[] | undefined, isWrite: boolean, earlier: ReadonlySet<Entry>): KeyLock {
+  #enqueue(nameSet: Set<Key> | undefined, isWrite: boolean, earlier: ReadonlySet<Entry>): KeyLock {
     const entry: Entry = {
-      names,
+      names: nameSet && [...nameSet],
+      nameSet,
+      indexedCount: 0,
       isWrite,
       granted: undefined,
       grant: undefined,
@@ -104,23 +124,30 @@ export class KeyLockTable {
     if (earlier.size > 0) entry.granted = new Promise((resolve) => (entry.grant = resolve));
     for (const each of earlier) each.behind.push(entry);
     this.#entries.add(entry);
-    if (names === undefined) this.#allKeysLocks.add(entry);
-    for (const name of names ?? []) {
-      pushToMapList(this.#byName, name, entry);
-    }
+    this.#index(entry);
     return entry;
+  }
+
+  #index(entry: Entry): void {
+    const { names } = entry;
+    if (names === undefined || names.length > INDEXED_NAMES_MAX) this.#wideLocks.add(entry);
+    else
+      while (entry.indexedCount < names.length)
+        pushToMapList(this.#byName, names[entry.indexedCount++] as Key, entry);
   }
 
   /** Adds names to a granted lock if that needs no waiting. Returns whether it succeeded. */
   extend(lock: KeyLock, wanted: readonly Key[]): boolean {
     const entry = lock as Entry;
-    if (entry.names === undefined) return true;
-    const names = wanted.filter((name) => this.#byName.get(name)?.includes(entry) !== true);
+    const { nameSet } = entry;
+    if (nameSet === undefined) return true;
+    const names = wanted.filter((name) => !nameSet.has(name));
     if (this.#earlier({ names, isWrite: entry.isWrite }).size > 0) return false;
     for (const name of new Set(names)) {
-      entry.names.push(name);
-      pushToMapList(this.#byName, name, entry);
+      entry.names?.push(name);
+      nameSet.add(name);
     }
+    if (this.#entries.has(entry)) this.#index(entry);
     return true;
   }
 
@@ -148,7 +175,7 @@ export class KeyLockTable {
 
   /** Throws RowsLockedError if the operation writes keys that another transaction has locked. */
   check(operation: OperationTransaction): void {
-    if (this.isEmpty) return;
+    if (this.isEmpty || this.isFree(allKeysLock)) return;
     const written = new LockNameCollector();
     operation.peek(written);
     this.require({ names: written.names && [...written.names], isWrite: true });
@@ -165,8 +192,11 @@ export class KeyLockTable {
 
   #earlier(request: KeyLockRequest): Set<Entry> {
     const { names } = request;
-    const all = names === undefined ? this.#entries : names.length > 0 ? this.#allKeysLocks : [];
-    const earlier = new Set([...all].filter((entry) => conflict(entry, request)));
+    const all = names === undefined ? this.#entries : names.length > 0 ? this.#wideLocks : [];
+    const earlier = new Set(
+      [...all].filter((entry) => conflict(entry, request) && (!names || hasAny(entry, names))),
+    );
+    if (this.#byName.size === 0) return earlier;
     for (const name of names ?? []) {
       const queue = this.#byName.get(name) ?? [];
       for (let at = queue.length - 1; at >= 0; at--) {
@@ -183,8 +213,8 @@ export class KeyLockTable {
     const removed = [first];
     for (const entry of removed) {
       if (!this.#entries.delete(entry)) continue;
-      this.#allKeysLocks.delete(entry);
-      for (const name of entry.names ?? []) {
+      this.#wideLocks.delete(entry);
+      for (const name of entry.names?.slice(0, entry.indexedCount) ?? []) {
         const queue = this.#byName.get(name) as Entry[];
         if (queue.length === 1) this.#byName.delete(name);
         else queue.splice(queue.indexOf(entry), 1);
@@ -203,11 +233,18 @@ function conflict(entry: KeyLockRequest, request: KeyLockRequest): boolean {
   return (entry.isWrite || request.isWrite) && entry.names?.length !== 0;
 }
 
+function hasAny({ nameSet }: KeyLock, names: readonly Key[]): boolean {
+  return nameSet === undefined || names.some((name) => nameSet.has(name));
+}
+
 /** Returns whether `lock` includes all the requested names, in a sufficient mode. */
-export function lockCovers(lock: KeyLockRequest, { names, isWrite }: KeyLockRequest): boolean {
+export function lockCovers(
+  lock: KeyLockRequest & Partial<KeyLock>,
+  { names, isWrite }: KeyLockRequest,
+): boolean {
   if (names?.length === 0) return true;
   if (isWrite && !lock.isWrite) return false;
   if (lock.names === undefined || names === undefined) return lock.names === undefined;
-  const held = new Set(lock.names);
+  const held = lock.nameSet ?? new Set(lock.names);
   return names.every((name) => held.has(name));
 }
