@@ -47,6 +47,13 @@ export function hashSlotOfKey(key: Uint8Array): number {
   return (hasTag ? crc16(key, open + 1, close) : crc16(key)) % HASH_SLOT_COUNT;
 }
 
+/** Works like hashSlotOfKey(), for a binary string. */
+export function hashSlotOfLatin1(key: string): number {
+  const open = key.indexOf("{");
+  const close = open < 0 ? -1 : key.indexOf("}", open + 1);
+  return crc16OfLatin1(close > open + 1 ? key.slice(open + 1, close) : key) % HASH_SLOT_COUNT;
+}
+
 /** Finds a byte. For typical key lengths, a loop is faster than the native call to indexOf(). */
 function find(bytes: Uint8Array, byte: number, from: number): number {
   let at = from;

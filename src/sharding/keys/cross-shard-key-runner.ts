@@ -7,10 +7,10 @@
  * rows are collected, and flush() sends them to the owning shards.
  */
 import { must } from "../../base/assert.ts";
-import { hashSlotOfKey } from "../../base/crc16.ts";
+import { hashSlotOfLatin1 } from "../../base/crc16.ts";
 import { shardTimeMs } from "../../base/ids.ts";
 import type { WallTimeMs } from "../../base/ids.ts";
-import { keyAfterPrefix, keyToBytes, encodeKeyU32 } from "../../base/key.ts";
+import { keyAfterPrefix, encodeKeyU32 } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
 import { pushToMapList } from "../../base/maps.ts";
 import { allSettledOrThrow } from "../../engine/common/all-settled-or-throw.ts";
@@ -60,7 +60,7 @@ export interface CrossShardRunOptions {
    * Returns the locks that the transaction is known to need before it runs. It is called again each
    * time the transaction restarts.
    */
-  readonly plan: () => LockPlan;
+  readonly plan: () => LockPlan | Promise<LockPlan>;
   /**
    * The locks that an enclosing transaction has turned out to need so far. A caller that restarts
    * that transaction itself passes them here.
@@ -93,7 +93,9 @@ export async function runInCrossShardTransaction<T>(
   if (!isOwn) return once();
   for (;;) {
     try {
-      return await found.addTo(plan()).atomically(once);
+      const planned = plan();
+      const known = planned instanceof Promise ? await planned : planned;
+      return await found.addTo(known).atomically(once);
     } catch (error) {
       if (!found.restartsAfter(error)) throw error;
     }
@@ -260,7 +262,7 @@ export class CrossShardKeyRunner {
     const { tail } = parseHeaderRowKey(name);
     const key = needsNameShortening(tail) ? this.#longKeys.get(tail) : tail;
     if (key === undefined) return map.shards;
-    const slot = hashSlotOfKey(keyToBytes(key));
+    const slot = hashSlotOfLatin1(key);
     const owner = map.ownerOf(slot);
     const source = map.sourceOf(slot);
     // A restart fetches the listed keys from their former shards, even if it locks all keys.

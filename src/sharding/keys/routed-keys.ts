@@ -16,6 +16,7 @@ import { keyOperations } from "../../engine/operations/key-operations.ts";
 import type { KeyOperation } from "../../engine/operations/key-operations.ts";
 import { createApiFromOperations } from "../../engine/operations/operation.ts";
 import type { OperationRunner } from "../../engine/operations/operation.ts";
+import { CrossShardCoordinator } from "../transactions/coordinator.ts";
 import type { KeyListSlice } from "../transactions/key-operations.ts";
 import { deleteOrCountAcrossShards, listKeysAcrossShards, withKeysLocked } from "./several-keys.ts";
 import type { CrossShardKeyClient } from "./several-keys.ts";
@@ -67,9 +68,14 @@ function countKeys(name: "delete" | "exists"): OperationRunner<Target> {
   return ({ run, namespace }, args) => {
     return run((coordinator) => {
       const keys = (args as readonly Bytes[]).map(toBinaryKey);
-      const work = () =>
-        deleteOrCountAcrossShards(coordinator, isWrite ? "delete" : "count", { namespace, keys });
-      if (new Set(keys.map((key) => coordinator.ownerOf(key))).size <= 1) return work();
+      const work = () => {
+        // An interactive transaction may receive further calls, which must not overtake this one.
+        const isOwn = coordinator instanceof CrossShardCoordinator && coordinator.isLocked;
+        const counted = { namespace, keys, pausing: isOwn ? coordinator : undefined };
+        return deleteOrCountAcrossShards(coordinator, isWrite ? "delete" : "count", counted);
+      };
+      const first = coordinator.ownerOf(keys[0] ?? "");
+      if (keys.every((key) => coordinator.ownerOf(key) === first)) return work();
       return withKeysLocked(coordinator, { namespace, keys, isWrite }, work);
     });
   };

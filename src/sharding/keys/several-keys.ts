@@ -1,6 +1,9 @@
 /** Runs operations on keys that may be on several shards, through a coordinator. */
+import { hashSlotOfLatin1 } from "../../base/crc16.ts";
 import type { Key } from "../../base/key.ts";
 import { getOrCreate, pushToMapList } from "../../base/maps.ts";
+import { finishSteps, forEachInSteps } from "../../base/steps.ts";
+import type { Steps } from "../../base/steps.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import { allSettledOrThrow } from "../../engine/common/all-settled-or-throw.ts";
 import { Keyspace, shortenLongName } from "../../models/keys/rows.ts";
@@ -15,6 +18,9 @@ import { orderedMapLockStripes } from "../transactions/lock-names.ts";
 import type { OrderedMapEntryKeys } from "../transactions/lock-names.ts";
 import { convertUnknownOutcomeToAbort, convertAbortToNotRunError } from "../links/local-shard.ts";
 import type { ShardPlacement } from "../../engine/layout/placement.ts";
+
+/** The keys or rows in one call, which holds the thread of their shard. */
+export const CALL_ITEMS_MAX = 2_000;
 
 /** The conditions that a transaction which changes events waits for before it is retried. */
 export interface TopicLockRequest {
@@ -56,12 +62,21 @@ export class LockPlan {
 
   /** Adds keys to the plan. The same keys are also locked in the numbered `databases`. */
   addKeys(namespaceId: number, keys: Iterable<Key>, databases: readonly number[] = []): this {
-    for (const key of keys) {
-      const shardKeys = this.addShard(this.#coordinator.ownerOf(key));
+    return finishSteps(this.addKeysInSteps(namespaceId, keys, databases));
+  }
+
+  *addKeysInSteps(
+    namespaceId: number,
+    keys: Iterable<Key>,
+    databases: readonly number[] = [],
+  ): Steps<this> {
+    yield* forEachInSteps(keys, (key) => {
+      const shardKeys = this.addShard(this.#map.ownerOf(hashSlotOfLatin1(key)));
       pushToMapList(shardKeys, namespaceId, key);
       for (const each of databases)
         pushToMapList(shardKeys, numberedDatabaseId(namespaceId, each), key);
-    }
+      return key.length;
+    });
     return this;
   }
 
@@ -110,9 +125,13 @@ export class LockPlan {
     for (const [shard, namespaces] of this.#keys) {
       const names: Key[] = [];
       for (const [id, keys] of namespaces) {
-        if (this.#map.isMoving) await this.#coordinator.fetch(shard, id, keys);
         const space = new Keyspace(id);
-        for (const key of keys) names.push(space.header(key));
+        for (let done = 0; done < keys.length; done += CALL_ITEMS_MAX) {
+          if (done > 0) await this.#coordinator.pause();
+          const some = keys.slice(done, done + CALL_ITEMS_MAX);
+          if (this.#map.isMoving) await this.#coordinator.fetch(shard, id, some);
+          for (const key of some) names.push(space.header(key));
+        }
       }
       for (const [id, stripes] of this.#stripes) {
         if (this.#map.ownerOfMap(id) !== shard) continue;
@@ -164,7 +183,7 @@ export type CrossShardKeyClient = Pick<
  * Runs `work` in a transaction that locks the keys. Stale reads run without one, because replicas
  * have no common snapshot.
  */
-export function withKeysLocked<T>(
+export async function withKeysLocked<T>(
   calls: CrossShardKeyClient,
   { namespace, keys, isWrite }: Omit<ShardKeyUsage, "shard">,
   work: () => Promise<T>,
@@ -175,30 +194,63 @@ export function withKeysLocked<T>(
   plan.isWrite = isWrite;
   if (keys === undefined) return plan.addAll().atomically(work);
   if (session.namespaceName !== namespace) session.useNamespace(namespace);
-  return plan.addKeys(session.namespace.id, keys).atomically(work);
+  const { id } = session.namespace;
+  if (calls.isOpen) return work();
+  const planned = calls.inSlices(plan.addKeysInSteps(id, keys));
+  if (planned instanceof Promise) await planned;
+  return plan.atomically(work);
+}
+
+export interface PerShardItems<Item> {
+  readonly items: readonly Item[];
+  keyOf(item: Item): Key;
+  readonly isWrite: boolean;
+  /**
+   * The coordinator, if the items may be sent in several calls with pauses. It must have an open
+   * transaction that receives no other call meanwhile.
+   */
+  readonly pausing?: Pick<CrossShardCoordinator, "pause" | "inSlices"> | undefined;
 }
 
 /**
  * Groups the items by shard, calls `part` for each group, and waits for all calls. A failed write
- * over several shards aborts the transaction, because other shards may already have written.
+ * in several calls aborts the transaction, because other calls may already have written.
  */
 export async function runPerShard<Item, Result>(
   coordinator: CrossShardKeyClient,
-  { items, keyOf, isWrite }: { items: readonly Item[]; keyOf(item: Item): Key; isWrite: boolean },
+  { items, keyOf, isWrite, pausing }: PerShardItems<Item>,
   part: (shard: number, items: Item[]) => Promise<Result>,
 ): Promise<{ readonly items: readonly Item[]; readonly result: Result }[]> {
   const groups = new Map<number, Item[]>();
-  for (const item of items) {
-    const shard = coordinator.ownerOf(keyOf(item));
-    pushToMapList(groups, shard, item);
-  }
-  const parts = [...groups].map(async ([shard, own]) => {
-    return { items: own, result: await part(shard, own) };
+  const grouping = forEachInSteps(items, (item) => {
+    const key = keyOf(item);
+    pushToMapList(groups, coordinator.ownerOf(key), item);
+    return key.length;
   });
-  return allSettledOrThrow(parts).catch((error: unknown) => {
-    if (isWrite && groups.size > 1) coordinator.fail(convertUnknownOutcomeToAbort(error));
+  const grouped = pausing === undefined ? finishSteps(grouping) : pausing.inSlices(grouping);
+  if (grouped !== undefined) await grouped;
+  const callItems = pausing === undefined ? items.length : CALL_ITEMS_MAX;
+  const parts = [...groups].map(async ([shard, all]) => {
+    const results = [];
+    for (let done = 0; done < all.length; done += callItems) {
+      if (done > 0) await pausing?.pause();
+      const own = all.slice(done, done + callItems);
+      results.push({ items: own, result: await part(shard, own) });
+    }
+    return results;
+  });
+  try {
+    return (await allSettledOrThrow(parts)).flat();
+  } catch (error) {
+    if (isWrite && (groups.size > 1 || items.length > callItems))
+      coordinator.fail(convertUnknownOutcomeToAbort(error));
     throw error;
-  });
+  }
+}
+
+interface CountedKeys extends Pick<PerShardItems<Key>, "pausing"> {
+  readonly namespace: string;
+  readonly keys: readonly Key[];
 }
 
 /**
@@ -208,10 +260,10 @@ export async function runPerShard<Item, Result>(
 export async function deleteOrCountAcrossShards(
   coordinator: CrossShardKeyClient,
   name: "delete" | "count",
-  { namespace, keys }: { readonly namespace: string; readonly keys: readonly Key[] },
+  { namespace, keys, pausing }: CountedKeys,
 ): Promise<number> {
   const isWrite = name === "delete";
-  const items = { items: keys, keyOf: (key: Key) => key, isWrite };
+  const items = { items: keys, keyOf: (key: Key) => key, isWrite, pausing };
   const parts = await runPerShard(coordinator, items, (shard, own) => {
     return coordinator.operate({ shard, namespace, keys: own, isWrite }, name, own);
   });

@@ -3,8 +3,7 @@
  * current slot map, and its keys must have arrived from their former shards and must not be locked
  * by another transaction. Each branch (branch.ts) has one instance.
  */
-import { hashSlotOfKey } from "../../base/crc16.ts";
-import { keyToBytes } from "../../base/key.ts";
+import { hashSlotOfLatin1 } from "../../base/crc16.ts";
 import type { Key } from "../../base/key.ts";
 import type { Session } from "../../engine/sessions/session.ts";
 import type { BranchBeginRequest } from "./branch-messages.ts";
@@ -151,7 +150,7 @@ export class CommandAdmission {
     const { map } = this.routing;
     const { space } = this.#session.keys();
     const mayBeRemote = (key: Key): boolean => {
-      if (map.sourceOf(hashSlotOfKey(keyToBytes(key))) === undefined) return false;
+      if (map.sourceOf(hashSlotOfLatin1(key)) === undefined) return false;
       const unfetched = admitted.includes(key) ? spaces.slice(1) : spaces;
       return unfetched.some((each) => shard.tip.get(each.header(key)) === undefined);
     };
@@ -173,7 +172,7 @@ export class CommandAdmission {
 
   readonly #ownsKey = (key: Key): boolean => {
     const { routes, links } = this.#host;
-    return routes.map.ownerOf(hashSlotOfKey(keyToBytes(key))) === links.own;
+    return routes.map.ownerOf(hashSlotOfLatin1(key)) === links.own;
   };
 
   /** Returns the keyspaces that a command uses, with the session's keyspace first. */

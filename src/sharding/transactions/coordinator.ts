@@ -3,14 +3,15 @@
  * branch on each shard (branch.ts), and begins and ends its transactions, one at a time.
  * cross-shard-transaction.ts has the commit protocol.
  */
-import { hashSlotOfKey } from "../../base/crc16.ts";
+import { hashSlotOfLatin1 } from "../../base/crc16.ts";
 import { toCronosError } from "../../base/errors.ts";
-import { keyToBytes } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
 import { tryOrUndefined } from "../../base/or-undefined.ts";
+import type { Steps } from "../../base/steps.ts";
 import type { ShardRpcClient } from "../../cluster/shard-link-manager.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import type { CommitOutcome } from "../../models/commits/commit-tokens.ts";
+import { nextSlice } from "../../ports/scheduler.ts";
 import type { CommitPosition } from "../../shard/interactive-host.ts";
 import type { InteractiveTransaction } from "../../shard/interactive.ts";
 import type { Transaction } from "../../shard/transaction.ts";
@@ -18,6 +19,7 @@ import type { StoredKeyRangeSet } from "../../shard/retry-priorities.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import { allSettledOrThrow } from "../../engine/common/all-settled-or-throw.ts";
 import type { ExpectedNamespaceResolution } from "../../engine/keys/expected-namespace.ts";
+import { runSlice } from "../../ports/run-slice.ts";
 import type { Session, TransactionControl } from "../../engine/sessions/session.ts";
 import type { TransactionBranch } from "./branch.ts";
 import type { BranchBeginRequest, CommitResult } from "./branch-messages.ts";
@@ -142,6 +144,35 @@ export class CrossShardCoordinator implements TransactionControl {
     await this.#open?.prolong();
   }
 
+  /**
+   * Waits for the next time slice. The open transaction keeps its locks meanwhile, and this throws
+   * if it has ended. An exclusive transaction does not wait, because it blocks all other writes.
+   */
+  async pause(): Promise<void> {
+    const open = this.#open;
+    if (this.branch.session.transaction?.holdsWrites === true) return;
+    if (open?.isLong === false) void open.prolong();
+    await nextSlice(this.#host.clock);
+    if (this.#isClosed || this.#open !== open)
+      throw transactionAbortedError(abortReasonAlreadyEnded);
+    if (this.failure !== undefined) throw this.failure;
+    open?.keepAlive();
+  }
+
+  /** Runs steps that do not read the store. Returns a promise only if they need a pause(). */
+  inSlices<T>(steps: Steps<T>): T | Promise<T> {
+    const step = runSlice(steps, this.#host.clock);
+    return step.done === true ? step.value : this.#continueSteps(steps);
+  }
+
+  async #continueSteps<T>(steps: Steps<T>): Promise<T> {
+    for (;;) {
+      await this.pause();
+      const step = runSlice(steps, this.#host.clock);
+      if (step.done === true) return step.value;
+    }
+  }
+
   /** Whether the open transaction has a consistent snapshot of all shards. */
   get isAligned(): boolean {
     return this.#open?.isAligned === true;
@@ -167,7 +198,7 @@ export class CrossShardCoordinator implements TransactionControl {
   }
 
   ownerOf(key: Key): number {
-    return this.map.ownerOf(hashSlotOfKey(keyToBytes(key)));
+    return this.map.ownerOf(hashSlotOfLatin1(key));
   }
 
   /**

@@ -99,6 +99,11 @@ export class CrossShardTransaction {
     this.#keptAliveAt = host.clock.monotonic();
   }
 
+  /** Whether prolong() was called. */
+  get isLong(): boolean {
+    return this.#isLong;
+  }
+
   /**
    * Begins the transaction on one shard. For an EXEC, it returns whether a watched key has changed.
    */

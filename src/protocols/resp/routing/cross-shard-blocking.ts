@@ -32,8 +32,9 @@ export async function runCrossShardBlockingCommand(
     writer.rewind(0);
     return runWithoutBlocking(() => void spec.handler(client, args, writer));
   };
-  const plan = () => lockPlanOfCommand(routingContext, command);
-  const run = (work: CrossShardKeyRunner) => work.complete(commandKeyNames(command), handle);
+  const keys = commandKeyNames(command);
+  const plan = () => lockPlanOfCommand(routingContext, command, keys);
+  const run = (work: CrossShardKeyRunner) => work.complete(keys, handle);
   client.cancelWait = (why) => (ended.why = why);
   const deferred = await shards.routes
     .runRouted(() => runInCrossShardTransaction(coordinator, { plan }, run))

@@ -5,29 +5,34 @@
  * Commands that treat each key independently are split by shard. Other commands, such as RENAME,
  * run their normal handler on rows fetched from the owning shards; see cross-shard-key-runner.ts.
  */
+import { must } from "../../../base/assert.ts";
 import { keyFromBytes } from "../../../base/key.ts";
 import type { Key } from "../../../base/key.ts";
+import { mapInSteps } from "../../../base/steps.ts";
 import {
   runPerShard,
   deleteOrCountAcrossShards,
   LockPlan,
 } from "../../../sharding/keys/several-keys.ts";
 import { runInCrossShardTransaction } from "../../../sharding/keys/cross-shard-key-runner.ts";
+import type { ShardKeyUsage } from "../../../sharding/transactions/coordinator.ts";
 import type { ParsedCommand } from "../command.ts";
 import { extraDatabasesUsedByCommand } from "../database-arguments.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
 import { parseScriptCall } from "../scripts/evaluation.ts";
+import { bulksReply } from "../sliced-commands.ts";
 import type { RoutingContext } from "./routing-context.ts";
-import { isWriteCommand, commandKeyNames } from "./command-routes.ts";
-import { clientNamespaceExists, captureReply } from "./run-locally.ts";
+import { isWriteCommand, keyArguments } from "./command-routes.ts";
+import { clientNamespaceExists, captureReply, replyWriterFor } from "./run-locally.ts";
 import { runCrossShardScript } from "./cross-shard-script.ts";
 
 /** A function that writes the reply after the transaction has ended. */
-type DeferredReplyWriter = (reply: ReplyWriter) => void;
+type DeferredReplyWriter = (reply: ReplyWriter) => void | Promise<void>;
 
 type Split = (
   routingContext: RoutingContext,
-  command: ParsedCommand,
+  keys: readonly Key[],
+  args: readonly Buffer[],
 ) => Promise<DeferredReplyWriter>;
 
 const splits: Readonly<Record<string, Split>> = {
@@ -56,11 +61,12 @@ export async function runCrossShardCommand(
     !clientNamespaceExists(client) || (spec.name === "mset" && args.length % 2 !== 0);
   if (willFail) return handle(reply);
   const split = splits[spec.name];
-  const plan = () => lockPlanOfCommand(routingContext, command);
+  const keys = await coordinator.inSlices(mapInSteps(keyArguments(command), keyFromBytes));
+  const plan = () => lockPlanOfCommand(routingContext, command, keys);
   if (split !== undefined)
-    return (await plan().atomically(() => split(routingContext, command)))(reply);
+    return (await (await plan()).atomically(() => split(routingContext, keys, args)))(reply);
   const bytes = await runInCrossShardTransaction(coordinator, { plan, found }, (work) => {
-    return work.complete(commandKeyNames(command), () => captureReply(client, handle) as Buffer);
+    return work.complete(keys, () => captureReply(client, handle) as Buffer);
   });
   return reply.raw(bytes);
 }
@@ -68,57 +74,63 @@ export async function runCrossShardCommand(
 export function lockPlanOfCommand(
   { coordinator, client }: RoutingContext,
   command: ParsedCommand,
-): LockPlan {
+  keys: readonly Key[],
+): LockPlan | Promise<LockPlan> {
   const plan = new LockPlan(coordinator);
   plan.isWrite = isWriteCommand(command);
-  return plan.addKeys(
-    client.session.namespace.id,
-    commandKeyNames(command),
-    extraDatabasesUsedByCommand(command),
+  const databases = extraDatabasesUsedByCommand(command);
+  return coordinator.inSlices(plan.addKeysInSteps(client.session.namespace.id, keys, databases));
+}
+
+/** Groups the positions of a command's keys by shard. See runPerShard(). */
+function runOnPositions<Result>(
+  { coordinator, client }: RoutingContext,
+  { keys, isWrite }: { readonly keys: readonly Key[]; readonly isWrite: boolean },
+  part: (use: ShardKeyUsage & { keys: Key[] }, positions: number[]) => Promise<Result>,
+) {
+  const namespace = client.session.namespaceName;
+  const keyOf = (at: number): Key => keys[at] as Key;
+  const items = { items: keys.map((_, at) => at), keyOf, isWrite, pausing: coordinator };
+  return runPerShard(coordinator, items, (shard, positions) =>
+    part({ shard, namespace, keys: positions.map(keyOf), isWrite }, positions),
   );
 }
 
 async function mget(
-  { coordinator, client }: RoutingContext,
-  command: ParsedCommand,
+  routingContext: RoutingContext,
+  keys: readonly Key[],
 ): Promise<DeferredReplyWriter> {
-  const namespace = client.session.namespaceName;
-  const items = [...commandKeyNames(command).entries()];
-  const keyOf = ([, key]: readonly [number, Key]): Key => key;
-  const found = await runPerShard(coordinator, { items, keyOf, isWrite: false }, (shard, own) => {
-    const keys = own.map(keyOf);
-    return coordinator.operate({ shard, namespace, keys, isWrite: false }, "get", keys);
+  const { coordinator, client } = routingContext;
+  const values: (Buffer | undefined)[] = keys.map(() => undefined);
+  await runOnPositions(routingContext, { keys, isWrite: false }, async (use, positions) => {
+    const found = await coordinator.operate(use, "get", use.keys);
+    for (const [at, position] of positions.entries()) values[position] = found[at];
   });
-  const values = Array.from<Buffer | undefined>({ length: items.length });
-  for (const { items: own, result } of found) {
-    for (const [at, [place]] of own.entries()) values[place] = result[at];
-  }
-  return (reply) => {
-    reply.array(values.length);
-    for (const value of values) reply.bulkOrNull(value);
+  return async (reply) => {
+    // The connection may send what `reply` contains at any pause, so it gets only the whole reply.
+    const whole = replyWriterFor(client);
+    const steps = bulksReply(values)(whole);
+    if (steps !== undefined) await coordinator.inSlices(steps);
+    reply.raw(must(whole.take()));
   };
 }
 
 async function mset(
-  { coordinator, client }: RoutingContext,
-  { args }: ParsedCommand,
+  routingContext: RoutingContext,
+  keys: readonly Key[],
+  args: readonly Buffer[],
 ): Promise<DeferredReplyWriter> {
-  const namespace = client.session.namespaceName;
-  const items = Array.from({ length: args.length / 2 }, (_, at) => {
-    return [keyFromBytes(args[2 * at] as Buffer), args[2 * at + 1] as Buffer] as const;
-  });
-  const keyOf = ([key]: readonly [Key, Buffer]): Key => key;
-  await runPerShard(coordinator, { items, keyOf, isWrite: true }, (shard, pairs) => {
-    const use = { shard, namespace, keys: pairs.map(keyOf), isWrite: true };
-    return coordinator.operate(use, "set", pairs);
-  });
+  const pairAt = (at: number) => [keys[at] as Key, args[2 * at + 1] as Buffer] as const;
+  await runOnPositions(routingContext, { keys, isWrite: true }, (use, positions) =>
+    routingContext.coordinator.operate(use, "set", positions.map(pairAt)),
+  );
   return (reply) => reply.ok();
 }
 
 function counting(name: "delete" | "count"): Split {
-  return async ({ coordinator, client }, command) => {
-    const keys = { namespace: client.session.namespaceName, keys: commandKeyNames(command) };
-    const count = await deleteOrCountAcrossShards(coordinator, name, keys);
+  return async ({ coordinator, client }, keys) => {
+    const counted = { namespace: client.session.namespaceName, keys, pausing: coordinator };
+    const count = await deleteOrCountAcrossShards(coordinator, name, counted);
     return (reply) => reply.integer(count);
   };
 }
