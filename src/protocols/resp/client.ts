@@ -77,6 +77,7 @@ export class ConnectedClient implements RespClient {
   queue: MultiCommandQueue | undefined;
   hasFailedBegin = false;
   isInForwardedExec = false;
+  runKeySteps: RespClient["runKeySteps"];
   readonly attributes: SessionAttributes;
   readonly slot = new ConnectionLimitSlot();
   readonly subscriptions: ClientPubSubSubscriptions;

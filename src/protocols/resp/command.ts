@@ -21,6 +21,7 @@ import type { ConnectionLimitSlot } from "../../engine/limits/connection-limit-s
 import type { QueryStreamManager } from "../../engine/series/standing/query-stream-manager.ts";
 import type { ScriptCallRequest, LuaScriptService } from "../../engine/scripts/scripts.ts";
 import type { Session, TransactionControl } from "../../engine/sessions/session.ts";
+import type { KeyStepRunner } from "../../sharding/keys/deferred-steps.ts";
 import type { ShardingRuntime } from "../../sharding/sharding-runtime.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Transaction } from "../../shard/transaction.ts";
@@ -460,6 +461,8 @@ export interface RespClient extends Client {
   hasFailedBegin?: boolean;
   /** Whether the current command belongs to an EXEC that another process coordinates. */
   isInForwardedExec?: boolean;
+  /** Runs the steps of the current command, if it works on rows fetched from several shards. */
+  runKeySteps?: KeyStepRunner | undefined;
   /** Cancels the blocked command. It is set only while a command is blocked. */
   cancelWait: ((why: UnblockReason) => void) | undefined;
   /** Switches to this user, in the user's home namespace. */

@@ -26,10 +26,11 @@ import { ReplyWriter } from "./reply-writer.ts";
 export type SteppedReply = (reply: ReplyWriter) => Steps<void> | void;
 
 export function readInSlices(
-  { session, tracking, isInForwardedExec }: RespClient,
+  { session, tracking, isInForwardedExec, runKeySteps }: RespClient,
   reply: ReplyWriter,
   read: KeyRead<SteppedReply>,
 ): void | Promise<void> {
+  if (runKeySteps !== undefined) return writeReply(session, reply, runKeySteps(read));
   // A tracking client's read must not pause, because its keys are tracked only after the command:
   // it would cache a value whose invalidation it has missed. The reads of an EXEC would add up
   // their pauses while it holds locks.
@@ -51,6 +52,8 @@ export function writeAndReplyInSlices(
 
 function runWrite<T>(client: RespClient, write: SlicedKeyWrite<T>): T | Promise<T> {
   const { session } = client;
+  if (client.runKeySteps !== undefined)
+    return client.runKeySteps((tx, keys) => write.steps(tx, keys));
   if (client.isInForwardedExec === true) return writeKeysAtOnce(session, write);
   return writeKeysInSlices(session, write, () => waitUntilWritesAllowed(client));
 }

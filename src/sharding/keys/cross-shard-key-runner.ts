@@ -5,6 +5,8 @@
  * its outcome is only a *guess*. The caller may run further operations on guesses to discover more
  * missing rows, then calls fetch() and runs them again. The writes of operations that had all their
  * rows are collected, and flush() sends them to the owning shards.
+ *
+ * Each phase pauses through the coordinator, which keeps the locks. Only attempt() does not.
  */
 import { must } from "../../base/assert.ts";
 import { hashSlotOfLatin1 } from "../../base/crc16.ts";
@@ -13,6 +15,8 @@ import type { WallTimeMs } from "../../base/ids.ts";
 import { keyAfterPrefix, encodeKeyU32 } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
 import { pushToMapList } from "../../base/maps.ts";
+import { finishSteps, forEachInSteps, mapInSteps, StepMeter } from "../../base/steps.ts";
+import type { Steps } from "../../base/steps.ts";
 import { allSettledOrThrow } from "../../engine/common/all-settled-or-throw.ts";
 import type { Session } from "../../engine/sessions/session.ts";
 import { elementCountFromHeader, writeCollectionCountAndId } from "../../models/keys/header.ts";
@@ -24,7 +28,6 @@ import {
   decodeExpiryRowKey,
   shortenLongName,
 } from "../../models/keys/rows.ts";
-import { nextSlice } from "../../ports/scheduler.ts";
 import { SeededRandom } from "../../ports/seeded-random.ts";
 import type { OperationTransaction } from "../../shard/operation.ts";
 import { WriteOverlay } from "../../shard/write-overlay.ts";
@@ -36,15 +39,19 @@ import {
   transactionAbortedError,
 } from "../links/local-shard.ts";
 import type { CrossShardCoordinator } from "../transactions/coordinator.ts";
-import { elementsPrefixOfHeader, parseHeaderRowKey } from "../transactions/key-rows.ts";
+import {
+  elementsPrefixOfHeader,
+  parseHeaderRowKey,
+  restOfRange,
+} from "../transactions/key-rows.ts";
 import type { RowRequest, RowWrite } from "../transactions/key-rows.ts";
 import { DryRunExecutor } from "../transactions/prepared-writes.ts";
 import { elementsPrefixOfRow, FetchedRowsView } from "./fetched-rows.ts";
 import { RuntimeDiscoveredLocks } from "./discovered-locks.ts";
+import { DeferredSteps } from "./deferred-steps.ts";
+import type { KeyStepRunner } from "./deferred-steps.ts";
+import { CALL_ITEMS_MAX } from "./several-keys.ts";
 import type { LockPlan } from "./several-keys.ts";
-
-/** The rows in one call, which holds the thread of their shard. */
-const CALL_ROWS_MAX = 2_000;
 
 const trials = new DryRunExecutor();
 
@@ -169,35 +176,60 @@ export class CrossShardKeyRunner {
 
   /**
    * Fetches rows and reruns the operation until it has all rows that it reads, and returns its
-   * result.
+   * result. The operation may return a promise only if `runSteps` has returned one.
    */
-  async complete<T>(keys: readonly Key[], operation: () => T): Promise<T> {
-    this.expect(keys);
+  async complete<T>(
+    keys: readonly Key[],
+    operation: (runSteps: KeyStepRunner) => T | Promise<T>,
+  ): Promise<T> {
+    const coordinator = this.#coordinator;
+    for (let done = 0; done < keys.length; done += CALL_ITEMS_MAX) {
+      if (done > 0) await coordinator.pause();
+      this.expect(keys.slice(done, done + CALL_ITEMS_MAX));
+    }
     for (;;) {
       await this.fetch();
-      const outcome = this.attempt(operation);
-      if (!this.isGuessing) return unwrapOutcome(outcome);
+      const deferred = new DeferredSteps(this.#session);
+      let result: T | Promise<T> | undefined;
+      const steps = this.#attemptInSteps(() => void (result = operation(deferred.run)), deferred);
+      const outcome = await coordinator.inSlices(steps);
+      if (this.isGuessing) continue;
+      if (!deferred.hasFailed) unwrapOutcome(outcome);
+      deferred.resume?.();
+      return result as T | Promise<T>;
     }
   }
 
   /** Runs an operation once on the fetched rows. If it throws, its writes are discarded. */
   attempt<T>(operation: () => T): AttemptOutcome<T> {
+    return finishSteps(this.#attemptInSteps(operation));
+  }
+
+  *#attemptInSteps<T>(operation: () => T, deferred?: DeferredSteps): Steps<AttemptOutcome<T>> {
+    const session = this.#session;
     const fixed = { now: this.#now, random: new SeededRandom(this.#seed) };
+    const trial = trials.begin(shardTimeMs(this.#now), this.#view);
+    const tx = trial.operation;
     try {
-      let value: T | undefined;
-      const trial = trials.run(shardTimeMs(this.#now), this.#view, (tx) => {
-        value = this.#session.asTrial(tx, fixed, operation);
-        this.#placeBodies(tx);
-      });
-      trial.operation.peek(this.isGuessing ? this.#guesses : this.#writes);
-      if (this.isGuessing) return { value: value as T };
+      const value = session.asTrial(tx, fixed, operation);
+      const rest = deferred?.rest;
+      if (rest !== undefined) {
+        do yield;
+        while (session.asTrial(tx, fixed, () => rest.next()).done !== true);
+      }
+      if (!this.isGuessing && tx.hasWrites) yield* this.#placeBodies(tx);
+      const { mutations } = trial.result();
+      tx.peek(this.isGuessing ? this.#guesses : this.#writes);
+      if (this.isGuessing) return { value };
       this.#seed++;
-      this.rows.count(trial.mutations.reduce((sum, { length }) => sum + length, 0));
-      for (const hook of trial.operation.takeAppliedHooks()) this.#hooks.push(hook);
-      for (const hook of trial.operation.takeDurableHooks()) this.#hooks.push(hook);
-      return { value: value as T };
+      this.rows.count(mutations.reduce((sum, { length }) => sum + length, 0));
+      for (const hook of tx.takeAppliedHooks()) this.#hooks.push(hook);
+      for (const hook of tx.takeDurableHooks()) this.#hooks.push(hook);
+      return { value };
     } catch (error) {
       return { error };
+    } finally {
+      trial.release();
     }
   }
 
@@ -210,13 +242,17 @@ export class CrossShardKeyRunner {
     const byShard = new Map<number, RowRequest[]>();
     this.#guesses.clear();
     for (const [shard, request] of others) pushToMapList(byShard, shard, request);
-    for (const name of names) {
-      const fields = readsAhead ? [] : (this.#expectedFields.get(name) ?? []);
-      for (const shard of this.#locate(name)) {
-        pushToMapList(byShard, shard, name);
-        for (const field of fields) pushToMapList(byShard, shard, field);
-      }
-    }
+    const grouped = this.#coordinator.inSlices(
+      forEachInSteps(names, (name) => {
+        const fields = readsAhead ? [] : (this.#expectedFields.get(name) ?? []);
+        for (const shard of this.#locate(name)) {
+          pushToMapList(byShard, shard, name);
+          for (const field of fields) pushToMapList(byShard, shard, field);
+        }
+        return name.length;
+      }),
+    );
+    if (grouped !== undefined) await grouped;
     this.#expectedFields.clear();
     await this.#onShards(byShard, (shard, requests) =>
       this.#fetchFrom(shard, requests, readsAhead),
@@ -236,15 +272,18 @@ export class CrossShardKeyRunner {
       const shard = this.#ownerOfRow(write[0]);
       if (shard !== undefined) pushToMapList(byShard, shard, write);
     };
-    this.#writes.replayInto({ put: add, delete: add, deleteRange: (a, b) => add(a, must(b)) });
+    const grouped = coordinator.inSlices(
+      this.#writes.replayInSteps({ put: add, delete: add, deleteRange: (a, b) => add(a, must(b)) }),
+    );
+    if (grouped !== undefined) await grouped;
     this.#writes.clear();
     this.rows.clear();
     coordinator.afterCommit(this.#hooks.splice(0));
     const sent = this.#onShards(byShard, async (shard, writes) => {
       const use = { ...this.#use(shard), isWrite: true };
-      for (let done = 0; done < writes.length; done += CALL_ROWS_MAX) {
-        if (done > 0) await nextSlice(this.#session.sliceClock);
-        await coordinator.operate(use, "writeRows", writes.slice(done, done + CALL_ROWS_MAX));
+      for (let done = 0; done < writes.length; done += CALL_ITEMS_MAX) {
+        if (done > 0) await coordinator.pause();
+        await coordinator.operate(use, "writeRows", writes.slice(done, done + CALL_ITEMS_MAX));
       }
     });
     const usesOtherData = found.usesMeta || found.topics !== undefined || found.maps.size > 0;
@@ -271,19 +310,24 @@ export class CrossShardKeyRunner {
     return source === undefined ? [owner] : [owner, source];
   }
 
-  async #fetchFrom(shard: number, all: readonly RowRequest[], readsAhead: boolean): Promise<void> {
-    await this.#coordinator.join(shard);
-    const how = { readsAhead, locksAllKeys: this.#coordinator.locksAllKeys([shard]) };
+  /** Fetches the rows in several calls. It appends the rest of each long range to `all`. */
+  async #fetchFrom(shard: number, all: RowRequest[], readsAhead: boolean): Promise<void> {
+    const coordinator = this.#coordinator;
+    await coordinator.join(shard);
+    const locksAllKeys = coordinator.locksAllKeys([shard]);
+    const how = { readsAhead, locksAllKeys, rowsMax: CALL_ITEMS_MAX };
     for (let done = 0; done < all.length;) {
-      if (done > 0) await nextSlice(this.#session.sliceClock);
-      const requests = all.slice(done, done + CALL_ROWS_MAX);
-      const further = how.locksAllKeys ? [] : requests.filter(isHeaderRow);
+      if (done > 0) await coordinator.pause();
+      const requests = all.slice(done, done + CALL_ITEMS_MAX);
+      const further = locksAllKeys ? [] : requests.filter(isHeaderRow);
       const use = { ...this.#use(shard), isWrite: false, further };
-      const answers = await this.#coordinator.operate(use, "readRows", requests, how);
+      const answers = await coordinator.operate(use, "readRows", requests, how);
       for (const [at, answer] of answers.entries()) {
         const request = requests[at] as RowRequest;
         if (isHeaderRow(request) && answer[0] !== undefined) this.#foundOn(shard, request);
         this.rows.add(shard, request, answer);
+        const rest = restOfRange(request, answer, how.rowsMax);
+        if (rest !== undefined) all.push(rest);
       }
       done += answers.length;
     }
@@ -309,12 +353,13 @@ export class CrossShardKeyRunner {
    * Assigns the rows of each written collection to the shard of its header. RENAME leaves the rows
    * under the collection's id, so they are copied to a new id if the new name is on another shard.
    */
-  #placeBodies(tx: OperationTransaction): void {
-    if (this.isGuessing) return;
+  *#placeBodies(tx: OperationTransaction): Steps<void> {
     const headers = new Map<Key, Uint8Array>();
     const put = (row: Key, value: Uint8Array) => void (isHeaderRow(row) && headers.set(row, value));
     tx.peek({ put, delete: () => {}, deleteRange: () => {} });
+    const meter = new StepMeter();
     for (const [name, header] of headers) {
+      if (meter.add(0)) yield;
       if (!this.#owners.has(name)) this.#locate(name);
       const prefix = elementsPrefixOfHeader(name, header);
       const owner = must(this.#owners.get(name));
@@ -332,8 +377,12 @@ export class CrossShardKeyRunner {
       const target = must(elementsPrefixOfHeader(name, copy));
       const end = keyAfterPrefix(prefix);
       this.#owners.set(target, owner);
-      const rows = [...tx.range(prefix, end)];
-      for (const [row, value] of rows) tx.put(target + row.slice(prefix.length), value);
+      // Read all rows first, because the scan may throw for a missing one.
+      const rows = yield* mapInSteps(tx.range(prefix, end), (row) => row);
+      yield* forEachInSteps(rows, ([row, value]) => {
+        tx.put(target + row.slice(prefix.length), value);
+        return value.length;
+      });
       tx.deleteRange(prefix, end);
       tx.put(name, copy);
     }

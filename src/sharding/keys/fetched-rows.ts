@@ -37,7 +37,7 @@ const missedRange = new Error("The rows of this range are not fetched yet");
 interface Body {
   readonly prefix: Key;
   readonly shard: number;
-  readonly spans: FetchedRowRange[];
+  readonly spans: { start: Key; end: Key; rows: Row[] }[];
   fetches: number;
 }
 
@@ -142,7 +142,8 @@ export class FetchedRowsView implements ReadView {
       if (prefix !== undefined) this.#bodies.set(prefix, { prefix, shard, spans: [], fetches: 0 });
     }
     if (span === undefined) return;
-    this.#bodyOf(span.start)?.spans.push(span);
+    const body = this.#bodyOf(span.start);
+    if (body !== undefined) addSpan(body, span);
     for (const [row, bytes] of span.rows) this.#values.set(row, bytes);
   }
 
@@ -203,6 +204,18 @@ export class FetchedRowsView implements ReadView {
 
 function readAhead({ fetches }: Body): number {
   return ELEMENT_READ_AHEAD_BYTES * (fetches + 1) ** 2;
+}
+
+/** Joins the parts of a long range, because each read searches the list of ranges. */
+function addSpan({ spans }: Body, { start, end, rows }: FetchedRowRange): void {
+  const last = spans.at(-1);
+  if (last?.end === start) {
+    last.end = end;
+    for (const row of rows) last.rows.push(row);
+  } else if (last?.start === end) {
+    last.start = start;
+    last.rows = rows.concat(last.rows);
+  } else spans.push({ start, end, rows: [...rows] });
 }
 
 /** Returns the fetched range of rows in which a scan can continue from `bound`, if any. */

@@ -72,7 +72,7 @@ export const keyOperations = {
   },
   readRows(session: Session, requests: readonly RowRequest[], how?: RowReadOptions): RowReply[] {
     const transaction = transactionOf(session);
-    const read = () => readRequestedRows(transaction, requests, how?.readsAhead);
+    const read = () => readRequestedRows(transaction, requests, how);
     // Check these reads at commit even with SNAPSHOTREAD, because writes may depend on them.
     return transaction.checked(read, how?.locksAllKeys !== true);
   },

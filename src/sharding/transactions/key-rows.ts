@@ -50,6 +50,8 @@ export interface RowReadOptions {
   readonly readsAhead: boolean;
   /** Whether the transaction locks all keys of the shard, so that its reads cannot conflict. */
   readonly locksAllKeys: boolean;
+  /** The number of rows at which a range, and the reply, ends. Earlier releases ignore it. */
+  readonly rowsMax?: number;
 }
 
 /** A put if it has a value, a range deletion if it has an end key, and otherwise a delete. */
@@ -72,19 +74,38 @@ export function elementsPrefixOfHeader(name: Key, header: Uint8Array): Key | und
 export function readRequestedRows(
   view: ReadView,
   requests: readonly RowRequest[],
-  readsAhead = true,
+  { readsAhead = true, rowsMax = Number.POSITIVE_INFINITY }: Partial<RowReadOptions> = {},
 ): RowReply[] {
   const read = (row: Key): RowReply => (readsAhead ? readRow(view, row) : [view.get(row)]);
   const answers: RowReply[] = [];
   let bytes = 0;
+  let rows = 0;
   for (const request of requests) {
     const answer: RowReply =
-      typeof request === "string" ? read(request) : [undefined, readSpan(view, request)];
+      typeof request === "string" ? read(request) : [undefined, readSpan(view, request, rowsMax)];
     answers.push(answer);
     bytes += rowReplyBytes(answer);
-    if (bytes > REPLY_BYTES_MAX) break;
+    rows += answer[1]?.rows.length ?? 0;
+    if (bytes > REPLY_BYTES_MAX || rows >= rowsMax) break;
   }
   return answers;
+}
+
+/** Returns the request for the rest of a range that `rowsMax` has cut short, if any. */
+export function restOfRange(
+  request: RowRequest,
+  answer: RowReply,
+  rowsMax: number,
+): RowRangeRequest | undefined {
+  const [, span] = answer;
+  if (typeof request === "string" || span?.rows.length !== rowsMax) return undefined;
+  const bytes = Math.min(request.bytes, REPLY_BYTES_MAX) - rowReplyBytes(answer);
+  const rest = {
+    ...request,
+    bytes,
+    ...(request.reverse ? { end: span.start } : { start: span.end }),
+  };
+  return bytes > 0 && rest.start < rest.end ? rest : undefined;
 }
 
 export function rowReplyBytes([value, span]: RowReply): number {
@@ -104,13 +125,13 @@ function readRow(view: ReadView, row: Key): RowReply {
   return [value, readSpan(view, { ...range, bytes: ELEMENT_READ_AHEAD_BYTES, isOptional: true })];
 }
 
-function readSpan(view: ReadView, request: RowRangeRequest): FetchedRowRange {
+function readSpan(view: ReadView, request: RowRangeRequest, rowsMax?: number): FetchedRowRange {
   const { reverse, isOptional = false } = request;
   const span = { start: request.start, end: request.end, rows: [] as Row[] };
   let left = Math.min(request.bytes, REPLY_BYTES_MAX);
   for (const [row, value] of view.range(span.start, span.end, { reverse })) {
     left -= row.length + value.length;
-    if (left < 0 && (isOptional || span.rows.length > 0)) {
+    if (span.rows.length === rowsMax || (left < 0 && (isOptional || span.rows.length > 0))) {
       if (reverse) span.start = `${row}\0`;
       else span.end = row;
       break;

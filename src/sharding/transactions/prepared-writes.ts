@@ -76,23 +76,37 @@ export interface DryRunResult {
  */
 export class DryRunExecutor {
   readonly #stamp: () => Uint8Array;
-  #arena = new MutationArena();
+  /** The memory for the next run. It is undefined while a run uses it. */
+  #arena: MutationArena | undefined;
 
   constructor(stamp: () => Uint8Array = noStamp) {
     this.#stamp = stamp;
   }
 
   run(now: ShardTimeMs, view: ReadView, run: (tx: OperationTransaction) => void): DryRunResult {
-    const arena = this.#arena;
+    const started = this.begin(now, view);
+    try {
+      run(started.operation);
+      return started.result();
+    } finally {
+      started.release();
+    }
+  }
+
+  /** Starts a run that may pause. Other runs get their own memory until release() is called. */
+  begin(now: ShardTimeMs, view: ReadView) {
+    const arena = this.#arena ?? new MutationArena();
+    this.#arena = undefined;
     const operation = new DryRunOperation(view, Number.POSITIVE_INFINITY, this.#stamp);
     operation.begin(arena, now);
-    try {
-      run(operation);
-      operation.checkEnd();
-      return { operation, mutations: arena.chunks() };
-    } finally {
-      this.#arena = arena.next();
-    }
+    return {
+      operation,
+      result: (): DryRunResult => {
+        operation.checkEnd();
+        return { operation, mutations: arena.chunks() };
+      },
+      release: (): void => void (this.#arena = arena.next()),
+    };
   }
 }
 

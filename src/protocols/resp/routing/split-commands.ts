@@ -66,7 +66,14 @@ export async function runCrossShardCommand(
   if (split !== undefined)
     return (await (await plan()).atomically(() => split(routingContext, keys, args)))(reply);
   const bytes = await runInCrossShardTransaction(coordinator, { plan, found }, (work) => {
-    return work.complete(keys, () => captureReply(client, handle) as Buffer);
+    return work.complete(keys, (runSteps) => {
+      client.runKeySteps = runSteps;
+      try {
+        return captureReply(client, handle);
+      } finally {
+        client.runKeySteps = undefined;
+      }
+    });
   });
   return reply.raw(bytes);
 }
