@@ -5,6 +5,8 @@
  */
 import { hashSlotOfLatin1 } from "../../base/crc16.ts";
 import type { Key } from "../../base/key.ts";
+import { finishSteps, forEachInSteps } from "../../base/steps.ts";
+import type { Steps } from "../../base/steps.ts";
 import type { Session } from "../../engine/sessions/session.ts";
 import type { BranchBeginRequest } from "./branch-messages.ts";
 import { lockCovers } from "./key-locks.ts";
@@ -105,9 +107,9 @@ export class CommandAdmission {
 
   /**
    * Runs a command once its keys are on this shard and not locked by others, which is usually
-   * immediately.
+   * immediately. `known` is the result of headersInSteps(), if the caller has computed it in slices.
    */
-  admit<T>(need: CommandKeyUsage, run: () => T): T | Promise<Awaited<T>> {
+  admit<T>(need: CommandKeyUsage, run: () => T, known?: readonly Key[]): T | Promise<Awaited<T>> {
     const open = this.#open;
     if (open?.lock !== undefined) {
       if (need.further !== undefined) this.#extend(open.lock, need.further, open.version);
@@ -117,10 +119,8 @@ export class CommandAdmission {
     this.checkSlotMap(need.version);
     const { space } = this.#session.keys();
     const { keys } = need;
-    // Do not rely on the version alone: a write to a key of another shard would never be read.
-    if (keys?.every(this.#ownsKey) === false) throw outdatedSlotMapError();
     const spaces = this.#spacesOf(need);
-    const headers = keys && spaces.flatMap((each) => keys.map((key) => each.header(key)));
+    const headers = known ?? finishSteps(this.headersInSteps(need));
     const names = headers?.concat(orderedMapLockStripes(space.namespaceId, need.entries));
     const lock = { names, isWrite: need.isWrite };
     const keyFetches = spaces.map((each) => keys && this.#host.fetch(each.namespaceId, keys));
@@ -136,6 +136,20 @@ export class CommandAdmission {
     const isFree = (open !== undefined && !open.mayMiss) || locks.isFree(lock);
     if (fetched === undefined && isFree) return go();
     return Promise.resolve(fetched).then(() => locks.withLock(lock, go)) as Promise<Awaited<T>>;
+  }
+
+  /** Returns the header rows of a command's keys. Throws if a key belongs to another shard. */
+  *headersInSteps(need: CommandKeyUsage): Steps<Key[] | undefined> {
+    if (need.keys === undefined) return undefined;
+    const spaces = this.#spacesOf(need);
+    const headers: Key[] = [];
+    yield* forEachInSteps(need.keys, (key) => {
+      // Do not rely on the version alone: a write to a key of another shard would never be read.
+      if (!this.#ownsKey(key)) throw outdatedSlotMapError();
+      for (const space of spaces) headers.push(space.header(key));
+      return key.length;
+    });
+    return headers;
   }
 
   /**

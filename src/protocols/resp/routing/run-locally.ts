@@ -1,8 +1,11 @@
 /** Runs commands on this process's shard, for local clients and for proxied sessions. */
 import { must } from "../../../base/assert.ts";
+import { keyFromBytes } from "../../../base/key.ts";
 import { tryOrUndefined } from "../../../base/or-undefined.ts";
+import { mapInSteps } from "../../../base/steps.ts";
 import { META_SHARD } from "../../../cluster/slot-map.ts";
 import type { ExpectedNamespaceResolution } from "../../../engine/keys/expected-namespace.ts";
+import { runInSlices } from "../../../ports/run-slice.ts";
 import type { TransactionBranch } from "../../../sharding/transactions/branch.ts";
 import type { CommandKeyUsage } from "../../../sharding/transactions/command-admission.ts";
 import type { CommandWithStats, RespClient, ParsedCommand } from "../command.ts";
@@ -16,6 +19,7 @@ import {
   orderedMapKeysOfCommand,
   isWriteCommand,
   commandKeyNames,
+  keyArguments,
   routeOfCommand,
 } from "./command-routes.ts";
 import { ScriptNeedsOtherShardError } from "./script-locality.ts";
@@ -24,6 +28,9 @@ import {
   isEventMutationCommand,
   moveTopicsToMetaShard,
 } from "./topic-routes.ts";
+
+/** The keys of a longer command are compared with the locks in time slices. */
+const ARGUMENTS_AT_ONCE_MAX = 8_192;
 
 const slab = new SharedReplyBuffer();
 const noReply = Buffer.alloc(0);
@@ -98,6 +105,8 @@ export function runWhenKeysUnlocked(
   };
   const admit = (): void | Promise<void> => {
     if (branch.admission.canSkipAdmit(version)) return checked();
+    if (hasManyKeys(client, command))
+      return admitInSlices({ client, branch, version }, command, run);
     const need = keyAccessOfCommands(commands, version);
     const usesNonKeyData = need.keys?.length === 0 && need.entries === undefined;
     const willFail = need.keys !== undefined && !clientNamespaceExists(client);
@@ -108,6 +117,31 @@ export function runWhenKeysUnlocked(
   const isInside = isExec || client.session.transaction !== undefined;
   const coming = defined ?? (isInside ? moveTopicsToMetaShard(client, commands) : undefined);
   return coming === undefined ? admit() : coming.then(admit);
+}
+
+/** A command in a transaction does not count, because later ones may be sent without waiting. */
+function hasManyKeys(client: RespClient, command: ParsedCommand): boolean {
+  if (command.args.length <= ARGUMENTS_AT_ONCE_MAX || !client.session.context.isAutocommit)
+    return false;
+  return (
+    command.spec.keys?.last === -1 &&
+    routeOfCommand(command) === "keys" &&
+    clientNamespaceExists(client)
+  );
+}
+
+async function admitInSlices(
+  { client, branch: { admission }, version }: LocalShardSession,
+  command: ParsedCommand,
+  run: () => void | Promise<void>,
+): Promise<void> {
+  const { context, sliceClock } = client.session;
+  const keys = await runInSlices(mapInSteps(keyArguments(command), keyFromBytes), sliceClock);
+  const databases = extraDatabasesUsedByCommand(command);
+  const need = { keys, databases, isWrite: isWriteCommand(command), version };
+  const headers = await runInSlices(admission.headersInSteps(need), sliceClock);
+  if (context.isAbandoned) throw connectionClosedError();
+  return admission.admit(need, run, headers);
 }
 
 /** Throws ScriptNeedsOtherShardError unless the EXEC can change its events as one operation. */
