@@ -455,7 +455,7 @@ export class InteractiveTransaction implements Transaction {
   /** A transaction that keeps other commits waiting does not pause. */
   get #isStaged(): boolean {
     if (this.#rows.writeCount < this.#stagedWritesMin) return false;
-    return !this.holdsWrites && this.earlyStamp === undefined;
+    return !this.holdsWrites;
   }
 
   #apply(tx: Transaction, staged: StagedWrites | undefined): void {

@@ -25,16 +25,21 @@ export class CommitStager {
 
   /** Runs the steps that stage the writes, and then `apply`. Closing the shard waits for both. */
   run<T>(steps: Steps<StagedWrites>, apply: (staged: StagedWrites) => Promise<T>): Promise<T> {
-    const { clock, store, longWrites, layerFlushed } = this.#deps;
+    const { clock, longWrites } = this.#deps;
     return longWrites.run(async () => {
       const staged = await runInSlices(steps, clock);
       if (this.inspect !== undefined) await runInSlices(this.inspect(staged), clock);
-      // If flushes make no progress, the writes are applied one by one.
-      for (let seen = -1; !store.canStack && store.appliedIndex > seen;) {
-        seen = store.appliedIndex;
-        await layerFlushed();
-      }
+      await this.whenStackable();
       return apply(staged);
     });
+  }
+
+  /** Waits until the store has room for a staged memtable, or flushes make no progress. */
+  async whenStackable(): Promise<void> {
+    const { store, layerFlushed } = this.#deps;
+    for (let seen = -1; !store.canStack && store.appliedIndex > seen;) {
+      seen = store.appliedIndex;
+      await layerFlushed();
+    }
   }
 }

@@ -117,6 +117,7 @@ export const slowUnitTests: readonly string[] = [
   "src/protocols/resp/relay.test.ts",
   "src/protocols/resp/routing/cross-shard-script.test.ts",
   "src/protocols/resp/routing/deferred-command.test.ts",
+  "src/protocols/resp/routing/large-cross-shard-commands.test.ts",
   "src/protocols/resp/routing/large-cross-shard-script.test.ts",
   "src/protocols/resp/routing/predict-namespaces.test.ts",
   "src/protocols/resp/routing/router.fuzz.test.ts",

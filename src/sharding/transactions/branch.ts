@@ -10,8 +10,12 @@
  */
 import { assert, must } from "../../base/assert.ts";
 import type { Key } from "../../base/key.ts";
+import { finishSteps } from "../../base/steps.ts";
+import type { Steps } from "../../base/steps.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import type { Timer } from "../../ports/clock.ts";
+import { runSlice } from "../../ports/run-slice.ts";
+import { schedulerOf } from "../../ports/scheduler.ts";
 import type { CommitPosition } from "../../shard/interactive-host.ts";
 import type { InteractiveTransaction } from "../../shard/interactive.ts";
 import type { Transaction } from "../../shard/transaction.ts";
@@ -34,7 +38,9 @@ import { InDoubtReadDetector } from "./in-doubt-reads.ts";
 import type { QueuedRowLock } from "./row-locks.ts";
 import { allKeysLock, lockCovers } from "./key-locks.ts";
 import type { KeyLock } from "./key-locks.ts";
-import { requiredKeyLocksOf, commitStampPriorities } from "./lock-names.ts";
+import { requiredKeyLocksInSteps, commitStampPriorities } from "./lock-names.ts";
+import type { RequiredKeyLocks } from "./lock-names.ts";
+import { LONG_LOCK_MS_MAX } from "./long-commits.ts";
 import {
   abortReasonAlreadyEnded,
   transactionAbortedError,
@@ -47,16 +53,19 @@ import { allDocumentRowsRange, DocumentReadWriteSet } from "./document-read-writ
  * How long a transaction keeps its key lock on this shard without a message from its coordinator.
  */
 const LOCK_MS_MAX = 10_000;
-/** The same after prolong(). */
-const LONG_LOCK_MS_MAX = 180_000;
-/** The memory limit of a transaction that locks all keys. Only one such transaction can write. */
-const ALL_KEYS_BYTES_MAX = 256 * 1024 * 1024;
+/**
+ * The memory limit of a transaction that locks all keys or at least `keys` of them. It lets a shard
+ * accept as large a part of an MSET as a single process accepts.
+ */
+const LARGE = { keys: 50_000, bytesMax: 256 * 1024 * 1024 };
 
 export interface TransactionBranchDependencies extends CommandAdmissionDependencies {
   readonly prepared: PreparedTransactionStore;
   readonly decisions: CommitDecisionStore;
   /** This shard's parts (branches) of the transactions in progress, by transaction id. */
   readonly open: Map<string, TransactionBranch>;
+  /** Makes all shards wait longer for the transaction with this id. See long-commits.ts. */
+  readonly prolongEverywhere: (id: string) => void;
 }
 
 interface OpenTransaction extends Omit<BranchBeginRequest, "lock">, TransactionAdmissionState {
@@ -172,7 +181,8 @@ export class TransactionBranch {
     if (request.lock === undefined || request.isExclusive === true) {
       await this.#beginInteractive(open);
     } else {
-      const size = request.lock.names === undefined && { bytesMax: ALL_KEYS_BYTES_MAX };
+      const isLarge = (request.lock.names?.length ?? LARGE.keys) >= LARGE.keys;
+      const size = isLarge && { bytesMax: LARGE.bytesMax };
       // The lock's timer ends an idle transaction.
       const transaction = shard.begin({ ...size, idleTimeoutMs: 2 * LONG_LOCK_MS_MAX });
       this.session.useTransaction(transaction);
@@ -299,8 +309,10 @@ export class TransactionBranch {
       await blockingRetry.ended;
       this.#stillOpen(own);
     }
-    this.#recordRows();
-    const { place, claim } = await this.#end({}, (operation, open, lock) => {
+    const found = this.#findLocks();
+    const needed = found instanceof Promise ? await found : found;
+    this.#stillOpen(own);
+    const { place, claim } = await this.#end({}, needed, (operation, open, lock) => {
       const { id, rows: footprint } = open;
       const promised = {
         id,
@@ -322,8 +334,10 @@ export class TransactionBranch {
   async commit(request: BranchCommitRequest): Promise<CommitResult> {
     const { token, among } = request;
     const { shard, locks, held, links, decisions } = this.#host;
-    this.#recordRows();
     const { open, transaction } = this.#ending();
+    const found = this.#findLocks();
+    const needed = found instanceof Promise ? await found : found;
+    this.#stillOpen(open);
     const { results } = this;
     const isAlone = among === undefined && open.lock === undefined;
     const isInDoubt = (): boolean => open.inDoubtReads?.affect(transaction, open.rows) === true;
@@ -331,7 +345,6 @@ export class TransactionBranch {
       // Make the commit wait for prepared transactions that have locked rows which this transaction
       // has read. The meta shard skips this, because no transaction is ever prepared there.
       if (transaction.hasWrites && links.own !== META_SHARD) {
-        const needed = requiredKeyLocksOf(transaction);
         transaction.checkAtCommit(() => {
           locks.require(needed);
           held.require(open.rows);
@@ -342,7 +355,7 @@ export class TransactionBranch {
     }
     if (among === "writers") transaction.atCommit((tx) => decisions.commit(tx, open.id));
     const { hasWrites } = transaction;
-    const { place } = await this.#end(request, (operation, _open, lock) => {
+    const { place } = await this.#end(request, needed, (operation, _open, lock) => {
       // Write no log record if the transaction only read on this shard, so that it succeeds even on
       // a full disk.
       if (hasWrites) locks.asHolder(lock, () => shard.run(operation));
@@ -371,6 +384,7 @@ export class TransactionBranch {
   /** Checks the transaction under its lock, and lets `store` run the operation that applies it. */
   async #end(
     { token, stamp: offered }: BranchCommitRequest,
+    needed: RequiredKeyLocks,
     store: (
       operation: (tx: Transaction) => void,
       open: OpenTransaction,
@@ -381,7 +395,6 @@ export class TransactionBranch {
     const { assumedPaths } = this.session;
     const { open, transaction } = this.#ending();
     try {
-      const needed = requiredKeyLocksOf(transaction);
       const lock = (open.lock ??= locks.take(needed));
       if (!lockCovers(lock, needed))
         throw transactionAbortedError("its namespace was changed meanwhile");
@@ -393,6 +406,8 @@ export class TransactionBranch {
       const claim = needed.stampClaim;
       const stamp = offered !== undefined && offered.claim > claim ? offered.bytes : open.stamp;
       const position = await this.session.commit(transaction, token, async (operation) => {
+        // An exclusive transaction may have begun while the writes were staged.
+        if (waitsForCapacity && open.isLong) await shard.backpressure();
         this.#stillOpen(open);
         assert(locks.isHeld(lock), "A branch must hold its lock when it prepares or commits");
         let result: ReturnType<typeof operation> | undefined;
@@ -410,17 +425,39 @@ export class TransactionBranch {
   }
 
   /**
-   * Collects the document rows that the transaction has used, to check them against prepared
-   * transactions. The meta shard skips this: it always decides a two-phase commit, so nothing is
-   * prepared there.
+   * Returns the key locks that the transaction needs, and collects its document rows to check them
+   * against prepared transactions. The meta shard needs no document rows: it always decides a
+   * two-phase commit, so nothing is prepared there.
    */
-  #recordRows(): void {
-    if (this.#host.links.own === META_SHARD) return;
+  #findLocks(): RequiredKeyLocks | Promise<RequiredKeyLocks> {
+    const { links, clock } = this.#host;
     const { open, transaction } = this.#ending();
-    const { reading, writing } = open.rows;
-    transaction.reportRows(reading, writing);
+    const rows = links.own === META_SHARD ? undefined : open.rows;
     if (open.claimsAll === true)
-      reading.deleteRange(allDocumentRowsRange.start, allDocumentRowsRange.end);
+      rows?.reading.deleteRange(allDocumentRowsRange.start, allDocumentRowsRange.end);
+    const start = () => requiredKeyLocksInSteps(transaction, rows);
+    const steps = start();
+    if (transaction.holdsWrites) return finishSteps(steps);
+    const step = runSlice(steps, clock);
+    if (step.done === true) return step.value;
+    const size = transaction.approximateSize;
+    // A call that the client did not await may use more rows during a pause.
+    return this.#finishInSlices(open, steps).then((needed) =>
+      transaction.approximateSize === size ? needed : finishSteps(start()),
+    );
+  }
+
+  async #finishInSlices<T>(open: OpenTransaction, steps: Steps<T>): Promise<T> {
+    const { clock, prolongEverywhere } = this.#host;
+    const nextSlice = schedulerOf(clock).join();
+    prolongEverywhere(open.id);
+    for (;;) {
+      await nextSlice();
+      this.#stillOpen(open);
+      this.#ending();
+      const step = runSlice(steps, clock);
+      if (step.done === true) return step.value;
+    }
   }
 
   async #claim(open: OpenTransaction, footprint: ReadWriteSet): Promise<void> {

@@ -206,8 +206,10 @@ export class CrossShardSnapshotService {
     const { state, members } = this.#partOf(round);
     const writes = new WriteOverlay();
     const { operation } = this.#trials.run(state.now, state, (tx) => {
-      for (const id of ids)
-        applyPreparedWrites(tx, must(state.get(preparedTransactionPrefix + id)), this.#host.keys);
+      for (const id of ids) {
+        const row = must(state.get(preparedTransactionPrefix + id));
+        applyPreparedWrites(tx, { row }, this.#host.keys);
+      }
     });
     operation.peek(writes);
     for (const member of members) member.snapshot.extend(writes);

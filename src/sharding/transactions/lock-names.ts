@@ -5,9 +5,13 @@
  * other.
  */
 import type { Key } from "../../base/key.ts";
+import { finishSteps, forEachInSteps } from "../../base/steps.ts";
+import type { Steps } from "../../base/steps.ts";
 import { AffectedKeyCollector } from "../../models/keys/affected-key-collector.ts";
 import { namespaceIdOfMapRow, ZMapKeyspace } from "../../models/zmap/rows.ts";
 import type { InteractiveTransaction } from "../../shard/interactive.ts";
+import { WriteOverlay } from "../../shard/write-overlay.ts";
+import type { DocumentReadWriteSet } from "./document-read-write-set.ts";
 
 /**
  * The number of hash bits that select the lock of an ordered map entry. Lock names are stored with
@@ -82,10 +86,29 @@ export interface RequiredKeyLocks {
 }
 
 export function requiredKeyLocksOf(transaction: InteractiveTransaction): RequiredKeyLocks {
+  return finishSteps(requiredKeyLocksInSteps(transaction));
+}
+
+/**
+ * Also adds the transaction's document rows to `documents`. Only the first step uses the
+ * transaction.
+ */
+export function* requiredKeyLocksInSteps(
+  transaction: InteractiveTransaction,
+  documents?: DocumentReadWriteSet,
+): Steps<RequiredKeyLocks> {
+  const reads = new WriteOverlay();
+  const writes = new WriteOverlay();
+  transaction.reportRows(reads, writes);
+  const { stampedRows } = transaction;
   const read = new LockNameCollector();
   const written = new LockNameCollector();
-  transaction.reportRows(read.reads, written);
-  const { stampedRows } = transaction;
+  yield* reads.replayInSteps(read.reads);
+  yield* writes.replayInSteps(written);
+  if (documents !== undefined) {
+    yield* reads.replayInSteps(documents.reading);
+    yield* writes.replayInSteps(documents.writing);
+  }
   // Lock the whole ordered map if a commit stamp is written to it, so that a greater stamp cannot
   // become visible first.
   for (const id of new Set(
@@ -93,7 +116,11 @@ export function requiredKeyLocksOf(transaction: InteractiveTransaction): Require
   )) {
     read.addEntries(id, "all");
   }
-  const names = read.names && written.names && [...read.names, ...written.names];
+  yield* forEachInSteps(written.names ?? [], (name) => {
+    read.names?.add(name);
+    return name.length;
+  });
+  const names = read.names && written.names && [...read.names];
   const mapPriority =
     stampedRows === undefined ? commitStampPriorities.writesMap : commitStampPriorities.stampsMap;
   const stampPriority = written.hasEntries ? mapPriority : commitStampPriorities.none;

@@ -23,6 +23,6 @@ test("applyPreparedWrites() adds its differences to the current counts", async (
   assert.deepEqual(readPreparedTransactionHeader(row), { decider: 3, lock, counts: [[0, 1, 0]] });
   await engine.keys.set("early", "1");
   assert.equal(await engine.keys.exists("late"), 0);
-  await shard.execute((tx) => applyPreparedWrites(tx, row, watcher));
+  await shard.execute((tx) => applyPreparedWrites(tx, { row }, watcher));
   assert.deepEqual([String(await engine.keys.get("late")), countAllKeys(shard.tip)], ["1", 2]);
 });

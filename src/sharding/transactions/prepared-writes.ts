@@ -7,6 +7,7 @@
  * effects are stored as calls that run when the writes are applied.
  */
 import { asBuffer } from "../../base/as-buffer.ts";
+import { must } from "../../base/assert.ts";
 import type { ShardTimeMs } from "../../base/ids.ts";
 import type { Key } from "../../base/key.ts";
 import { readKeyU32 } from "../../base/key.ts";
@@ -24,7 +25,9 @@ import {
   decodeExpiryRowKey,
 } from "../../models/keys/rows.ts";
 import { OperationTransaction } from "../../shard/operation.ts";
+import type { StagedWrites } from "../../shard/staged-writes.ts";
 import type { Transaction } from "../../shard/transaction.ts";
+import type { WriteSink } from "../../shard/write-overlay.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { KeyLockRequest } from "./key-locks.ts";
 import type { DocumentReadWriteSet, StoredReadWriteSet } from "./document-read-write-set.ts";
@@ -53,8 +56,47 @@ export interface PreparedTransactionHeader {
   readonly calls?: readonly (readonly [kind: string, bytes: number])[];
 }
 
+/** The part of a prepared transaction's mutations that can be applied without decoding it. */
+export interface StagedPreparedWrites {
+  readonly writes: StagedWrites;
+  /** The number of bytes of the mutations that precede the part. */
+  readonly offset: number;
+  /** The earliest time at which one of its keys expires, or Infinity. */
+  readonly expiresAt: number;
+}
+
 class DryRunOperation extends OperationTransaction {
   readonly calls: Call[] = [];
+  /** The staged writes, unless they include counts, which must be applied as differences. */
+  reusable: StagedPreparedWrites | undefined;
+  #arena: MutationArena | undefined;
+
+  override begin(arena: MutationArena, now: ShardTimeMs): void {
+    super.begin(arena, now);
+    this.#arena = arena;
+  }
+
+  override applyStaged(writes: StagedWrites): void {
+    const offset = must(this.#arena).byteLength;
+    super.applyStaged(writes);
+    let hasCounts = false;
+    let expiresAt = Number.POSITIVE_INFINITY;
+    const note = (row: Key): void => {
+      hasCounts ||= row.startsWith(keyCountPrefix) || bucketIdOfTotalsKey(row) !== undefined;
+    };
+    const put = (row: Key): void => {
+      if (row.startsWith(expiryPrefix)) expiresAt = Math.min(expiresAt, decodeExpiryRowKey(row).at);
+      else note(row);
+    };
+    writes.list.replayInto({ put, delete: note, deleteRange: () => {} });
+    this.reusable = hasCounts ? undefined : { writes, offset, expiresAt };
+  }
+
+  /** Works like peek(), but may leave out writes that are not counts. */
+  peekCounts(sink: WriteSink): void {
+    if (this.reusable === undefined) this.peek(sink);
+    else this.peekUnstaged(sink);
+  }
 
   atFinish(kind: string, argument: Uint8Array): void {
     this.calls.push([kind, argument]);
@@ -137,10 +179,10 @@ export function encodePreparedWrites(about: About, trial: DryRunResult, tip: Rea
   return Buffer.concat([length, head, ...calls.map(([, bytes]) => bytes), ...trial.mutations]);
 }
 
-function statisticsChanges(operation: OperationTransaction, tip: ReadView): StatisticsChange[] {
+function statisticsChanges(operation: DryRunOperation, tip: ReadView): StatisticsChange[] {
   const ids = new Set<number | undefined>();
   const put = (row: Key): void => void ids.add(bucketIdOfTotalsKey(row));
-  operation.peek({ put, delete: () => {}, deleteRange: () => {} });
+  operation.peekCounts({ put, delete: () => {}, deleteRange: () => {} });
   return [...ids].flatMap((id) => {
     // Skip a bucket that was dropped, because it has no statistics.
     if (id === undefined || operation.get(bucketTotalsKey(id)) === undefined) return [];
@@ -150,10 +192,10 @@ function statisticsChanges(operation: OperationTransaction, tip: ReadView): Stat
   });
 }
 
-function countChanges(operation: OperationTransaction, tip: ReadView): CountChange[] {
+function countChanges(operation: DryRunOperation, tip: ReadView): CountChange[] {
   const rows = new Set<Key>();
   const note = (row: Key): void => void (row.startsWith(keyCountPrefix) && rows.add(row));
-  operation.peek({ put: note, delete: note, deleteRange: () => {} });
+  operation.peekCounts({ put: note, delete: note, deleteRange: () => {} });
   return [...rows].map((row) => {
     const before = decodeKeyCounts(tip.get(row));
     const after = decodeKeyCounts(operation.get(row));
@@ -172,12 +214,12 @@ export function readPreparedTransactionHeader(row: Uint8Array): PreparedTransact
  */
 export function applyPreparedWrites(
   tx: Transaction,
-  row: Uint8Array,
+  { row, staged }: { readonly row: Uint8Array; readonly staged?: StagedPreparedWrites | undefined },
   watcher: KeyWatcher,
 ): (readonly [kind: string, argument: Buffer])[] {
   const { counts, figures = [], calls = [] } = readPreparedTransactionHeader(row);
   const mutationsAt = calls.reduce((at, [, bytes]) => at + bytes, headEnd(row));
-  decodeMutations(row.subarray(mutationsAt), {
+  const sink: WriteSink = {
     put: (key, value) => {
       if (bucketIdOfTotalsKey(key) !== undefined) return;
       if (counts !== undefined && key.startsWith(keyCountPrefix)) return;
@@ -187,7 +229,16 @@ export function applyPreparedWrites(
     },
     delete: (key) => tx.delete(key),
     deleteRange: (start, end) => tx.deleteRange(start, end),
-  });
+  };
+  let restAt = mutationsAt;
+  if (staged !== undefined && tx.applyStaged !== undefined) {
+    const { writes, offset, expiresAt } = staged;
+    decodeMutations(row.subarray(mutationsAt, mutationsAt + offset), sink);
+    tx.applyStaged(writes);
+    tx.onApplied(() => watcher.expiresAt(expiresAt));
+    restAt += offset + writes.arena.byteLength;
+  }
+  decodeMutations(row.subarray(restAt), sink);
   for (const [id, keys, timed] of counts ?? [])
     addToKeyCounts(tx, new Keyspace(id), { keys, timed });
   for (const [id, documents, bytes] of figures) addToBucketTotals(tx, id, { documents, bytes });

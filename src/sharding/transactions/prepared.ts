@@ -14,6 +14,7 @@ import type { OperationTransaction } from "../../shard/operation.ts";
 import type { PreparedCommitHandlers } from "../../shard/cross-shard-hooks.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { CommitDecisionStore } from "./decisions.ts";
+import { LONG_LOCK_MS_MAX } from "./long-commits.ts";
 import type { RowLock } from "./row-locks.ts";
 import type { KeyLock } from "./key-locks.ts";
 import { withoutQuotas } from "../links/local-shard.ts";
@@ -24,6 +25,7 @@ import {
   readPreparedTransactionHeader,
   DryRunExecutor,
 } from "./prepared-writes.ts";
+import type { StagedPreparedWrites } from "./prepared-writes.ts";
 import { DocumentReadWriteSet } from "./document-read-write-set.ts";
 import { preparedTransactionPrefix, rowsWithPrefix } from "../../engine/layout/rows.ts";
 import type { WriteOutcomeListener } from "../../shard/shard.ts";
@@ -60,7 +62,7 @@ interface Entry extends PreparedTransaction {
   /** The notifications to send on commit. A restart loses them, as it does for any write. */
   readonly hooks: readonly (() => void)[];
   readonly hold: RowLock | undefined;
-  readonly timer: Timer;
+  timer: Timer;
   /**
    * The version of the namespaces when the transaction was prepared and counted against quotas. If
    * it differs at the end, quota usage is measured again.
@@ -68,6 +70,8 @@ interface Entry extends PreparedTransaction {
   readonly version: number;
   /** Corrects the quota usage, which includes the writes since they were prepared. */
   onOutcome?: WriteOutcomeListener | undefined;
+  /** The writes as the prepare has staged them. Only the first attempt to finish can use them. */
+  staged?: StagedPreparedWrites | undefined;
   isAsking: boolean;
   /**
    * Whether the transaction has committed or aborted, or undefined until this shard learns the
@@ -128,7 +132,8 @@ export class PreparedTransactionStore {
     const { shard } = this.#own;
     assert(!this.#entries.has(promised.id), "A transaction must be prepared only once");
     const trial = this.#dryRuns.run(shard.now, shard.tip, operation);
-    trial.operation.peek(promised.footprint.writing);
+    // The footprint has the staged writes already.
+    trial.operation.peekUnstaged(promised.footprint.writing);
     promised.footprint.reads.removeKeysOf(promised.footprint.writes);
     this.#own.held.require(promised.footprint);
     const row = encodePreparedWrites(promised, trial, shard.tip);
@@ -144,10 +149,19 @@ export class PreparedTransactionStore {
     }
     const entry = this.#remember(promised, hooksOf(trial.operation));
     entry.onOutcome = onOutcome;
+    entry.staged = trial.operation.reusable;
     return shard.tipDurable().catch((error: unknown) => {
       this.#forget(entry);
       throw error;
     });
+  }
+
+  /** Waits longer for the outcome, because another shard is still working on the commit. */
+  prolong(id: string): void {
+    const entry = this.#entries.get(id);
+    if (entry === undefined) return;
+    entry.timer.cancel();
+    entry.timer = this.#own.clock.after(LONG_LOCK_MS_MAX, () => this.resolve(id));
   }
 
   /**
@@ -204,13 +218,16 @@ export class PreparedTransactionStore {
 
   async #finish(entry: Entry, isCommitted: boolean): Promise<void> {
     const { shard, locks, held, keys, namespaces } = this.#own;
+    const staged = isCommitted ? entry.staged : undefined;
+    entry.staged = undefined;
+    if (staged !== undefined) await shard.stager.whenStackable();
     const key = preparedTransactionPrefix + entry.id;
     const finish = (tx: Transaction): void => {
       tx.useReserve();
       const row = isCommitted ? must(tx.get(key)) : undefined;
       tx.delete(key);
       if (row === undefined) return;
-      const calls = applyPreparedWrites(tx, row, keys);
+      const calls = applyPreparedWrites(tx, { row, staged }, keys);
       for (const [kind, argument] of calls) must(this.finishers[kind])(tx, argument);
       for (const hook of entry.hooks) tx.onDurable(hook);
     };

@@ -5,6 +5,7 @@ import { TransactionBranchServer } from "./branches.ts";
 import { CrossShardSnapshotService } from "./consistent-snapshots.ts";
 import type { CoordinatorDependencies } from "./coordinator.ts";
 import { CommitDecisionStore } from "./decisions.ts";
+import { offerLongCommits } from "./long-commits.ts";
 import { PreparedTransactionStore } from "./prepared.ts";
 import type { PreparedTransactionCallbacks } from "./prepared.ts";
 
@@ -23,13 +24,18 @@ export function createTransactionsHost(
   const abort = (id: string): void => open.get(id)?.rollback();
   const decisions = new CommitDecisionStore(own, { abort, prepared: () => prepared.ids });
   const prepared: PreparedTransactionStore = new PreparedTransactionStore(own, decisions, models);
+  const prolongEverywhere = offerLongCommits(own, (id) => {
+    open.get(id)?.prolong();
+    prepared.prolong(id);
+  });
+  const parts = { open, decisions, prepared, prolongEverywhere };
   let lastId = 0;
   let lastClient = 0;
   return {
     ...own,
     prepared,
     hasRemoteBuckets: hasSpreadDocuments,
-    branches: new TransactionBranchServer({ ...own, ...models, open, decisions, prepared }),
+    branches: new TransactionBranchServer({ ...own, ...models, ...parts }),
     snapshots: new CrossShardSnapshotService({ ...own, open, prepared }),
     newId: () => run + (++lastId).toString(36),
     newClient: () => ++lastClient,

@@ -1,0 +1,201 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import type { TestContext } from "node:test";
+import { SimulatedShards } from "../../../../test/support/simulated-shards.ts";
+import { must } from "../../../base/assert.ts";
+import { hashSlotOfLatin1 } from "../../../base/crc16.ts";
+import { Scheduler } from "../../../ports/scheduler.ts";
+import { sleep } from "../../../ports/sleep.ts";
+import { OperationTransaction } from "../../../shard/operation.ts";
+import { withMovedSlots } from "../../../sharding/placement/plan.ts";
+import { CrossShardCoordinator } from "../../../sharding/transactions/coordinator.ts";
+import { PreparedTransactionStore } from "../../../sharding/transactions/prepared.ts";
+
+/** More items than one slice handles, and more writes than a commit applies one by one. */
+const COUNT = 8_500;
+const numbers = Array.from({ length: COUNT }, (_, n) => String(n));
+
+/** Shard 0 coordinates, shard 1 decides with one key, and shard 2 prepares many. */
+async function start(t: TestContext) {
+  const all = await SimulatedShards.start(t, { count: 3 });
+  const [a, b, c] = all.keys();
+  const keys = [b, ...numbers.map((n) => `{${c}}${n}`)];
+  const mset = ["MSET", ...keys.flatMap((key) => [key, `of ${key}`])];
+  return { all, a, b, c, keys, mset, client: all.connect(0) };
+}
+
+/** Awaits `during` in each pause of any request. */
+function onPause(t: TestContext, during: () => Promise<unknown> | void): void {
+  const { join, nextSlice } = Scheduler.prototype;
+  const pause = async (resume: () => Promise<void>) => {
+    await during();
+    await resume();
+  };
+  t.mock.method(Scheduler.prototype, "nextSlice", function (this: Scheduler) {
+    return pause(() => nextSlice.call(this));
+  });
+  t.mock.method(Scheduler.prototype, "join", function (this: Scheduler) {
+    const resume = join.call(this);
+    return () => pause(resume);
+  });
+}
+
+test("MSET, MGET and DEL of many keys use short calls, and readers see all or nothing", async (t) => {
+  const { all, b, c, keys, mset, client } = await start(t);
+  const operate = t.mock.method(CrossShardCoordinator.prototype, "operate").mock;
+  const staged = t.mock.method(OperationTransaction.prototype, "applyStaged").mock;
+  const reads: Promise<unknown>[] = [];
+  const counts: Promise<unknown>[] = [];
+  onPause(t, () => {
+    reads.push(all.connect(1).call(["EXISTS", b, `{${c}}0`, `{${c}}${COUNT - 1}`]));
+    counts.push(all.connect(2).call(`SET {${c}}other${counts.length} 1`));
+  });
+  const replies = client.pipeline(mset, ["MGET", "none", ...keys], ["DEL", ...keys, b]);
+  const values = keys.map((key) => `of ${key}`);
+  assert.deepEqual(await all.until(replies), ["OK", [undefined, ...values], String(COUNT + 1)]);
+  assert.deepEqual(new Set(await all.until(Promise.all(reads))), new Set(["0", "3"]));
+  await all.until(Promise.all(counts));
+  assert.deepEqual(all.keyCounts(), [0, 0, counts.length]);
+  assert.ok(operate.calls.every((call) => (call.arguments[0]?.keys?.length ?? 0) <= 2_000));
+  assert.equal(staged.callCount(), 4, "Each write must be staged in both of its phases");
+});
+
+for (const victim of [0, 1, 2, "client"] as const) {
+  test(`an MSET of many keys is atomic if ${victim} stops in any phase`, async (t) => {
+    const { all, keys, mset } = await start(t);
+    let left = 0;
+    let stop = (): void => {};
+    onPause(t, () => void (left-- === 0 && stop()));
+    for (const pauses of [1, 4, 8, 11, 13]) {
+      const client = all.connect(0);
+      let isStopped = false;
+      left = pauses;
+      stop = () => {
+        isStopped = true;
+        if (victim === "client") client.close();
+        else all.kill(victim, "power loss");
+      };
+      const reply = await all.until(client.call(mset), 100);
+      assert.ok(isStopped, `The command must have more than ${pauses} pauses`);
+      if (victim !== "client") await all.restart(victim);
+      const size = await all.until(all.connect(1).call("DBSIZE"), 100);
+      assert.ok(size === String(keys.length) || (size === "0" && reply !== "OK"), `${size} keys`);
+      await all.until(all.connect(1).call("FLUSHDB"));
+    }
+  });
+}
+
+for (const mishap of ["restart", "restart after the finish", "full disk", "none"] as const) {
+  test(`a large prepared transaction keeps its expiries and counts; mishap: ${mishap}`, async (t) => {
+    const { all, b, c, mset, client } = await start(t);
+    const { finish } = PreparedTransactionStore.prototype;
+    const { mock } = t.mock.method(PreparedTransactionStore.prototype, "finish");
+    mock.mockImplementationOnce(function (this: PreparedTransactionStore, ...args) {
+      if (mishap === "restart") return void all.kill(2);
+      if (mishap === "full disk") all.storages[2]?.disk.failNext("write", "ENOSPC");
+      return finish.apply(this, args);
+    } satisfies typeof finish);
+    const replies = client.pipeline("MULTI", `SET ${c} 1 PX 9000`, mset, `DEL {${c}}7`, "EXEC");
+    assert.deepEqual((await all.until(replies)).at(-1), ["OK", "OK", "1"]);
+    if (mishap.startsWith("restart")) await all.restart(2, "power loss");
+    // After a failed append, the shard refuses commands until it can write again.
+    await all.time.advance(3_000);
+    const found = all.connect(2).call(`MGET ${b} ${c} {${c}}7 {${c}}8`);
+    assert.deepEqual(await all.until(found), [`of ${b}`, "1", undefined, `of {${c}}8`]);
+    assert.deepEqual(all.keyCounts(), [0, 1, COUNT]);
+    await all.time.advance(10_000);
+    assert.deepEqual(all.keyCounts(), [0, 1, COUNT - 1]);
+  });
+}
+
+for (const shard of [0, 2]) {
+  test(`a command on many keys of one shard waits for their locks, from shard ${shard}`, async (t) => {
+    const { all, b, keys, client } = await start(t);
+    await client.pipeline("BEGIN", `SET ${b} 1`, `SET ${keys.at(-1)} 1`);
+    all.processes[1]?.clock.pause();
+    const committed = client.call("COMMIT");
+    await all.settle();
+    const replies = all.connect(shard).pipeline(["DEL", ...keys.slice(1)], `SET ${keys[1]} new`);
+    await all.time.advance(100);
+    assert.ok(await all.isPending(replies));
+    all.processes[1]?.clock.resume();
+    assert.deepEqual(await all.until(Promise.all([committed, replies])), ["OK", ["1", "OK"]]);
+    assert.deepEqual(all.keyCounts(), [0, 1, 1]);
+  });
+}
+
+test("an MSET of many keys is atomic if their slot moves meanwhile", async (t) => {
+  const { all, c, keys, mset, client } = await start(t);
+  const { balancer } = all.shards(0);
+  const slot = hashSlotOfLatin1(c);
+  let left = 0;
+  let moved: Promise<unknown> | undefined;
+  let target = 0;
+  onPause(t, async () => {
+    if (left-- !== 0) return;
+    moved = balancer.change((plan) => withMovedSlots(plan, [slot, slot], target));
+    await sleep(all.time, 1_000);
+  });
+  for ([left, target] of [
+    [1, 0],
+    [8, 2],
+  ] as const) {
+    const reply = await all.until(client.call(mset), 100);
+    await all.until(
+      must(moved).then(() => balancer.whenReached()),
+      100,
+    );
+    assert.match(String(reply), /^(OK|-TRYAGAIN)/);
+    const count = await all.until(client.call(["DEL", ...keys]));
+    assert.equal(count, reply === "OK" ? String(keys.length) : "0");
+    assert.deepEqual(all.keyCounts(), [0, 0, 0]);
+  }
+});
+
+test("a quota refuses an MSET of many keys on all shards", async (t) => {
+  const { all, mset, client } = await start(t);
+  await all.engine(0).limits.set({ kind: "namespaces", name: "global" }, { storageBytes: 10_000 });
+  await all.time.advance(2_000);
+  assert.match(String(await all.until(client.call(mset))), /^-.*storage/i);
+  assert.deepEqual(all.keyCounts(), [0, 0, 0]);
+});
+
+test("a large transaction keeps its locks although each of its pauses is long", async (t) => {
+  const { all, a, b, c, mset, client } = await start(t);
+  await all.until(client.pipeline("BEGIN", `SET ${a} 1`, `SET ${b} 1`));
+  await all.until(client.pipeline(...numbers.map((n) => `SET {${c}}${n} 1`)));
+  onPause(t, () => sleep(all.time, 6_000));
+  assert.equal(await all.until(client.call("COMMIT"), 500), "OK");
+  assert.equal(await all.until(client.call(mset), 500), "OK");
+  assert.deepEqual(all.keyCounts(), [1, 1, COUNT]);
+});
+
+test("commands on a large collection fetch it in parts, and pause between their steps", async (t) => {
+  const { all, a, b, c, client } = await start(t);
+  await all.until(client.call(["ZADD", b, ...numbers.flatMap((n) => [n, `m${n}`])]));
+  await all.until(client.call(`SET {${c}}text 1`));
+  let pauses = 0;
+  onPause(t, () => void pauses++);
+  const replies = client.pipeline(
+    `ZUNIONSTORE ${c} 2 ${b} ${a}`,
+    `RENAME ${c} ${a}`,
+    `ZRANGESTORE ${c} ${a} 0 -2 REV`,
+    `ZUNIONSTORE ${c} 2 ${b} {${c}}text`,
+    `ZDIFF 2 ${b} ${c}`,
+    `ZINTER 2 ${a} ${b}`,
+  );
+  const [stored, renamed, reversed, wrongType, ...read] = await all.until(replies);
+  assert.deepEqual([stored, renamed, reversed], [String(COUNT), "OK", String(COUNT - 1)]);
+  assert.match(String(wrongType), /^-WRONGTYPE/);
+  assert.deepEqual(read, [["m0"], numbers.map((n) => `m${n}`)]);
+  assert.deepEqual(all.keyCounts(), [1, 1, 2]);
+  assert.ok(pauses > 50, `${pauses} pauses`);
+});
+
+test("a command that fails after a pause leaves its transaction without its writes", async (t) => {
+  const { all, a, b, c, client } = await start(t);
+  await all.until(client.call(["RPUSH", b, ...numbers, "not a number"]));
+  const replies = client.pipeline("BEGIN", `SET ${c} old`, `SORT ${b} STORE ${c}`, `SET ${a} 1`);
+  assert.match(String((await all.until(replies))[2]), /^-ERR One or more scores/);
+  assert.deepEqual(await all.until(client.pipeline("COMMIT", `GET ${c}`)), ["OK", "old"]);
+});
