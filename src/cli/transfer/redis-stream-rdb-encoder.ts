@@ -4,6 +4,7 @@
  */
 import { must } from "../../base/assert.ts";
 import type { Key } from "../../base/key.ts";
+import { finishSteps } from "../../base/steps.ts";
 import { RdbOutput } from "../../models/keys/rdb/rdb-output.ts";
 import { rdbElementByteSize } from "../../models/keys/rdb/value-elements.ts";
 import type { RdbStreamElement } from "../../models/keys/rdb/value-elements.ts";
@@ -50,11 +51,8 @@ export class RedisStreamRdbEncoder {
     if (this.#entries.length > 0) this.#endNode();
     const end = new RdbOutput();
     const entriesAdded = Math.max(this.#entriesAdded, this.#length);
-    writeStreamCountersAndGroups(
-      end,
-      { ...this.#ids, entriesAdded, length: this.#length },
-      this.#groups,
-    );
+    const counters = { ...this.#ids, entriesAdded, length: this.#length };
+    finishSteps(writeStreamCountersAndGroups(end, counters, this.#groups));
     return [new RdbOutput().length(this.#nodes.length).written, ...this.#nodes, end.written];
   }
 

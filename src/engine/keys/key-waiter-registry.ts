@@ -33,13 +33,16 @@ export interface KeyWaitRequest<T> extends KeyWaitCondition {
   /**
    * Retries the blocked command against the newest state, after `key` was written. Returning a
    * result or throwing ends the wait. If it returns undefined, it must not have written the key, or
-   * it would be called forever.
+   * it would be called forever. If the result is a promise, the key's other waiters are served only
+   * after it has settled.
    */
   readonly attempt: (key: Key) => T | undefined;
   /** Returns a promise if attempts must be delayed, for example during a client pause. */
   readonly heldBy?: () => Promise<void> | undefined;
   /** If true, an attempt is also made when the key has been deleted. */
   readonly noticesRemoval?: boolean;
+  /** If true, the keys may have been written since the caller tried them. */
+  readonly isOutdated?: boolean;
   /** If an attempt finds nothing, other waiters with the same group are skipped. */
   readonly group?: string;
 }
@@ -85,10 +88,11 @@ interface Queue {
   noticesRemoval: boolean;
   /** The remote watchers that have been notified since the key was last written. */
   offered?: WeakSet<Waiter> | undefined;
-  isOffering?: boolean;
+  /** True while a waiter is being served by another process, or in several time slices. */
+  isServing?: boolean;
   /**
-   * True if the key was written again while another process was being notified. The current pass
-   * over the waiters finishes before a new one starts.
+   * True if the key was written again while `isServing` was set. The current pass over the waiters
+   * finishes before a new one starts.
    */
   isOutdated?: boolean;
 }
@@ -110,7 +114,8 @@ export class KeyWaiterRegistry {
   }
 
   /**
-   * Waits for writes to the keys. The caller must have just tried them against the newest state.
+   * Waits for writes to the keys. Unless the request is outdated, the caller must have just tried
+   * them against the newest state.
    */
   wait<T>(request: KeyWaitRequest<T>): KeyWaitHandle<T> {
     return this.#add(request, undefined);
@@ -137,7 +142,7 @@ export class KeyWaiterRegistry {
     this.#waiters.add(waiter);
     this.#enqueue(waiter);
     this.#shard.watched.listener = this.#listener;
-    if (watcher !== undefined) this.#release(waiter);
+    if (watcher !== undefined || request.isOutdated === true) this.#release(waiter);
     return { result: result as Promise<T | undefined>, cancel };
   }
 
@@ -185,7 +190,7 @@ export class KeyWaiterRegistry {
   }
 
   #changed(queue: Queue): void {
-    queue.isOutdated = queue.isOffering === true;
+    queue.isOutdated = queue.isServing === true;
     if (queue.isOutdated) return;
     queue.offered = undefined;
     this.#mark(queue);
@@ -207,7 +212,7 @@ export class KeyWaiterRegistry {
     const exhausted = new Set<string | undefined>();
     let type = this.#typeOf(queue.row);
     for (const waiter of queue.waiters) {
-      if (queue.isOffering === true || (type === undefined && !queue.noticesRemoval)) return;
+      if (queue.isServing === true || (type === undefined && !queue.noticesRemoval)) return;
       const { request } = waiter;
       if (waiter.isHeld || exhausted.has(request.group)) continue;
       if (type !== request.type && request.noticesRemoval !== true) continue;
@@ -222,12 +227,17 @@ export class KeyWaiterRegistry {
     const { offer, isWrite } = must(waiter.watcher);
     if (queue.offered?.has(waiter) === true) return;
     (queue.offered ??= new WeakSet()).add(waiter);
-    queue.isOffering = isWrite;
-    void offer(queue.key).then(() => {
-      if (!isWrite) return;
-      queue.isOffering = false;
+    const answered = offer(queue.key);
+    if (isWrite) this.#suspend(queue, answered);
+  }
+
+  #suspend(queue: Queue, until: Promise<unknown>): void {
+    const resume = (): void => {
+      queue.isServing = false;
       this.#mark(queue);
-    });
+    };
+    queue.isServing = true;
+    void until.then(resume, resume);
   }
 
   #attempt(waiter: Waiter, queue: Queue): void {
@@ -242,6 +252,7 @@ export class KeyWaiterRegistry {
     }
     try {
       const result = request.attempt(queue.key);
+      if (result instanceof Promise) this.#suspend(queue, result);
       if (result !== undefined) this.#end(waiter).resolve(result);
     } catch (error) {
       if (error instanceof RowsLockedError) this.#retryAfterLock(waiter, queue, error);

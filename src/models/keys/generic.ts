@@ -348,28 +348,31 @@ export function earliestKeyExpiryTime(view: ReadView): number | undefined {
  * Returns the stored size of a key, including its row keys, or undefined if it does not exist. The
  * size of its elements is estimated from the first `samples` rows.
  */
-export function estimateKeyBytes(
+export function* estimateKeyBytes(
   view: ReadView,
   keys: KeyOperationContext,
   { key, samples }: { readonly key: Key; readonly samples: number },
-): number | undefined {
+): Steps<number | undefined> {
   const row = findLiveKeyHeader(view, keys, key);
   if (row === undefined) return undefined;
   const bytes = keys.space.header(key).length + row.length;
   const fields = elementsPrefix(keys.space, key, row);
   if (fields === undefined) return bytes;
-  const sample = (prefix: Key) => {
+  const meter = new StepMeter();
+  function* sample(prefix: Key): Steps<{ rows: number; bytes: number }> {
     const sum = { rows: 0, bytes: 0 };
     for (const [name, value] of view.range(prefix, keyAfterPrefix(prefix), { limit: samples })) {
       sum.rows++;
       sum.bytes += name.length + value.length;
+      if (meter.add(value.length)) yield;
     }
     return sum;
-  };
-  const all = sample(fields);
+  }
+  const all = yield* sample(fields);
   if (all.rows < samples) return bytes + all.bytes;
   const { size, elementRows } = keyTypeInfoOfHeader(row);
-  const kinds = elementRows?.map((kind) => sample(fields + kind)) ?? [all];
+  const kinds = elementRows === undefined ? [all] : [];
+  for (const kind of elementRows ?? []) kinds.push(yield* sample(fields + kind));
   const perElement = kinds.reduce((sum, kind) => sum + kind.bytes / Math.max(1, kind.rows), 0);
   return bytes + Math.round(perElement * size(row));
 }

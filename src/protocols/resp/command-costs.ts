@@ -48,13 +48,15 @@ export const commandNamesByCost: Readonly<Record<CommandCost, readonly string[]>
     zadd zrem zmscore zrandmember zrange zrevrange zrangebyscore zrevrangebyscore zrangebylex
     zrevrangebylex zrangestore zremrangebyrank zremrangebyscore zremrangebylex zpopmin zpopmax zmpop
     zunion zunionstore zinter zinterstore zdiff zdiffstore zintercard
-    del unlink mset msetnx zgetrange namespace|purge
+    del unlink mset msetnx xread xpending xinfo dump restore blmpop bzmpop memory|usage
+    cluster|countkeysinslot cluster|getkeysinslot
+    zgetrange namespace|purge
     bucket.divide bucket.query bucket.update bucket.delete bucket.advance bucket.count
     bucket.distinct bucket.aggregate bucket.findandmodify bucket.explain bucket.vector bucket.index`),
   user: words("exec eval evalsha eval_ro evalsha_ro fcall fcall_ro function"),
   unsliced: words(`
-    xread xreadgroup xpending xautoclaim xinfo xgroup|delconsumer xadd xtrim dump restore
-    blmpop bzmpop ltrim sort memory|usage
+    xreadgroup xautoclaim xgroup|delconsumer xadd xtrim
+    ltrim sort
     info namespace|list namespace|move bucket.list`),
 };
 

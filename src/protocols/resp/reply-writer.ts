@@ -34,7 +34,7 @@ export type RespVersion = 2 | 3;
 
 /** A reply as plain data. Strings are UTF-8, undefined is null, and objects are maps. */
 export type ReplyValue = Scalar | readonly ReplyValue[] | ReplyMap | ReplyFields;
-type ReplyMap = ReadonlyMap<Scalar, ReplyValue>;
+export type ReplyMap = ReadonlyMap<Scalar, ReplyValue>;
 type Scalar = string | Uint8Array | number | bigint | boolean | null | undefined;
 
 export interface ReplyFields {

@@ -135,3 +135,12 @@ test("KEYS merges the long lists of several shards", async (t) => {
   await call(["MSET", ...names.flatMap((name) => [name, "1"])]);
   assert.deepEqual(await call("KEYS *"), names.toSorted());
 });
+
+test("the keys of a slot are found among many keys", async (t) => {
+  const { call } = await start(t);
+  await call(["MSET", ...pairs, "0{x}", "first", "z{x}", "last"]);
+  const slot = await call("CLUSTER KEYSLOT x");
+  const found = (await call(`CLUSTER GETKEYSINSLOT ${slot} 100`)) as string[];
+  assert.deepEqual([found.at(0), found.at(-1)], ["0{x}", "z{x}"]);
+  assert.equal(await call(`CLUSTER COUNTKEYSINSLOT ${slot}`), String(found.length));
+});

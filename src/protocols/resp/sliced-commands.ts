@@ -3,7 +3,7 @@ import { must } from "../../base/assert.ts";
 import { keyFromBytes } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
 import { tryOrUndefined } from "../../base/or-undefined.ts";
-import { finishSteps, forEachInSteps } from "../../base/steps.ts";
+import { finishSteps, forEachInSteps, StepMeter } from "../../base/steps.ts";
 import type { Steps } from "../../base/steps.ts";
 import { runSlice } from "../../ports/run-slice.ts";
 import type { SlicedKeyWrite } from "../../engine/keys/sliced-key-writer.ts";
@@ -21,24 +21,31 @@ import {
 } from "./command-writes.ts";
 import type { ParsedCommand, RespClient } from "./command.ts";
 import { ReplyWriter } from "./reply-writer.ts";
+import type { ReplyMap, ReplyValue } from "./reply-writer.ts";
 
 /** Writes the reply to a command. It returns steps if the reply can be long. */
 export type SteppedReply = (reply: ReplyWriter) => Steps<void> | void;
 
 export function readInSlices(
-  { session, tracking, isInForwardedExec, runKeySteps }: RespClient,
+  client: RespClient,
   reply: ReplyWriter,
   read: KeyRead<SteppedReply>,
 ): void | Promise<void> {
-  if (runKeySteps !== undefined) return writeReply(session, reply, runKeySteps(read));
+  return writeReply(client.session, reply, runSlicedRead(client, read));
+}
+
+/** Returns a promise only if the read needs more than one slice. */
+export function runSlicedRead<T>(
+  { session, tracking, isInForwardedExec, runKeySteps }: RespClient,
+  read: KeyRead<T>,
+): T | Promise<T> {
+  if (runKeySteps !== undefined) return runKeySteps(read);
   // A tracking client's read must not pause, because its keys are tracked only after the command:
   // it would cache a value whose invalidation it has missed. The reads of an EXEC would add up
   // their pauses while it holds locks.
-  const answer =
-    tracking === undefined && isInForwardedExec !== true
-      ? readKeysInSlices(session, read)
-      : finishSteps(read(session.view(), session.keys()));
-  return writeReply(session, reply, answer);
+  return tracking === undefined && isInForwardedExec !== true
+    ? readKeysInSlices(session, read)
+    : finishSteps(read(session.view(), session.keys()));
 }
 
 /** Runs a write whose reply can be long. */
@@ -47,10 +54,11 @@ export function writeAndReplyInSlices(
   reply: ReplyWriter,
   write: SlicedKeyWrite<SteppedReply>,
 ): void | Promise<void> {
-  return writeReply(client.session, reply, runWrite(client, write));
+  return writeReply(client.session, reply, runSlicedWrite(client, write));
 }
 
-function runWrite<T>(client: RespClient, write: SlicedKeyWrite<T>): T | Promise<T> {
+/** Returns a promise only if the write needs more than one slice. */
+export function runSlicedWrite<T>(client: RespClient, write: SlicedKeyWrite<T>): T | Promise<T> {
   const { session } = client;
   if (client.runKeySteps !== undefined)
     return client.runKeySteps((tx, keys) => write.steps(tx, keys));
@@ -82,7 +90,8 @@ class KeyArguments {
   }
 }
 
-function writeReply(
+/** Encodes the reply in slices if `answer` is a promise. */
+export function writeReply(
   session: RespClient["session"],
   reply: ReplyWriter,
   answer: SteppedReply | Promise<SteppedReply>,
@@ -133,6 +142,33 @@ export function arrayReply<T>(
   };
 }
 
+/** Returns the reply that ReplyWriter.value() writes. */
+export function valueReply(value: ReplyValue): SteppedReply {
+  return (reply) => writeValues(reply, [value], new StepMeter());
+}
+
+function* writeValues(
+  reply: ReplyWriter,
+  values: readonly ReplyValue[],
+  meter: StepMeter,
+): Steps<void> {
+  for (const value of values) {
+    if (typeof value !== "object" || value === null || ArrayBuffer.isView(value)) {
+      const before = reply.length;
+      reply.value(value);
+      if (meter.add(reply.length - before)) yield;
+    } else if (Array.isArray(value)) {
+      reply.array(value.length);
+      yield* writeValues(reply, value, meter);
+    } else {
+      const isMap = Symbol.iterator in value;
+      const entries = isMap ? [...(value as ReplyMap)] : Object.entries(value);
+      reply.map(entries.length);
+      for (const entry of entries) yield* writeValues(reply, entry, meter);
+    }
+  }
+}
+
 /** Returns the reply that is an array of these values. */
 export function bulksReply(values: readonly (Uint8Array | undefined)[]): SteppedReply {
   return arrayReply(values, (reply, value) => reply.bulkOrNull(value));
@@ -144,7 +180,7 @@ export function writeInSlices<T>(
   write: SlicedKeyWrite<T>,
   answer: (result: T) => void,
 ): void | Promise<void> {
-  const result = runWrite(client, write);
+  const result = runSlicedWrite(client, write);
   return result instanceof Promise ? result.then(answer) : answer(result);
 }
 

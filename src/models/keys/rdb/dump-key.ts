@@ -40,7 +40,7 @@ export function* dumpKey(
   if (header === undefined) return undefined;
   const { name, size } = keyTypeInfoOfHeader(header);
   const out = new RdbOutput().raw([rdbTypes[name]]);
-  if (name === "stream") writeRdbStreamValue(out, must(Stream.read(view, keys, key)));
+  if (name === "stream") yield* writeRdbStreamValue(out, must(Stream.read(view, keys, key)));
   else out.length(size(header));
   const meter = new StepMeter();
   if (name === "string") out.raw(stringValueFromHeader(header));

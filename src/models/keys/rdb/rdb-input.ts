@@ -87,3 +87,7 @@ export function decompressLzf(packed: Buffer, size: number): Buffer {
   if (to !== size) throw invalidDumpError("a packed text is wrong");
   return result;
 }
+
+export function repeatedNameError(): Error {
+  return invalidDumpError("a member or a name is repeated");
+}

@@ -1,4 +1,4 @@
-/** Restores lists, sets, sorted sets and large hashes in steps, as hidden collections. */
+/** Restores lists, sets, sorted sets, streams and large hashes in steps, as hidden collections. */
 import { keyFromBytes } from "../../../base/key.ts";
 import type { Key } from "../../../base/key.ts";
 import { forEachInSteps, sortInSteps } from "../../../base/steps.ts";
@@ -16,13 +16,17 @@ import { MemberSet } from "../sets/member-set.ts";
 import { compareScoredMembers } from "../sorted/sorted-set.ts";
 import type { ScoredMember } from "../sorted/sorted-set.ts";
 import { storeSortedSet } from "../sorted/sorted-sets.ts";
-import { dumpTooLargeError, invalidDumpError } from "./rdb-input.ts";
+import { Stream, streamEntryBytes } from "../streams/stream.ts";
+import { dumpTooLargeError, repeatedNameError } from "./rdb-input.ts";
+import { RestoredStreamBuilder } from "./restored-stream-builder.ts";
 import { rdbElementByteSize } from "./value-elements.ts";
-import type { RdbValueElement } from "./value-elements.ts";
+import type { RdbValueElement, RdbStreamElement } from "./value-elements.ts";
 
 /** The memory limit for a decoded value. Each part counts as its size plus PART_BYTES. */
 const DECODED_BYTES_MAX = 512 * 1024 * 1024;
 const PART_BYTES = 128;
+/** The work of storing a group, a consumer or a pending entry, as a size for forEachInSteps(). */
+const STREAM_PART_BYTES = 512;
 
 /** A decoded value. At most one of the lists has items. */
 export interface DecodedParts {
@@ -30,16 +34,17 @@ export interface DecodedParts {
   readonly members: Key[];
   readonly scored: ScoredMember[];
   readonly fields: HashField[];
-  /** A string, or the parts of a stream. */
-  readonly others: RdbValueElement[];
+  readonly stream: RdbStreamElement[];
+  /** The value of a string. */
+  text?: Buffer;
 }
 
 export function* decodeInSteps(all: Iterable<RdbValueElement>): Steps<DecodedParts> {
-  const parts: DecodedParts = { elements: [], members: [], scored: [], fields: [], others: [] };
+  const parts: DecodedParts = { elements: [], members: [], scored: [], fields: [], stream: [] };
   const names = new Set<Key>();
   const newName = (bytes: Buffer): Key => {
     const name = keyFromBytes(bytes);
-    if (names.size === names.add(name).size) throw repeatedError();
+    if (names.size === names.add(name).size) throw repeatedNameError();
     return name;
   };
   let total = 0;
@@ -52,7 +57,8 @@ export function* decodeInSteps(all: Iterable<RdbValueElement>): Steps<DecodedPar
     else if (part.kind === "zset")
       parts.scored.push({ member: newName(part.value), score: part.score });
     else if (part.kind === "hash") parts.fields.push([newName(part.name), part.value]);
-    else parts.others.push(part);
+    else if ("value" in part) parts.text = part.value;
+    else parts.stream.push(part);
     return bytes;
   });
   return parts;
@@ -72,6 +78,17 @@ export function* storeAsHiddenCollection(
     yield* storeSortedSet(tx, keys, { key, entries, event: "restore" });
     return true;
   }
+  if (parts.stream.length > 0) {
+    const stream = Stream.hidden(tx, keys, key);
+    const builder = new RestoredStreamBuilder(tx, stream);
+    yield* forEachInSteps(parts.stream, (part) => {
+      builder.add(part);
+      return part.kind === "entry" ? streamEntryBytes(part) : STREAM_PART_BYTES;
+    });
+    builder.save(tx, "restore");
+    stream.reveal(tx, "restore");
+    return true;
+  }
   let collection: CollectionKeyHandle;
   let list: List | undefined;
   if (elements.length > 0) {
@@ -79,15 +96,11 @@ export function* storeAsHiddenCollection(
     yield* fillList(tx, list, elements);
   } else if (members.length > 0) {
     const set = new MemberSet(tx, (collection = hidden("set")));
-    if (!(yield* set.fill(tx, members))) throw repeatedError();
+    if (!(yield* set.fill(tx, members))) throw repeatedNameError();
   } else if (tx.allowsHashIds === true && isLargeHash(fields)) {
     yield* fillHash(tx, (collection = hidden("hash")), fields);
   } else return false;
   collection.removeOldValue(tx);
   (list ?? collection).save(tx, "restore");
   return true;
-}
-
-function repeatedError(): Error {
-  return invalidDumpError("a member or a name is repeated");
 }

@@ -1,5 +1,4 @@
 /** RESTORE: creates a key from a payload of DUMP, element by element. */
-import { must } from "../../../base/assert.ts";
 import { isCronosError } from "../../../base/errors.ts";
 import { keyFromBytes, keyToBytes } from "../../../base/key.ts";
 import type { Key } from "../../../base/key.ts";
@@ -19,9 +18,10 @@ import { ConsumerGroup } from "../streams/consumer-group.ts";
 import { Stream } from "../streams/stream.ts";
 import { setString } from "../strings.ts";
 import { verifyAndStripDumpFooter, verifyAndStripDumpFooterInSteps } from "./payload-footer.ts";
-import { invalidDumpError, RdbInput } from "./rdb-input.ts";
+import { RdbInput, repeatedNameError } from "./rdb-input.ts";
 import { runRdbParserOnBuffer, valueReadersByRdbType } from "./read-value.ts";
-import type { RdbStreamElement, RdbValueElement } from "./value-elements.ts";
+import { RestoredStreamBuilder } from "./restored-stream-builder.ts";
+import type { RdbValueElement } from "./value-elements.ts";
 import type { SteppedTransaction } from "../hidden-collections.ts";
 import { decodeInSteps, storeAsHiddenCollection } from "./restore-collection.ts";
 
@@ -56,7 +56,7 @@ export function* restoreKey(
     if (!(yield* storeAsHiddenCollection(tx, quiet, { key, parts }))) {
       if (old !== undefined) removeKey(tx, keys, { key, row: old });
       const builder = new RestoredKeyBuilder(tx, quiet, key);
-      for (const part of parts.others) builder.add(part);
+      if (parts.text !== undefined) builder.add({ kind: "string", value: parts.text });
       for (const [name, value] of parts.fields)
         builder.add({ kind: "hash", name: keyToBytes(name), value });
       builder.finish();
@@ -99,8 +99,7 @@ export class RestoredKeyBuilder {
   #list: List | undefined;
   #set: MemberSet | undefined;
   #sorted: SortedSet | undefined;
-  #stream: Stream | undefined;
-  #group: ConsumerGroup | undefined;
+  #stream: RestoredStreamBuilder | undefined;
 
   constructor(tx: Transaction, keys: KeyOperationContext, key: Key) {
     this.#tx = tx;
@@ -140,19 +139,20 @@ export class RestoredKeyBuilder {
         return this.#sorted.set(tx, { member, score: part.score }, undefined);
       }
       default:
-        return this.#addToStream((this.#stream ??= Stream.open(tx, keys, key)), part);
+        this.#stream ??= new RestoredStreamBuilder(tx, Stream.open(tx, keys, key));
+        return this.#stream.add(part);
     }
   }
 
   /** Directs the following consumer and pending-entry parts to an existing consumer group. */
   continueGroup(name: Key): void {
-    this.#stream = Stream.open(this.#tx, this.#keys, this.#key);
-    this.#group = ConsumerGroup.find(this.#stream, name);
+    const stream = Stream.open(this.#tx, this.#keys, this.#key);
+    this.#stream = new RestoredStreamBuilder(this.#tx, stream, ConsumerGroup.find(stream, name));
   }
 
   finish(): void {
     if (this.#fields.length > 0) this.#saveFields();
-    const open = this.#list ?? this.#set?.collection ?? this.#sorted ?? this.#group ?? this.#stream;
+    const open = this.#list ?? this.#set?.collection ?? this.#sorted ?? this.#stream;
     open?.save(this.#tx, "restore");
   }
 
@@ -160,30 +160,8 @@ export class RestoredKeyBuilder {
     const fields = this.#fields.splice(0);
     requireNew(setHashFields(this.#tx, this.#keys, { key: this.#key, fields }) === fields.length);
   }
-
-  #addToStream(stream: Stream, part: RdbStreamElement): void {
-    const tx = this.#tx;
-    if (part.kind === "entry") stream.append(tx, part);
-    else if (part.kind === "stream") {
-      stream.setLastId(tx, part.lastId);
-      stream.state.maxDeletedId = part.maxDeletedId;
-      stream.state.entriesAdded = part.entriesAdded;
-    } else if (part.kind === "group") {
-      this.#group?.save(tx);
-      requireNew(ConsumerGroup.find(stream, part.name) === undefined);
-      this.#group = ConsumerGroup.create(stream, part.name, part);
-    } else if (part.kind === "consumer") {
-      // Save and reopen the group for each consumer, because every save() of a ConsumerGroup
-      // rewrites all consumers that the object has ever changed.
-      const group = must(this.#group);
-      group.save(tx);
-      requireNew(group.consumer(part.name) === undefined);
-      this.#group = must(ConsumerGroup.find(stream, group.state.name));
-      this.#group.touchConsumer(tx, part.name).seenAt = part.seenAt;
-    } else must(this.#group).putPending(tx, part);
-  }
 }
 
 function requireNew(isNew: boolean): void {
-  if (!isNew) throw invalidDumpError("a member or a name is repeated");
+  if (!isNew) throw repeatedNameError();
 }

@@ -5,6 +5,8 @@
 import { CronosError } from "../../../base/errors.ts";
 import { keyAfterPrefix, encodeKeyU48 } from "../../../base/key.ts";
 import type { Key } from "../../../base/key.ts";
+import { mapInSteps } from "../../../base/steps.ts";
+import type { Steps } from "../../../base/steps.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import { shortenLongName } from "../rows.ts";
 import { fullStreamIdRange } from "./stream-id.ts";
@@ -42,10 +44,10 @@ export class ConsumerGroup {
     return row && new ConsumerGroup(stream, decodeGroup(row));
   }
 
-  static all(stream: Stream): ConsumerGroup[] {
+  static all(stream: Stream): Steps<ConsumerGroup[]> {
     const prefix = groupRow(stream, "");
     const rows = stream.view.range(prefix, keyAfterPrefix(prefix));
-    return Array.from(rows, ([, row]) => new ConsumerGroup(stream, decodeGroup(row)));
+    return mapInSteps(rows, ([, row]) => new ConsumerGroup(stream, decodeGroup(row)));
   }
 
   /** Creates a group, which is stored by save(). No other group may have this name. */
@@ -67,10 +69,10 @@ export class ConsumerGroup {
     return row && decodeConsumer(row);
   }
 
-  consumers(): Consumer[] {
+  consumers(): Steps<Consumer[]> {
     const prefix = this.#consumerRow("");
     const rows = this.stream.view.range(prefix, keyAfterPrefix(prefix));
-    return Array.from(rows, ([, row]) => decodeConsumer(row));
+    return mapInSteps(rows, ([, row]) => decodeConsumer(row));
   }
 
   /** Notes that the consumer was seen now, and creates it if necessary. */

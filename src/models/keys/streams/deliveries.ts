@@ -1,5 +1,7 @@
 /** Delivering, acknowledging and claiming the entries of a consumer group, as in Redis 7. */
 import type { Key } from "../../../base/key.ts";
+import { finishSteps, StepMeter } from "../../../base/steps.ts";
+import type { Steps } from "../../../base/steps.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import { ResultSizeLimiter } from "../result-limit.ts";
 import type { ConsumerGroup } from "./consumer-group.ts";
@@ -33,7 +35,7 @@ export function deliverNewEntries(
 ): StreamEntry[] {
   const { stream, state } = group;
   const { consumer } = read;
-  const entries = stream.after(state.lastId, read.count, read.limit);
+  const entries = [...stream.after(state.lastId, read.count, read.limit)];
   if (entries.length === 0) return entries;
   group.touchConsumer(tx, consumer);
   for (const { id } of entries) {
@@ -64,7 +66,7 @@ export function redeliverPending(
     consumer: consumer.name,
     minIdleMs: 0,
   };
-  const entries = listPendingEntries(group, range).map((pending) => {
+  const entries = finishSteps(listPendingEntries(group, range)).map((pending) => {
     const entry = stream.get(pending.id, read.limit);
     const again = { ...pending, deliveredAt: stream.now, deliveries: pending.deliveries + 1 };
     if (entry.fields !== undefined) group.putPending(tx, again);
@@ -91,15 +93,17 @@ export interface PendingEntriesQuery extends StreamIdRange {
 }
 
 /** Implements XPENDING with a range. */
-export function listPendingEntries(
+export function* listPendingEntries(
   group: ConsumerGroup,
   range: PendingEntriesQuery,
-): PendingEntry[] {
+): Steps<PendingEntry[]> {
   const consumer = range.consumer === undefined ? undefined : group.consumer(range.consumer);
   if (range.count <= 0 || consumer?.name !== range.consumer) return [];
   const limit = new ResultSizeLimiter();
+  const meter = new StepMeter();
   const found: PendingEntry[] = [];
   for (const entry of group.pendingIn({ ...range, count: fullStreamIdRange.count }, consumer)) {
+    if (meter.add(entry.consumer.length)) yield;
     if (pendingEntryIdleMs(group, entry) < range.minIdleMs) continue;
     limit.add(entry.consumer.length);
     if (found.push(entry) === range.count) break;

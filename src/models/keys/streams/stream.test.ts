@@ -38,7 +38,7 @@ for (const seed of seeds(1, 1)) {
         }
         stream.save(tx, undefined);
         assert.deepEqual(
-          stream.range(fullStreamIdRange).map(({ id }) => id),
+          Array.from(stream.range(fullStreamIdRange), ({ id }) => id),
           model,
         );
         assert.equal(stream.state.firstId, model[0] ?? lowestStreamId);

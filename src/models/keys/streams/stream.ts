@@ -14,6 +14,7 @@ import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import { CollectionKeyHandle } from "../collection.ts";
 import { keyTypeCodes } from "../header.ts";
+import type { SteppedTransaction } from "../hidden-collections.ts";
 import type { KeyOperationContext } from "../keys.ts";
 import { ResultSizeLimiter } from "../result-limit.ts";
 import {
@@ -44,6 +45,8 @@ const BLOCK_BYTES = 4096;
  * flush.
  */
 const POINT_DELETES_MAX = 64;
+/** The work of handling a field name or value, as a size for StepMeter. */
+const FIELD_WORK_BYTES = 64;
 const type = keyTypeCodes.stream;
 
 export interface StreamEntry {
@@ -75,6 +78,7 @@ export class Stream {
   readonly #collection: CollectionKeyHandle;
   readonly #entries: Key;
   readonly #blocks: Key;
+  #isHidden = false;
 
   /** Opens a stream for reading. Returns undefined if the key does not exist. Throws WRONGTYPE. */
   static read(view: ReadView, keys: KeyOperationContext, key: Key): Stream | undefined {
@@ -89,6 +93,13 @@ export class Stream {
 
   static open(tx: Transaction, keys: KeyOperationContext, key: Key): Stream {
     return new Stream(tx, CollectionKeyHandle.open(tx, keys, { key, type }), keys.now);
+  }
+
+  /** Starts a stream that no key refers to until reveal(). Before that, save() writes nothing. */
+  static hidden(tx: SteppedTransaction, keys: KeyOperationContext, key: Key): Stream {
+    const stream = new Stream(tx, CollectionKeyHandle.hidden(tx, keys, { key, type }), keys.now);
+    stream.#isHidden = true;
+    return stream;
   }
 
   private constructor(view: ReadView, collection: CollectionKeyHandle, now: number) {
@@ -117,31 +128,21 @@ export class Stream {
     return this.view.get(this.#entries + id) !== undefined;
   }
 
-  range(range: StreamIdRange, limit = new ResultSizeLimiter()): StreamEntry[] {
-    if (this.length === 0 || range.start > this.state.lastId) return [];
-    const rows = scanRowsInIdRange(this.view, this.#entries, range);
-    return Array.from(rows, ([id, row]) => ({ id, fields: fieldsOf(row, limit) }));
+  /** Yields the entries of a range, and counts them against `limit`. */
+  *range(range: StreamIdRange, limit = new ResultSizeLimiter()): Generator<StreamEntry, void> {
+    if (this.length === 0 || range.start > this.state.lastId) return;
+    for (const [id, row] of scanRowsInIdRange(this.view, this.#entries, range))
+      yield { id, fields: fieldsOf(row, limit) };
   }
 
-  /** Works like range(), in steps. */
-  *rangeInSteps(range: StreamIdRange): Steps<StreamEntry[]> {
-    const entries: StreamEntry[] = [];
-    if (this.length === 0 || range.start > this.state.lastId) return entries;
-    const limit = new ResultSizeLimiter();
-    yield* forEachInSteps(scanRowsInIdRange(this.view, this.#entries, range), ([id, row]) => {
-      entries.push({ id, fields: fieldsOf(row, limit) });
-      return row.length;
-    });
-    return entries;
-  }
-
-  after(id: StreamId, count: number, limit?: ResultSizeLimiter): StreamEntry[] {
+  after(id: StreamId, count: number, limit?: ResultSizeLimiter): Iterable<StreamEntry> {
     const start = adjacentStreamId(id, 1);
     return start === undefined ? [] : this.range({ start, end: highestStreamId, count }, limit);
   }
 
   lastEntry(): StreamEntry | undefined {
-    return this.range({ ...fullStreamIdRange, count: 1, reverse: true })[0];
+    const [last] = this.range({ ...fullStreamIdRange, count: 1, reverse: true });
+    return last;
   }
 
   /** Appends an entry, whose id must be greater than the stream's last id. */
@@ -211,8 +212,16 @@ export class Stream {
 
   /** Writes the stream's header and queues the keyspace notification. */
   save(tx: Transaction, event: string | undefined): void {
+    if (this.#isHidden) return;
     this.#collection.state = encodeStreamState(this.state);
     this.#collection.save(tx, event);
+  }
+
+  /** Replaces the key with a hidden stream. */
+  reveal(tx: Transaction, event: string): void {
+    this.#isHidden = false;
+    this.#collection.removeOldValue(tx);
+    this.save(tx, event);
   }
 
   /**
@@ -308,6 +317,22 @@ export class Stream {
     } else if (count === 0) tx.delete(this.#blocks + lastId);
     else tx.reserve(this.#blocks + lastId, 2).writeUInt16LE(count);
   }
+}
+
+export function* collectStreamEntries(entries: Iterable<StreamEntry>): Steps<StreamEntry[]> {
+  const list: StreamEntry[] = [];
+  yield* forEachInSteps(entries, (entry) => {
+    list.push(entry);
+    return streamEntryBytes(entry);
+  });
+  return list;
+}
+
+/** Returns the size of an entry for StepMeter. */
+export function streamEntryBytes({ fields = [] }: StreamEntry): number {
+  let bytes = 0;
+  for (const field of fields) bytes += FIELD_WORK_BYTES + field.length;
+  return bytes;
 }
 
 function fieldsOf(row: Uint8Array, limit: ResultSizeLimiter): readonly Uint8Array[] {

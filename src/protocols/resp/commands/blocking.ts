@@ -11,11 +11,15 @@ import type { RespClient } from "../command.ts";
 import { ReplyError, clientUnblockedError } from "../reply-error.ts";
 import { argumentAt, keyArgumentAt } from "./arguments.ts";
 
-export interface BlockingCommand<T> extends Omit<KeyWaitRequest<T>, "space" | "heldBy"> {
+export interface BlockingCommand<T> extends Omit<
+  KeyWaitRequest<T>,
+  "space" | "heldBy" | "isOutdated"
+> {
   /** Writes the reply. `result` is undefined after a timeout. */
-  readonly answer: (result: T | undefined) => void;
+  readonly answer: (result: T | undefined) => void | Promise<void>;
   /**
-   * Whether the first attempt ran locally (the default) rather than in a cross-shard transaction.
+   * Whether the first attempt ran locally and in this tick (the default), rather than in a
+   * cross-shard transaction or in several time slices.
    */
   readonly hasTriedHere?: boolean;
 }
@@ -87,8 +91,10 @@ export function startBlockingCommand<T>(
   const { session, server, router } = client;
   const spec = must(client.lastCommand);
   const isWrite = spec.flags.includes("write");
+  const { keys, hasTriedHere = true } = command;
   const request: KeyWaitRequest<T> = {
     ...command,
+    isOutdated: !hasTriedHere,
     space: () => session.keys().space,
     heldBy: () => server.clients.pause.holds(isWrite),
     attempt: (key) => {
@@ -101,7 +107,6 @@ export function startBlockingCommand<T>(
       return result;
     },
   };
-  const { keys, hasTriedHere = true } = command;
   const otherKeys = commandKeys(spec, args).slice(keys.length).map(keyFromBytes);
   const wait =
     router?.waits.wait(request, { session, otherKeys, isWrite, hasTriedHere }) ??
@@ -116,7 +121,7 @@ export function startBlockingCommand<T>(
     .finally(() => (client.cancelWait = undefined))
     .then((result) => {
       if (isRefused && result === undefined) throw clientUnblockedError();
-      command.answer(result);
+      return command.answer(result);
     })
     .catch((error: unknown) => {
       if (isWrite && isOutcomeUnknown(error)) client.connection.destroy();

@@ -3,12 +3,18 @@
  * followers appear as its replicas. With several shards, the slot map assigns the slots.
  */
 import { hashSlotOfKey, HASH_SLOT_COUNT } from "../../../base/crc16.ts";
+import { keyToBytes } from "../../../base/key.ts";
 import type { Key } from "../../../base/key.ts";
+import type { Steps } from "../../../base/steps.ts";
 import { listKeys } from "../../../models/keys/generic.ts";
+import type { KeyOperationContext } from "../../../models/keys/keys.ts";
+import { ResultSizeLimiter } from "../../../models/keys/result-limit.ts";
+import type { ReadView } from "../../../store/base-tree.ts";
 import type { RespClient } from "../command.ts";
 import { listAdvertisedShards, nodeIdFromName } from "../advertised-nodes.ts";
-import { ReplyError, TransactionAbortError } from "../reply-error.ts";
+import { ReplyError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
+import { arrayReply, readInSlices } from "../sliced-commands.ts";
 import { defineSubcommands } from "../subcommands.ts";
 import type { SubcommandDefinitions } from "../subcommands.ts";
 import { argumentAt, defineCommands, parseIntegerAt } from "./arguments.ts";
@@ -146,38 +152,48 @@ export function parseHashSlotArgument([, slot]: readonly Buffer[]): number {
     : -1;
 }
 
-/** The maximum number of keys in a namespace for the per-slot commands, which scan all keys. */
-const SLOT_SCAN_KEYS_MAX = 100_000;
+/** The per-slot commands scan all keys of the namespace, this many in each step. */
+const SLOT_SCAN_PAGE_KEYS = 256;
 
-function keysInSlot({ session }: RespClient, slot: number, countMax: number): readonly Key[] {
-  const page = { from: "", limit: SLOT_SCAN_KEYS_MAX };
-  const { keys, next } = listKeys(session.view(), session.keys(), page);
-  if (next !== undefined) {
-    const text = `ERR Slots cannot be listed with more than ${SLOT_SCAN_KEYS_MAX} keys`;
-    throw new TransactionAbortError(text);
-  }
+function* keysInSlot(
+  view: ReadView,
+  at: KeyOperationContext,
+  { slot, count }: { readonly slot: number; readonly count: number },
+): Steps<Key[]> {
+  const limit = new ResultSizeLimiter();
   const found: Key[] = [];
-  for (const { key } of keys) {
-    if (found.length >= countMax) break;
-    if (hashSlotOfKey(Buffer.from(key, "latin1")) === slot) found.push(key);
+  for (let from = ""; ; yield) {
+    const { keys, next } = listKeys(view, at, { from, limit: SLOT_SCAN_PAGE_KEYS });
+    for (const { key } of keys) {
+      if (found.length >= count) return found;
+      if (hashSlotOfKey(keyToBytes(key)) !== slot) continue;
+      limit.add(key.length);
+      found.push(key);
+    }
+    if (next === undefined) return found;
+    from = next;
   }
-  return found;
 }
 
-function countKeysInSlot(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
+function countKeysInSlot(client: RespClient, args: readonly Buffer[], reply: ReplyWriter) {
   const slot = parseIntegerAt(args, 0);
   if (slot < 0 || slot >= HASH_SLOT_COUNT) throw new ReplyError("ERR Invalid slot");
-  reply.integer(keysInSlot(client, slot, Number.POSITIVE_INFINITY).length);
+  return readInSlices(client, reply, function* (view, keys) {
+    const { length } = yield* keysInSlot(view, keys, { slot, count: Number.POSITIVE_INFINITY });
+    return (out) => out.integer(length);
+  });
 }
 
-function getKeysInSlot(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
+function getKeysInSlot(client: RespClient, args: readonly Buffer[], reply: ReplyWriter) {
   const slot = parseIntegerAt(args, 0);
   const count = parseIntegerAt(args, 1);
   if (slot < 0 || slot >= HASH_SLOT_COUNT || count < 0) {
     throw new ReplyError("ERR Invalid slot or number of keys");
   }
-  const keys = keysInSlot(client, slot, count);
-  reply.binaries(keys);
+  return readInSlices(client, reply, function* (view, keys) {
+    const found = yield* keysInSlot(view, keys, { slot, count });
+    return arrayReply(found, (out, key) => out.binary(key));
+  });
 }
 
 function info(client: RespClient, _args: readonly Buffer[], reply: ReplyWriter): void {

@@ -19,7 +19,9 @@ import {
   slowWriteFlags,
 } from "./arguments.ts";
 import { clientMayBlock, replyOrBlock, parseBlockTimeoutAt } from "./blocking.ts";
-import { parseMultiPopArguments, parsePopCount } from "./member-arguments.ts";
+import { parsePopCount } from "./member-arguments.ts";
+import { multiPopHandler } from "./multi-pop.ts";
+import type { MultiPop } from "./multi-pop.ts";
 
 const type = keyTypeCodes.list;
 const plainPop = { arity: -2, flags: fastRemoveFlags, keys: firstKeyPositions, since: "1.0.0" };
@@ -31,6 +33,15 @@ const blockingPop = {
 } as const;
 const plainMove = { flags: slowWriteFlags, keys: firstTwoKeyPositions };
 const blockingMove = { ...plainMove, flags: [...slowWriteFlags, "noscript", "blocking"] } as const;
+
+const multiPop: MultiPop<ListEnd> = {
+  type,
+  endAt,
+  *pop(tx, keys, request) {
+    const values = yield* popElementsInSteps(tx, keys, request);
+    return values && bulksReply(values);
+  },
+};
 
 export const listPopCommands = defineCommands(
   { group: "list" },
@@ -73,7 +84,7 @@ export const listPopCommands = defineCommands(
       ...keySpecForNumKeysArgument(1),
       since: "7.0.0",
       summary: "Removes and returns elements of the first list that exists",
-      run: lmpop,
+      run: multiPopHandler(multiPop, { isBlocking: false }),
     },
     blmpop: {
       arity: -5,
@@ -81,14 +92,7 @@ export const listPopCommands = defineCommands(
       ...keySpecForNumKeysArgument(2),
       since: "7.0.0",
       summary: "LMPOP that waits for one of the lists",
-      run: (client, args, reply) => {
-        const command = multiPop(client, args.slice(1), reply);
-        return replyOrBlock(client, args, {
-          ...command,
-          type,
-          timeoutMs: parseBlockTimeoutAt(args, 0),
-        });
-      },
+      run: multiPopHandler(multiPop, { isBlocking: true }),
     },
   },
 );
@@ -122,29 +126,6 @@ function pop(end: ListEnd): CommandHandler {
   };
 }
 
-function lmpop(
-  client: RespClient,
-  args: readonly Buffer[],
-  reply: ReplyWriter,
-): void | Promise<void> {
-  const { keys: names, end, count } = parseMultiPopArguments(args, endAt);
-  return writeAndReplyInSlices(client, reply, {
-    keys: names,
-    *steps(tx, keys) {
-      for (const key of names) {
-        const values = yield* popElementsInSteps(tx, keys, { key, end, count });
-        if (values === undefined) continue;
-        return (out) => {
-          out.array(2);
-          out.binary(key);
-          return bulksReply(values)(out);
-        };
-      }
-      return (out) => out.nullArray();
-    },
-  });
-}
-
 function bpop(end: ListEnd): CommandHandler {
   return (client, args, reply) => {
     return replyOrBlock(client, args, {
@@ -159,21 +140,6 @@ function bpop(end: ListEnd): CommandHandler {
         reply.bulkOrNull(popped.values[0]);
       },
     });
-  };
-}
-
-/** Parses `numkeys key … LEFT|RIGHT [COUNT count]` into the parts of a blocking command. */
-function multiPop(client: RespClient, args: readonly Buffer[], reply: ReplyWriter) {
-  const { keys, end, count } = parseMultiPopArguments(args, endAt);
-  return {
-    keys,
-    attempt: (key: Key) => popFrom(client, { key, end, count }),
-    answer: (popped: Popped | undefined): void => {
-      if (popped === undefined) return reply.nullArray();
-      reply.array(2);
-      reply.binary(popped.key);
-      reply.value(popped.values);
-    },
   };
 }
 

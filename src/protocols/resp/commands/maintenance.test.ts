@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { respDatabase } from "../../../../test/support/resp-database.ts";
+import { finishSteps } from "../../../base/steps.ts";
 import { estimateKeyBytes } from "../../../models/keys/generic.ts";
 
 test("SAVE, BGSAVE and LASTSAVE report that acknowledged writes are on disk", async (t) => {
@@ -25,7 +26,7 @@ test("estimateKeyBytes: counts rows, and estimates those of a large hash", async
   await client.check(["HSET", "h", ...fields.flat()], ":100\r\n");
   const session = database.engine.openSession();
   const size = (key: string, samples: number) => {
-    return estimateKeyBytes(session.view(), session.keys(), { key, samples });
+    return finishSteps(estimateKeyBytes(session.view(), session.keys(), { key, samples }));
   };
   assert.equal(size("nothing", 5), undefined);
   assert.ok((size("k", 5) ?? 0) > 100);
@@ -46,7 +47,7 @@ test("estimateKeyBytes: estimates a collection from its elements, not from its i
   const session = database.engine.openSession();
   for (const key of ["list", "set", "zset", "stream"]) {
     const measure = (samples: number) => {
-      return estimateKeyBytes(session.view(), session.keys(), { key, samples });
+      return finishSteps(estimateKeyBytes(session.view(), session.keys(), { key, samples }));
     };
     const estimate = measure(5) ?? 0;
     const exact = measure(Infinity) ?? 0;

@@ -8,6 +8,7 @@ import { countKeys } from "../../../models/keys/keys.ts";
 import type { KeyPositions, RespClient } from "../command.ts";
 import { ReplyError, syntaxError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
+import { readInSlices } from "../sliced-commands.ts";
 import { tooManyArgumentsError, defineSubcommands } from "../subcommands.ts";
 import type { SubcommandDefinitions } from "../subcommands.ts";
 import { defineCommands, parseIntegerAt, isKeyword, keyArgumentAt } from "./arguments.ts";
@@ -106,7 +107,7 @@ function recordSave({ server }: RespClient): void {
   server.clients.writtenAtSave = totalWritesSinceStartup(server.engine);
 }
 
-function usage({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
+function usage(client: RespClient, args: readonly Buffer[], reply: ReplyWriter) {
   let samples = USAGE_SAMPLES;
   for (let at = 1; at < args.length; at += 2) {
     if (!isKeyword(args[at], "SAMPLES") || at + 1 >= args.length) throw syntaxError();
@@ -114,11 +115,11 @@ function usage({ session }: RespClient, args: readonly Buffer[], reply: ReplyWri
     if (samples < 0) throw syntaxError();
   }
   const limit = samples === 0 ? Number.POSITIVE_INFINITY : samples;
-  const bytes = estimateKeyBytes(session.view(), session.keys(), {
-    key: keyArgumentAt(args, 0),
-    samples: limit,
+  const request = { key: keyArgumentAt(args, 0), samples: limit };
+  return readInSlices(client, reply, function* (view, keys) {
+    const bytes = yield* estimateKeyBytes(view, keys, request);
+    return (out) => out.value(bytes);
   });
-  reply.value(bytes);
 }
 
 /** Replies with those statistics of Redis that apply to CronosDB. Keys are counted as in INFO. */

@@ -1,6 +1,5 @@
 /** Implements the commands that pop members from sorted sets, including their blocking forms. */
 import type { Key } from "../../../../base/key.ts";
-import { finishSteps } from "../../../../base/steps.ts";
 import { keyTypeCodes } from "../../../../models/keys/header.ts";
 import type { ScoredMember } from "../../../../models/keys/sorted/sorted-set.ts";
 import {
@@ -11,9 +10,7 @@ import type { SortedSetPopRequest } from "../../../../models/keys/sorted/sorted-
 import { keySpecForNumKeysArgument } from "../../command-keys.ts";
 import type { CommandHandler, RespClient } from "../../command.ts";
 import { syntaxError } from "../../reply-error.ts";
-import type { ReplyWriter } from "../../reply-writer.ts";
 import { arrayReply, writeAndReplyInSlices } from "../../sliced-commands.ts";
-import type { SteppedReply } from "../../sliced-commands.ts";
 import {
   defineCommands,
   firstKeyPositions,
@@ -23,7 +20,9 @@ import {
   fastRemoveFlags,
 } from "../arguments.ts";
 import { replyOrBlock, parseBlockTimeoutAt } from "../blocking.ts";
-import { parseMultiPopArguments, parsePopCount } from "../member-arguments.ts";
+import { parsePopCount } from "../member-arguments.ts";
+import { multiPopHandler } from "../multi-pop.ts";
+import type { MultiPop } from "../multi-pop.ts";
 import { writeScoredMembersInSteps, writeScoredMember } from "./replies.ts";
 
 const type = keyTypeCodes.zset;
@@ -34,6 +33,19 @@ const blocking = {
   keys: { first: 1, last: -2, step: 1 },
   since: "5.0.0",
 } as const;
+
+const multiPop: MultiPop<SortedSetPopRequest["end"]> = {
+  type,
+  endAt,
+  *pop(tx, keys, request) {
+    const entries = yield* popFromSortedSetInSteps(tx, keys, request);
+    if (entries.length === 0) return undefined;
+    return arrayReply(entries, (out, entry) => {
+      out.array(2);
+      writeScoredMember(out, entry);
+    });
+  },
+};
 
 export const sortedSetPopCommands = defineCommands(
   { group: "sorted-set" },
@@ -48,7 +60,7 @@ export const sortedSetPopCommands = defineCommands(
       ...keySpecForNumKeysArgument(1),
       since: "7.0.0",
       summary: "Removes and returns members of the first sorted set that has some",
-      run: zmpop,
+      run: multiPopHandler(multiPop, { isBlocking: false }),
     },
     bzmpop: {
       arity: -5,
@@ -56,14 +68,7 @@ export const sortedSetPopCommands = defineCommands(
       ...keySpecForNumKeysArgument(2),
       since: "7.0.0",
       summary: "ZMPOP that waits for one of the keys",
-      run: (client, args, reply) => {
-        const command = multiPop(client, args.slice(1), reply);
-        return replyOrBlock(client, args, {
-          ...command,
-          type,
-          timeoutMs: parseBlockTimeoutAt(args, 0),
-        });
-      },
+      run: multiPopHandler(multiPop, { isBlocking: true }),
     },
   },
 );
@@ -112,48 +117,6 @@ function bpop(end: SortedSetPopRequest["end"]): CommandHandler {
         for (const entry of popped.entries) writeScoredMember(reply, entry);
       },
     });
-  };
-}
-
-function multiPop(client: RespClient, args: readonly Buffer[], reply: ReplyWriter) {
-  const { keys, end, count } = parseMultiPopArguments(args, endAt);
-  return {
-    keys,
-    attempt: (key: Key) => popFrom(client, { key, end, count }),
-    answer: (popped: Popped | undefined): void => {
-      const steps = multiPopReply(popped)(reply);
-      if (steps !== undefined) finishSteps(steps);
-    },
-  };
-}
-
-function zmpop(
-  client: RespClient,
-  args: readonly Buffer[],
-  reply: ReplyWriter,
-): void | Promise<void> {
-  const { keys: names, end, count } = parseMultiPopArguments(args, endAt);
-  return writeAndReplyInSlices(client, reply, {
-    keys: names,
-    *steps(tx, keys) {
-      for (const key of names) {
-        const entries = yield* popFromSortedSetInSteps(tx, keys, { key, end, count });
-        if (entries.length > 0) return multiPopReply({ key, entries });
-      }
-      return multiPopReply(undefined);
-    },
-  });
-}
-
-function multiPopReply(popped: Popped | undefined): SteppedReply {
-  return (reply) => {
-    if (popped === undefined) return reply.nullArray();
-    reply.array(2);
-    reply.binary(popped.key);
-    return arrayReply(popped.entries, (out, entry) => {
-      out.array(2);
-      writeScoredMember(out, entry);
-    })(reply);
   };
 }
 

@@ -16,6 +16,7 @@ import {
   BLOCK_ENTRIES_DEFAULT,
   BLOCK_ENTRIES_MAX,
   Stream,
+  collectStreamEntries,
 } from "../../../../models/keys/streams/stream.ts";
 import type { StreamTrimOptions } from "../../../../models/keys/streams/stream.ts";
 import type { CommandHandler, RespClient } from "../../command.ts";
@@ -192,7 +193,9 @@ function listing({ reverse }: { readonly reverse: boolean }): CommandHandler {
     return readInSlices(client, reply, function* (view, keys) {
       const stream = Stream.read(view, keys, keyArgumentAt(args, 0));
       if (stream !== undefined && count <= 0) return (out) => out.nullArray();
-      const entries = stream ? yield* stream.rangeInSteps({ start, end, count, reverse }) : [];
+      const entries = yield* collectStreamEntries(
+        stream?.range({ start, end, count, reverse }) ?? [],
+      );
       return (out) => writeStreamEntriesInSteps(out, entries);
     });
   };

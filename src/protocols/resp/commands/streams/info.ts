@@ -1,6 +1,8 @@
 /** Implements XINFO, which describes a stream, its groups and their consumers. */
 import { keyToBytes } from "../../../../base/key.ts";
 import type { Key } from "../../../../base/key.ts";
+import { mapInSteps } from "../../../../base/steps.ts";
+import type { Steps } from "../../../../base/steps.ts";
 import { noSuchKeyMessage } from "../../../../models/keys/key-error.ts";
 import { ConsumerGroup } from "../../../../models/keys/streams/consumer-group.ts";
 import {
@@ -9,11 +11,15 @@ import {
   ENTRIES_READ_UNKNOWN,
 } from "../../../../models/keys/streams/deliveries.ts";
 import { fullStreamIdRange, formatStreamId } from "../../../../models/keys/streams/stream-id.ts";
-import { BLOCK_ENTRIES_DEFAULT } from "../../../../models/keys/streams/stream.ts";
-import type { Stream } from "../../../../models/keys/streams/stream.ts";
+import {
+  BLOCK_ENTRIES_DEFAULT,
+  collectStreamEntries,
+  Stream,
+} from "../../../../models/keys/streams/stream.ts";
 import type { CommandHandler } from "../../command.ts";
 import { ReplyError } from "../../reply-error.ts";
 import type { ReplyFields, ReplyValue } from "../../reply-writer.ts";
+import { readInSlices, valueReply } from "../../sliced-commands.ts";
 import { tooManyArgumentsError, defineSubcommands } from "../../subcommands.ts";
 import {
   defineCommands,
@@ -22,7 +28,7 @@ import {
   keyArgumentAt,
   slowReadFlags,
 } from "../arguments.ts";
-import { streamEntryReply, requireGroup, readStream } from "./stream-arguments.ts";
+import { streamEntryReply, requireGroup } from "./stream-arguments.ts";
 
 /** The default COUNT of XINFO STREAM FULL. */
 const FULL_COUNT = 10;
@@ -44,18 +50,20 @@ export const streamInfoCommands = defineCommands(
   },
 );
 
-function describing(describe: (stream: Stream, args: readonly Buffer[]) => ReplyValue) {
+function describing(describe: (stream: Stream, args: readonly Buffer[]) => Steps<ReplyValue>) {
   const run: CommandHandler = (client, args, reply) => {
-    const stream = readStream(client, keyArgumentAt(args, 0));
-    if (stream === undefined) throw new ReplyError(noSuchKeyMessage);
-    reply.value(describe(stream, args));
+    return readInSlices(client, reply, function* (view, at) {
+      const stream = Stream.read(view, at, keyArgumentAt(args, 0));
+      if (stream === undefined) throw new ReplyError(noSuchKeyMessage);
+      return valueReply(yield* describe(stream, args));
+    });
   };
   return { flags: slowReadFlags, keys, run };
 }
 
-function streamInfo(stream: Stream, args: readonly Buffer[]): ReplyFields {
+function* streamInfo(stream: Stream, args: readonly Buffer[]): Steps<ReplyFields> {
   const { length, state } = stream;
-  const groups = ConsumerGroup.all(stream);
+  const groups = yield* ConsumerGroup.all(stream);
   // Clients expect Redis' radix-tree-* fields. There is no such tree here, so derive them from the
   // length.
   const blocks = Math.ceil(length / BLOCK_ENTRIES_DEFAULT);
@@ -69,9 +77,15 @@ function streamInfo(stream: Stream, args: readonly Buffer[]): ReplyFields {
     "recorded-first-entry-id": formatStreamId(state.firstId),
   };
   const count = args.length === 1 ? 1 : fullCount(args);
-  const entries = stream.range({ ...fullStreamIdRange, count }).map(streamEntryReply);
+  const first = yield* collectStreamEntries(stream.range({ ...fullStreamIdRange, count }));
+  const entries = yield* mapInSteps(first, streamEntryReply);
   if (args.length > 1) {
-    return { ...common, entries, groups: groups.map((group) => fullGroupInfo(group, count)) };
+    const described: ReplyFields[] = [];
+    for (const group of groups) {
+      described.push(yield* fullGroupInfo(group, count));
+      yield;
+    }
+    return { ...common, entries, groups: described };
   }
   const last = streamEntryReply(stream.lastEntry());
   return { ...common, groups: groups.length, "first-entry": entries[0], "last-entry": last };
@@ -86,31 +100,35 @@ function fullCount(args: readonly Buffer[]): number {
   return count < 0 ? FULL_COUNT : count || Number.POSITIVE_INFINITY;
 }
 
-function fullGroupInfo(group: ConsumerGroup, count: number): ReplyFields {
-  const pendingOf = (consumer?: Key) => {
-    return listPendingEntries(group, { ...fullStreamIdRange, count, consumer, minIdleMs: 0 }).map(
-      (entry) => {
-        const owner = consumer === undefined ? [keyToBytes(entry.consumer)] : [];
-        return [formatStreamId(entry.id), ...owner, entry.deliveredAt, entry.deliveries];
-      },
-    );
-  };
+function* fullGroupInfo(group: ConsumerGroup, count: number): Steps<ReplyFields> {
+  function* pendingOf(consumer?: Key): Steps<ReplyValue> {
+    const range = { ...fullStreamIdRange, count, consumer, minIdleMs: 0 };
+    return yield* mapInSteps(yield* listPendingEntries(group, range), (entry) => {
+      const owner = consumer === undefined ? [keyToBytes(entry.consumer)] : [];
+      return [formatStreamId(entry.id), ...owner, entry.deliveredAt, entry.deliveries];
+    });
+  }
+  const consumers: ReplyFields[] = [];
+  for (const { name, seenAt, pending } of yield* group.consumers()) {
+    consumers.push({
+      name: keyToBytes(name),
+      "seen-time": seenAt,
+      "pel-count": pending,
+      pending: yield* pendingOf(name),
+    });
+    yield;
+  }
   return {
     name: keyToBytes(group.state.name),
     ...positionInfo(group),
     "pel-count": group.state.pending,
-    pending: pendingOf(),
-    consumers: group.consumers().map(({ name, seenAt, pending }) => ({
-      name: keyToBytes(name),
-      "seen-time": seenAt,
-      "pel-count": pending,
-      pending: pendingOf(name),
-    })),
+    pending: yield* pendingOf(),
+    consumers,
   };
 }
 
-function groupsInfo(stream: Stream): ReplyValue {
-  return ConsumerGroup.all(stream).map((group) => {
+function* groupsInfo(stream: Stream): Steps<ReplyValue> {
+  return yield* mapInSteps(yield* ConsumerGroup.all(stream), (group) => {
     const { name, consumers, pending } = group.state;
     return { name: keyToBytes(name), consumers, pending, ...positionInfo(group) };
   });
@@ -125,10 +143,9 @@ function positionInfo(group: ConsumerGroup): ReplyFields {
   };
 }
 
-function consumersInfo(stream: Stream, args: readonly Buffer[]): ReplyValue {
-  return requireGroup(stream, args)
-    .consumers()
-    .map(({ name, pending, seenAt }) => {
-      return { name: keyToBytes(name), pending, idle: Math.max(0, stream.now - seenAt) };
-    });
+function* consumersInfo(stream: Stream, args: readonly Buffer[]): Steps<ReplyValue> {
+  const consumers = yield* requireGroup(stream, args).consumers();
+  return yield* mapInSteps(consumers, ({ name, pending, seenAt }) => {
+    return { name: keyToBytes(name), pending, idle: Math.max(0, stream.now - seenAt) };
+  });
 }

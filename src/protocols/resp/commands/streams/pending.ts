@@ -1,5 +1,6 @@
 /** Implements the commands on the pending entries of consumer groups. */
 import { keyToBytes } from "../../../../base/key.ts";
+import type { Steps } from "../../../../base/steps.ts";
 import { ResultSizeLimiter } from "../../../../models/keys/result-limit.ts";
 import { ConsumerGroup } from "../../../../models/keys/streams/consumer-group.ts";
 import {
@@ -17,9 +18,12 @@ import {
   parseStreamId,
 } from "../../../../models/keys/streams/stream-id.ts";
 import type { StreamId } from "../../../../models/keys/streams/stream-id.ts";
+import { Stream } from "../../../../models/keys/streams/stream.ts";
 import type { RespClient } from "../../command.ts";
 import { ReplyError, syntaxError } from "../../reply-error.ts";
 import type { ReplyWriter } from "../../reply-writer.ts";
+import { arrayReply, readInSlices } from "../../sliced-commands.ts";
+import type { SteppedReply } from "../../sliced-commands.ts";
 import {
   defineCommands,
   firstKeyPositions,
@@ -39,7 +43,6 @@ import {
   requireStreamAndGroup,
   parseStreamIdAt,
   parseStreamIdsFrom,
-  readStream,
 } from "./stream-arguments.ts";
 
 /** The default and the bound of XAUTOCLAIM's COUNT in Redis. */
@@ -80,21 +83,17 @@ function xack(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): 
   reply.integer(count);
 }
 
-function xpending(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
+function xpending(client: RespClient, args: readonly Buffer[], reply: ReplyWriter) {
   const range = args.length === 2 ? undefined : pendingRange(args);
-  const group = requireStreamAndGroup(readStream(client, keyArgumentAt(args, 0)), args);
-  if (range === undefined) return writeSummary(reply, group);
-  const entries = listPendingEntries(group, range);
-  reply.array(entries.length);
-  for (const entry of entries) {
-    const { id, consumer, deliveries } = entry;
-    reply.value([
-      formatStreamId(id),
-      keyToBytes(consumer),
-      pendingEntryIdleMs(group, entry),
-      deliveries,
-    ]);
-  }
+  return readInSlices(client, reply, function* (view, keys) {
+    const group = requireStreamAndGroup(Stream.read(view, keys, keyArgumentAt(args, 0)), args);
+    if (range === undefined) return yield* summaryReply(group);
+    return arrayReply(yield* listPendingEntries(group, range), (out, entry) => {
+      const { id, consumer, deliveries } = entry;
+      const idleMs = pendingEntryIdleMs(group, entry);
+      out.value([formatStreamId(id), keyToBytes(consumer), idleMs, deliveries]);
+    });
+  });
 }
 
 /** Parses `key group [IDLE ms] start end count [consumer]`. */
@@ -113,16 +112,20 @@ function pendingRange(args: readonly Buffer[]): PendingEntriesQuery {
   };
 }
 
-function writeSummary(reply: ReplyWriter, group: ConsumerGroup): void {
-  reply.array(4);
-  reply.integer(group.state.pending);
-  for (const reverse of [false, true]) {
+function* summaryReply(group: ConsumerGroup): Steps<SteppedReply> {
+  const ends = [false, true].map((reverse) => {
     const [entry] = group.pendingIn({ ...fullStreamIdRange, count: 1, reverse });
-    reply.value(entry && formatStreamId(entry.id));
-  }
-  const owners = group.consumers().filter(({ pending }) => pending > 0);
-  if (owners.length === 0) reply.nullArray();
-  else reply.value(owners.map(({ name, pending }) => [keyToBytes(name), String(pending)]));
+    return entry && formatStreamId(entry.id);
+  });
+  const owners = (yield* group.consumers()).filter(({ pending }) => pending > 0);
+  return (reply) => {
+    reply.array(4);
+    for (const value of [group.state.pending, ...ends]) reply.value(value);
+    if (owners.length === 0) return reply.nullArray();
+    return arrayReply(owners, (out, { name, pending }) => {
+      out.value([keyToBytes(name), String(pending)]);
+    })(reply);
+  };
 }
 
 function xclaim(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {

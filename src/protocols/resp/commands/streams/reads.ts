@@ -1,17 +1,24 @@
 /** Implements XREAD and XREADGROUP. */
 import { keyFromBytes } from "../../../../base/key.ts";
 import type { Key } from "../../../../base/key.ts";
+import { finishSteps, StepMeter } from "../../../../base/steps.ts";
+import type { Steps } from "../../../../base/steps.ts";
 import { keyTypeFromHeader, keyTypeCodes } from "../../../../models/keys/header.ts";
 import { findLiveKeyHeader } from "../../../../models/keys/keys.ts";
+import type { KeyOperationContext } from "../../../../models/keys/keys.ts";
 import { ResultSizeLimiter } from "../../../../models/keys/result-limit.ts";
 import { ConsumerGroup } from "../../../../models/keys/streams/consumer-group.ts";
 import { redeliverPending, deliverNewEntries } from "../../../../models/keys/streams/deliveries.ts";
 import { highestStreamId, lowestStreamId } from "../../../../models/keys/streams/stream-id.ts";
-import { Stream } from "../../../../models/keys/streams/stream.ts";
+import type { StreamId } from "../../../../models/keys/streams/stream-id.ts";
+import { Stream, collectStreamEntries } from "../../../../models/keys/streams/stream.ts";
 import type { StreamEntry } from "../../../../models/keys/streams/stream.ts";
+import type { ReadView } from "../../../../store/base-tree.ts";
 import type { RespClient } from "../../command.ts";
 import { ReplyError, syntaxError } from "../../reply-error.ts";
 import type { ReplyWriter } from "../../reply-writer.ts";
+import { runSlicedRead } from "../../sliced-commands.ts";
+import type { SteppedReply } from "../../sliced-commands.ts";
 import {
   argumentAt,
   defineCommands,
@@ -21,17 +28,19 @@ import {
   upperCaseArgumentAt,
 } from "../arguments.ts";
 import { validateBlockTimeout, blockUntilKeysHaveData } from "../blocking.ts";
+import { replyInSlicesOrBlock } from "../sliced-blocking.ts";
 import {
   mutateStream,
   parseClampedIntegerAt,
   requireStreamAndGroup,
   parseStreamIdAt,
-  readStream,
-  writeStreamEntries,
+  writeStreamEntriesInSteps,
 } from "./stream-arguments.ts";
 
 /** The default COUNT of a read that was blocked, as in Redis. */
 const WAITED_COUNT = 1_000;
+/** The work of reading an entry, as a size for StepMeter. */
+const ENTRY_WORK_BYTES = 256;
 /** The number of arguments of each option. */
 const optionArguments = new Map(Object.entries({ BLOCK: 1, COUNT: 1, GROUP: 2, NOACK: 0 }));
 const type = keyTypeCodes.stream;
@@ -136,36 +145,50 @@ function parseOptions(args: readonly Buffer[], { hasGroup }: { hasGroup: boolean
   throw syntaxError();
 }
 
-type Found = readonly { readonly key: Key; readonly entries: readonly StreamEntry[] }[];
+interface Found {
+  readonly key: Key;
+  readonly entries: readonly StreamEntry[];
+}
 
 function xread(client: RespClient, args: readonly Buffer[], reply: ReplyWriter) {
   const { keyIndexes, count, timeoutMs } = parseOptions(args, { hasGroup: false });
   // Before blocking, also read entries that are written but not yet durable: they would not wake
   // the client later.
   if (timeoutMs !== undefined) client.session.seeNewest();
-  const limit = new ResultSizeLimiter();
-  const reads = keyIndexes.map((keyIndex) => {
-    const key = keyArgumentAt(args, keyIndex);
-    const at = keyIndex + keyIndexes.length;
-    const stream = readStream(client, key);
-    if (isKeyword(args[at], ">")) throw new ReplyError(errors.newWithoutGroup);
-    const after = isKeyword(args[at], "$")
-      ? (stream?.state.lastId ?? lowestStreamId)
-      : parseStreamIdAt(args, at);
-    return { key, after, entries: stream?.after(after, count || Infinity, limit) ?? [] };
-  });
-  const found = reads.filter(({ entries }) => entries.length > 0);
-  if (found.length > 0 || timeoutMs === undefined) return writeFound(reply, found);
-  return blockUntilKeysHaveData<Found>(client, args, {
-    keys: reads.map(({ key }) => key),
+  const lastSeen = new Map<Key, StreamId>();
+  function* readAll(view: ReadView, keys: KeyOperationContext): Steps<SteppedReply | undefined> {
+    const limit = new ResultSizeLimiter();
+    const meter = new StepMeter();
+    const found: Found[] = [];
+    for (const keyIndex of keyIndexes) {
+      const key = keyArgumentAt(args, keyIndex);
+      const at = keyIndex + keyIndexes.length;
+      const stream = Stream.read(view, keys, key);
+      if (isKeyword(args[at], ">")) throw new ReplyError(errors.newWithoutGroup);
+      const after = isKeyword(args[at], "$")
+        ? (stream?.state.lastId ?? lowestStreamId)
+        : parseStreamIdAt(args, at);
+      if (!lastSeen.has(key)) lastSeen.set(key, after);
+      const later = stream?.after(after, count || Infinity, limit) ?? [];
+      const entries = yield* collectStreamEntries(later);
+      if (entries.length > 0) found.push({ key, entries });
+      if (meter.add(entries.length * ENTRY_WORK_BYTES)) yield;
+    }
+    return foundReply(found);
+  }
+  return replyInSlicesOrBlock(client, reply, {
+    args,
+    keys: keyIndexes.map((keyIndex) => keyArgumentAt(args, keyIndex)),
     type,
     timeoutMs,
-    attempt: (key) => {
-      const after = reads.find((read) => read.key === key)?.after ?? highestStreamId;
-      const entries = readStream(client, key)?.after(after, count || WAITED_COUNT) ?? [];
-      return entries.length === 0 ? undefined : [{ key, entries }];
-    },
-    answer: (later) => writeFound(reply, later),
+    first: () => runSlicedRead(client, readAll),
+    attempt: (key) =>
+      runSlicedRead(client, function* (view, keys) {
+        const after = lastSeen.get(key) ?? highestStreamId;
+        const later = Stream.read(view, keys, key)?.after(after, count || WAITED_COUNT) ?? [];
+        const entries = yield* collectStreamEntries(later);
+        return entries.length === 0 ? undefined : foundReply([{ key, entries }]);
+      }),
   });
 }
 
@@ -199,7 +222,7 @@ function xreadgroup(client: RespClient, args: readonly Buffer[], reply: ReplyWri
     });
   });
   if (found.length > 0 || timeoutMs === undefined) return writeFound(reply, found);
-  return blockUntilKeysHaveData<Found>(client, args, {
+  return blockUntilKeysHaveData<Found[]>(client, args, {
     keys: keyIndexes.map((keyIndex) => keyArgumentAt(args, keyIndex)),
     type,
     timeoutMs,
@@ -224,13 +247,24 @@ function requireStream({ session }: RespClient, key: Key): void {
     throw new ReplyError(errors.keyRemoved);
 }
 
-function writeFound(reply: ReplyWriter, found: Found = []): void {
-  if (found.length === 0) return reply.nullArray();
-  if (reply.version === 3) reply.map(found.length);
-  else reply.array(found.length);
-  for (const { key, entries } of found) {
-    if (reply.version === 2) reply.array(2);
-    reply.binary(key);
-    writeStreamEntries(reply, entries);
-  }
+function writeFound(reply: ReplyWriter, found: readonly Found[] = []): void {
+  const steps = foundReply(found)?.(reply);
+  if (steps === undefined) reply.nullArray();
+  else finishSteps(steps);
+}
+
+function foundReply(found: readonly Found[]): SteppedReply | undefined {
+  if (found.length === 0) return undefined;
+  return function* (reply) {
+    if (reply.version === 3) reply.map(found.length);
+    else reply.array(found.length);
+    const meter = new StepMeter();
+    for (const { key, entries } of found) {
+      const before = reply.length;
+      if (reply.version === 2) reply.array(2);
+      reply.binary(key);
+      yield* writeStreamEntriesInSteps(reply, entries);
+      if (meter.add(reply.length - before)) yield;
+    }
+  };
 }

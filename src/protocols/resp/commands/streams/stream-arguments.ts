@@ -1,6 +1,6 @@
 /** Provides the argument parsers and reply writers that the stream commands share. */
 import type { Key } from "../../../../base/key.ts";
-import { finishSteps, forEachInSteps } from "../../../../base/steps.ts";
+import { forEachInSteps } from "../../../../base/steps.ts";
 import type { Steps } from "../../../../base/steps.ts";
 import { parseInt64 } from "../../../../models/keys/numbers.ts";
 import { ConsumerGroup } from "../../../../models/keys/streams/consumer-group.ts";
@@ -99,10 +99,6 @@ export function requireGroup(stream: Stream, args: readonly Buffer[]): ConsumerG
 
 export function streamEntryReply(entry: StreamEntry | undefined): ReplyValue {
   return entry && [formatStreamId(entry.id), entry.fields];
-}
-
-export function writeStreamEntries(reply: ReplyWriter, entries: readonly StreamEntry[]): void {
-  finishSteps(writeStreamEntriesInSteps(reply, entries));
 }
 
 export function writeStreamEntriesInSteps(
