@@ -1,6 +1,9 @@
 /**
  * Long computations, written as generators that yield after a small amount of work. The caller
  * decides whether to pause between two steps, so the same code serves sliced and synchronous calls.
+ *
+ * For frequent calls, declare the generator at the top level. V8 needs a few microseconds for the
+ * first call of a generator function, so one that is created inside a call costs that every time.
  */
 
 export type Steps<T> = Generator<undefined, T, undefined>;
@@ -47,6 +50,20 @@ export function* mapInSteps<T, R>(items: Iterable<T>, map: (item: T) => R): Step
     if (meter.add(0)) yield;
   }
   return results;
+}
+
+/** Calls `test` for each text in order, and returns how often it has returned true. */
+export function* countInSteps<T extends string>(
+  texts: Iterable<T>,
+  test: (text: T) => boolean,
+): Steps<number> {
+  const meter = new StepMeter();
+  let count = 0;
+  for (const text of texts) {
+    if (test(text)) count++;
+    if (meter.add(text.length)) yield;
+  }
+  return count;
 }
 
 type Comparison<T> = (a: T, b: T) => number;

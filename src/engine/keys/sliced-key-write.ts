@@ -8,6 +8,8 @@ import type { Transaction } from "../../shard/transaction.ts";
 export interface SlicedKeyWrite<T> {
   /** All keys that the write reads or changes. */
   readonly keys: Iterable<Key> & { readonly length: number };
+  /** Whether the write also uses keys that are not known in advance. It then needs a transaction. */
+  readonly usesOtherKeys?: boolean;
   /** Returns a second keyspace in which the write uses the same names. */
   readonly alsoIn?: () => KeyOperationContext;
   /** Starts the write. It may be called again, so it must have no other effects. */

@@ -227,7 +227,11 @@ function runOperationSteps<T>(
   const step = runSlice(steps, clock);
   if (step.done === true) return step;
   const isPossible = running.transaction === "possible" && running.attempts < PAUSED_ATTEMPTS_MAX;
-  if (!tx.hasVisibleWrites && !(isPossible && running.write.keys.length > WATCHED_KEYS_MAX))
+  if (
+    !tx.hasVisibleWrites &&
+    running.write.usesOtherKeys !== true &&
+    !(isPossible && running.write.keys.length > WATCHED_KEYS_MAX)
+  )
     return step;
   if (!isPossible) return { done: true, value: finishSteps(steps) };
   const last = runSlice(steps, clock, SINGLE_OPERATION_MS);

@@ -1,29 +1,29 @@
 /**
- * Implements SADD, ZADD, HSET, LPUSH and RPUSH for many items. The items are merged with a copy of
- * the key's elements in a hidden collection, which can be written in steps. If the key is too large
- * to be worth copying, the items are added in place, in one step.
+ * Implements SADD, ZADD, HSET, LPUSH and RPUSH for many items. A new key, or a small set or sorted set
+ * together with the items, is built as a hidden collection. That is two to three times as fast as
+ * adding in place, which needs a transaction if it takes several slices.
  */
 import type { Key } from "../../base/key.ts";
 import { forEachInSteps, sortInSteps, StepMeter } from "../../base/steps.ts";
 import type { Steps } from "../../base/steps.ts";
 import { CollectionKeyHandle } from "./collection.ts";
-import { fillHash, setHashFields } from "./hashes.ts";
+import { fillHash, setHashFieldsInSteps } from "./hashes.ts";
 import type { HashFieldsRequest } from "./hashes.ts";
 import { keyTypeCodes } from "./header.ts";
 import type { SteppedTransaction } from "./hidden-collections.ts";
 import { findHeaderForWrite } from "./keys.ts";
 import type { KeyOperationContext } from "./keys.ts";
 import { List } from "./lists/list.ts";
-import { fillList, pushElements } from "./lists/lists.ts";
+import { fillList, pushElementsInSteps } from "./lists/lists.ts";
 import type { ListPushRequest } from "./lists/lists.ts";
 import { MemberSet } from "./sets/member-set.ts";
-import { addToSet } from "./sets/sets.ts";
+import { addToSetInSteps } from "./sets/sets.ts";
 import { compareScoredMembers, SortedSet } from "./sorted/sorted-set.ts";
 import type { ScoredMember } from "./sorted/sorted-set.ts";
-import { addToSortedSet, meetsAddConditions } from "./sorted/sorted-sets.ts";
+import { addToSortedSetInSteps, meetsAddConditions } from "./sorted/sorted-sets.ts";
 import type { SortedSetAddRequest, SortedSetAddResult } from "./sorted/sorted-sets.ts";
 
-/** Up to this many items are added in place, without the functions of this file. */
+/** Up to this many items are added in one step, without the functions of this file. */
 export const FEW_ITEMS_MAX = 4096;
 /** This is higher, because transactions that change a hash with an id conflict more often. */
 export const FEW_FIELDS_MAX = 16_384;
@@ -42,7 +42,7 @@ export function* addManyToSet(
   };
   const mayCopy = isWorthCopying(tx, old, add.members);
   if (!mayCopy || !(yield* readAll(new MemberSet(tx, old).members(), keep)))
-    return addToSet(tx, keys, add);
+    return yield* addToSetInSteps(tx, keys, add);
   yield* forEachInSteps(add.members, keep);
   const added = all.size - old.count;
   if (added === 0) return 0;
@@ -66,7 +66,7 @@ export function* addManyToSortedSet(
   };
   const mayCopy = isWorthCopying(tx, old, add.entries);
   if (!mayCopy || !(yield* readAll(new SortedSet(tx, old).all(), keep)))
-    return addToSortedSet(tx, keys, add);
+    return yield* addToSortedSetInSteps(tx, keys, add);
   const result = { added: 0, updated: 0 };
   yield* forEachInSteps(add.entries, (entry) => {
     const before = all.get(entry.member)?.score;
@@ -84,27 +84,18 @@ export function* addManyToSortedSet(
   return result;
 }
 
+/** Only a new list is hidden, because a copy would be no faster than a push in place. */
 export function* pushManyElements(
   tx: SteppedTransaction,
   keys: KeyOperationContext,
   push: ListPushRequest,
 ): Steps<number> {
-  const old = CollectionKeyHandle.open(tx, keys, { key: push.key, type: keyTypeCodes.list });
-  if (old.isNew && push.onlyIfExists === true) return 0;
-  const kept: Uint8Array[] = [];
-  const keep = (value: Uint8Array): number => {
-    kept.push(value);
-    return value.length;
-  };
-  const elements = new List(tx, old).values({ from: 0, to: old.count }, false);
-  if (!isWorthCopying(tx, old, push.values) || !(yield* readAll(elements, keep)))
-    return pushElements(tx, keys, push);
-  const isLeft = push.end === "left";
-  const list = new List(tx, old.successor(tx));
-  yield* fillList(tx, list, isLeft ? push.values.toReversed() : kept);
-  yield* fillList(tx, list, isLeft ? kept : push.values);
-  if (!old.isNew) old.clear(tx);
-  list.save(tx, isLeft ? "lpush" : "rpush");
+  const { key, values, end } = push;
+  const isBuilt = push.onlyIfExists !== true && findHeaderForWrite(tx, keys, key) === undefined;
+  if (!isBuilt) return yield* pushElementsInSteps(tx, keys, push);
+  const list = new List(tx, CollectionKeyHandle.hidden(tx, keys, { key, type: keyTypeCodes.list }));
+  yield* fillList(tx, list, end === "left" ? values.toReversed() : values);
+  list.save(tx, end === "left" ? "lpush" : "rpush");
   return list.length;
 }
 
@@ -115,8 +106,11 @@ export function* setManyHashFields(
   request: HashFieldsRequest,
 ): Steps<number> {
   const { key } = request;
-  const isBuilt = tx.allowsHashIds === true && findHeaderForWrite(tx, keys, key) === undefined;
-  if (!isBuilt) return setHashFields(tx, keys, request);
+  const isBuilt =
+    request.fields.length > FEW_FIELDS_MAX &&
+    tx.allowsHashIds === true &&
+    findHeaderForWrite(tx, keys, key) === undefined;
+  if (!isBuilt) return yield* setHashFieldsInSteps(tx, keys, request);
   const fields = new Map<Key, Uint8Array>();
   yield* forEachInSteps(request.fields, ([name, value]) => {
     fields.set(name, value);

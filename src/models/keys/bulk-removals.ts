@@ -1,7 +1,7 @@
 /**
- * Implements SREM and ZREM for many members. The remaining members are copied to a hidden
- * collection, which can be written in steps. If the key is too large to be worth copying, the
- * members are removed in place, in one step.
+ * Implements SREM and ZREM for many members. If few members remain, they are copied to a hidden
+ * collection. That is faster than removing in place, which needs a transaction if it takes several
+ * slices.
  */
 import type { Key } from "../../base/key.ts";
 import { forEachInSteps } from "../../base/steps.ts";
@@ -13,9 +13,9 @@ import type { SteppedTransaction } from "./hidden-collections.ts";
 import type { KeyOperationContext } from "./keys.ts";
 import { FEW_MEMBERS_MAX } from "./members.ts";
 import { MemberSet } from "./sets/member-set.ts";
-import { removeFromSet } from "./sets/sets.ts";
+import { removeFromSetInSteps } from "./sets/sets.ts";
 import { SortedSet } from "./sorted/sorted-set.ts";
-import { removeFromSortedSet } from "./sorted/sorted-sets.ts";
+import { removeFromSortedSetInSteps } from "./sorted/sorted-sets.ts";
 
 export interface MemberRemoval {
   readonly key: Key;
@@ -30,7 +30,7 @@ export function* removeManyFromSet(
   const old = CollectionKeyHandle.open(tx, keys, { key, type: keyTypeCodes.set });
   const all = { old, elements: new MemberSet(tx, old).members(), nameOf: (name: Key) => name };
   const { removed, kept } = yield* planRemoval(tx, all, members);
-  if (kept === undefined) return removeFromSet(tx, keys, { key, members: removed });
+  if (kept === undefined) return yield* removeFromSetInSteps(tx, keys, { key, members: removed });
   const rest = new MemberSet(tx, old.successor(tx));
   yield* rest.fill(tx, kept);
   old.clear(tx);
@@ -50,7 +50,8 @@ export function* removeManyFromSortedSet(
     { old, elements, nameOf: ({ member }) => member },
     members,
   );
-  if (kept === undefined) return removeFromSortedSet(tx, keys, { key, members: removed });
+  if (kept === undefined)
+    return yield* removeFromSortedSetInSteps(tx, keys, { key, members: removed });
   const rest = new SortedSet(tx, old.successor(tx));
   yield* rest.fill(tx, kept);
   old.clear(tx);

@@ -431,8 +431,7 @@ function* copyTo(
   if (rowsBy === "name" && !(tx.allowsHashIds === true && isLargeHash(rows()))) {
     copyHeader(tx, { row }, to);
     const fields = to.keys.space.hashFields(to.key);
-    for (const each of rows()) copyRow(fields, each);
-    return;
+    return yield* forEachInSteps(rows(), (each) => copyRow(fields, each));
   }
   const id = to.keys.watcher.newId();
   const target = to.keys.space.elements + id;

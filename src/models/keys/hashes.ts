@@ -7,7 +7,13 @@ import { isInt64 } from "../../base/bigints.ts";
 import type { Key } from "../../base/key.ts";
 import { keyAfterPrefix } from "../../base/key.ts";
 import { must } from "../../base/assert.ts";
-import { forEachInSteps, mapInSteps, StepMeter } from "../../base/steps.ts";
+import {
+  forEachInSteps,
+  mapInSteps,
+  StepMeter,
+  countInSteps,
+  finishSteps,
+} from "../../base/steps.ts";
 import type { Steps } from "../../base/steps.ts";
 import type { RowPrecondition, Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
@@ -158,14 +164,23 @@ export interface HashFieldsRequest {
 export function setHashFields(
   tx: Transaction,
   keys: KeyOperationContext,
-  { key, fields }: HashFieldsRequest,
+  request: HashFieldsRequest,
 ): number {
+  return finishSteps(setHashFieldsInSteps(tx, keys, request));
+}
+
+export function* setHashFieldsInSteps(
+  tx: Transaction,
+  keys: KeyOperationContext,
+  { key, fields }: HashFieldsRequest,
+): Steps<number> {
   const before = findHeaderWithConflictScope(tx, keys, { key, restsOn: "type" });
   requireKeyType(before, keyTypeCodes.hash);
   const prefix = fieldsPrefix(keys, key, before);
   // For a new hash, detect repeated field names with a set, because there are no stored rows to
   // look up.
   const names = before === undefined && tx.assume === undefined ? new Set<Key>() : undefined;
+  const meter = new StepMeter();
   let added = 0;
   for (const [name, value] of fields) {
     const row = prefix + shortenLongName(name);
@@ -174,6 +189,7 @@ export function setHashFields(
     tx.assume?.(row, isNew ? staysAbsent : staysPresent);
     if (isNew) added++;
     putField(tx, row, { name, value });
+    if (meter.add(name.length + value.length)) yield;
   }
   if (before === undefined || tx.assume === undefined || isHashWithId(before))
     putCount(tx, keys, { key, before, added });
@@ -194,24 +210,36 @@ export function setHashFieldIfAbsent(
   return true;
 }
 
+interface HashFieldRemoval {
+  readonly key: Key;
+  readonly names: readonly Key[];
+}
+
 /**
  * Implements HDEL. Returns the number of deleted fields. Deleting the last field deletes the key.
  */
 export function deleteHashFields(
   tx: Transaction,
   keys: KeyOperationContext,
-  { key, names }: { readonly key: Key; readonly names: readonly Key[] },
+  removal: HashFieldRemoval,
 ): number {
+  return finishSteps(deleteHashFieldsInSteps(tx, keys, removal));
+}
+
+export function* deleteHashFieldsInSteps(
+  tx: Transaction,
+  keys: KeyOperationContext,
+  { key, names }: HashFieldRemoval,
+): Steps<number> {
   const before = hashForWrite(tx, keys, key);
   if (before === undefined) return 0;
   const prefix = fieldsPrefix(keys, key, before);
-  let removed = 0;
-  for (const name of names) {
+  const removed = yield* countInSteps(names, (name) => {
     const row = prefix + shortenLongName(name);
-    if (!rowExistsEvenIfCorrupt(tx, row)) continue;
-    tx.delete(row);
-    removed++;
-  }
+    const exists = rowExistsEvenIfCorrupt(tx, row);
+    if (exists) tx.delete(row);
+    return exists;
+  });
   if (removed === 0) return 0;
   notifyKeyChanged(tx, keys, { event: "hdel", key });
   if (hashFieldCountFromHeader(before) === removed) {

@@ -15,16 +15,16 @@ export const commandNamesByCost: Readonly<Record<CommandCost, readonly string[]>
   bounded: words(`
     ping echo hello auth quit reset select client session.attribute session.close
     acl kr.admin volume.admin time tick role command config memory slowlog lastsave save bgsave
-    latency monitor cluster readonly readwrite asking wait dbsize flushdb flushall swapdb
+    latency monitor cluster readonly readwrite asking wait dbsize flushdb flushall
     subscribe psubscribe ssubscribe unsubscribe punsubscribe sunsubscribe publish spublish pubsub
     type expire pexpire expireat pexpireat ttl pttl expiretime pexpiretime persist object
     scan hscan sscan zscan randomkey
     get set setnx setex psetex getex getdel getset append strlen getrange substr setrange
     incr decr incrby decrby incrbyfloat setbit getbit bitcount bitpos bitfield bitfield_ro
     pfadd pfcount pfmerge
-    xlen xdel xsetid xgroup xack xclaim
+    xlen xsetid xgroup
     llen lindex lset blpop brpop lmove rpoplpush blmove brpoplpush
-    hsetnx hget hlen hstrlen hexists hdel hincrby hincrbyfloat
+    hsetnx hget hlen hstrlen hexists hincrby hincrbyfloat
     scard sismember smove
     zincrby zcard zscore zrank zrevrank zcount zlexcount bzpopmin bzpopmax
     zset zget zdel zdelrange zgetkey zgetrangesize zmutate zwatch
@@ -50,13 +50,14 @@ export const commandNamesByCost: Readonly<Record<CommandCost, readonly string[]>
     zunion zunionstore zinter zinterstore zdiff zdiffstore zintercard
     del unlink mset msetnx xread xpending xinfo dump restore blmpop bzmpop memory|usage
     cluster|countkeysinslot cluster|getkeysinslot
+    xreadgroup xautoclaim xgroup|delconsumer xadd xtrim xdel xack xclaim
+    ltrim hdel
+    sort swapdb
     zgetrange namespace|purge
     bucket.divide bucket.query bucket.update bucket.delete bucket.advance bucket.count
     bucket.distinct bucket.aggregate bucket.findandmodify bucket.explain bucket.vector bucket.index`),
   user: words("exec eval evalsha eval_ro evalsha_ro fcall fcall_ro function"),
   unsliced: words(`
-    xreadgroup xautoclaim xgroup|delconsumer xadd xtrim
-    ltrim sort
     info namespace|list namespace|move bucket.list`),
 };
 

@@ -26,6 +26,11 @@ import type { ReplyMap, ReplyValue } from "./reply-writer.ts";
 /** Writes the reply to a command. It returns steps if the reply can be long. */
 export type SteppedReply = (reply: ReplyWriter) => Steps<void> | void;
 
+export interface CommandWrite<T> extends SlicedKeyWrite<T> {
+  /** Whether the arguments show that one slice is enough. Such a write skips the preparation for pauses. */
+  readonly isShort?: boolean;
+}
+
 export function readInSlices(
   client: RespClient,
   reply: ReplyWriter,
@@ -52,17 +57,18 @@ export function runSlicedRead<T>(
 export function writeAndReplyInSlices(
   client: RespClient,
   reply: ReplyWriter,
-  write: SlicedKeyWrite<SteppedReply>,
+  write: CommandWrite<SteppedReply>,
 ): void | Promise<void> {
   return writeReply(client.session, reply, runSlicedWrite(client, write));
 }
 
 /** Returns a promise only if the write needs more than one slice. */
-export function runSlicedWrite<T>(client: RespClient, write: SlicedKeyWrite<T>): T | Promise<T> {
+export function runSlicedWrite<T>(client: RespClient, write: CommandWrite<T>): T | Promise<T> {
   const { session } = client;
   if (client.runKeySteps !== undefined)
     return client.runKeySteps((tx, keys) => write.steps(tx, keys));
-  if (client.isInForwardedExec === true) return writeKeysAtOnce(session, write);
+  if (write.isShort === true || client.isInForwardedExec === true)
+    return writeKeysAtOnce(session, write);
   return writeKeysInSlices(session, write, () => waitUntilWritesAllowed(client));
 }
 
@@ -177,7 +183,7 @@ export function bulksReply(values: readonly (Uint8Array | undefined)[]): Stepped
 /** Runs a write, and passes its result to `answer`. */
 export function writeInSlices<T>(
   client: RespClient,
-  write: SlicedKeyWrite<T>,
+  write: CommandWrite<T>,
   answer: (result: T) => void,
 ): void | Promise<void> {
   const result = runSlicedWrite(client, write);

@@ -12,6 +12,7 @@
  */
 import { joinKey, encodeKeyU32, encodeKeyU48 } from "../../../base/key.ts";
 import type { Key } from "../../../base/key.ts";
+import type { Steps } from "../../../base/steps.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import type { CollectionKeyHandle } from "../collection.ts";
@@ -30,6 +31,8 @@ const POINT_READS_MAX = 8;
  * flush.
  */
 const POINT_DELETES_MAX = 64;
+/** The number of runs that one step removes. */
+const STEP_RUNS = 128;
 
 export class List {
   readonly #view: ReadView;
@@ -100,6 +103,25 @@ export class List {
       else for (let at = start; at < end; at++) tx.delete(this.#row(id, at));
     }
     this.#collection.count -= count;
+  }
+
+  /** Works like remove(). The work grows with the number of runs, and not of elements. */
+  *removeInSteps(tx: Transaction, { from, to }: ListIndexRange): Steps<void> {
+    for (let left = to - from; left > 0;) {
+      let count = left <= STEP_RUNS ? left : 0;
+      for (let runs = 0; runs < STEP_RUNS && count < left; runs++) {
+        const { piece, offset } = this.#pieces.find(from + count);
+        count = Math.min(left, count + piece.count - offset);
+      }
+      this.remove(tx, { from, to: from + count });
+      if ((left -= count) > 0) yield* this.saveOrderAndPause(tx);
+    }
+  }
+
+  /** Writes the changed nodes of the element order, so that save() has little left to do. */
+  *saveOrderAndPause(tx: Transaction): Steps<void> {
+    this.#pieces.save(tx);
+    yield;
   }
 
   /**

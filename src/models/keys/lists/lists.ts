@@ -37,6 +37,7 @@ const NEW_HEADER_BYTES = 128;
 const GAP_BYTES = 192;
 /** LREM copies the remaining elements in steps if it would leave more gaps than this. */
 const GAPS_MAX = 8192;
+const STEP_GAPS = 64;
 
 /** Implements LLEN. */
 export function listLength(view: ReadView, keys: KeyOperationContext, key: Key): number {
@@ -106,6 +107,19 @@ export function pushElements(
   return list.length;
 }
 
+/** Works like pushElements(), for many values. */
+export function* pushElementsInSteps(
+  tx: Transaction,
+  keys: KeyOperationContext,
+  { key, end, values, onlyIfExists }: ListPushRequest,
+): Steps<number> {
+  const list = openList(tx, keys, key);
+  if (values.length === 0 || (list.length === 0 && onlyIfExists === true)) return list.length;
+  yield* inBatches(values, (batch) => insertAtEnd(tx, list, { end, values: batch }));
+  list.save(tx, pushEvent(end));
+  return list.length;
+}
+
 export interface ListPopRequest {
   readonly key: Key;
   readonly end: ListEnd;
@@ -138,7 +152,7 @@ export function* popElementsInSteps(
   if (count === 0) return [];
   const span = spanAt(list, end, count);
   const values = yield* collectInSteps(list.values(span, end === "right"), ({ length }) => length);
-  list.remove(tx, span);
+  yield* list.removeInSteps(tx, span);
   list.save(tx, popEvent(end));
   return values;
 }
@@ -237,7 +251,10 @@ export function* removeElements(
     return removed;
   }
   // Remove from right to left, so that the remaining indexes stay valid.
-  for (const span of spans.toReversed()) list.remove(tx, span);
+  for (const [done, span] of spans.toReversed().entries()) {
+    yield* list.removeInSteps(tx, span);
+    if ((done + 1) % STEP_GAPS === 0) yield* list.saveOrderAndPause(tx);
+  }
   tx.useReserve(GAP_BYTES * spans.length);
   list.save(tx, "lrem");
   return removed;
@@ -255,25 +272,41 @@ function* valuesOutside(list: List, spans: readonly ListIndexRange[]): Generator
 
 /** Implements LTRIM. Keeps only the range. */
 export function trimList(tx: Transaction, keys: KeyOperationContext, range: ListRange): void {
+  finishSteps(trimListInSteps(tx, keys, range));
+}
+
+export function* trimListInSteps(
+  tx: Transaction,
+  keys: KeyOperationContext,
+  range: ListRange,
+): Steps<void> {
   const list = findList(tx, keys, range.key);
   if (list === undefined) return;
   const { from, to } = spanIn(list, range);
-  list.remove(tx, { from: to, to: list.length });
-  list.remove(tx, { from: 0, to: from });
+  if (to < list.length) yield* list.removeInSteps(tx, { from: to, to: list.length });
+  if (from > 0) yield* list.removeInSteps(tx, { from: 0, to: from });
   list.save(tx, "ltrim");
 }
 
-/** Stores the elements of a new list. The caller saves it. */
-export function* fillList(tx: Transaction, list: List, values: Iterable<Uint8Array>): Steps<void> {
+/** Appends values to a list. The caller saves it. */
+export function fillList(tx: Transaction, list: List, values: Iterable<Uint8Array>): Steps<void> {
+  return inBatches(values, (batch) => list.insert(tx, list.length, batch));
+}
+
+/** Passes the values of each step to `store`. */
+function* inBatches(
+  values: Iterable<Uint8Array>,
+  store: (batch: Uint8Array[]) => void,
+): Steps<void> {
   const meter = new StepMeter();
   const batch: Uint8Array[] = [];
   for (const value of values) {
     batch.push(value);
     if (!meter.add(value.length)) continue;
-    list.insert(tx, list.length, batch.splice(0));
+    store(batch.splice(0));
     yield;
   }
-  if (batch.length > 0) list.insert(tx, list.length, batch);
+  if (batch.length > 0) store(batch);
 }
 
 export function readList(view: ReadView, keys: KeyOperationContext, key: Key): List | undefined {
@@ -290,10 +323,22 @@ function openList(tx: Transaction, keys: KeyOperationContext, key: Key): List {
   return new List(tx, CollectionKeyHandle.open(tx, keys, { key, type }));
 }
 
-function pushTo(tx: Transaction, list: List, { end, values }: ListPushRequest): void {
+function pushTo(tx: Transaction, list: List, push: ListPushRequest): void {
+  insertAtEnd(tx, list, push);
+  list.save(tx, pushEvent(push.end));
+}
+
+function insertAtEnd(
+  tx: Transaction,
+  list: List,
+  { end, values }: Pick<ListPushRequest, "end" | "values">,
+): void {
   if (end === "right") list.insert(tx, list.length, values);
   else list.insert(tx, 0, values.length === 1 ? values : values.toReversed());
-  list.save(tx, end === "left" ? "lpush" : "rpush");
+}
+
+function pushEvent(end: ListEnd): string {
+  return end === "left" ? "lpush" : "rpush";
 }
 
 function popEvent(end: ListEnd): string {

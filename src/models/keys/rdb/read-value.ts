@@ -57,6 +57,9 @@ export const valueReadersByRdbType: Readonly<Record<number, ValueReader>> = {
     readRdbStreamValue(input, rdbTypes.streamWithActiveTimes),
 };
 
+/** The pending entries of a stream are all read before the first of them becomes a part. */
+const READS_PER_PART_MAX = 16;
+
 /**
  * Runs a reader over a buffer and yields its parts. Throws unless the reader consumes the whole
  * buffer.
@@ -65,13 +68,24 @@ export function* runRdbParserOnBuffer<Part>(
   bytes: Buffer,
   reading: RdbParseGenerator<void, Part>,
 ): Generator<Part> {
+  for (const part of runRdbParserWithPauses(bytes, reading)) if (part !== undefined) yield part;
+}
+
+/** Also yields undefined after many reads without a part, so that the caller can pause. */
+export function* runRdbParserWithPauses<Part>(
+  bytes: Buffer,
+  reading: RdbParseGenerator<void, Part>,
+): Generator<Part | undefined> {
   let at = 0;
+  let reads = 0;
   for (let step = reading.next(); step.done !== true;) {
     const { value } = step;
     if (typeof value === "number") {
       if (at + value > bytes.length) throw invalidDumpError("it ends too early");
       step = reading.next(bytes.subarray(at, (at += value)));
+      if (++reads > READS_PER_PART_MAX) yield undefined;
     } else {
+      reads = 0;
       yield value;
       step = reading.next();
     }

@@ -39,7 +39,7 @@ export interface DecodedParts {
   text?: Buffer;
 }
 
-export function* decodeInSteps(all: Iterable<RdbValueElement>): Steps<DecodedParts> {
+export function* decodeInSteps(all: Iterable<RdbValueElement | undefined>): Steps<DecodedParts> {
   const parts: DecodedParts = { elements: [], members: [], scored: [], fields: [], stream: [] };
   const names = new Set<Key>();
   const newName = (bytes: Buffer): Key => {
@@ -49,6 +49,7 @@ export function* decodeInSteps(all: Iterable<RdbValueElement>): Steps<DecodedPar
   };
   let total = 0;
   yield* forEachInSteps(all, (part) => {
+    if (part === undefined) return 0;
     const bytes = rdbElementByteSize(part);
     if ((total += bytes + PART_BYTES) > DECODED_BYTES_MAX)
       throw dumpTooLargeError(DECODED_BYTES_MAX);

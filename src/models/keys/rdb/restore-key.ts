@@ -2,6 +2,7 @@
 import { isCronosError } from "../../../base/errors.ts";
 import { keyFromBytes, keyToBytes } from "../../../base/key.ts";
 import type { Key } from "../../../base/key.ts";
+import { forEachInSteps } from "../../../base/steps.ts";
 import type { Steps } from "../../../base/steps.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import { CollectionKeyHandle } from "../collection.ts";
@@ -19,7 +20,12 @@ import { Stream } from "../streams/stream.ts";
 import { setString } from "../strings.ts";
 import { verifyAndStripDumpFooter, verifyAndStripDumpFooterInSteps } from "./payload-footer.ts";
 import { RdbInput, repeatedNameError } from "./rdb-input.ts";
-import { runRdbParserOnBuffer, valueReadersByRdbType } from "./read-value.ts";
+import type { RdbParseGenerator } from "./rdb-input.ts";
+import {
+  runRdbParserOnBuffer,
+  valueReadersByRdbType,
+  runRdbParserWithPauses,
+} from "./read-value.ts";
 import { RestoredStreamBuilder } from "./restored-stream-builder.ts";
 import type { RdbValueElement } from "./value-elements.ts";
 import type { SteppedTransaction } from "../hidden-collections.ts";
@@ -52,13 +58,17 @@ export function* restoreKey(
   const quiet = { space: keys.space, now: keys.now, watcher: withoutNotifications(keys.watcher) };
   try {
     const body = yield* verifyAndStripDumpFooterInSteps(payload);
-    const parts = yield* decodeInSteps(decodeDumpBody(body));
+    const parts = yield* decodeInSteps(
+      runRdbParserWithPauses(body.subarray(1), valueReaderOf(body)),
+    );
     if (!(yield* storeAsHiddenCollection(tx, quiet, { key, parts }))) {
       if (old !== undefined) removeKey(tx, keys, { key, row: old });
       const builder = new RestoredKeyBuilder(tx, quiet, key);
       if (parts.text !== undefined) builder.add({ kind: "string", value: parts.text });
-      for (const [name, value] of parts.fields)
+      yield* forEachInSteps(parts.fields, ([name, value]) => {
         builder.add({ kind: "hash", name: keyToBytes(name), value });
+        return name.length + value.length;
+      });
       builder.finish();
     }
   } catch (error) {
@@ -76,15 +86,16 @@ export function* restoreKey(
 }
 
 export function decodeDumpPayload(payload: Buffer): Iterable<RdbValueElement> {
-  return decodeDumpBody(verifyAndStripDumpFooter(payload));
+  const body = verifyAndStripDumpFooter(payload);
+  return runRdbParserOnBuffer(body.subarray(1), valueReaderOf(body));
 }
 
-function decodeDumpBody(body: Buffer): Iterable<RdbValueElement> {
+function valueReaderOf(body: Buffer): RdbParseGenerator<void, RdbValueElement> {
   const type = body[0] ?? 0;
   const read = valueReadersByRdbType[type];
   if (read === undefined)
     throw new KeyCommandError(`${badData}: RDB type ${type} is not supported`);
-  return runRdbParserOnBuffer(body.subarray(1), read(new RdbInput(UNPACKED_BYTES_MAX)));
+  return read(new RdbInput(UNPACKED_BYTES_MAX));
 }
 
 /**

@@ -1,6 +1,6 @@
 /** Implements the sets of Redis 7. A missing key behaves as an empty set. */
 import type { Key } from "../../../base/key.ts";
-import { forEachInSteps } from "../../../base/steps.ts";
+import { forEachInSteps, countInSteps, finishSteps } from "../../../base/steps.ts";
 import type { Steps } from "../../../base/steps.ts";
 import type { Random } from "../../../ports/random.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
@@ -39,23 +39,33 @@ function openSet(tx: Transaction, keys: KeyOperationContext, key: Key): MemberSe
 }
 
 /** Implements SADD. Returns the number of new members. */
-export function addToSet(
+export function addToSet(tx: Transaction, keys: KeyOperationContext, change: Members): number {
+  return finishSteps(addToSetInSteps(tx, keys, change));
+}
+
+export function* addToSetInSteps(
   tx: Transaction,
   keys: KeyOperationContext,
   { key, members }: Members,
-): number {
+): Steps<number> {
   const set = openSet(tx, keys, key);
-  let added = 0;
-  for (const member of members) if (set.add(tx, member)) added++;
+  const added = yield* countInSteps(members, (member) => set.add(tx, member));
   if (added > 0) set.collection.save(tx, "sadd");
   return added;
 }
 
 /** Implements SREM. Returns the number of removed members. */
 export function removeFromSet(tx: Transaction, keys: KeyOperationContext, change: Members): number {
-  const set = openSet(tx, keys, change.key);
-  let removed = 0;
-  for (const member of change.members) if (set.size > 0 && set.remove(tx, member)) removed++;
+  return finishSteps(removeFromSetInSteps(tx, keys, change));
+}
+
+export function* removeFromSetInSteps(
+  tx: Transaction,
+  keys: KeyOperationContext,
+  { key, members }: Members,
+): Steps<number> {
+  const set = openSet(tx, keys, key);
+  const removed = yield* countInSteps(members, (member) => set.size > 0 && set.remove(tx, member));
   if (removed > 0) set.collection.save(tx, "srem");
   return removed;
 }
@@ -76,7 +86,7 @@ export function* popFromSet(
   const budget = new DeletionBudget();
   if (tx.hide !== undefined && !members.every((member) => budget.add(member)))
     return yield* popByCopying(tx, set, { count, random });
-  for (const member of members) set.remove(tx, member);
+  yield* countInSteps(members, (member) => set.remove(tx, member));
   set.collection.save(tx, "spop");
   return members;
 }

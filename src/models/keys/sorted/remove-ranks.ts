@@ -32,7 +32,7 @@ export function* removeRanks(
     ? undefined
     : yield* sortKeysToDelete(tx, membersAt(set, from, count));
   if (sortKeys !== undefined) {
-    set.removeConsecutive(tx, sortKeys);
+    yield* set.removeConsecutive(tx, sortKeys);
     return set.save(tx, event);
   }
   const rest = new SortedSet(tx, set.collection.successor(tx));

@@ -162,12 +162,12 @@ export class SortedSet {
    * Removes members of consecutive ranks, given by their sort keys in the order of the ranks. Their
    * order rows are one range, except that a group of tied members at either end may remain in part.
    */
-  removeConsecutive(tx: Transaction, sortKeys: readonly Key[]): void {
+  *removeConsecutive(tx: Transaction, sortKeys: readonly Key[]): Steps<void> {
     const ends = [sortKeys[0], sortKeys.at(-1)].map((sortKey) => sortKey?.slice(0, TIE_BYTES));
     let lowest = sortKeyUpperBound;
     let highest = "";
     this.#ranks.applyHeadDelta();
-    for (const sortKey of sortKeys) {
+    yield* forEachInSteps(sortKeys, (sortKey) => {
       tx.delete(this.#members + sortKey.slice(SCORE_BYTES));
       if (ends.includes(sortKey.slice(0, TIE_BYTES))) tx.delete(this.#order + sortKey);
       else {
@@ -176,7 +176,8 @@ export class SortedSet {
       }
       this.collection.count--;
       this.#ranks.count(sortKey, -1);
-    }
+      return sortKey.length;
+    });
     if (highest !== "") tx.deleteRange(this.#order + lowest, `${this.#order}${highest}\0`);
   }
 

@@ -1,6 +1,6 @@
 /** Implements the sorted sets of Redis 7. A missing key behaves as an empty set. */
 import type { Key } from "../../../base/key.ts";
-import { finishSteps } from "../../../base/steps.ts";
+import { finishSteps, countInSteps, StepMeter } from "../../../base/steps.ts";
 import type { Steps } from "../../../base/steps.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
@@ -59,10 +59,20 @@ export function addToSortedSet(
   keys: KeyOperationContext,
   add: SortedSetAddRequest,
 ): SortedSetAddResult {
+  return finishSteps(addToSortedSetInSteps(tx, keys, add));
+}
+
+export function* addToSortedSetInSteps(
+  tx: Transaction,
+  keys: KeyOperationContext,
+  add: SortedSetAddRequest,
+): Steps<SortedSetAddResult> {
   const { key, increments = false } = add;
   const set = new SortedSet(tx, CollectionKeyHandle.open(tx, keys, { key, type }));
   const result = { added: 0, updated: 0, score: undefined as number | undefined };
+  const meter = new StepMeter();
   for (const entry of add.entries) {
+    if (meter.add(entry.member.length)) yield;
     const before = set.scoreOf(entry.member);
     const score = increments ? entry.score + (before ?? 0) : entry.score;
     if (!meetsAddConditions(add, before, score)) continue;
@@ -88,21 +98,34 @@ export function meetsAddConditions(
   return onlyIf === undefined || !(onlyIf === "greater" ? score <= before : score >= before);
 }
 
+interface MemberRemoval {
+  readonly key: Key;
+  readonly members: readonly Key[];
+}
+
 /** Implements ZREM. Returns the number of removed members. */
 export function removeFromSortedSet(
   tx: Transaction,
   keys: KeyOperationContext,
-  { key, members }: { readonly key: Key; readonly members: readonly Key[] },
+  removal: MemberRemoval,
 ): number {
+  return finishSteps(removeFromSortedSetInSteps(tx, keys, removal));
+}
+
+export function* removeFromSortedSetInSteps(
+  tx: Transaction,
+  keys: KeyOperationContext,
+  { key, members }: MemberRemoval,
+): Steps<number> {
   const set = findSorted(tx, keys, key);
   if (set === undefined) return 0;
-  const { size } = set;
-  for (const member of members) {
+  const removed = yield* countInSteps(members, (member) => {
     const score = set.scoreOf(member);
     if (score !== undefined) set.remove(tx, { member, score });
-  }
-  if (set.size < size) set.save(tx, "zrem");
-  return size - set.size;
+    return score !== undefined;
+  });
+  if (removed > 0) set.save(tx, "zrem");
+  return removed;
 }
 
 /** Implements ZREMRANGEBYRANK, ZREMRANGEBYSCORE and ZREMRANGEBYLEX. Returns the number removed. */

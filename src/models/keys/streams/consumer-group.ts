@@ -5,7 +5,7 @@
 import { CronosError } from "../../../base/errors.ts";
 import { keyAfterPrefix, encodeKeyU48 } from "../../../base/key.ts";
 import type { Key } from "../../../base/key.ts";
-import { mapInSteps } from "../../../base/steps.ts";
+import { mapInSteps, forEachInSteps } from "../../../base/steps.ts";
 import type { Steps } from "../../../base/steps.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import { shortenLongName } from "../rows.ts";
@@ -38,6 +38,8 @@ export class ConsumerGroup {
   readonly #prefix: Key;
   /** The consumers that save() writes. */
   readonly #changed = new Map<Key, Consumer>();
+  /** The reserved space that save() claims for the deliveries since the last save(). */
+  #reserveBytes = 0;
 
   static find(stream: Stream, name: Key): ConsumerGroup | undefined {
     const row = stream.view.get(groupRow(stream, name));
@@ -81,7 +83,7 @@ export class ConsumerGroup {
     const known = this.consumer(name);
     const consumer = known ?? { name, number: stream.state.nextNumber++, seenAt: 0, pending: 0 };
     consumer.seenAt = stream.now;
-    tx.useReserve(DELIVERY_BYTES + 2 * name.length);
+    this.#reserveBytes += DELIVERY_BYTES + 2 * name.length;
     this.#changed.set(name, consumer);
     if (known === undefined) {
       this.state.consumers++;
@@ -93,19 +95,23 @@ export class ConsumerGroup {
   /**
    * Implements XGROUP DELCONSUMER. Returns the number of pending entries deleted with the consumer.
    */
-  deleteConsumer(tx: Transaction, name: Key): number {
+  *deleteConsumer(tx: Transaction, name: Key): Steps<number> {
     const consumer = this.consumer(name);
     if (consumer === undefined) return 0;
     const owned = this.#ownedBy(consumer);
-    const ids = Array.from(scanRowsInIdRange(tx, owned, fullStreamIdRange), ([id]) => id);
-    for (const id of ids) tx.delete(this.#pendingRow(id));
-    if (ids.length > 0) tx.deleteRange(owned, keyAfterPrefix(owned));
+    let count = 0;
+    yield* forEachInSteps(scanRowsInIdRange(tx, owned, fullStreamIdRange), ([id]) => {
+      tx.delete(this.#pendingRow(id));
+      count++;
+      return 0;
+    });
+    if (count > 0) tx.deleteRange(owned, keyAfterPrefix(owned));
     tx.delete(this.#consumerRow(name));
     this.#changed.delete(name);
     this.state.consumers--;
-    this.state.pending -= ids.length;
+    this.state.pending -= count;
     this.save(tx, "xgroup-delconsumer");
-    return ids.length;
+    return count;
   }
 
   pending(id: StreamId): PendingEntry | undefined {
@@ -129,7 +135,7 @@ export class ConsumerGroup {
       this.#count(tx, entry, 1);
     }
     tx.put(this.#pendingRow(entry.id), encodePendingEntry(entry));
-    tx.useReserve(DELIVERY_BYTES + entry.consumer.length);
+    this.#reserveBytes += DELIVERY_BYTES + entry.consumer.length;
   }
 
   /** Removes an entry from the pending list. Returns whether it was pending. */
@@ -154,6 +160,8 @@ export class ConsumerGroup {
   save(tx: Transaction, event?: string): void {
     for (const [name, each] of this.#changed) tx.put(this.#consumerRow(name), encodeConsumer(each));
     tx.put(groupRow(this.stream, this.state.name), encodeGroup(this.state));
+    if (this.#reserveBytes > 0) tx.useReserve(this.#reserveBytes);
+    this.#reserveBytes = 0;
     this.stream.save(tx, event);
   }
 

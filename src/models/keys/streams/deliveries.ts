@@ -1,6 +1,6 @@
 /** Delivering, acknowledging and claiming the entries of a consumer group, as in Redis 7. */
 import type { Key } from "../../../base/key.ts";
-import { finishSteps, StepMeter } from "../../../base/steps.ts";
+import { StepMeter, countInSteps, forEachInSteps } from "../../../base/steps.ts";
 import type { Steps } from "../../../base/steps.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import { ResultSizeLimiter } from "../result-limit.ts";
@@ -13,11 +13,14 @@ import {
 } from "./stream-id.ts";
 import type { StreamIdRange, StreamId } from "./stream-id.ts";
 import type { PendingEntry, StreamState } from "./stream-rows.ts";
+import { streamEntryBytes } from "./stream.ts";
 import type { StreamEntry } from "./stream.ts";
 
 export const ENTRIES_READ_UNKNOWN = -1;
 /** XAUTOCLAIM scans this many pending entries for each entry that it may return. */
 const ATTEMPTS_PER_ENTRY = 10;
+/** The work of claiming an entry, as a size for StepMeter. */
+const CLAIM_WORK_BYTES = 256;
 
 export interface GroupReadRequest {
   readonly consumer: Key;
@@ -25,64 +28,63 @@ export interface GroupReadRequest {
   /** The NOACK option: delivered entries are not added to the pending list. */
   readonly noAck: boolean;
   readonly limit: ResultSizeLimiter;
+  readonly meter: StepMeter;
 }
 
 /** Implements XREADGROUP with ">". Without new entries it writes nothing. */
-export function deliverNewEntries(
+export function* deliverNewEntries(
   tx: Transaction,
   group: ConsumerGroup,
   read: GroupReadRequest,
-): StreamEntry[] {
+): Steps<StreamEntry[]> {
   const { stream, state } = group;
-  const { consumer } = read;
-  const entries = [...stream.after(state.lastId, read.count, read.limit)];
-  if (entries.length === 0) return entries;
-  group.touchConsumer(tx, consumer);
-  for (const { id } of entries) {
+  const { consumer, meter } = read;
+  const entries: StreamEntry[] = [];
+  for (const entry of stream.after(state.lastId, read.count, read.limit)) {
+    if (entries.push(entry) === 1) group.touchConsumer(tx, consumer);
+    const { id } = entry;
     const canCount = state.entriesRead !== ENTRIES_READ_UNKNOWN && !hasGapsFrom(stream, id);
     state.entriesRead = canCount ? state.entriesRead + 1 : countEntriesAddedUpTo(stream, id);
     state.lastId = id;
     if (!read.noAck) group.putPending(tx, { id, consumer, deliveredAt: stream.now, deliveries: 1 });
+    if (meter.add(streamEntryBytes(entry))) yield;
   }
-  group.save(tx);
+  if (entries.length > 0) group.save(tx);
   return entries;
 }
 
 /**
  * Implements XREADGROUP with an id, which redelivers the consumer's pending entries after that id.
  */
-export function redeliverPending(
+export function* redeliverPending(
   tx: Transaction,
   group: ConsumerGroup,
   read: GroupReadRequest & { readonly after: StreamId },
-): StreamEntry[] {
+): Steps<StreamEntry[]> {
   const { stream } = group;
   const consumer = group.touchConsumer(tx, read.consumer);
   const start = adjacentStreamId(read.after, 1) ?? highestStreamId;
-  const range = {
-    start,
-    end: highestStreamId,
-    count: read.count,
-    consumer: consumer.name,
-    minIdleMs: 0,
-  };
-  const entries = finishSteps(listPendingEntries(group, range)).map((pending) => {
+  const entries: StreamEntry[] = [];
+  const range = { start, end: highestStreamId, count: read.count };
+  for (const pending of group.pendingIn(range, consumer)) {
+    read.limit.add(consumer.name.length);
     const entry = stream.get(pending.id, read.limit);
     const again = { ...pending, deliveredAt: stream.now, deliveries: pending.deliveries + 1 };
     if (entry.fields !== undefined) group.putPending(tx, again);
-    return entry;
-  });
+    entries.push(entry);
+    if (read.meter.add(streamEntryBytes(entry))) yield;
+  }
   group.save(tx);
   return entries;
 }
 
 /** Implements XACK. Returns the number of entries that were pending. */
-export function acknowledgeEntries(
+export function* acknowledgeEntries(
   tx: Transaction,
   group: ConsumerGroup,
-  ids: readonly StreamId[],
-) {
-  const count = ids.filter((id) => group.deletePending(tx, id)).length;
+  ids: Iterable<StreamId>,
+): Steps<number> {
+  const count = yield* countInSteps(ids, (id) => group.deletePending(tx, id));
   if (count > 0) group.save(tx);
   return count;
 }
@@ -130,43 +132,50 @@ export interface StreamClaimOptions {
 /**
  * Implements XCLAIM and returns the claimed ids. The group advances to `lastId` if that is higher.
  */
-export function claimEntries(
+export function* claimEntries(
   tx: Transaction,
   group: ConsumerGroup,
   claim: StreamClaimOptions & { readonly ids: readonly StreamId[]; readonly lastId: StreamId },
-): StreamId[] {
+): Steps<StreamId[]> {
   const { state } = group;
   const { pending, lastId } = state;
   if (claim.lastId > lastId) state.lastId = claim.lastId;
-  const claimed = claim.ids.filter((id) => claimOne(tx, group, { id, claim }) === "claimed");
+  const claimed: StreamId[] = [];
+  yield* forEachInSteps(claim.ids, (id) => {
+    if (claimOne(tx, group, { id, claim }) === "claimed") claimed.push(id);
+    return CLAIM_WORK_BYTES;
+  });
   if (claimed.length > 0 || state.pending !== pending || state.lastId !== lastId) group.save(tx);
   return claimed;
 }
 
+export interface IdleEntriesClaim extends StreamClaimOptions {
+  readonly start: StreamId;
+  readonly count: number;
+}
+
 /** Implements XAUTOCLAIM. `next` is where to continue, or 0-0 at the end. */
-export function claimIdleEntries(
+export function* claimIdleEntries(
   tx: Transaction,
   group: ConsumerGroup,
-  claim: StreamClaimOptions & { readonly start: StreamId; readonly count: number },
-): { readonly next: StreamId; readonly claimed: StreamId[]; readonly deleted: StreamId[] } {
-  const chosen: StreamId[] = [];
+  claim: IdleEntriesClaim,
+): Steps<{ readonly next: StreamId; readonly claimed: StreamId[]; readonly deleted: StreamId[] }> {
+  const claimed: StreamId[] = [];
+  const deleted: StreamId[] = [];
+  const meter = new StepMeter();
   let next = lowestStreamId;
   let attempts = claim.count * ATTEMPTS_PER_ENTRY;
   for (const entry of group.pendingIn({ ...fullStreamIdRange, start: claim.start })) {
     const { id } = entry;
-    if (attempts-- === 0 || chosen.length === claim.count) {
+    if (attempts-- === 0 || claimed.length + deleted.length === claim.count) {
       next = id;
       break;
     }
     if (pendingEntryIdleMs(group, entry) >= claim.minIdleMs || !group.stream.has(id))
-      chosen.push(id);
+      (claimOne(tx, group, { id, claim }) === "claimed" ? claimed : deleted).push(id);
+    if (meter.add(CLAIM_WORK_BYTES)) yield;
   }
-  const claimed: StreamId[] = [];
-  const deleted: StreamId[] = [];
-  for (const id of chosen) {
-    (claimOne(tx, group, { id, claim }) === "claimed" ? claimed : deleted).push(id);
-  }
-  if (chosen.length > 0) group.save(tx);
+  if (claimed.length + deleted.length > 0) group.save(tx);
   return { next, claimed, deleted };
 }
 

@@ -1,5 +1,6 @@
 /** The operations that change the entries of a stream, as in Redis 7. */
 import type { Key } from "../../../base/key.ts";
+import type { Steps } from "../../../base/steps.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import { KeyCommandError, noSuchKeyMessage } from "../key-error.ts";
 import { notifyKeyChanged } from "../keys.ts";
@@ -32,11 +33,11 @@ export interface AddStreamEntryRequest {
  * Implements XADD. Returns the new id, or undefined if `onlyIfExists` is set and the stream is
  * missing.
  */
-export function addEntry(
+export function* addEntry(
   tx: Transaction,
   keys: KeyOperationContext,
   entry: AddStreamEntryRequest,
-): StreamId | undefined {
+): Steps<StreamId | undefined> {
   const { key, fields, trim, onlyIfExists = false } = entry;
   if (entry.id === lowestStreamId) {
     throw new KeyCommandError("ERR The ID specified in XADD must be greater than 0-0");
@@ -45,7 +46,7 @@ export function addEntry(
   if (stream === undefined) return undefined;
   const id = newId(stream, entry.id);
   stream.append(tx, { id, fields }, entry.blockEntries);
-  const trimmed = trim === undefined ? 0 : stream.trim(tx, trim);
+  const trimmed = trim === undefined ? 0 : yield* stream.trim(tx, trim);
   stream.save(tx, "xadd");
   if (trimmed > 0) notifyKeyChanged(tx, keys, { event: "xtrim", key });
   return id;
@@ -69,15 +70,24 @@ function newId({ state, now }: Stream, wanted: Key | undefined): StreamId {
 }
 
 /** Implements XDEL. Returns the number of deleted entries. */
-export function deleteEntries(tx: Transaction, stream: Stream, ids: readonly StreamId[]): number {
-  const deleted = ids.filter((id) => stream.delete(tx, id)).length;
+export function* deleteEntries(
+  tx: Transaction,
+  stream: Stream,
+  ids: readonly StreamId[],
+): Steps<number> {
+  const deleted = yield* stream.delete(tx, ids);
   if (deleted > 0) stream.save(tx, "xdel");
   return deleted;
 }
 
 /** Implements XTRIM. Returns the number of removed entries. */
-export function trimStream(tx: Transaction, stream: Stream, trim: StreamTrimOptions): number {
-  const removed = stream.trim(tx, trim);
+export function* trimStream(
+  tx: Transaction,
+  stream: Stream | undefined,
+  trim: StreamTrimOptions,
+): Steps<number> {
+  if (stream === undefined) return 0;
+  const removed = yield* stream.trim(tx, trim);
   if (removed > 0) stream.save(tx, "xtrim");
   return removed;
 }

@@ -4,6 +4,7 @@ import { keysFixture } from "../../../../test/support/keys-fixture.ts";
 import { countElementRows, countRowAccesses } from "../../../../test/support/row-work.ts";
 import { seeds } from "../../../../test/support/torture.ts";
 import { must } from "../../../base/assert.ts";
+import { finishSteps, StepMeter } from "../../../base/steps.ts";
 import { SeededRandom } from "../../../ports/seeded-random.ts";
 import { ResultSizeLimiter } from "../result-limit.ts";
 import { ConsumerGroup } from "./consumer-group.ts";
@@ -23,7 +24,7 @@ for (const seed of seeds(1, 1)) {
     const model: string[] = [];
     for (let step = 0; step < 600; step++) {
       db.run((tx, at) => {
-        const add = () => must(addEntry(tx, at, { ...entry, blockEntries: 3 }));
+        const add = () => must(finishSteps(addEntry(tx, at, { ...entry, blockEntries: 3 })));
         model.push(...Array.from({ length: random.below(4) }, add));
         const stream = Stream.open(tx, at, key);
         const index = random.below(model.length + 1);
@@ -31,9 +32,13 @@ for (const seed of seeds(1, 1)) {
         const minId = model[index];
         const rule = choice === 0 && minId ? { minId } : { maxLength: model.length - index };
         if (choice < 2) {
-          assert.equal(stream.trim(tx, { ...exact, ...rule }), model.splice(0, index).length);
+          assert.equal(
+            finishSteps(stream.trim(tx, { ...exact, ...rule })),
+            model.splice(0, index).length,
+          );
         } else {
-          for (const id of model.splice(index, 2)) assert.ok(stream.delete(tx, id));
+          const ids = model.splice(index, 2);
+          assert.equal(finishSteps(stream.delete(tx, [...ids, ...ids].toReversed())), ids.length);
           stream.setLastId(tx, model.at(-1) ?? lowestStreamId);
         }
         stream.save(tx, undefined);
@@ -44,7 +49,9 @@ for (const seed of seeds(1, 1)) {
         assert.equal(stream.state.firstId, model[0] ?? lowestStreamId);
       });
     }
-    db.run((tx, at) => trimStream(tx, Stream.open(tx, at, key), { ...exact, maxLength: 0 }));
+    db.run((tx, at) =>
+      finishSteps(trimStream(tx, Stream.open(tx, at, key), { ...exact, maxLength: 0 })),
+    );
     assert.equal(countElementRows(db), 0);
   });
 }
@@ -54,12 +61,15 @@ test("approximate trimming costs a few rows per block; a large trim deletes rang
   const trim = { ...exact, maxLength: 1_000, isApproximate: true };
   const add = (count: number) =>
     countRowAccesses(db, (tx, at) => {
-      for (let n = 0; n < count; n++) addEntry(tx, at, { ...entry, trim });
+      for (let n = 0; n < count; n++) finishSteps(addEntry(tx, at, { ...entry, trim }));
     });
   add(1_000);
   assert.deepEqual(add(100), { gets: 100, ranges: 3, writes: 203 });
   const work = countRowAccesses(db, (tx, at) => {
-    assert.equal(trimStream(tx, Stream.open(tx, at, key), { ...exact, maxLength: 99 }), 901);
+    assert.equal(
+      finishSteps(trimStream(tx, Stream.open(tx, at, key), { ...exact, maxLength: 99 })),
+      901,
+    );
   });
   assert.deepEqual([work.writes, countElementRows(db)], [5, 99]);
 });
@@ -74,7 +84,7 @@ test("approximate trimming keeps less than 4 KB of extra entries", async () => {
     const fields = [Buffer.from("f"), Buffer.alloc(bytes)];
     const lengths = Array.from({ length: 20 }, () =>
       db.run((tx, at) => {
-        addEntry(tx, at, { ...entry, fields, trim });
+        finishSteps(addEntry(tx, at, { ...entry, fields, trim }));
         return Stream.open(tx, at, key).length;
       }),
     );
@@ -85,23 +95,26 @@ test("approximate trimming keeps less than 4 KB of extra entries", async () => {
 test("entries are claimed once idle, and a destroyed group leaves no rows", async () => {
   const db = await keysFixture();
   const name = "\0".repeat(3_000);
-  const id = db.run((tx, at) => addEntry(tx, at, entry));
+  const id = db.run((tx, at) => finishSteps(addEntry(tx, at, entry)));
   db.run((tx, at) => {
     const position = { lastId: lowestStreamId, entriesRead: 0 };
     const group = ConsumerGroup.create(Stream.open(tx, at, key), name, position);
-    deliverNewEntries(tx, group, {
-      consumer: name,
-      count: 1,
-      noAck: false,
-      limit: new ResultSizeLimiter(),
-    });
+    finishSteps(
+      deliverNewEntries(tx, group, {
+        consumer: name,
+        count: 1,
+        noAck: false,
+        limit: new ResultSizeLimiter(),
+        meter: new StepMeter(),
+      }),
+    );
   });
   const claim = { consumer: "b", minIdleMs: 100, justIds: false, start: lowestStreamId, count: 1 };
   for (const expected of [[], [id], []]) {
     await db.pass(50);
     db.run((tx, at) => {
       const group = must(ConsumerGroup.find(Stream.open(tx, at, key), name));
-      assert.deepEqual(claimIdleEntries(tx, group, claim).claimed, expected);
+      assert.deepEqual(finishSteps(claimIdleEntries(tx, group, claim)).claimed, expected);
     });
   }
   db.run((tx, at) => ConsumerGroup.find(Stream.open(tx, at, key), name)?.destroy(tx));

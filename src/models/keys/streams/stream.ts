@@ -6,9 +6,9 @@
  * removes only whole ones, so it usually reads nothing but the header.
  */
 import { asBuffer } from "../../../base/as-buffer.ts";
-import { joinKey } from "../../../base/key.ts";
+import { joinKey, compareKeys } from "../../../base/key.ts";
 import type { Key } from "../../../base/key.ts";
-import { forEachInSteps } from "../../../base/steps.ts";
+import { forEachInSteps, StepMeter, sortInSteps } from "../../../base/steps.ts";
 import type { Steps } from "../../../base/steps.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
@@ -173,25 +173,36 @@ export class Stream {
     state.entriesAdded++;
   }
 
-  /** Deletes an entry. Returns whether it existed. */
-  delete(tx: Transaction, id: StreamId): boolean {
-    const { state } = this;
-    const [block] = this.has(id) ? this.#blocksFrom(id) : [];
-    if (block === undefined) return false;
-    tx.delete(this.#entries + id);
-    this.#collection.count--;
-    this.#putBlock(tx, { ...block, count: block.count - 1 });
-    if (id > state.maxDeletedId) state.maxDeletedId = id;
-    if (id === state.firstId) state.firstId = this.#idsFrom(id, 1)[0] ?? lowestStreamId;
-    if (id <= state.headLastId) this.#readHead();
-    return true;
+  /** Deletes entries. Returns how many existed. */
+  *delete(tx: Transaction, ids: readonly StreamId[]): Steps<number> {
+    const { state, length } = this;
+    const meter = new StepMeter();
+    let block: Block | undefined;
+    // In order, each block is read and written only once.
+    for (const id of yield* sortInSteps([...ids], compareKeys)) {
+      if (meter.add(0)) yield;
+      if (!this.has(id)) continue;
+      if (block !== undefined && id > block.lastId) {
+        this.#putThinnedBlock(tx, block);
+        block = undefined;
+        yield;
+      }
+      if (block === undefined) [block] = this.#blocksFrom(id);
+      if (block === undefined) continue;
+      tx.delete(this.#entries + id);
+      this.#collection.count--;
+      block = { ...block, count: block.count - 1 };
+      if (id > state.maxDeletedId) state.maxDeletedId = id;
+    }
+    if (block !== undefined) this.#putThinnedBlock(tx, block);
+    return length - this.length;
   }
 
   /** Removes the oldest entries as `trim` specifies. Returns how many were removed. */
-  trim(tx: Transaction, trim: StreamTrimOptions): number {
+  *trim(tx: Transaction, trim: StreamTrimOptions): Steps<number> {
     const { state, length } = this;
     const head = this.#head();
-    if (length > 0 && this.#isTrimmed(head, trim, 0)) this.#trimBlocks(tx, trim);
+    if (length > 0 && this.#isTrimmed(head, trim, 0)) yield* this.#trimBlocks(tx, trim);
     const hasMore = this.length > trim.maxLength || (this.length > 0 && state.firstId < trim.minId);
     if (hasMore && !trim.isApproximate) this.#trimHead(tx, trim);
     return length - this.length;
@@ -233,14 +244,16 @@ export class Stream {
     return this.length - removed - count >= trim.maxLength || lastId < trim.minId;
   }
 
-  #trimBlocks(tx: Transaction, trim: StreamTrimOptions): void {
+  *#trimBlocks(tx: Transaction, trim: StreamTrimOptions): Steps<void> {
     const { state } = this;
+    const meter = new StepMeter();
     let last = this.#head();
     let removed = 0;
     for (const block of this.#blocksFrom(state.firstId)) {
       if (!this.#isTrimmed(block, trim, removed)) break;
       removed += block.count;
       last = block;
+      if (meter.add(0)) yield;
     }
     const end = `${last.lastId}\0`;
     const [next] = this.#idsFrom(end, 1);
@@ -275,6 +288,17 @@ export class Stream {
     this.#putBlock(tx, { ...head, count: head.count - ids.length });
     if (ids.length === head.count) this.#readHead();
     else if (!head.isOpen) state.headCount -= ids.length;
+  }
+
+  /** Stores a block from which entries were deleted, and updates the start of the stream. */
+  #putThinnedBlock(tx: Transaction, block: Block): void {
+    const { state } = this;
+    const isHead = block.lastId <= this.#head().lastId;
+    this.#putBlock(tx, block);
+    if (!isHead) return;
+    if (!this.has(state.firstId))
+      state.firstId = this.#idsFrom(state.firstId, 1)[0] ?? lowestStreamId;
+    if (!block.isOpen) this.#readHead();
   }
 
   #idsFrom(start: Key, count: number): StreamId[] {

@@ -1,4 +1,4 @@
-/** Builds the handlers of SADD, SREM and ZREM, which take a key and members, and return a count. */
+/** Builds the handlers of SADD, SREM, ZREM and HDEL, which take a key and names, and return a count. */
 import { keyFromBytes } from "../../../base/key.ts";
 import type { Key } from "../../../base/key.ts";
 import { mapInSteps } from "../../../base/steps.ts";

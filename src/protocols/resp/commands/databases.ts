@@ -1,5 +1,6 @@
 /** Implements MOVE, COPY and SWAPDB, which can use two numbered databases. */
 import { tryOrUndefined } from "../../../base/or-undefined.ts";
+import type { SlicedKeyWrite } from "../../../engine/keys/sliced-key-writer.ts";
 import { copyKey, moveKeyToNamespace } from "../../../models/keys/generic.ts";
 import { swapNamespaceKeys } from "../../../models/keys/swap-keys.ts";
 import { transactionBranchOf } from "../../../sharding/transactions/branch.ts";
@@ -111,7 +112,7 @@ function copy(
   );
 }
 
-function swap(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
+function swap(client: RespClient, args: readonly Buffer[], reply: ReplyWriter) {
   // Reject SWAPDB from a Redis Cluster client, whose commands reach only one shard.
   if (usesClientSideRouting(client))
     throw new ReplyError("ERR SWAPDB is not allowed in cluster mode");
@@ -120,9 +121,8 @@ function swap(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): 
     if (!isInteger) throw new ReplyError(`ERR invalid ${which} DB index`);
   }
   const { session, server } = client;
-  const keys = session.keys();
-  const first = keys.inDatabase(parseDatabaseIndexAt(args, 0));
-  const second = keys.inDatabase(parseDatabaseIndexAt(args, 1));
+  const first = parseDatabaseIndexAt(args, 0);
+  const second = parseDatabaseIndexAt(args, 1);
   // Reject SWAPDB while hash slots move between shards. A move copies one database after another,
   // so it would miss swapped keys.
   if (
@@ -133,9 +133,14 @@ function swap(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): 
       "TRYAGAIN Cannot swap databases while slots move between shards",
     );
   }
-  session.write((tx) => {
-    swapNamespaceKeys(tx, first, second);
-    tx.onDurable(() => server.engine.keyspaceEvents.tracking.allChanged());
-  });
-  reply.ok();
+  const write: SlicedKeyWrite<void> = {
+    keys: [],
+    usesOtherKeys: true,
+    *steps(tx) {
+      const keys = session.keys();
+      yield* swapNamespaceKeys(tx, keys.inDatabase(first), keys.inDatabase(second));
+      tx.onDurable(() => server.engine.keyspaceEvents.tracking.allChanged());
+    },
+  };
+  return writeInSlices(client, write, () => reply.ok());
 }

@@ -2,7 +2,7 @@
 import { forEachInSteps } from "../../../base/steps.ts";
 import type { Steps } from "../../../base/steps.ts";
 import type { SlicedKeyWrite } from "../../../engine/keys/sliced-key-writer.ts";
-import { FEW_FIELDS_MAX, setManyHashFields } from "../../../models/keys/bulk-adds.ts";
+import { setManyHashFields, FEW_ITEMS_MAX } from "../../../models/keys/bulk-adds.ts";
 import {
   countHashFields,
   deleteHashFields,
@@ -13,6 +13,7 @@ import {
   readHashFields,
   setHashFieldIfAbsent,
   setHashFields,
+  deleteHashFieldsInSteps,
 } from "../../../models/keys/hashes.ts";
 import type { HashField } from "../../../models/keys/hashes.ts";
 import { nonFiniteValueMessage } from "../../../models/keys/key-error.ts";
@@ -34,6 +35,7 @@ import {
   fastRemoveFlags,
   fastWriteFlags,
 } from "./arguments.ts";
+import { changeMembers } from "./change-members.ts";
 import { validateRandomMemberCount, parseRandomMemberCount } from "./member-arguments.ts";
 import { handleHscanCommand } from "./scan.ts";
 import { bulksReply, readInSlices, writeInSlices } from "../sliced-commands.ts";
@@ -129,7 +131,10 @@ export const hashCommands = defineCommands(
       flags: fastRemoveFlags,
       since: "2.0.0",
       summary: "Removes fields, and the key with the last one",
-      run: hdel,
+      run: changeMembers(
+        (tx, keys, { key, members }) => deleteHashFields(tx, keys, { key, names: members }),
+        (tx, keys, { key, members }) => deleteHashFieldsInSteps(tx, keys, { key, names: members }),
+      ),
     },
     hincrby: {
       arity: 4,
@@ -171,7 +176,7 @@ function setting(
   return (client, args, reply) => {
     if (args.length % 2 !== 1) throw arityError(name);
     const key = keyArgumentAt(args, 0);
-    if (args.length - 1 <= 2 * FEW_FIELDS_MAX) {
+    if (args.length - 1 <= 2 * FEW_ITEMS_MAX) {
       const fields: HashField[] = [];
       for (let index = 1; index < args.length; index += 2) fields.push(fieldAt(args, index));
       const at = client.session.keys();
@@ -242,12 +247,6 @@ function listing(parts: { readonly names: boolean; readonly values: boolean }): 
       };
     });
   };
-}
-
-function hdel({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
-  const at = session.keys();
-  const removal = { key: keyArgumentAt(args, 0), names: keyArgumentsFrom(args, 1) };
-  reply.integer(session.write((tx) => deleteHashFields(tx, at, removal)));
 }
 
 function hincrby({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {

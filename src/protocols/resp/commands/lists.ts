@@ -10,7 +10,7 @@ import {
   pushElements,
   removeElements,
   setElement,
-  trimList,
+  trimListInSteps,
 } from "../../../models/keys/lists/lists.ts";
 import type { ListEnd, ListRange } from "../../../models/keys/lists/lists.ts";
 import { isInt64Text } from "../../../models/keys/numbers.ts";
@@ -238,9 +238,11 @@ function lrem(
   );
 }
 
-function ltrim({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
-  const at = session.keys();
+function ltrim(client: RespClient, args: readonly Buffer[], reply: ReplyWriter) {
   const range = rangeOf(args);
-  session.write((tx) => trimList(tx, at, range));
-  reply.ok();
+  return writeInSlices(
+    client,
+    { keys: [range.key], steps: (tx, keys) => trimListInSteps(tx, keys, range) },
+    () => reply.ok(),
+  );
 }

@@ -23,26 +23,16 @@ export interface MultiPop<End> {
 }
 
 export function multiPopHandler<End>(
-  { type, endAt, pop }: MultiPop<End>,
+  kind: MultiPop<End>,
   { isBlocking }: { readonly isBlocking: boolean },
 ): CommandHandler {
+  const { type, endAt } = kind;
   return (client, args, reply) => {
     const { keys, end, count } = parseMultiPopArguments(isBlocking ? args.slice(1) : args, endAt);
     const popFirstOf = (names: readonly Key[]) =>
-      runSlicedWrite<SteppedReply | undefined>(client, {
+      runSlicedWrite(client, {
         keys: names,
-        *steps(tx, at) {
-          for (const key of names) {
-            const writeElements = yield* pop(tx, at, { key, end, count });
-            if (writeElements === undefined) continue;
-            return (out) => {
-              out.array(2);
-              out.binary(key);
-              return writeElements(out);
-            };
-          }
-          return undefined;
-        },
+        steps: (tx, at) => popFirst(tx, at, { kind, names, end, count }),
       });
     return replyInSlicesOrBlock(client, reply, {
       args,
@@ -53,4 +43,27 @@ export function multiPopHandler<End>(
       attempt: (key) => popFirstOf([key]),
     });
   };
+}
+
+function* popFirst<End>(
+  tx: SteppedTransaction,
+  keys: KeyOperationContext,
+  request: {
+    readonly kind: MultiPop<End>;
+    readonly names: readonly Key[];
+    readonly end: End;
+    readonly count: number;
+  },
+): Steps<SteppedReply | undefined> {
+  const { kind, names, end, count } = request;
+  for (const key of names) {
+    const writeElements = yield* kind.pop(tx, keys, { key, end, count });
+    if (writeElements === undefined) continue;
+    return (reply) => {
+      reply.array(2);
+      reply.binary(key);
+      return writeElements(reply);
+    };
+  }
+  return undefined;
 }

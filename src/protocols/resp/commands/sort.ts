@@ -1,7 +1,7 @@
 /** Implements SORT and SORT_RO. */
 import { keyAfterPrefix } from "../../../base/key.ts";
 import type { Key } from "../../../base/key.ts";
-import { finishSteps, forEachInSteps } from "../../../base/steps.ts";
+import { forEachInSteps } from "../../../base/steps.ts";
 import { toBinaryString } from "../../../engine/auth/binary.ts";
 import { redisAclCategoriesByCommand } from "../../../engine/operations/redis-categories.ts";
 import { sortElements, sortAndStore } from "../../../models/keys/sort.ts";
@@ -71,7 +71,6 @@ function hasPatterns(args: readonly Buffer[]): boolean {
 
 function sortAs(command: string): CommandHandler {
   return (client, args, reply) => {
-    const { session } = client;
     const { request, store } = parse(client, command, args);
     if (store === undefined) {
       return readInSlices(client, reply, function* (view, keys) {
@@ -88,12 +87,10 @@ function sortAs(command: string): CommandHandler {
     }
     const write: SlicedKeyWrite<number> = {
       keys: [request.key, store],
+      usesOtherKeys: hasPatterns(args),
       steps: (tx, keys) => sortAndStore(tx, keys, { request, key: store }),
     };
-    if (!hasPatterns(args)) return writeInSlices(client, write, (size) => reply.integer(size));
-    // Patterns read keys that are not known in advance, so their changes would go unnoticed.
-    const keys = session.keys();
-    return reply.integer(session.write((tx) => finishSteps(write.steps(tx, keys))));
+    return writeInSlices(client, write, (size) => reply.integer(size));
   };
 }
 

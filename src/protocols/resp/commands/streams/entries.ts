@@ -1,5 +1,6 @@
 /** Implements the commands that add, list and remove stream entries. */
 import type { Key } from "../../../../base/key.ts";
+import type { Steps } from "../../../../base/steps.ts";
 import {
   addEntry,
   deleteEntries,
@@ -19,6 +20,7 @@ import {
   collectStreamEntries,
 } from "../../../../models/keys/streams/stream.ts";
 import type { StreamTrimOptions } from "../../../../models/keys/streams/stream.ts";
+import type { Transaction } from "../../../../shard/transaction.ts";
 import type { CommandHandler, RespClient } from "../../command.ts";
 import { arityError, ReplyError, syntaxError } from "../../reply-error.ts";
 import type { ReplyWriter } from "../../reply-writer.ts";
@@ -36,15 +38,15 @@ import {
 } from "../arguments.ts";
 import {
   parseStreamRangeBoundAt,
-  mutateStream,
   parseClampedIntegerAt,
   parseStreamIdAt,
   parseStreamIdsFrom,
   throwInvalidStreamId,
   readStream,
   writeStreamEntriesInSteps,
+  streamWrite,
 } from "./stream-arguments.ts";
-import { readInSlices } from "../../sliced-commands.ts";
+import { readInSlices, writeInSlices } from "../../sliced-commands.ts";
 
 /** The maximum number of blocks that approximate trimming removes if no LIMIT is given. */
 const TRIMMED_BLOCKS_MAX = 100;
@@ -89,7 +91,7 @@ export const streamEntryCommands = defineCommands(
   },
 );
 
-function xadd(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
+function xadd(client: RespClient, args: readonly Buffer[], reply: ReplyWriter) {
   const options = parseOptions(args);
   const { next, onlyIfExists } = options;
   const id = next < args.length ? newIdAt(args, next) : undefined;
@@ -98,10 +100,12 @@ function xadd(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): 
   const fields = args.slice(next + 1);
   if (fields.length === 0 || fields.length % 2 === 1) throw arityError("xadd");
   const entry = { key: keyArgumentAt(args, 0), id, fields, onlyIfExists, trim, blockEntries };
-  const at = client.session.keys();
-  const added = client.session.write((tx) => addEntry(tx, at, entry));
-  if (added === undefined) reply.null();
-  else reply.binary(formatStreamId(added));
+  const isShort = trim === undefined || trim.limit <= TRIMMED_BLOCKS_MAX * BLOCK_ENTRIES_DEFAULT;
+  return writeInSlices(
+    client,
+    { keys: [entry.key], isShort, steps: (tx, keys) => addEntry(tx, keys, entry) },
+    (added) => (added === undefined ? reply.null() : reply.binary(formatStreamId(added))),
+  );
 }
 
 function newIdAt(args: readonly Buffer[], at: number): Key | undefined {
@@ -112,15 +116,13 @@ function newIdAt(args: readonly Buffer[], at: number): Key | undefined {
     : parseStreamIdAt(args, at);
 }
 
-function xtrim(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
+function xtrim(client: RespClient, args: readonly Buffer[], reply: ReplyWriter) {
   const options = parseOptions(args);
   if (options.next < args.length || options.onlyIfExists) throw syntaxError();
   const trim = trimOf(options, blockEntriesOf(client));
   if (trim === undefined) throw syntaxError();
-  const removed = mutateStream(client, keyArgumentAt(args, 0), (tx, stream) => {
-    return stream === undefined ? 0 : trimStream(tx, stream, trim);
-  });
-  reply.integer(removed);
+  const write = streamWrite(args, (tx, stream) => trimStream(tx, stream, trim));
+  return writeInSlices(client, write, (removed) => reply.integer(removed));
 }
 
 interface Options {
@@ -201,11 +203,18 @@ function listing({ reverse }: { readonly reverse: boolean }): CommandHandler {
   };
 }
 
-function xdel(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
-  const deleted = mutateStream(client, keyArgumentAt(args, 0), (tx, stream) => {
-    return stream === undefined ? 0 : deleteEntries(tx, stream, parseStreamIdsFrom(args, 1));
-  });
-  reply.integer(deleted);
+function xdel(client: RespClient, args: readonly Buffer[], reply: ReplyWriter) {
+  const write = streamWrite(args, deleteListed, args.length);
+  return writeInSlices(client, write, (deleted) => reply.integer(deleted));
+}
+
+function* deleteListed(
+  tx: Transaction,
+  stream: Stream | undefined,
+  args: readonly Buffer[],
+): Steps<number> {
+  if (stream === undefined) return 0;
+  return yield* deleteEntries(tx, stream, yield* parseStreamIdsFrom(args, 1));
 }
 
 function xsetid({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {

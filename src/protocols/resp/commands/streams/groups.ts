@@ -6,6 +6,7 @@ import type { Transaction } from "../../../../shard/transaction.ts";
 import type { CommandHandler, RespClient } from "../../command.ts";
 import { ReplyError } from "../../reply-error.ts";
 import type { ReplyWriter } from "../../reply-writer.ts";
+import { writeInSlices } from "../../sliced-commands.ts";
 import { tooManyArgumentsError, defineSubcommands } from "../../subcommands.ts";
 import type { SubcommandDefinitions } from "../../subcommands.ts";
 import {
@@ -21,6 +22,7 @@ import {
   requireGroup,
   parseStreamIdAt,
   parseStreamIdOrMinMax,
+  streamWrite,
 } from "./stream-arguments.ts";
 
 const keys = { first: 2, last: 2, step: 1 };
@@ -63,9 +65,12 @@ const subcommands: SubcommandDefinitions = {
     flags: slowRemoveFlags,
     keys,
     summary: "Removes a consumer and its pending entries",
-    run: counting((tx, stream, args) =>
-      requireGroup(stream, args).deleteConsumer(tx, keyArgumentAt(args, 2)),
-    ),
+    run: (client, args, reply) => {
+      const write = streamWrite(args, (tx, stream = noKey()) =>
+        requireGroup(stream, args).deleteConsumer(tx, keyArgumentAt(args, 2)),
+      );
+      return writeInSlices(client, write, (deleted) => reply.integer(deleted));
+    },
   },
 };
 

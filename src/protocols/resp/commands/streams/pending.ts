@@ -1,5 +1,6 @@
 /** Implements the commands on the pending entries of consumer groups. */
 import { keyToBytes } from "../../../../base/key.ts";
+import { forEachInSteps, mapInSteps, StepMeter } from "../../../../base/steps.ts";
 import type { Steps } from "../../../../base/steps.ts";
 import { ResultSizeLimiter } from "../../../../models/keys/result-limit.ts";
 import { ConsumerGroup } from "../../../../models/keys/streams/consumer-group.ts";
@@ -10,7 +11,10 @@ import {
   pendingEntryIdleMs,
   listPendingEntries,
 } from "../../../../models/keys/streams/deliveries.ts";
-import type { PendingEntriesQuery } from "../../../../models/keys/streams/deliveries.ts";
+import type {
+  PendingEntriesQuery,
+  IdleEntriesClaim,
+} from "../../../../models/keys/streams/deliveries.ts";
 import {
   fullStreamIdRange,
   formatStreamId,
@@ -18,11 +22,18 @@ import {
   parseStreamId,
 } from "../../../../models/keys/streams/stream-id.ts";
 import type { StreamId } from "../../../../models/keys/streams/stream-id.ts";
-import { Stream } from "../../../../models/keys/streams/stream.ts";
+import { Stream, streamEntryBytes } from "../../../../models/keys/streams/stream.ts";
+import type { Transaction } from "../../../../shard/transaction.ts";
 import type { RespClient } from "../../command.ts";
 import { ReplyError, syntaxError } from "../../reply-error.ts";
-import type { ReplyWriter } from "../../reply-writer.ts";
-import { arrayReply, readInSlices } from "../../sliced-commands.ts";
+import type { ReplyWriter, ReplyValue } from "../../reply-writer.ts";
+import {
+  arrayReply,
+  readInSlices,
+  valueReply,
+  writeAndReplyInSlices,
+  writeInSlices,
+} from "../../sliced-commands.ts";
 import type { SteppedReply } from "../../sliced-commands.ts";
 import {
   defineCommands,
@@ -37,12 +48,12 @@ import {
 } from "../arguments.ts";
 import {
   parseStreamRangeBoundAt,
-  mutateStream,
   parseClampedIntegerAt,
   streamEntryReply,
   requireStreamAndGroup,
   parseStreamIdAt,
   parseStreamIdsFrom,
+  streamWrite,
 } from "./stream-arguments.ts";
 
 /** The default and the bound of XAUTOCLAIM's COUNT in Redis. */
@@ -75,12 +86,19 @@ export const streamPendingCommands = defineCommands(
   },
 );
 
-function xack(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
-  const count = mutateStream(client, keyArgumentAt(args, 0), (tx, stream) => {
-    const group = stream && ConsumerGroup.find(stream, keyArgumentAt(args, 1));
-    return group === undefined ? 0 : acknowledgeEntries(tx, group, parseStreamIdsFrom(args, 2));
-  });
-  reply.integer(count);
+function xack(client: RespClient, args: readonly Buffer[], reply: ReplyWriter) {
+  const write = streamWrite(args, acknowledge, args.length);
+  return writeInSlices(client, write, (count) => reply.integer(count));
+}
+
+function* acknowledge(
+  tx: Transaction,
+  stream: Stream | undefined,
+  args: readonly Buffer[],
+): Steps<number> {
+  const group = stream && ConsumerGroup.find(stream, keyArgumentAt(args, 1));
+  if (group === undefined) return 0;
+  return yield* acknowledgeEntries(tx, group, yield* parseStreamIdsFrom(args, 2));
 }
 
 function xpending(client: RespClient, args: readonly Buffer[], reply: ReplyWriter) {
@@ -128,24 +146,32 @@ function* summaryReply(group: ConsumerGroup): Steps<SteppedReply> {
   };
 }
 
-function xclaim(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
-  const claimed = mutateStream(client, keyArgumentAt(args, 0), (tx, stream) => {
-    const group = requireStreamAndGroup(stream, args);
-    const claim = parseClaim(args, group.stream.now);
-    return claimedValue(group, claimEntries(tx, group, claim), claim);
-  });
-  reply.value(claimed);
+function xclaim(client: RespClient, args: readonly Buffer[], reply: ReplyWriter) {
+  return writeAndReplyInSlices(client, reply, streamWrite(args, claimListed, args.length));
 }
 
-function parseClaim(args: readonly Buffer[], now: number) {
+function* claimListed(
+  tx: Transaction,
+  stream: Stream | undefined,
+  args: readonly Buffer[],
+): Steps<SteppedReply> {
+  const group = requireStreamAndGroup(stream, args);
+  const claim = yield* parseClaim(args, group.stream.now);
+  const claimed = yield* claimEntries(tx, group, claim);
+  return valueReply(yield* claimedValue(group, claimed, claim));
+}
+
+function* parseClaim(args: readonly Buffer[], now: number) {
   const claim = { ...claimer(args, "XCLAIM"), force: false, deliveredAt: -1, deliveries: -1 };
   const ids: StreamId[] = [];
   let lastId = lowestStreamId;
+  const meter = new StepMeter();
   let at = 4;
   for (; at < args.length; at++) {
     const id = parseStreamId(keyArgumentAt(args, at));
     if (id === undefined) break;
     ids.push(id);
+    if (meter.add(0)) yield;
   }
   for (; at < args.length; at++) {
     const word = at + 1 < args.length ? upperCaseArgumentAt(args, at) : "";
@@ -161,7 +187,7 @@ function parseClaim(args: readonly Buffer[], now: number) {
   return { ...claim, ids, lastId };
 }
 
-function xautoclaim(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
+function xautoclaim(client: RespClient, args: readonly Buffer[], reply: ReplyWriter) {
   const who = claimer(args, "XAUTOCLAIM");
   const claim = { ...who, start: parseStreamRangeBoundAt(args, 4, "start"), count: CLAIM_COUNT };
   const error = "ERR COUNT must be > 0";
@@ -172,12 +198,22 @@ function xautoclaim(client: RespClient, args: readonly Buffer[], reply: ReplyWri
     } else if (isKeyword(args[at], "JUSTID")) claim.justIds = true;
     else throw syntaxError();
   }
-  const result = mutateStream(client, keyArgumentAt(args, 0), (tx, stream) => {
-    const group = requireStreamAndGroup(stream, args);
-    const { next, claimed, deleted } = claimIdleEntries(tx, group, claim);
-    return [formatStreamId(next), claimedValue(group, claimed, claim), deleted.map(formatStreamId)];
-  });
-  reply.value(result);
+  const write = streamWrite(
+    args,
+    (tx, stream) => claimIdle(tx, requireStreamAndGroup(stream, args), claim),
+    claim.count,
+  );
+  return writeAndReplyInSlices(client, reply, write);
+}
+
+function* claimIdle(
+  tx: Transaction,
+  group: ConsumerGroup,
+  claim: IdleEntriesClaim,
+): Steps<SteppedReply> {
+  const { next, claimed, deleted } = yield* claimIdleEntries(tx, group, claim);
+  const entries = yield* claimedValue(group, claimed, claim);
+  return valueReply([formatStreamId(next), entries, yield* mapInSteps(deleted, formatStreamId)]);
 }
 
 function claimer(args: readonly Buffer[], command: string) {
@@ -189,11 +225,18 @@ function claimer(args: readonly Buffer[], command: string) {
   return { consumer: keyArgumentAt(args, 2), minIdleMs, justIds: false };
 }
 
-function claimedValue(
+function* claimedValue(
   { stream }: ConsumerGroup,
   ids: readonly StreamId[],
   { justIds }: { readonly justIds: boolean },
-) {
+): Steps<ReplyValue> {
+  if (justIds) return yield* mapInSteps(ids, formatStreamId);
   const limit = new ResultSizeLimiter();
-  return ids.map((id) => (justIds ? formatStreamId(id) : streamEntryReply(stream.get(id, limit))));
+  const entries: ReplyValue[] = [];
+  yield* forEachInSteps(ids, (id) => {
+    const entry = stream.get(id, limit);
+    entries.push(streamEntryReply(entry));
+    return streamEntryBytes(entry);
+  });
+  return entries;
 }

@@ -1,7 +1,7 @@
 /** Implements XREAD and XREADGROUP. */
 import { keyFromBytes } from "../../../../base/key.ts";
 import type { Key } from "../../../../base/key.ts";
-import { finishSteps, StepMeter } from "../../../../base/steps.ts";
+import { StepMeter } from "../../../../base/steps.ts";
 import type { Steps } from "../../../../base/steps.ts";
 import { keyTypeFromHeader, keyTypeCodes } from "../../../../models/keys/header.ts";
 import { findLiveKeyHeader } from "../../../../models/keys/keys.ts";
@@ -9,15 +9,17 @@ import type { KeyOperationContext } from "../../../../models/keys/keys.ts";
 import { ResultSizeLimiter } from "../../../../models/keys/result-limit.ts";
 import { ConsumerGroup } from "../../../../models/keys/streams/consumer-group.ts";
 import { redeliverPending, deliverNewEntries } from "../../../../models/keys/streams/deliveries.ts";
+import type { GroupReadRequest } from "../../../../models/keys/streams/deliveries.ts";
 import { highestStreamId, lowestStreamId } from "../../../../models/keys/streams/stream-id.ts";
 import type { StreamId } from "../../../../models/keys/streams/stream-id.ts";
 import { Stream, collectStreamEntries } from "../../../../models/keys/streams/stream.ts";
 import type { StreamEntry } from "../../../../models/keys/streams/stream.ts";
+import type { Transaction } from "../../../../shard/transaction.ts";
 import type { ReadView } from "../../../../store/base-tree.ts";
 import type { RespClient } from "../../command.ts";
 import { ReplyError, syntaxError } from "../../reply-error.ts";
 import type { ReplyWriter } from "../../reply-writer.ts";
-import { runSlicedRead } from "../../sliced-commands.ts";
+import { runSlicedRead, runSlicedWrite } from "../../sliced-commands.ts";
 import type { SteppedReply } from "../../sliced-commands.ts";
 import {
   argumentAt,
@@ -27,14 +29,14 @@ import {
   keyArgumentAt,
   upperCaseArgumentAt,
 } from "../arguments.ts";
-import { validateBlockTimeout, blockUntilKeysHaveData } from "../blocking.ts";
+import { validateBlockTimeout } from "../blocking.ts";
 import { replyInSlicesOrBlock } from "../sliced-blocking.ts";
 import {
-  mutateStream,
   parseClampedIntegerAt,
   requireStreamAndGroup,
   parseStreamIdAt,
   writeStreamEntriesInSteps,
+  FEW_ENTRIES_MAX,
 } from "./stream-arguments.ts";
 
 /** The default COUNT of a read that was blocked, as in Redis. */
@@ -150,95 +152,157 @@ interface Found {
   readonly entries: readonly StreamEntry[];
 }
 
+interface ReadCommand {
+  readonly args: readonly Buffer[];
+  readonly options: ReadOptions;
+}
+
+interface PlainRead extends ReadCommand {
+  /** Receives the id after which each stream was read, because "$" changes while a command waits. */
+  readonly lastSeen: Map<Key, StreamId>;
+}
+
 function xread(client: RespClient, args: readonly Buffer[], reply: ReplyWriter) {
-  const { keyIndexes, count, timeoutMs } = parseOptions(args, { hasGroup: false });
+  const options = parseOptions(args, { hasGroup: false });
+  const { keyIndexes, count, timeoutMs } = options;
   // Before blocking, also read entries that are written but not yet durable: they would not wake
   // the client later.
   if (timeoutMs !== undefined) client.session.seeNewest();
   const lastSeen = new Map<Key, StreamId>();
-  function* readAll(view: ReadView, keys: KeyOperationContext): Steps<SteppedReply | undefined> {
-    const limit = new ResultSizeLimiter();
-    const meter = new StepMeter();
-    const found: Found[] = [];
-    for (const keyIndex of keyIndexes) {
-      const key = keyArgumentAt(args, keyIndex);
-      const at = keyIndex + keyIndexes.length;
-      const stream = Stream.read(view, keys, key);
-      if (isKeyword(args[at], ">")) throw new ReplyError(errors.newWithoutGroup);
-      const after = isKeyword(args[at], "$")
-        ? (stream?.state.lastId ?? lowestStreamId)
-        : parseStreamIdAt(args, at);
-      if (!lastSeen.has(key)) lastSeen.set(key, after);
-      const later = stream?.after(after, count || Infinity, limit) ?? [];
-      const entries = yield* collectStreamEntries(later);
-      if (entries.length > 0) found.push({ key, entries });
-      if (meter.add(entries.length * ENTRY_WORK_BYTES)) yield;
-    }
-    return foundReply(found);
-  }
   return replyInSlicesOrBlock(client, reply, {
     args,
     keys: keyIndexes.map((keyIndex) => keyArgumentAt(args, keyIndex)),
     type,
     timeoutMs,
-    first: () => runSlicedRead(client, readAll),
-    attempt: (key) =>
-      runSlicedRead(client, function* (view, keys) {
-        const after = lastSeen.get(key) ?? highestStreamId;
-        const later = Stream.read(view, keys, key)?.after(after, count || WAITED_COUNT) ?? [];
-        const entries = yield* collectStreamEntries(later);
-        return entries.length === 0 ? undefined : foundReply([{ key, entries }]);
-      }),
+    first: () =>
+      runSlicedRead(client, (view, keys) => readStreams(view, keys, { args, options, lastSeen })),
+    attempt: (key) => {
+      const read = {
+        key,
+        after: lastSeen.get(key) ?? highestStreamId,
+        count: count || WAITED_COUNT,
+      };
+      return runSlicedRead(client, (view, keys) => readAfterWait(view, keys, read));
+    },
   });
+}
+
+function* readStreams(
+  view: ReadView,
+  keys: KeyOperationContext,
+  { args, options: { keyIndexes, count }, lastSeen }: PlainRead,
+): Steps<SteppedReply | undefined> {
+  const limit = new ResultSizeLimiter();
+  const meter = new StepMeter();
+  const found: Found[] = [];
+  for (const keyIndex of keyIndexes) {
+    const key = keyArgumentAt(args, keyIndex);
+    const at = keyIndex + keyIndexes.length;
+    const stream = Stream.read(view, keys, key);
+    if (isKeyword(args[at], ">")) throw new ReplyError(errors.newWithoutGroup);
+    const after = isKeyword(args[at], "$")
+      ? (stream?.state.lastId ?? lowestStreamId)
+      : parseStreamIdAt(args, at);
+    if (!lastSeen.has(key)) lastSeen.set(key, after);
+    const entries = yield* collectStreamEntries(
+      stream?.after(after, count || Infinity, limit) ?? [],
+    );
+    if (entries.length > 0) found.push({ key, entries });
+    if (meter.add(entries.length * ENTRY_WORK_BYTES)) yield;
+  }
+  return foundReply(found);
+}
+
+function* readAfterWait(
+  view: ReadView,
+  keys: KeyOperationContext,
+  { key, after, count }: { readonly key: Key; readonly after: StreamId; readonly count: number },
+): Steps<SteppedReply | undefined> {
+  const entries = yield* collectStreamEntries(
+    Stream.read(view, keys, key)?.after(after, count) ?? [],
+  );
+  return entries.length === 0 ? undefined : foundReply([{ key, entries }]);
 }
 
 function xreadgroup(client: RespClient, args: readonly Buffer[], reply: ReplyWriter) {
   const options = parseOptions(args, { hasGroup: true });
-  const { keyIndexes, timeoutMs, group: name, consumer, noAck } = options;
+  const { keyIndexes, timeoutMs, group: name, count } = options;
   if (name === undefined) throw new ReplyError("ERR Missing GROUP option for XREADGROUP");
-  const read = {
-    consumer,
-    noAck,
-    count: options.count || Infinity,
-    limit: new ResultSizeLimiter(),
-  };
-  const keys = client.session.keys();
-  const found = client.session.write((tx) => {
-    return keyIndexes.flatMap((keyIndex) => {
-      const key = keyArgumentAt(args, keyIndex);
-      const at = keyIndex + keyIndexes.length;
-      const names = [argumentAt(args, keyIndex), name];
-      const group = requireStreamAndGroup(
-        Stream.find(tx, keys, key),
-        names,
-        " in XREADGROUP with GROUP option",
-      );
-      if (isKeyword(args[at], "$")) throw new ReplyError(errors.lastInGroup);
-      const after = isKeyword(args[at], ">") ? highestStreamId : parseStreamIdAt(args, at);
-      if (after !== highestStreamId)
-        return { key, entries: redeliverPending(tx, group, { ...read, after }) };
-      const entries = deliverNewEntries(tx, group, read);
-      return entries.length === 0 ? [] : { key, entries };
-    });
-  });
-  if (found.length > 0 || timeoutMs === undefined) return writeFound(reply, found);
-  return blockUntilKeysHaveData<Found[]>(client, args, {
-    keys: keyIndexes.map((keyIndex) => keyArgumentAt(args, keyIndex)),
+  const names = keyIndexes.map((keyIndex) => keyArgumentAt(args, keyIndex));
+  const group = keyFromBytes(name);
+  return replyInSlicesOrBlock(client, reply, {
+    args,
+    keys: names,
     type,
     timeoutMs,
     noticesRemoval: true,
-    group: keyFromBytes(name),
+    group,
+    first: () =>
+      runSlicedWrite(client, {
+        keys: names,
+        isShort: names.length * (count || Infinity) <= FEW_ENTRIES_MAX,
+        steps: (tx, keys) => deliverFromStreams(tx, keys, { args, options, name }),
+      }),
     attempt: (key) => {
       requireStream(client, key);
-      const entries = mutateStream(client, key, (tx, stream) => {
-        const group = stream && ConsumerGroup.find(stream, keyFromBytes(name));
-        if (group === undefined) throw new ReplyError(errors.groupRemoved);
-        return deliverNewEntries(tx, group, { ...read, count: options.count || WAITED_COUNT });
+      return runSlicedWrite(client, {
+        keys: [key],
+        isShort: (count || WAITED_COUNT) <= FEW_ENTRIES_MAX,
+        steps: (tx, keys) =>
+          deliverAfterWait(tx, keys, { key, group, read: groupRead(options, WAITED_COUNT) }),
       });
-      return entries.length === 0 ? undefined : [{ key, entries }];
     },
-    answer: (later) => writeFound(reply, later),
   });
+}
+
+function groupRead(
+  { consumer, noAck, count }: ReadOptions,
+  defaultCount: number,
+): GroupReadRequest {
+  const limit = new ResultSizeLimiter();
+  return { consumer, noAck, count: count || defaultCount, limit, meter: new StepMeter() };
+}
+
+function* deliverFromStreams(
+  tx: Transaction,
+  keys: KeyOperationContext,
+  { args, options, name }: ReadCommand & { readonly name: Buffer },
+): Steps<SteppedReply | undefined> {
+  const { keyIndexes } = options;
+  const read = groupRead(options, Infinity);
+  const found: Found[] = [];
+  for (const keyIndex of keyIndexes) {
+    const key = keyArgumentAt(args, keyIndex);
+    const at = keyIndex + keyIndexes.length;
+    const group = requireStreamAndGroup(
+      Stream.find(tx, keys, key),
+      [argumentAt(args, keyIndex), name],
+      " in XREADGROUP with GROUP option",
+    );
+    if (isKeyword(args[at], "$")) throw new ReplyError(errors.lastInGroup);
+    const after = isKeyword(args[at], ">") ? highestStreamId : parseStreamIdAt(args, at);
+    const isNew = after === highestStreamId;
+    const entries = yield* isNew
+      ? deliverNewEntries(tx, group, read)
+      : redeliverPending(tx, group, { ...read, after });
+    if (!isNew || entries.length > 0) found.push({ key, entries });
+    if (read.meter.add(ENTRY_WORK_BYTES)) yield;
+  }
+  return foundReply(found);
+}
+
+function* deliverAfterWait(
+  tx: Transaction,
+  keys: KeyOperationContext,
+  request: { readonly key: Key; readonly group: Key; readonly read: GroupReadRequest },
+): Steps<SteppedReply | undefined> {
+  const { key, read } = request;
+  const stream = Stream.find(tx, keys, key);
+  if (stream === undefined) throw new ReplyError(errors.keyRemoved);
+  const group = ConsumerGroup.find(stream, request.group);
+  if (group === undefined) throw new ReplyError(errors.groupRemoved);
+  const entries = yield* deliverNewEntries(tx, group, read);
+  return entries.length === 0 ? undefined : foundReply([{ key, entries }]);
 }
 
 function requireStream({ session }: RespClient, key: Key): void {
@@ -247,24 +311,19 @@ function requireStream({ session }: RespClient, key: Key): void {
     throw new ReplyError(errors.keyRemoved);
 }
 
-function writeFound(reply: ReplyWriter, found: readonly Found[] = []): void {
-  const steps = foundReply(found)?.(reply);
-  if (steps === undefined) reply.nullArray();
-  else finishSteps(steps);
+function foundReply(found: readonly Found[]): SteppedReply | undefined {
+  return found.length === 0 ? undefined : (reply) => writeFound(reply, found);
 }
 
-function foundReply(found: readonly Found[]): SteppedReply | undefined {
-  if (found.length === 0) return undefined;
-  return function* (reply) {
-    if (reply.version === 3) reply.map(found.length);
-    else reply.array(found.length);
-    const meter = new StepMeter();
-    for (const { key, entries } of found) {
-      const before = reply.length;
-      if (reply.version === 2) reply.array(2);
-      reply.binary(key);
-      yield* writeStreamEntriesInSteps(reply, entries);
-      if (meter.add(reply.length - before)) yield;
-    }
-  };
+function* writeFound(reply: ReplyWriter, found: readonly Found[]): Steps<void> {
+  if (reply.version === 3) reply.map(found.length);
+  else reply.array(found.length);
+  const meter = new StepMeter();
+  for (const { key, entries } of found) {
+    const before = reply.length;
+    if (reply.version === 2) reply.array(2);
+    reply.binary(key);
+    yield* writeStreamEntriesInSteps(reply, entries);
+    if (meter.add(reply.length - before)) yield;
+  }
 }

@@ -1,6 +1,6 @@
 /** Provides the argument parsers and reply writers that the stream commands share. */
 import type { Key } from "../../../../base/key.ts";
-import { forEachInSteps } from "../../../../base/steps.ts";
+import { forEachInSteps, mapInSteps } from "../../../../base/steps.ts";
 import type { Steps } from "../../../../base/steps.ts";
 import { parseInt64 } from "../../../../models/keys/numbers.ts";
 import { ConsumerGroup } from "../../../../models/keys/streams/consumer-group.ts";
@@ -20,7 +20,11 @@ import type { Transaction } from "../../../../shard/transaction.ts";
 import type { RespClient } from "../../command.ts";
 import { ReplyError } from "../../reply-error.ts";
 import type { ReplyValue, ReplyWriter } from "../../reply-writer.ts";
+import type { CommandWrite } from "../../sliced-commands.ts";
 import { argumentAt, keyArgumentAt } from "../arguments.ts";
+
+/** A command on up to this many entries never pauses. */
+export const FEW_ENTRIES_MAX = 100;
 
 export function throwInvalidStreamId(): never {
   throw new ReplyError("ERR Invalid stream ID specified as stream command argument");
@@ -30,8 +34,9 @@ export function parseStreamIdAt(args: readonly Buffer[], at: number): StreamId {
   return parseStreamId(keyArgumentAt(args, at)) ?? throwInvalidStreamId();
 }
 
-export function parseStreamIdsFrom(args: readonly Buffer[], from: number): StreamId[] {
-  return args.slice(from).map((_, at) => parseStreamIdAt(args, from + at));
+export function parseStreamIdsFrom(args: readonly Buffer[], from: number): Steps<StreamId[]> {
+  let at = from;
+  return mapInSteps(args.slice(from), () => parseStreamIdAt(args, at++));
 }
 
 /** Parses a stream id, "-" for the lowest id, or "+" for the highest id. */
@@ -73,6 +78,20 @@ export function mutateStream<T>(
 ): T {
   const at = session.keys();
   return session.write((tx) => change(tx, Stream.find(tx, at, key)));
+}
+
+/** Returns the sliced write that changes the stream named by the first argument. */
+export function streamWrite<T>(
+  args: readonly Buffer[],
+  change: (tx: Transaction, stream: Stream | undefined, args: readonly Buffer[]) => Steps<T>,
+  entriesMax = Number.POSITIVE_INFINITY,
+): CommandWrite<T> {
+  const key = keyArgumentAt(args, 0);
+  return {
+    keys: [key],
+    isShort: entriesMax <= FEW_ENTRIES_MAX,
+    steps: (tx, keys) => change(tx, Stream.find(tx, keys, key), args),
+  };
 }
 
 /** Returns the consumer group for the arguments `key group …`, or throws NOGROUP. */
