@@ -125,6 +125,7 @@ export const slowUnitTests: readonly string[] = [
   "src/protocols/resp/routing/split-commands.test.ts",
   "src/protocols/resp/sliced-collections.test.ts",
   "src/protocols/resp/sliced-in-place.test.ts",
+  "src/protocols/resp/sliced-streams.test.ts",
   "src/protocols/resp/transaction-failure.test.ts",
   "src/protocols/resp/workflows/write-commands.test.ts",
   "src/server/protection.test.ts",

@@ -33,7 +33,7 @@ export const commandNamesByCost: Readonly<Record<CommandCost, readonly string[]>
     script namespace
     event.publish event.cancel event.reschedule event.pending event.get event.state event.subscribe
     event.unsubscribe event.ack event.nack event.postpone event.extend event.take event.progress
-    event.result event.batch event.replay series.stream series.unstream
+    event.result event.replay series.stream series.unstream
     workflow.get workflow.steps workflow.list workflow.read workflow.start workflow.signal
     workflow.cancel workflow.retry workflow.fork workflow.claim workflow.step workflow.wait
     workflow.end workflow.save workflow.write
@@ -53,6 +53,7 @@ export const commandNamesByCost: Readonly<Record<CommandCost, readonly string[]>
     xreadgroup xautoclaim xgroup|delconsumer xadd xtrim xdel xack xclaim
     ltrim hdel
     sort swapdb
+    event.batch
     zgetrange namespace|purge
     bucket.divide bucket.query bucket.update bucket.delete bucket.advance bucket.count
     bucket.distinct bucket.aggregate bucket.findandmodify bucket.explain bucket.vector bucket.index`),

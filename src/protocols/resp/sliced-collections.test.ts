@@ -144,3 +144,16 @@ test("the keys of a slot are found among many keys", async (t) => {
   assert.deepEqual([found.at(0), found.at(-1)], ["0{x}", "z{x}"]);
   assert.equal(await call(`CLUSTER COUNTKEYSINSLOT ${slot}`), String(found.length));
 });
+
+test("a long BUCKET.INSERT or EVENT.BATCH stores nothing if its last item is invalid", async (t) => {
+  const { call } = await start(t);
+  const documents = numbers.map((number) => `{"n":${number}}`);
+  assert.match(String(await call(["BUCKET.INSERT", "b", "DOCS", ...documents, "{"])), /^-/);
+  const ids = (await call(["BUCKET.INSERT", "b", "DOCS", ...documents])) as string[];
+  assert.deepEqual([ids.length, await call("BUCKET.COUNT b")], [SIZE, String(SIZE)]);
+  const jobs = numbers.slice(0, 2_500).map((id) => JSON.stringify({ topic: "t", id }));
+  assert.match(String(await call(["EVENT.BATCH", "a", ...jobs, "{}"])), /Children\[2499\]/);
+  assert.equal(await call(["EVENT.BATCH", "a", ...jobs]), "OK");
+  assert.notEqual(await call("EVENT.GET t 2499"), undefined);
+  assert.equal(await call(["EVENT.ACK", ...numbers.slice(0, 2_500)]), "0");
+});

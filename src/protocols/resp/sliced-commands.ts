@@ -5,7 +5,7 @@ import type { Key } from "../../base/key.ts";
 import { tryOrUndefined } from "../../base/or-undefined.ts";
 import { finishSteps, forEachInSteps, StepMeter } from "../../base/steps.ts";
 import type { Steps } from "../../base/steps.ts";
-import { runSlice } from "../../ports/run-slice.ts";
+import { runSlice, runInSlices } from "../../ports/run-slice.ts";
 import type { SlicedKeyWrite } from "../../engine/keys/sliced-key-writer.ts";
 import { connectionClosedError } from "../../engine/sessions/call-context.ts";
 import { readKeysInSlices } from "../../engine/sessions/sliced-read.ts";
@@ -123,6 +123,16 @@ async function replyInSlices(
     while (runSlice(steps, clock).done !== true);
   }
   reply.raw(must(whole.take()));
+}
+
+/** Runs steps that do not read the store. Returns a promise only if they need several slices. */
+export function computeInSlices<T>(
+  { session, isInForwardedExec }: RespClient,
+  steps: Steps<T>,
+): T | Promise<T> {
+  if (session.isAtomic || isInForwardedExec === true) return finishSteps(steps);
+  const step = runSlice(steps, session.sliceClock);
+  return step.done === true ? step.value : runInSlices(steps, session.sliceClock);
 }
 
 /** Writes the items of an array or a set. */

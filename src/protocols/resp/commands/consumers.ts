@@ -25,12 +25,16 @@ import { endDeliveryInTransaction } from "../../../engine/library/deferred-event
 import type { EncodedDeliveryOutcome } from "../../../engine/events/encoded-events.ts";
 import { globalNamespace } from "../../../engine/common/session-namespace.ts";
 import { ackOutcome } from "../../../engine/events/nack-options.ts";
+import { nextSlice } from "../../../ports/scheduler.ts";
 import type { RespClient } from "../command.ts";
 import { ClientEventSubscriptions } from "../event-feeds.ts";
 import { errorReplyText, ReplyError, syntaxError, TransactionAbortError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
 import { ArgumentReader } from "../argument-reader.ts";
 import { defineCommands, isKeyword } from "./arguments.ts";
+
+/** The deliveries that the slow path ends between two pauses. */
+const SLICE_DELIVERIES = 1_000;
 
 export const consumerCommands = defineCommands(
   { group: "event", since: "0.1.0" },
@@ -215,9 +219,14 @@ async function applyOutcomeAndWait(
   reply: ReplyWriter,
 ): Promise<void> {
   const { encoded } = server.engine;
-  const settled = ids.map((id) => ignoreNotFound(encoded.settleEncoded(id, outcome)));
-  const offsets = await Promise.all(settled);
-  reply.integer(offsets.filter((offset) => offset !== undefined).length);
+  let count = 0;
+  for (let at = 0; at < ids.length; at += SLICE_DELIVERIES) {
+    if (at > 0) await nextSlice(server.clock);
+    const part = ids.slice(at, at + SLICE_DELIVERIES);
+    const settled = part.map((id) => ignoreNotFound(encoded.settleEncoded(id, outcome)));
+    count += (await Promise.all(settled)).filter((offset) => offset !== undefined).length;
+  }
+  reply.integer(count);
 }
 
 /**

@@ -1,5 +1,6 @@
 /** Implements BUCKET.CREATE, DIVIDE, LIST, LOCATE, REMOVE, PURGE and INSERT. */
 import { must } from "../../../base/assert.ts";
+import { mapInSteps } from "../../../base/steps.ts";
 import type { BsonDocument } from "../../../bson/types.ts";
 import type { MaybePromise } from "../../../engine/documents/documents-api.ts";
 import { hashedKeyPattern } from "../../../models/documents/placement.ts";
@@ -8,6 +9,7 @@ import { argumentAt, upperCaseArgumentAt } from "../commands/arguments.ts";
 import { listAdvertisedNodes } from "../advertised-nodes.ts";
 import { notAnIntegerError, ReplyError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
+import { computeInSlices } from "../sliced-commands.ts";
 import { runTranslatingBucketErrors, noSuchBucketError } from "./bucket-errors.ts";
 import {
   parseCollationOption,
@@ -170,12 +172,15 @@ export function handleInsertDocuments(
   if (args.length < 3) throw new ReplyError("ERR No documents provided");
   const name = parseBucketName(argumentAt(args, 0));
   findBucket(client, name);
-  const documents = args.slice(2).map(parseDocumentToInsert);
-  const request = { bucket: name, documents, isAtomic: true };
-  return andThen(
-    runTranslatingBucketErrors(name, () =>
-      documentServiceOf(client).insert(client.session.context, request),
-    ),
-    ({ ids }) => writeDocumentIdsReply(reply, client.attributes, ids),
+  const { context } = client.session;
+  const insert = (documents: Buffer[]) => {
+    const request = { bucket: name, documents, isAtomic: true };
+    return runTranslatingBucketErrors(name, () =>
+      documentServiceOf(client).insert(context, request),
+    );
+  };
+  const parsed = computeInSlices(client, mapInSteps(args.slice(2), parseDocumentToInsert));
+  return andThen(andThen(parsed, insert), ({ ids }) =>
+    writeDocumentIdsReply(reply, client.attributes, ids),
   );
 }

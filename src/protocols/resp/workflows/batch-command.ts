@@ -1,4 +1,5 @@
 /** Implements EVENT.BATCH id [CANCEL-REST] join-json [child-json …]. */
+import type { Steps } from "../../../base/steps.ts";
 import { checkShape, objectWithFields, optional } from "../../../engine/common/shape.ts";
 import type { AnyEventInput } from "../../../engine/events/publish-api.ts";
 import {
@@ -16,7 +17,10 @@ import { ArgumentReader } from "../argument-reader.ts";
 import type { RespClient } from "../command.ts";
 import { defineCommands, isKeyword } from "../commands/arguments.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
+import { computeInSlices } from "../sliced-commands.ts";
 import { parseJson } from "./workflow-arguments.ts";
+
+const STEP_CHILDREN = 64;
 
 const jobShape = objectWithFields({
   topic: anyTopic,
@@ -46,24 +50,32 @@ export function jobArgumentsOfBatch(args: readonly Buffer[]): readonly Buffer[] 
 }
 
 async function startBatch(
-  { server, session }: RespClient,
+  client: RespClient,
   args: readonly Buffer[],
   reply: ReplyWriter,
 ): Promise<void> {
+  const { server, session } = client;
   const words = new ArgumentReader(args);
   const id = words.text();
   const onFailure = words.takeKeyword("CANCEL-REST") ? "cancel-rest" : "continue";
   const last = readJob(words, "Join", id);
   const join = { ...last, meta: { ...last.meta, [JOIN_JOB_BATCH_ID_TAG]: id } };
-  const children = Array.from({ length: words.remaining }, (_, at) =>
-    readJob(words, `Children[${at}]`, newId()),
-  );
   const namespace = session.namespace.name;
+  const children = await computeInSlices(client, readChildren(words));
   await session.settled();
   await server.engine.transactAsync(async (tx) => {
     await tx.eventsIn(namespace).startBatch({ id, join, children, onFailure });
   });
   reply.ok();
+}
+
+function* readChildren(words: ArgumentReader): Steps<AnyEventInput[]> {
+  const children: AnyEventInput[] = [];
+  while (words.remaining > 0) {
+    children.push(readJob(words, `Children[${children.length}]`, newId()));
+    if (children.length % STEP_CHILDREN === 0) yield;
+  }
+  return children;
 }
 
 function readJob(words: ArgumentReader, field: string, defaultId: string): AnyEventInput {
