@@ -8,6 +8,7 @@
  */
 import type { ReadView } from "../../../store/base-tree.ts";
 import type { DedupIndex } from "../dedup/dedup.ts";
+import { RecentBlocks } from "../topics/lookup.ts";
 import { findEventsById } from "../dedup/find-event.ts";
 import { firstFiredSequence, readFiredLog } from "../topics/fired-log.ts";
 import { OffsetSet } from "../topics/offset-set.ts";
@@ -73,9 +74,10 @@ function* searchIds(
   const found = new Map<Partition, OffsetSet>();
   const often = new Set<string>();
   let looked = 0;
+  let blocks = new RecentBlocks();
   for (const id of ids) {
     // Read the newest state, so that an id is found even before its publish is durable.
-    const known = findEventsById({ tip: views.tip, view: views.tip }, index, { topic, id });
+    const known = findEventsById({ tip: views.tip, view: views.tip, blocks }, index, { topic, id });
     const locations = known.hasMore ? [] : known.places;
     if (known.hasMore) often.add(id);
     else if (locations.length === 0) unknown.add(id);
@@ -84,7 +86,9 @@ function* searchIds(
       if (offsets === undefined) found.set(partition, (offsets = new OffsetSet()));
       offsets.add(offset, 1);
     }
-    if (++looked % IDS_PER_STEP === 0) yield undefined;
+    if (++looked % IDS_PER_STEP !== 0) continue;
+    yield undefined;
+    blocks = new RecentBlocks();
   }
   // Yield the events in offset order, so that each block is read and written once.
   for (const [partition, offsets] of found) yield* offsetsInBatches(partition, offsets);

@@ -8,7 +8,8 @@ import { INDEXED_REPEATS_PER_ID_MAX } from "./dedup.ts";
 import type { DedupIndex } from "./dedup.ts";
 import { primaryDedupHash, secondaryDedupHash } from "./dedup-hash.ts";
 import { primaryIdHash, secondaryIdHash } from "../messages/event-list.ts";
-import { findBlock, findStoredEvent } from "../topics/lookup.ts";
+import { findBlock, findStoredEvent, storedEventIn } from "../topics/lookup.ts";
+import type { RecentBlocks } from "../topics/lookup.ts";
 import type { Partition } from "../topics/partition.ts";
 import { firstOffsetFromBlockKey } from "../topics/rows.ts";
 import { EventBlock } from "../topics/block.ts";
@@ -33,7 +34,7 @@ export interface IdLookupResult {
  * (the newest state).
  */
 export function findEventsById(
-  views: { readonly tip: ReadView; readonly view: ReadView },
+  views: { readonly tip: ReadView; readonly view: ReadView; readonly blocks?: RecentBlocks },
   index: DedupIndex,
   event: { readonly topic: Topic; readonly id: string },
 ): IdLookupResult {
@@ -50,7 +51,10 @@ export function findEventsById(
     // two index entries for it.
     if (locations.some((each) => each.partition === partition && each.offset === offset))
       return false;
-    const stored = findStoredEvent(views.view, partition, offset);
+    const { view, blocks } = views;
+    const stored = blocks
+      ? storedEventIn(blocks.find(view, partition, offset), offset)
+      : findStoredEvent(view, partition, offset);
     if (stored === undefined) return false;
     if (id.compare(stored.bytes, stored.idStart, stored.idEnd) !== 0) return false;
     locations.push({ partition, offset });

@@ -24,6 +24,22 @@ export function findBlock(
   return undefined;
 }
 
+/**
+ * Remembers the last block of each partition. Reading a block costs as much as its size, and many
+ * ids are usually in the same one. It may be used only while the view does not change.
+ */
+export class RecentBlocks {
+  readonly #blocks = new Map<Partition, EventBlock>();
+
+  find(view: ReadView, partition: Partition, offset: number): EventBlock | undefined {
+    const last = this.#blocks.get(partition);
+    if (last !== undefined && offset >= last.firstOffset && offset < last.endOffset) return last;
+    const block = findBlock(view, partition, offset);
+    if (block !== undefined) this.#blocks.set(partition, block);
+    return block;
+  }
+}
+
 /** The byte ranges of a stored event and its id within its block, and the event's times. */
 export interface StoredEventBytes {
   readonly bytes: Buffer;
@@ -43,7 +59,14 @@ export function findStoredEvent(
   partition: Partition,
   offset: number,
 ): StoredEventBytes | undefined {
-  const block = findBlock(view, partition, offset);
+  return storedEventIn(findBlock(view, partition, offset), offset);
+}
+
+/** Like findStoredEvent(), in the block that contains `offset`. */
+export function storedEventIn(
+  block: EventBlock | undefined,
+  offset: number,
+): StoredEventBytes | undefined {
   if (block === undefined) return undefined;
   const position = offset - block.firstOffset;
   const length = block.length(position);
