@@ -1,4 +1,6 @@
 /** Creates, changes, renames and drops buckets. */
+import { finishSteps, mapInSteps, StepMeter } from "../../base/steps.ts";
+import type { Steps } from "../../base/steps.ts";
 import { areEqual } from "../../bson/compare.ts";
 import type { BsonDocument } from "../../bson/types.ts";
 import { placementOf } from "../../models/documents/placement.ts";
@@ -9,21 +11,33 @@ import { mqlError } from "../../mql/mql-error.ts";
 import { listTopicBindings, deleteTopicBinding } from "../../models/documents/bindings.ts";
 import type { Bucket, BucketSettings } from "../../models/documents/bucket.ts";
 import { defaultBucketSettings } from "../../models/documents/catalog.ts";
+import { runSlice } from "../../ports/run-slice.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { SessionNamespace } from "../common/session-namespace.ts";
 import type { SessionCallContext } from "../sessions/call-context.ts";
+import { readInSlices } from "../sessions/sliced-read.ts";
 import { bucketNotFoundError } from "./bucket-manager.ts";
 import type { BucketManager } from "./bucket-manager.ts";
-import type { BucketInfo, BucketOptions } from "./documents-api.ts";
+import type { BucketInfo, BucketOptions, MaybePromise } from "./documents-api.ts";
+import { andThen } from "./maybe-promise.ts";
+import { tryInOwnTransaction } from "./own-transaction.ts";
+import type { OwnTransactionDependencies } from "./own-transaction.ts";
 import { notSupportedOnViewError, viewDefinitionOf } from "./view-definition.ts";
 import type { ViewDefinition } from "./view-definition.ts";
 import { checkViewDefinition } from "./views.ts";
 
+/** Dropping this many buckets takes a few time slices. */
+const FEW_BUCKETS_MAX = 256;
+/** Dropping a bucket costs about as much as reading this many bytes of rows. */
+const DROP_BYTES = 8 * 1024;
+
 export class BucketDefinitionService {
   readonly #buckets: BucketManager;
+  readonly #deps: OwnTransactionDependencies;
 
-  constructor(buckets: BucketManager) {
+  constructor(buckets: BucketManager, deps: OwnTransactionDependencies) {
+    this.#deps = deps;
     this.#buckets = buckets;
   }
 
@@ -68,6 +82,15 @@ export class BucketDefinitionService {
     const namespace = this.#buckets.namespaceOf(context);
     if (namespace === undefined) return [];
     return Array.from(this.#buckets.catalog.list(context.view(), namespace.id), infoOf);
+  }
+
+  /** Works like listBuckets(), and returns a promise if it needs more than one time slice. */
+  listBucketsInSlices(context: SessionCallContext): MaybePromise<readonly BucketInfo[]> {
+    const namespace = this.#buckets.namespaceOf(context);
+    if (namespace === undefined) return [];
+    return readInSlices(context, this.#deps.clock, (view) => {
+      return mapInSteps(this.#buckets.catalog.list(view, namespace.id), infoOf);
+    });
   }
 
   findBucket(context: SessionCallContext, name: string): BucketInfo | undefined {
@@ -159,20 +182,44 @@ export class BucketDefinitionService {
     });
   }
 
-  /** Drops all buckets of the call's namespace. */
-  dropAll(context: SessionCallContext): void {
+  /** Drops all buckets of the call's namespace atomically. Returns a promise if there are many. */
+  dropAll(context: SessionCallContext): MaybePromise<void> {
     const namespace = this.#buckets.namespaceOf(context);
-    if (namespace === undefined) return;
-    context.write((tx) => {
-      for (const bucket of Array.from(this.#buckets.catalog.list(tx, namespace.id))) {
-        this.#buckets.drop(tx, namespace, bucket);
-      }
-      this.#buckets.recordChange(tx, {
-        kind: "dropDatabase",
-        namespace: namespace.name,
-        bucket: "",
-      });
+    if (namespace === undefined) return undefined;
+    const drop = (tx: Transaction): Steps<void> => this.#dropAll(tx, context, namespace);
+    const atOnce = (): void => context.write((tx) => finishSteps(drop(tx)));
+    const mayPause = context.isAutocommit && this.#buckets.router === undefined;
+    if (!mayPause || !this.#hasManyBuckets(namespace)) return atOnce();
+    const dropped = tryInOwnTransaction(this.#deps, context, async (transaction, pause) => {
+      const steps = drop(transaction);
+      while (runSlice(steps, this.#deps.clock).done !== true) await pause();
     });
+    return dropped.then((result) => (result ? undefined : andThen(context.room(), atOnce)));
+  }
+
+  #hasManyBuckets({ id }: SessionNamespace): boolean {
+    let count = 0;
+    for (const _ of this.#buckets.catalog.list(this.#deps.shard.tip, id))
+      if (++count > FEW_BUCKETS_MAX) return true;
+    return false;
+  }
+
+  *#dropAll(
+    tx: Transaction,
+    context: SessionCallContext,
+    namespace: SessionNamespace,
+  ): Steps<void> {
+    // The namespace may be moved or removed during a pause.
+    context.namespaces.check(tx, namespace);
+    const meter = new StepMeter();
+    for (const bucket of yield* mapInSteps(
+      this.#buckets.catalog.list(tx, namespace.id),
+      (it) => it,
+    )) {
+      this.#buckets.drop(tx, namespace, bucket);
+      if (meter.add(DROP_BYTES)) yield;
+    }
+    this.#buckets.recordChange(tx, { kind: "dropDatabase", namespace: namespace.name, bucket: "" });
   }
 
   /** Deletes the buckets and bindings of a namespace that is being purged. */

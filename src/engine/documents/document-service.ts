@@ -118,7 +118,7 @@ export class DocumentService extends BucketDefinitionService {
       onChanged: (definitionKey) => this.#maintenance.defined(definitionKey),
       onWritten: (bucket) => this.#maintenance.written(bucket),
     });
-    super(buckets);
+    super(buckets, given);
     buckets.shard = readShardIdentity(given.shard.tip)?.shard ?? 0;
     const receipts = new RetryableWriteStore(given.shard, () => this.#maintenance.receiptStored());
     const parts = { ...given, signal, changes, buckets, images, receipts, use, isDiskFull };

@@ -24,19 +24,32 @@ export type KeyRead<T> = (view: ReadView, keys: KeyOperationContext) => Steps<T>
 /** Returns a promise only if the read needs more than one slice. */
 export function readKeysInSlices<T>(session: Session, read: KeyRead<T>): T | Promise<T> {
   const { context } = session;
+  if (!mayPause(context)) return finishSteps(read(context.view(), session.keys()));
+  const { space, now, watcher } = session.keys();
+  return readInSlices(context, watcher.sliceClock, (view) => read(view, { space, now, watcher }));
+}
+
+/** Works like readKeysInSlices(), for any rows. */
+export function readInSlices<T>(
+  context: SessionCallContext,
+  clock: Clock,
+  read: (view: ReadView) => Steps<T>,
+): T | Promise<T> {
+  if (!mayPause(context)) return finishSteps(read(context.view()));
   const { transaction } = context;
-  // An exclusive transaction blocks all writes, so a pause would only delay them further.
-  if (context.isAtomic || transaction?.holdsWrites === true)
-    return finishSteps(read(context.view(), session.keys()));
   const view = transaction
     ? new ResumableTransactionView(transaction)
     : new ResumableView(context.view());
-  const { space, now, watcher } = session.keys();
-  const steps = read(view, { space, now, watcher });
-  const step = runSlice(steps, watcher.sliceClock);
+  const steps = read(view);
+  const step = runSlice(steps, clock);
   if (step.done === true) return step.value;
   const continueRead = transaction === undefined ? continueOnSnapshot : continueInTransaction;
-  return continueRead(context, { view, steps }, watcher.sliceClock);
+  return continueRead(context, { view, steps }, clock);
+}
+
+/** An exclusive transaction blocks all writes, so a pause would only delay them further. */
+function mayPause({ isAtomic, hasSnapshot, transaction }: SessionCallContext): boolean {
+  return !isAtomic && !hasSnapshot && transaction?.holdsWrites !== true;
 }
 
 interface PausedRead<T> {

@@ -86,7 +86,7 @@ const listBuckets = defineRoute({
   },
   async handle(_request, backend) {
     const scope = openCallerDocumentAccess(backend);
-    const buckets = await scope.settled(scope.documents.listBuckets(scope.context));
+    const buckets = await scope.settled(scope.documents.listBucketsInSlices(scope.context));
     return okResponse({ buckets: buckets.filter(({ isRemoved }) => !isRemoved).map(bucketJson) });
   },
 });

@@ -11,6 +11,7 @@ import type {
 import { documentOperations } from "../../../engine/operations/document-operations.ts";
 import { invalidEnumValueError, mqlError } from "../../../mql/mql-error.ts";
 import { andThen } from "../../../engine/documents/maybe-promise.ts";
+import { mapInSlices } from "../../../ports/map-in-slices.ts";
 import { declareCollectionOperation, declareDatabaseOperation } from "../access.ts";
 import { parseCappedOptions, parseCappedLimitChanges } from "../capped.ts";
 import { describeIdIndex, describeCollectionOptions } from "../describe-definitions.ts";
@@ -193,27 +194,27 @@ function updatedStoredOptions(
   return given.length === 0 ? undefined : new Map([...(options.others ?? []), ...given]);
 }
 
-function listCollections(call: CommandCall): MaybePromise<CommandReply> {
+async function listCollections(call: CommandCall): Promise<CommandReply> {
   const { args, client, context } = call;
   const isNameOnly = args.flag("nameOnly") === true;
   const matches = compileListFilter(args.document("filter"));
   const { access } = client.account;
   const needs = documentOperations.list.needs([], { namespace: args.database });
   const seesAll = access.isUnrestricted || needs.every((each) => access.roles.allows(each));
-  const found = client.server.documents.listBuckets(context).filter(({ name, isRemoved }) => {
+  const isShown = ({ name, isRemoved }: BucketInfo): boolean => {
     if (isRemoved) return false;
     const key = Buffer.from(name, "utf8").toString("latin1");
     return seesAll || access.mayUse({ key, reads: true, writes: false });
-  });
-  const documents = found
-    .map(describe)
-    .filter(matches)
-    .map((document) => {
-      if (!isNameOnly) return encodeDocument(document);
-      return encodeDocument(
-        bsonDocumentFromFields({ name: document.get("name"), type: document.get("type") }),
-      );
-    });
+  };
+  const encode = (info: BucketInfo): Buffer[] => {
+    const document = isShown(info) ? describe(info) : undefined;
+    if (document === undefined || !matches(document)) return [];
+    if (!isNameOnly) return [encodeDocument(document)];
+    const brief = { name: document.get("name"), type: document.get("type") };
+    return [encodeDocument(bsonDocumentFromFields(brief))];
+  };
+  const found = await client.server.documents.listBucketsInSlices(context);
+  const documents = (await mapInSlices({ clock: client.server.clock }, found, encode)).flat();
   const cursor = args.document("cursor") ?? new Map<string, BsonValue>();
   const batchSize = FieldReader.of("listCollections.cursor", cursor).count("batchSize");
   const ns = `${args.database}.$cmd.listCollections`;

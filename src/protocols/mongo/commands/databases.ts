@@ -4,7 +4,7 @@ import type { BsonDocument } from "../../../bson/types.ts";
 import { encodeDocument } from "../../../bson/write.ts";
 import { toBinaryString } from "../../../engine/auth/binary.ts";
 import { permittedNamespaces } from "../../../engine/auth/namespace-access.ts";
-import { mapInOrder } from "../../../engine/documents/maybe-promise.ts";
+import { andThen, mapInOrder } from "../../../engine/documents/maybe-promise.ts";
 import { documentOperations } from "../../../engine/operations/document-operations.ts";
 import { compileFilter } from "../../../mql/filter/compile-filter.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
@@ -87,8 +87,7 @@ export const databaseCommands: CommandDefinitions = {
     takes: [],
     operations: declareDatabaseOperation(documentOperations.dropAll),
     run({ client, context }) {
-      client.server.documents.dropAll(context);
-      return new Map();
+      return andThen(client.server.documents.dropAll(context), () => new Map());
     },
   },
 };

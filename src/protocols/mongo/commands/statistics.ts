@@ -87,7 +87,8 @@ export interface DatabaseStatistics {
 /** Returns the totals for the database of the call's context. */
 export async function databaseStatistics(call: CommandCall): Promise<DatabaseStatistics> {
   const { client, context } = call;
-  const all = client.server.documents.listBuckets(context).filter((each) => !each.isRemoved);
+  const listed = await client.server.documents.listBucketsInSlices(context);
+  const all = listed.filter((each) => !each.isRemoved);
   const buckets = all.filter((each) => !isViewInfo(each));
   const stats = await mapInOrder(buckets, ({ name }) => statsOf(call, name));
   const indexes = stats.flatMap((each) => each.indexes);
