@@ -8,6 +8,8 @@
  * document.
  */
 import { CronosError } from "../base/errors.ts";
+import { forEachInSteps } from "../base/steps.ts";
+import type { Steps } from "../base/steps.ts";
 import { countCpuWorkForBytes, countCpuWork } from "../base/work-meter.ts";
 import {
   Binary,
@@ -293,16 +295,33 @@ const sizedTypes: ReadonlyMap<number, number> = new Map([
  * Returns where it ends.
  */
 export function validateBsonDocument(bytes: Buffer, at = 0, end = bytes.length): number {
-  return checkNested(bytes, { at, end, depth: 1 });
+  return checkNested(bytes, { at, end, depth: 1, later: undefined });
+}
+
+/** Works like validateBsonDocument(). Each document in a top-level array is a step of its own. */
+export function* validateBsonDocumentInSteps(bytes: Buffer): Steps<void> {
+  const later: Nested[] = [];
+  checkNested(bytes, { at: 0, end: bytes.length, depth: 1, later });
+  yield* forEachInSteps(later, (nested) => {
+    checkInner(bytes, nested);
+    return nested.end - nested.at;
+  });
 }
 
 interface Nested {
   readonly at: number;
   readonly end: number;
   readonly depth: number;
+  /** If set, the documents and arrays of the third level are added to it instead of checked. */
+  readonly later: Nested[] | undefined;
 }
 
-function checkNested(bytes: Buffer, { at, end, depth }: Nested): number {
+function checkInner(bytes: Buffer, nested: Nested): void {
+  if (checkNested(bytes, nested) !== nested.end)
+    throw invalid("a document in it has a wrong length");
+}
+
+function checkNested(bytes: Buffer, { at, end, depth, later }: Nested): number {
   if (depth > BSON_DEPTH_MAX) throw invalid(`it is nested more than ${BSON_DEPTH_MAX} levels deep`);
   if (end - at < SHORTEST_DOCUMENT) throw invalid("it is truncated");
   const length = int32At(bytes, at);
@@ -317,14 +336,14 @@ function checkNested(bytes: Buffer, { at, end, depth }: Nested): number {
     if (!knownTypes.has(type)) {
       throw invalid(`field ${nameAt(bytes, next + 1, nameEnd)} has the unknown type ${type}`);
     }
-    next = checkValue(bytes, type, { at: nameEnd + 1, end: last, depth });
+    next = checkValue(bytes, type, { at: nameEnd + 1, end: last, depth, later });
   }
   if (next !== last) throw invalid("its fields do not match its length");
   return last + 1;
 }
 
 function checkValue(bytes: Buffer, type: number, nested: Nested): number {
-  const { at, end, depth } = nested;
+  const { at, end, depth, later } = nested;
   const shortest = sizedTypes.get(type);
   if (shortest !== undefined && (end - at < shortest || int32At(bytes, at) < 0)) {
     throw invalid("a value is truncated");
@@ -344,11 +363,11 @@ function checkValue(bytes: Buffer, type: number, nested: Nested): number {
     throw invalid(`a boolean is ${bytes[at]}`);
   }
   if (type === bsonTypes.document || type === bsonTypes.array) {
-    if (checkNested(bytes, { at, end: after, depth: depth + 1 }) !== after) {
-      throw invalid("a document in it has a wrong length");
-    }
+    if (later !== undefined && depth === 2)
+      later.push({ at, end: after, depth: 3, later: undefined });
+    else checkInner(bytes, { at, end: after, depth: depth + 1, later });
   } else if (type === bsonTypes.codeWithScope) {
-    checkScope(bytes, { at, end: after, depth });
+    checkScope(bytes, { at, end: after, depth, later: undefined });
   } else if (type === bsonTypes.binary && bytes[at + 4] === OLD_BINARY) {
     const inner = int32At(bytes, at) - 4;
     if (inner < 0 || int32At(bytes, at + 5) !== inner) throw invalid("binary data is truncated");
@@ -356,10 +375,10 @@ function checkValue(bytes: Buffer, type: number, nested: Nested): number {
   return after;
 }
 
-function checkScope(bytes: Buffer, { at, end, depth }: Nested): void {
+function checkScope(bytes: Buffer, { at, end, depth, later }: Nested): void {
   const scopeAt = at + 8 + int32At(bytes, at + 4);
   const isCut = scopeAt < at + 9 || scopeAt >= end || bytes[scopeAt - 1] !== 0;
-  if (isCut || checkNested(bytes, { at: scopeAt, end, depth: depth + 1 }) !== end) {
+  if (isCut || checkNested(bytes, { at: scopeAt, end, depth: depth + 1, later }) !== end) {
     throw invalid("code with a scope is truncated");
   }
 }

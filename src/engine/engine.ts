@@ -12,7 +12,8 @@ import type { Transaction } from "../shard/transaction.ts";
 import type { DocumentService } from "./documents/document-service.ts";
 import type { NamespaceEventsApi } from "./events/events-service.ts";
 import type { AsyncTransact } from "./library/async-transaction.ts";
-import type { EmbeddedDatabase } from "./library/checked-database.ts";
+import type { SliceableDatabase } from "./library/ordered-database.ts";
+import { CallGate } from "./common/call-gate.ts";
 import { AsyncTransactionRunner } from "./library/async-transaction-runner.ts";
 import type { SeriesAccessControl } from "./operations/series-access.ts";
 import type { SeriesApiKeyStore } from "./series/access/series-keys.ts";
@@ -79,7 +80,7 @@ import { nextSlice } from "../ports/scheduler.ts";
 /** The state to refresh on a follower. "logins" is like "keys", but bypasses the rate limit. */
 export type FollowerRefreshScope = "keys" | "logins" | "all";
 
-export class Engine implements EmbeddedDatabase, StatsSource {
+export class Engine implements SliceableDatabase, StatsSource {
   readonly clock: DatabaseClock;
   readonly admin: AdminService;
   /** The user accounts and their permissions. */
@@ -252,24 +253,30 @@ export class Engine implements EmbeddedDatabase, StatsSource {
     return this.#services.namespaces.names();
   }
 
-  namespace(name: string): NamespaceWithoutJobs {
+  createGate(): CallGate {
+    return new CallGate(this.#deps.clock);
+  }
+
+  /** Long writes run in time slices only if the caller's later calls wait at `gate`. */
+  namespace(name: string, gate?: CallGate): NamespaceWithoutJobs {
+    const { buckets } = this.#services;
     return {
       name,
       events: this.eventsOf(name),
-      keys: this.#keysOf(name),
+      keys: this.#keysOf(name, gate),
       zmap: this.zmap(name),
-      bucket: <T extends object>(bucket: string) => this.#services.buckets.bucket<T>(name, bucket),
+      bucket: <T extends object>(bucket: string) => buckets.bucket<T>(name, bucket, gate),
     };
   }
 
   /** Returns a handle to a bucket of documents, which need not exist yet. */
-  bucket<T extends object = AnyDocument>(name: string): BucketApi<T> {
-    return this.#services.buckets.bucket<T>(globalNamespace.name, name);
+  bucket<T extends object = AnyDocument>(name: string, gate?: CallGate): BucketApi<T> {
+    return this.#services.buckets.bucket<T>(globalNamespace.name, name, gate);
   }
 
   /** Returns access to a namespace's documents for one remote library client. */
-  documentsIn(namespace: string): BucketCallExecutor {
-    return this.#services.buckets.sourceIn(namespace);
+  documentsIn(namespace: string, gate?: CallGate): BucketCallExecutor {
+    return this.#services.buckets.sourceIn(namespace, gate);
   }
 
   /** Returns the events service of a namespace. */
@@ -379,16 +386,25 @@ export class Engine implements EmbeddedDatabase, StatsSource {
     return { ...this.#services.keyParts, ...own, shard: this.#services.keysShard, ...more };
   }
 
-  #keysOf(namespace: string): KeysApi {
+  #keysOf(namespace: string, gate?: CallGate): KeysApi {
     this.#transactor.checkOutside();
     if (this.shards !== undefined) return this.shards.keysOf(namespace);
     const parts = this.#services.keyParts;
     return createNamespaceKeysApi({
       namespace,
       runner: this.#keyCallsIn(namespace),
+      gate: gate && (() => (this.#mayHoldGate ? gate : undefined)),
       waits: createLocalKeyWaitProvider(this.#shard, parts),
       ...parts,
     });
+  }
+
+  /**
+   * A call inside a transaction function never ends. An exclusive transaction blocks all writes,
+   * and its function may be waiting for a call behind the gate.
+   */
+  get #mayHoldGate(): boolean {
+    return !this.#transactor.isRunning && this.#shard.retryPriorities.exclusive === undefined;
   }
 
   #keyCallsIn(namespace: string): AutocommitKeyCallRunner {

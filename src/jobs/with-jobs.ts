@@ -1,8 +1,7 @@
 /** Adds the job and workflow APIs to a database, its namespaces and its transactions. */
-import type {
-  EmbeddedDatabase,
-  DatabaseWithoutTransact,
-} from "../engine/library/checked-database.ts";
+import type { DatabaseWithoutTransact } from "../engine/library/checked-database.ts";
+import { withCallOrder } from "../engine/library/ordered-database.ts";
+import type { SliceableDatabase } from "../engine/library/ordered-database.ts";
 import { forwardMissingMembers } from "../engine/common/forward-members.ts";
 import type {
   AsyncTransactionWithoutJobs,
@@ -39,12 +38,13 @@ import { globalNamespace } from "../engine/common/session-namespace.ts";
 const INTERNAL_TRANSACTION_TRIES = 1000;
 
 /** Builds the database object that open() returns. */
-export function createLibraryDatabase(engine: EmbeddedDatabase): Database {
+export function createLibraryDatabase(engine: SliceableDatabase): Database {
+  const ordered = withCallOrder(engine);
   return forwardMissingMembers(
     engine,
     withJobAndWorkflowApis(
-      withDatabaseArgumentChecks(engine),
-      createArgumentCheckedTransact(engine),
+      withDatabaseArgumentChecks(ordered),
+      createArgumentCheckedTransact(ordered),
       { home: globalNamespace, nextSlice: () => engine.nextSlice() },
     ),
   );

@@ -16,7 +16,7 @@ import type { AdminApi } from "../engine/admin/admin-api.ts";
 import type { ApiKeyOperations } from "../engine/operations/guarded-series-keys.ts";
 import type { SeriesAccessControl } from "../engine/operations/series-access.ts";
 import type { TopicToBucketBindingManager } from "../engine/documents/bindings/binding-manager.ts";
-import type { EmbeddedDatabase } from "../engine/library/checked-database.ts";
+import type { SliceableDatabase } from "../engine/library/ordered-database.ts";
 import type { BucketCallExecutor } from "../engine/documents/library/bucket-call-executor.ts";
 import type { EventsApi } from "../engine/events/events-api.ts";
 import type { LimitEnforcer } from "../engine/limits/limits.ts";
@@ -73,7 +73,7 @@ export interface ServerEngine extends StatsSource, RespEngine {
   /**
    * The embedded database API, used for keys, ordered maps, namespaces, documents and workflows.
    */
-  readonly data?: EmbeddedDatabase & DocumentsOfNamespaces;
+  readonly data?: SliceableDatabase & DocumentsOfNamespaces;
   namespaceNames?(): Iterable<string>;
   /** The service that stores time-series points. */
   readonly seriesWrites?: Pick<SeriesWriteService, "write">;

@@ -154,7 +154,9 @@ export function listOf(item: Shape): Shape {
 export function recordOf(item: Shape): Shape {
   return {
     expected: `an object, by name ${item.expected}`,
-    accepts: (given) => isFields(given) && Object.values(given).every(item.accepts),
+    accepts: (given) =>
+      // For a large object, Object.values() takes several times as long as this.
+      isFields(given) && Object.keys(given).every((name) => item.accepts(given[name])),
     toWire: (given) => {
       const { toWire } = item;
       if (toWire === undefined || !isFields(given)) return given;

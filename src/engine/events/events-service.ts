@@ -7,6 +7,7 @@ import type { EventsModel } from "../../models/events/events-model.ts";
 import type { BatchChild } from "../../models/events/results/batch-rows.ts";
 import type { FailurePolicy, Topic } from "../../models/events/topics/topic.ts";
 import type { Clock } from "../../ports/clock.ts";
+import type { CallGate } from "../common/call-gate.ts";
 import type { BatchReadContext } from "./batch-queries.ts";
 import { readBatchChildrenPage, readBatchesPage, readBatchInfo } from "./batch-queries.ts";
 import type {
@@ -240,18 +241,20 @@ export class EventsService extends RunsService implements NamespaceEventsApi {
     return this.#parts.queries.listPending(this.#within(query));
   }
 
-  subscribe(options: SubscribeOptions): Subscription {
-    return this.#subscribe(options);
+  /** With a gate, the subscription joins its group after the calls that wait there. */
+  subscribe(options: SubscribeOptions, gate?: CallGate): Subscription {
+    return this.#subscribe(options, gate);
   }
 
-  work(options: WorkOptions, handler: WorkHandler): EventWorker {
-    return this.#parts.localConsumers.work(options, handler, (wanted) => this.#subscribe(wanted));
+  work(options: WorkOptions, handler: WorkHandler, gate?: CallGate): EventWorker {
+    const subscribe = (wanted: SubscribeOptions) => this.#subscribe(wanted, gate);
+    return this.#parts.localConsumers.work(options, handler, subscribe);
   }
 
-  #subscribe(options: SubscribeOptions): LocalSubscription {
+  #subscribe(options: SubscribeOptions, gate: CallGate | undefined): LocalSubscription {
     const warning = this.#parts.topics.typoWarning(this.#topic(options.topic));
     if (warning !== undefined) this.#parts.options.warn(warning);
-    return this.#parts.localConsumers.subscribe(this.#within(options));
+    return this.#parts.localConsumers.subscribe(this.#within(options), gate);
   }
 
   async subscribeEncoded(

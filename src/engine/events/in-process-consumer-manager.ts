@@ -5,6 +5,7 @@
 import { CronosError } from "../../base/errors.ts";
 import type { EventsModel } from "../../models/events/events-model.ts";
 import type { Clock } from "../../ports/clock.ts";
+import type { CallGate } from "../common/call-gate.ts";
 import type { EventWorker, SubscribeOptions, WorkHandler, WorkOptions } from "./events-api.ts";
 import type { WithTopicRef } from "../../models/events/messages/topic-ref.ts";
 import { HandlerStartQueue } from "./handler-start-queue.ts";
@@ -54,7 +55,7 @@ export class InProcessConsumerManager {
     return worker;
   }
 
-  subscribe(options: WithTopicRef<SubscribeOptions>): LocalSubscription {
+  subscribe(options: WithTopicRef<SubscribeOptions>, gate?: CallGate): LocalSubscription {
     const credits = options.credits ?? CREDITS_DEFAULT;
     const request = toSubscribeRequest({ ...options, credits, batchSize: 1 });
     const subscription: LocalSubscription = new LocalSubscription(this.#parts.model, {
@@ -62,6 +63,7 @@ export class InProcessConsumerManager {
       shard: this.#parts.shard,
       turns: this.#startQueue,
       request,
+      gate,
       onClosed: () => this.#subscriptions.delete(subscription),
     });
     this.#subscriptions.add(subscription);

@@ -13,6 +13,7 @@ import type { Delivery, GroupMember, Subscriber } from "../../models/events/grou
 import type { DeliveryOutcome } from "../../models/events/deliveries/delivery-outcome-writer.ts";
 import { decodeEvent } from "../../models/events/messages/stored-event.ts";
 import type { Clock, Timer } from "../../ports/clock.ts";
+import type { CallGate } from "../common/call-gate.ts";
 import type { PullSubscription, InProgressDelivery } from "./pull-subscription.ts";
 import { iterateEvents } from "./pull-subscription.ts";
 import type { EventDelivery, NackOptions } from "./events-api.ts";
@@ -63,6 +64,7 @@ export class LocalSubscription implements PullSubscription, Subscriber {
       readonly shard: Pick<Shard, "isCurrent">;
       readonly turns: HandlerStartQueue;
       readonly request: SubscribeRequest;
+      readonly gate?: CallGate | undefined;
       readonly onClosed: () => void;
     },
   ) {
@@ -72,7 +74,8 @@ export class LocalSubscription implements PullSubscription, Subscriber {
     this.#startQueue = options.turns;
     this.#onClosed = options.onClosed;
     this.#alive = options.clock.keepAlive();
-    this.#joined = model.consumers.subscribe(options.request, this).then((member) => {
+    const join = () => model.consumers.subscribe(options.request, this);
+    this.#joined = (options.gate?.pass(join) ?? join()).then((member) => {
       this.#member = member;
       if (this.#waiting.length > 0) this.#fetch();
       return member;

@@ -3,12 +3,13 @@ import { test } from "node:test";
 import { memoryEngine } from "../../../test/support/memory-engine.ts";
 import { openTestShard } from "../../../test/support/test-shard.ts";
 import { CronosError } from "../../base/errors.ts";
+import { SimulatedClock } from "../../ports/simulated-clock.ts";
 import { NamespacesService } from "./namespaces-service.ts";
 import { eventsPrefix } from "../../models/events/topics/rows.ts";
 
 test("NamespacesService.find() drops its cache when paths may have changed", async () => {
   const { shard } = await openTestShard();
-  const namespaces = new NamespacesService(shard);
+  const namespaces = new NamespacesService(shard, { clock: new SimulatedClock() });
   await namespaces.api.create("a.b");
   const before = namespaces.find(shard.tip, "a.b");
   assert.equal(namespaces.find(shard.tip, "a.b"), before);
@@ -23,7 +24,7 @@ test("NamespacesService.find() drops its cache when paths may have changed", asy
 test("NamespacesService drops cached changes from a lost record", async () => {
   const parts = await openTestShard();
   const { shard, log } = parts;
-  const namespaces = new NamespacesService(shard);
+  const namespaces = new NamespacesService(shard, { clock: new SimulatedClock() });
   log.failNext(new CronosError("IO", "Disk broke"));
   const lost = namespaces.api.create("a");
   namespaces.find(shard.tip, "a");

@@ -5,6 +5,7 @@
  * a path may resolve to a different namespace than before.
  */
 import { encodeKeyU32, readKeyU32 } from "../../base/key.ts";
+import { tryOrUndefined } from "../../base/or-undefined.ts";
 import { keyCountPrefix, keyCountPrefixEnd, Keyspace } from "../../models/keys/rows.ts";
 import {
   NUMBERED_DATABASE_IDS_START,
@@ -12,9 +13,11 @@ import {
 } from "../../models/namespaces/databases.ts";
 import { noSuchNamespaceError } from "../../models/namespaces/namespace-error.ts";
 import {
+  applyNamespaceMove,
   createNamespace,
+  fitsAfterMove,
   requireNamespaceId,
-  listNamespaces,
+  listNamespacesInSteps,
   liveNamespacePaths,
   moveNamespace,
   namespaceExistsInView,
@@ -23,14 +26,23 @@ import {
   purgeNamespace,
   removeNamespace,
 } from "../../models/namespaces/namespaces.ts";
-import type { PurgeOptions, NamespaceRowRanges } from "../../models/namespaces/namespaces.ts";
+import type {
+  NamespaceMove,
+  PurgeOptions,
+  NamespaceRowRanges,
+} from "../../models/namespaces/namespaces.ts";
 import { ZMapKeyspace } from "../../models/zmap/rows.ts";
+import { runSlice } from "../../ports/run-slice.ts";
+import type { SchedulerClock } from "../../ports/scheduler.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
+import { ResumableView } from "../../store/resumable-view.ts";
 import type { ListDescendantNamespaces } from "../auth/namespace-access.ts";
+import type { CallGate } from "../common/call-gate.ts";
 import { globalNamespace } from "../common/session-namespace.ts";
 import type { SessionNamespace } from "../common/session-namespace.ts";
+import { executeReadInSlices } from "./execute-read.ts";
 import type { NamespacesApi } from "./namespaces-api.ts";
 
 /** The number of namespaces deleted per purge step. Each has 16 numbered databases to clear. */
@@ -43,10 +55,20 @@ const models: readonly NamespaceRowRanges[] = [
   (namespaceId) => [new ZMapKeyspace(namespaceId)],
 ];
 
+export interface NamespacesServiceOptions {
+  readonly clock: SchedulerClock;
+  readonly onPurge?: PurgeOptions["onPurge"];
+  /** Called after a namespace has been moved or removed. */
+  readonly onMoved?: () => void;
+}
+
 export class NamespacesService {
   /** The library's interface, in which each call is a separate transaction. */
   readonly api: NamespacesApi = this.apiFor(() => {});
   readonly #shard: Shard;
+  readonly #clock: SchedulerClock;
+  /** The moves that prepareMove() has begun to check, as long as their subtrees are unchanged. */
+  readonly #checkedMoves = new Set<NamespaceMove>();
   /** Caches the namespace at each path, as of the shard's newest state. */
   readonly #known = new Map<string, SessionNamespace>();
   /** Maps ids to paths. It is built on first use. */
@@ -59,12 +81,8 @@ export class NamespacesService {
   /** The running transaction, if it has changed the namespace tree. */
   #changing: Transaction | undefined;
 
-  /** `onMoved` is called after a namespace has been moved or removed. */
-  constructor(
-    shard: Shard,
-    onPurge: PurgeOptions["onPurge"] = () => {},
-    onMoved: () => void = () => {},
-  ) {
+  constructor(shard: Shard, { clock, onPurge, onMoved = () => {} }: NamespacesServiceOptions) {
+    this.#clock = clock;
     this.#shard = shard;
     this.#onMoved = onMoved;
     this.#onPurge = onPurge;
@@ -73,10 +91,10 @@ export class NamespacesService {
 
   /**
    * Like `api`, for a restricted user. `check` runs inside each transaction, so it sees the current
-   * tree, and throws if the operation is not allowed.
+   * tree, and throws if the operation is not allowed. A move pauses only if it can hold `gate`.
    */
-  apiFor(check: (namesBelow: ListDescendantNamespaces) => void): NamespacesApi {
-    const checkIn = (tx: Transaction): void => check((path) => descendantNamespacePaths(tx, path));
+  apiFor(check: (namesBelow: ListDescendantNamespaces) => void, gate?: CallGate): NamespacesApi {
+    const checkIn = (view: ReadView): void => check((path) => descendantNamespacePaths(view, path));
     const execute = <T>(operation: (tx: Transaction) => T): Promise<T> => {
       return this.#shard.execute((tx) => {
         checkIn(tx);
@@ -86,8 +104,17 @@ export class NamespacesService {
     return {
       create: (path) => execute((tx) => this.create(tx, path)),
       exists: (path) => execute((tx) => namespaceExistsInView(tx, path)),
-      list: (path) => execute((tx) => listNamespaces(tx, path)),
-      move: (from, to) => execute((tx) => this.move(tx, from, to)),
+      list: (path) => {
+        return executeReadInSlices({ shard: this.#shard, clock: this.#clock }, (view) => {
+          checkIn(view);
+          return listNamespacesInSteps(view, path);
+        });
+      },
+      move: (from, to) => {
+        const prepared = gate && this.prepareMove(from, to);
+        if (gate !== undefined && prepared !== undefined) return gate.after(prepared, execute);
+        return execute((tx) => this.move(tx, from, to));
+      },
       remove: (path) => execute((tx) => this.remove(tx, path)),
       purge: (path) => this.purge(path, checkIn),
     };
@@ -110,6 +137,11 @@ export class NamespacesService {
     const found = { id: requireNamespaceId(view, path), name: path };
     this.#known.set(path, found);
     return found;
+  }
+
+  /** Returns the namespace at a path in the newest state, or undefined if there is none. */
+  findNewest(path: string): SessionNamespace | undefined {
+    return tryOrUndefined(() => this.find(this.#shard.tip, path));
   }
 
   /** Returns the path of the namespace with this id, or undefined if it was removed. */
@@ -162,12 +194,39 @@ export class NamespacesService {
 
   create(tx: Transaction, path: string): void {
     createNamespace(tx, path);
+    for (const move of this.#checkedMoves)
+      if (path.startsWith(`${move.from}.`)) this.#checkedMoves.delete(move);
     this.#markChanging(tx);
   }
 
   move(tx: Transaction, from: string, to: string): void {
     moveNamespace(tx, from, to);
     this.#changes(tx);
+  }
+
+  /**
+   * Returns undefined if move() takes less than a time slice. Otherwise checks the depth of the
+   * subtree in slices, and resolves with an operation that repeats the check only if it has changed.
+   */
+  prepareMove(from: string, to: string): Promise<(tx: Transaction) => void> | undefined {
+    const move = { from, to };
+    if (!this.#isLongMove(move)) return undefined;
+    const checked = executeReadInSlices({ shard: this.#shard, clock: this.#clock }, (view) => {
+      this.#checkedMoves.add(move);
+      return fitsAfterMove(view, move);
+    });
+    return checked.then((fits) => (tx) => {
+      applyNamespaceMove(tx, this.#checkedMoves.delete(move) ? { ...move, fits } : move);
+      this.#changes(tx);
+    });
+  }
+
+  /** An invalid move is not long: move() reports its error. */
+  #isLongMove(move: NamespaceMove): boolean {
+    const view = new ResumableView(this.#shard.tip);
+    const step = tryOrUndefined(() => runSlice(fitsAfterMove(view, move), this.#clock));
+    view.pause();
+    return step?.done === false;
   }
 
   remove(tx: Transaction, path: string): void {
@@ -237,6 +296,7 @@ export class NamespacesService {
   #changed(): void {
     this.#version++;
     this.#known.clear();
+    this.#checkedMoves.clear();
     this.#paths = undefined;
   }
 }

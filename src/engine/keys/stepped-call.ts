@@ -1,6 +1,6 @@
 /**
- * A call of the library on one key, written as steps because its cost grows with the data. Reads
- * outside of a synchronous transaction run them in time slices.
+ * A call of the library on keys, written as steps because its cost grows with the data.
+ * sessions/sliced-calls.ts decides whether they run in time slices.
  */
 import type { Key } from "../../base/key.ts";
 import { finishSteps } from "../../base/steps.ts";
@@ -12,11 +12,11 @@ import type { ReadView } from "../../store/base-tree.ts";
 import { translateKeyErrors, writeKeyAtomically } from "./scope-errors.ts";
 import type { Bytes } from "./zmap-api.ts";
 
-/** `key` is the key as the caller gave it, for errors, and `name` is its binary form. */
+/** `key` is the key as the caller gave it, for errors, and `names` are the keys to write. */
 export type SteppedKeyCall<T> = { readonly key: Bytes } & (
   | { readonly read: (view: ReadView, keys: KeyOperationContext) => Steps<T> }
   | {
-      readonly name: Key;
+      readonly names: readonly Key[];
       readonly write: (tx: SteppedTransaction, keys: KeyOperationContext) => Steps<T>;
     }
 );

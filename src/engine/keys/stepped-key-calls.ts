@@ -1,10 +1,10 @@
 /**
- * Builds the library's calls on keys that run in steps (stepped-call.ts). Arguments are converted
- * and copied at once, because the caller may reuse them while the steps run.
+ * Builds the library's calls on keys that run in steps (stepped-call.ts). The caller may reuse its
+ * arguments while the steps run, so whatever can change is copied at once. Text is encoded in steps.
  */
 import { keyFromBytes, keyToBytes } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
-import { mapInSteps } from "../../base/steps.ts";
+import { forEachInSteps, mapInSteps } from "../../base/steps.ts";
 import {
   addManyToSet,
   addManyToSortedSet,
@@ -14,7 +14,8 @@ import {
   setManyHashFields,
 } from "../../models/keys/bulk-adds.ts";
 import { removeManyFromSet, removeManyFromSortedSet } from "../../models/keys/bulk-removals.ts";
-import { readHashFields } from "../../models/keys/hashes.ts";
+import { deleteKeys, typeOfKey } from "../../models/keys/generic.ts";
+import { deleteHashFields, readHashFields } from "../../models/keys/hashes.ts";
 import { getElements, removeElements } from "../../models/keys/lists/lists.ts";
 import type { ListEnd } from "../../models/keys/lists/lists.ts";
 import { collectInSteps } from "../../models/keys/result-limit.ts";
@@ -36,24 +37,39 @@ import type {
 import type { HashEntry } from "./keys-api.ts";
 import type { SteppedKeyCall } from "./stepped-call.ts";
 import type { Bytes, Value } from "./zmap-api.ts";
-import { toBinaryKey, valueToBytes } from "./zmap-scope.ts";
+import { bytesOf, toBinaryKey, valueToBytes } from "./zmap-scope.ts";
+
+type CallBuilder = (...args: never[]) => SteppedKeyCall<unknown> | undefined;
 
 /** A function returns undefined if the call has too few items to need steps. */
-const calls: Readonly<Record<string, (...args: never[]) => SteppedKeyCall<unknown> | undefined>> = {
+const calls: Readonly<Record<string, CallBuilder>> = {
   "hash.getAll": hashGetAllCall,
   "hash.set": hashSetCall,
-  "list.push": (key: Bytes, ...values: Value[]) => listPushCall(key, "right", values),
-  "list.unshift": (key: Bytes, ...values: Value[]) => listPushCall(key, "left", values),
   "list.range": listRangeCall,
   "list.remove": listRemoveCall,
-  "sets.add": membersCall(addManyToSet),
-  "sets.delete": membersCall(removeManyFromSet),
   "sets.members": setMembersCall,
   "sorted.addMany": sortedAddCall,
-  "sorted.delete": membersCall(removeManyFromSortedSet),
   "sorted.range": sortedRangeCall,
   "sorted.deleteByScore": sortedDeleteByScoreCall,
   "sorted.deleteByRank": sortedDeleteByRankCall,
+};
+
+/**
+ * The calls with a rest parameter, which get their arguments as an array. Each spread would copy
+ * them to the stack again, which limits their number.
+ */
+const callsWithMany: Readonly<Record<string, (args: Value[]) => SteppedKeyCall<unknown>>> = {
+  delete: (keys) => deleteCall(keys as Bytes[]),
+  exists: (keys) => existsCall(keys as Bytes[]),
+  "hash.delete": membersCall(function* (tx, keys, { key, members }) {
+    yield;
+    return deleteHashFields(tx, keys, { key, names: members });
+  }),
+  "list.push": ([key, ...values]) => listPushCall(key as Bytes, "right", values),
+  "list.unshift": ([key, ...values]) => listPushCall(key as Bytes, "left", values.toReversed()),
+  "sets.add": membersCall(addManyToSet),
+  "sets.delete": membersCall(removeManyFromSet),
+  "sorted.delete": membersCall(removeManyFromSortedSet),
 };
 
 /** Returns the steps of an operation such as "hash.getAll", or undefined if it needs none. */
@@ -61,8 +77,29 @@ export function findSteppedKeyCall(
   name: string,
   args: readonly unknown[],
 ): SteppedKeyCall<unknown> | undefined {
-  // The cast is safe because the arguments were checked against the table of operations.
+  // The casts are safe because the arguments were checked against the table of operations.
+  const withMany = args.length > FEW_ITEMS_MAX + 1 ? callsWithMany[name] : undefined;
+  if (withMany !== undefined) return withMany((args as Value[]).map(detached));
   return calls[name]?.(...(args as never[]));
+}
+
+function deleteCall(given: readonly Bytes[]): SteppedKeyCall<number> {
+  const names = given.map(toBinaryKey);
+  return { key: given[0] ?? "", names, write: (tx, keys) => deleteKeys(tx, keys, names) };
+}
+
+function existsCall(given: readonly Bytes[]): SteppedKeyCall<number> {
+  return {
+    key: given[0] ?? "",
+    *read(view, keys) {
+      let count = 0;
+      yield* forEachInSteps(given, (key) => {
+        if (typeOfKey(view, keys, toBinaryKey(key)) !== undefined) count++;
+        return key.length;
+      });
+      return count;
+    },
+  };
 }
 
 export function hashGetAllCall(key: Bytes): SteppedKeyCall<HashEntry[]> {
@@ -83,24 +120,30 @@ function hashSetCall(
 ): SteppedKeyCall<number> | undefined {
   const names = Object.keys(given);
   if (names.length <= FEW_FIELDS_MAX) return undefined;
-  const fields = names.map((name) => [toBinaryKey(name), copyOf(given[name] as Value)] as const);
-  const request = { key: toBinaryKey(key), fields };
-  return { key, name: request.key, write: (tx, keys) => setManyHashFields(tx, keys, request) };
+  const values = names.map((name) => detached(given[name] as Value));
+  const name = toBinaryKey(key);
+  return {
+    key,
+    names: [name],
+    *write(tx, keys) {
+      const fields = yield* mapInSteps(names.entries(), ([at, field]) => {
+        return [toBinaryKey(field), valueToBytes(values[at] as Value)] as const;
+      });
+      return yield* setManyHashFields(tx, keys, { key: name, fields });
+    },
+  };
 }
 
-function listPushCall(
-  key: Bytes,
-  end: ListEnd,
-  given: readonly Value[],
-): SteppedKeyCall<number> | undefined {
-  if (given.length <= FEW_ITEMS_MAX) return undefined;
-  const values = given.map(copyOf);
-  const push = {
-    key: toBinaryKey(key),
-    end,
-    values: end === "left" ? values.toReversed() : values,
+function listPushCall(key: Bytes, end: ListEnd, given: readonly Value[]): SteppedKeyCall<number> {
+  const name = toBinaryKey(key);
+  return {
+    key,
+    names: [name],
+    *write(tx, keys) {
+      const values = yield* mapInSteps(given, valueToBytes);
+      return yield* pushManyElements(tx, keys, { key: name, end, values });
+    },
   };
-  return { key, name: push.key, write: (tx, keys) => pushManyElements(tx, keys, push) };
 }
 
 export function listRangeCall(key: Bytes, start = 0, stop = -1): SteppedKeyCall<Buffer[]> {
@@ -114,15 +157,20 @@ export function listRangeCall(key: Bytes, start = 0, stop = -1): SteppedKeyCall<
 }
 
 export function listRemoveCall(key: Bytes, value: Value, count = 0): SteppedKeyCall<number> {
-  const removal = { key: toBinaryKey(key), value: copyOf(value), count };
-  return { key, name: removal.key, write: (tx, keys) => removeElements(tx, keys, removal) };
+  const removal = { key: toBinaryKey(key), value: valueToBytes(detached(value)), count };
+  return { key, names: [removal.key], write: (tx, keys) => removeElements(tx, keys, removal) };
 }
 
 function membersCall(change: typeof addManyToSet) {
-  return (key: Bytes, ...members: Value[]): SteppedKeyCall<number> | undefined => {
-    if (members.length <= FEW_ITEMS_MAX) return undefined;
-    const request = { key: toBinaryKey(key), members: members.map(memberOf) };
-    return { key, name: request.key, write: (tx, keys) => change(tx, keys, request) };
+  return ([key, ...given]: readonly Value[]): SteppedKeyCall<number> => {
+    const name = toBinaryKey(key as Bytes);
+    return {
+      key: key as Bytes,
+      names: [name],
+      *write(tx, keys) {
+        return yield* change(tx, keys, { key: name, members: yield* mapInSteps(given, memberOf) });
+      },
+    };
   };
 }
 
@@ -149,13 +197,16 @@ function sortedAddCall(
   { only, onlyIf }: SortedAddOptions = {},
 ): SteppedKeyCall<number> | undefined {
   if (given.length <= FEW_ITEMS_MAX) return undefined;
-  const entries = given.map(({ member, score }) => ({ member: memberOf(member), score }));
-  const add = { key: toBinaryKey(key), entries, only, onlyIf };
+  const copied = given.map(({ member, score }) => ({ member: detached(member), score }));
+  const name = toBinaryKey(key);
   return {
     key,
-    name: add.key,
+    names: [name],
     *write(tx, keys) {
-      return (yield* addManyToSortedSet(tx, keys, add)).added;
+      const entries = yield* mapInSteps(copied, ({ member, score }) => {
+        return { member: memberOf(member), score };
+      });
+      return (yield* addManyToSortedSet(tx, keys, { key: name, entries, only, onlyIf })).added;
     },
   };
 }
@@ -190,12 +241,12 @@ export function sortedDeleteByRankCall(
 
 function sortedDeleteCall(key: Bytes, range: SortedSetRange): SteppedKeyCall<number> {
   const removal = { key: toBinaryKey(key), range };
-  return { key, name: removal.key, write: (tx, keys) => removeSortedRange(tx, keys, removal) };
+  return { key, names: [removal.key], write: (tx, keys) => removeSortedRange(tx, keys, removal) };
 }
 
-function copyOf(value: Value): Uint8Array {
-  const bytes = valueToBytes(value);
-  return bytes === value ? Buffer.from(bytes) : bytes;
+/** Returns a value that the caller cannot change. */
+function detached(value: Value): Value {
+  return typeof value === "object" ? Buffer.from(bytesOf(value)) : value;
 }
 
 export function memberOf(member: Value): Key {

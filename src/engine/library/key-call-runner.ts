@@ -1,12 +1,16 @@
 /** Decides when and where the library's calls on keys and ordered maps run, on a single shard. */
 import type { Shard } from "../../shard/shard.ts";
 import type { Transaction } from "../../shard/transaction.ts";
+import type { CallGate } from "../common/call-gate.ts";
 import type { Session } from "../sessions/session.ts";
 
 export interface KeyCallRunner {
   execute<T>(operation: (tx: Transaction) => T): Promise<T>;
-  /** Runs a call that may take several time slices, with a session in the call's namespace. */
-  inSession<T>(run: (session: Session) => T | Promise<T>): Promise<T>;
+  /**
+   * Runs a call that may take several time slices, with a session in the call's namespace. It holds
+   * `gate` until it has taken effect.
+   */
+  inSession<T>(run: (session: Session) => T | Promise<T>, gate?: CallGate): Promise<T>;
 }
 
 /** Runs each call as a transaction of its own. Calls take effect in the order in which they are made. */
@@ -25,7 +29,7 @@ export class AutocommitKeyCallRunner implements KeyCallRunner {
     return this.#shard.execute(operation);
   }
 
-  inSession<T>(run: (session: Session) => T | Promise<T>): Promise<T> {
+  inSession<T>(run: (session: Session) => T | Promise<T>, gate?: CallGate): Promise<T> {
     const start = async (): Promise<T> => {
       const session = this.#openSession();
       session.enterNamespace(this.#namespace);
@@ -36,6 +40,8 @@ export class AutocommitKeyCallRunner implements KeyCallRunner {
       await session.settled();
       return result;
     };
-    return this.#shard.backpressure()?.then(start) ?? start();
+    const room = this.#shard.backpressure();
+    if (room === undefined) return start();
+    return gate === undefined ? room.then(start) : gate.after(room, start);
   }
 }

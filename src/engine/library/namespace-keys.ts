@@ -10,6 +10,7 @@ import type { Clock } from "../../ports/clock.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
+import type { CallGate } from "../common/call-gate.ts";
 import { abortableWait, withBlockingRetry } from "../keys/key-waits.ts";
 import type { KeyWaitProvider, BlockingCallContext } from "../keys/key-waits.ts";
 import type { KeyScanOptions, KeysApi } from "../keys/keys-api.ts";
@@ -21,11 +22,17 @@ import {
 import type { ScanPage } from "../keys/keys-scope.ts";
 import type { SharedKeyspaceServices } from "../keys/shared-keyspace-services.ts";
 import type { NamespacesService } from "../keys/namespaces-service.ts";
+import type { SteppedKeyCall } from "../keys/stepped-call.ts";
 import { findSteppedKeyCall } from "../keys/stepped-key-calls.ts";
+import type { Bytes } from "../keys/zmap-api.ts";
+import { toBinaryKey } from "../keys/zmap-scope.ts";
 import { keyOperations } from "../operations/key-operations.ts";
+import type { KeyOperation } from "../operations/key-operations.ts";
 import { createApiFromOperations, createMethodInvoker } from "../operations/operation.ts";
+import type { OperationArguments } from "../operations/operation.ts";
 import { nextSlice } from "../../ports/scheduler.ts";
 import { callKeyInSlices } from "../sessions/sliced-calls.ts";
+import { copyArguments } from "./copy-arguments.ts";
 import type { KeyCallRunner } from "./key-call-runner.ts";
 
 export interface NamespaceKeysOptions {
@@ -34,22 +41,56 @@ export interface NamespaceKeysOptions {
   readonly namespaces: NamespacesService;
 }
 
-type Target = NamespaceKeysOptions & BlockingCallContext & { readonly runner: KeyCallRunner };
+interface Target extends NamespaceKeysOptions, BlockingCallContext {
+  readonly runner: KeyCallRunner;
+  /** Returns the gate at which the caller's later calls wait, if a write may hold it now. */
+  readonly gate?: (() => CallGate | undefined) | undefined;
+}
 
-export const createNamespaceKeysApi = createApiFromOperations<KeysApi, Target>(
+export const createNamespaceKeysApi = createApiFromOperations<KeysApi, Target, KeyOperation>(
   keyOperations,
-  (name) => {
+  (name, operation) => {
     if (name === "scan") return (target, [options = {}]) => scan(target, options as KeyScanOptions);
     const call = createMethodInvoker(name);
-    return withBlockingRetry(name, (target: Target, args) => {
+    const run = (target: Target, args: OperationArguments): Promise<unknown> => {
+      const busy = whenKeysAreFree(target, operation, args);
+      const gate = busy && target.gate?.();
+      if (busy !== undefined && gate !== undefined) {
+        const copied = copyArguments(args);
+        return gate.after(busy, () => run(target, copied));
+      }
       // A call with invalid arguments takes the usual path, which rejects it.
       const stepped = tryOrUndefined(() => findSteppedKeyCall(name, args));
-      if (stepped !== undefined)
-        return target.runner.inSession((session) => callKeyInSlices(session, stepped));
+      if (stepped !== undefined) return runStepped(target, stepped);
       return execute(target, (tx, keys) => call(createTransactionKeysApi(tx, keys), args));
-    });
+    };
+    return withBlockingRetry(name, run);
   },
 );
+
+function runStepped<T>(target: Target, call: SteppedKeyCall<T>): Promise<T> {
+  const gate = "write" in call ? target.gate?.() : undefined;
+  if (gate === undefined) return target.runner.inSession((it) => callKeyInSlices(it, call));
+  return target.runner.inSession((session) => {
+    const result = callKeyInSlices(session, call, true);
+    if (result instanceof Promise) gate.hold(result);
+    return result;
+  }, gate);
+}
+
+/** Returns a promise if the call would make another client's sliced write start again. */
+function whenKeysAreFree(
+  { keys, namespaces, namespace }: Target,
+  { reach, writes }: KeyOperation,
+  args: OperationArguments,
+): Promise<void> | undefined {
+  if (keys.slicedWriter.isIdle || !writes(args)) return undefined;
+  const found = namespaces.findNewest(namespace);
+  if (found === undefined) return undefined;
+  const space = keys.spaceOf(found);
+  const used = (reach === "keys" ? args : args.slice(0, 1)) as readonly Bytes[];
+  return keys.slicedWriter.whenFree(used.map((key) => space.header(toBinaryKey(key))));
+}
 
 /** Implements blocking on keys for a database with a single shard. */
 export function createLocalKeyWaitProvider(

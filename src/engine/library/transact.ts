@@ -31,6 +31,11 @@ export class SyncTransactionRunner {
     this.#scopeOf = scopeOf;
   }
 
+  /** Whether a transaction function is running. */
+  get isRunning(): boolean {
+    return this.#isRunning;
+  }
+
   /** Throws, and fails the transaction, if called from inside a transaction function. */
   checkOutside(): void {
     if (this.#isRunning) throw this.#shard.failNestedCall();

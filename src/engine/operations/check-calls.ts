@@ -164,7 +164,9 @@ export function findArgumentError(
   { name, itemsMax }: { readonly name: string; readonly itemsMax: number | undefined },
 ): CronosError | undefined {
   const count = shapes.length;
-  const excess = findTooManyItemsError(name, countItems?.(args) ?? args.length - count, itemsMax);
+  // Counting the fields of a large object takes long, so it is skipped if there is no limit.
+  const items = (itemsMax ?? 0) === 0 ? 0 : (countItems?.(args) ?? args.length - count);
+  const excess = findTooManyItemsError(name, items, itemsMax);
   if (excess !== undefined) return excess;
   for (let at = 0; at < count; at++) {
     const shape = shapes[at] as Shape;

@@ -17,11 +17,11 @@ function names(wordsByPrefix: Readonly<Record<string, string>>): string[] {
 
 export const operationNamesByCost: Readonly<Record<OperationCost, readonly string[]>> = {
   bounded: names({
-    keys: "get set delete exists expire ttl persist increment type",
-    "keys.hash": "get set delete increment",
-    "keys.list": "push unshift pop shift take wait length at set",
-    "keys.sets": "add delete has size",
-    "keys.sorted": "add addMany delete increment score rank size count popMin popMax take wait",
+    keys: "get set expire ttl persist increment type",
+    "keys.hash": "get delete increment",
+    "keys.list": "pop shift take wait length at set",
+    "keys.sets": "has size",
+    "keys.sorted": "add increment score rank size count popMin popMax take wait",
     zmap: `get set delete deleteRange key mutate watch i64.get i64.set i64.increment f64.get f64.set
       f64.increment d128.get d128.set d128.increment`,
     namespaces: "create exists remove",
@@ -34,25 +34,20 @@ export const operationNamesByCost: Readonly<Record<OperationCost, readonly strin
       extendEncoded`,
   }),
   sliced: names({
-    keys: "scan",
-    "keys.hash": "getAll",
-    "keys.list": "range",
-    "keys.sets": "members",
-    "keys.sorted": "range",
+    keys: "delete exists scan",
+    "keys.hash": "set getAll",
+    "keys.list": "push unshift range remove",
+    "keys.sets": "add delete members",
+    "keys.sorted": "addMany range delete deleteByScore deleteByRank",
     zmap: "range",
-    namespaces: "purge",
+    namespaces: "list move purge",
     bucket: `insert insertMany find findOne aggregate count countDocuments distinct updateOne updateMany
       replaceOne deleteOne deleteMany findOneAndUpdate findOneAndReplace findOneAndDelete
-      searchVectors createIndex dropIndex drop remove purge divide explain rename`,
+      searchVectors createIndex dropIndex drop remove purge divide explain rename list dropAll`,
     events: `publishBatch replay cancel cancelEvents reschedule rescheduleEvents get eventState
       listPending cancelRun forkRun deployWorkflow redriveDeadLetters purgeDeadLetters listSchedules
       deleteTopic listTopics listPartitions schedulerStatus runRetention getGroup listGroups
       deleteGroup seekGroup publishBatchEncoded replayEncoded`,
   }),
-  unsliced: names({
-    "keys.list": "trim remove",
-    "keys.sorted": "deleteByScore deleteByRank",
-    namespaces: "list move",
-    bucket: "list dropAll",
-  }),
+  unsliced: names({ "keys.list": "trim" }),
 };

@@ -238,7 +238,11 @@ export class EngineServices {
       this.documents.purgeNamespace(tx, id);
     };
     const { tracking } = this.keyspaceEvents;
-    return new NamespacesService(this.keysShard, purge, () => tracking.allChanged());
+    return new NamespacesService(this.keysShard, {
+      clock: this.#deps.clock,
+      onPurge: purge,
+      onMoved: () => tracking.allChanged(),
+    });
   }
 
   #openSeriesTasks(

@@ -1,7 +1,4 @@
-/**
- * Runs the library's long calls on keys and ordered maps, for a session. Reads run in time slices.
- * A write is one operation, because later calls that do not await it must not overtake it.
- */
+/** Runs the library's long calls on keys and ordered maps in time slices, for a session. */
 import { translateKeyErrorsInSteps } from "../keys/scope-errors.ts";
 import { finishKeyCall } from "../keys/stepped-call.ts";
 import type { SteppedKeyCall } from "../keys/stepped-call.ts";
@@ -10,13 +7,28 @@ import { readZMapEntries } from "../keys/zmap-scope.ts";
 import type { Session } from "./session.ts";
 import { readKeysInSlices } from "./sliced-read.ts";
 import type { KeyRead } from "./sliced-read.ts";
+import { writeKeysInSlices } from "./sliced-write.ts";
 
-export function callKeyInSlices<T>(session: Session, call: SteppedKeyCall<T>): T | Promise<T> {
+/**
+ * Later calls must not overtake a write, even if it is not awaited. So it pauses only if the caller
+ * makes them wait (`mayPause`), or in a transaction, whose calls run one at a time.
+ */
+export function callKeyInSlices<T>(
+  session: Session,
+  call: SteppedKeyCall<T>,
+  mayPause = !session.context.isAutocommit,
+): T | Promise<T> {
   const { key } = call;
   if ("read" in call)
     return readNewest(session, (view, keys) =>
       translateKeyErrorsInSteps(key, call.read(view, keys)),
     );
+  if (mayPause) {
+    return writeKeysInSlices(session, {
+      keys: call.names,
+      steps: (tx, keys) => translateKeyErrorsInSteps(key, call.write(tx, keys)),
+    });
+  }
   const keys = session.keys();
   return session.write((tx) => finishKeyCall(tx, keys, call));
 }

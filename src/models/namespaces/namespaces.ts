@@ -9,6 +9,8 @@
  */
 import { CronosError } from "../../base/errors.ts";
 import type { Key } from "../../base/key.ts";
+import { finishSteps, forEachInSteps, StepMeter } from "../../base/steps.ts";
+import type { Steps } from "../../base/steps.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import {
@@ -91,13 +93,18 @@ export function createNamespace(tx: Transaction, path: string): number {
  * Returns the names of the live children of `path`, or of the top-level namespaces, in byte order.
  */
 export function listNamespaces(view: ReadView, path?: string): string[] {
+  return finishSteps(listNamespacesInSteps(view, path));
+}
+
+export function* listNamespacesInSteps(view: ReadView, path?: string): Steps<string[]> {
   const { start, end } = childNamespacesRange(
     path === undefined ? ROOT_PARENT_ID : requireNamespaceId(view, path),
   );
   const names: string[] = [];
-  for (const [key, bytes] of view.range(start, end)) {
+  yield* forEachInSteps(view.range(start, end), ([key, bytes]) => {
     if (!decodeNamespace(bytes).isRemoved) names.push(namespaceNameFromKey(key));
-  }
+    return key.length;
+  });
   if (path === undefined) {
     // "global" has no row, so it is inserted in order.
     const insertIndex = names.findIndex((name) => name > globalNamespaceName);
@@ -169,8 +176,36 @@ export function namespacePathsById(view: ReadView): Map<number, string> {
   return paths;
 }
 
+export interface NamespaceMove {
+  readonly from: string;
+  readonly to: string;
+  /** The result of fitsAfterMove(), if the caller knows that it still holds. */
+  readonly fits?: boolean | undefined;
+}
+
+/**
+ * Returns whether no descendant would be nested too deeply after the move. This is the only part of
+ * a move that grows with the number of namespaces.
+ */
+export function* fitsAfterMove(view: ReadView, { from, to }: NamespaceMove): Steps<boolean> {
+  const source = parseNamespacePath(from);
+  const { length } = parseNamespacePath(to);
+  const { row } = walk(view, source);
+  if (row === undefined || length <= source.length) return true;
+  return yield* fitsInto(
+    view,
+    { id: row.id, levels: NAMESPACE_DEPTH_MAX - length },
+    new StepMeter(),
+  );
+}
+
 /** Moves a namespace, with everything in and below it, to another path. */
 export function moveNamespace(tx: Transaction, from: string, to: string): void {
+  applyNamespaceMove(tx, { from, to });
+}
+
+export function applyNamespaceMove(tx: Transaction, move: NamespaceMove): void {
+  const { from, to } = move;
   const source = parseNamespacePath(from);
   const target = parseNamespacePath(to);
   refuseDefault(from, "move");
@@ -180,9 +215,7 @@ export function moveNamespace(tx: Transaction, from: string, to: string): void {
   if (source.every((name, at) => name === target[at])) {
     throw invalidNamespaceError(to, `Cannot move namespace '${from}' into itself: '${to}'`);
   }
-  const isDeeper = target.length > source.length;
-  if (isDeeper && !fitsInto(tx, row.id, NAMESPACE_DEPTH_MAX - target.length))
-    throw namespaceTooDeepError(to);
+  if (!(move.fits ?? finishSteps(fitsAfterMove(tx, move)))) throw namespaceTooDeepError(to);
   const parentId = ensure(tx, target.slice(0, -1));
   tx.delete(rowKey(tx, source));
   tx.put(childNamespaceKey(parentId, target.at(-1) as string), encodeNamespace(row));
@@ -345,10 +378,16 @@ export function nextNamespaceId(view: ReadView): number {
 }
 
 /** Returns whether the namespace `id` has at most `levels` levels of descendants. */
-function fitsInto(view: ReadView, id: number, levels: number): boolean {
+function* fitsInto(
+  view: ReadView,
+  { id, levels }: { readonly id: number; readonly levels: number },
+  meter: StepMeter,
+): Steps<boolean> {
   const { start, end } = childNamespacesRange(id);
   for (const [, bytes] of view.range(start, end)) {
-    if (levels === 0 || !fitsInto(view, decodeNamespace(bytes).id, levels - 1)) return false;
+    const below = { id: decodeNamespace(bytes).id, levels: levels - 1 };
+    if (levels === 0 || !(yield* fitsInto(view, below, meter))) return false;
+    if (meter.add(0)) yield;
   }
   return true;
 }

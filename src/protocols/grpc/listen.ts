@@ -29,11 +29,13 @@ import type { LeaderConnector, MetaShardConnector } from "../leader-connector.ts
 import type { ClientSocket, PortOpener } from "../open-port.ts";
 import type { ListenerTlsSettings } from "../tls-detecting-port.ts";
 import { withRequestSizeTracking } from "./services/call-limits.ts";
+import { ConnectionGates } from "./services/connection-gates.ts";
 import { consumerGroupServiceHandlers } from "./services/consumer-group-service.ts";
 import { directShardCallPath } from "./messages/direct-calls.ts";
 import { fieldCountLimitInterceptor, withRequestFieldCountLimit } from "./messages/field-limit.ts";
 import { eventServiceDefinition, eventServiceHandlers } from "./services/event-service.ts";
 import { withSerializedReplies } from "./messages/data-replies.ts";
+import { withLargeRequestsEncoded } from "./messages/large-requests.ts";
 import { dataServiceHandlers } from "./services/data-service.ts";
 import { documentHandlers } from "./services/document-handlers.ts";
 import type { GrpcEngine } from "./services/grpc-engine.ts";
@@ -112,14 +114,16 @@ export async function listenGrpc(options: GrpcListenOptions): Promise<GrpcListen
   const { everyMs, timeoutMs } = options.keepalive ?? keepaliveDefault;
   const keepalive = { "grpc.keepalive_time_ms": everyMs, "grpc.keepalive_timeout_ms": timeoutMs };
   const live = new LongLivedCallRegistry();
-  const settings = { ...serverOptions, ...keepalive, interceptors: interceptors(options) };
+  const gates = new ConnectionGates(clock);
+  const intercepting = [...interceptors(options), gates.interceptor];
+  const settings = { ...serverOptions, ...keepalive, interceptors: intercepting };
   const server = new EnvelopeServer(settings, {
     live,
     scheduler: schedulerOf(options.clock),
     token: engine.shards?.locator?.token,
   });
   const relayed = options.front && new MetaShardCallRelay(options.front, live);
-  addServices(server, engine, { live, relayed, clock });
+  addServices(server, engine, { live, relayed, clock, gates });
   const services = serviceNames.map(fullServiceName);
   // "" stands for the whole server.
   const health = new HealthService(["", ...services]);
@@ -177,9 +181,10 @@ function addServices(
     readonly live: LongLivedCallRegistry;
     readonly relayed: MetaShardCallRelay | undefined;
     readonly clock: Clock;
+    readonly gates: ConnectionGates;
   },
 ): void {
-  const { live, relayed, clock } = options;
+  const { live, relayed, clock, gates } = options;
   const serve = (all: ServiceDefinition, handlers: UntypedServiceImplementation): void => {
     const own = relayed?.addTo(server, all) ?? all;
     if (Object.keys(own).length === 0) return;
@@ -208,11 +213,11 @@ function addServices(
   // Use a getter, because a configuration reload can change the setting.
   Object.defineProperty(parts, "commandItemsMax", { get: () => engine.commandItemsMax });
   const handlers = {
-    ...dataServiceHandlers(parts, live, clock),
+    ...dataServiceHandlers(parts, live, { clock, gates }),
     ...documentHandlers(parts, live),
     ...seriesHandlers(engine, live),
   };
-  const service = withSerializedReplies(serviceDefinition("DataService"));
+  const service = withSerializedReplies(withLargeRequestsEncoded(serviceDefinition("DataService")));
   serve(
     { ...service, DirectCall: { ...must(service["Call"]), path: directShardCallPath } },
     handlers,

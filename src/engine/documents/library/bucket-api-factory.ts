@@ -1,6 +1,7 @@
 /** Creates the bucket objects that db.bucket() and tx.bucket() return in an embedded database. */
 import { getOrCreate } from "../../../base/maps.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
+import type { CallGate } from "../../common/call-gate.ts";
 import type { SessionCallContext } from "../../sessions/call-context.ts";
 import type { Session } from "../../sessions/session.ts";
 import type { DocumentService } from "../document-service.ts";
@@ -8,6 +9,7 @@ import type { BucketApi, BucketScope } from "./bucket-api.ts";
 import { createBucketApi, createTransactionBucketApi } from "./bucket.ts";
 import type { BucketCallExecutor } from "./bucket-call-executor.ts";
 import { BucketCallGuard } from "./bucket-call-guard.ts";
+import { gatedBucketCalls } from "./gated-bucket-calls.ts";
 import {
   TransactionBucketCallExecutor,
   LocalBucketCallExecutor,
@@ -35,18 +37,19 @@ export class BucketApiFactory {
     this.#guard = new BucketCallGuard(deps.checkOutside);
   }
 
-  bucket<T extends object>(namespace: string, name: string): BucketApi<T> {
+  bucket<T extends object>(namespace: string, name: string, gate?: CallGate): BucketApi<T> {
     this.#deps.checkOutside();
     const context = getOrCreate(this.#contexts, namespace, () => {
       if (this.#contexts.size >= SESSIONS_MAX) this.#contexts.clear();
       return this.#contextIn(namespace);
     });
-    return createBucketApi<T>(this.#sourceOf(context), name);
+    const source = this.#sourceOf(context, gate);
+    return createBucketApi<T>(gate === undefined ? source : gatedBucketCalls(source, gate), name);
   }
 
   /** Returns a document source for one client, which sees durable data and its own writes. */
-  sourceIn(namespace: string): BucketCallExecutor {
-    return this.#sourceOf(this.#contextIn(namespace));
+  sourceIn(namespace: string, gate?: CallGate): BucketCallExecutor {
+    return this.#sourceOf(this.#contextIn(namespace), gate);
   }
 
   /**
@@ -72,8 +75,8 @@ export class BucketApiFactory {
     return this.#deps.openSession().context.inNamespace(namespace);
   }
 
-  #sourceOf(context: SessionCallContext): BucketCallExecutor {
+  #sourceOf(context: SessionCallContext, gate: CallGate | undefined): BucketCallExecutor {
     const { documents, writes } = this.#deps;
-    return new LocalBucketCallExecutor({ documents, writes, context, use: this.#guard });
+    return new LocalBucketCallExecutor({ documents, writes, context, gate, use: this.#guard });
   }
 }

@@ -3,6 +3,7 @@
  * clients.
  */
 import type { Transaction } from "../../../shard/transaction.ts";
+import type { CallGate } from "../../common/call-gate.ts";
 import type { ChangeFeed, DocumentCursor, MaybePromise, WatchRequest } from "../documents-api.ts";
 import { expectSync } from "../maybe-promise.ts";
 import type {
@@ -15,6 +16,7 @@ import type {
   BucketCursorCall,
 } from "./bucket-call-executor.ts";
 import type { BucketCallGuard } from "./bucket-call-guard.ts";
+import { insertInSlices } from "./large-insert.ts";
 import { encodeChange, openCursor, runBucketCall } from "./run-call.ts";
 import type { BucketCallContext } from "./run-call.ts";
 
@@ -25,6 +27,8 @@ const BATCH_CHANGES = 100;
 
 export interface LocalBucketCallDependencies extends BucketCallContext {
   readonly use: BucketCallGuard;
+  /** Where the later calls of a client in autocommit wait. Without it, an insert never pauses. */
+  readonly gate?: CallGate | undefined;
   /** Returns true if the call writes, and so is subject to the log's backpressure. */
   readonly writes: (call: BucketCall<BucketCallName> | BucketCursorCall) => boolean;
 }
@@ -40,17 +44,30 @@ export class LocalBucketCallExecutor implements BucketCallExecutor {
     const { context, use } = this.#deps;
     const refused = use.refusal();
     if (refused !== undefined) return refused;
-    const backpressure = this.#deps.writes(call) ? context.room() : undefined;
-    if (backpressure !== undefined) await backpressure;
-    checkNamespace(this.#deps);
     try {
-      const answer = await runBucketCall(this.#deps, call);
+      const answer = await this.#start(call);
       await context.settled();
       return answer;
     } catch (error) {
       await context.settled();
       throw use.errorOf(error);
     }
+  }
+
+  #start(call: BucketCall<BucketCallName>): MaybePromise<Buffer | undefined> {
+    const { documents, context, gate } = this.#deps;
+    if (gate === undefined || call.operation !== "insertMany") return this.#runAtOnce(call);
+    const atOnce = async () => this.#runAtOnce(call);
+    return insertInSlices({ documents, context, gate }, call, atOnce) ?? this.#runAtOnce(call);
+  }
+
+  #runAtOnce(call: BucketCall<BucketCallName>): MaybePromise<Buffer | undefined> {
+    const run = (): MaybePromise<Buffer | undefined> => {
+      checkNamespace(this.#deps);
+      return runBucketCall(this.#deps, call);
+    };
+    const room = this.#deps.writes(call) ? this.#deps.context.room() : undefined;
+    return room === undefined ? run() : room.then(run);
   }
 
   async *read(call: BucketCursorCall): AsyncGenerator<DocumentBatch, undefined> {

@@ -33,8 +33,6 @@ export interface BucketCallContext {
 interface RunningCall extends BucketCallContext {
   readonly bucket: string;
   readonly args: BucketCallArguments;
-  /** The encoded arguments. */
-  readonly bytes: Buffer;
 }
 
 type Run = (call: RunningCall) => MaybePromise<Buffer | undefined>;
@@ -48,13 +46,13 @@ export function runBucketCall(
 ): MaybePromise<Buffer | undefined> {
   const { bucket, operation, args: bytes } = call;
   const { documents, context } = target;
+  // An insert stores its documents as they are, so they are not decoded.
+  if (operation === "insert" || operation === "insertMany") return insert(target, call);
   const args = BucketCallArguments.read(operation, bytes);
-  return calls[operation]({ documents, context, bucket, args, bytes });
+  return calls[operation]({ documents, context, bucket, args });
 }
 
-const calls: Readonly<Record<BucketCallName, Run>> = {
-  insert,
-  insertMany: insert,
+const calls: Readonly<Record<Exclude<BucketCallName, "insert" | "insertMany">, Run>> = {
   findOne: (call) => {
     const { documents, context } = call;
     return andThen(documents.find(context, findRequest(call, 1)), (cursor) => {
@@ -116,14 +114,18 @@ const calls: Readonly<Record<BucketCallName, Run>> = {
   },
 };
 
-export const bucketCallNames = Object.keys(calls) as readonly BucketCallName[];
+export const bucketCallNames = [
+  "insert",
+  "insertMany",
+  ...Object.keys(calls),
+] as readonly BucketCallName[];
 
-function encodeReply(fields: Readonly<Record<string, BsonValue>>): Buffer {
+export function encodeReply(fields: Readonly<Record<string, BsonValue>>): Buffer {
   return encodeDocument(new Map(Object.entries(fields)));
 }
 
 /** Returns the documents to insert as slices of the encoded arguments, without decoding them. */
-function documentsIn(bytes: Buffer): readonly Buffer[] {
+export function documentsIn(bytes: Buffer): readonly Buffer[] {
   const single = findElement(bytes, 0, Buffer.from("document"));
   if (single?.type === bsonTypes.document) return [bytes.subarray(single.at, single.end)];
   const several = findElement(bytes, 0, Buffer.from("documents"));
@@ -176,7 +178,10 @@ function findRequest({ bucket, args }: CallInput, limit?: number): FindRequest {
   };
 }
 
-function insert({ documents, context, bucket, bytes }: RunningCall): MaybePromise<Buffer> {
+function insert(
+  { documents, context }: BucketCallContext,
+  { bucket, args: bytes }: BucketCall,
+): MaybePromise<Buffer> {
   const request = { bucket, documents: documentsIn(bytes), isAtomic: true };
   return andThen(documents.insert(context, request), ({ ids }) => encodeReply({ ids }));
 }

@@ -19,7 +19,7 @@ export type DataValue =
 /** The maximum length of a decimal integer, which is enough for 64 bits. */
 const INTEGER_DIGITS_MAX = 20;
 /** The maximum nesting depth of a value. The operations need three levels. */
-const DEPTH_MAX = 8;
+export const NESTING_MAX = 8;
 
 /** Converts a value to its DataValue message. */
 export function encodeDataValue(value: DataValue | void): DataValueMessage {
@@ -38,7 +38,8 @@ export function encodeDataValue(value: DataValue | void): DataValueMessage {
 
 /** Converts a DataValue message to its value. Throws INVALID_ARGUMENT if it is malformed. */
 export function decodeDataValue(message: DataValueMessage, depth = 0): DataValue {
-  if (depth > DEPTH_MAX) throw malformed(`at most ${DEPTH_MAX} levels of nesting`);
+  if (depth > NESTING_MAX)
+    throw malformedDataValueError(`at most ${NESTING_MAX} levels of nesting`);
   if (message.bytes !== undefined) return Buffer.from(message.bytes);
   if (message.text !== undefined) return message.text;
   if (message.boolean !== undefined) return message.boolean;
@@ -56,10 +57,10 @@ export function decodeDataValue(message: DataValueMessage, depth = 0): DataValue
 
 function integerIn(text: string): bigint {
   if (text.length <= INTEGER_DIGITS_MAX && /^-?\d+$/.test(text)) return BigInt(text);
-  throw malformed(`an integer of at most ${INTEGER_DIGITS_MAX} characters`);
+  throw malformedDataValueError(`an integer of at most ${INTEGER_DIGITS_MAX} characters`);
 }
 
-function malformed(expected: string): CronosError {
+export function malformedDataValueError(expected: string): CronosError {
   return new CronosError("INVALID_ARGUMENT", `Invalid data value: expected ${expected}`);
 }
 

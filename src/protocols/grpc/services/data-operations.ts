@@ -7,6 +7,7 @@ import { keyFromBytes, keyToBytes } from "../../../base/key.ts";
 import { homeNamespace, permittedNamespaces } from "../../../engine/auth/namespace-access.ts";
 import type { ListDescendantNamespaces } from "../../../engine/auth/namespace-access.ts";
 import type { Account, UserStore } from "../../../engine/auth/user-store.ts";
+import type { CallGate } from "../../../engine/common/call-gate.ts";
 import type { BucketCallExecutor } from "../../../engine/documents/library/bucket-call-executor.ts";
 import { bucketCallNames } from "../../../engine/documents/library/run-call.ts";
 import type { EventsApi } from "../../../engine/events/events-api.ts";
@@ -37,17 +38,18 @@ import type {
 } from "../../../engine/operations/operation.ts";
 import { keyTypeNames } from "../../../models/keys/key-types.ts";
 import { scanRangeForSelector } from "../../../models/zmap/scan.ts";
+import type { SchedulerClock } from "../../../ports/scheduler.ts";
 import { DataCallArgumentReader } from "../messages/data-call-argument-reader.ts";
 import type { DataValue } from "../messages/data-values.ts";
-import { validateBsonArguments } from "./bucket-operations.ts";
+import { validateBsonArgumentsInSlices } from "./bucket-operations.ts";
 
 /** The maximum number of keys in one keys.scan response. */
 const SCAN_KEYS_MAX = 1000;
 
 /** The database or transaction on which DataService operations run. */
 export interface DataServiceBackend {
-  namespace(name: string): Pick<Namespace, "keys" | "zmap">;
-  documentsIn(namespace: string): BucketCallExecutor;
+  namespace(name: string, gate?: CallGate): Pick<Namespace, "keys" | "zmap">;
+  documentsIn(namespace: string, gate?: CallGate): BucketCallExecutor;
   /** Returns a namespace's events. A transaction omits this, as it has its own event operations. */
   eventsOf?(namespace: string): EventsApi;
   readonly users?: Pick<UserStore, "changes">;
@@ -55,12 +57,18 @@ export interface DataServiceBackend {
    * Returns the namespaces API. `check` runs with the namespaces that exist when an operation
    * executes, and throws PERMISSION_DENIED.
    */
-  namespacesFor?(check: (namesBelow: ListDescendantNamespaces) => void): NamespacesApi;
+  namespacesFor?(
+    check: (namesBelow: ListDescendantNamespaces) => void,
+    gate?: CallGate,
+  ): NamespacesApi;
 }
 
 export interface DataCallContext extends OperationCaller {
   readonly database: DataServiceBackend;
   readonly itemsMax: number | undefined;
+  readonly clock: SchedulerClock;
+  /** The gate of the connection. A transaction needs none, as its calls run one at a time. */
+  readonly gate?: CallGate | undefined;
   /** Aborts a blocking operation when its client disconnects or the server stops. */
   readonly signal?: AbortSignal | undefined;
 }
@@ -77,7 +85,8 @@ type ApiOf = (
   args: OperationArguments,
 ) => object;
 
-const keysOf = ({ database, namespace }: DataCallContext) => database.namespace(namespace).keys;
+const keysOf = ({ database, namespace, gate }: DataCallContext) =>
+  database.namespace(namespace, gate).keys;
 const mapOf = ({ database, namespace }: DataCallContext) => database.namespace(namespace).zmap;
 const treeOf = (
   caller: DataCallContext,
@@ -86,7 +95,7 @@ const treeOf = (
 ): NamespacesApi => {
   const check = (namesBelow: ListDescendantNamespaces) =>
     authorizeOperation({ ...caller, namesBelow }, operation, args);
-  const tree = caller.database.namespacesFor?.(check);
+  const tree = caller.database.namespacesFor?.(check, caller.gate);
   if (tree !== undefined) return tree;
   throw new CronosError("INVALID_ARGUMENT", "Namespaces cannot be used in a transaction");
 };
@@ -167,8 +176,12 @@ const bucketOperations = bucketCallNames.map((call): [string, DataOperation] => 
     authorizeOperation({ ...caller, bucket: String(values[0] ?? "") }, operation);
     const given = new DataCallArgumentReader(name, values);
     const bucket = given.text(0);
-    const args = validateBsonArguments(given.bytes(1));
-    return caller.database.documentsIn(caller.namespace).call({ bucket, operation: call, args });
+    const { database, namespace, gate, clock } = caller;
+    const start = (args: Buffer) =>
+      database.documentsIn(namespace, gate).call({ bucket, operation: call, args });
+    const checked = validateBsonArgumentsInSlices(given.bytes(1), clock);
+    if (Buffer.isBuffer(checked)) return start(checked);
+    return gate === undefined ? checked.then(start) : gate.after(checked, start);
   };
   return [name, { operation, run }];
 });

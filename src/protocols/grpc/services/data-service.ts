@@ -11,13 +11,16 @@ import { authorizeOperation } from "../../../engine/operations/authorize.ts";
 import { orderedMapOperations } from "../../../engine/operations/key-operations.ts";
 import { sameBytes } from "../../../shard/read-refresh.ts";
 import type { DataValue } from "../messages/data-values.ts";
+import type { ConnectionGates } from "./connection-gates.ts";
 import type { DataServiceBackend } from "./data-operations.ts";
 import { findOperation, namespaceOfRequest } from "./data-operations.ts";
+import { runInSlices } from "../../../ports/run-slice.ts";
 import type { SchedulerClock } from "../../../ports/scheduler.ts";
 import { encodeCallReply } from "../messages/data-replies.ts";
 import type { DataReply } from "../messages/data-replies.ts";
 import { decodeDataValue } from "../messages/data-values.ts";
 import { directShardOperationPattern } from "../messages/direct-calls.ts";
+import { decodeArguments, isLargeDataRequest } from "../messages/large-requests.ts";
 import type { DataRequest, DataValueMessage } from "../messages/messages.ts";
 import type { GrpcEngine } from "./grpc-engine.ts";
 import { toGrpcStatus } from "../messages/grpc-status.ts";
@@ -36,26 +39,36 @@ export interface WatchMapRequest {
 export function dataServiceHandlers(
   engine: GrpcEngine & { readonly data: DataServiceBackend },
   live: LongLivedCallRegistry,
-  clock: SchedulerClock,
+  { clock, gates }: { readonly clock: SchedulerClock; readonly gates: ConnectionGates },
 ): UntypedServiceImplementation {
   const { data } = engine;
+  const run = async (call: DataCall, values: readonly DataValue[]): Promise<DataReply> => {
+    const { request } = call;
+    const operation = findOperation(request.operation);
+    const account = authenticateCaller(engine, call);
+    const namespace = namespaceOfRequest(request, account);
+    const mayBlock = operation.operation.rule.categories.includes("blocking");
+    const blocking = mayBlock ? blockingCall(call, live) : undefined;
+    const itemsMax = engine.commandItemsMax;
+    const signal = blocking?.signal;
+    const gate = mayBlock ? undefined : gates.of(call);
+    const caller = { database: data, account, namespace, itemsMax, clock, signal, gate };
+    try {
+      return encodeCallReply((await operation.run(caller, values)) as DataValue, clock);
+    } finally {
+      blocking?.end();
+    }
+  };
   const callHandler = (check?: (operation: string) => void) => {
     return (call: DataCall, callback: sendUnaryData<DataReply>) => {
       const serve = unaryHandler(async (request: DataRequest) => {
         check?.(request.operation);
-        const values = request.arguments.map((each) => decodeDataValue(each));
-        const operation = findOperation(request.operation);
-        const account = authenticateCaller(engine, call);
-        const namespace = namespaceOfRequest(request, account);
-        const mayBlock = operation.operation.rule.categories.includes("blocking");
-        const blocking = mayBlock ? blockingCall(call, live) : undefined;
-        const itemsMax = engine.commandItemsMax;
-        const caller = { database: data, account, namespace, itemsMax, signal: blocking?.signal };
-        try {
-          return encodeCallReply((await operation.run(caller, values)) as DataValue, clock);
-        } finally {
-          blocking?.end();
+        if (!isLargeDataRequest(request)) {
+          const values = request.arguments.map((each) => decodeDataValue(each));
+          return run(call, values);
         }
+        const decoded = runInSlices(decodeArguments(request), clock);
+        return gates.of(call).after(decoded, (values) => run(call, values));
       });
       serve(call, callback);
     };

@@ -23,11 +23,13 @@ import { checkCommitToken } from "../../../models/commits/commit-tokens.ts";
 import { DataCallArgumentReader } from "../messages/data-call-argument-reader.ts";
 import { enforceRequestLimits, countPublishedEvents } from "./call-limits.ts";
 import { findOperation, namespaceOfRequest } from "./data-operations.ts";
+import { runInSlices } from "../../../ports/run-slice.ts";
 import type { SchedulerClock } from "../../../ports/scheduler.ts";
 import { encodeTransactReply } from "../messages/data-replies.ts";
 import type { DataReply } from "../messages/data-replies.ts";
 import { decodeDataValue, encodeDataValue } from "../messages/data-values.ts";
 import type { DataValue } from "../messages/data-values.ts";
+import { decodeArguments, isLargeDataRequest } from "../messages/large-requests.ts";
 import type { DataRequest } from "../messages/messages.ts";
 import type { GrpcEngine } from "./grpc-engine.ts";
 import { failCall } from "./long-lived-call-registry.ts";
@@ -153,10 +155,12 @@ function publishedBy({ operation, arguments: args }: DataRequest): number {
 
 async function run(
   engine: GrpcEngine,
-  { call, conversation, cursors, request, topicOfDelivery }: Step,
+  { call, conversation, cursors, request, topicOfDelivery, clock }: Step,
   account: Account | undefined,
 ): Promise<DataValue | void> {
-  const values = request.arguments.map((each) => decodeDataValue(each));
+  const values = isLargeDataRequest(request)
+    ? await runInSlices(decodeArguments(request), clock)
+    : request.arguments.map((each) => decodeDataValue(each));
   const args = new DataCallArgumentReader(request.operation, values);
   const namespace = namespaceOfRequest(request, account);
   switch (request.operation) {
@@ -195,6 +199,7 @@ async function run(
     return cursors.run({ account, namespace, args, operation: request.operation });
   }
   const operation = findOperation(request.operation);
-  const caller = { database: conversation, account, namespace, itemsMax: engine.commandItemsMax };
+  const itemsMax = engine.commandItemsMax;
+  const caller = { database: conversation, account, namespace, itemsMax, clock };
   return (await operation.run(caller, values)) as DataValue;
 }

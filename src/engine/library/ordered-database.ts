@@ -1,0 +1,159 @@
+/**
+ * Passes every call on an embedded database through one gate (common/call-gate.ts), so that none
+ * overtakes an earlier write that runs in time slices. Deliveries, their acknowledgements and the
+ * calls of a transaction that has begun do not come this way.
+ */
+import { gatedIterator } from "../common/call-gate.ts";
+import type { CallGate } from "../common/call-gate.ts";
+import { globalNamespace } from "../common/session-namespace.ts";
+import type { BucketApi } from "../documents/library/bucket-api.ts";
+import type { EventsApi } from "../events/events-api.ts";
+import type { KeysApi } from "../keys/keys-api.ts";
+import type { NamespacesApi } from "../keys/namespaces-api.ts";
+import type { NamespacesService } from "../keys/namespaces-service.ts";
+import type { ZMapApi } from "../keys/zmap-api.ts";
+import { libraryEventOperations } from "../operations/event-operations.ts";
+import {
+  keyOperations,
+  namespaceOperations,
+  orderedMapOperations,
+} from "../operations/key-operations.ts";
+import { createApiFromOperations, createMethodInvoker } from "../operations/operation.ts";
+import type { OperationArguments, OperationRunner } from "../operations/operation.ts";
+import type { SeriesApi } from "../series/statements/series-api.ts";
+import type { EmbeddedDatabase } from "./checked-database.ts";
+import { copyArguments } from "./copy-arguments.ts";
+import type { CloseOptions, NamespaceWithoutJobs } from "./database-api.ts";
+
+/** A database whose long calls pause only if they are given a gate to hold. */
+export interface SliceableDatabase extends EmbeddedDatabase {
+  createGate(): CallGate;
+  namespace(name: string, gate?: CallGate): NamespaceWithoutJobs;
+  namespacesFor: NamespacesService["apiFor"];
+  bucket<T extends object>(name: string, gate?: CallGate): BucketApi<T>;
+}
+
+interface Target {
+  readonly gate: CallGate;
+  readonly api: object;
+}
+
+function inTurn(name: string): OperationRunner<Target> {
+  const call = createMethodInvoker(name);
+  return ({ gate, api }, args) => {
+    if (gate.isOpen) return call(api, args);
+    const copied = copyArguments(args);
+    return gate.pass(async () => call(api, copied));
+  };
+}
+
+/** For a function that returns an iterable, and does nothing until that is read. */
+function iteratedInTurn(name: string): OperationRunner<Target> {
+  const call = createMethodInvoker(name);
+  return ({ gate, api }, args) => {
+    const items = call(api, gate.isOpen ? args : copyArguments(args)) as AsyncIterable<unknown>;
+    const iterate = () => gatedIterator(gate, () => items[Symbol.asyncIterator]());
+    // A replay can be read several times, while a generator is its own iterator.
+    return "next" in items ? iterate() : { [Symbol.asyncIterator]: iterate };
+  };
+}
+
+/** For a function that returns a consumer at once. The consumer joins its group in turn. */
+function joinedInTurn(name: string, argumentCount: number): OperationRunner<Target> {
+  const call = createMethodInvoker(name);
+  return ({ gate, api }, args) => call(api, [...args.slice(0, argumentCount), gate]);
+}
+
+const orderedKeys = createApiFromOperations<KeysApi, Target>(keyOperations, (name) =>
+  name === "scan" ? iteratedInTurn(name) : inTurn(name),
+);
+const orderedZMap = createApiFromOperations<ZMapApi, Target>(orderedMapOperations, inTurn);
+const orderedTree = createApiFromOperations<NamespacesApi, Target>(namespaceOperations, inTurn);
+const orderedEvents = createApiFromOperations<EventsApi, Target>(
+  libraryEventOperations,
+  (name, { shapes, isAtOnce }) => {
+    if (!isAtOnce) return inTurn(name);
+    return name === "replay" ? iteratedInTurn(name) : joinedInTurn(name, shapes.length);
+  },
+);
+
+function orderedSeries(target: Target): SeriesApi {
+  const member = <Member>(run: OperationRunner<Target>): Member =>
+    ((...args: OperationArguments) => run(target, args)) as Member;
+  return {
+    write: member(seriesCalls.write),
+    query: member(seriesCalls.query),
+    rows: member(seriesCalls.rows),
+    stream: member(seriesCalls.stream),
+    createDatabase: member(seriesCalls.createDatabase),
+    keys: {
+      create: member(seriesCalls.createKey),
+      list: member(seriesCalls.listKeys),
+      revoke: member(seriesCalls.revokeKey),
+    },
+  };
+}
+
+const seriesCalls = {
+  write: inTurn("write"),
+  query: inTurn("query"),
+  rows: iteratedInTurn("rows"),
+  stream: inTurn("stream"),
+  createDatabase: inTurn("createDatabase"),
+  createKey: inTurn("keys.create"),
+  listKeys: inTurn("keys.list"),
+  revokeKey: inTurn("keys.revoke"),
+};
+
+export function withCallOrder(db: SliceableDatabase): EmbeddedDatabase {
+  const gate = db.createGate();
+  const eventsOf = memoized((api) => orderedEvents({ gate, api }));
+  const treeOf = memoized(() => orderedTree({ gate, api: db.namespacesFor(() => {}, gate) }));
+  const keysOf = memoized(() => {
+    return orderedKeys({ gate, api: db.namespace(globalNamespace.name, gate).keys });
+  });
+  const close = (options?: CloseOptions): Promise<void> => gate.pass(() => db.close(options));
+  return {
+    clock: db.clock,
+    get commandItemsMax() {
+      return db.commandItemsMax;
+    },
+    // These are getters because the underlying ones throw when used inside a transaction function.
+    get events() {
+      return eventsOf(db.events);
+    },
+    get keys() {
+      return keysOf(db.keys);
+    },
+    get namespaces() {
+      return treeOf(db.namespaces);
+    },
+    namespace(name) {
+      const { events, keys, zmap, bucket } = db.namespace(name, gate);
+      return {
+        name,
+        events: orderedEvents({ gate, api: events }),
+        keys: orderedKeys({ gate, api: keys }),
+        zmap: orderedZMap({ gate, api: zmap }),
+        bucket,
+      };
+    },
+    bucket: (name) => db.bucket(name, gate),
+    zmap: (name) => orderedZMap({ gate, api: db.zmap(name) }),
+    series: (name) => orderedSeries({ gate, api: db.series(name) }),
+    transact: (operation) => gate.pass(() => db.transact(operation)),
+    transactAsync: (operation, options) => gate.pass(() => db.transactAsync(operation, options)),
+    nextSlice: () => db.nextSlice(),
+    close,
+    [Symbol.asyncDispose]: () => close(),
+  };
+}
+
+/** Memoizes `wrap` for its latest argument. */
+function memoized<Api>(wrap: (api: object) => Api): (api: object) => Api {
+  let last: { readonly api: object; readonly wrapped: Api } | undefined;
+  return (api) => {
+    if (last?.api !== api) last = { api, wrapped: wrap(api) };
+    return last.wrapped;
+  };
+}

@@ -1,0 +1,104 @@
+/**
+ * Keeps the calls of a connection in order while one of them runs in time slices
+ * (engine/common/call-gate.ts). Acknowledgements, health checks, running subscriptions and open
+ * transactions never wait.
+ */
+import { ServerInterceptingCall } from "@grpc/grpc-js";
+import type { ServerInterceptor } from "@grpc/grpc-js";
+import { CallGate } from "../../../engine/common/call-gate.ts";
+import { readUnvalidatedField } from "../../../engine/operations/operation.ts";
+import type { SchedulerClock } from "../../../ports/scheduler.ts";
+
+type Listener = Parameters<ServerInterceptingCall["start"]>[0];
+type InnerCall = Parameters<ServerInterceptor>[1];
+
+export class ConnectionGates {
+  readonly #clock: SchedulerClock;
+  /** The gates that are not open, by the peer's address. Most of the time there are none. */
+  readonly #held = new Map<string, CallGate>();
+
+  constructor(clock: SchedulerClock) {
+    this.#clock = clock;
+  }
+
+  /** Returns the gate of a call's connection. It must be held in this tick, or not at all. */
+  of(call: Pick<InnerCall, "getPeer">): CallGate {
+    // A call no longer knows its peer once the connection is closed.
+    const peer = call.getPeer();
+    const onChange = (gate: CallGate, isOpen: boolean): void => {
+      if (isOpen) this.#held.delete(peer);
+      else this.#held.set(peer, gate);
+    };
+    return this.#held.get(peer) ?? new CallGate(this.#clock, onChange);
+  }
+
+  find(call: Pick<InnerCall, "getPeer">): CallGate | undefined {
+    return this.#held.size === 0 ? undefined : this.#held.get(call.getPeer());
+  }
+
+  /** This must be the interceptor next to the handler, so that nothing delays a call after it. */
+  readonly interceptor: ServerInterceptor = ({ path }, call) => new GatedCall(call, path, this);
+}
+
+/** It calls the inner call directly, because the base class allocates closures for each message. */
+class GatedCall extends ServerInterceptingCall {
+  readonly #inner: InnerCall;
+  readonly #path: string;
+  readonly #gates: ConnectionGates;
+  /** The gate at which events of this call are waiting. Its later events follow them. */
+  #waitingAt: CallGate | undefined;
+  #waiting = 0;
+  #hasMessage = false;
+
+  constructor(call: InnerCall, path: string, gates: ConnectionGates) {
+    super(call);
+    this.#inner = call;
+    this.#path = path;
+    this.#gates = gates;
+  }
+
+  override start(handler: Listener): void {
+    this.#inner.start({
+      onReceiveMetadata: (metadata) => handler.onReceiveMetadata(metadata),
+      onReceiveMessage: (message: unknown) => {
+        const gate = this.#gateFor(message);
+        this.#hasMessage = true;
+        this.#enter(gate, () => handler.onReceiveMessage(message));
+      },
+      onReceiveHalfClose: () => this.#enter(this.#gateFor(), () => handler.onReceiveHalfClose()),
+      onCancel: () => this.#enter(this.#waitingAt, () => handler.onCancel()),
+    });
+  }
+
+  override sendMessage(message: unknown, callback: () => void): void {
+    this.#inner.sendMessage(message, callback);
+  }
+
+  override sendStatus(sent: Parameters<InnerCall["sendStatus"]>[0]): void {
+    this.#inner.sendStatus(sent);
+  }
+
+  #gateFor(message?: unknown): CallGate | undefined {
+    const gate = this.#gates.find(this);
+    return this.#waitingAt ?? (gate !== undefined && this.#isOrdered(message) ? gate : undefined);
+  }
+
+  #isOrdered(message: unknown): boolean {
+    const path = this.#path;
+    if (path.startsWith("/grpc.") || path.endsWith("/Ack")) return false;
+    if (path.endsWith("/Subscribe")) return !this.#hasMessage;
+    if (!path.endsWith("/Transact")) return true;
+    // A request that is relayed to the meta shard is not decoded, and may begin a transaction.
+    return Buffer.isBuffer(message) || readUnvalidatedField(message, "operation") === "begin";
+  }
+
+  #enter(gate: CallGate | undefined, pass: () => void): void {
+    if (gate === undefined) return pass();
+    this.#waiting++;
+    this.#waitingAt = gate;
+    gate.enter(() => {
+      if (--this.#waiting === 0) this.#waitingAt = undefined;
+      pass();
+    });
+  }
+}
