@@ -15,8 +15,8 @@ import {
 } from "../../models/keys/bulk-adds.ts";
 import { removeManyFromSet, removeManyFromSortedSet } from "../../models/keys/bulk-removals.ts";
 import { deleteKeys, typeOfKey } from "../../models/keys/generic.ts";
-import { deleteHashFields, readHashFields } from "../../models/keys/hashes.ts";
-import { getElements, removeElements } from "../../models/keys/lists/lists.ts";
+import { deleteHashFieldsInSteps, readHashFields } from "../../models/keys/hashes.ts";
+import { getElements, removeElements, trimListInSteps } from "../../models/keys/lists/lists.ts";
 import type { ListEnd } from "../../models/keys/lists/lists.ts";
 import { collectInSteps } from "../../models/keys/result-limit.ts";
 import { readSet } from "../../models/keys/sets/sets.ts";
@@ -47,6 +47,7 @@ const calls: Readonly<Record<string, CallBuilder>> = {
   "hash.set": hashSetCall,
   "list.range": listRangeCall,
   "list.remove": listRemoveCall,
+  "list.trim": listTrimCall,
   "sets.members": setMembersCall,
   "sorted.addMany": sortedAddCall,
   "sorted.range": sortedRangeCall,
@@ -61,9 +62,8 @@ const calls: Readonly<Record<string, CallBuilder>> = {
 const callsWithMany: Readonly<Record<string, (args: Value[]) => SteppedKeyCall<unknown>>> = {
   delete: (keys) => deleteCall(keys as Bytes[]),
   exists: (keys) => existsCall(keys as Bytes[]),
-  "hash.delete": membersCall(function* (tx, keys, { key, members }) {
-    yield;
-    return deleteHashFields(tx, keys, { key, names: members });
+  "hash.delete": membersCall((tx, keys, { key, members }) => {
+    return deleteHashFieldsInSteps(tx, keys, { key, names: members });
   }),
   "list.push": ([key, ...values]) => listPushCall(key as Bytes, "right", values),
   "list.unshift": ([key, ...values]) => listPushCall(key as Bytes, "left", values.toReversed()),
@@ -159,6 +159,11 @@ export function listRangeCall(key: Bytes, start = 0, stop = -1): SteppedKeyCall<
 export function listRemoveCall(key: Bytes, value: Value, count = 0): SteppedKeyCall<number> {
   const removal = { key: toBinaryKey(key), value: valueToBytes(detached(value)), count };
   return { key, names: [removal.key], write: (tx, keys) => removeElements(tx, keys, removal) };
+}
+
+function listTrimCall(key: Bytes, start: number, stop: number): SteppedKeyCall<void> {
+  const range = { key: toBinaryKey(key), start, stop };
+  return { key, names: [range.key], write: (tx, keys) => trimListInSteps(tx, keys, range) };
 }
 
 function membersCall(change: typeof addManyToSet) {

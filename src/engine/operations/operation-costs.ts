@@ -4,9 +4,8 @@
  *
  *   bounded    by a fixed limit, by a page, or by the size of the request or of one value
  *   sliced     the work that grows with the data runs in time slices, and the rest is bounded
- *   unsliced   it can grow with the data, and does not pause
  */
-export type OperationCost = "bounded" | "sliced" | "unsliced";
+export type OperationCost = "bounded" | "sliced";
 
 /** Expands `keys: get set` to the names "keys.get" and "keys.set". */
 function names(wordsByPrefix: Readonly<Record<string, string>>): string[] {
@@ -18,7 +17,7 @@ function names(wordsByPrefix: Readonly<Record<string, string>>): string[] {
 export const operationNamesByCost: Readonly<Record<OperationCost, readonly string[]>> = {
   bounded: names({
     keys: "get set expire ttl persist increment type",
-    "keys.hash": "get delete increment",
+    "keys.hash": "get increment",
     "keys.list": "pop shift take wait length at set",
     "keys.sets": "has size",
     "keys.sorted": "add increment score rank size count popMin popMax take wait",
@@ -35,8 +34,8 @@ export const operationNamesByCost: Readonly<Record<OperationCost, readonly strin
   }),
   sliced: names({
     keys: "delete exists scan",
-    "keys.hash": "set getAll",
-    "keys.list": "push unshift range remove",
+    "keys.hash": "set delete getAll",
+    "keys.list": "push unshift range trim remove",
     "keys.sets": "add delete members",
     "keys.sorted": "addMany range delete deleteByScore deleteByRank",
     zmap: "range",
@@ -49,5 +48,4 @@ export const operationNamesByCost: Readonly<Record<OperationCost, readonly strin
       deleteTopic listTopics listPartitions schedulerStatus runRetention getGroup listGroups
       deleteGroup seekGroup publishBatchEncoded replayEncoded`,
   }),
-  unsliced: names({ "keys.list": "trim" }),
 };
