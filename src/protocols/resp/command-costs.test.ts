@@ -1,5 +1,4 @@
 import assert from "node:assert/strict";
-import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import { commandNamesByCost } from "./command-costs.ts";
 import { commandTable } from "./commands.ts";
@@ -22,13 +21,10 @@ test("every subcommand with a cost of its own exists", () => {
   }
 });
 
-test("the design names every command that is neither bounded nor sliced", () => {
-  const design = readFileSync(
-    new URL("../../../../docs/design/large-keys.md", import.meta.url),
-    "utf8",
-  );
-  const missing = commandNamesByCost.unsliced.filter((name) => {
-    return !new RegExp(`\`${name.toUpperCase().replace("|", " ")}[ \`]`).test(design);
+test("every command is bounded or sliced, unless it runs the client's own code", () => {
+  assert.deepEqual(Object.keys(commandNamesByCost), ["bounded", "sliced", "user"]);
+  const others = commandNamesByCost.user.filter((name) => {
+    return commandTable.find(Buffer.from(name))?.group !== "scripting";
   });
-  assert.deepEqual(missing, []);
+  assert.deepEqual(others, ["exec"]);
 });

@@ -6,9 +6,8 @@
  *              connections and users
  *   sliced     the work that grows with the data runs in time slices, and the rest is bounded
  *   user       it runs a script or a transaction of the client
- *   unsliced   it can grow with the data, and does not pause
  */
-export type CommandCost = "bounded" | "sliced" | "user" | "unsliced";
+export type CommandCost = "bounded" | "sliced" | "user";
 
 /** The lower-case command names for each cost. A subcommand with its own cost is `command|word`. */
 export const commandNamesByCost: Readonly<Record<CommandCost, readonly string[]>> = {
@@ -30,7 +29,7 @@ export const commandNamesByCost: Readonly<Record<CommandCost, readonly string[]>
     zset zget zdel zdelrange zgetkey zgetrangesize zmutate zwatch
     zset.i64 zinc.i64 zget.i64 zset.f64 zinc.f64 zget.f64 zset.d128 zinc.d128 zget.d128
     begin commit rollback snapshotread getreadversion getapproximatesize multi discard watch unwatch
-    script namespace
+    info script namespace
     event.publish event.cancel event.reschedule event.pending event.get event.state event.subscribe
     event.unsubscribe event.ack event.nack event.postpone event.extend event.take event.progress
     event.result event.replay series.stream series.unstream
@@ -41,25 +40,20 @@ export const commandNamesByCost: Readonly<Record<CommandCost, readonly string[]>
     bucket.watch`),
   sliced: words(`
     exists touch keys move copy rename renamenx sort_ro mget lcs bitop xrange xrevrange
-    lpush rpush lpushx rpushx lrange lpos linsert lrem lpop rpop lmpop
-    hset hmset hmget hgetall hkeys hvals hrandfield
+    lpush rpush lpushx rpushx lrange lpos linsert lrem lpop rpop lmpop blmpop ltrim
+    hset hmset hdel hmget hgetall hkeys hvals hrandfield
     sadd srem smismember smembers spop srandmember sinter sunion sdiff sinterstore sunionstore
     sdiffstore sintercard
     zadd zrem zmscore zrandmember zrange zrevrange zrangebyscore zrevrangebyscore zrangebylex
     zrevrangebylex zrangestore zremrangebyrank zremrangebyscore zremrangebylex zpopmin zpopmax zmpop
-    zunion zunionstore zinter zinterstore zdiff zdiffstore zintercard
-    del unlink mset msetnx xread xpending xinfo dump restore blmpop bzmpop memory|usage
+    bzmpop zunion zunionstore zinter zinterstore zdiff zdiffstore zintercard
+    xadd xtrim xdel xread xreadgroup xpending xack xclaim xautoclaim xinfo xgroup|delconsumer
+    del unlink mset msetnx dump restore sort swapdb memory|usage
     cluster|countkeysinslot cluster|getkeysinslot
-    xreadgroup xautoclaim xgroup|delconsumer xadd xtrim xdel xack xclaim
-    ltrim hdel
-    sort swapdb
-    event.batch
-    zgetrange namespace|purge
+    zgetrange namespace|list namespace|move namespace|purge event.batch bucket.list
     bucket.divide bucket.query bucket.update bucket.delete bucket.advance bucket.count
     bucket.distinct bucket.aggregate bucket.findandmodify bucket.explain bucket.vector bucket.index`),
   user: words("exec eval evalsha eval_ro evalsha_ro fcall fcall_ro function"),
-  unsliced: words(`
-    info namespace|list namespace|move bucket.list`),
 };
 
 function words(text: string): string[] {

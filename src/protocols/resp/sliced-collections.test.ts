@@ -157,3 +157,13 @@ test("a long BUCKET.INSERT or EVENT.BATCH stores nothing if its last item is inv
   assert.notEqual(await call("EVENT.GET t 2499"), undefined);
   assert.equal(await call(["EVENT.ACK", ...numbers.slice(0, 2_500)]), "0");
 });
+
+test("many namespaces are listed and moved in slices", async (t) => {
+  const { all, client, call } = await start(t);
+  const create = numbers.map((number) => `NAMESPACE CREATE a.n${number}`);
+  await all.until(client.pipeline("MULTI", ...create, "EXEC"));
+  assert.equal(await call("NAMESPACE MOVE a b.c"), "OK");
+  const names = numbers.map((number) => `n${number}`).toSorted();
+  assert.deepEqual(await call("NAMESPACE LIST b.c"), names);
+  assert.match(String(await call("NAMESPACE LIST a")), /^-/);
+});

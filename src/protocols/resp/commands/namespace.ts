@@ -3,10 +3,20 @@
  * Changes take effect immediately, and are not part of an open transaction.
  */
 import { permittedNamespaces } from "../../../engine/auth/namespace-access.ts";
-import { listNamespaces, namespaceExistsInView } from "../../../models/namespaces/namespaces.ts";
+import { andThen } from "../../../engine/documents/maybe-promise.ts";
+import { connectionClosedError } from "../../../engine/sessions/call-context.ts";
+import { readInSlices } from "../../../engine/sessions/sliced-read.ts";
+import {
+  listNamespaces,
+  namespaceExistsInView,
+  listNamespacesInSteps,
+} from "../../../models/namespaces/namespaces.ts";
+import type { Transaction } from "../../../shard/transaction.ts";
+import { waitUntilWritesAllowed } from "../command-writes.ts";
 import type { RespClient } from "../command.ts";
 import { ReplyError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
+import { valueReply, writeReply } from "../sliced-commands.ts";
 import { defineSubcommands } from "../subcommands.ts";
 import type { SubcommandDefinitions } from "../subcommands.ts";
 import { defineCommands } from "./arguments.ts";
@@ -56,10 +66,7 @@ const subcommands: SubcommandDefinitions = {
   move: {
     arity: 4,
     summary: "Moves a namespace, with its data and children, to another path",
-    run: ({ session }, [from, to], reply) => {
-      session.writeApart((tx) => session.namespaces.move(tx, String(from), String(to)));
-      reply.ok();
-    },
+    run: move,
   },
   remove: {
     arity: 3,
@@ -88,13 +95,36 @@ export const namespaceCommands = defineCommands(
   },
 );
 
-function list({ session, account }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
+function list(client: RespClient, args: readonly Buffer[], reply: ReplyWriter) {
   if (args.length > 1) {
     throw new ReplyError("ERR wrong number of arguments for 'NAMESPACE|list' command");
   }
+  const { session, account } = client;
   const path = args[0] === undefined ? undefined : String(args[0]);
-  const names = session.readApart((view) => listNamespaces(view, path));
-  reply.value(permittedNamespaces(names, path, account.access));
+  // An open transaction has a snapshot of its own, whereas NAMESPACE uses the newest state.
+  const names = session.context.isAutocommit
+    ? readInSlices(session.context, session.sliceClock, (view) => listNamespacesInSteps(view, path))
+    : session.readApart((view) => listNamespaces(view, path));
+  const answer = andThen(names, (all) =>
+    valueReply(permittedNamespaces(all, path, account.access)),
+  );
+  return writeReply(session, reply, answer);
+}
+
+function move(client: RespClient, args: readonly Buffer[], reply: ReplyWriter) {
+  const { context, namespaces } = client.session;
+  const [from = "", to = ""] = args.map(String);
+  const apply = (operation: (tx: Transaction) => void): void => {
+    context.writeApart(operation);
+    reply.ok();
+  };
+  const prepared = context.isAutocommit ? namespaces.prepareMove(from, to) : undefined;
+  if (prepared === undefined) return apply((tx) => namespaces.move(tx, from, to));
+  return prepared.then(async (operation) => {
+    await waitUntilWritesAllowed(client);
+    if (context.isAbandoned) throw connectionClosedError();
+    apply(operation);
+  });
 }
 
 /** A purge runs in many steps, so it cannot be part of a transaction. See in-transaction.ts. */

@@ -9,7 +9,7 @@ import { argumentAt, upperCaseArgumentAt } from "../commands/arguments.ts";
 import { listAdvertisedNodes } from "../advertised-nodes.ts";
 import { notAnIntegerError, ReplyError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
-import { computeInSlices } from "../sliced-commands.ts";
+import { computeInSlices, valueReply, writeReply } from "../sliced-commands.ts";
 import { runTranslatingBucketErrors, noSuchBucketError } from "./bucket-errors.ts";
 import {
   parseCollationOption,
@@ -113,9 +113,16 @@ export function handleListBuckets(
   client: RespClient,
   _args: readonly Buffer[],
   reply: ReplyWriter,
-): void {
-  const buckets = documentServiceOf(client).listBuckets(client.session.context);
-  reply.value(buckets.filter(({ isRemoved }) => !isRemoved).map(({ name }) => name));
+): MaybePromise<void> {
+  const { session } = client;
+  const documents = documentServiceOf(client);
+  const buckets = client.isInForwardedExec
+    ? documents.listBuckets(session.context)
+    : documents.listBucketsInSlices(session.context);
+  const answer = andThen(buckets, (all) =>
+    valueReply(all.filter(({ isRemoved }) => !isRemoved).map(({ name }) => name)),
+  );
+  return writeReply(session, reply, answer);
 }
 
 /** Replies with the number of each shard of the bucket, and the nodes that accept its commands. */
