@@ -10,6 +10,8 @@ export interface SlicedKeyWrite<T> {
   readonly keys: Iterable<Key> & { readonly length: number };
   /** Whether the write also uses keys that are not known in advance. It then needs a transaction. */
   readonly usesOtherKeys?: boolean;
+  /** Whether later reads by the library wait for the write too, for a caller without a gate. */
+  readonly delaysReads?: boolean;
   /** Returns a second keyspace in which the write uses the same names. */
   readonly alsoIn?: () => KeyOperationContext;
   /** Starts the write. It may be called again, so it must have no other effects. */

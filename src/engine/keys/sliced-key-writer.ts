@@ -64,7 +64,7 @@ export class SlicedKeyWriter {
   readonly #options: SlicedKeyWriterOptions;
   readonly #cleaner: HiddenCollectionCleaner;
   /** The end of each write that needs several slices, with the header rows of its keys. */
-  readonly #running = new Map<ReadonlySet<Key>, Promise<void>>();
+  readonly #running = new Map<ReadonlySet<Key>, { ended: Promise<void>; delaysReads: boolean }>();
   #rollbacks = 0;
   /** Writes in transactions run one at a time, because each holds all its rows in memory. */
   #lastTransaction: Promise<unknown> = Promise.resolve();
@@ -80,8 +80,9 @@ export class SlicedKeyWriter {
   }
 
   /** Returns a promise if a sliced write uses one of these header rows. Ask again afterwards. */
-  whenFree(names: readonly Key[]): Promise<void> | undefined {
-    for (const [used, ended] of this.#running) if (names.some((it) => used.has(it))) return ended;
+  whenFree(names: readonly Key[], { isWrite } = { isWrite: true }): Promise<void> | undefined {
+    for (const [used, { ended, delaysReads }] of this.#running)
+      if ((isWrite || delaysReads) && names.some((it) => used.has(it))) return ended;
     return undefined;
   }
 
@@ -97,7 +98,10 @@ export class SlicedKeyWriter {
         this.#running.delete(used);
         this.#endAttempt(running);
       });
-    this.#running.set(used, done.then(ignore, ignore));
+    this.#running.set(used, {
+      ended: done.then(ignore, ignore),
+      delaysReads: write.delaysReads === true,
+    });
     return done;
   }
 

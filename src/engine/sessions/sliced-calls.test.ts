@@ -91,6 +91,17 @@ for (const [where, start] of Object.entries({ "one shard": oneShard, "two shards
   });
 }
 
+test("a large write pauses on the shard that has its key", async (t) => {
+  const { engine, owner, until } = await twoShards(t);
+  const { shard, clock } = owner.shardParts;
+  const paused = async (): Promise<void> => {
+    while (hiddenCollectionPrefixes(shard.tip).length === 0)
+      await new Promise<void>((resolve) => clock.soon(resolve));
+  };
+  await until(Promise.all([engine.keys.sorted.addMany(key, entries), paused()]));
+  assertClean(owner);
+});
+
 test("long reads let other work run before they end", async (t) => {
   const { engine } = await oneShard(t);
   const { keys } = engine;

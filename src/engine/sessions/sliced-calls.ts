@@ -1,5 +1,6 @@
 /** Runs the library's long calls on keys and ordered maps in time slices, for a session. */
 import { translateKeyErrorsInSteps } from "../keys/scope-errors.ts";
+import type { SlicedKeyWrite } from "../keys/sliced-key-write.ts";
 import { finishKeyCall } from "../keys/stepped-call.ts";
 import type { SteppedKeyCall } from "../keys/stepped-call.ts";
 import type { ZMapEntry, ZMapRange } from "../keys/zmap-api.ts";
@@ -23,14 +24,22 @@ export function callKeyInSlices<T>(
     return readNewest(session, (view, keys) =>
       translateKeyErrorsInSteps(key, call.read(view, keys)),
     );
-  if (mayPause) {
-    return writeKeysInSlices(session, {
-      keys: call.names,
-      steps: (tx, keys) => translateKeyErrorsInSteps(key, call.write(tx, keys)),
-    });
-  }
+  if (mayPause) return writeKeysInSlices(session, slicedWriteOf(call));
   const keys = session.keys();
   return session.write((tx) => finishKeyCall(tx, keys, call));
+}
+
+/** Works like callKeyInSlices(), for a caller whose later calls on the same key use whenFree(). */
+export function callKeyOnShard<T>(session: Session, call: SteppedKeyCall<T>): T | Promise<T> {
+  if ("read" in call) return callKeyInSlices(session, call);
+  return writeKeysInSlices(session, { ...slicedWriteOf(call), delaysReads: true });
+}
+
+function slicedWriteOf<T>(call: Extract<SteppedKeyCall<T>, { write: unknown }>): SlicedKeyWrite<T> {
+  return {
+    keys: call.names,
+    steps: (tx, keys) => translateKeyErrorsInSteps(call.key, call.write(tx, keys)),
+  };
 }
 
 export function readZMapInSlices(

@@ -215,12 +215,24 @@ async function operate(
   if (ready !== undefined) await ready;
   if (session.namespaceName !== namespace) session.enterNamespace(namespace);
   session.assumed = request.assumed;
+  for (let busy; (busy = waitForSlicedWrite(session, request));) await busy;
   const result: unknown = await branch.admission.admit(request, (): unknown => {
     branch.checkTransaction(request.transaction);
     return Reflect.apply(keyOperations[name], undefined, [session, ...args]);
   });
   await session.settled();
   return result;
+}
+
+/** A transaction does not wait, because it may hold locks that the sliced write needs. */
+function waitForSlicedWrite(
+  session: Session,
+  { keys = [], isWrite, transaction }: KeyOperationRequest,
+): Promise<void> | undefined {
+  if (session.slicedWriter.isIdle || transaction !== undefined) return undefined;
+  const { space } = session.keys();
+  const names = keys.map((key) => space.header(key));
+  return session.slicedWriter.whenFree(names, { isWrite })?.then(() => session.room());
 }
 
 function assume(

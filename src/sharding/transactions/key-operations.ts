@@ -17,7 +17,7 @@ import { findSteppedKeyCall } from "../../engine/keys/stepped-key-calls.ts";
 import type { ZMapRange } from "../../engine/keys/zmap-api.ts";
 import { createTransactionZMapApi } from "../../engine/keys/zmap-scope.ts";
 import type { Session } from "../../engine/sessions/session.ts";
-import { callKeyInSlices, readZMapInSlices } from "../../engine/sessions/sliced-calls.ts";
+import { callKeyOnShard, readZMapInSlices } from "../../engine/sessions/sliced-calls.ts";
 import { abortReasonAlreadyEnded, transactionAbortedError } from "../links/local-shard.ts";
 import { readRequestedRows, applyRemoteRowWrites } from "./key-rows.ts";
 import type { RowReadOptions, RowReply, RowRequest, RowWrite } from "./key-rows.ts";
@@ -38,7 +38,7 @@ export interface KeyListSlice {
 export const keyOperations = {
   call(session: Session, method: string, args: readonly unknown[]): unknown {
     const stepped = findSteppedKeyCall(method, args);
-    if (stepped !== undefined) return callKeyInSlices(session, stepped);
+    if (stepped !== undefined) return callKeyOnShard(session, stepped);
     const keys = session.keys();
     return session.write((tx) =>
       createMethodInvoker(method)(createTransactionKeysApi(tx, keys), args),
