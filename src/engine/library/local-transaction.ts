@@ -26,6 +26,7 @@ import {
   createArgumentCheckedTransaction,
   transactionEndedError,
 } from "./async-transaction.ts";
+import { copyArguments } from "./copy-arguments.ts";
 import { TransactionCallTracker } from "./transaction-call-tracker.ts";
 import type { LibrarySession } from "./library-session.ts";
 import type { TransactionAttempt, TransactionConnection } from "./run-transaction.ts";
@@ -119,7 +120,8 @@ class LocalConnection implements TransactionConnection<AsyncTransactionWithoutJo
 
 function queued(model: "keys" | "zmap", name: string): OperationRunner<Target> {
   const call = createMethodInvoker(`${model}.${name}`);
-  return (target, args) => {
+  return (target, given) => {
+    const args = copyArguments(given);
     const run = (): unknown => call(target.conversation.namespace(target.namespace), args);
     if (name !== "scan") return target.enqueue(`${model}.${name}`, run);
     return queuedItems(target, "keys.scan", run as () => AsyncIterator<Buffer>);
@@ -164,7 +166,9 @@ async function* queuedItems<T>(
 function queuedEvents({ conversation, namespace, enqueue }: Target): RemoteTransactionEvents {
   const events = conversation.eventsIn(namespace);
   const queue = <Name extends keyof RemoteTransactionEvents>(name: Name) => {
-    return async (...args: Parameters<RemoteTransactionEvents[Name]>): Promise<void> => {
+    return async (...given: Parameters<RemoteTransactionEvents[Name]>): Promise<void> => {
+      // The arguments of the other calls are built by the library itself.
+      const args = name === "startBatch" || name === "changeRun" ? given : copyArguments(given);
       await enqueue(`events.${name}`, () => Reflect.apply(events[name], events, args));
     };
   };
