@@ -214,7 +214,12 @@ export class RetryPriorityRegistry {
   /** Activates a priority and starts its timer. Only `RetryPriority` may call this. */
   begin(priority: RetryPriority): void {
     priority.hasBegun = true;
-    if (priority.footprint === allKeysReadWriteSet) this.exclusive = priority;
+    if (priority.footprint === allKeysReadWriteSet) {
+      this.exclusive = priority;
+      // The program may be waiting for nothing but a call that this priority blocks.
+      const alive = this.#clock.keepAlive();
+      void priority.ended.then(() => alive.cancel());
+    }
     this.markUsed(priority);
     this.#watch(priority, this.#clock.monotonic());
   }
