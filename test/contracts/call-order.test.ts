@@ -54,6 +54,32 @@ for (const mode of ["open()", "connect()"]) {
     assert.deepEqual(results.slice(1), expected);
   });
 
+  test(`reads of documents see an earlier write that is not awaited, with ${mode}`, async (t) => {
+    const bucket = (await start(t, mode)).db.bucket("orders");
+    const reads = () => [
+      bucket.findOne({ _id: 1 }),
+      bucket.count({}),
+      collectItems(bucket.find({})),
+    ];
+    const [, ...seen] = await Promise.all([bucket.insertOne({ _id: 1 }), ...reads()]);
+    assert.deepEqual(seen, [{ _id: 1 }, 1, [{ _id: 1 }]]);
+  });
+
+  test(`the arguments of a transaction's call may be reused at once, with ${mode}`, async (t) => {
+    const { db } = await start(t, mode);
+    await db.transact(async (tx) => {
+      const bytes = Buffer.from("good");
+      const calls = [
+        tx.keys().set("k", bytes),
+        tx.events.publish({ topic: "t", id: "a", payload: bytes }),
+      ];
+      bytes.fill("x");
+      await Promise.all(calls);
+    });
+    const stored = [await db.keys.get("k"), (await db.events.get("t", "a"))?.payload];
+    assert.deepEqual(stored.map(String), ["good", "good"]);
+  });
+
   test(`calls on other data wait for a sliced write, in order, with ${mode}`, async (t) => {
     const { db, engine, untilHidden } = await start(t, mode);
     await db.namespaces.create("shop");

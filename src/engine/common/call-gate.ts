@@ -16,14 +16,15 @@ import type { SchedulerClock } from "../../ports/scheduler.ts";
 /** This ends a slice of waiting calls under a clock that stands still. */
 const SLICE_CALLS_MAX = 1_000;
 
-/** Called when the gate is held, and when it has opened again. */
-type GateListener = (gate: CallGate, isOpen: boolean) => void;
+/** Called when the gate gets a state that later calls need, and when it has none again. */
+type GateListener = (gate: CallGate, isIdle: boolean) => void;
 
 export class CallGate {
   readonly #clock: SchedulerClock;
   readonly #onChange: GateListener | undefined;
   readonly #waiting = new Fifo<() => void>();
   #holds = 0;
+  #documentWrites = 0;
   /** Whether a waiting call is starting. What it calls in turn is a part of it. */
   #isStarting = false;
 
@@ -35,6 +36,16 @@ export class CallGate {
   /** Whether a call may start now. */
   get isOpen(): boolean {
     return this.#holds === 0 && (this.#waiting.size === 0 || this.#isStarting);
+  }
+
+  /** Whether the client has unanswered writes of documents, which its reads must see. */
+  get hasDocumentWrites(): boolean {
+    return this.#documentWrites > 0;
+  }
+
+  countDocumentWrite(change: 1 | -1): void {
+    this.#documentWrites += change;
+    this.#onChange?.(this, this.#documentWrites + this.#holds + this.#waiting.size === 0);
   }
 
   /** Calls `start` now or in its turn, in the caller's async context. It must not throw. */
@@ -68,7 +79,7 @@ export class CallGate {
     if (--this.#holds > 0) return;
     const end = this.#clock.monotonic() + TIME_SLICE_MS;
     for (let count = 0; this.#holds === 0; count++) {
-      if (this.#waiting.size === 0) return this.#onChange?.(this, true);
+      if (this.#waiting.size === 0) return this.#onChange?.(this, !this.hasDocumentWrites);
       if (count === SLICE_CALLS_MAX || this.#clock.monotonic() > end)
         return this.hold(schedulerOf(this.#clock).nextSlice());
       this.#isStarting = true;

@@ -214,7 +214,7 @@ function addServices(
   Object.defineProperty(parts, "commandItemsMax", { get: () => engine.commandItemsMax });
   const handlers = {
     ...dataServiceHandlers(parts, live, { clock, gates }),
-    ...documentHandlers(parts, live),
+    ...documentHandlers(parts, live, gates),
     ...seriesHandlers(engine, live),
   };
   const service = withSerializedReplies(withLargeRequestsEncoded(serviceDefinition("DataService")));

@@ -44,6 +44,9 @@ export class LocalBucketCallExecutor implements BucketCallExecutor {
     const { context, use } = this.#deps;
     const refused = use.refusal();
     if (refused !== undefined) return refused;
+    const writer = this.#deps.writes(call) ? this.#deps.gate : undefined;
+    if (writer === undefined) this.#seeEarlierWrites();
+    else writer.countDocumentWrite(1);
     try {
       const answer = await this.#start(call);
       await context.settled();
@@ -51,6 +54,8 @@ export class LocalBucketCallExecutor implements BucketCallExecutor {
     } catch (error) {
       await context.settled();
       throw use.errorOf(error);
+    } finally {
+      writer?.countDocumentWrite(-1);
     }
   }
 
@@ -59,6 +64,12 @@ export class LocalBucketCallExecutor implements BucketCallExecutor {
     if (gate === undefined || call.operation !== "insertMany") return this.#runAtOnce(call);
     const atOnce = async () => this.#runAtOnce(call);
     return insertInSlices({ documents, context, gate }, call, atOnce) ?? this.#runAtOnce(call);
+  }
+
+  /** Each call of a remote client has a session of its own. */
+  #seeEarlierWrites(): void {
+    const { context, gate } = this.#deps;
+    if (gate?.hasDocumentWrites === true && context.isAutocommit) context.seeNewest();
   }
 
   #runAtOnce(call: BucketCall<BucketCallName>): MaybePromise<Buffer | undefined> {
@@ -74,6 +85,7 @@ export class LocalBucketCallExecutor implements BucketCallExecutor {
     const { context, use } = this.#deps;
     await use.refusal();
     if (this.#deps.writes(call)) await context.room();
+    this.#seeEarlierWrites();
     checkNamespace(this.#deps);
     let cursor: DocumentCursor | undefined;
     try {

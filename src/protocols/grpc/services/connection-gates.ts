@@ -14,7 +14,7 @@ type InnerCall = Parameters<ServerInterceptor>[1];
 
 export class ConnectionGates {
   readonly #clock: SchedulerClock;
-  /** The gates that are not open, by the peer's address. Most of the time there are none. */
+  /** The gates that are not idle, by the peer's address. */
   readonly #held = new Map<string, CallGate>();
 
   constructor(clock: SchedulerClock) {
@@ -25,8 +25,8 @@ export class ConnectionGates {
   of(call: Pick<InnerCall, "getPeer">): CallGate {
     // A call no longer knows its peer once the connection is closed.
     const peer = call.getPeer();
-    const onChange = (gate: CallGate, isOpen: boolean): void => {
-      if (isOpen) this.#held.delete(peer);
+    const onChange = (gate: CallGate, isIdle: boolean): void => {
+      if (isIdle) this.#held.delete(peer);
       else this.#held.set(peer, gate);
     };
     return this.#held.get(peer) ?? new CallGate(this.#clock, onChange);

@@ -17,15 +17,20 @@ import type { GrpcEngine } from "./grpc-engine.ts";
 import type { LongLivedCallRegistry } from "./long-lived-call-registry.ts";
 import { authenticateCaller } from "./namespace-handlers.ts";
 import { streamResponses } from "./stream-responses.ts";
+import type { CallGate } from "../../../engine/common/call-gate.ts";
+import type { ConnectionGates } from "./connection-gates.ts";
 
 type StreamCall = ServerWritableStream<DataRequest, object>;
 
 export function documentHandlers(
   engine: GrpcEngine & { readonly data: DataServiceBackend },
   live: LongLivedCallRegistry,
+  gates: ConnectionGates,
 ): UntypedServiceImplementation {
   const read = (operation: BucketCursorCall["operation"]) => (call: StreamCall) => {
-    streamResponses(call, live, () => documentResponses(engine, call, operation));
+    streamResponses(call, live, () =>
+      documentResponses(engine, call, { operation, gate: gates.find(call) }),
+    );
   };
   return {
     QueryDocuments: read("find"),
@@ -39,7 +44,10 @@ export function documentHandlers(
 async function* documentResponses(
   engine: GrpcEngine & { readonly data: DataServiceBackend },
   call: StreamCall,
-  operation: BucketCursorCall["operation"],
+  {
+    operation,
+    gate,
+  }: { readonly operation: BucketCursorCall["operation"]; readonly gate: CallGate | undefined },
 ): AsyncGenerator<object, undefined> {
   const account = authenticateCaller(engine, call);
   const namespace = namespaceOfRequest(call.request, account);
@@ -50,7 +58,7 @@ async function* documentResponses(
     args: validateBsonArguments(args.bytes(1)),
   };
   authorizeBucketQuery({ account, namespace }, cursorCall);
-  const batches = engine.data.documentsIn(namespace).read(cursorCall);
+  const batches = engine.data.documentsIn(namespace, gate).read(cursorCall);
   try {
     for (;;) {
       const { done, value } = await batches.next();
