@@ -175,6 +175,8 @@ export interface InsertRequest extends Pick<BaseBucketRequest, "bucket" | "newId
   readonly omitsIds?: boolean | undefined;
   /** Whether running out of space after some documents returns `stoppedAt` instead of throwing. */
   readonly reportsStop?: boolean | undefined;
+  /** The monotonic time after which an atomic insert is undone, so that it can be sliced instead. */
+  readonly givesUpAt?: number;
 }
 
 export interface InsertResult {

@@ -48,6 +48,9 @@ export interface DocumentWriteDependencies {
   readonly memory?: SharedMemoryBudget | undefined;
 }
 
+/** Thrown, with nothing stored, if an atomic insert is not done at `givesUpAt`. */
+export class SlowInsertError extends Error {}
+
 export function insertDocuments(
   deps: DocumentWriteDependencies,
   context: SessionCallContext,
@@ -288,14 +291,16 @@ class InsertExecution {
 
   #write(start: number, end: number): void {
     const { bucket: name, documents, bypassValidation: skipsValidator, once } = this.#request;
-    const { newIds } = this.#request;
-    const { buckets, receipts } = this.#deps;
+    const { newIds, givesUpAt } = this.#request;
+    const { buckets, receipts, clock } = this.#deps;
     const namespace = this.#namespace;
     const ids = buckets.locks.write(this.#context, (tx) => {
       const bucket = buckets.findOrCreate(tx, namespace, name);
       const inserted = buckets.write(tx, { namespace, bucket, skipsValidator }, (writer) => {
         const written: BsonValue[] = [];
         for (let at = start; at < end; at++) {
+          if (givesUpAt !== undefined && at % 32 === 31 && clock.monotonic() > givesUpAt)
+            throw new SlowInsertError();
           const given = this.#validated[at] ?? (documents[at] as Buffer);
           if (findElement(given, 0, idFieldName) === undefined) {
             const id = buckets.localIdGenerator(bucket)();
