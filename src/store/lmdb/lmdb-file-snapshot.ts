@@ -2,10 +2,13 @@
  * Reads LMDB's file as of one commit, while this process or another one writes to it.
  *
  * LMDB never overwrites a page that an open reader can reach. So a reader that began at or before a
- * commit keeps all pages of that commit unchanged. Other pages may change while they are copied,
- * which is harmless. The commit is described by the newer of the two meta pages. The copy has that
- * page in both positions, because the other meta page may belong to a later commit by then.
+ * commit keeps all pages of that commit unchanged. The commit is described by the newer of the two
+ * meta pages, and the copy has only its pages (live-pages.ts).
+ *
+ * A compaction replaces the file and then its lock file, which lists the readers. A reader of the old
+ * file is safe, because nothing writes to that any more.
  */
+import { statSync } from "node:fs";
 import { join } from "node:path";
 import type { Transaction } from "lmdb";
 import { CronosError } from "../../base/errors.ts";
@@ -15,6 +18,7 @@ import type { LmdbEnvironment } from "./lmdb-environment.ts";
 import { lmdbError } from "./lmdb-errors.ts";
 import { decodeMetaPage, metaPageBytes } from "./lmdb-file.ts";
 import type { LmdbMetaPage } from "./lmdb-file.ts";
+import { readLivePages } from "./live-pages.ts";
 
 /**
  * The maximum number of attempts to read a stable meta page. Writing one takes only microseconds.
@@ -41,15 +45,23 @@ export class LmdbFileSnapshot {
   readonly #reader: Transaction;
   readonly #file: DiskFile;
   readonly #commit: Commit;
+  readonly #identity: FileIdentity;
 
   private constructor(
     environment: LmdbEnvironment,
-    held: { reader: Transaction; file: DiskFile; commit: Commit; appliedMin: number },
+    held: {
+      reader: Transaction;
+      file: DiskFile;
+      commit: Commit;
+      appliedMin: number;
+      identity: FileIdentity;
+    },
   ) {
     this.#environment = environment;
     this.#reader = held.reader;
     this.#file = held.file;
     this.#commit = held.commit;
+    this.#identity = held.identity;
     this.appliedMin = held.appliedMin;
     this.appliedMax = newestApplied(environment);
   }
@@ -59,6 +71,7 @@ export class LmdbFileSnapshot {
    * when there is no tree.
    */
   static async open(disk: Disk, directory: string): Promise<LmdbFileSnapshot> {
+    const before = identityOf(join(directory, "base.mdb"));
     const environment = openLmdbEnvironment(directory, { readOnly: true });
     let reader: Transaction | undefined;
     let file: DiskFile | undefined;
@@ -68,7 +81,10 @@ export class LmdbFileSnapshot {
       reader = environment.rows.useReadTransaction();
       file = await disk.open(join(directory, "base.mdb"), { mode: "read" });
       const commit = await newestCommit(file);
-      return new LmdbFileSnapshot(environment, { reader, file, commit, appliedMin });
+      const identity = identityOf(environment.file);
+      if (identity.file !== before.file || identity.lock !== (before.lock ?? identity.lock))
+        throw replacedError(environment.file);
+      return new LmdbFileSnapshot(environment, { reader, file, commit, appliedMin, identity });
     } catch (error) {
       reader?.done();
       await file?.close();
@@ -77,31 +93,17 @@ export class LmdbFileSnapshot {
     }
   }
 
-  /** The size of LMDB's file as of the commit that this snapshot reads. */
-  get byteLength(): number {
-    const { pageBytes, lastPage } = this.#commit.meta;
-    return pageBytes * (lastPage + 1);
-  }
-
   /**
-   * Yields the file's contents as of this snapshot's commit, in pieces that reuse one buffer.
-   * `pieceBytes` must be a multiple of the page size.
+   * Yields a file with the rows of this snapshot's commit, in pieces that reuse one buffer.
+   * `pieceBytes` must be a multiple of twice the page size.
    */
   async *bytes(pieceBytes: number): AsyncGenerator<Buffer, void> {
     const { meta, bytes } = this.#commit;
-    const buffer = Buffer.allocUnsafeSlow(pieceBytes);
-    for (let at = 0; at < this.byteLength; at += pieceBytes) {
-      const piece = buffer.subarray(0, this.byteLength - at);
-      const count = await this.#file.read(piece, at);
-      for (const page of at === 0 ? [0, 1] : []) {
-        bytes.copy(piece, page * meta.pageBytes);
-        piece.writeBigUInt64LE(BigInt(page), page * meta.pageBytes);
-      }
-      yield piece.subarray(0, count);
-      // Stop at a short read. An intact file can be shorter than its page count, because LMDB never
-      // writes trailing pages that it allocated and freed again.
-      if (count < piece.length) return;
-    }
+    yield* readLivePages(this.#file, { ...meta, bytes }, pieceBytes);
+    // The new file with the old lock file would have been read without protection.
+    const [then, now] = [this.#identity, identityOf(this.#environment.file)];
+    if (now.file === then.file && now.lock !== then.lock)
+      throw replacedError(this.#environment.file);
   }
 
   async close(): Promise<void> {
@@ -109,6 +111,22 @@ export class LmdbFileSnapshot {
     await this.#file.close();
     await this.#environment.root.close();
   }
+}
+
+/** The inodes of LMDB's file and its lock file. */
+interface FileIdentity {
+  readonly file: bigint | undefined;
+  readonly lock: bigint | undefined;
+}
+
+function identityOf(file: string): FileIdentity {
+  const inodeOf = (path: string) => statSync(path, { bigint: true, throwIfNoEntry: false })?.ino;
+  return { file: inodeOf(file), lock: inodeOf(`${file}-lock`) };
+}
+
+function replacedError(file: string): CronosError {
+  const state = "a compaction replaced it while it was being opened; try again";
+  return new CronosError("UNAVAILABLE", `Cannot copy the base tree ${file}: ${state}`);
 }
 
 function newestApplied(environment: LmdbEnvironment): number {

@@ -31,6 +31,9 @@ import { refersToMissingPage } from "./lmdb-pages.ts";
 const magic = 0xbeefc0de;
 const dataVersion = 2;
 export const metaPageBytes = 160;
+export const metaDatabaseOffsets = { free: 48, main: 96 } as const;
+export const metaLastPageOffset = 144;
+export const metaTransactionOffset = 152;
 /** A file of up to two pages of 4 KiB, LMDB's two meta pages, holds no rows. */
 const emptyFileBytesMax = 8192;
 /** The range of page sizes that LMDB accepts. */
@@ -128,8 +131,8 @@ export function decodeMetaPage(bytes: Buffer): LmdbMetaPage | undefined {
   if (pageBytes < pageBytesMin || pageBytes > pageBytesMax) return undefined;
   return {
     pageBytes,
-    lastPage: Number(bytes.readBigUInt64LE(144)),
-    transaction: bytes.readBigUInt64LE(152),
+    lastPage: Number(bytes.readBigUInt64LE(metaLastPageOffset)),
+    transaction: bytes.readBigUInt64LE(metaTransactionOffset),
     roots: [bytes.readBigUInt64LE(88), bytes.readBigUInt64LE(136)],
   };
 }
