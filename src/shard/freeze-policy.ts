@@ -2,6 +2,7 @@
  * Decides when the active memtable is frozen for flushing: when either the memtable or its part of
  * the log has become large. Without the second condition, repeatedly deleting the same rows would
  * never cause a flush. The log could then not be trimmed, and a restart would replay all of it.
+ * A large deletion is flushed at once, so that its rows leave the disk and later backups.
  *
  * A large memtable pays off only for many small rows in random order, which then share the pages
  * that a flush rewrites. Other memtables, such as those with the sorted entries of an index build,
@@ -17,7 +18,8 @@ const SORTED_RUN_KEYS = 4;
 const EARLIER_BYTES = 48 * 1024 * 1024;
 const EARLY_BYTES_MIN = 16 * 1024 * 1024;
 
-type ActiveMemtable = Pick<Store, "activeBytes" | "activeRowBytes" | "activeKeys" | "activeJumps">;
+type ActiveMemtable = Pick<Store, "activeBytes" | "activeRowBytes" | "activeKeys" | "activeJumps"> &
+  Partial<Pick<Store, "hasLargeDeletion">>;
 
 export class MemtableFreezePolicy {
   readonly #bytesMax: number;
@@ -38,7 +40,8 @@ export class MemtableFreezePolicy {
     const areSorted = activeJumps * SORTED_RUN_KEYS <= activeKeys;
     const limit = areSmall && !areSorted ? this.#bytesMax : this.#earlyBytes;
     this.#logBytes += recordBytes;
-    if (activeBytes < limit && this.#logBytes < LOG_FACTOR * limit) return false;
+    const isSmall = activeBytes < limit && this.#logBytes < LOG_FACTOR * limit;
+    if (isSmall && store.hasLargeDeletion !== true) return false;
     this.#logBytes = 0;
     return true;
   }

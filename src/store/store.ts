@@ -50,6 +50,10 @@ import { Memtable } from "./memtable.ts";
 import type { MemtableSnapshot } from "./memtable.ts";
 import { iterateSnapshotMutations } from "./memtable/snapshot-mutation-iterator.ts";
 
+/** Only a range with so short a start, such as a namespace or a bucket, is worth measuring. */
+const WIDE_PREFIX_BYTES_MAX = 8;
+const LARGE_RANGE = { rows: 4_096, bytes: 4 * 1024 * 1024 };
+
 /** An opaque handle on the store's state at one moment. Read it through view() or snapshot(). */
 export interface StoreSavepoint {
   readonly version: number;
@@ -135,6 +139,7 @@ export class Store {
   #flushedVersion = 0;
   #flushing: Promise<void> | undefined = undefined;
   #snapshotCount = 0;
+  #hasLargeDeletion = false;
 
   /** Takes ownership of the base tree, so close() closes it. */
   constructor(base: BaseTree) {
@@ -165,6 +170,11 @@ export class Store {
    */
   get activeJumps(): number {
     return this.#active.rows.order.jumps;
+  }
+
+  /** Whether the active memtable hides many rows, which take disk space until it is flushed. */
+  get hasLargeDeletion(): boolean {
+    return this.#hasLargeDeletion;
   }
 
   /** Estimated memory of the memtables that wait for their flush, in bytes. */
@@ -223,6 +233,8 @@ export class Store {
    * bound.
    */
   deleteRange(start: Key, end: Key | undefined): void {
+    if (start.length <= WIDE_PREFIX_BYTES_MAX && !this.#hasLargeDeletion)
+      this.#hasLargeDeletion = isLargeRange(this.tip, start, end);
     this.#version++;
     this.#active.deleteRange(start, end);
   }
@@ -280,6 +292,7 @@ export class Store {
   freeze(index: LogIndex): void {
     const newest = this.#frozen[0] ?? { index: this.#base.appliedIndex, version: 0 };
     assert(index >= newest.index, "Index of a frozen layer must not be less than the one below");
+    this.#hasLargeDeletion = false;
     if (this.#version === Math.max(newest.version, this.#flushedVersion)) return;
     const layer = new FrozenLayer(this.#active.image(), { index, version: this.#version });
     this.#frozen = [layer, ...this.#frozen];
@@ -361,6 +374,17 @@ export class Store {
     );
     return mark;
   }
+}
+
+function isLargeRange(view: ReadView, start: Key, end: Key | undefined): boolean {
+  let [rows, bytes] = [0, 0];
+  try {
+    for (const [, value] of view.range(start, end))
+      if (++rows >= LARGE_RANGE.rows || (bytes += value.length) >= LARGE_RANGE.bytes) return true;
+  } catch {
+    // A deletion must work even if its rows cannot be read.
+  }
+  return false;
 }
 
 /** Whether a row can have this key. */
