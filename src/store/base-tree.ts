@@ -70,6 +70,8 @@ export type Mutation =
 /** Returns how many rows the next commit of a flush must write to keep up with new writes. */
 export type FlushBatchSizer = () => number;
 
+export type CompactionPause = (rowsCopied: number) => Promise<void>;
+
 export interface BaseTreeStats {
   /** The size of the files on disk. `bytesUsed` estimates the part that rows occupy. */
   readonly bytesOnDisk: number;
@@ -100,6 +102,12 @@ export interface BaseTree extends ReadView {
     appliedIndex: LogIndex,
     pace?: FlushBatchSizer,
   ): Promise<void>;
+  /**
+   * Rewrites the files without their free space, while reads and writes continue. `pause` is
+   * awaited before each slice, and may throw to abandon the compaction. Calls must not overlap
+   * each other or close().
+   */
+  compact?(pause: CompactionPause): Promise<void>;
   snapshot(): TreeSnapshot;
   stats(): BaseTreeStats;
   close(): Promise<void>;

@@ -16,6 +16,7 @@ import type { Key } from "../base/key.ts";
 import type {
   BaseTree,
   BaseTreeStats,
+  CompactionPause,
   Mutation,
   FlushBatchSizer,
   RangeScanOptions,
@@ -130,6 +131,10 @@ export class PrefixRoutedTree implements BaseTree {
     const isTouched = routed[Symbol.iterator]().next().done !== true;
     if (isTouched) await this.#routed.write(routed, appliedIndex);
     await this.#main.write(mutationsOf(mutations, this.#routes, false), appliedIndex, pace);
+  }
+
+  async compact(pause: CompactionPause): Promise<void> {
+    await this.#main.compact?.(pause);
   }
 
   snapshot(): TreeSnapshot {

@@ -10,6 +10,7 @@
  */
 import { CronosError, isCronosError } from "../../base/errors.ts";
 import type { Key } from "../../base/key.ts";
+import { SerialQueue } from "../../base/serial-queue.ts";
 import { finishSteps, forEachInSteps } from "../../base/steps.ts";
 import type { Steps } from "../../base/steps.ts";
 import type { KeyOperationContext } from "../../models/keys/keys.ts";
@@ -67,7 +68,7 @@ export class SlicedKeyWriter {
   readonly #running = new Map<ReadonlySet<Key>, { ended: Promise<void>; delaysReads: boolean }>();
   #rollbacks = 0;
   /** Writes in transactions run one at a time, because each holds all its rows in memory. */
-  #lastTransaction: Promise<unknown> = Promise.resolve();
+  readonly #transactions = new SerialQueue();
 
   constructor(options: SlicedKeyWriterOptions) {
     this.#options = options;
@@ -152,11 +153,9 @@ export class SlicedKeyWriter {
   }
 
   async #inTransaction<T>(running: Running<T>, request: TransactionWrite<T>): Promise<Result<T>> {
-    const attempt = this.#lastTransaction
-      .then(request.nextSlice)
-      .then(() => writeInTransaction(request));
-    this.#lastTransaction = attempt.then(ignore, ignore);
-    const outcome = await attempt;
+    const outcome = await this.#transactions.run(() =>
+      request.nextSlice().then(() => writeInTransaction(request)),
+    );
     if (typeof outcome === "object") return outcome;
     if (outcome === "unsuitable" || ++running.attempts >= PAUSED_ATTEMPTS_MAX)
       running.transaction = "impossible";

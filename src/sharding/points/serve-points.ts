@@ -7,7 +7,7 @@ import { keyFromBytes, keyToBytes } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
 import type { ShardLinkManager, ShardRpcClient } from "../../cluster/shard-link-manager.ts";
 import { META_SHARD, SlotMap } from "../../cluster/slot-map.ts";
-import { SerialQueue } from "../../engine/common/serial-queue.ts";
+import { SerialQueue } from "../../base/serial-queue.ts";
 import { ScopedMemoryAccount } from "../../influxql/memory-account.ts";
 import type { MemoryAccount } from "../../influxql/memory-account.ts";
 import { createPacingContext, EventLoopPacer } from "../../influxql/select/plan/pacer.ts";

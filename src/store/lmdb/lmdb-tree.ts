@@ -12,6 +12,9 @@
  * LMDB cannot reuse pages that were freed after it, so the file grows. A snapshot reports that
  * growth as `pinnedBytes`.
  *
+ * compact() builds a new file (compacted-copy.ts) and renames it over the old one. Snapshots keep
+ * reading the old file, which is closed with the last of them.
+ *
  * After a failed commit, LMDB may reject every call or never complete another write. So the
  * environment is reopened before the next write:
  *
@@ -19,16 +22,21 @@
  *
  * Snapshots do not survive the reopening. Reading them afterwards throws UNAVAILABLE.
  */
+import { renameSync, rmSync } from "node:fs";
+import { open as openFile } from "node:fs/promises";
+import { dirname, join } from "node:path";
 import { assert } from "../../base/assert.ts";
 import { CronosError, toCronosError } from "../../base/errors.ts";
 import { logIndex } from "../../base/ids.ts";
 import type { LogIndex } from "../../base/ids.ts";
 import type { Key } from "../../base/key.ts";
+import { SerialQueue } from "../../base/serial-queue.ts";
 import { withRealTimers } from "../../ports/machine-time.ts";
 import { keyBytesMax } from "../base-tree.ts";
 import type {
   BaseTree,
   BaseTreeStats,
+  CompactionPause,
   Mutation,
   FlushBatchSizer,
   RangeScanOptions,
@@ -36,6 +44,7 @@ import type {
   TreeSnapshot,
 } from "../base-tree.ts";
 import type { RowKeyRange } from "../range-tombstones.ts";
+import { CompactedCopy, removeCompactedCopy } from "./compacted-copy.ts";
 import {
   openLmdbEnvironment,
   pinnedCommitsMax,
@@ -44,14 +53,16 @@ import {
 } from "./lmdb-environment.ts";
 import type { LmdbEnvironmentOptions, LmdbEnvironment } from "./lmdb-environment.ts";
 import { commitFailureCause, diskFreeBytes, lmdbError } from "./lmdb-errors.ts";
-import { syncLastCommit } from "./lmdb-file.ts";
+import { syncDirectory, syncLastCommit } from "./lmdb-file.ts";
 import { readMemoryMapUsage, readLmdbTreeStats } from "./lmdb-stats.ts";
 import { LmdbRowIterator, noRows } from "./lmdb-rows.ts";
 import { checkMemoryMapCanGrow } from "./map-size.ts";
 import { PinnedCommit } from "./pinned-commit.ts";
 import { ReplacedPageCounter } from "./replaced-pages.ts";
 import type { PinnedPages } from "./replaced-pages.ts";
+import { RetiredFiles } from "./retired-files.ts";
 import { RowCache } from "./row-cache.ts";
+import type { RowChange } from "./row-cache.ts";
 import { FlushSliceWriter } from "./slice-writer.ts";
 
 /**
@@ -76,6 +87,7 @@ export function openLmdbTree(
   directory: string,
   options: LmdbEnvironmentOptions & { readonly pinsMax?: number } = {},
 ): LmdbTree {
+  if (options.readOnly !== true) removeCompactedCopy(join(directory, "base.mdb"));
   return new LmdbTree(() => openLmdbEnvironment(directory, options), options.pinsMax);
 }
 
@@ -100,6 +112,12 @@ export class LmdbTree implements BaseTree {
   #unavailable: CronosError | undefined = undefined;
   #stats: BaseTreeStats;
   #isClosed = false;
+  #copy: CompactedCopy | undefined = undefined;
+  /** Orders the commits of flushes and the steps of a compaction. */
+  readonly #steps = new SerialQueue();
+  readonly #retired = new RetiredFiles();
+  /** Whether the file has been replaced, and that may not survive a power cut yet. */
+  #isRenameUnsynced = false;
 
   constructor(open: () => LmdbEnvironment, max = pinnedCommitsMax) {
     this.#open = open;
@@ -144,6 +162,27 @@ export class LmdbTree implements BaseTree {
     this.#appliedIndex = appliedIndex;
   }
 
+  async compact(pause: CompactionPause): Promise<void> {
+    assert(this.#copy === undefined, "Only one compaction may run at a time");
+    const copy = await this.#steps.run(async () => {
+      if (!this.#isHealthy) throw failedWriteError(this.#environment.file);
+      return (this.#copy = new CompactedCopy(this.#environment));
+    });
+    try {
+      do {
+        await pause(copy.rowsCopied);
+        await this.#steps.run(() => copy.copySlice());
+      } while (!copy.isComplete);
+      await pause(copy.rowsCopied);
+      // A flush stays with the file that it has begun to write.
+      while (this.#writing !== undefined) await this.#writing.catch(() => undefined);
+      await this.#steps.run(() => this.#replaceWith(copy));
+    } finally {
+      this.#copy = undefined;
+      await this.#steps.run(() => copy.remove());
+    }
+  }
+
   snapshot(): TreeSnapshot {
     assert(!this.#isClosed, "Tree must not be read after close()");
     if (this.#newestPin === undefined && this.#pins.size >= this.#pinsMax) {
@@ -158,8 +197,7 @@ export class LmdbTree implements BaseTree {
   }
 
   stats(): BaseTreeStats {
-    const isGood = this.#lastCommit === undefined && this.#unavailable === undefined;
-    if (isGood) this.#stats = readLmdbTreeStats(this.#environment);
+    if (this.#isHealthy) this.#stats = readLmdbTreeStats(this.#environment);
     const reusable = Math.max(0, this.#stats.bytesReusable - this.#replaced.pinnedBytes);
     return { ...this.#stats, bytesReusable: reusable };
   }
@@ -172,14 +210,55 @@ export class LmdbTree implements BaseTree {
     const error = new CronosError("CLOSED", "Database is closed");
     for (const pin of this.#pins) pin.invalidate(error);
     this.#pins.clear();
+    await this.#retired.closeUnused(this.#pins);
     if (this.#unavailable === undefined) await this.#environment.root.close();
+  }
+
+  get #isHealthy(): boolean {
+    return this.#lastCommit === undefined && this.#unavailable === undefined;
+  }
+
+  async #replaceWith(copy: CompactedCopy): Promise<void> {
+    await copy.finish(this.#appliedIndex);
+    const old = this.#environment;
+    // The last close of a removed file frees its blocks, which must not happen on this thread.
+    const handle = await openFile(old.file, "r");
+    try {
+      renameSync(copy.file, old.file);
+      this.#isRenameUnsynced = true;
+      this.#continueInNewFile();
+    } catch (error) {
+      await handle.close();
+      throw lmdbError(error, "replace", old.file);
+    }
+    this.#retired.add(old, handle);
+    await this.#retired.closeUnused(this.#pins);
+    this.#syncRename();
+  }
+
+  #continueInNewFile(): void {
+    try {
+      // The lock file lists the readers of the old file.
+      rmSync(`${this.#environment.file}-lock`, { force: true });
+      this.#environment = this.#open();
+      this.#newestPin = undefined;
+    } catch (error) {
+      // The old file must not be written any more. The next write opens the new one.
+      this.#lastCommit = this.#hold();
+      throw error;
+    }
+  }
+
+  #syncRename(): void {
+    if (this.#isRenameUnsynced) syncDirectory(dirname(this.#environment.file));
+    this.#isRenameUnsynced = false;
   }
 
   #get(key: Key, pin = this.#lastCommit): Uint8Array | undefined {
     this.#checkReadable();
     if (key.length === 0 || key.length > keyBytesMax) return undefined;
     const transaction = pin?.transaction;
-    const { rows, codec, file } = this.#environment;
+    const { rows, codec, file } = pin?.environment ?? this.#environment;
     let size: Buffer | number | undefined;
     try {
       size = transaction === undefined ? rows.get(key) : rows.get(key, { transaction });
@@ -193,7 +272,7 @@ export class LmdbTree implements BaseTree {
     this.#checkReadable();
     if (span.end !== undefined && span.end <= span.start) return noRows;
     return new LmdbRowIterator(
-      this.#environment,
+      pin?.environment ?? this.#environment,
       span,
       pin === undefined ? options : { ...options, pin },
     );
@@ -209,7 +288,10 @@ export class LmdbTree implements BaseTree {
     appliedIndex: LogIndex,
     pace?: FlushBatchSizer,
   ): Promise<void> {
-    if (this.#lastCommit !== undefined || this.#unavailable !== undefined) await this.#reopen();
+    await this.#steps.run(async () => {
+      if (!this.#isHealthy) await this.#reopen();
+      this.#syncRename();
+    });
     // Clear stale reader slots, such as those of a killed backup, which would prevent the reuse of
     // pages.
     this.#environment.root.readerCheck();
@@ -217,10 +299,15 @@ export class LmdbTree implements BaseTree {
     const writer = new FlushSliceWriter(this.#environment, this.#cache, mutations);
     this.#writer = writer;
     do {
-      const rows = sliceRows(file, pace?.() ?? 0);
-      await this.#commit(() => {
-        writer.putSlice(rows);
-        if (writer.isDone) putMetadataNumber(this.#environment, "applied", appliedIndex);
+      await this.#steps.run(async () => {
+        const rows = sliceRows(file, pace?.() ?? 0);
+        const copy = this.#copy;
+        const written: RowChange[] = [];
+        await this.#commit(() => {
+          writer.putSlice(rows, copy && written);
+          if (writer.isDone) putMetadataNumber(this.#environment, "applied", appliedIndex);
+        });
+        await copy?.repeat(written);
       });
     } while (!writer.isDone);
     await syncLastCommit(file).catch((error: unknown) => {
@@ -243,6 +330,7 @@ export class LmdbTree implements BaseTree {
         "UNAVAILABLE",
         `Cannot read ${file}: it is being reopened`,
       );
+      await this.#retired.closeUnused(this.#pins);
       await root.close();
     }
     try {
@@ -266,6 +354,7 @@ export class LmdbTree implements BaseTree {
       this.#cache.clear();
       this.#lastCommit = before;
       this.#newestPin = before;
+      this.#copy?.fail(failedWriteError(file));
       throw lmdbError(await commitFailureCause(error), "write to", file);
     }
     // Without a reset, reads in the rest of this tick would still see the previous commit.
@@ -283,9 +372,8 @@ export class LmdbTree implements BaseTree {
 
   #pinNewest(): PinnedCommit {
     this.#checkReadable();
-    const { rows } = this.#environment;
-    rows.resetReadTxn();
-    const pin = new PinnedCommit(rows.useReadTransaction());
+    this.#environment.rows.resetReadTxn();
+    const pin = new PinnedCommit(this.#environment);
     this.#pins.add(pin);
     return pin;
   }
@@ -295,7 +383,12 @@ export class LmdbTree implements BaseTree {
     if (pin.holders > 0 || !this.#pins.delete(pin)) return;
     if (this.#newestPin === pin) this.#newestPin = undefined;
     pin.transaction.done();
+    if (pin.environment !== this.#environment) void this.#retired.closeUnused(this.#pins);
   }
+}
+
+function failedWriteError(file: string): CronosError {
+  return new CronosError("UNAVAILABLE", `Cannot compact ${file}: a write to it has failed`);
 }
 
 function sliceRows(file: string, wanted: number): number {

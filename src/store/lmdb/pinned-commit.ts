@@ -1,16 +1,20 @@
 /** Keeps an LMDB commit readable, for snapshots or as a fallback in case the next commit fails. */
 import type { Transaction } from "lmdb";
 import type { CronosError } from "../../base/errors.ts";
+import type { LmdbEnvironment } from "./lmdb-environment.ts";
 
 export class PinnedCommit {
+  /** The file of the commit, which a compaction may have replaced since. */
+  readonly environment: LmdbEnvironment;
   readonly transaction: Transaction;
   holders = 0;
   /** The open scans of this commit, which must be closed before LMDB's file is closed. */
   readonly scans = new Set<{ return(): unknown }>();
   #lost: CronosError | undefined;
 
-  constructor(transaction: Transaction) {
-    this.transaction = transaction;
+  constructor(environment: LmdbEnvironment) {
+    this.environment = environment;
+    this.transaction = environment.rows.useReadTransaction();
   }
 
   /** Throws when the commit cannot be read any more. */

@@ -33,6 +33,7 @@ export class FlushSliceWriter {
   #bytes = 0;
   /** The writes that have not been applied to the row cache yet. */
   #changes: RowChange[] = [];
+  #written: RowChange[] | undefined;
   /** The buffer for one commit's encoded values. LMDB reads from it until that commit has ended. */
   readonly #memory = Buffer.allocUnsafeSlow(SLICE_BYTES_MAX).buffer;
   /**
@@ -63,9 +64,11 @@ export class FlushSliceWriter {
 
   /**
    * Writes the mutations of the flush's next commit (a slice), at most `rowsMax` rows. Call this
-   * inside an lmdb-js batch, after the previous slice has committed.
+   * inside an lmdb-js batch, after the previous slice has committed. The writes are also added to
+   * `written`.
    */
-  putSlice(rowsMax: number): void {
+  putSlice(rowsMax: number, written?: RowChange[]): void {
+    this.#written = written;
     this.#rowsLeft = rowsMax;
     this.#bytes = 0;
     this.#first = this.#last = "";
@@ -84,6 +87,7 @@ export class FlushSliceWriter {
 
   #updateCache(): void {
     this.#cache.changedAll(this.#changes);
+    this.#written?.push(...this.#changes);
     this.#changes = [];
   }
 

@@ -23,7 +23,7 @@ import { sleep } from "../../../ports/sleep.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
-import { SerialQueue } from "../../common/serial-queue.ts";
+import { SerialQueue } from "../../../base/serial-queue.ts";
 import type { KeyedOutboxEntry } from "./point-calls.ts";
 
 const ROUND_BYTES = 512 * 1024;

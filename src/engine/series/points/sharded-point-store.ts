@@ -23,7 +23,7 @@ import type { Shard } from "../../../shard/shard.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import { allSettledOrThrow } from "../../common/all-settled-or-throw.ts";
-import { SerialQueue } from "../../common/serial-queue.ts";
+import { SerialQueue } from "../../../base/serial-queue.ts";
 import { decodeSlotMap, pointsSlotMapKey } from "../../layout/rows.ts";
 import type { FindEmptySeriesRequest, PointDeleteRequest, PointStore } from "./point-store.ts";
 import { callOwningShards, findStoredPoints } from "./point-views.ts";

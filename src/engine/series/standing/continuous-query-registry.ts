@@ -7,7 +7,7 @@ import type { ErrorKind } from "../../../base/errors.ts";
 import type { LogIndex } from "../../../base/ids.ts";
 import { getOrCreate } from "../../../base/maps.ts";
 import type { NamedCatalogObject } from "../../../models/series/catalog/catalog-objects.ts";
-import { SerialQueue } from "../../common/serial-queue.ts";
+import { SerialQueue } from "../../../base/serial-queue.ts";
 import type { ContinuousQueryPlan } from "./continuous-plan.ts";
 import type { StoredContinuousQuery } from "../state/definition-contents.ts";
 import type { TaskLagLogger } from "../results/task-report.ts";

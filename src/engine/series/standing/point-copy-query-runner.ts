@@ -9,7 +9,7 @@
  */
 import { CronosError, toCronosError } from "../../../base/errors.ts";
 import type { NamedCatalogObject } from "../../../models/series/catalog/catalog-objects.ts";
-import { SerialQueue } from "../../common/serial-queue.ts";
+import { SerialQueue } from "../../../base/serial-queue.ts";
 import { queryOwnerDeniedError } from "./continuous-runner.ts";
 import type { StoredContinuousQuery } from "../state/definition-contents.ts";
 import type { TimeSpan } from "./continuous-schedule.ts";

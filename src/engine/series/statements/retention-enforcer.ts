@@ -11,7 +11,7 @@ import type { RetentionPolicy } from "../../../models/series/catalog/retention-p
 import { HOUR_NS_BIGINT, MILLISECOND_NS } from "../../../models/series/catalog/series-time.ts";
 import type { Clock, Timer } from "../../../ports/clock.ts";
 import type { Shard } from "../../../shard/shard.ts";
-import { SerialQueue } from "../../common/serial-queue.ts";
+import { SerialQueue } from "../../../base/serial-queue.ts";
 import { dropStorageWindow, retentionPolicyOfWindow } from "./drop-window.ts";
 import type { WindowToDrop } from "./drop-window.ts";
 import type { SeriesModels } from "../state/series-models.ts";

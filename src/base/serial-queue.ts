@@ -4,7 +4,7 @@ export class SerialQueue {
 
   run<T>(job: () => T | Promise<T>): Promise<T> {
     const done = this.#last.then(job);
-    this.#last = done.catch(() => {});
+    this.#last = done.then(ignore, ignore);
     return done;
   }
 
@@ -13,3 +13,5 @@ export class SerialQueue {
     await this.#last;
   }
 }
+
+function ignore(): void {}
