@@ -31,6 +31,11 @@ export type {
   MovableClock,
   TransactionScope,
 } from "./engine/library/database-api.ts";
+export type {
+  CompactionProgress,
+  CompactionResult,
+  CompactOptions,
+} from "./engine/common/compaction.ts";
 export type { DeliveryRef, EventsScope } from "./engine/events/events-scope-api.ts";
 export type {
   BucketApi,

@@ -78,6 +78,8 @@ export const routes = {
   getCluster: "GET /api/v1/cluster namespace",
   getClusterBrokers: "GET /api/v1/cluster/brokers namespace",
   transferLeadership: "POST /api/v1/cluster/transfer namespace",
+  getCompaction: "GET /api/v1/compaction namespace",
+  startCompaction: "POST /api/v1/compaction namespace",
   getServer: "GET /api/v1/server namespace",
   reloadSettings: "POST /api/v1/reload namespace",
   getShards: "GET /api/v1/shards namespace",
@@ -264,6 +266,12 @@ export interface Operations {
   getCluster: { given: Record<string, never>; answer: S.Cluster };
   getClusterBrokers: { given: Record<string, never>; answer: S.ClusterBrokers };
   transferLeadership: { given: { body: { to?: string | undefined } }; answer: { leader: string } };
+  getCompaction: { given: { wait?: boolean | undefined }; answer: { state: string;
+    rowsCopied: number; rows: number; bytesBefore: number; bytesAfter: number;
+    bytesFreeable: number; error?: string | undefined; errorCode?: string | undefined } };
+  startCompaction: { given: Record<string, never>; answer: { state: string; rowsCopied: number;
+    rows: number; bytesBefore: number; bytesAfter: number; bytesFreeable: number;
+    error?: string | undefined; errorCode?: string | undefined } };
   getServer: { given: Record<string, never>; answer: S.Server };
   reloadSettings: { given: Record<string, never>; answer: S.Reloaded };
   getShards: { given: Record<string, never>; answer: S.Shards };

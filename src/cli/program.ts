@@ -5,6 +5,7 @@
 import { Command, CommanderError } from "commander";
 import { exitCodes } from "../server/exit-codes.ts";
 import { backupCommand } from "./backup-command.ts";
+import { compactCommand } from "./compact-command.ts";
 import { benchCommand } from "./bench-command.ts";
 import { clusterCommand } from "./cluster-command.ts";
 import { configureErrorOutput } from "./command-errors.ts";
@@ -65,6 +66,7 @@ export function createProgram(
     .commandsGroup("Data and operations:")
     .addCommand(backupCommand())
     .addCommand(restoreCommand())
+    .addCommand(compactCommand())
     .addCommand(importCommand())
     .addCommand(exportCommand())
     .addCommand(clusterCommand())

@@ -54,6 +54,7 @@ import type { ConnectTls } from "./connect-tls.ts";
 import type { TransactOptions } from "../engine/library/run-transaction.ts";
 import { RemoteHomeNamespace } from "./remote-home.ts";
 import { nextSlice } from "../ports/scheduler.ts";
+import { compactRemotely } from "./remote-compaction.ts";
 
 const connectTimeoutMsDefault = 5_000;
 /** The default timeout with several addresses is longer, because a failover may be in progress. */
@@ -256,6 +257,7 @@ export async function connect(
     bucket: bucketsOver(USER_DEFAULT_NAMESPACE),
     zmap: (name = USER_DEFAULT_NAMESPACE) => createRemoteKeysAndZMapApis(calls, name).zmap,
     series: (name) => createSeriesApi(createRemoteSeriesSource(calls), name),
+    compact: (how) => compactRemotely(calls, how),
     close,
     [Symbol.asyncDispose]: close,
   });

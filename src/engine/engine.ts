@@ -20,6 +20,8 @@ import type { SeriesApiKeyStore } from "./series/access/series-keys.ts";
 import type { SeriesUserManager } from "./series/access/series-users.ts";
 import type { UserStore } from "./auth/user-store.ts";
 import type { AdminService } from "./admin/admin-service.ts";
+import { runCompaction } from "./common/compaction.ts";
+import type { CompactionResult, CompactOptions } from "./common/compaction.ts";
 import type {
   EngineDependencies,
   FollowerEngineDependencies,
@@ -345,6 +347,11 @@ export class Engine implements SliceableDatabase, StatsSource {
   /** The rows as of the newest durable record. The view is valid only during the current tick. */
   get durableRows(): { readonly index: number; readonly view: Shard["durable"] } {
     return { index: this.#shard.durableIndex, view: this.#shard.durable };
+  }
+
+  compact(options?: CompactOptions): Promise<CompactionResult> {
+    this.#transactor.checkOutside();
+    return runCompaction(this.admin.compaction, options);
   }
 
   /** Flushes the memtable to the base tree. */

@@ -265,6 +265,7 @@ function backend(context: ListenerDependencies): HttpBackend {
     clock,
     notReady,
     backup: context.backup,
+    compaction: engine.admin?.compaction,
     metrics: async () => {
       await context.others?.();
       return metrics.text(engine);

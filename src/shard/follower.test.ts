@@ -6,6 +6,7 @@ import { logIndex } from "../base/ids.ts";
 import type { MemoryLog } from "../log/memory/memory-log.ts";
 import { SimulatedClock } from "../ports/simulated-clock.ts";
 import { MemoryTreeStorage, openMemoryTree } from "../store/memory/memory-tree.ts";
+import { requestCompaction } from "./compaction-requests.ts";
 import { FollowerLogApplier } from "./follower.ts";
 import { openReplica } from "./replica.ts";
 import type { Replica } from "./replica.ts";
@@ -96,4 +97,21 @@ test("a shard that is no longer the leader rejects reads and operations", async 
   leadership.isHeld = true;
   assert.equal(formatRows(shard.current), "a=1");
   await shard.close();
+});
+
+test("a follower flushes and compacts its files when the leader asks for that", async () => {
+  const { shard, log } = await openTestShard({}, { clock });
+  const compactedAt: number[] = [];
+  const base = Object.assign(openMemoryTree(new MemoryTreeStorage()), {
+    compact: async () => void compactedAt.push(base.appliedIndex),
+  });
+  const follower = new FollowerLogApplier({ replica: openReplica(base, 1_000_000), clock });
+  await shard.execute((tx) => tx.put("a", bytes("1")));
+  await shard.execute(requestCompaction);
+  await catchUp(follower, log);
+  await clock.advance(1);
+  await shard.execute((tx) => tx.put("a", bytes("2")));
+  await catchUp(follower, log);
+  await clock.advance(1);
+  assert.deepEqual(compactedAt, [2]);
 });

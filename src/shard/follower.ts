@@ -11,6 +11,8 @@ import type { LogRecord } from "../log/log.ts";
 import { decodeMutations } from "../log/mutation-codec.ts";
 import type { Clock } from "../ports/clock.ts";
 import type { ReadView, Snapshot } from "../store/base-tree.ts";
+import { StoreCompactor } from "../store/store-compactor.ts";
+import { countCompactionRequests } from "./compaction-requests.ts";
 import { hasDiskSpaceForRows } from "./disk-reserve.ts";
 import type { DiskSpaceProbe } from "./disk-reserve.ts";
 import { MemtableFlusher } from "./flusher.ts";
@@ -36,6 +38,8 @@ export interface FollowerLogApplierOptions {
 export class FollowerLogApplier {
   readonly #options: FollowerLogApplierOptions;
   readonly #flusher: MemtableFlusher;
+  readonly #compactor: StoreCompactor;
+  #compactionRequests: number;
   #time = 0;
   #isClosed = false;
 
@@ -50,6 +54,12 @@ export class FollowerLogApplier {
       hasRoom: (rowBytes) => hasDiskSpaceForRows({ ...options, base: replica.base }, rowBytes),
       heldBytesMax: () => undefined,
     });
+    this.#compactor = new StoreCompactor({
+      base: replica.base,
+      clock: options.clock,
+      flush: () => this.flush(),
+    });
+    this.#compactionRequests = countCompactionRequests(replica.store.tip);
   }
 
   /** The newest record that was applied. */
@@ -89,6 +99,7 @@ export class FollowerLogApplier {
     decodeMutations(Buffer.from(record.body), store);
     replica.index = record.index;
     this.#time = record.time;
+    this.#compactIfRequested();
     if (!freezeRule.isDue(store, record.body.length)) return;
     store.freeze(record.index);
     this.#flusher.start();
@@ -117,7 +128,20 @@ export class FollowerLogApplier {
    */
   async close(): Promise<void> {
     this.#isClosed = true;
+    await this.#compactor.close();
     await this.#flusher.close();
+  }
+
+  /** A request that arrives during a compaction is followed at the first record after its end. */
+  #compactIfRequested(): void {
+    const requests = countCompactionRequests(this.view);
+    if (requests === this.#compactionRequests || this.#compactor.isRunning) return;
+    this.#compactionRequests = requests;
+    this.#compactor.start();
+    void this.#compactor.ended.then(() => {
+      const error = this.#compactor.run?.outcome?.error;
+      if (error !== undefined && !this.#isClosed) this.#options.onFlushError?.(error);
+    });
   }
 
   get #hasCapacity(): boolean {

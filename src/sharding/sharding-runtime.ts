@@ -68,6 +68,8 @@ import { CrossProcessLimitSync } from "./links/cross-process-limit-sync.ts";
 import { shareScriptsAcrossProcesses } from "./links/shared-scripts.ts";
 import type { LuaScriptService } from "../engine/scripts/scripts.ts";
 import { enterSlicedWriteRoute } from "./keys/sliced-write-route.ts";
+import type { AdminService } from "../engine/admin/admin-service.ts";
+import type { CompactionRequest, CompactionStatus } from "../engine/common/compaction.ts";
 
 /** How long report() waits for another process's statistics. */
 const REPORT_MS_MAX = 2_000;
@@ -80,6 +82,7 @@ export interface ShardEngine extends MetaRowReplicatorDependencies, StatsSource 
     readonly series: SeriesLinkDependencies;
     readonly topics: LocalEventDependencies;
   };
+  readonly admin: Pick<AdminService, "ownCompaction">;
   readonly documents: DocumentService;
   readonly pubsub: PubSub;
   readonly scripts: LuaScriptService;
@@ -132,6 +135,7 @@ export interface TopicMove {
 interface Calls {
   figures(): ShardStatistics;
   leaving(): void;
+  compaction(request: CompactionRequest): CompactionStatus;
 }
 
 export class ShardingRuntime implements CrossShardServices {
@@ -222,6 +226,7 @@ export class ShardingRuntime implements CrossShardServices {
         const calls = [topics.callsDone(), this.documents.writesDone(), this.onLeaving(from)];
         await Promise.all([...writes, ...calls]);
       },
+      compaction: (_from, request) => engine.admin.ownCompaction(request),
       figures: async () => {
         const { logBytes, storeBytesOnDisk } = await engine.stats();
         const sizes = { keys: countAllKeys(shard.tip), diskBytes: logBytes + storeBytesOnDisk };
@@ -329,6 +334,12 @@ export class ShardingRuntime implements CrossShardServices {
       reservations: this.topics.reservations,
       close: () => coordinator.close(),
     };
+  }
+
+  otherCompactions(request: CompactionRequest): Promise<CompactionStatus[]> {
+    const all = shardNumbers(requiredShardProcessCount(this.#own.shard.tip));
+    const others = all.filter((shard) => shard !== this.links.own);
+    return Promise.all(others.map((shard) => this.#service.call(shard, "compaction", request)));
   }
 
   /** Collects the statistics of all shards. Runs on the meta shard. */

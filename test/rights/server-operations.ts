@@ -152,6 +152,8 @@ const server: readonly PermissionRow[] = [
       "DELETE /api/v1/limits/{kind=users}/{name=off}",
     ],
   },
+  { does: "shrink the files", needs: "@admin", http: ["POST /api/v1/compaction"] },
+  { does: "ask what that would free", needs: "@read", http: ["GET /api/v1/compaction"] },
   { does: "copy everything", needs: "@admin", http: ["GET /api/v1/backup"] },
   { does: "ask which node leads", needs: "@read", http: ["GET /api/v1/cluster"] },
   { does: "ask for its NATS servers", needs: "@read", http: ["GET /api/v1/cluster/brokers"] },
@@ -258,7 +260,11 @@ const server: readonly PermissionRow[] = [
   {
     does: "look after the log",
     needs: "@admin",
-    grpc: ["PartitionService.GetWALStatus", ["PartitionService.Compact", { force: true }]],
+    grpc: [
+      "PartitionService.GetWALStatus",
+      ["PartitionService.Compact", { force: true }],
+      "PartitionService.CompactStore",
+    ],
   },
 ];
 

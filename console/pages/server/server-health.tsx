@@ -5,6 +5,7 @@ import { useApiPoll } from "../../state/poll.ts";
 import { hasPermission } from "../../state/session.ts";
 import { formatCount, formatDuration, plural, formatBytes } from "../../text/numbers.ts";
 import { Stalls } from "./stalls.tsx";
+import { UnusedSpace } from "./unused-space.tsx";
 
 const listeners: Readonly<Record<string, string>> = {
   grpc: "gRPC",
@@ -30,6 +31,7 @@ export function ServerHealth({ title }: { readonly title: string }) {
                   "Disk",
                   [used, disk && `${formatBytes(disk.freeBytes)} free`].filter(Boolean).join(", "),
                 ],
+                ["Unused space", hasPermission("getCompaction") && <UnusedSpace />],
                 [
                   "Log",
                   stats &&

@@ -1,6 +1,7 @@
 /**
  * The operator's view of the layers below the data models: the log, the disk and the timing wheel.
  */
+import type { CompactionControl } from "../common/compaction.ts";
 
 /** The status of the node's log and of the disk that holds it. */
 export interface LogStatus {
@@ -41,4 +42,6 @@ export interface AdminApi {
    * deleted. This also happens automatically once enough data has accumulated.
    */
   compact(): Promise<CompactResult>;
+  /** Starts or reports the rewriting of the store's files without their free space. */
+  readonly compaction?: CompactionControl | undefined;
 }

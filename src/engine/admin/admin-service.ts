@@ -1,8 +1,19 @@
 /** Implements AdminApi on top of the log, the shard and the disk of an open database. */
 import type { Log } from "../../log/log.ts";
-import { FollowerShard } from "../../shard/follower-shard.ts";
+import type { Clock } from "../../ports/clock.ts";
+import { awaitWithTimeout } from "../../ports/sleep.ts";
+import { requestCompaction } from "../../shard/compaction-requests.ts";
+import { FollowerShard, leaderOnlyError } from "../../shard/follower-shard.ts";
 import type { Shard } from "../../shard/shard.ts";
+import type { BaseTree } from "../../store/base-tree.ts";
+import { StoreCompactor } from "../../store/store-compactor.ts";
 import type { AdminApi, CompactResult, LogStatus } from "./admin-api.ts";
+import { combineCompactionStatuses } from "../common/compaction.ts";
+import type {
+  CompactionControl,
+  CompactionRequest,
+  CompactionStatus,
+} from "../common/compaction.ts";
 import { databaseId } from "../common/database-id.ts";
 import { verifyAllRowsReadable } from "./verify-rows.ts";
 import type { EngineSettings } from "../common/settings.ts";
@@ -10,6 +21,14 @@ import type { EngineSettings } from "../common/settings.ts";
 export interface AdminDependencies {
   readonly log: Log;
   readonly shard: Shard;
+  readonly base: BaseTree;
+  readonly clock: Clock;
+  /** Set on the leader of a cluster. */
+  readonly leading?: object | undefined;
+  /** Returns the other shards' part of a compaction, if there are other shards. */
+  readonly otherCompactions: (
+    request: CompactionRequest,
+  ) => Promise<readonly CompactionStatus[]> | undefined;
   readonly settings: Pick<EngineSettings, "nodeId" | "tickMs" | "wheelSize">;
   /** Flushes the memtable to the base tree, then trims the log. */
   flush(): Promise<void>;
@@ -17,11 +36,15 @@ export interface AdminDependencies {
   freeBytes(): Promise<number>;
 }
 
+const COMPACTION_WAIT_MS = 500;
+
 export class AdminService implements AdminApi {
   readonly #deps: AdminDependencies;
+  readonly #compactor: StoreCompactor;
 
   constructor(deps: AdminDependencies) {
     this.#deps = deps;
+    this.#compactor = new StoreCompactor(deps);
   }
 
   get nodeId(): string {
@@ -77,6 +100,40 @@ export class AdminService implements AdminApi {
       segmentsRemoved: removedSegments.length,
       bytesFreed: Math.max(0, before.bytes - after.bytes),
     };
+  }
+
+  readonly compaction: CompactionControl = async (request) => {
+    const [own, others = []] = await Promise.all([
+      this.ownCompaction(request),
+      this.#deps.otherCompactions(request),
+    ]);
+    return combineCompactionStatuses([own, ...others]);
+  };
+
+  /** This shard's part of compaction(). */
+  async ownCompaction({ start, wait }: CompactionRequest): Promise<CompactionStatus> {
+    const { shard, base, clock, leading } = this.#deps;
+    const compactor = this.#compactor;
+    if (shard instanceof FollowerShard) throw leaderOnlyError();
+    if (start === true) {
+      if (leading !== undefined) await shard.execute(requestCompaction);
+      compactor.start();
+    }
+    if (wait === true) await awaitWithTimeout(clock, COMPACTION_WAIT_MS, compactor.ended);
+    const { rows, bytesOnDisk, bytesReusable } = base.stats();
+    const { rowsCopied = 0, bytesBefore = bytesOnDisk, outcome } = compactor.run ?? {};
+    const { bytesAfter = bytesOnDisk, error } = outcome ?? {};
+    const figures = { rowsCopied, rows, bytesBefore, bytesAfter, bytesFreeable: bytesReusable };
+    if (error !== undefined)
+      return { ...figures, state: "failed", error: error.message, errorCode: error.code };
+    return {
+      ...figures,
+      state: compactor.isRunning ? "running" : outcome === undefined ? "none" : "done",
+    };
+  }
+
+  close(): Promise<void> {
+    return this.#compactor.close();
   }
 
   async #oldestAt(): Promise<number> {

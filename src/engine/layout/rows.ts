@@ -18,6 +18,7 @@
  *   12 log end   number of a shard, u8      JSON of LogEnd (shard-rollback-detector.ts): that shard's log end
  *                nothing                    JSON of RollbackDetectionState
  *   13 reached   nothing                    JSON: the last map version whose moves are complete
+ *   14 compact   nothing                    see shard/compaction-requests.ts
  */
 import { CronosError } from "../../base/errors.ts";
 import { keyAfterPrefix, encodeKeyU8 } from "../../base/key.ts";

@@ -25,7 +25,15 @@ import {
   libraryEventOperations,
 } from "../operations/event-operations.ts";
 import { withSeriesArgumentChecks } from "../operations/series-operations.ts";
-import { namespaceNameShape, optional, textShape } from "../common/shape.ts";
+import type { CompactOptions } from "../common/compaction.ts";
+import {
+  checkShape,
+  functionShape,
+  namespaceNameShape,
+  objectWithFields,
+  optional,
+  textShape,
+} from "../common/shape.ts";
 import { withTransactionArgumentChecks } from "./checked-scope.ts";
 import type {
   DatabaseWithoutJobs,
@@ -47,6 +55,10 @@ const checkedNamespace = createArgumentCheckWrapper<NamespaceWithoutJobs>("names
   zmap: orderedMapOperations,
   bucket,
 });
+
+const compactOptionsShape = optional(
+  objectWithFields<CompactOptions>({ onProgress: optional(functionShape) }),
+);
 
 /** All members except transact(), which is implemented differently over the network. */
 export type DatabaseWithoutTransact = Omit<DatabaseWithoutJobs, "transact">;
@@ -112,6 +124,10 @@ export function withDatabaseArgumentChecks(
     bucket: bucketOf,
     zmap,
     series,
+    compact: async (options) => {
+      checkShape(compactOptionsShape, options, "db.compact() options");
+      return db.compact(options);
+    },
     close,
     [Symbol.asyncDispose]: close,
   };

@@ -1,6 +1,7 @@
 /**
  * The database interface: what open() and connect() return.
  */
+import type { CompactionResult, CompactOptions } from "../common/compaction.ts";
 import type { EventsApi } from "../events/events-api.ts";
 import type { BucketApi, BucketScope } from "../documents/library/bucket-api.ts";
 import type { AnyDocument } from "../documents/library/document-types.ts";
@@ -99,6 +100,11 @@ export interface Database {
     operation: (tx: TransactionScope & RemoteTransaction) => T | PromiseLike<T>,
     options?: TransactOptions,
   ): Promise<T>;
+  /**
+   * Shrinks the database's files after much data was deleted, while other calls continue. Rejects
+   * with DISK_FULL, and changes nothing, if a second copy of the remaining data does not fit.
+   */
+  compact(options?: CompactOptions): Promise<CompactionResult>;
   /** Calls close() at the end of a block with `await using db = await open(path)`. */
   [Symbol.asyncDispose](): Promise<void>;
   /** Waits for operations in progress, then releases all resources. A second call is a no-op. */

@@ -1,5 +1,6 @@
 /** The engine's interface to the other shards of its database, which sharding/ implements. */
 import type { TopicRef } from "../../models/events/messages/topic-ref.ts";
+import type { CompactionRequest, CompactionStatus } from "../common/compaction.ts";
 import type { EventCounts } from "../events/event-counts.ts";
 import type { NamespaceEventsApi } from "../events/events-service.ts";
 import type { CrossShardKeysApi } from "../keys/cross-shard-keys-api.ts";
@@ -21,6 +22,8 @@ export interface CrossShardServices {
   zmapOf(namespace: string): ZMapApi;
   /** Extends a meta shard session so that its library transactions can span shards. */
   spread(session: Session): CrossShardSession;
+  /** Passes the request to every other shard. It is absent on a follower. */
+  otherCompactions?(request: CompactionRequest): Promise<readonly CompactionStatus[]>;
   close(): void;
 }
 

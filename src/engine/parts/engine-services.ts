@@ -172,7 +172,12 @@ export class EngineServices {
     this.monitors = new MonitorService(this.#eventDependencies(running, host));
     this.webhooks = new WebhookManager(this.#eventDependencies(running, host));
     this.limits = this.#openLimits();
-    this.admin = new AdminService({ ...deps, shard: this.keysShard, flush: () => shard.flush() });
+    this.admin = new AdminService({
+      ...deps,
+      shard: this.keysShard,
+      flush: () => shard.flush(),
+      otherCompactions: (request) => host.shards?.otherCompactions?.(request),
+    });
   }
 
   /** Starts the services. From now on they may call back into the Engine. */
@@ -312,6 +317,7 @@ export class EngineServices {
     this.seriesModels.spread.close();
     this.buckets.close();
     this.limits.close();
+    await this.admin.close();
     await this.webhooks.close();
     await this.monitors.close();
     await this.documentBindings.close();

@@ -111,7 +111,7 @@ function withPermissions(
 ): HttpBackend {
   const backend: HttpBackend = { ...given, caller: { account, namespace } };
   if (account === undefined || account.access.isUnrestricted) return backend;
-  const { stats, backup } = backend;
+  const { stats, backup, compaction } = backend;
   const whose = { account, namespace };
   const events = backend.eventsOf?.(namespace) ?? backend.events;
   const encoded = withEventPermissionChecks(backend.encoded, whose);
@@ -142,6 +142,13 @@ function withPermissions(
       requireAccess(account, adminAccessRequest("failover"));
       return (backend.verify ?? throwNotClustered)(after);
     },
+    compaction:
+      compaction &&
+      (async (request) => {
+        if (request.start === true) requireAccess(account, adminAccessRequest("config"));
+        else mayRead();
+        return compaction(request);
+      }),
     ...(backup && {
       backup: async (since) => {
         requireAccess(account, adminAccessRequest("bgsave"));

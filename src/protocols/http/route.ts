@@ -16,6 +16,7 @@ import type { SeriesAccessControl } from "../../engine/operations/series-access.
 import type { SeriesPrincipal } from "../../engine/series/access/series-principal.ts";
 import type { LoginSession } from "../../engine/auth/logins.ts";
 import type { UserStore } from "../../engine/auth/user-store.ts";
+import type { CompactionControl } from "../../engine/common/compaction.ts";
 import type { BackupEndPosition } from "../../engine/backup/increment.ts";
 import type { EncodedEventsApi } from "../../engine/events/encoded-events.ts";
 import type { EventsApi } from "../../engine/events/events-api.ts";
@@ -117,6 +118,7 @@ export interface HttpBackend {
    * until the next is requested. Omitted if the database has no files.
    */
   backup?(since?: BackupEndPosition): Promise<AsyncIterable<Uint8Array>>;
+  readonly compaction?: CompactionControl | undefined;
   /** Control of the server process. Omitted if the routes are embedded in another program. */
   readonly server?: ServerControl;
   /** Returns all metrics in the Prometheus text format. */

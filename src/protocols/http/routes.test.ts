@@ -136,6 +136,8 @@ const samples: Readonly<Record<string, Sample>> = {
   deleteLimits: { path: { kind: "namespaces", name: "global" } },
   reloadSettings: {},
   getBackup: {},
+  getCompaction: {},
+  startCompaction: {},
   getCluster: {},
   getClusterBrokers: {},
   transferLeadership: {},
@@ -236,6 +238,8 @@ async function backend({ hasWorkflows = false } = {}) {
   const transfer = async () => "n2";
   const verify = async () => ({ rows: 1, differing: ["n2"], notCompared: [], next: "0:ff" });
   const cluster = { transfer, verify };
+  const sizes = { rowsCopied: 1, rows: 1, bytesBefore: 2, bytesAfter: 1, bytesFreeable: 0 };
+  const compaction = async () => ({ state: "done" as const, ...sizes });
   const backup = async () => Readable.from([Buffer.from("all")]);
   await engine.events.publish({ topic: "orders", id: "new", payload: "xy", meta: { a: "b" } });
   const { monitors, webhooks, users } = engine;
@@ -255,7 +259,17 @@ async function backend({ hasWorkflows = false } = {}) {
     undefined,
   );
   const queries = engine.queries.registry;
-  const own = { ...cluster, clock, notReady, metrics, backup, monitors, commands, server: control };
+  const own = {
+    ...cluster,
+    clock,
+    notReady,
+    metrics,
+    backup,
+    compaction,
+    monitors,
+    commands,
+    server: control,
+  };
   return { events, encoded: events, stats: events, queries, library, ...parts, ...own };
 }
 

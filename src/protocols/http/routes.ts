@@ -35,6 +35,7 @@ import { outputRoutes } from "./routes/output-routes.ts";
 import { workflowQueryRoutes } from "./routes/workflow-query-routes.ts";
 import { workflowWorkerRoutes } from "./routes/workflow-worker-routes.ts";
 import { workflowRoutes } from "./routes/workflow-routes.ts";
+import { compactionRoutes } from "./routes/compaction-routes.ts";
 
 const getOpenApi: UnnamedRoute = defineRoute({
   method: "GET",
@@ -77,6 +78,7 @@ export const routes: readonly Route[] = [
   ...limitRoutes,
   ...healthProbeRoutes,
   ...serverAdminRoutes,
+  ...compactionRoutes,
   ...serverRoutes,
   ...shardRoutes,
   ...sessionRoutes,

@@ -4,6 +4,7 @@
  */
 import type { ClusterView } from "../../cluster/cluster-view.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
+import type { AdminApi } from "../../engine/admin/admin-api.ts";
 import type { UserStore } from "../../engine/auth/user-store.ts";
 import type { StatsSource } from "../../engine/common/metrics.ts";
 import type { DocumentService } from "../../engine/documents/document-service.ts";
@@ -33,6 +34,7 @@ const CLIENTS_MAX = 10_000;
 /** The part of the engine that the listener uses. */
 export interface MongoEngine extends Partial<StatsSource> {
   readonly users: UserStore;
+  readonly admin?: Pick<AdminApi, "compaction">;
   readonly documents?: DocumentService;
   /** The rate limits and quotas. If omitted, commands are not limited. */
   readonly limits?: LimitEnforcer | undefined;

@@ -380,6 +380,22 @@ export interface CompactResponse {
   readonly error_code: string;
 }
 
+export interface CompactStoreRequest {
+  readonly start: boolean;
+  readonly wait: boolean;
+}
+
+export interface CompactStoreStatusMessage {
+  readonly state: string;
+  readonly rows_copied: number;
+  readonly rows: number;
+  readonly bytes_before: number;
+  readonly bytes_after: number;
+  readonly bytes_freeable: number;
+  readonly error: string;
+  readonly error_code: string;
+}
+
 export interface RetentionRequest {
   readonly partition_id: number;
   readonly max_age_hours: number;

@@ -49,6 +49,7 @@ export const rpcOperations: Readonly<Record<string, RpcOperation>> = {
   GetWALStatus: reading,
   GetSchedulerStatus: events.schedulerStatus,
   Compact: writing,
+  CompactStore: reading,
   RunRetention: events.runRetention,
   ConfigureTopic: events.configureTopic,
   ListTopics: events.listTopics,

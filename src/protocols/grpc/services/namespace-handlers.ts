@@ -128,6 +128,7 @@ function guardedAdmin(admin: AdminApi, account: Account): AdminApi {
       namespaces: [],
     });
   };
+  const { compaction } = admin;
   return {
     nodeId: admin.nodeId,
     wheel: admin.wheel,
@@ -140,6 +141,12 @@ function guardedAdmin(admin: AdminApi, account: Account): AdminApi {
       check();
       return admin.compact();
     },
+    compaction:
+      compaction &&
+      (async (request) => {
+        check();
+        return compaction(request);
+      }),
   };
 }
 

@@ -12,6 +12,8 @@ import { partitionInfoToMessage, fieldIfSet } from "../messages/convert-messages
 import type { GrpcEngine } from "./grpc-engine.ts";
 import type {
   CompactRequest,
+  CompactStoreRequest,
+  CompactStoreStatusMessage,
   GetPartitionRequest,
   GetSchedulerStatusRequest,
   GetWALStatusRequest,
@@ -25,6 +27,7 @@ import type {
 import { unaryHandlerWithSuccessFlag, unaryHandler } from "./unary.ts";
 import { listResponse } from "./long-list.ts";
 import type { Clock } from "../../../ports/clock.ts";
+import type { CompactionControl } from "../../../engine/common/compaction.ts";
 
 const hourMs = 3_600_000;
 
@@ -62,7 +65,26 @@ function logHandlers(admin: AdminApi): UntypedServiceImplementation {
       const result = request.force ? await admin.compact() : nothing;
       return { segments_compacted: result.segmentsRemoved, bytes_reclaimed: result.bytesFreed };
     }),
+    ...(admin.compaction && { CompactStore: compactStoreHandler(admin.compaction) }),
   };
+}
+
+function compactStoreHandler(compaction: CompactionControl) {
+  return unaryHandler(
+    async ({ start, wait }: CompactStoreRequest): Promise<CompactStoreStatusMessage> => {
+      const status = await compaction({ start, wait });
+      return {
+        state: status.state,
+        rows_copied: status.rowsCopied,
+        rows: status.rows,
+        bytes_before: status.bytesBefore,
+        bytes_after: status.bytesAfter,
+        bytes_freeable: status.bytesFreeable,
+        error: status.error ?? "",
+        error_code: status.errorCode ?? "",
+      };
+    },
+  );
 }
 
 async function getPartition(

@@ -1,6 +1,6 @@
 /**
  * Implements configuration and maintenance commands that install scripts and exporters send but
- * this server does not need. They change nothing, and report the actual state.
+ * this server does not need. Except for `compact`, they change nothing, and report the actual state.
  */
 import { BsonDate, bsonDocumentFromFields, Double } from "../../../bson/types.ts";
 import type { BsonDocument } from "../../../bson/types.ts";
@@ -13,7 +13,7 @@ import {
   declareAdminOperation,
 } from "../access.ts";
 import type { CommandCall, CommandDefinition, CommandDefinitions } from "../command.ts";
-import { requireCollectionName } from "../request/names.ts";
+import { compact } from "./compact.ts";
 import { requireAdminDatabase } from "./databases.ts";
 import { mongoFeatureCompatibilityVersion } from "./server-version.ts";
 
@@ -48,12 +48,6 @@ function fsync({ args }: CommandCall): BsonDocument {
   if (args.flag("lock") !== true) return bsonDocumentFromFields({ numFiles: 1 });
   const text = "fsync with 'lock' is not supported: use cronosdb backup for a consistent copy";
   throw mqlError("CommandNotSupported", text);
-}
-
-function compact({ args, client, context }: CommandCall): BsonDocument {
-  const info = client.server.documents.findBucket(context, requireCollectionName(args));
-  if (info === undefined) throw mqlError("NamespaceNotFound", "collection does not exist");
-  return bsonDocumentFromFields({ bytesFreed: 0 });
 }
 
 function adminCommand(
