@@ -1,6 +1,7 @@
 /** Deletes nine in ten documents and keys, compacts, and compares the sizes with a fresh database. */
 import { statSync } from "node:fs";
 import { join } from "node:path";
+import type { Engine } from "../../src/engine/engine.ts";
 import { open } from "../../src/index.ts";
 import type { Database } from "../../src/index.ts";
 import { runCommand } from "../../test/support/server-process.ts";
@@ -53,7 +54,11 @@ export async function soakCompact({ scale }: { readonly scale: number }): Promis
     const { bytesBefore } = await db.compact();
     compaction = { beforeMb: bytesBefore / 1e6, compactMs: performance.now() - start };
   });
-  const fresh = await sizesAfter((db) => inPages(count, (page) => write(db, page.filter(isKept))));
+  const fresh = await sizesAfter(async (db) => {
+    await inPages(count, (page) => write(db, page.filter(isKept)));
+    // Otherwise the rows would be only in the log.
+    await (db as Database & Pick<Engine, "flush">).flush();
+  });
   return {
     ...compaction,
     afterMb: compacted.file / 1e6,

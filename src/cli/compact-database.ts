@@ -16,6 +16,8 @@ import { formatMegabytes } from "./backup/progress.ts";
 import { extractErrorMessage } from "./http-client-response.ts";
 import { HttpClient } from "./http-client.ts";
 import { parseServerUrl, resolveLogin } from "./http-target.ts";
+import { createRepairDependencies } from "./repair/repair-dependencies.ts";
+import { withOfflineShard } from "./repair/stopped-shard.ts";
 
 /** Returns the sizes before and after, as text. */
 export async function compactDatabase(database: string): Promise<string> {
@@ -51,11 +53,24 @@ async function compactDirectory(dataDir: string): Promise<CompactionResult> {
     const directory = shardDirectory(dataDir, shard);
     if (!(await disk.exists(`${directory}/store/base.mdb`))) continue;
     const unlock = await disk.lockDirectory(directory).catch(throwWithAdvice);
-    const { bytesBefore, bytesAfter } = await compactTree(`${directory}/store`).finally(unlock);
+    const { bytesBefore, bytesAfter } = await flushLog(directory)
+      .then(() => compactTree(`${directory}/store`))
+      .finally(unlock);
     total.bytesBefore += bytesBefore;
     total.bytesAfter += bytesAfter;
   }
   return total;
+}
+
+/** The newest deletions may be only in the log. A cluster node has no log, and flushes when it stops. */
+async function flushLog(directory: string): Promise<void> {
+  const deps = createRepairDependencies();
+  if (await deps.disk.exists(`${directory}/node`)) return;
+  await withOfflineShard(directory, deps, async (shard, log) => {
+    // The server may keep old records for incremental backups.
+    shard.holdLog(() => log.first);
+    await shard.flush();
+  });
 }
 
 async function compactTree(directory: string): Promise<CompactionResult> {

@@ -51,8 +51,11 @@ test("a server of two shards shrinks by the command, the library and MongoDB's c
       assert.ok((await mongo.db("global").command({ compact: "any" }))["bytesFreed"] > 3e6),
     () => db.compact(),
   ];
+  await fillAndDelete(db);
+  const copy = join(folder, "copy");
+  assert.equal((await runCommand(["backup", dataDir, copy])).code, 0);
   for (const compact of ways) {
-    await fillAndDelete(db);
+    if (compact !== ways[0]) await fillAndDelete(db);
     await compact();
     for (const directory of [dataDir, join(dataDir, "shards/1")])
       assert.ok(sizeOf(directory) < 500_000);
@@ -62,11 +65,11 @@ test("a server of two shards shrinks by the command, the library and MongoDB's c
     (await runCommand(["compact", dataDir])).stderr,
     /in use: give the server's HTTP URL/,
   );
-  assert.equal((await runCommand(["backup", dataDir, join(folder, "copy")])).code, 0);
   await Promise.all([db.close(), mongo.close()]);
   await server.stop();
-  assert.equal((await runCommand(["compact", join(folder, "copy")])).code, 0);
-  assert.equal((await runCommand(["inspect", join(folder, "copy")])).code, 0);
+  assert.equal((await runCommand(["compact", copy])).code, 0);
+  assert.ok(sizeOf(copy) + sizeOf(join(copy, "shards/1")) < 1e6);
+  assert.equal((await runCommand(["inspect", copy])).code, 0);
 });
 
 test("a backup soon after FLUSHALL is small, and a kill during a compaction loses nothing", async (t) => {
