@@ -72,20 +72,22 @@ export function encodeRespCommand(...words: readonly string[]): string {
   return `*${words.length}\r\n${words.map((word) => `$${word.length}\r\n${word}\r\n`).join("")}`;
 }
 
-/** A minimal RESP client that has one command in flight at a time. */
+/** A minimal RESP client that has one command or pipeline in flight at a time. */
 export class RespClient {
   readonly #socket: Socket;
   #received = "";
-  #answer: ((reply: string) => void) | undefined;
+  #onReply: ((reply: string) => void) | undefined;
 
   private constructor(socket: Socket) {
     this.#socket = socket;
     socket.on("data", (chunk: Buffer) => {
-      this.#received += chunk.toString("latin1");
-      if (replyEnd(this.#received, 0) !== this.#received.length) return;
-      const reply = this.#received;
-      this.#received = "";
-      this.#answer?.(reply);
+      const text = this.#received + chunk.toString("latin1");
+      let start = 0;
+      for (let end = replyEnd(text, 0); end >= 0; end = replyEnd(text, start)) {
+        this.#onReply?.(text.slice(start, end));
+        start = end;
+      }
+      this.#received = text.slice(start);
     });
   }
 
@@ -97,8 +99,19 @@ export class RespClient {
 
   call(command: string): Promise<string> {
     return new Promise((resolve) => {
-      this.#answer = resolve;
+      this.#onReply = resolve;
       this.#socket.write(command);
+    });
+  }
+
+  pipeline(commands: readonly string[]): Promise<string[]> {
+    const replies: string[] = [];
+    if (commands.length === 0) return Promise.resolve(replies);
+    return new Promise((resolve) => {
+      this.#onReply = (reply) => {
+        if (replies.push(reply) === commands.length) resolve(replies);
+      };
+      this.#socket.write(commands.join(""));
     });
   }
 

@@ -142,6 +142,14 @@ export class FollowerShard extends Shard {
     return this.run(operation);
   }
 
+  override executeWhenRoom<T>(operation: (tx: Transaction) => T): Promise<T> {
+    return this.execute(operation);
+  }
+
+  override room(): undefined {
+    return undefined;
+  }
+
   override backpressure(): undefined {
     return undefined;
   }

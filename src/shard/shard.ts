@@ -21,6 +21,7 @@ import type { LogIndex, ShardTimeMs } from "../base/ids.ts";
 import type { LogRecord } from "../log/log.ts";
 import type { Clock } from "../ports/clock.ts";
 import { activeRecordingSpan } from "../ports/tracing.ts";
+import type { UpkeepBacklog } from "../ports/upkeep-backlog.ts";
 import type { ReadView, Snapshot } from "../store/base-tree.ts";
 import type { Memtable } from "../store/memtable.ts";
 import type { Store } from "../store/store.ts";
@@ -65,6 +66,8 @@ export class Shard {
   readonly stager: CommitStager;
   readonly stamps: CommitStampGenerator;
   readonly watched = new RowWatchRegistry();
+  /** The cleanups that writers of keys and documents must not outrun. See room(). */
+  readonly backlogs: UpkeepBacklog[] = [];
   /**
    * A final check of each operation before its writes are applied. It may throw to undo the
    * operation. If the writes are applied only later or never, the caller reports that to the
@@ -82,6 +85,7 @@ export class Shard {
   readonly #storage: ShardStorage;
   readonly #status: ShardStateMachine;
   #lastTime: number;
+  #held: Promise<void> | undefined;
   #closing: Promise<void> | undefined;
 
   protected constructor(options: ShardOptions, replica: Replica) {
@@ -137,7 +141,7 @@ export class Shard {
       execute: (operation, priority) => {
         const isExclusive = priority !== undefined && priority === this.retryPriorities.exclusive;
         return this.#executeAfter(
-          isExclusive ? this.#storageBackpressure() : this.backpressure(),
+          isExclusive ? this.#storageBackpressure() : this.room(),
           operation,
         );
       },
@@ -300,9 +304,20 @@ export class Shard {
     return this.#executeAfter(this.backpressure(), operation);
   }
 
+  /** Works like execute() for a client's write of keys or documents, which waits for room(). */
+  executeWhenRoom<T>(operation: (tx: Transaction) => T): Promise<T> {
+    return this.#executeAfter(this.room(), operation);
+  }
+
+  /** Works like execute() for a step of a cleanup. One that is behind does not wait for the disk. */
+  executeUpkeep<T>(backlog: UpkeepBacklog, operation: (tx: Transaction) => T): Promise<T> {
+    return this.#executeAfter(this.backpressure(), operation, !backlog.isBehind);
+  }
+
   async #executeAfter<T>(
     backpressure: Promise<void> | undefined,
     operation: (tx: Transaction) => T,
+    awaitsDurability = true,
   ): Promise<T> {
     if (backpressure !== undefined) await backpressure;
     let result: T;
@@ -313,7 +328,7 @@ export class Shard {
       return error.rerun(() => this.#executeAfter(undefined, operation));
     }
     const batch = this.#commits.newest;
-    if (batch !== undefined) await batch.settled;
+    if (batch !== undefined && awaitsDurability) await batch.settled;
     return result;
   }
 
@@ -326,6 +341,20 @@ export class Shard {
     const { exclusive } = this.retryPriorities;
     if (exclusive !== undefined) return exclusive.ended.then(() => this.backpressure());
     return this.#storageBackpressure();
+  }
+
+  /**
+   * Works like backpressure(), and also waits for cleanups that are behind. Firing, delivering and
+   * acknowledging events do not use it, so that they stay on time.
+   */
+  room(): Promise<void> | undefined {
+    if (this.#operation.running) return this.#failNestedWait();
+    // All writers wait for the same promise, which keeps them in order.
+    if (this.#held === undefined && this.backlogs.some((backlog) => backlog.room())) {
+      const all = Promise.all(this.backlogs.map((backlog) => backlog.room()));
+      this.#held = all.then(() => void (this.#held = undefined));
+    }
+    return this.#held?.then(() => this.backpressure()) ?? this.backpressure();
   }
 
   #storageBackpressure(): Promise<void> | undefined {

@@ -31,7 +31,7 @@ export async function keysFixture(): Promise<KeysFixture> {
   const spaces = new Map<number, Keyspace>();
   const runner = new ExpiryRunner({
     clock,
-    execute: (operation) => shard.execute(operation),
+    shard,
     contextOf: (namespaceId) => context(namespaceId),
     onError: (error) => errors.push(error),
   });
@@ -45,6 +45,7 @@ export async function keysFixture(): Promise<KeysFixture> {
     get nextExpiry() {
       return runner.nextExpiry;
     },
+    expiryAdded: () => runner.backlog.added(1),
     expiresAt: (time) => runner.expiresAt(time),
   };
   return { ...parts, told, errors, context, run, pass };

@@ -46,8 +46,8 @@ export interface BucketManagerDependencies {
   readonly use: QueryResourceTracker;
   /** Called when a definition was created or changed. */
   readonly onChanged: (definitionKey: Key) => void;
-  /** Called when document writes have become durable. */
-  readonly onWritten?: (bucket: Bucket) => void;
+  /** Called when document writes have become durable. Deletes are not counted. */
+  readonly onWritten?: (bucket: Bucket, documents: number) => void;
   /** Returns true while only writes that free disk space are accepted. */
   readonly isDiskFull: () => boolean;
 }
@@ -262,7 +262,7 @@ export class BucketManager {
       tx.atCommit((own) => this.#addAtCommit(own, location, unwatched), 0);
     tx.onDurable(() => {
       if (!isMove) this.#count(writer.counts);
-      this.#deps.onWritten?.(bucket);
+      this.#deps.onWritten?.(bucket, writer.counts.inserted + writer.counts.updated);
     });
     if (vectors.length > 0) tx.onDurable(() => this.#deps.images.changed(vectors));
     return result;

@@ -106,3 +106,19 @@ test("a simulated day with a watched bucket takes few timers", async (t) => {
   for (const { mock } of timers) assert.ok(mock.callCount() < 50, `${mock.callCount()} timers`);
   await engine.close();
 });
+
+test("expiry keeps up with a writer, and does not forget a small bucket meanwhile", async () => {
+  const clock = new SimulatedClock();
+  const { engine, log } = await documentsDatabase(clock);
+  const [large, small] = [engine.bucket("large"), engine.bucket("small")];
+  for (const each of [large, small]) await each.createIndex({ at: 1 }, { expireAfterSeconds: 1 });
+  const write = () => large.insertMany(Array.from({ length: 2_000 }, () => ({ at: new Date(0) })));
+  await Promise.all([write(), write(), small.insert({ at: new Date(0) })]);
+  log.hold();
+  await clock.advance(1_000);
+  log.release();
+  for (let round = 0; round < 4; round++) await write();
+  const stored = [await large.countDocuments(), await small.countDocuments()] as const;
+  assert.ok(stored[0] <= 4_000 && stored[1] === 0, String(stored));
+  await engine.close();
+});

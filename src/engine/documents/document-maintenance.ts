@@ -1,10 +1,12 @@
 /**
  * Background maintenance that deletes expired documents of TTL indexes, old changes and old write
  * receipts. Each of these tasks waits in a queue until it is due, so idle buckets cost nothing. The
- * queue is only in memory: checkAll() rebuilds it from the rows.
+ * queue is only in memory: checkAll() rebuilds it from the rows. Due tasks take turns, one batch
+ * each, so a large bucket does not delay a small one.
  */
 import { DueQueue } from "../../base/due-queue.ts";
 import { toCronosError } from "../../base/errors.ts";
+import { Fifo } from "../../base/fifo.ts";
 import type { Key } from "../../base/key.ts";
 import type { Bucket } from "../../models/documents/bucket.ts";
 import type { ChangeLog } from "../../models/documents/change-log.ts";
@@ -15,7 +17,7 @@ import {
   parseBucketDefinitionKey,
 } from "../../models/documents/rows.ts";
 import type { Timer } from "../../ports/clock.ts";
-import { UpkeepPacer } from "../../ports/upkeep-pacer.ts";
+import { UpkeepBacklog } from "../../ports/upkeep-backlog.ts";
 import { deleteExpiredDocuments, isTtlIndex, nextExpiryTime } from "./ttl-expiry.ts";
 import type { TtlExpiryDependencies } from "./ttl-expiry.ts";
 import type { RetryableWriteStore } from "./write-receipts.ts";
@@ -42,11 +44,25 @@ export interface DocumentMaintenanceDependencies extends TtlExpiryDependencies {
 }
 
 /** The key of the definition of a bucket to visit, or another piece of work. */
-type Task = Key | ((pacer: UpkeepPacer) => Promise<void>);
+type Task = Key | (() => Steps);
+/** Yields the number of documents that each step has deleted. */
+type Steps = AsyncGenerator<number, void>;
 
 export class DocumentMaintenance {
   readonly #deps: DocumentMaintenanceDependencies;
   readonly #due = new DueQueue<Task>();
+  readonly #backlog: UpkeepBacklog;
+  /** The tasks that the running check has taken from `#due` and not finished. */
+  readonly #taken = new Set<Task>();
+  /** The taken tasks that have not begun. */
+  readonly #waiting = new Fifo<Task>();
+  readonly #tasks = {
+    listBuckets: () => this.#listBuckets(),
+    freeSpace: () => this.#freeSpace(),
+    pruneChanges: () => this.#pruneChanges(),
+    pruneReceipts: () => this.#pruneReceipts(),
+  };
+  #problem: string | undefined;
   #timer: Timer | undefined;
   /** When the timer fires by the wall clock, or AT_ONCE if it fires within CHECK_MS. */
   #timerAt = Number.POSITIVE_INFINITY;
@@ -57,6 +73,8 @@ export class DocumentMaintenance {
 
   constructor(deps: DocumentMaintenanceDependencies) {
     this.#deps = deps;
+    this.#backlog = new UpkeepBacklog(deps.clock, "expiry of documents");
+    deps.shard.backlogs.push(this.#backlog);
   }
 
   /**
@@ -70,8 +88,7 @@ export class DocumentMaintenance {
 
   /** Called when any rows may have changed. */
   checkAll(): void {
-    const tasks = [this.#listBuckets, this.#freeSpace, this.#pruneChanges, this.#pruneReceipts];
-    for (const task of tasks) this.#plan(task, AT_ONCE);
+    for (const task of Object.values(this.#tasks)) this.#plan(task, AT_ONCE);
   }
 
   /** Called when a bucket's definition was created or changed. */
@@ -80,20 +97,22 @@ export class DocumentMaintenance {
   }
 
   /** Called after a write, because its documents may expire before the bucket's next visit. */
-  written({ namespaceId, name, indexes }: Bucket): void {
-    if (indexes.some(isTtlIndex)) this.#plan(bucketDefinitionKey(namespaceId, name), AT_ONCE);
+  written({ namespaceId, name, indexes }: Bucket, documents: number): void {
+    if (!indexes.some(isTtlIndex)) return;
+    this.#backlog.added(documents);
+    this.#plan(bucketDefinitionKey(namespaceId, name), AT_ONCE);
   }
 
   changesStored(): void {
-    this.#plan(this.#pruneChanges, this.#deps.clock.now() + PRUNE_MS);
+    this.#plan(this.#tasks.pruneChanges, this.#deps.clock.now() + PRUNE_MS);
   }
 
   receiptStored(): void {
-    this.#plan(this.#pruneReceipts, this.#deps.clock.now() + RECEIPTS_MS);
+    this.#plan(this.#tasks.pruneReceipts, this.#deps.clock.now() + RECEIPTS_MS);
   }
 
   becameReadOnly(): void {
-    this.#plan(this.#freeSpace, AT_ONCE);
+    this.#plan(this.#tasks.freeSpace, AT_ONCE);
   }
 
   async close(): Promise<void> {
@@ -129,44 +148,75 @@ export class DocumentMaintenance {
   };
 
   async #check(): Promise<void> {
-    const { clock, warn } = this.#deps;
-    const pacer = new UpkeepPacer(clock, "expiry of documents");
-    let problem: string | undefined;
-    for (const task of this.#due.takeDue(clock.now())) {
-      if (pacer.isSliceOver()) await pacer.nextSlice();
-      if (this.#isClosed) return;
-      try {
-        await (typeof task === "string" ? this.#visit(task, pacer) : task(pacer));
-      } catch (error) {
-        const { code, message } = toCronosError(error);
-        if (code !== "CLOSED") problem ??= message;
-        this.#due.add(task, AT_ONCE);
+    const { clock } = this.#deps;
+    let takenAt = Number.NEGATIVE_INFINITY;
+    this.#problem = undefined;
+    await this.#backlog.drain(() => {
+      // A check lasts as long as any bucket has a backlog, so tasks that become due must join it.
+      if (clock.monotonic() - takenAt >= CHECK_MS) {
+        takenAt = clock.monotonic();
+        this.#report(false);
+        for (const task of this.#due.takeDue(clock.now())) this.#join(task);
       }
-    }
-    const isNew = problem !== undefined && problem !== this.#warned && !this.#isClosed;
-    if (isNew) warn(`Expired documents could not be deleted: ${problem}`);
-    this.#warned = problem;
+      const task = this.#isClosed ? undefined : this.#waiting.shift();
+      return task === undefined ? undefined : this.#run(task);
+    });
+    this.#report(true);
   }
 
-  readonly #listBuckets = async (pacer: UpkeepPacer): Promise<void> => {
+  /** Adds a task to the running check, or plans it again if it is already part of it. */
+  #join(task: Task): void {
+    if (this.#taken.has(task)) return this.#due.add(task, AT_ONCE);
+    this.#taken.add(task);
+    this.#waiting.push(task);
+  }
+
+  /** Logs a problem once. It is forgotten after a whole check without problems. */
+  #report(isOver: boolean): void {
+    const problem = this.#problem;
+    const isNew = problem !== undefined && problem !== this.#warned && !this.#isClosed;
+    if (isNew) this.#deps.warn(`Expired documents could not be deleted: ${problem}`);
+    if (isNew || isOver) this.#warned = problem;
+  }
+
+  async *#run(task: Task): Steps {
+    try {
+      const steps = typeof task === "string" ? this.#visit(task) : task();
+      while (!this.#isClosed) {
+        const step = await steps.next();
+        if (step.done === true) return;
+        yield step.value;
+      }
+    } catch (error) {
+      const { code, message } = toCronosError(error);
+      if (code !== "CLOSED") this.#problem ??= message;
+      this.#due.add(task, AT_ONCE);
+    } finally {
+      this.#taken.delete(task);
+    }
+  }
+
+  async *#listBuckets(): Steps {
     const { start, end } = bucketDefinitionRange();
-    for (let from = start; !this.#isClosed;) {
+    for (let from = start; ;) {
       const rows = this.#deps.shard.tip.range(from, end, { limit: LISTED_BUCKETS });
       const keys = Array.from(rows, ([key]) => key);
       for (const key of keys) {
-        await this.#visit(key, pacer);
-        if (pacer.isSliceOver()) await pacer.nextSlice();
+        // Only the first batch is deleted here, so that a backlog does not delay the later buckets.
+        const step = await this.#visit(key).next();
+        if (step.done !== true) this.#join(key);
+        yield step.done === true ? 0 : step.value;
       }
       if (keys.length < LISTED_BUCKETS) return;
       from = `${keys.at(-1)}\0`;
     }
-  };
+  }
 
   /**
    * Deletes a bucket's expired documents and plans its next visit. The end of a move or an index
    * build changes the definition, so it plans a visit too.
    */
-  async #visit(definitionKey: Key, pacer: UpkeepPacer): Promise<void> {
+  async *#visit(definitionKey: Key): Steps {
     const { buckets, shard, clock } = this.#deps;
     const { namespaceId, name } = parseBucketDefinitionKey(definitionKey);
     const bucket = this.#isClosed ? undefined : buckets.catalog.find(shard.tip, namespaceId, name);
@@ -174,9 +224,10 @@ export class DocumentMaintenance {
     for (const index of bucket.indexes.filter(isTtlIndex)) {
       if (index.state !== "ready") continue;
       let at = nextExpiryTime(shard.tip, index);
-      while (at <= clock.now() && (await deleteExpiredDocuments(this.#deps, bucket, index))) {
-        if (pacer.isSliceOver()) await pacer.nextSlice();
-        if (this.#isClosed) return;
+      while (at <= clock.now()) {
+        const count = await deleteExpiredDocuments(this.#deps, { bucket, index }, this.#backlog);
+        if (count === undefined) break;
+        yield count;
         at = nextExpiryTime(shard.tip, index);
       }
       this.#due.add(definitionKey, Math.min(at, clock.now() + VISIT_MS_MAX));
@@ -189,30 +240,29 @@ export class DocumentMaintenance {
   }
 
   /** While the disk is full, deletes the changes that all open feeds have already read. */
-  readonly #freeSpace = async (): Promise<void> => {
+  async *#freeSpace(): Steps {
     const { shard, changes, use, isDiskFull } = this.#deps;
     if (shard.cause === undefined) return;
-    this.#due.add(this.#freeSpace, AT_ONCE);
+    this.#due.add(this.#tasks.freeSpace, AT_ONCE);
     if (!this.#prunesChanges || !isDiskFull()) return;
     const end = Math.min(...Array.from(use.watches, ({ nextNumber }) => nextNumber), Infinity);
     await shard.execute((tx) => changes.prune(tx, end));
-  };
+    yield 0;
+  }
 
-  readonly #pruneChanges = async (pacer: UpkeepPacer): Promise<void> => {
+  async *#pruneChanges(): Steps {
     const { shard, changes, clock } = this.#deps;
     if (!this.#prunesChanges) return;
-    while (!this.#isClosed && (await shard.execute((tx) => changes.prune(tx)))) {
-      await pacer.nextSlice();
-    }
+    while (await shard.executeUpkeep(this.#backlog, (tx) => changes.prune(tx))) yield 0;
     if (this.#isClosed) return;
     const at = Math.max(changes.nextPruneAt(shard.tip), clock.now() + PRUNE_MS);
-    this.#due.add(this.#pruneChanges, at);
-  };
+    this.#due.add(this.#tasks.pruneChanges, at);
+  }
 
-  readonly #pruneReceipts = async (pacer: UpkeepPacer): Promise<void> => {
+  async *#pruneReceipts(): Steps {
     const { receipts, clock } = this.#deps;
     if (!receipts.isKeeping) return;
-    await receipts.prune(() => this.#isClosed, pacer);
-    if (receipts.isKeeping) this.#due.add(this.#pruneReceipts, clock.now() + RECEIPTS_MS);
-  };
+    yield* receipts.prune(this.#backlog);
+    if (receipts.isKeeping) this.#due.add(this.#tasks.pruneReceipts, clock.now() + RECEIPTS_MS);
+  }
 }

@@ -116,7 +116,7 @@ export class DocumentService extends BucketDefinitionService {
       use,
       isDiskFull,
       onChanged: (definitionKey) => this.#maintenance.defined(definitionKey),
-      onWritten: (bucket) => this.#maintenance.written(bucket),
+      onWritten: (bucket, documents) => this.#maintenance.written(bucket, documents),
     });
     super(buckets, given);
     buckets.shard = readShardIdentity(given.shard.tip)?.shard ?? 0;

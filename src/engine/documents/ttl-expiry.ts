@@ -7,6 +7,7 @@ import { readDocumentByIdKey } from "../../models/documents/bucket-writer.ts";
 import { isBlockedByMove } from "../../models/documents/placement.ts";
 import { invertRangeKeyEncoding, keyRangesOf } from "../../models/documents/plan/key-ranges.ts";
 import { indexEntryPrefix, idKeyOffsetInIndexEntry } from "../../models/documents/rows.ts";
+import type { UpkeepBacklog } from "../../ports/upkeep-backlog.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { IndexBuilderDependencies } from "./index-builder.ts";
@@ -34,12 +35,12 @@ export function nextExpiryTime(view: ReadView, index: Index): number {
   return timeOfDateKey(reverse ? toDescendingKey(key) : key) + lifetimeMs(index);
 }
 
-/** Deletes one batch of expired documents. Resolves to true if there may be more. */
+/** Deletes one batch of expired documents. Resolves to their number, or to undefined at the end. */
 export function deleteExpiredDocuments(
   { shard, clock, buckets, namespaceName, use }: TtlExpiryDependencies,
-  bucket: Bucket,
-  index: Index,
-): Promise<boolean> {
+  { bucket, index }: { readonly bucket: Bucket; readonly index: Index },
+  backlog: UpkeepBacklog,
+): Promise<number | undefined> {
   const { start, end } = entriesUntil(index, clock.now() - lifetimeMs(index));
   let count = 0;
   const expire = (tx: Transaction): boolean => {
@@ -70,7 +71,7 @@ export function deleteExpiredDocuments(
     tx.onDurable(() => use.metrics.count("documentsExpired", count));
     return keys.size > 0;
   };
-  return shard.execute(expire);
+  return shard.executeUpkeep(backlog, (tx) => (expire(tx) ? count : undefined));
 }
 
 /** Returns the range of the index entries whose date is at or before `time`. */

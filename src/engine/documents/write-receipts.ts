@@ -21,7 +21,7 @@ import type {
   RetryableWriteId,
   WriteReceiptInput,
 } from "../../models/documents/retryable-write-receipts.ts";
-import type { UpkeepPacer } from "../../ports/upkeep-pacer.ts";
+import type { UpkeepBacklog } from "../../ports/upkeep-backlog.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
@@ -146,13 +146,13 @@ export class RetryableWriteStore {
   }
 
   /** Deletes expired receipts in batches. */
-  async prune(isClosed: () => boolean, pacer: UpkeepPacer): Promise<void> {
+  async *prune(backlog: UpkeepBacklog): AsyncGenerator<number, void> {
     let next: Key | undefined;
     do {
       const from = next;
-      next = await this.#shard.execute((tx) => pruneExpiredReceipts(tx, from));
-      if (next !== undefined) await pacer.nextSlice();
-    } while (next !== undefined && !isClosed());
+      next = await this.#shard.executeUpkeep(backlog, (tx) => pruneExpiredReceipts(tx, from));
+      if (next !== undefined) yield 0;
+    } while (next !== undefined);
     this.#isKeeping = hasRetryableWriteReceipts(this.#shard.tip);
   }
 }

@@ -123,7 +123,7 @@ async function writeAll(
       },
       clear: () => void (part.length = 0),
     });
-    await shard.backpressure();
+    await shard.room();
     if (part.length > 0) await writer.write(part);
     await nextSlice(clock);
     shard.longWrites.checkTime();

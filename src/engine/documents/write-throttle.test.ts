@@ -10,7 +10,7 @@ test("a long write waits for durability after every second slice", async () => {
   const longWrites = { checkTime: () => {} };
   const shard = {
     tipDurable: wait("disk"),
-    backpressure: wait("room"),
+    room: wait("room"),
     longWrites,
   } as unknown as Shard;
   const clock = new SimulatedClock();

@@ -11,7 +11,7 @@ import { nextUpkeepSlice, schedulerOf } from "../../ports/scheduler.ts";
 const SLICES = 2;
 
 export class WriteThrottle {
-  readonly #shard: Pick<Shard, "backpressure" | "tipDurable" | "longWrites">;
+  readonly #shard: Pick<Shard, "room" | "tipDurable" | "longWrites">;
   readonly #nextSlice: () => Promise<void>;
   #slices = 0;
 
@@ -32,6 +32,6 @@ export class WriteThrottle {
   async nextTick(): Promise<void> {
     await this.#nextSlice();
     this.#shard.longWrites.checkTime();
-    await this.#shard.backpressure();
+    await this.#shard.room();
   }
 }

@@ -90,7 +90,7 @@ export class EventPublishService {
     namespaceId: () => number,
   ): Promise<PublishReceipt> {
     // Await only under backpressure, so that writes run in the order in which they were requested.
-    const backpressure = this.#shard.backpressure();
+    const backpressure = this.#room();
     if (backpressure !== undefined) await backpressure;
     const fill = (list: EventList): void => list.encodeAll([event], this.#clock.now());
     return this.#publishOne({ fill, namespaceId }, options, event);
@@ -101,7 +101,7 @@ export class EventPublishService {
     options: EncodedPublishOptions,
     namespaceId: () => number,
   ): Promise<PublishReceipt> {
-    const backpressure = this.#shard.backpressure();
+    const backpressure = this.#room();
     if (backpressure !== undefined) await backpressure;
     const { delayMs } = options;
     const event = delayMs === undefined ? given : delayed(given, delayMs, this.#clock.now());
@@ -133,6 +133,12 @@ export class EventPublishService {
     });
   }
 
+  /** Publishers wait for retention, but not for the expiry of keys and documents. */
+  #room(): Promise<void> | undefined {
+    const held = this.#model.retention.backlog.room();
+    return held?.then(() => this.#shard.backpressure()) ?? this.#shard.backpressure();
+  }
+
   #inParts<Part>(
     parts: readonly Part[],
     publish: (part: Part) => Promise<BatchReceipt>,
@@ -151,7 +157,7 @@ export class EventPublishService {
     let hasFailed = false;
     for (const part of parts) {
       if (receipts.length > 0) await nextSlice(this.#clock);
-      const backpressure = this.#shard.backpressure();
+      const backpressure = this.#room();
       if (backpressure !== undefined) await backpressure;
       if (hasFailed) break;
       const receipt = publish(part);

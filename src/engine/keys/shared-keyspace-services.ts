@@ -78,7 +78,7 @@ export class SharedKeyspaceServices implements KeyWatcher {
     this.reads = events.reads;
     this.#runner = new ExpiryRunner({
       clock,
-      execute: (operation) => shard.execute(operation),
+      shard,
       contextOf: (namespaceId, now) => this.#contextOf(namespaceId, now),
       pause: () => events.pause?.over,
       onError: (error) => warn(`Expired keys could not be removed: ${String(error)}`),
@@ -107,6 +107,10 @@ export class SharedKeyspaceServices implements KeyWatcher {
 
   expiresAt(time: number): void {
     this.#runner.expiresAt(time);
+  }
+
+  expiryAdded(): void {
+    this.#runner.backlog.added(1);
   }
 
   expired(): void {

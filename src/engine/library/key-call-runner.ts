@@ -26,7 +26,7 @@ export class AutocommitKeyCallRunner implements KeyCallRunner {
   }
 
   execute<T>(operation: (tx: Transaction) => T): Promise<T> {
-    return this.#shard.execute(operation);
+    return this.#shard.executeWhenRoom(operation);
   }
 
   inSession<T>(run: (session: Session) => T | Promise<T>, gate?: CallGate): Promise<T> {
@@ -40,7 +40,7 @@ export class AutocommitKeyCallRunner implements KeyCallRunner {
       await session.settled();
       return result;
     };
-    const room = this.#shard.backpressure();
+    const room = this.#shard.room();
     if (room === undefined) return start();
     return gate === undefined ? room.then(start) : gate.after(room, start);
   }

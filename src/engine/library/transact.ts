@@ -45,7 +45,7 @@ export class SyncTransactionRunner {
   async run<T>(operation: (tx: SyncTransactionWithoutJobs) => T): Promise<T> {
     let rejection: Promise<Rejection | undefined> | undefined;
     try {
-      return await this.#shard.execute((tx) => {
+      return await this.#shard.executeWhenRoom((tx) => {
         const result = this.#call(operation, tx);
         if (!isThenable(result)) return result;
         rejection = this.#earlyRejection(result);

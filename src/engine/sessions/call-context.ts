@@ -208,6 +208,11 @@ export class SessionCallContext {
 
   /** Returns a promise to await before the next write() if the shard is applying backpressure. */
   room(): Promise<void> | undefined {
+    return this.transaction === undefined ? this.#state.shard.room() : undefined;
+  }
+
+  /** Like room(), for a write of events, which does not wait for the expiry of other data. */
+  roomForEvents(): Promise<void> | undefined {
     return this.transaction === undefined ? this.#state.shard.backpressure() : undefined;
   }
 

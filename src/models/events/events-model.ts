@@ -455,6 +455,7 @@ export class EventsModel implements DerivedState {
 
   #reportStored(view: ReadView, namespaceId: number): void {
     const { published, pending, bytes } = this.#publisher.outcome;
+    this.retention.backlog.added(published);
     if (published > 0) this.onStored?.({ view, namespaceId, pending, bytes });
   }
 

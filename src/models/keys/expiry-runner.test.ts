@@ -170,3 +170,18 @@ test("ExpiryRunner: expires a key that a transaction sets with the expiry of a r
   await db.pass(10);
   assert.equal(countKeys(db.shard.tip, keys.space), 0);
 });
+
+test("ExpiryRunner: keeps up with a writer that waits for room", async () => {
+  const { shard, clock, context } = await keysFixture();
+  for (let round = 0; round < 8; round++) {
+    await shard.executeWhenRoom((tx) => {
+      const keys = context();
+      for (let n = 0; n < 3_000; n++)
+        setStringWithOptions(tx, keys, { key: `${round}:${n}`, value, expiry: keys.now + 1 });
+    });
+    clock.step(1);
+    const stored = countKeys(shard.tip, context().space);
+    assert.ok(stored <= 12_000, `${stored} keys in round ${round}`);
+  }
+  await shard.close();
+});

@@ -6,8 +6,8 @@
  */
 import { isCronosError } from "../../base/errors.ts";
 import type { Clock, Timer } from "../../ports/clock.ts";
-import { nextUpkeepSlice } from "../../ports/scheduler.ts";
-import type { Transaction } from "../../shard/transaction.ts";
+import { takeFrom, UpkeepBacklog } from "../../ports/upkeep-backlog.ts";
+import type { Shard } from "../../shard/shard.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import { earliestKeyExpiryTime, removeExpiredKeys } from "./generic.ts";
 import type { ExpiryBatchResult } from "./generic.ts";
@@ -20,8 +20,7 @@ const RETRY_MS = 1000;
 
 export interface ExpiryRunnerOptions {
   readonly clock: Clock;
-  /** Runs an operation; resolves when it is durable. */
-  readonly execute: <T>(operation: (tx: Transaction) => T) => Promise<T>;
+  readonly shard: Pick<Shard, "executeUpkeep" | "backlogs">;
   readonly contextOf: (namespaceId: number, now: number) => KeyOperationContext;
   /**
    * Returns a promise for the end of the current write pause, or undefined if writes are not
@@ -36,6 +35,7 @@ export interface ExpiryRunnerOptions {
 }
 
 export class ExpiryRunner {
+  readonly backlog: UpkeepBacklog;
   readonly #options: ExpiryRunnerOptions;
   #next = Number.POSITIVE_INFINITY;
   #timer: Timer | undefined;
@@ -44,6 +44,8 @@ export class ExpiryRunner {
 
   constructor(options: ExpiryRunnerOptions) {
     this.#options = options;
+    this.backlog = new UpkeepBacklog(options.clock, "expiry of keys");
+    options.shard.backlogs.push(this.backlog);
   }
 
   /** The time of the next run in Unix ms, or Infinity if no key has an expiry. */
@@ -84,13 +86,10 @@ export class ExpiryRunner {
   }
 
   async #run(): Promise<void> {
-    const { clock, pause, onError } = this.#options;
+    const { clock, onError } = this.#options;
     this.#running = true;
     try {
-      while (this.#isDue) {
-        await (pause?.() ?? this.#removeBatch());
-        if (this.#isDue) await nextUpkeepSlice(clock, "expiry of keys");
-      }
+      await this.backlog.drain(takeFrom([this.#removeDue()], (task) => task));
     } catch (error) {
       const isForNow = isCronosError(error) && (error.kind === "retry" || error.kind === "closed");
       if (!isForNow) onError(error);
@@ -100,10 +99,19 @@ export class ExpiryRunner {
     this.#arm();
   }
 
-  async #removeBatch(): Promise<void> {
-    const { clock, contextOf, execute } = this.#options;
+  /** All namespaces share one index, so their keys are removed in the order in which they expire. */
+  async *#removeDue(): AsyncGenerator<number, void> {
+    while (this.#isDue) {
+      const paused = this.#options.pause?.();
+      if (paused === undefined) yield (await this.#removeBatch()).seen;
+      else await paused;
+    }
+  }
+
+  #removeBatch(): Promise<ExpiryBatchResult> {
+    const { clock, contextOf, shard } = this.#options;
     const now = clock.now();
-    await execute((tx): ExpiryBatchResult => {
+    return shard.executeUpkeep(this.backlog, (tx): ExpiryBatchResult => {
       const scan = removeExpiredKeys(tx, {
         now,
         limit: BATCH_KEYS,

@@ -61,6 +61,8 @@ export interface KeyWatcher {
    * durability.
    */
   expired?(): void;
+  /** Called when a write gives a key an expiry, so that expiry can keep up with writers. */
+  expiryAdded?(): void;
   /** The earliest known expiry of a key, Unix ms. */
   readonly nextExpiry: number;
   /** Called when a key gets an expiry that is earlier than `nextExpiry`. */
@@ -352,6 +354,7 @@ function putExpiryRow(
 ): void {
   tx.put(keys.space.expiry(key, expiry), noBytes);
   const { watcher } = keys;
+  watcher.expiryAdded?.();
   // Compare with `nextExpiry` at commit rather than now, because the key that is due next may have
   // expired by then.
   tx.atCommit((committing) => {

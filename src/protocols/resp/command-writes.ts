@@ -30,7 +30,11 @@ export function waitUntilCommandMayStart(
     const held = pause.holds(writes);
     if (held !== undefined) return held.then(() => waitUntilCommandMayStart(client, command));
   }
-  return isSubjectToWriteBackpressure(command) ? client.session.room() : undefined;
+  return isSubjectToWriteBackpressure(command) ? roomForCommand(client, command) : undefined;
+}
+
+function roomForCommand({ session }: RespClient, { spec }: Command): Promise<void> | undefined {
+  return spec.group === "event" ? session.context.roomForEvents() : session.room();
 }
 
 /** Whether the command must wait for exclusive transactions and for capacity in the log. */

@@ -122,7 +122,7 @@ export class TopicToBucketWriter {
       // Yield to the event loop first, so that writing does not block the event dispatcher.
       await nextUpkeepSlice(clock, "writing events to a bucket");
       try {
-        await shard.backpressure();
+        await shard.room();
         await this.#writeSome();
       } catch (error) {
         // Log the error and retry after a delay, because the shard does not accept writes at the

@@ -2,13 +2,15 @@
  * Runs retention, automatically and on request. It works in bounded operations and in time slices.
  *
  * An automatic run visits only the topics that are due: those that have changed (touch()), and those
- * in which an event, id or history entry expires. Runs are at least RUN_INTERVAL_MS apart.
+ * in which an event, id or history entry expires. Runs are at least RUN_INTERVAL_MS apart. The
+ * topics of a run take turns, one operation each.
  */
 import { DueQueue } from "../../../base/due-queue.ts";
 import { CronosError } from "../../../base/errors.ts";
 import { partlyAppliedError } from "../../../base/outcome.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { Shard } from "../../../shard/shard.ts";
+import type { Transaction } from "../../../shard/transaction.ts";
 import type { Alarm, AlarmTarget } from "../timing/alarm.ts";
 import type { TopicCatalog } from "../topics/catalog.ts";
 import type { ExpiredDedupIdRemover } from "./dedup-expiry.ts";
@@ -25,6 +27,7 @@ import type { FinishTimeExpiryResult } from "../dedup/finish-times.ts";
 import type { TopicRef } from "../messages/topic-ref.ts";
 import type { Topic } from "../topics/topic.ts";
 import type { EventHistoryStore } from "../history/event-history-store.ts";
+import { takeFrom, UpkeepBacklog } from "../../../ports/upkeep-backlog.ts";
 import { UpkeepPacer } from "../../../ports/upkeep-pacer.ts";
 
 const RUN_INTERVAL_MS = 60_000;
@@ -40,6 +43,8 @@ export interface RetentionRunOptions {
   readonly minOffset?: number;
 }
 
+const automatic: RetentionRunOptions = {};
+
 export interface RetentionTotals {
   readonly eventsRemoved: number;
   readonly bytesFreed: number;
@@ -50,6 +55,9 @@ export interface RetentionTotals {
   readonly eventsHeldBack: number;
 }
 
+/** Yields the number of events that each operation has removed. */
+type Steps = AsyncGenerator<number, void>;
+
 /** The state of one run. */
 interface Run {
   readonly options: RetentionRunOptions;
@@ -59,6 +67,8 @@ interface Run {
 }
 
 export class RetentionRunner implements AlarmTarget {
+  /** Publishers wait for it while they are faster than a run. */
+  readonly backlog: UpkeepBacklog;
   readonly #shard: Shard;
   readonly #clock: Clock;
   readonly #alarm: Alarm;
@@ -98,6 +108,7 @@ export class RetentionRunner implements AlarmTarget {
   }) {
     this.#shard = options.shard;
     this.#clock = options.clock;
+    this.backlog = new UpkeepBacklog(options.clock, "retention of events");
     this.#alarm = options.alarm;
     this.#catalog = options.catalog;
     this.#oldIds = options.oldIds;
@@ -129,7 +140,7 @@ export class RetentionRunner implements AlarmTarget {
     this.#isTouched = false;
     this.#isWoken = true;
     const ids = this.#due.takeDue(this.#clock.now());
-    this.#enqueue({}, () => ids.flatMap((id) => this.#catalog.byId(id) ?? []))
+    this.#enqueue(automatic, () => ids.flatMap((id) => this.#catalog.byId(id) ?? []))
       .then(
         () => this.#due.nextAt,
         () => {
@@ -179,7 +190,7 @@ export class RetentionRunner implements AlarmTarget {
       const pacer = new UpkeepPacer(this.#clock, "retention of events");
       const run = { options, pacer, eventsRemoved: 0, bytesFreed: 0 };
       try {
-        for (const topic of topics()) await this.#visit(topic, run);
+        await this.backlog.drain(takeFrom(topics(), (topic) => this.#visit(topic, run)));
         await this.#oldIds.dropExpired(this.#clock.now(), pacer);
       } catch (error) {
         throw run.eventsRemoved > 0 ? partlyAppliedError(error) : error;
@@ -191,19 +202,23 @@ export class RetentionRunner implements AlarmTarget {
   }
 
   /** Removes the topic's expired data, and records when more of it expires. */
-  async #visit(topic: Topic, run: Run): Promise<void> {
-    const { options, pacer } = run;
-    for (const partition of partitionsOf(topic, options.partition)) {
+  async *#visit(topic: Topic, run: Run): Steps {
+    for (const partition of partitionsOf(topic, run.options.partition)) {
       if (partition.nextOffset === 0) continue;
-      await this.#removeFired(topic, partition, run);
-      await this.#removeIds(topic, partition, run);
-      await this.#removeFinishTimes(topic, partition, run);
+      yield* this.#removeFired(topic, partition, run);
+      yield* this.#removeIds(topic, partition, run);
+      yield* this.#removeFinishTimes(topic, partition);
     }
-    await this.#removeHistory(topic);
-    if (pacer.isSliceOver()) await pacer.nextSlice();
+    await this.#removeHistory(topic, run);
   }
 
-  async #removeFired(topic: Topic, partition: Partition, run: Run): Promise<void> {
+  /** A run on request always waits for the disk, because it reports what it has removed. */
+  #execute<T>({ options }: Run, operation: (tx: Transaction) => T): Promise<T> {
+    if (options !== automatic) return this.#shard.execute(operation);
+    return this.#shard.executeUpkeep(this.backlog, operation);
+  }
+
+  async *#removeFired(topic: Topic, partition: Partition, run: Run): Steps {
     // Fix the upper bound now, so that only events that are already finished are removed. Otherwise
     // the loop could chase an active consumer, and rewrite the same block for each event that it
     // finishes.
@@ -212,7 +227,7 @@ export class RetentionRunner implements AlarmTarget {
       sequenceMax: firstSequenceNeededByGroups(partition),
     };
     for (let hasMore = true; hasMore && this.#exists(topic);) {
-      const removed = await this.#shard.execute((tx) => removeFiredEvents(tx, partition, rule));
+      const removed = await this.#execute(run, (tx) => removeFiredEvents(tx, partition, rule));
       hasMore = removed.events > 0;
       run.bytesFreed += removed.bytes;
       if (hasMore) {
@@ -221,7 +236,7 @@ export class RetentionRunner implements AlarmTarget {
       } else if (removed.youngAt !== undefined && rule.firedBefore >= 0) {
         this.#visitAt(topic, removed.youngAt + topic.settings.retentionMs);
       }
-      if (run.pacer.isSliceOver()) await run.pacer.nextSlice();
+      yield removed.events;
     }
   }
 
@@ -229,21 +244,21 @@ export class RetentionRunner implements AlarmTarget {
    * Deletes the blocks that contain nothing but expired event ids. The scan resumes where the last
    * run stopped, and starts over after a restart.
    */
-  async #removeIds(topic: Topic, partition: Partition, run: Run): Promise<void> {
+  async *#removeIds(topic: Topic, partition: Partition, run: Run): Steps {
     const { dedupTtlMs } = topic.settings;
     const now = this.#clock.now();
     const seen = this.#seen.get(partition);
     let from = seen?.dedupTtlMs === dedupTtlMs ? seen.offset : 0;
     for (let hasMore = true; hasMore && this.#exists(topic);) {
       const start = from;
-      const part = await this.#shard.execute((tx) =>
+      const part = await this.#execute(run, (tx) =>
         removeExpiredIdOnlyBlocks(tx, partition, { from: start, now }),
       );
       run.bytesFreed += part.bytes;
       from = part.next;
       hasMore = part.hasMore;
       this.#seen.set(partition, { offset: from, dedupTtlMs });
-      if (hasMore) await run.pacer.nextSlice();
+      if (hasMore) yield 0;
       else this.#visitAt(topic, part.nextAt);
     }
   }
@@ -252,7 +267,7 @@ export class RetentionRunner implements AlarmTarget {
    * Deletes the records of when events finished, once deduplication no longer needs them. They last
    * `dedupTtlMs` and are scanned once per `dedupTtlMs`, so each is read about twice.
    */
-  async #removeFinishTimes(topic: Topic, partition: Partition, run: Run): Promise<void> {
+  *#removeFinishTimes(topic: Topic, partition: Partition): Generator<number, void> {
     const { dedupTtlMs } = topic.settings;
     const now = this.#clock.now();
     const keptAt = this.#timesKeptAt.get(partition);
@@ -267,17 +282,17 @@ export class RetentionRunner implements AlarmTarget {
       );
       hasKept ||= part.hasKept;
       from = part.next;
-      if (from !== undefined) await run.pacer.nextSlice();
+      if (from !== undefined) yield 0;
     }
     if (!hasKept) return;
     this.#timesKeptAt.set(partition, now);
     this.#visitAt(topic, now + dedupTtlMs);
   }
 
-  async #removeHistory(topic: Topic): Promise<void> {
+  async #removeHistory(topic: Topic, run: Run): Promise<void> {
     const now = this.#clock.now();
     if (this.#exists(topic) && this.#history.expiresAt(this.#shard.tip, topic) <= now) {
-      await this.#shard.execute((tx) => this.#history.expire(tx, topic, now));
+      await this.#execute(run, (tx) => this.#history.expire(tx, topic, now));
     }
     if (this.#exists(topic)) this.#visitAt(topic, this.#history.expiresAt(this.#shard.tip, topic));
   }
