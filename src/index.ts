@@ -209,7 +209,12 @@ export type {
   KeySetResult,
   KeysScope,
 } from "./engine/keys/keys-api.ts";
-export type { NamespacesApi } from "./engine/keys/namespaces-api.ts";
+export type {
+  CachePolicy,
+  CacheSettings,
+  CacheStatus,
+  NamespacesApi,
+} from "./engine/keys/namespaces-api.ts";
 export type { Namespace } from "./engine/library/database-api.ts";
 export type {
   Bytes,

@@ -61,6 +61,8 @@ export const routes = {
   listQueries: "GET /api/v1/queries",
   runCommand: "POST /api/v1/command namespace",
   listKeys: "GET /api/v1/keys namespace",
+  getCache: "GET /api/v1/cache namespace",
+  putCache: "PUT /api/v1/cache namespace",
   listBuckets: "GET /api/v1/buckets namespace",
   getBucket: "GET /api/v1/buckets/{bucket} namespace",
   listIndexes: "GET /api/v1/buckets/{bucket}/indexes namespace",
@@ -238,6 +240,8 @@ export interface Operations {
     limit?: number | undefined; after?: string | undefined }; answer: { levels: readonly string[];
     items: readonly S.ListedKey[]; next?: string | undefined; before?: string | undefined;
     behind?: string | undefined } };
+  getCache: { given: Record<string, never>; answer: S.Cache };
+  putCache: { given: { body: S.CacheSettings }; answer: S.Cache };
   listBuckets: { given: Record<string, never>; answer: { buckets: readonly S.Bucket[] } };
   getBucket: { given: { bucket: string }; answer: S.BucketWithSize };
   listIndexes: { given: { bucket: string }; answer: { indexes: readonly S.Index[] } };

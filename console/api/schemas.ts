@@ -173,6 +173,13 @@ export interface ListedKey { key?: string | undefined; keyBase64?: string | unde
     type: "string" | "hash" | "list" | "set" | "zset" | "stream"; size: number;
     expiresAt?: number | undefined }
 
+export interface Cache { maxBytes: number;
+    policy: "volatile-lru" | "volatile-ttl" | "allkeys-lru" | "noeviction"; usedBytes: number;
+    evictedKeys: number }
+
+export interface CacheSettings { maxBytes?: number | undefined;
+    policy?: "volatile-lru" | "volatile-ttl" | "allkeys-lru" | "noeviction" | undefined }
+
 export interface Bucket { name: string; validator?: Readonly<Record<string, unknown>> | undefined;
     validationLevel?: "off" | "strict" | "moderate" | undefined;
     validationAction?: "error" | "warn" | undefined;

@@ -243,6 +243,7 @@ async function listen(
 
 function backend(context: ListenerDependencies): HttpBackend {
   const { engine, metrics, clock, notReady, cluster, transfer, brokers } = context;
+  const { data } = engine;
   let commands: Promise<ConnectionlessCommandRunner> | undefined;
   return {
     commands: () => (commands ??= loadCommands(context)),
@@ -252,6 +253,7 @@ function backend(context: ListenerDependencies): HttpBackend {
     shards: context.shards,
     queries: engine.queries?.registry,
     node: context.config.engine.nodeId,
+    ...(data && { caches: () => data.namespaces }),
     namespaces: () => engine.namespaceNames?.() ?? [],
     webhooks: engine.webhooks,
     ...withoutUndefined({ cluster, brokers, transfer }),

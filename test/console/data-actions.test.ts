@@ -114,6 +114,16 @@ describe("console actions on data", { skip: skipWithoutBrowser }, () => {
     await visitor.sees(/No key begins with/);
   });
 
+  test("a namespace is made a cache", async () => {
+    const { visitor, db } = own;
+    await visitor.open("keys");
+    await visitor.press("Cache settings…");
+    await visitor.complete("Save", { "Size in MB": "2" });
+    await visitor.sees(/of 2(\.0)? MB used, noeviction, 0 keys evicted/);
+    assert.equal((await db.namespaces.getCache("global")).maxBytes, 2 * 1024 * 1024);
+    await db.namespaces.setCache("global", { maxBytes: 0 });
+  });
+
   test("fields of a hash and pairs of the map are set and deleted", async () => {
     const { visitor, command } = own;
     await command("HSET", "h", "a", 1);

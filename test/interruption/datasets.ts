@@ -107,6 +107,8 @@ export const namespaces: Dataset = {
     for (const name of ["shop", "removed", "new", "new.child"]) {
       const count = db.namespace(name).keys.exists("a", "b", "c");
       facts.push([`namespace ${name}`, await count.catch(String)]);
+      const size = db.namespaces.getCache(name).then(({ maxBytes }) => maxBytes, String);
+      facts.push([`cache ${name}`, await size]);
     }
     return facts;
   },

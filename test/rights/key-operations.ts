@@ -421,6 +421,18 @@ const namespaces: readonly PermissionRow[] = [
     resp: ["NAMESPACE CURRENT"],
   },
   {
+    does: "see the cache of a namespace",
+    needs: "@read",
+    http: ["GET /api/v1/cache"],
+    data: [["namespaces.getCache", "{namespace}"]],
+  },
+  {
+    does: "make a namespace a cache",
+    needs: "@admin, the namespace",
+    http: [["PUT /api/v1/cache", { maxBytes: 0 }]],
+    data: [["namespaces.setCache", "{namespace}", { maxBytes: 0 }]],
+  },
+  {
     does: "make, move and remove namespaces",
     needs: "@write, the namespace and those below",
     resp: [

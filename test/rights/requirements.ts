@@ -65,6 +65,7 @@ const allNeeds = {
   "@pubsub, exactly this pattern": { categories: ["pubsub"], channel: "pattern" },
   "@dangerous": { categories: ["dangerous"] },
   "@admin": { categories: ["admin", "dangerous"] },
+  "@admin, the namespace": { ...inside, categories: ["admin", "dangerous"] },
   "@admin @connection": { categories: ["admin", "dangerous", "connection"] },
 
   // Keys and ordered maps. A command without a key applies to the whole namespace.

@@ -17,6 +17,7 @@ import { escapeBytes } from "../../text/bytes.ts";
 import { plural, formatBytes } from "../../text/numbers.ts";
 import { TaskDialog } from "../server/task-dialog.tsx";
 import { ActiveTasks } from "../server/tasks.tsx";
+import { CacheSummary } from "./cache.tsx";
 import { collectionTypes } from "./collection-types.ts";
 import { KeyDetails, SetKey } from "./key-details.tsx";
 
@@ -109,6 +110,7 @@ export function Keys() {
           </Button>
         )}
       </PageHeading>
+      {hasPermission("getCache") && <CacheSummary />}
       <ActiveTasks actions={["delete-keys"]} />
       <div class="columns">
         <div>

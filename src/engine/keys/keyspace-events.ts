@@ -52,8 +52,9 @@ export class KeyspaceEventPublisher {
   readonly tracking = new ClientCacheTracker();
   #setting = "";
   #letters = "";
-  /** The number of keys that have expired since startup or CONFIG RESETSTAT. */
+  /** The number of keys that have expired, and were evicted, since startup or CONFIG RESETSTAT. */
   expiredKeys = 0;
+  evictedKeys = 0;
   /** The key hits and misses since startup or CONFIG RESETSTAT. */
   readonly reads: KeyHitCounters = { hits: 0, misses: 0 };
   /** The server's CLIENT PAUSE state. Expired keys are not removed during a pause. */

@@ -4,6 +4,7 @@
  * Code that caches a namespace id must check `version` before using it. `version` changes whenever
  * a path may resolve to a different namespace than before.
  */
+import { must } from "../../base/assert.ts";
 import { encodeKeyU32, readKeyU32 } from "../../base/key.ts";
 import { tryOrUndefined } from "../../base/or-undefined.ts";
 import { keyCountPrefix, keyCountPrefixEnd, Keyspace } from "../../models/keys/rows.ts";
@@ -43,7 +44,7 @@ import type { CallGate } from "../common/call-gate.ts";
 import { globalNamespace } from "../common/session-namespace.ts";
 import type { SessionNamespace } from "../common/session-namespace.ts";
 import { executeReadInSlices } from "./execute-read.ts";
-import type { NamespacesApi } from "./namespaces-api.ts";
+import type { CacheSettings, CacheStatus, NamespacesApi } from "./namespaces-api.ts";
 
 /** The number of namespaces deleted per purge step. Each has 16 numbered databases to clear. */
 const PURGE_STEP = 20;
@@ -62,7 +63,15 @@ export interface NamespacesServiceOptions {
   readonly onMoved?: () => void;
 }
 
+/** See engine/limits/key-caches.ts. */
+export interface NamespaceCaches {
+  set(tx: Transaction, namespaceId: number, changes: Partial<CacheSettings>): void;
+  statusOf(namespaceId: number): CacheStatus;
+}
+
 export class NamespacesService {
+  /** It is set later, because the caches depend on this service. */
+  caches: NamespaceCaches | undefined;
   /** The library's interface, in which each call is a separate transaction. */
   readonly api: NamespacesApi = this.apiFor(() => {});
   readonly #shard: Shard;
@@ -117,6 +126,10 @@ export class NamespacesService {
       },
       remove: (path) => execute((tx) => this.remove(tx, path)),
       purge: (path) => this.purge(path, checkIn),
+      setCache: (path, { ...settings }) => {
+        return execute((tx) => must(this.caches).set(tx, this.find(tx, path).id, settings));
+      },
+      getCache: (path) => execute((tx) => must(this.caches).statusOf(this.find(tx, path).id)),
     };
   }
 

@@ -54,6 +54,7 @@ export class SharedKeyspaceServices implements KeyWatcher {
   readonly newId: () => Key;
   /** With several shards, returns a promise if the key's notifications must be delayed. */
   heldUntil: ((namespaceId: number, key: Key) => Promise<unknown> | undefined) | undefined;
+  used: KeyWatcher["used"];
   readonly #events: KeyspaceEventPublisher;
   readonly #runner: ExpiryRunner;
   readonly #current: NonNullable<SharedKeyspaceServicesOptions["current"]>;
@@ -80,7 +81,7 @@ export class SharedKeyspaceServices implements KeyWatcher {
       clock,
       shard,
       contextOf: (namespaceId, now) => this.#contextOf(namespaceId, now),
-      pause: () => events.pause?.over,
+      pause: () => this.pause,
       onError: (error) => warn(`Expired keys could not be removed: ${String(error)}`),
     });
     this.#runner.load(shard.tip);
@@ -89,6 +90,11 @@ export class SharedKeyspaceServices implements KeyWatcher {
 
   get enabled(): boolean {
     return this.#events.enabled;
+  }
+
+  /** Resolves when CLIENT PAUSE ends. Until then, no key is removed in the background. */
+  get pause(): Promise<void> | undefined {
+    return this.#events.pause?.over;
   }
 
   get nextExpiry(): number {
@@ -115,6 +121,10 @@ export class SharedKeyspaceServices implements KeyWatcher {
 
   expired(): void {
     this.#events.expiredKeys++;
+  }
+
+  evicted(count: number): void {
+    this.#events.evictedKeys += count;
   }
 
   changed(change: KeyChange): void {
@@ -160,6 +170,6 @@ export class SharedKeyspaceServices implements KeyWatcher {
 }
 
 function classOf(event: string): KeyspaceEventClass {
-  if (event === "expired" || event === "new") return event;
+  if (event === "expired" || event === "evicted" || event === "new") return event;
   return keyTypeOfNotification(event) ?? "generic";
 }

@@ -18,6 +18,8 @@ import {
   limitSubjectKinds,
 } from "./limit-names.ts";
 import type { LimitName, LimitValues, LimitSubjectKind, LimitSubjectName } from "./limit-names.ts";
+import { KeyCaches } from "./key-caches.ts";
+import type { KeyCachesDependencies } from "./key-caches.ts";
 import { QuotaEnforcer } from "./quotas.ts";
 import type { QuotaEnforcerDependencies } from "./quotas.ts";
 import type { TokenBucketRateLimiter } from "./token-bucket-rate-limiter.ts";
@@ -25,7 +27,8 @@ import type { ConnectionLimitSlot } from "./connection-limit-slot.ts";
 import type { RequestUsage, LimitSubject } from "./subject.ts";
 import { LimitSubjectStore } from "./limit-subject-store.ts";
 
-export interface LimitEnforcerDependencies extends QuotaEnforcerDependencies {
+export interface LimitEnforcerDependencies
+  extends QuotaEnforcerDependencies, KeyCachesDependencies {
   readonly users: Pick<UserStore, "find">;
 }
 
@@ -83,6 +86,7 @@ const newline = 10;
 export class LimitEnforcer {
   /** True if at least one limit is set. */
   isOn: boolean;
+  readonly caches: KeyCaches;
   readonly #deps: LimitEnforcerDependencies;
   readonly #subjects: LimitSubjectStore;
   readonly #quotas: QuotaEnforcer;
@@ -101,22 +105,27 @@ export class LimitEnforcer {
         this.#refusals.set(kind + limit, (this.#refusals.get(kind + limit) ?? 0) + count);
       },
     });
-    this.#quotas = new QuotaEnforcer(deps, this.#subjects);
+    this.caches = new KeyCaches(deps, () => this.#changed());
+    deps.namespaces.caches = this.caches;
+    this.#quotas = new QuotaEnforcer(deps, this.#subjects, this.caches);
     this.isOn = this.#subjects.size > 0;
   }
 
-  /** Starts measuring usage and enforcing quotas. Repeated calls have no effect. */
-  start(): void {
-    this.#quotas.start();
+  /** Starts measuring usage and enforcing caches and quotas. Repeated calls have no effect. */
+  start({ hasQuotas } = { hasQuotas: true }): void {
+    this.caches.start();
+    this.#quotas.start({ hasQuotas });
   }
 
   close(): void {
+    this.caches.close();
     this.#quotas.close();
   }
 
   /** Reloads the limits after another process has changed their rows. */
   reload(): void {
     this.#subjects.reload(this.#deps.shard.tip);
+    this.caches.reload(this.#deps.shard.tip);
   }
 
   /** All subjects that have limits, in no particular order. */

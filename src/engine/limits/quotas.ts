@@ -7,6 +7,7 @@
  *   workflow runs and output        counted as rows, but checked only for new work
  *   points                          before a write, by the last measurement (point-bytes.ts)
  *   series                          whenever a series is created
+ *   caches (key-caches.ts)          like keys, but a full cache usually evicts instead
  *
  * Only writes that add data are rejected. Deletions, acknowledgements, retries and redrives add
  * nothing that is counted.
@@ -25,6 +26,8 @@ import type { NamespacesService } from "../keys/namespaces-service.ts";
 import type { WarningThrottle } from "../common/warning-throttle.ts";
 import type { SeriesWriteService } from "../series/results/write-service.ts";
 import type { SeriesModels } from "../series/state/series-models.ts";
+import { KeyCache } from "./key-cache.ts";
+import type { KeyCaches } from "./key-caches.ts";
 import type { LimitName } from "./limit-names.ts";
 import { PointStorageMeter } from "./point-bytes.ts";
 import { RowStorageMeter } from "./row-bytes.ts";
@@ -54,9 +57,11 @@ interface NamespaceUse {
   readonly rows: RowStorageMeter | undefined;
 }
 
+type Owner = NamespaceUse | KeyCache;
+
 interface StagedMeasurement {
-  readonly owners: QuotaOwnerCache<NamespaceUse> | undefined;
-  readonly usage: StagedUsage<NamespaceUse>;
+  readonly owners: QuotaOwnerCache<Owner> | undefined;
+  readonly usage: StagedUsage<Owner>;
 }
 
 /** A measurement that runs in steps of a few milliseconds. */
@@ -78,9 +83,10 @@ const START_STEPS_MAX = 250;
 export class QuotaEnforcer {
   readonly #deps: QuotaEnforcerDependencies;
   readonly #subjects: LimitSubjectStore;
+  readonly #caches: KeyCaches;
   readonly #points: readonly [PointStorageMeter, RemotePointStorageMeter];
   #uses = new Map<LimitSubject, NamespaceUse>();
-  #owners: QuotaOwnerCache<NamespaceUse> | undefined;
+  #owners: QuotaOwnerCache<Owner> | undefined;
   /** A measurement is valid until `#owners` is replaced. */
   readonly #staged = new WeakMap<StagedWrites, StagedMeasurement>();
   #measures: readonly Measure[] = [];
@@ -89,8 +95,11 @@ export class QuotaEnforcer {
   #namespacesVersion: number;
   #timer: Timer | undefined;
   #isRunning = false;
+  /** If false, only caches are enforced. */
+  #hasQuotas = false;
 
-  constructor(deps: QuotaEnforcerDependencies, subjects: LimitSubjectStore) {
+  constructor(deps: QuotaEnforcerDependencies, subjects: LimitSubjectStore, caches: KeyCaches) {
+    this.#caches = caches;
     this.#deps = deps;
     this.#subjects = subjects;
     this.#points = [
@@ -101,10 +110,11 @@ export class QuotaEnforcer {
   }
 
   /** Measures usage before it returns, because overdue background work writes at once. */
-  start(): void {
-    if (this.#isRunning) return;
+  start({ hasQuotas }: { readonly hasQuotas: boolean }): void {
+    if (this.#isRunning && (this.#hasQuotas || !hasQuotas)) return;
     this.#isRunning = true;
-    const databases = this.#subjects.of("databases");
+    this.#hasQuotas = hasQuotas;
+    const databases = this.#limited("databases");
     this.#deps.seriesWrites.limitSeries({
       seriesMax: ({ name }) => databases.get(name)?.max.series ?? Infinity,
       refused: ({ name }) => databases.get(name)?.countRefusal("series"),
@@ -122,26 +132,32 @@ export class QuotaEnforcer {
   changed(): void {
     if (!this.#isRunning) return;
     const { shard, model } = this.#deps;
-    const namespaces = [...this.#subjects.of("namespaces").values()].filter(({ max }) => {
+    const namespaces = [...this.#limited("namespaces").values()].filter(({ max }) => {
       return max.storageBytes !== undefined || max.pendingEvents !== undefined;
     });
     this.#uses = new Map(namespaces.map((subject) => [subject, this.#useOf(subject)]));
-    const rows = [...this.#uses.values()].flatMap((use) => use.rows ?? []);
-    this.#owners = namespaces.length === 0 ? undefined : this.#newOwners();
+    const owners = [...this.#uses.values(), ...this.#caches.active.values()];
+    const rows = owners.flatMap((owner) => owner.rows ?? []);
+    this.#owners = owners.length === 0 ? undefined : this.#newOwners();
     // Install the write check even without storage quotas, because it also detects new namespaces.
-    shard.guard = namespaces.length === 0 ? undefined : (operation) => this.#checkRows(operation);
-    shard.stager.inspect = namespaces.length === 0 ? undefined : (it) => this.#measureStaged(it);
+    shard.guard = owners.length === 0 ? undefined : (operation) => this.#checkRows(operation);
+    shard.stager.inspect = owners.length === 0 ? undefined : (it) => this.#measureStaged(it);
     model.onStored = namespaces.length === 0 ? undefined : (events) => this.#checkEvents(events);
-    const databases = [...this.#subjects.of("databases").values()];
+    const databases = [...this.#limited("databases").values()];
     const hasPoints = databases.some(({ max }) => max.storageBytes !== undefined);
     this.#measures = hasPoints ? [...rows, ...this.#points] : rows;
     this.#round = [];
     this.#wait(0);
+    this.#caches.checkAll();
+  }
+
+  #limited(kind: "namespaces" | "databases"): ReadonlyMap<string, LimitSubject> {
+    return this.#hasQuotas ? this.#subjects.of(kind) : new Map();
   }
 
   /** Returns a subject's usage of a quota. On a follower, this is always 0. */
   used(subject: LimitSubject, limit: LimitName): number {
-    if (!this.#isRunning) return 0;
+    if (!this.#isRunning || !this.#hasQuotas) return 0;
     if (subject.kind === "databases") return this.#usedOfDatabase(subject.name, limit);
     const use = this.#uses.get(subject);
     if (use === undefined) return 0;
@@ -172,6 +188,7 @@ export class QuotaEnforcer {
 
   measureAgain(): void {
     for (const { rows } of this.#uses.values()) rows?.measureAgain();
+    for (const { rows } of this.#caches.active.values()) rows.measureAgain();
   }
 
   /** Throws LIMIT_EXCEEDED if a database has used up its storage. */
@@ -193,8 +210,9 @@ export class QuotaEnforcer {
     return { subject, topics, rows };
   }
 
-  #newOwners(): QuotaOwnerCache<NamespaceUse> {
-    return new QuotaOwnerCache(this.#deps, (path) => this.#usesAt(path));
+  #newOwners(): QuotaOwnerCache<Owner> {
+    const { active } = this.#caches;
+    return new QuotaOwnerCache<Owner>(this.#deps, (path) => this.#usesAt(path), active);
   }
 
   #usesAt(path: string): NamespaceUse[] {
@@ -227,8 +245,16 @@ export class QuotaEnforcer {
       measured?.owners === this.#owners
         ? measured.usage(operation)
         : computeStorageUsageDeltas(operation, this.#deps.shard.tip, this.#owners);
-    for (const [use, { adds, bytes }] of changes) if (adds) this.#checkStorage(use, bytes);
-    const listeners = Array.from(changes, ([{ rows }, change]) => rows?.add(change));
+    for (const [owner, { adds, bytes }] of changes) {
+      if (!adds) continue;
+      if (owner instanceof KeyCache) owner.checkRoom();
+      else this.#checkStorage(owner, bytes);
+    }
+    const listeners = Array.from(changes, ([owner, change]) => {
+      const listener = owner.rows?.add(change);
+      if (owner instanceof KeyCache && change.adds) this.#caches.grown(owner, change.bytes);
+      return listener;
+    });
     return (isApplied) => listeners.forEach((listener) => listener?.(isApplied));
   }
 
@@ -239,7 +265,8 @@ export class QuotaEnforcer {
     // instead of the cache.
     const tree = this.#deps.namespaces.isChangedIn(view) ? view : undefined;
     const path = tree && namespacePathFromId(namespaceId, (id) => namespacePathsById(tree).get(id));
-    const known = (): readonly NamespaceUse[] => this.#owners?.ofNamespace(namespaceId) ?? [];
+    const known = (): readonly NamespaceUse[] =>
+      this.#owners?.ofNamespace(namespaceId).filter((owner) => "subject" in owner) ?? [];
     const uses = path === undefined ? known() : this.#usesAt(path);
     for (const { topics } of uses) topics.add(pending, bytes);
     for (const use of uses) {
@@ -285,6 +312,7 @@ export class QuotaEnforcer {
       if (this.#round.length === 0) this.#round = this.#measures.filter(({ isDue }) => isDue);
       const measure = this.#round.pop();
       measure?.step();
+      if (this.#round.length === 0) this.#caches.checkAll();
       const pauseMs = Math.max(1, (clock.monotonic() - began) * PAUSE_FACTOR);
       this.#wait(measure === undefined ? POLL_MS : pauseMs);
       return measure !== undefined;

@@ -56,15 +56,16 @@ export class RowStorageMeter {
   /** The measured size. During a rescan, it is the previous result plus the changes since. */
   bytes = 0;
   readonly #shard: Pick<Shard, "tip">;
-  readonly #path: string;
+  /** The path of a namespace with everything in it, or a keyspace alone. */
+  readonly #scope: string | Keyspace;
   #isStale = true;
   #runTopics: ReadonlySet<number> = new Set();
   #reading: Reading | undefined;
   #steps = 0;
 
-  constructor(shard: Pick<Shard, "tip">, path: string) {
+  constructor(shard: Pick<Shard, "tip">, scope: string | Keyspace) {
     this.#shard = shard;
-    this.#path = path;
+    this.#scope = scope;
   }
 
   get isDue(): boolean {
@@ -73,6 +74,18 @@ export class RowStorageMeter {
 
   measureAgain(): void {
     this.#isStale = true;
+  }
+
+  /** Forgets the size and any scan in progress, so that the size is too low until it is exact. */
+  restart(): void {
+    this.bytes = 0;
+    this.#isStale = true;
+    this.#reading = undefined;
+  }
+
+  /** Adds an estimate of a change that add() could not count, at the row `key`. */
+  estimate(key: Key, bytes: number): void {
+    this.#count({ rows: [[key, bytes]], bytes, isIncomplete: true }, 1);
   }
 
   /**
@@ -110,7 +123,8 @@ export class RowStorageMeter {
     };
   }
 
-  #count({ rows, bytes, isIncomplete }: StorageUsageDelta, sign: 1 | -1): void {
+  #count(change: Pick<StorageUsageDelta, "rows" | "bytes" | "isIncomplete">, sign: 1 | -1): void {
+    const { rows, bytes, isIncomplete } = change;
     // A negative sum shows that the estimate was too low.
     this.#isStale ||= isIncomplete || this.bytes + sign * bytes < 0;
     this.bytes = Math.max(0, this.bytes + sign * bytes);
@@ -123,7 +137,11 @@ export class RowStorageMeter {
     this.#steps++;
     const { tip } = this.#shard;
     if (this.#reading === undefined) {
-      const parts = meteredRangesOf(tip, this.#path, this.#runTopics);
+      const scope = this.#scope;
+      const isPath = typeof scope === "string";
+      const parts = isPath
+        ? meteredRangesOf(tip, scope, this.#runTopics)
+        : scope.ranges.toReversed();
       this.#reading = { parts, next: "", bytes: 0 };
       this.#isStale = false;
     }

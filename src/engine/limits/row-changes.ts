@@ -5,9 +5,16 @@
  */
 import { must } from "../../base/assert.ts";
 import { isCronosError } from "../../base/errors.ts";
+import { readKeyU32 } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
 import { forEachInSteps } from "../../base/steps.ts";
 import type { Steps } from "../../base/steps.ts";
+import {
+  keyCountPrefix,
+  keyCountPrefixEnd,
+  keysModelPrefix,
+  Keyspace,
+} from "../../models/keys/rows.ts";
 import type { OperationTransaction } from "../../shard/operation.ts";
 import type { StagedWrites } from "../../shard/staged-writes.ts";
 import type { WriteSink } from "../../shard/write-overlay.ts";
@@ -128,8 +135,9 @@ class WrittenRowCollector<Owner> implements WriteSink {
     else if (kind !== undefined && kind !== "namespace") this.#touch(key, kind);
   }
 
-  /** The start key identifies the owner, because no model deletes a range that spans namespaces. */
+  /** The start key identifies the owner, because only FLUSHALL deletes across namespaces. */
   deleteRange(start: Key, end: Key | undefined): void {
+    if (start === keysModelPrefix) return this.#deleteAllKeys();
     const kind = kindOfRow(start);
     if (kind === undefined || kind === "namespace") return;
     const owners = this.#owners.ofRow(start, kind);
@@ -146,6 +154,13 @@ class WrittenRowCollector<Owner> implements WriteSink {
       change.rows.push([key, grown]);
       change.bytes += grown;
       if (kind !== "entry" && kind !== "run") change.ownBytes += grown;
+    }
+  }
+
+  #deleteAllKeys(): void {
+    for (const [row] of this.#before.range(keyCountPrefix, keyCountPrefixEnd)) {
+      const { headers } = new Keyspace(readKeyU32(row, keyCountPrefix.length));
+      this.#incomplete(this.#owners.ofRow(headers, "data"));
     }
   }
 

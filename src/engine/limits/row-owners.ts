@@ -13,7 +13,7 @@ import {
   parseBucketDefinitionKey,
   vectorRowPrefix,
 } from "../../models/documents/rows.ts";
-import { rowPrefixByKind } from "../../models/keys/rows.ts";
+import { keysModelPrefix, rowPrefixByKind } from "../../models/keys/rows.ts";
 import {
   numberedDatabasePath,
   namespaceAndDatabaseIds,
@@ -78,12 +78,19 @@ export interface QuotaOwnerCacheDependencies {
 export class QuotaOwnerCache<Owner> {
   readonly #deps: QuotaOwnerCacheDependencies;
   readonly #ownersAt: (path: string) => readonly Owner[];
+  readonly #ownersOfKeys: ReadonlyMap<number, Owner> | undefined;
   readonly #namespaces = new Map<number, { path?: string; owners: readonly Owner[] }>();
   /** Maps bucket and index ids to namespace ids. It is loaded on the first document write. */
   #buckets: Map<number, number> | undefined;
   #idsMax = 0;
 
-  constructor(deps: QuotaOwnerCacheDependencies, ownersAt: (path: string) => readonly Owner[]) {
+  /** `ownersOfKeys` has the owners that count only the keys of one namespace, by its id. */
+  constructor(
+    deps: QuotaOwnerCacheDependencies,
+    ownersAt: (path: string) => readonly Owner[],
+    ownersOfKeys?: ReadonlyMap<number, Owner>,
+  ) {
+    this.#ownersOfKeys = ownersOfKeys;
     this.#deps = deps;
     this.#ownersAt = ownersAt;
   }
@@ -99,6 +106,8 @@ export class QuotaOwnerCache<Owner> {
       const topic = this.#deps.model?.catalog.byId(id);
       return topic === undefined ? [] : this.ofNamespace(topic.namespaceId);
     }
+    const ofKeys = key.startsWith(keysModelPrefix) ? this.#ownersOfKeys?.get(id) : undefined;
+    if (ofKeys !== undefined) return [...this.ofNamespace(id), ofKeys];
     const isInBucket = kind === "document" || kind === "entry";
     const namespaceId = isInBucket ? this.#knownBuckets().get(id) : id;
     return namespaceId === undefined ? [] : this.ofNamespace(namespaceId);

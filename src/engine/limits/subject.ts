@@ -95,5 +95,6 @@ export class LimitSubject implements LimitSubjectName {
 
 /** Returns true for a quota error, which unlike a rate limit may not clear by waiting. */
 export function isQuotaRefusal({ code, details: { limit } }: CronosError): boolean {
-  return code === "LIMIT_EXCEEDED" && (limit === "storageBytes" || limit === "pendingEvents");
+  if (code !== "LIMIT_EXCEEDED") return false;
+  return limit === "storageBytes" || limit === "pendingEvents" || limit === "maxmemory";
 }

@@ -8,6 +8,8 @@ import { keySelectors } from "../../models/zmap/scan.ts";
 import { mutationKinds } from "../../models/zmap/mutations.ts";
 import type { AccessRequest } from "../auth/access-request.ts";
 import { toBinaryString } from "../auth/binary.ts";
+import { cacheChangeAccessRequest } from "../auth/cache-request.ts";
+import { statisticsAccessRequest } from "../auth/statistics-request.ts";
 import { keyAccessesOfCommand } from "../auth/key-use.ts";
 import { namespaceCommandPermissions } from "../auth/namespace-access.ts";
 import {
@@ -39,7 +41,8 @@ import type {
   SortedRangeOptions,
 } from "../keys/collections-api.ts";
 import type { KeyScanOptions, KeysApi, KeySetOptions } from "../keys/keys-api.ts";
-import type { NamespacesApi } from "../keys/namespaces-api.ts";
+import { cachePolicies } from "../keys/cache-policies.ts";
+import type { CacheSettings, NamespacesApi } from "../keys/namespaces-api.ts";
 import type { ZMapApi, ZMapBounds, ZMapRange } from "../keys/zmap-api.ts";
 import {
   markSignatureSynchronous,
@@ -400,6 +403,27 @@ function defineNamespaceOperation(
 
 const ofPath = defineCallSignature({ path: textShape });
 
+const byteCount: Shape = {
+  expected: "a whole number of bytes, or 0 for no limit",
+  accepts: (given) => typeof given === "number" && Number.isSafeInteger(given) && given >= 0,
+};
+const cacheSettings = objectWithFields<Partial<CacheSettings>>({
+  maxBytes: optional(byteCount),
+  policy: optional(oneOf(cachePolicies)),
+});
+
+function defineCacheOperation(
+  kind: "read" | "write",
+  row: CallSignature,
+  request: (path: string) => AccessRequest,
+): OperationDefinition {
+  const { command, categories } = request("");
+  const needs: OperationDefinition["needs"] = ([path]) => [
+    request(typeof path === "string" ? path : ""),
+  ];
+  return { ...row, rule: { command, categories }, writes: () => kind === "write", needs };
+}
+
 export const namespaceOperations = {
   create: defineNamespaceOperation("create", "write", ofPath),
   exists: defineNamespaceOperation("exists", "read", ofPath),
@@ -415,6 +439,12 @@ export const namespaceOperations = {
   ),
   remove: defineNamespaceOperation("remove", "write", ofPath),
   purge: defineNamespaceOperation("purge", "write", ofPath),
+  setCache: defineCacheOperation(
+    "write",
+    defineCallSignature({ path: textShape, settings: cacheSettings }),
+    cacheChangeAccessRequest,
+  ),
+  getCache: defineCacheOperation("read", ofPath, statisticsAccessRequest),
 };
 
 export const withKeysArgumentChecks = createArgumentCheckWrapper<KeysApi>("keys", keyOperations);

@@ -23,7 +23,7 @@ export const operationNamesByCost: Readonly<Record<OperationCost, readonly strin
     "keys.sorted": "add increment score rank size count popMin popMax take wait",
     zmap: `get set delete deleteRange key mutate watch i64.get i64.set i64.increment f64.get f64.set
       f64.increment d128.get d128.set d128.increment`,
-    namespaces: "create exists remove",
+    namespaces: "create exists remove setCache getCache",
     bucket: "insertOne listIndexes watch create describe put createView",
     events: `publish subscribe work result reportProgress setFailurePolicy getBatch listBatches
       listBatchChildren startRun signalRun retryRun importRun claimRun saveRun writeOutput getRun

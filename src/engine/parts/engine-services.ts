@@ -192,7 +192,7 @@ export class EngineServices {
   #startBackgroundWork(): void {
     // Limits start first, so that quotas apply to work that became due while the database was
     // closed.
-    if (this.#deps.ignoresQuotas !== true) this.limits.start();
+    this.limits.start({ hasQuotas: this.#deps.ignoresQuotas !== true });
     this.seriesWork.start();
     blockDocumentWritesForRecovery(this.keysShard);
     this.documents.start();
@@ -233,6 +233,8 @@ export class EngineServices {
       users,
       series,
       seriesWrites,
+      keys: this.#keys,
+      olderNode: this.#deps.leading?.olderNode,
       warnings: this.#warnings,
     });
   }
@@ -241,6 +243,7 @@ export class EngineServices {
     const purge = (tx: Transaction, id: number): void => {
       this.#model.catalog.removeNamespace(tx, id);
       this.documents.purgeNamespace(tx, id);
+      this.limits.caches.purge(tx, id);
     };
     const { tracking } = this.keyspaceEvents;
     return new NamespacesService(this.keysShard, {

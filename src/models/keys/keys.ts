@@ -61,6 +61,8 @@ export interface KeyWatcher {
    * durability.
    */
   expired?(): void;
+  /** Set while there are caches. It is called when a key is found or created. */
+  readonly used?: ((namespaceId: number, key: Key) => void) | undefined;
   /** Called when a write gives a key an expiry, so that expiry can keep up with writers. */
   expiryAdded?(): void;
   /** The earliest known expiry of a key, Unix ms. */
@@ -104,6 +106,7 @@ export function findLiveKeyHeader(
 ): Uint8Array | undefined {
   const header = keys.space.header(key);
   const row = view.get(header);
+  if (row !== undefined) keys.watcher.used?.(keys.space.namespaceId, key);
   if (row === undefined || isLive(row, keys.now)) return row;
   view.assume?.(header, { holds: stays(false, keys.now) });
   return undefined;
@@ -174,6 +177,7 @@ export function findHeaderWithConflictScope(
   }
   const row = found;
   const isFound = row !== undefined && isLive(row, keys.now);
+  if (isFound) keys.watcher.used?.(keys.space.namespaceId, key);
   // Every change of a hash with an id writes its header, as for a collection.
   if (isFound && restsOn === "type" && isHashWithId(row)) restsOn = "key";
   if (isFound && restsOn === "type") {
@@ -322,6 +326,7 @@ export function putHeaderReturningRow(
   const timed = (expiry === 0 ? 0 : 1) - (expiryBefore === 0 ? 0 : 1);
   if (before === undefined) {
     addToKeyCounts(tx, keys.space, { keys: 1, timed });
+    keys.watcher.used?.(keys.space.namespaceId, key);
     notifyKeyChanged(tx, keys, { event: "new", key });
   } else if (timed !== 0) addToKeyCounts(tx, keys.space, { keys: 0, timed });
   const row = tx.reserve(keys.space.header(key), headerSize(key, header.bodyBytes));

@@ -99,6 +99,10 @@ const entries: Readonly<Record<string, AuditEntryBuilder>> = {
     const detail = formatAuditFields({ [`${kind}`]: name, ...(body as object) });
     return { operation: "set limits", detail };
   },
+  putCache: (_params, body) => ({
+    operation: "set the cache",
+    detail: formatAuditFields({ ...(body as object) }),
+  }),
   deleteLimits: ({ kind, name }, _body, answer) => {
     return ifDeleted(answer) && { operation: "removed limits", detail: `${kind} ${name}` };
   },

@@ -21,6 +21,7 @@ import type { BackupEndPosition } from "../../engine/backup/increment.ts";
 import type { EncodedEventsApi } from "../../engine/events/encoded-events.ts";
 import type { EventsApi } from "../../engine/events/events-api.ts";
 import type { Database } from "../../engine/library/database-api.ts";
+import type { NamespacesApi } from "../../engine/keys/namespaces-api.ts";
 import type { LimitEnforcer } from "../../engine/limits/limits.ts";
 import type { QueryCaller } from "../../engine/series/results/query-caller.ts";
 import type { QueryRegistry } from "../../engine/series/results/query-registry.ts";
@@ -92,6 +93,7 @@ export interface HttpBackend {
   readonly sender?: SeriesPrincipal;
   /** Information about the browser, set for requests to /session. */
   readonly browser?: SessionRequestInfo;
+  readonly caches?: () => Pick<NamespacesApi, "getCache" | "setCache">;
   /** Returns the full names of all namespaces. */
   namespaces?(): Iterable<string>;
   /** The name of this node. */

@@ -185,6 +185,8 @@ const samples: Readonly<Record<string, Sample>> = {
   revokeSeriesKey: { path: { database: "db", name: "k" } },
   runRetention: { body: { topic: "orders", maxAgeMs: 0 } },
   listKeys: { query: "?prefix=a&separator=:" },
+  getCache: {},
+  putCache: { body: { maxBytes: 1_000_000, policy: "allkeys-lru" } },
   listScheduleRuns: {},
   listChanges: {},
   listQueries: {},
@@ -251,7 +253,8 @@ async function backend({ hasWorkflows = false } = {}) {
   const shard = { shard: 0, isUp: true, slots: 1, plannedSlots: 2, topics: 0, followers: ["n2"] };
   const status = async () => ({ isMoving: true, drainedNodes: [], shards: [shard] });
   const shards = { status, change: async () => {} };
-  const parts = { seriesKeys, documents, webhooks, users, limits: engine.limits, shards };
+  const caches = () => engine.namespaces;
+  const parts = { seriesKeys, caches, documents, webhooks, users, limits: engine.limits, shards };
   const library = hasWorkflows ? createLibraryDatabase(engine) : undefined;
   await library?.workflows.start(
     defineWorkflow("w", async () => {}),

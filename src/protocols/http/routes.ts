@@ -6,6 +6,7 @@ import type { Route, UnnamedRoute } from "./route.ts";
 import { defineRoute, defineRouteGroup } from "./route.ts";
 import { openApiDocument } from "./openapi.ts";
 import { activityRoutes } from "./routes/activity-routes.ts";
+import { cacheRoutes } from "./routes/cache-routes.ts";
 import { keyRoutes } from "./routes/key-routes.ts";
 import { deadLetterRoutes } from "./routes/dead-letter-routes.ts";
 import { documentBindingRoutes } from "./routes/document-binding-routes.ts";
@@ -69,6 +70,7 @@ export const routes: readonly Route[] = [
   ...activityRoutes,
   ...commandRoutes,
   ...keyRoutes,
+  ...cacheRoutes,
   ...bucketRoutes,
   ...documentRoutes,
   ...documentQueryRoutes,

@@ -41,12 +41,12 @@ export function errorReplyText(thrown: unknown): string {
   if (isReplyError(thrown)) return thrown.message;
   const error = toCronosError(thrown);
   const { code, message, details } = error;
+  const text = typeof details["reply"] === "string" ? details["reply"] : message;
   // OOM is the prefix that Redis uses when it reaches its memory limit.
-  if (isQuotaRefusal(error)) return `OOM ${message}`;
+  if (isQuotaRefusal(error)) return `OOM ${text}`;
   // Use ERR for a partly applied command, because cluster clients would repeat it after TRYAGAIN.
   if (isPartlyApplied(error) && words[code] === "TRYAGAIN") return `ERR ${message}`;
   const word = typeof details["word"] === "string" ? details["word"] : words[code];
-  const text = typeof details["reply"] === "string" ? details["reply"] : message;
   return `${word ?? "ERR"} ${text}`;
 }
 

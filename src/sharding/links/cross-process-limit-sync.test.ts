@@ -56,3 +56,35 @@ test("an aborted transaction on several shards does not change the used storage"
   assert.match(String((await client.pipeline(...refused)).at(-1)), /OOM/);
   assert.equal(await used(), before);
 });
+
+test("the size of a cache is that of all shards, also after a restart", async (t) => {
+  const all = await SimulatedShards.start(t, { count: 3 });
+  const client = all.connect(1);
+  const fill = async (prefix: string) => {
+    const sets = Array.from({ length: 150 }, (_, n) => ["SET", prefix + n, "x".repeat(1_000)]);
+    assert.deepEqual(new Set(await all.until(client.pipeline(...sets))), new Set(["OK"]));
+    await all.time.advance(2_000);
+  };
+  const assertFull = async () => {
+    const { usedBytes } = await all.engine(0).namespaces.getCache("global..db2");
+    assert.ok(usedBytes > 85_000 && usedBytes <= 100_000, `${usedBytes} bytes`);
+  };
+  await client.pipeline("SET kept 1", "SELECT 2");
+  await fill("a");
+  assert.equal(await client.call("CONFIG SET maxmemory 100000 maxmemory-policy allkeys-lru"), "OK");
+  assert.equal(String(await client.call("CONFIG GET maxmemory")), "maxmemory,100000");
+  await all.time.advance(2_000);
+  await assertFull();
+  const evicted = 150 - Number(await client.call("DBSIZE"));
+  assert.match(String(await client.call("INFO stats")), new RegExp(`evicted_keys:${evicted}\r`));
+  await all.restart(2);
+  await fill("b");
+  await assertFull();
+  await all.spreadOver(2);
+  await all.time.advance(5_000);
+  await assertFull();
+  await client.call("CONFIG SET maxmemory 1000 maxmemory-policy noeviction");
+  const mset = ["MSET", ...all.keys().flatMap((key) => [key, "1"])];
+  assert.match(String(await client.call(mset)), /^-OOM command not allowed/);
+  assert.equal(String(await all.connect(0).call("GET kept")), "1");
+});

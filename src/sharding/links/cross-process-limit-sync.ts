@@ -6,6 +6,7 @@
 import { isDeepStrictEqual } from "node:util";
 import type { ShardRpcClient } from "../../cluster/shard-link-manager.ts";
 import { createPerShardArray } from "../../cluster/shard-link-manager.ts";
+import type { CacheUsage } from "../../engine/limits/key-cache.ts";
 import type { LimitName } from "../../engine/limits/limit-names.ts";
 import type { LimitEnforcer } from "../../engine/limits/limits.ts";
 import type { TokenBucketRateLimiter } from "../../engine/limits/token-bucket-rate-limiter.ts";
@@ -13,6 +14,8 @@ import type { LimitSubject } from "../../engine/limits/subject.ts";
 import type { LocalShardServices } from "./local-shard.ts";
 
 const REPORT_MS = 100;
+/** The usage of caches is repeated in every tenth report, even if it has not changed. */
+const REPEAT_REPORTS = 10;
 
 type Held = LimitSubject["elsewhere"];
 type Counts = readonly (readonly [LimitName, number])[];
@@ -29,6 +32,7 @@ interface UsageReport extends Held {
 
 interface Calls {
   used(uses: readonly UsageReport[]): void;
+  cached(uses: readonly (readonly [namespaceId: number, usage: CacheUsage])[]): void;
 }
 
 export class CrossProcessLimitSync {
@@ -41,10 +45,11 @@ export class CrossProcessLimitSync {
    */
   readonly #taken = new WeakMap<TokenBucketRateLimiter, number>();
   readonly #refused = new WeakMap<LimitSubject, Map<LimitName, number>>();
-  #reported = new WeakMap<LimitSubject, Held>();
+  #reported = new WeakMap<object, Held | CacheUsage>();
   /** The last reported usage of the other processes, by process and subject. */
   readonly #held: Map<string, Held>[];
   #isScheduled = false;
+  #reports = 0;
 
   constructor(own: LocalShardServices, limits: LimitEnforcer) {
     this.#own = own;
@@ -53,6 +58,10 @@ export class CrossProcessLimitSync {
     this.#held = createPerShardArray(() => new Map());
     this.#service = links.offer<Calls>("limits", {
       used: (from, uses) => this.#receive(from, uses),
+      cached: (from, uses) => {
+        for (const [id, usage] of uses) limits.caches.active.get(id)?.elsewhere.set(from, usage);
+        limits.caches.checkAll();
+      },
     });
     links.onUp(() => void (this.#reported = new WeakMap()));
     links.onDown((other) => {
@@ -62,7 +71,11 @@ export class CrossProcessLimitSync {
     });
     // Measure storage usage again when hash slots have finished moving, because data that moves
     // between shards bypasses storage accounting.
-    own.routes.onChange(() => void (own.routes.map.isMoving || limits.measureAgain()));
+    own.routes.onChange(() => {
+      if (own.routes.map.isMoving) return;
+      limits.measureAgain();
+      limits.caches.recount();
+    });
     limits.onChange(() => {
       this.#reported = new WeakMap();
       this.#scheduleReport();
@@ -71,7 +84,8 @@ export class CrossProcessLimitSync {
   }
 
   #scheduleReport(): void {
-    if (this.#isScheduled || !this.#limits.isOn || this.#own.links.isClosed) return;
+    const isOn = this.#limits.isOn || this.#limits.caches.active.size > 0;
+    if (this.#isScheduled || !isOn || this.#own.links.isClosed) return;
     this.#isScheduled = true;
     this.#own.clock.after(REPORT_MS, () => {
       this.#isScheduled = false;
@@ -80,7 +94,21 @@ export class CrossProcessLimitSync {
     });
   }
 
+  #reportCaches(): void {
+    // A process drops the reports on a cache whose setting it has not received yet.
+    const repeats = ++this.#reports % REPEAT_REPORTS === 0;
+    const uses = Array.from(this.#limits.caches.active).flatMap(([id, cache]) => {
+      const usage = { bytes: cache.ownBytes, evictedKeys: cache.evictedKeys };
+      if (!repeats && isDeepStrictEqual(this.#reported.get(cache), usage)) return [];
+      this.#reported.set(cache, usage);
+      return [[id, usage] as const];
+    });
+    if (uses.length === 0) return;
+    for (const other of this.#own.links.others) this.#service.notify(other, "cached", uses);
+  }
+
   #report(): void {
+    this.#reportCaches();
     const uses: UsageReport[] = [];
     for (const subject of this.#limits.subjects) {
       const storageBytes = this.#limits.storedHere(subject);

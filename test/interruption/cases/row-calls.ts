@@ -98,6 +98,7 @@ const keyCalls = [
     "namespaces.move": ["shop", "new"],
     "namespaces.remove": ["shop"],
     "namespaces.purge": ["removed"],
+    "namespaces.setCache": ["shop", { maxBytes: 1_000_000_000, policy: "allkeys-lru" }],
   }),
 ];
 

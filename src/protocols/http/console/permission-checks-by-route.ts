@@ -4,6 +4,7 @@
  * for a real call. The tests in test/rights compare the result with real responses.
  */
 import type { AccessRequest } from "../../../engine/auth/access-request.ts";
+import { cacheChangeAccessRequest } from "../../../engine/auth/cache-request.ts";
 import { adminAccessRequest } from "../../../engine/auth/admin-request.ts";
 import { bindingAccessRequests } from "../../../engine/operations/binding-permissions.ts";
 import { samplePermittedKeysAndChannels } from "../../../engine/auth/example-names.ts";
@@ -172,7 +173,7 @@ const table: readonly (readonly [names: string, need: Requirement])[] = [
   ["deleteBinding", onOperation(documentOperations.put, true)],
   ["putBinding", any(binding(false), binding(true))],
   ["createSeriesKey listSeriesKeys revokeSeriesKey", ({ series }) => series === "admin"],
-  ["getStats getCluster getClusterBrokers getCompaction", statistics],
+  ["getStats getCache getCluster getClusterBrokers getCompaction", statistics],
   ["verifyReplicas", admin("failover")],
   ["divideBucket", admin("failover")],
   ["transferLeadership addShards drainShards moveShards rebalanceShards", admin("failover")],
@@ -181,6 +182,7 @@ const table: readonly (readonly [names: string, need: Requirement])[] = [
   ["getBackup", admin("bgsave")],
   ["getServer getShards", ({ allows }) => allows(serverStatisticsAccessRequest())],
   ["reloadSettings putLimits deleteLimits", admin("config|set")],
+  ["putCache", ({ allows, namespace }) => allows(cacheChangeAccessRequest(namespace))],
   ["listLimits", ({ allows }) => allows()],
 ];
 

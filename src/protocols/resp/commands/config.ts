@@ -7,6 +7,7 @@ import { must } from "../../../base/assert.ts";
 import { CronosError, isCronosError } from "../../../base/errors.ts";
 import { globMatches } from "../../../base/glob.ts";
 import { ACCESS_LOG_LENGTH_LIMIT } from "../../../engine/auth/access-log.ts";
+import type { AuditEntry } from "../../../engine/auth/audit-log.ts";
 import { DATABASES_PER_NAMESPACE } from "../../../models/namespaces/databases.ts";
 import { initialClientCounters } from "../../clients.ts";
 import { checkCommandAccess } from "../access.ts";
@@ -17,6 +18,7 @@ import type { ReplyWriter } from "../reply-writer.ts";
 import { defineSubcommands } from "../subcommands.ts";
 import type { SubcommandDefinitions } from "../subcommands.ts";
 import { defineCommands, keyArgumentAt } from "./arguments.ts";
+import { cacheOfClient, cacheParameters, prepareCacheChange } from "./cache-settings.ts";
 
 /** The maximum number of latency percentiles that INFO shows per command. */
 const PERCENTILES_MAX = 64;
@@ -105,8 +107,9 @@ const parameters: Readonly<Record<string, Parameter>> = {
   "list-max-ziplist-size": listNodeSize,
   "lua-time-limit": slowScriptTime,
   maxclients: { get: ({ clientsMax }) => String(clientsMax) },
-  maxmemory: fixed("0"),
-  "maxmemory-policy": fixed("noeviction"),
+  // These two belong to the client's database, so cache-settings.ts reads and stores them.
+  maxmemory: { get: () => "", set: () => {} },
+  "maxmemory-policy": { get: () => "", set: () => {} },
   "notify-keyspace-events": {
     get: ({ engine }) => engine.keyspaceEvents.setting,
     set: ({ engine }, value) => {
@@ -151,7 +154,7 @@ const subcommands: SubcommandDefinitions = {
       Object.assign(server.clients.counts, initialClientCounters());
       server.clients.stats.reset();
       const { keyspaceEvents } = server.engine;
-      keyspaceEvents.expiredKeys = 0;
+      keyspaceEvents.expiredKeys = keyspaceEvents.evictedKeys = 0;
       Object.assign(keyspaceEvents.reads, { hits: 0, misses: 0 });
       reply.ok();
     },
@@ -227,7 +230,9 @@ function get(client: RespClient, patterns: readonly Buffer[], reply: ReplyWriter
   const found = Object.entries(parameters).filter(([name]) => {
     return texts.some((pattern) => globMatches(pattern, name));
   });
-  reply.value(new Map(found.map(([name, parameter]) => [name, parameter.get(client.server)])));
+  const valueOf = (name: string, parameter: Parameter): string =>
+    cacheParameters.get(name)?.get(cacheOfClient(client)) ?? parameter.get(client.server);
+  reply.value(new Map(found.map(([name, parameter]) => [name, valueOf(name, parameter)])));
 }
 
 /** Runs CONFIG SET atomically: if one setting fails, the earlier settings are restored. */
@@ -247,18 +252,50 @@ function set(
   }
   const at = changes.findIndex(([name]) => name === "requirepass");
   const password = at < 0 ? undefined : newPassword(client, keyArgumentAt(args, 2 * at + 1));
+  const storeCache = newCache(client, changes);
+  if (password !== undefined && storeCache !== undefined)
+    throw setFailed("requirepass", "it cannot be changed together with maxmemory");
   const restore = applySettingsWithUndo(server, changes);
-  if (password === undefined) return reply.ok();
-  const { users } = server.engine;
-  const entry = { operation: "changed the password", detail: users.default.name };
-  return users.setDefaultPassword(password).then(
-    () => users.changes.record(client.account, entry).then(() => reply.ok()),
+  const stored = password === undefined ? storeCache?.() : storePassword(client, password);
+  if (stored === undefined) return reply.ok();
+  const { changes: auditLog } = server.engine.users;
+  return stored.then(
+    (entry) => auditLog.record(client.account, entry).then(() => reply.ok()),
     (error: unknown) => {
       restore();
-      const isInvalid = isCronosError(error) && error.code === "INVALID_ARGUMENT";
-      throw isInvalid ? setFailed("requirepass", error.message) : error;
+      throw asSetFailure(password === undefined ? "maxmemory" : "requirepass", error);
     },
   );
+}
+
+async function storePassword({ server }: RespClient, password: string): Promise<AuditEntry> {
+  const { users } = server.engine;
+  await users.setDefaultPassword(password);
+  return { operation: "changed the password", detail: users.default.name };
+}
+
+/** Returns the function that stores the changes of the client's cache, if there are any. */
+function newCache(
+  client: RespClient,
+  changes: readonly (readonly [string, string])[],
+): ReturnType<typeof prepareCacheChange> {
+  const settings = {};
+  let last: string | undefined;
+  try {
+    for (const [name, value] of changes) {
+      const parameter = cacheParameters.get(name);
+      if (parameter === undefined) continue;
+      last = name;
+      Object.assign(settings, parameter.parse(value));
+    }
+    return last === undefined ? undefined : prepareCacheChange(client, settings);
+  } catch (error) {
+    throw asSetFailure(last ?? "", error);
+  }
+}
+
+function asSetFailure(name: string, error: unknown): unknown {
+  return isCronosError(error, "INVALID_ARGUMENT") ? setFailed(name, error.message) : error;
 }
 
 /** Applies the changes, and returns a function that restores the previous values. */

@@ -65,7 +65,7 @@ function restore(
 }
 
 /**
- * Parses RESTORE's options. IDLETIME and FREQ are only validated, because keys are never evicted.
+ * Parses RESTORE's options. IDLETIME and FREQ are only validated, because access times are not stored.
  */
 function optionsIn(args: readonly Buffer[]): ReadonlySet<string> {
   const options = new Set<string>();

@@ -8,6 +8,7 @@ import { isCluster, listAdvertisedNodes } from "../advertised-nodes.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
 import { redisVersion } from "../versions.ts";
 import { defineCommands } from "./arguments.ts";
+import { cacheOfClient } from "./cache-settings.ts";
 
 type InfoField = readonly [name: string, value: string | number];
 
@@ -34,19 +35,7 @@ const sections: Readonly<Record<string, (client: RespClient) => readonly InfoFie
     ["tracking_clients", server.engine.keyspaceEvents.tracking.trackerCount],
     ["pubsub_clients", server.clients.all.filter(({ isSubscribed }) => isSubscribed).length],
   ],
-  memory: ({ server }) => [
-    ["used_memory", server.memoryBytes()],
-    ["used_memory_human", formatHumanReadableBytes(server.memoryBytes())],
-    ["used_memory_rss", server.memoryBytes()],
-    ["used_memory_rss_human", formatHumanReadableBytes(server.memoryBytes())],
-    // Report 0, because Lua values last only as long as their script runs.
-    ["used_memory_lua", 0],
-    ["used_memory_scripts", server.engine.scripts.cached.bytes],
-    ["number_of_cached_scripts", server.engine.scripts.cached.count],
-    ["maxmemory", 0],
-    ["maxmemory_human", "0B"],
-    ["maxmemory_policy", "noeviction"],
-  ],
+  memory: (client) => [...memory(client), ...cache(client)],
   persistence: ({ server: { engine, clients, clock } }) => [
     ["loading", 0],
     ["async_loading", 0],
@@ -75,7 +64,7 @@ const sections: Readonly<Record<string, (client: RespClient) => readonly InfoFie
     ["rejected_connections", clients.counts.rejectedConnections],
     ["total_error_replies", clients.stats.errorReplies],
     ["expired_keys", keyspaceEvents.expiredKeys],
-    ["evicted_keys", 0],
+    ["evicted_keys", keyspaceEvents.evictedKeys],
     ["latest_fork_usec", 0],
     ["total_forks", 0],
     ["keyspace_hits", keyspaceEvents.reads.hits],
@@ -145,6 +134,30 @@ const sections: Readonly<Record<string, (client: RespClient) => readonly InfoFie
 /** Returns the number of operations that have written data since startup. */
 export function totalWritesSinceStartup(engine: RespServer["engine"]): number {
   return engine.shardParts?.shard.written ?? 0;
+}
+
+function memory({ server }: RespClient): InfoField[] {
+  return [
+    ["used_memory", server.memoryBytes()],
+    ["used_memory_human", formatHumanReadableBytes(server.memoryBytes())],
+    ["used_memory_rss", server.memoryBytes()],
+    ["used_memory_rss_human", formatHumanReadableBytes(server.memoryBytes())],
+    // Report 0, because Lua values last only as long as their script runs.
+    ["used_memory_lua", 0],
+    ["used_memory_scripts", server.engine.scripts.cached.bytes],
+    ["number_of_cached_scripts", server.engine.scripts.cached.count],
+  ];
+}
+
+function cache(client: RespClient): InfoField[] {
+  const { maxBytes, policy, usedBytes } = cacheOfClient(client);
+  const used: InfoField[] = maxBytes === 0 ? [] : [["used_memory_dataset", usedBytes]];
+  return [
+    ...used,
+    ["maxmemory", maxBytes],
+    ["maxmemory_human", formatHumanReadableBytes(maxBytes)],
+    ["maxmemory_policy", policy],
+  ];
 }
 
 function writeStatus(engine: RespServer["engine"]): string {

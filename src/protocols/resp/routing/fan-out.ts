@@ -12,6 +12,7 @@ import type { KeyListSlice } from "../../../sharding/transactions/key-operations
 import { LockPlan, listKeysAcrossShards } from "../../../sharding/keys/several-keys.ts";
 import { keyTypeCodes } from "../../../models/keys/header.ts";
 import type { RespClient, ParsedCommand } from "../command.ts";
+import { cacheParameters } from "../commands/cache-settings.ts";
 import { matchesScanOptions, parseScanRequest } from "../commands/scan.ts";
 import { ReplyWriter } from "../reply-writer.ts";
 import { writeBinaries } from "../sliced-commands.ts";
@@ -148,7 +149,7 @@ export async function runInAllProcesses(
   (merges[name] ?? first)(reply, { replies, args: command.args, client });
 }
 
-/** Runs CONFIG SET everywhere. The meta shard validates the values, and alone stores a password. */
+/** Runs CONFIG SET everywhere. The meta shard validates the values, and alone stores those that are rows. */
 async function configure(
   routingContext: RoutingContext,
   command: ParsedCommand,
@@ -158,8 +159,9 @@ async function configure(
   throwIfError([await routingContext.runOnShard(META_SHARD, command)]);
   const words = command.args.slice(1).map(String);
   const settings = words.flatMap((name, at) => {
-    const isName = at % 2 === 0 && name.toLowerCase() !== "requirepass";
-    return isName ? [[name.toLowerCase(), words[at + 1] ?? ""] as const] : [];
+    const isStored =
+      name.toLowerCase() === "requirepass" || cacheParameters.has(name.toLowerCase());
+    return at % 2 === 0 && !isStored ? [[name.toLowerCase(), words[at + 1] ?? ""] as const] : [];
   });
   await routingContext.shared.configure(settings);
   reply.ok();

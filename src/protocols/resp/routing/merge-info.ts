@@ -3,7 +3,7 @@ import { formatHumanReadableBytes } from "../commands/info.ts";
 
 const added = new RegExp(
   "^(?:\\w+_clients|used_memory(?:_rss)?|total_\\w+|instantaneous_\\w+|rejected_connections|" +
-    "expired_keys|keyspace_\\w+|tracking_total_\\w+|used_cpu_(?:sys|user)|" +
+    "expired_keys|evicted_keys|keyspace_\\w+|tracking_total_\\w+|used_cpu_(?:sys|user)|" +
     "rdb_changes_since_last_save)$",
 );
 /** Matches the fields whose value is a list of name=number pairs. */

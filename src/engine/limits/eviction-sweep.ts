@@ -1,0 +1,83 @@
+/**
+ * Chooses the keys that a cache evicts. Each key has a rank, such as the time of its last use. The
+ * sweep goes round the keys in their stored order, and chooses those whose rank was among the lowest
+ * fifth of the previous round. That reads about five keys per eviction, as Redis does.
+ *
+ * Redis compares random keys, which an ordered tree cannot pick. Comparing neighbours instead would
+ * evict from a prefix whose keys are all in use.
+ */
+import type { Key } from "../../base/key.ts";
+import { keyNameFromHeader } from "../../models/keys/header.ts";
+import type { Keyspace } from "../../models/keys/rows.ts";
+import type { ReadView } from "../../store/base-tree.ts";
+
+const LOWEST_SHARE = 0.2;
+const SAMPLES_MAX = 256;
+/** The most that one step reads. */
+const STEP = { rows: 256, bytes: 1024 * 1024 };
+/** After this many rounds in which every key was used again in time, any key is chosen. */
+const EMPTY_ROUNDS_MAX = 3;
+
+export interface SweptKey {
+  readonly key: Key;
+  readonly row: Uint8Array;
+}
+
+export interface SweepVisitor {
+  /** Returns undefined for a key that must not be evicted. */
+  rank(key: SweptKey): number | undefined;
+  /** Returns whether more keys are wanted. */
+  choose(key: SweptKey): boolean;
+}
+
+export class EvictionSweep {
+  /** The number of rounds that have ended since a key was last evicted. */
+  emptyRounds = 0;
+  readonly #space: Keyspace;
+  #next: Key;
+  #rankMax = 0;
+  /** The rank of every `#stride`th key that this round has kept. */
+  #samples: number[] = [];
+  #stride = 1;
+  #kept = 0;
+
+  constructor(space: Keyspace) {
+    this.#space = space;
+    this.#next = space.headers;
+  }
+
+  /** Visits the next few keys, and returns the number of bytes that it has read. */
+  step(view: ReadView, visitor: SweepVisitor): number {
+    const { headers, headersEnd } = this.#space;
+    const rankMax = this.emptyRounds > EMPTY_ROUNDS_MAX ? Infinity : this.#rankMax;
+    let rows = 0;
+    let bytes = 0;
+    for (const [name, row] of view.range(this.#next, headersEnd)) {
+      this.#next = `${name}\0`;
+      bytes += name.length + row.length;
+      const key = { key: keyNameFromHeader(name.slice(headers.length), row), row };
+      const rank = visitor.rank(key);
+      if (rank !== undefined && rank > rankMax) this.#sample(rank);
+      else if (rank !== undefined && !visitor.choose(key)) return bytes;
+      if (++rows >= STEP.rows || bytes >= STEP.bytes) return bytes;
+    }
+    this.#endRound();
+    return bytes;
+  }
+
+  #sample(rank: number): void {
+    if (this.#kept++ % this.#stride !== 0 || this.#samples.push(rank) < SAMPLES_MAX) return;
+    this.#samples = this.#samples.filter((_, at) => at % 2 === 0);
+    this.#stride *= 2;
+  }
+
+  #endRound(): void {
+    const sorted = this.#samples.sort((a, b) => a - b);
+    this.#rankMax = sorted[Math.floor(sorted.length * LOWEST_SHARE)] ?? 0;
+    this.#next = this.#space.headers;
+    this.#samples = [];
+    this.#stride = 1;
+    this.#kept = 0;
+    this.emptyRounds++;
+  }
+}

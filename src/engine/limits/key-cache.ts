@@ -1,0 +1,193 @@
+/** The keys of one namespace or numbered database that has a maximum size, on one shard. */
+import { CronosError } from "../../base/errors.ts";
+import { finishSteps } from "../../base/steps.ts";
+import { estimateKeyBytes } from "../../models/keys/generic.ts";
+import { expiryFromHeader } from "../../models/keys/header.ts";
+import { elementsPrefix, keyTypeInfoOfHeader } from "../../models/keys/key-types.ts";
+import {
+  countKeys,
+  countKeysWithExpiry,
+  notifyKeyChanged,
+  removeKey,
+} from "../../models/keys/keys.ts";
+import type { KeyOperationContext } from "../../models/keys/keys.ts";
+import { Keyspace } from "../../models/keys/rows.ts";
+import type { Shard } from "../../shard/shard.ts";
+import type { CacheSettings } from "../keys/namespaces-api.ts";
+import type { SharedKeyspaceServices } from "../keys/shared-keyspace-services.ts";
+import { EvictionSweep } from "./eviction-sweep.ts";
+import type { SweptKey } from "./eviction-sweep.ts";
+import type { KeyRecency } from "./key-recency.ts";
+import { RowStorageMeter } from "./row-bytes.ts";
+
+/** One eviction deletes little enough for the meter to count it exactly (row-changes.ts). */
+const BATCH = { elements: 200, bytes: 256 * 1024 };
+const SIZE_SAMPLES = 64;
+/** After this many rounds without an eviction, the remaining keys are all locked. */
+const EMPTY_ROUNDS_MAX = 6;
+
+export interface KeyCacheDependencies {
+  readonly shard: Shard;
+  readonly keys: SharedKeyspaceServices;
+  readonly recency: () => KeyRecency;
+}
+
+export interface CacheUsage {
+  readonly bytes: number;
+  readonly evictedKeys: number;
+}
+
+interface Victim extends SweptKey {
+  readonly bytes: number;
+}
+
+export class KeyCache {
+  readonly space: Keyspace;
+  readonly rows: RowStorageMeter;
+  /** The last reported usage of the other shards, by shard. */
+  readonly elsewhere = new Map<number, CacheUsage>();
+  evictedKeys = 0;
+  /** Whether eviction has failed, and has not succeeded since. */
+  hasFailed = false;
+  readonly #deps: KeyCacheDependencies;
+  #settings: CacheSettings;
+  #sweep: EvictionSweep;
+
+  constructor(deps: KeyCacheDependencies, namespaceId: number, settings: CacheSettings) {
+    this.#deps = deps;
+    this.#settings = settings;
+    this.space = new Keyspace(namespaceId);
+    this.rows = new RowStorageMeter(deps.shard, this.space);
+    this.#sweep = new EvictionSweep(this.space);
+  }
+
+  get settings(): CacheSettings {
+    return this.#settings;
+  }
+
+  set settings(settings: CacheSettings) {
+    if (settings.policy !== this.#settings.policy) this.#sweep = new EvictionSweep(this.space);
+    this.#settings = settings;
+  }
+
+  /** The size of the keys on this shard. */
+  get ownBytes(): number {
+    const { rows } = this;
+    // After FLUSHDB, a scan that was in progress would go on counting the deleted keys.
+    if (rows.isDue && countKeys(this.#deps.shard.tip, this.space) === 0) rows.restart();
+    rows.begin();
+    return rows.bytes;
+  }
+
+  get usage(): CacheUsage {
+    let { ownBytes: bytes, evictedKeys } = this;
+    for (const other of this.elsewhere.values()) {
+      bytes += other.bytes;
+      evictedKeys += other.evictedKeys;
+    }
+    return { bytes, evictedKeys };
+  }
+
+  /**
+   * The most that this shard may keep. No shard evicts below an equal share, because otherwise each
+   * one would evict the whole excess before it heard from the others.
+   */
+  get ownBytesMax(): number {
+    const { maxBytes } = this.#settings;
+    let others = 0;
+    let shards = 1;
+    for (const { bytes } of this.elsewhere.values()) {
+      others += bytes;
+      if (bytes > 0) shards++;
+    }
+    return Math.max(maxBytes - others, maxBytes / shards);
+  }
+
+  get mustEvict(): boolean {
+    return this.ownBytes > this.ownBytesMax && this.#hasEvictableKeys;
+  }
+
+  /** Whether all keys that could be evicted are locked. Reading it starts a new count. */
+  takeIsBlocked(): boolean {
+    if (this.#sweep.emptyRounds < EMPTY_ROUNDS_MAX) return false;
+    this.#sweep.emptyRounds = 0;
+    return true;
+  }
+
+  /** Throws if a write must not add data. As in Redis, the write that fills the cache succeeds. */
+  checkRoom(): void {
+    const { maxBytes: max, policy } = this.#settings;
+    if (this.usage.bytes <= max) return;
+    // An empty shard has nothing to evict, but the other shards make room.
+    const othersEvict = policy === "allkeys-lru" && this.ownBytes <= this.ownBytesMax;
+    if (othersEvict || (this.#hasEvictableKeys && !this.hasFailed)) return;
+    const text = `Cache is full: at most ${max} bytes of keys, and policy ${policy} can evict none`;
+    const reply = "command not allowed when used memory > 'maxmemory'.";
+    throw new CronosError("LIMIT_EXCEEDED", text, { details: { limit: "maxmemory", max, reply } });
+  }
+
+  /** Reads the next few keys and evicts the chosen ones. Throws what Shard.run() throws. */
+  evictSome(): { readonly readBytes: number; readonly freedBytes: number } {
+    const { shard, keys: watcher } = this.#deps;
+    // At time 0 no key has expired, so each one is measured.
+    const keys: KeyOperationContext = { space: this.space, now: 0, watcher };
+    const wanted = Math.min(BATCH.bytes, this.ownBytes - this.ownBytesMax);
+    const victims: Victim[] = [];
+    let freedBytes = 0;
+    let elements = 0;
+    const readBytes = this.#sweep.step(shard.tip, {
+      rank: (key) => this.#rankOf(key),
+      choose: ({ key, row }) => {
+        const sized = estimateKeyBytes(shard.tip, keys, { key, samples: SIZE_SAMPLES });
+        const bytes = finishSteps(sized) ?? 0;
+        victims.push({ key, row, bytes });
+        freedBytes += bytes;
+        const type = keyTypeInfoOfHeader(row);
+        if (type.rowsBy !== undefined) elements += type.size(row);
+        return freedBytes < wanted && elements < BATCH.elements;
+      },
+    });
+    if (victims.length > 0) this.#evict(keys, victims);
+    return { readBytes, freedBytes };
+  }
+
+  #evict(keys: KeyOperationContext, victims: readonly Victim[]): void {
+    const before = this.rows.bytes;
+    const last = victims.at(-1) as Victim;
+    const lastRows = elementsPrefix(this.space, last.key, last.row);
+    this.#deps.shard.run((tx) => {
+      for (const victim of victims) {
+        removeKey(tx, keys, victim);
+        notifyKeyChanged(tx, keys, { event: "evicted", key: victim.key });
+      }
+      tx.useReserve();
+    });
+    this.evictedKeys += victims.length;
+    this.#deps.keys.evicted(victims.length);
+    this.#sweep.emptyRounds = 0;
+    this.hasFailed = false;
+    // The meter counts only the first rows of a large key, which can only be the last of the batch.
+    // Until its next scan, other keys would be evicted for the rest.
+    const uncounted = victims.reduce((sum, { bytes }) => sum + bytes, this.rows.bytes - before);
+    if (lastRows !== undefined && this.rows.isDue && uncounted > 0)
+      this.rows.estimate(lastRows, -uncounted);
+  }
+
+  get #hasEvictableKeys(): boolean {
+    const { policy } = this.#settings;
+    if (policy === "noeviction") return false;
+    const count = policy === "allkeys-lru" ? countKeys : countKeysWithExpiry;
+    return count(this.#deps.shard.tip, this.space) > 0;
+  }
+
+  #rankOf({ key, row }: SweptKey): number | undefined {
+    const { keys, recency } = this.#deps;
+    const { policy } = this.#settings;
+    const expiry = expiryFromHeader(row);
+    if (expiry === 0 && policy !== "allkeys-lru") return undefined;
+    // Evicting the key of a sliced write would make that write start again.
+    const { slicedWriter } = keys;
+    if (!slicedWriter.isIdle && slicedWriter.whenFree([this.space.header(key)])) return undefined;
+    return policy === "volatile-ttl" ? expiry : recency().lastUse(this.space.namespaceId, key);
+  }
+}

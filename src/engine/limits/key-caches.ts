@@ -1,0 +1,239 @@
+/**
+ * Stores which namespaces and numbered databases are caches, and evicts their keys in the
+ * background. quotas.ts measures the caches, and reports each write to them.
+ *
+ *   row key                              value
+ *   "Lcaches:" + namespace id, decimal   JSON of CacheSettings
+ *
+ * Unlike a limit, the setting belongs to the id, so that it cannot evict the keys of another
+ * namespace that gets the same name.
+ */
+import { CronosError, toCronosError } from "../../base/errors.ts";
+import { keyAfterPrefix } from "../../base/key.ts";
+import type { Key } from "../../base/key.ts";
+import type { Clock, Timer } from "../../ports/clock.ts";
+import { UpkeepBacklog } from "../../ports/upkeep-backlog.ts";
+import { RowsLockedError } from "../../shard/cross-shard-hooks.ts";
+import type { Shard } from "../../shard/shard.ts";
+import type { Transaction } from "../../shard/transaction.ts";
+import type { ReadView } from "../../store/base-tree.ts";
+import type { WarningThrottle } from "../common/warning-throttle.ts";
+import type { CacheSettings, CacheStatus } from "../keys/namespaces-api.ts";
+import type { NamespaceCaches } from "../keys/namespaces-service.ts";
+import type { SharedKeyspaceServices } from "../keys/shared-keyspace-services.ts";
+import { KeyCache } from "./key-cache.ts";
+import { KeyRecency } from "./key-recency.ts";
+import { limitsPrefix } from "./limit-subject-store.ts";
+
+const prefix: Key = `${limitsPrefix}caches:`;
+export const CACHES_MAX = 10_000;
+const noCache: CacheSettings = { maxBytes: 0, policy: "noeviction" };
+/** The number of bytes that count as one item of the backlog. */
+const ITEM_BYTES = 256;
+/**
+ * Reading this many bytes counts as evicting one, so that writers continue while the sweep passes
+ * keys that are in use. In one round, the cache then grows by at most a 32nd.
+ */
+const READ_BYTES_PER_BYTE = 16;
+const RETRY_MS = 100;
+
+export interface KeyCachesDependencies {
+  readonly shard: Shard;
+  readonly clock: Clock;
+  readonly keys: SharedKeyspaceServices;
+  readonly warnings: WarningThrottle;
+  /** Returns the name of a node that runs an earlier release, if any. */
+  readonly olderNode?: (() => string | undefined) | undefined;
+}
+
+export class KeyCaches implements NamespaceCaches {
+  /** The caches that have a size, by namespace id. */
+  readonly active = new Map<number, KeyCache>();
+  readonly #deps: KeyCachesDependencies;
+  readonly #onChange: () => void;
+  readonly #backlog: UpkeepBacklog;
+  /** The stored text of each setting. A policy can be set without a size. */
+  #stored = new Map<number, string>();
+  #recency: KeyRecency | undefined;
+  /** The caches that must evict and whose task has not begun, and those whose task has not ended. */
+  readonly #waiting = new Set<KeyCache>();
+  readonly #evicting = new Set<KeyCache>();
+  #retry: Timer | undefined;
+  #isDraining = false;
+  #isRunning = false;
+
+  constructor(deps: KeyCachesDependencies, onChange: () => void) {
+    this.#deps = deps;
+    this.#onChange = onChange;
+    this.#backlog = new UpkeepBacklog(deps.clock, "eviction of keys");
+    deps.shard.backlogs.push(this.#backlog);
+    this.#load(deps.shard.tip);
+    deps.shard.attach({ rebuild: (view) => this.reload(view) });
+  }
+
+  /** Only the leader measures and evicts. */
+  start(): void {
+    this.#isRunning = true;
+    this.#watchUse();
+  }
+
+  close(): void {
+    this.#isRunning = false;
+    this.#retry?.cancel();
+  }
+
+  reload(view: ReadView): void {
+    if (!this.#load(view)) return;
+    this.#watchUse();
+    this.#onChange();
+  }
+
+  statusOf(namespaceId: number): CacheStatus {
+    const usage = this.#isRunning ? this.active.get(namespaceId)?.usage : undefined;
+    const counts = { usedBytes: usage?.bytes ?? 0, evictedKeys: usage?.evictedKeys ?? 0 };
+    return { ...parseSettings(this.#stored.get(namespaceId)), ...counts };
+  }
+
+  set(tx: Transaction, namespaceId: number, changes: Partial<CacheSettings>): void {
+    const key = prefix + namespaceId;
+    const row = tx.get(key);
+    const before = parseSettings(row && Buffer.from(row).toString());
+    const { maxBytes = before.maxBytes, policy = before.policy } = changes;
+    if (maxBytes === before.maxBytes && policy === before.policy) return;
+    if (maxBytes > 0) this.#checkNodes();
+    if (row === undefined && this.#stored.size >= CACHES_MAX)
+      throw new CronosError("TOO_LARGE", `At most ${CACHES_MAX} namespaces can be caches`);
+    if (maxBytes === 0 && policy === noCache.policy) tx.delete(key);
+    else tx.put(key, Buffer.from(JSON.stringify({ maxBytes, policy })));
+    // Setting a size is a way to free a full disk.
+    tx.useReserve();
+    tx.onApplied(() => this.reload(this.#deps.shard.tip));
+  }
+
+  /** Deletes the setting of a namespace that is being purged. */
+  purge(tx: Transaction, namespaceId: number): void {
+    if (this.#stored.has(namespaceId)) this.set(tx, namespaceId, noCache);
+  }
+
+  /** Called for each write that makes a cache larger, before it is applied. */
+  grown(cache: KeyCache, bytes: number): void {
+    if (cache.rows.bytes <= cache.ownBytesMax || cache.settings.policy === "noeviction") return;
+    this.#backlog.added(bytes / ITEM_BYTES);
+    this.#wake(cache);
+  }
+
+  /** Starts evicting wherever a measurement, a setting or another shard has made it necessary. */
+  checkAll(): void {
+    for (const cache of this.active.values()) this.grown(cache, 0);
+  }
+
+  /** Forgets all sizes after keys have moved between shards, so that no key counts twice. */
+  recount(): void {
+    for (const { rows, elsewhere } of this.active.values()) {
+      rows.restart();
+      for (const [shard, usage] of elsewhere) elsewhere.set(shard, { ...usage, bytes: 0 });
+    }
+  }
+
+  #checkNodes(): void {
+    const node = this.#deps.olderNode?.();
+    if (node === undefined) return;
+    const cause = `node ${node} runs an earlier release. Try again when all nodes are upgraded`;
+    const details = { olderNode: node };
+    throw new CronosError("OVERLOADED", `Cannot set the size of a cache yet: ${cause}`, {
+      details,
+    });
+  }
+
+  /** Returns whether anything has changed. A follower calls this frequently. */
+  #load(view: ReadView): boolean {
+    const stored = new Map<number, string>();
+    for (const [key, row] of view.range(prefix, keyAfterPrefix(prefix)))
+      stored.set(Number(key.slice(prefix.length)), Buffer.from(row).toString());
+    const ids = new Set([...stored.keys(), ...this.#stored.keys()]);
+    const changed = [...ids].filter((id) => stored.get(id) !== this.#stored.get(id));
+    this.#stored = stored;
+    const deps = { ...this.#deps, recency: () => (this.#recency ??= new KeyRecency()) };
+    for (const id of changed) {
+      const settings = parseSettings(stored.get(id));
+      const cache = this.active.get(id);
+      if (settings.maxBytes === 0) this.active.delete(id);
+      else if (cache === undefined) this.active.set(id, new KeyCache(deps, id, settings));
+      else cache.settings = settings;
+    }
+    return changed.length > 0;
+  }
+
+  #watchUse(): void {
+    if (this.active.size === 0) this.#recency = undefined;
+    this.#deps.keys.used = this.#isRunning && this.active.size > 0 ? this.#used : undefined;
+  }
+
+  readonly #used = (namespaceId: number, key: Key): void => {
+    if (this.active.has(namespaceId)) (this.#recency ??= new KeyRecency()).use(namespaceId, key);
+  };
+
+  #wake(cache: KeyCache): void {
+    if (!this.#isRunning || this.#evicting.has(cache)) return;
+    this.#evicting.add(cache);
+    this.#waiting.add(cache);
+    if (this.#isDraining) return;
+    this.#isDraining = true;
+    // This is early enough for the eviction to join the log record of the write.
+    this.#deps.clock.afterPromises(() => void this.#drain());
+  }
+
+  async #drain(): Promise<void> {
+    while (this.#waiting.size > 0) {
+      await this.#backlog.drain(() => {
+        const [cache] = this.#waiting;
+        return cache && this.#waiting.delete(cache) ? this.#evict(cache) : undefined;
+      });
+    }
+    this.#isDraining = false;
+  }
+
+  async *#evict(cache: KeyCache): AsyncGenerator<number, void> {
+    const { shard, keys, warnings } = this.#deps;
+    const isActive = () => this.#isRunning && this.active.get(cache.space.namespaceId) === cache;
+    try {
+      while (isActive() && cache.mustEvict) {
+        const wait = keys.pause ?? shard.backpressure();
+        if (wait !== undefined) await wait;
+        if (!isActive() || !cache.mustEvict) return;
+        if (cache.takeIsBlocked()) return this.#retryLater();
+        yield evictUnlessLocked(cache);
+      }
+    } catch (error) {
+      const { kind, message } = toCronosError(error);
+      cache.hasFailed = kind !== "retry" && kind !== "closed";
+      if (cache.hasFailed) warnings.warn("eviction", `Keys could not be evicted: ${message}`);
+      this.#retryLater();
+    } finally {
+      this.#evicting.delete(cache);
+    }
+  }
+
+  #retryLater(): void {
+    if (!this.#isRunning) return;
+    this.#retry ??= this.#deps.clock.after(RETRY_MS, () => {
+      this.#retry = undefined;
+      this.checkAll();
+    });
+  }
+}
+
+/** Returns the progress in items of the backlog. Locked keys are left for the next round. */
+function evictUnlessLocked(cache: KeyCache): number {
+  try {
+    const { readBytes, freedBytes } = cache.evictSome();
+    return Math.max(freedBytes, readBytes / READ_BYTES_PER_BYTE) / ITEM_BYTES;
+  } catch (error) {
+    if (error instanceof RowsLockedError) return 0;
+    throw error;
+  }
+}
+
+function parseSettings(text: string | undefined): CacheSettings {
+  return text === undefined ? noCache : (JSON.parse(text) as CacheSettings);
+}
