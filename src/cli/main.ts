@@ -4,7 +4,6 @@ import { createRequire } from "node:module";
 import { join } from "node:path";
 import { setFlagsFromString } from "node:v8";
 import { cacheDirectory, loadScript } from "./code-cache.ts";
-import { startHeapGrowthTuning } from "./heap-growth.ts";
 import type * as Program from "./program.ts";
 
 const { version } = createRequire(import.meta.url)("../../../package.json") as { version: string };
@@ -28,7 +27,6 @@ function onStarted(): void {
   // functions. A lower budget halves the time of the first 20,000 document reads. It is set after
   // startup to avoid optimising code that runs only once.
   if (process.versions.node.startsWith("20.")) setFlagsFromString("--interrupt-budget=20000");
-  if (command === "serve") startHeapGrowthTuning();
 }
 
 const { runProgram } = script.exports as typeof Program;

@@ -7,6 +7,7 @@ import { readSettings, rereadSettings } from "../server/config/read-settings.ts"
 import type { SettingSources } from "../server/config/read-settings.ts";
 import { runServer, reportStartError } from "../server/run-server.ts";
 import type { ServerReadyAnnouncement } from "../server/server.ts";
+import { startHeapGrowthTuning } from "./heap-growth.ts";
 import type { LaunchOptions } from "./launch.ts";
 import { addSettingFlags } from "./setting-flags.ts";
 import { printWelcome } from "./welcome.ts";
@@ -23,7 +24,14 @@ export function serveCommand(launch: LaunchOptions | undefined): Command {
 }
 
 async function serve(sources: SettingSources, launch: LaunchOptions | undefined): Promise<number> {
-  const { consoleFolder, leaseProgram, onStarted = () => {} } = launch ?? {};
+  const { consoleFolder, leaseProgram } = launch ?? {};
+  let hasStarted = false;
+  const onStarted = (): void => {
+    if (hasStarted || launch === undefined) return;
+    hasStarted = true;
+    launch.onStarted();
+    startHeapGrowthTuning();
+  };
   try {
     const read = (): SettingValues => rereadSettings(sources).values;
     const loadParts = async () => {

@@ -7,10 +7,9 @@ import { must } from "../base/assert.ts";
 import { CronosError, isCronosError } from "../base/errors.ts";
 import { invalidArgumentError } from "../base/invalid-argument.ts";
 import type { EngineMetrics } from "../engine/common/metrics.ts";
-import { resolveEngineSettings } from "../engine/common/settings.ts";
 import type { Engine } from "../engine/engine.ts";
 import type { ListenAddresses } from "../engine/open/listen-options.ts";
-import { resolveMetricsAndWarn } from "../engine/open/open.ts";
+import { resolveMetricsAndWarn, settingsOf } from "../engine/open/open.ts";
 import type { OpenOptions } from "../engine/open/open.ts";
 import { RealClock } from "../ports/real-clock.ts";
 import { detachFromTrace } from "../ports/tracing.ts";
@@ -38,7 +37,7 @@ export async function openWithListeners(
   options: OpenOptions,
 ): Promise<ListeningEngine> {
   checkClock(path, options);
-  const settings = resolveEngineSettings(options.settings);
+  const settings = settingsOf(options);
   const config = {
     ...configFromListenOptions(must(options.listen)),
     dataDir: path,

@@ -19,6 +19,8 @@ import { formatSettingValue, formatRedactedSettingValue } from "./config/setting
 export interface ReloadableSettingsDependencies {
   /** Reads all sources again. Throws INVALID_ARGUMENT. */
   read(): SettingValues;
+  /** The number of shard processes that share the memory budget. The default is 1. */
+  readonly processCount?: number;
   /** Switches to these TLS files, or throws and keeps the old files. */
   reloadTls?(files: TlsFiles): void;
   /** Called after each reload that has succeeded. */
@@ -43,7 +45,7 @@ export class ReloadableSettings {
   constructor(values: SettingValues, deps: ReloadableSettingsDependencies) {
     this.#deps = deps;
     this.#values = values;
-    this.#config = buildServerConfig(values);
+    this.#config = buildServerConfig(values, deps.processCount);
   }
 
   get config(): ServerConfig {
@@ -98,7 +100,7 @@ export class ReloadableSettings {
       const left = differing(this.#values, wanted).filter((name) => !this.#mayChange(name, wanted));
       const kept = Object.fromEntries(left.map((name) => [name, this.#values[name]]));
       const values = Object.freeze({ ...wanted, ...kept });
-      const config = buildServerConfig(values);
+      const config = buildServerConfig(values, this.#deps.processCount);
       const directory = config.backups?.directory;
       const isMoved = directory !== undefined && directory !== this.#config.backups?.directory;
       if (isMoved) checkBackupDirectory(directory);

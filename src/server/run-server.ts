@@ -29,8 +29,10 @@ import { redirectConsoleToLog, redirectWarningsToLog } from "./redirect-console.
 import { formatLogForTerminal } from "./terminal-log.ts";
 import { startTracing } from "./tracing/start-tracing.ts";
 import { webConsoleUrl } from "./web-settings.ts";
+import { memoryBudgetBytes } from "../engine/common/memory-budget.ts";
 import { listNonMetaShards, isShardedNode } from "../engine/layout/directories.ts";
 import { currentPlatform } from "../ports/platform.ts";
+import { processMemory } from "../ports/memory-gauge.ts";
 import { RealDisk } from "../ports/real-disk.ts";
 
 const stderrDescriptor = 2;
@@ -58,6 +60,7 @@ export async function runServer(options: RunServerOptions): Promise<number> {
     const text = "Every address is off: the server would be unreachable";
     return reportStartError(new CronosError("INVALID_ARGUMENT", text));
   }
+  processMemory.limitTo(memoryBudgetBytes(config.engine));
   const log = createLogger(config.logLevel);
   exitOnUncaught(log);
   redirectConsoleToLog(log);

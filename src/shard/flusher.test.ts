@@ -198,3 +198,30 @@ test("Shard: writers wait for one memtable to be flushed, not for all", async ()
   slices.shift()?.();
   await shard.flush();
 });
+
+test("under memory pressure, a memtable is flushed early and writers wait for it", async () => {
+  const pressure = { isHigh: false, isExhausted: false };
+  const parts = await openTestShard({ memtableBytesMax: 64 * KiB, pressure });
+  const { shard, storage } = parts;
+  let release = (): void => {};
+  const held = new Promise<void>((resolve) => (release = resolve));
+  storage.faults = { beforeSlice: () => held };
+  await put(parts, "a", 20 * KiB);
+  assert.equal(shard.backpressure(), undefined);
+  pressure.isHigh = true;
+  await put(parts, "b");
+  let isWritten = false;
+  const writing = shard.execute((tx) => void tx.reserve("c", 1)).then(() => (isWritten = true));
+  await nextTick();
+  assert.equal(isWritten, false);
+  release();
+  await writing;
+  assert.equal(storage.rows.size, 2);
+  // The pressure lasts, but nothing is left to wait for.
+  assert.equal(shard.backpressure(), undefined);
+});
+
+test("a memtable that the budget has made small does not make the shard refuse writes", async () => {
+  const parts = await openTestShard({ memtableBytesMax: KiB, nominalMemtableBytes: 64 * KiB });
+  await Promise.all([put(parts, "a", 100 * KiB), put(parts, "b", 100 * KiB)]);
+});

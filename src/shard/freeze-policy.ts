@@ -7,7 +7,9 @@
  * A large memtable pays off only for many small rows in random order, which then share the pages
  * that a flush rewrites. Other memtables, such as those with the sorted entries of an index build,
  * are frozen up to 48 MB earlier. That saves memory, and time at the next shutdown and startup.
+ * Under memory pressure, every memtable is frozen early.
  */
+import type { MemoryPressure } from "../ports/memory-gauge.ts";
 import type { Store } from "../store/store.ts";
 
 /** The maximum size of a memtable's log records, as a multiple of the memtable's size limit. */
@@ -17,6 +19,8 @@ const SMALL_ROW_BYTES = 320;
 const SORTED_RUN_KEYS = 4;
 const EARLIER_BYTES = 48 * 1024 * 1024;
 const EARLY_BYTES_MIN = 16 * 1024 * 1024;
+/** Under memory pressure, a memtable is frozen at this part of its size limit. */
+const PRESSURE_PART = 1 / 4;
 
 type ActiveMemtable = Pick<Store, "activeBytes" | "activeRowBytes" | "activeKeys" | "activeJumps"> &
   Partial<Pick<Store, "hasLargeDeletion">>;
@@ -32,7 +36,7 @@ export class MemtableFreezePolicy {
   }
 
   /** Call this once for each record. If it returns true, the caller must freeze the memtable. */
-  isDue(store: ActiveMemtable, recordBytes: number): boolean {
+  isDue(store: ActiveMemtable, recordBytes: number, pressure?: MemoryPressure): boolean {
     const { activeBytes, activeRowBytes, activeKeys, activeJumps } = store;
     // Leave overwritten values out of the average row size. A sorted set rewrites its count rows
     // for every added member, which would make small rows look large.
@@ -41,7 +45,8 @@ export class MemtableFreezePolicy {
     const limit = areSmall && !areSorted ? this.#bytesMax : this.#earlyBytes;
     this.#logBytes += recordBytes;
     const isSmall = activeBytes < limit && this.#logBytes < LOG_FACTOR * limit;
-    if (isSmall && store.hasLargeDeletion !== true) return false;
+    const isPressed = activeBytes >= this.#bytesMax * PRESSURE_PART && pressure?.isHigh === true;
+    if (isSmall && !isPressed && store.hasLargeDeletion !== true) return false;
     this.#logBytes = 0;
     return true;
   }

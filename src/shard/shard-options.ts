@@ -3,6 +3,7 @@ import type { CronosError } from "../base/errors.ts";
 import type { Epoch, LogIndex } from "../base/ids.ts";
 import type { Log } from "../log/log.ts";
 import type { Clock } from "../ports/clock.ts";
+import type { MemoryPressure } from "../ports/memory-gauge.ts";
 import type { BaseTree, ReadView } from "../store/base-tree.ts";
 import type { DiskSpaceProbe } from "./disk-reserve.ts";
 import type { Replica } from "./replica.ts";
@@ -38,6 +39,10 @@ export interface ShardOptions {
   readonly groupCommit: boolean;
   /** The size at which a memtable is flushed to the base tree. */
   readonly memtableBytesMax: number;
+  /** Replaces `memtableBytesMax` in the limit above which writes are refused. */
+  readonly nominalMemtableBytes?: number;
+  /** While the pressure is high, memtables are flushed early, and writers wait for that. */
+  readonly pressure?: MemoryPressure | undefined;
   /** The amount of already flushed log that is retained for backups. The default is 0. */
   readonly logKeptBytes?: number;
   /** The disk that holds the log and the base tree. If omitted, space is treated as unlimited. */

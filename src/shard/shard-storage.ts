@@ -8,6 +8,7 @@
  * down before it would be rejected.
  */
 import type { LogIndex } from "../base/ids.ts";
+import type { MemoryPressure } from "../ports/memory-gauge.ts";
 import type { ReadView, Snapshot } from "../store/base-tree.ts";
 import type { Store, StoreSavepoint } from "../store/store.ts";
 import { DiskReserve } from "./disk-reserve.ts";
@@ -19,6 +20,8 @@ import type { ShardOptions } from "./shard-options.ts";
 
 /** Memory for rows, as a multiple of memtableBytesMax, above which writes are refused. */
 const MEMORY_FACTOR_MAX = 8;
+/** Writers wait while this many frozen memtables wait for their flush. Under pressure, it is one. */
+const FROZEN_MAX = 2;
 
 export interface ShardStorageCallbacks {
   /** Sends the pending writes to the log, and writes all memtables to the base tree. */
@@ -36,6 +39,7 @@ export class ShardStorage {
   readonly #replica: Replica;
   readonly #store: Store;
   readonly #memoryBytesMax: number;
+  readonly #pressure: MemoryPressure | undefined;
   #durableIndex: LogIndex;
   #durableMark: StoreSavepoint;
   #durableView: ReadView;
@@ -44,7 +48,9 @@ export class ShardStorage {
     const { store } = replica;
     this.#replica = replica;
     this.#store = store;
-    this.#memoryBytesMax = options.memtableBytesMax * MEMORY_FACTOR_MAX;
+    this.#memoryBytesMax =
+      (options.nominalMemtableBytes ?? options.memtableBytesMax) * MEMORY_FACTOR_MAX;
+    this.#pressure = options.pressure;
     this.#durableIndex = options.log.head;
     this.#durableMark = store.mark();
     this.#durableView = store.view(this.#durableMark);
@@ -98,6 +104,15 @@ export class ShardStorage {
     return this.#store.activeBytes + this.#store.frozenBytes;
   }
 
+  /** Whether writers must wait for a flush. */
+  get isFlushBehind(): boolean {
+    const { frozenCount } = this.#store;
+    if (frozenCount === 0) return false;
+    // A memtable that a large commit has frozen early does not count, or jobs would wait for it.
+    const counted = this.#store.canStack ? frozenCount : frozenCount - 1;
+    return counted >= (this.#pressure?.isHigh === true ? 1 : FROZEN_MAX);
+  }
+
   /** Throws OVERLOADED if the memtables exceed their limit. */
   checkMemory(): void {
     const bytes = this.memtableBytes;
@@ -118,7 +133,7 @@ export class ShardStorage {
    * due, and returns a savepoint of the store's resulting state.
    */
   endRecord(index: LogIndex, recordBytes: number): StoreSavepoint {
-    const isDue = this.#replica.freezeRule.isDue(this.#store, recordBytes);
+    const isDue = this.#replica.freezeRule.isDue(this.#store, recordBytes, this.#pressure);
     // Do not freeze on a full disk, where the DiskReserve decides when to flush. The memtable may
     // not fit, and deletions can shrink it only until it is frozen.
     if (isDue && !this.isDiskFull) this.#store.freeze(index);

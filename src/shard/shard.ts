@@ -50,9 +50,6 @@ import type { Transaction } from "./transaction.ts";
 import { RetryPriorityRegistry } from "./retry-priorities.ts";
 import { RowWatchRegistry } from "./row-watch-registry.ts";
 
-/** Callers of execute() must wait while this many frozen memtables are waiting to be flushed. */
-const FROZEN_MAX = 2;
-
 const alreadyDurable: Promise<void> = Promise.resolve();
 
 const mustWrite = { mayRead: false };
@@ -358,10 +355,7 @@ export class Shard {
   }
 
   #storageBackpressure(): Promise<void> | undefined {
-    // A memtable that a large commit has frozen early does not count, or jobs would wait for it.
-    const { frozenCount } = this.#store;
-    if (frozenCount >= FROZEN_MAX && (frozenCount > FROZEN_MAX || this.#store.canStack))
-      return this.#waitForFlush();
+    if (this.#storage.isFlushBehind) return this.#waitForFlush();
     return this.#storage.disk?.backpressure() ?? this.#commits.backpressure();
   }
 

@@ -13,7 +13,7 @@
 import { isUtf8 } from "node:buffer";
 import { abbreviateValue, invalidFieldError } from "../../base/invalid-argument.ts";
 import { editDistance, nearestName } from "../../base/nearest-name.ts";
-import { parseSize } from "../../server/config/units.ts";
+import { parseSize } from "../../base/parse-size.ts";
 import { ParsedArguments } from "./arguments.ts";
 import type { ArgumentValue } from "./arguments.ts";
 import { didYouMeanSuffix, usageError } from "./failures.ts";

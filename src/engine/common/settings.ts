@@ -9,6 +9,7 @@
 
 import type { TopicSettings } from "../../models/events/topics/topic.ts";
 import type { CardinalityLimits } from "../../models/series/index/cardinality-limiter.ts";
+import { sizeInBudget } from "./memory-budget.ts";
 
 /**
  * The durability that a write has when it is acknowledged.
@@ -58,8 +59,15 @@ export interface EngineSettings {
   /** Topic default: how long a published id is remembered. */
   readonly dedupTtlMs: number;
 
+  /**
+   * The memory budget, which sizes the memtables, caches and buffers that are not set explicitly. 0
+   * means three quarters of the memory of the container or machine.
+   */
+  readonly memoryBytes: number;
   /** Size of the memtable at which it is flushed to the base tree. */
   readonly memtableBytes: number;
+  /** Size of the cache of rows that were read from disk, rounded down to a power of two. */
+  readonly rowCacheBytes: number;
   /**
    * Disk space reserved for operations that free space, capped at an eighth of the disk. 0 disables
    * the reserve.
@@ -102,6 +110,7 @@ export interface EngineSettings {
   readonly scriptTimeoutMs: number;
 }
 
+/** The defaults if memory is ample. */
 export const defaultEngineSettings: EngineSettings = Object.freeze({
   nodeId: "node-1",
   segmentBytes: 512 * 1024 * 1024,
@@ -117,7 +126,9 @@ export const defaultEngineSettings: EngineSettings = Object.freeze({
   retryBackoffMs: 1_000,
   maxCredits: 10_000,
   dedupTtlMs: 168 * 60 * 60 * 1_000,
+  memoryBytes: 0,
   memtableBytes: 64 * 1024 * 1024,
+  rowCacheBytes: 128 * 1024 * 1024,
   diskReserveBytes: 64 * 1024 * 1024,
   seriesHeadBytes: 64 * 1024 * 1024,
   seriesPerDatabaseMax: 100_000_000,
@@ -137,9 +148,28 @@ export const defaultEngineSettings: EngineSettings = Object.freeze({
   scriptTimeoutMs: 0,
 });
 
-/** Returns a frozen copy of the default settings with `overrides` applied. */
+/** Returns the defaults, sized for the memory budget, with `overrides` applied. */
 export function resolveEngineSettings(overrides: Partial<EngineSettings> = {}): EngineSettings {
-  return Object.freeze({ ...defaultEngineSettings, ...overrides });
+  const full = defaultEngineSettings;
+  return Object.freeze({
+    ...full,
+    ...overrides,
+    memtableBytes: overrides.memtableBytes ?? sizeInBudget(full.memtableBytes, overrides),
+    rowCacheBytes: overrides.rowCacheBytes ?? sizeInBudget(full.rowCacheBytes, overrides),
+    seriesHeadBytes: overrides.seriesHeadBytes ?? sizeInBudget(full.seriesHeadBytes, overrides),
+  });
+}
+
+/**
+ * Returns a size as it would be with ample memory. Limits that refuse work derive from this size,
+ * so that a small budget only makes work wait.
+ */
+export function nominalBytes(
+  settings: EngineSettings,
+  name: "memtableBytes" | "seriesHeadBytes",
+): number {
+  const fullBytes = defaultEngineSettings[name];
+  return settings[name] === sizeInBudget(fullBytes, settings) ? fullBytes : settings[name];
 }
 
 export interface QueryLimits {

@@ -28,7 +28,6 @@ import type { EngineStats } from "../common/metrics.ts";
 import { readShardIdentity } from "../layout/rows.ts";
 import type { SessionCallContext } from "../sessions/call-context.ts";
 import type { Session, TransactionControl } from "../sessions/session.ts";
-import type { EngineSettings } from "../common/settings.ts";
 import { BucketDefinitionService } from "./bucket-definition-service.ts";
 import { BucketManager } from "./bucket-manager.ts";
 import { BucketChangeFeed, ChangeFeedNotifier, watchedScopeOf } from "./change-feeds.ts";
@@ -38,7 +37,10 @@ import type {
   RoutableDocumentOperations,
   DocumentRouter,
 } from "./document-calls.ts";
-import type { QueryResourceTrackerDependencies } from "./query-resource-tracker.ts";
+import type {
+  QueryMemorySettings,
+  QueryResourceTrackerDependencies,
+} from "./query-resource-tracker.ts";
 import type {
   AggregateRequest,
   BucketOptions,
@@ -183,7 +185,7 @@ export class DocumentService extends BucketDefinitionService {
     await this.#parts.images.close();
   }
 
-  changeSettings(settings: Pick<EngineSettings, "queryMemoryBytes">): void {
+  changeSettings(settings: QueryMemorySettings): void {
     this.#parts.use.changeSettings(settings);
   }
 

@@ -47,6 +47,8 @@ import { isPerDocumentError } from "./insert-documents.ts";
 import type { DocumentWriteDependencies } from "./insert-documents.ts";
 import { WriteThrottle } from "./write-throttle.ts";
 import { TIME_SLICE_MS } from "../../ports/scheduler.ts";
+import { sizeInBudget } from "../common/memory-budget.ts";
+import type { MemoryBudgetSetting } from "../common/memory-budget.ts";
 
 /** The retry delay after a transient failure, such as a full disk. */
 const RETRY_MS = 1_000;
@@ -60,6 +62,7 @@ const HAS_DUPLICATES =
   "(see docs/operations/upgrading.md). The first is";
 
 export interface IndexBuilderDependencies extends DocumentWriteDependencies {
+  readonly settings?: MemoryBudgetSetting | undefined;
   readonly namespaceName: (id: number) => string | undefined;
   readonly warn: (message: string) => void;
 }
@@ -313,7 +316,8 @@ export class IndexBuilder {
       fill = new IndexBackfillBatch({ bucketId: bucket.id, indexId: index.id, reached }, before);
       this.#fills.set(index.id, fill);
     }
-    fill.advance(tx, { ...slice, bytesMax: BATCH_BYTES / this.#builds.size });
+    const bytesMax = sizeInBudget(BATCH_BYTES, this.#deps.settings) / this.#builds.size;
+    fill.advance(tx, { ...slice, bytesMax });
     if (!fill.isDone) return "";
     return fill.end ?? (index.isUnique ? UNIQUE_CHECK_POSITION_PREFIX : undefined);
   }

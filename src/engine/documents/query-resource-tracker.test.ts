@@ -4,6 +4,7 @@ import { drainCursor, documentOf } from "../../../test/support/documents-fixture
 import { documentsDatabase, numberedDocuments } from "../../../test/support/documents-database.ts";
 import { SimulatedClock } from "../../ports/simulated-clock.ts";
 import { noMetrics } from "../common/metrics.ts";
+import type { SpillFileManager } from "../common/spill-file-manager.ts";
 import { QueryResourceTracker, CURSOR_EVICTION_IDLE_MS } from "./query-resource-tracker.ts";
 
 test("an idle cursor is evicted when other queries need its memory", async () => {
@@ -89,4 +90,24 @@ test("the stages of a database hold more than MongoDB's 100 MB, up to their shar
     await assert.rejects(copies(280, stage), / 268435456 bytes.* or raise --query-max-memory$/);
   }
   await engine.close();
+});
+
+test("queries spill sooner with a small budget, and as soon as they can under pressure", () => {
+  const pressure = { isHigh: false, isExhausted: false };
+  const spillingWith = (queryMemoryBytes: number) => {
+    const spilling = new QueryResourceTracker({
+      clock: new SimulatedClock(),
+      memory: { hold: () => {}, release: () => {} },
+      spillFiles: {} as SpillFileManager,
+      settings: { queryMemoryBytes, memoryBytes: 384 * 2 ** 20 },
+      pressure,
+    }).memoryOfCursor()?.spilling;
+    assert.ok(typeof spilling === "object");
+    return spilling;
+  };
+  assert.equal(spillingWith(256 * 2 ** 20).afterBytes, 32 * 2 ** 20);
+  const spilling = spillingWith(512 * 2 ** 20);
+  assert.deepEqual([spilling.afterBytes, spilling.isMemoryScarce()], [16 * 2 ** 20, false]);
+  pressure.isHigh = true;
+  assert.equal(spilling.isMemoryScarce(), true);
 });

@@ -7,8 +7,12 @@ import { STAGE_MEMORY_BYTES_MAX } from "../../mql/pipeline/stage-memory.ts";
 import type { SharedMemoryBudget, SpillSettings } from "../../mql/query-context.ts";
 import type { ExaminedCounts } from "../../models/documents/plan/scan.ts";
 import type { Clock } from "../../ports/clock.ts";
+import type { MemoryPressure } from "../../ports/memory-gauge.ts";
+import { sizeInBudget } from "../common/memory-budget.ts";
+import type { MemoryBudgetSetting } from "../common/memory-budget.ts";
 import { noMetrics } from "../common/metrics.ts";
 import type { EngineMetrics } from "../common/metrics.ts";
+import { defaultEngineSettings } from "../common/settings.ts";
 import type { EngineSettings } from "../common/settings.ts";
 import type { SpillFileManager } from "../common/spill-file-manager.ts";
 
@@ -31,12 +35,15 @@ export interface IdleCursor {
   endWith(reason: Error): void;
 }
 
+export type QueryMemorySettings = Pick<EngineSettings, "queryMemoryBytes"> & MemoryBudgetSetting;
+
 export interface QueryResourceTrackerDependencies {
   readonly clock: Clock;
   /** The shared query memory, which buffered results count against. */
   readonly memory?: (SharedMemoryBudget & { readonly held?: number }) | undefined;
   readonly spillFiles?: SpillFileManager | undefined;
-  readonly settings?: Pick<EngineSettings, "queryMemoryBytes"> | undefined;
+  readonly settings?: QueryMemorySettings | undefined;
+  readonly pressure?: MemoryPressure | undefined;
   readonly metrics?: EngineMetrics | undefined;
 }
 
@@ -49,6 +56,7 @@ export class QueryResourceTracker {
   readonly #clock: Clock;
   readonly #memory: QueryResourceTrackerDependencies["memory"];
   readonly #spillFiles: SpillFileManager | undefined;
+  readonly #pressure: MemoryPressure | undefined;
   #stageBytesMax = STAGE_MEMORY_BYTES_MAX;
   #spilling: SpillSettings | undefined;
   /** The idle cursors, oldest first, with the monotonic time of their last read. */
@@ -59,23 +67,32 @@ export class QueryResourceTracker {
     memory,
     spillFiles,
     settings,
+    pressure,
     metrics = noMetrics,
   }: QueryResourceTrackerDependencies) {
     this.#clock = clock;
     this.#memory = memory;
     this.#spillFiles = spillFiles;
+    this.#pressure = pressure;
     if (settings !== undefined) this.changeSettings(settings);
     this.metrics = metrics;
     memory?.onFull?.(() => this.#evictIdleCursor());
   }
 
-  changeSettings({ queryMemoryBytes }: Pick<EngineSettings, "queryMemoryBytes">): void {
+  changeSettings(settings: QueryMemorySettings): void {
+    const { queryMemoryBytes } = settings;
     this.#stageBytesMax = shareOfStage(queryMemoryBytes);
     const files = this.#spillFiles;
-    const bytesMax = queryMemoryBytes || Number.POSITIVE_INFINITY;
+    // A small budget makes queries spill sooner. It does not lower the limit at which they fail.
+    const isDefault = queryMemoryBytes === defaultEngineSettings.queryMemoryBytes;
+    const bytesMax = isDefault
+      ? sizeInBudget(queryMemoryBytes, settings)
+      : queryMemoryBytes || Number.POSITIVE_INFINITY;
     this.#spilling = files && {
       afterBytes: Math.min(STAGE_MEMORY_BYTES_MAX, bytesMax * SPILL_FRACTION),
-      isMemoryScarce: () => (this.#memory?.held ?? 0) > bytesMax * LOW_MEMORY_FRACTION,
+      isMemoryScarce: () =>
+        (this.#memory?.held ?? 0) > bytesMax * LOW_MEMORY_FRACTION ||
+        this.#pressure?.isHigh === true,
       open: () => files.create(),
     };
   }

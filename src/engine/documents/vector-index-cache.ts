@@ -22,6 +22,8 @@ import { decodeFloat32s } from "../../mql/vector-value.ts";
 import type { Clock, Timer } from "../../ports/clock.ts";
 import type { Shard } from "../../shard/shard.ts";
 import { nextSlice, TIME_SLICE_MS } from "../../ports/scheduler.ts";
+import { sizeInBudget } from "../common/memory-budget.ts";
+import type { MemoryBudgetSetting } from "../common/memory-budget.ts";
 
 /** The memory limit for all cached vectors, enough for 170,000 vectors of 384 dimensions. */
 const BYTES_MAX = 256 * 1024 * 1024;
@@ -41,6 +43,7 @@ interface Entry {
 export interface VectorIndexCacheDependencies {
   readonly shard: Shard;
   readonly clock: Clock;
+  readonly settings?: MemoryBudgetSetting | undefined;
 }
 
 export class VectorIndexCache {
@@ -106,7 +109,7 @@ export class VectorIndexCache {
   #apply(entry: Entry, { idKey, vector }: Pick<VectorChange, "idKey" | "vector">): void {
     if (vector === undefined) entry.image?.delete(idKey);
     else entry.image?.set(idKey, vector);
-    if (this.#bytes > BYTES_MAX) entry.image = undefined;
+    if (this.#bytes > sizeInBudget(BYTES_MAX, this.#deps.settings)) entry.image = undefined;
   }
 
   get #bytes(): number {

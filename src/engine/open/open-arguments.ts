@@ -1,4 +1,6 @@
 /** Validates the arguments of open(). */
+import { parseSize } from "../../base/parse-size.ts";
+import { MEMORY_BYTES_MIN } from "../common/memory-budget.ts";
 import type { ListenOptions } from "./listen-options.ts";
 import type { OpenOptions } from "./open.ts";
 import { defaultEngineSettings, fsyncModes } from "../common/settings.ts";
@@ -29,6 +31,14 @@ const settingsShape = objectWithFields<EngineSettings>({
   ...others,
 });
 
+const memoryShape: Shape = {
+  expected: 'a number of bytes or a size such as "256MB", at least 128MB',
+  accepts: (value) => {
+    const bytes = typeof value === "string" ? parseSize(value) : value;
+    return Number.isSafeInteger(bytes) && Number(bytes) >= MEMORY_BYTES_MIN;
+  },
+};
+
 const addressShape = optional({ ...textShape, expected: '"host:port", or ":port" for loopback' });
 const listenShape = objectWithFields<ListenOptions>({
   http: addressShape,
@@ -44,6 +54,7 @@ const listenShape = objectWithFields<ListenOptions>({
 const openOptionsShape = optional(
   objectWithFields<OpenOptions>({
     listen: optional(listenShape),
+    memory: optional(memoryShape),
     settings: orNull(settingsShape),
     metrics: orNull(objectShape),
     warn: orNull(functionShape),

@@ -11,8 +11,11 @@ import type { Disk } from "../../ports/disk.ts";
 import type { BaseTree } from "../../store/base-tree.ts";
 import type { DamagedRowDescriber } from "../../store/storage-damage.ts";
 import { PrefixRoutedTree } from "../../store/prefix-routed-tree.ts";
+import { RUN_CACHE_BYTES } from "../../store/runs/run.ts";
 import { requireManifest } from "../../store/runs/missing-files.ts";
 import { openRunTree } from "../../store/runs/run-tree.ts";
+import { sizeInBudget } from "../common/memory-budget.ts";
+import type { EngineSettings } from "../common/settings.ts";
 
 /**
  * The key prefixes that select a partition: "Sb" + policy u32 + window start u32, "Si" + kind u8,
@@ -24,7 +27,9 @@ const rules = [
   { prefix: "Sw", bytes: 6 },
 ];
 
-export interface TreeErrorCallbacks {
+export interface FileTreeOptions {
+  /** The settings that size the caches. */
+  readonly settings?: EngineSettings | undefined;
   readonly warn: (message: string) => void;
   /** Names a damaged row when one is read. */
   readonly nameDamage?: DamagedRowDescriber | undefined;
@@ -34,21 +39,22 @@ export interface TreeErrorCallbacks {
 export async function openOnDiskBaseTree(
   disk: Disk,
   directory: string,
-  { warn, nameDamage }: TreeErrorCallbacks,
+  options: FileTreeOptions,
 ): Promise<BaseTree> {
   // The module is loaded lazily, so that simulations do not need the native library.
   const { openLmdbTree } = await import("../../store/lmdb/lmdb-tree.ts");
   await disk.makeDirectory(directory);
-  const main = openLmdbTree(directory, { nameDamage });
+  const { nameDamage, settings } = options;
+  const main = openLmdbTree(directory, { nameDamage, cacheBytes: settings?.rowCacheBytes });
   try {
-    return await withSeriesRowsInRunFiles(main, { disk, directory, warn, nameDamage });
+    return await withSeriesRowsInRunFiles(main, { ...options, disk, directory });
   } catch (error) {
     await main.close();
     throw error;
   }
 }
 
-export interface RunFilesOptions extends TreeErrorCallbacks {
+export interface RunFilesOptions extends FileTreeOptions {
   readonly disk: Disk;
   /** The store's directory. The run files are in its runs/ subdirectory. */
   readonly directory: string;
@@ -57,12 +63,14 @@ export interface RunFilesOptions extends TreeErrorCallbacks {
 /** Returns a tree that routes time-series rows to run files and all other rows to `main`. */
 export async function withSeriesRowsInRunFiles(
   main: BaseTree,
-  { disk, directory, warn, nameDamage }: RunFilesOptions,
+  { disk, directory, warn, nameDamage, settings }: RunFilesOptions,
 ): Promise<BaseTree> {
   const onMergeError = (error: unknown): void => {
     warn(`Runs in ${directory}/runs were not merged: ${toCronosError(error).message}`);
   };
   await requireManifest(disk, `${directory}/runs`, main.appliedIndex);
-  const routed = await openRunTree(disk, `${directory}/runs`, { rules, onMergeError, nameDamage });
+  const cacheBytes = sizeInBudget(RUN_CACHE_BYTES, settings);
+  const options = { rules, onMergeError, nameDamage, cacheBytes };
+  const routed = await openRunTree(disk, `${directory}/runs`, options);
   return new PrefixRoutedTree({ main, routed, prefixes: rules.map(({ prefix }) => prefix) });
 }

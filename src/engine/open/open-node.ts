@@ -50,6 +50,8 @@ import type { DivergedRowsDependencies } from "./diverged-rows.ts";
 import type { EngineSettings } from "../common/settings.ts";
 import { readStoreFileChunks } from "../backup/store-blocks.ts";
 import { refuseUnfinishedCopy } from "../backup/unfinished-copy.ts";
+import { processMemory } from "../../ports/memory-gauge.ts";
+import { nominalBytes } from "../common/settings.ts";
 
 /** The callbacks that the server supplies when it opens a node's engine. */
 export type EngineCallbacks = Pick<EngineDependencies, "metrics" | "warn" | "sendPoints">;
@@ -135,7 +137,8 @@ export async function openNode(
     await refuseUnfinishedCopy(disk, path);
     const spillFiles = await SpillFileManager.open(path, { disk, settings, warn });
     closers.push(() => spillFiles.close());
-    const openStore = (directory: string) => openOnDiskBaseTree(disk, directory, { warn });
+    const openStore = (directory: string) =>
+      openOnDiskBaseTree(disk, directory, { warn, settings });
     const base = await openStore(`${path}/store`);
     closers.push(() => base.close());
     const connection = await connectWithRetries(() => connectNode(place, warn), options);
@@ -178,7 +181,7 @@ export async function openNode(
     const node = await ClusterNode.start({
       ...nodeOptions,
       ...connection,
-      ...databases(options, { base, disk: space, random, spillFiles }),
+      ...databases(options, { base, disk: space, random, spillFiles, pressure: processMemory }),
       name: place.node,
       databaseIdOf: (rows) => databaseIdOf(rows, shard),
       random,
@@ -320,13 +323,13 @@ function processOf(
 /** Returns the callbacks that open the engine as a leader and as a follower. */
 function databases(
   { clock, settings, lead, follow }: OpenNodeOptions,
-  deps: Pick<EngineDependencies, "base" | "random" | "spillFiles"> & {
+  deps: Pick<EngineDependencies, "base" | "random" | "spillFiles" | "pressure"> & {
     readonly disk: DiskSpaceProbe;
   },
 ): Pick<ClusterNodeOptions, "lead" | "follow"> {
   // Retain at least one memtable's worth of log. Otherwise it would be trimmed at each flush, every
   // few seconds, and a briefly disconnected node or client would miss records.
-  const logKeptBytes = Math.max(settings.logKeptBytes, settings.memtableBytes);
+  const logKeptBytes = Math.max(settings.logKeptBytes, nominalBytes(settings, "memtableBytes"));
   const leadingSettings = { ...settings, logKeptBytes };
   const release = async (): Promise<void> => {};
   const freeBytes = async (): Promise<number> => (await deps.disk.measure()).freeBytes;

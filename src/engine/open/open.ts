@@ -10,11 +10,14 @@
  */
 import { CronosError, toCronosError } from "../../base/errors.ts";
 import { missingFileError } from "../../base/missing-file-error.ts";
+import { parseSize } from "../../base/parse-size.ts";
 import { MemoryLog } from "../../log/memory/memory-log.ts";
 import { findLogDirectory, openLogDirectory } from "../../log/segments/log-directory.ts";
 import { openSegmentLog } from "../../log/segments/segment-log.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Disk, FileWriter } from "../../ports/disk.ts";
+import { processMemory } from "../../ports/memory-gauge.ts";
+import type { MemoryPressure } from "../../ports/memory-gauge.ts";
 import type { Random } from "../../ports/random.ts";
 import { fileOwnershipError } from "../../ports/no-access.ts";
 import { openFileLimitError } from "../../ports/open-files.ts";
@@ -50,6 +53,11 @@ export interface OpenOptions {
   readonly clock?: "real" | "simulated";
   /** Serves the console and the listed protocols from this process. Needs the system clock. */
   readonly listen?: ListenOptions | undefined;
+  /**
+   * The memory that the database is sized for, in bytes or as text such as "256MB". At least 128MB.
+   * Default: three quarters of the memory of the container or machine.
+   */
+  readonly memory?: number | string | undefined;
   /** Overrides of the default settings. */
   readonly settings?: Partial<EngineSettings>;
   readonly metrics?: EngineMetrics;
@@ -77,7 +85,8 @@ export interface SystemDependencies {
   readonly clock: Clock;
   readonly disk: Disk;
   readonly random: Random;
-  readonly openBaseTree: (directory: string) => Promise<BaseTree>;
+  readonly openBaseTree: (directory: string, settings: EngineSettings) => Promise<BaseTree>;
+  readonly pressure?: MemoryPressure;
 }
 
 export type RealClockOptions = OpenOptions & { readonly clock: "real" };
@@ -141,7 +150,7 @@ export async function openDirectory(
   options: ShardOpenOptions = {},
 ): Promise<Engine> {
   const { disk, clock, random } = components;
-  const settings = resolveEngineSettings(options.settings);
+  const settings = settingsOf(options);
   await explainDirectoryErrors(path, disk.makeDirectory(path));
   const unlock = await explainDirectoryErrors(
     path,
@@ -163,10 +172,12 @@ export async function openDirectory(
       // Resume at the time of the last record, in case the simulated clock had been advanced.
       clock.step(Math.max(log.headTime - clock.now(), 0));
     }
-    const base = await components.openBaseTree(`${path}/store`).catch(async (error: unknown) => {
-      await log.close();
-      throw error;
-    });
+    const base = await components
+      .openBaseTree(`${path}/store`, settings)
+      .catch(async (error: unknown) => {
+        await log.close();
+        throw error;
+      });
     const { appliedIndex: applied } = base;
     const startedMs = clock.monotonic();
     const engine = await Engine.start({
@@ -180,6 +191,7 @@ export async function openDirectory(
       ignoresQuotas: options.ignoresQuotas,
       release: () => spillFiles.close().finally(unlock),
       spillFiles,
+      pressure: components.pressure,
       marks: openInProgressEventsFile(disk, `${path}/in-work`, resolveMetricsAndWarn(options).warn),
       freeBytes: () => disk.freeBytes(path),
       disk: createDiskSpaceMeter(disk, path, settings),
@@ -253,7 +265,7 @@ function openMemory(clock: Clock, options: OpenOptions): Promise<Engine> {
     base: openMemoryTree(),
     clock,
     random: new RealRandom(),
-    settings: resolveEngineSettings(options.settings),
+    settings: settingsOf(options),
     ...resolveMetricsAndWarn(options),
     sendPoints: options.sendPoints,
     release: async () => {},
@@ -275,12 +287,22 @@ function realComponents({
     clock,
     disk,
     random: new RealRandom(),
-    openBaseTree: async (directory) => {
-      const tree = await openOnDiskBaseTree(disk, directory, { warn, nameDamage: damage.name });
+    pressure: processMemory,
+    openBaseTree: async (directory, settings) => {
+      const options = { warn, nameDamage: damage.name, settings };
+      const tree = await openOnDiskBaseTree(disk, directory, options);
       damage.view = tree;
       return tree;
     },
   };
+}
+
+export function settingsOf({ memory, settings }: OpenOptions): EngineSettings {
+  const memoryBytes = typeof memory === "string" ? parseSize(memory) : memory;
+  return resolveEngineSettings({
+    ...settings,
+    memoryBytes: settings?.memoryBytes || (memoryBytes ?? 0),
+  });
 }
 
 interface MetricsAndWarn {

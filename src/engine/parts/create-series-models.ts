@@ -1,6 +1,7 @@
 /** Opens the time series of a shard with the engine's settings. */
 import { toCronosError } from "../../base/errors.ts";
 import type { Shard } from "../../shard/shard.ts";
+import { nominalBytes } from "../common/settings.ts";
 import { openSeriesModels } from "../series/state/series-models.ts";
 import type { SeriesModels } from "../series/state/series-models.ts";
 import type { EngineDependencies } from "./engine-dependencies.ts";
@@ -12,5 +13,7 @@ export function createSeriesModels(
   const onError = (error: unknown): void => {
     warn(`Time series could not be compacted: ${toCronosError(error).message}`);
   };
-  return openSeriesModels(shard, { clock, onError, headBytesMax: settings.seriesHeadBytes });
+  const headBytesMax = settings.seriesHeadBytes;
+  const nominalHeadBytes = nominalBytes(settings, "seriesHeadBytes");
+  return openSeriesModels(shard, { clock, onError, headBytesMax, nominalHeadBytes });
 }

@@ -2,6 +2,7 @@
 import type { Log } from "../../log/log.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { FileWriter } from "../../ports/disk.ts";
+import type { MemoryPressure } from "../../ports/memory-gauge.ts";
 import type { Random } from "../../ports/random.ts";
 import type { DiskSpaceProbe } from "../../shard/disk-reserve.ts";
 import type { FollowerSnapshotSource } from "../../shard/follower-shard.ts";
@@ -29,6 +30,8 @@ export interface EngineDependencies {
   readonly freeBytes: () => Promise<number>;
   /** The disk that holds the log and the base tree. It is absent for an in-memory database. */
   readonly disk?: DiskSpaceProbe | undefined;
+  /** The state of the memory. Without it, as in simulations, there is never any pressure. */
+  readonly pressure?: MemoryPressure | undefined;
   /** Temporary files for sorts and groups that exceed memory. Without them, such queries fail. */
   readonly spillFiles?: SpillFileManager | undefined;
   /** Sends the points of time-series subscriptions. Without it, subscriptions send nothing. */
@@ -53,7 +56,7 @@ export interface EngineDependencies {
 /** The dependencies of a follower's engine, which neither writes nor runs timers. */
 export interface FollowerEngineDependencies extends Pick<
   EngineDependencies,
-  "base" | "clock" | "random" | "settings" | "metrics" | "warn"
+  "base" | "clock" | "random" | "settings" | "metrics" | "warn" | "pressure"
 > {
   readonly rows: FollowerSnapshotSource;
   readonly spillFiles?: SpillFileManager | undefined;

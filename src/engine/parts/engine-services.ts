@@ -106,7 +106,7 @@ export class EngineServices {
     this.keysShard = running.keysShard ?? running.shard;
     this.#model = running.model;
     this.namespaces = this.#openNamespaces();
-    this.queryMemory = new QueryMemoryBudget(deps.settings.queryMemoryBytes);
+    this.queryMemory = new QueryMemoryBudget(deps.settings.queryMemoryBytes, deps.pressure);
     this.documents = new DocumentService({
       ...deps,
       memory: this.queryMemory,

@@ -4,15 +4,17 @@
 import { epoch } from "../../base/ids.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import { EventsModel } from "../../models/events/events-model.ts";
+import { GROUP_BLOCK_CACHE_BYTES } from "../../models/events/groups/group-block-cache.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { ShardOptions } from "../../shard/shard-options.ts";
 import { allSettledOrThrow } from "../common/all-settled-or-throw.ts";
+import { sizeInBudget } from "../common/memory-budget.ts";
 import { readShardIdentity } from "../layout/rows.ts";
 import type { EngineDependencies } from "./engine-dependencies.ts";
 import type { DeliveryLagStats } from "../events/delivery-lag-stats.ts";
 import { createEventsModelListener } from "../events/model-listener.ts";
 import { WarningThrottle } from "../common/warning-throttle.ts";
-import { topicDefaults } from "../common/settings.ts";
+import { nominalBytes, topicDefaults } from "../common/settings.ts";
 
 /**
  * Limits the data that a new cluster leader must rescan at startup, during which all clients wait.
@@ -38,6 +40,8 @@ export function buildShardOptions(deps: EngineDependencies): ShardOptions {
     ...deps.leading,
     groupCommit: settings.fsyncMode !== "every_event",
     memtableBytesMax: settings.memtableBytes,
+    nominalMemtableBytes: nominalBytes(settings, "memtableBytes"),
+    pressure: deps.pressure,
     logKeptBytes: settings.logKeptBytes,
     onCommit: (durationMs, operations) => metrics.observe("commit", durationMs, operations),
     onFlush: (durationMs) => {
@@ -76,6 +80,7 @@ export function createEventsModel(
     topicDefaults: topicDefaults(settings),
     tickMs: settings.tickMs,
     wheelSize: settings.wheelSize,
+    blockCacheBytes: sizeInBudget(GROUP_BLOCK_CACHE_BYTES, settings),
     creditsMax: settings.maxCredits,
     marks,
     olderNode: leading?.olderNode,

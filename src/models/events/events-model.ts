@@ -80,6 +80,8 @@ export interface EventsModelOptions {
   readonly topicDefaults: TopicSettings;
   readonly tickMs: number;
   readonly wheelSize: number;
+  /** The memory for the blocks that groups read last. */
+  readonly blockCacheBytes?: number;
   /**
    * The upper limit of a subscription's flow-control credits, which bound its unacknowledged
    * events.
@@ -176,7 +178,11 @@ export class EventsModel implements DerivedState {
         this.groups.addPartitions(tx, topic, partitions);
       },
     });
-    this.groups = new GroupRegistry(this.catalog, (group) => this.dispatcher.requestPump(group));
+    this.groups = new GroupRegistry(
+      this.catalog,
+      (group) => this.dispatcher.requestPump(group),
+      options.blockCacheBytes,
+    );
     this.dedup = new DedupIndexMaintainer(shard, clock, this.catalog);
     this.#publisher = new Publisher(this.catalog, this.dedup.index, {
       wallNow: () => clock.now(),

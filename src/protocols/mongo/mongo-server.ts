@@ -77,6 +77,8 @@ export interface MongoServerOptions {
   readonly relayLink?: CommandRelayChannel | undefined;
   readonly random?: Random;
   readonly memoryBytes: () => number;
+  /** The memory for large messages that are being received. Further ones wait. */
+  readonly inputBytesMax?: number;
   readonly clientsMax?: number;
 }
 
@@ -101,7 +103,7 @@ export class MongoServer {
   readonly failPoints: FailPointRegistry | undefined;
   /** The node's replica set state, or undefined on a standalone server. */
   readonly topology: TopologyTracker | undefined;
-  readonly inputBudget = new InputMemoryBudget();
+  readonly inputBudget: InputMemoryBudget;
   readonly traffic = new TrafficCounters();
   readonly startedAt: number;
   /** Whether the listener is closing, in which case waiting commands reply immediately. */
@@ -115,6 +117,7 @@ export class MongoServer {
     this.clock = clock;
     this.random = random;
     this.memoryBytes = options.memoryBytes;
+    this.inputBudget = new InputMemoryBudget(options.inputBytesMax);
     this.onFault = options.onFault;
     this.onAnswered = options.onAnswered;
     this.clients = options.clients ?? new ClientRegistry(clock, engine.users);

@@ -1,4 +1,5 @@
 /** Declares the settings for storage, events, queries and scripts. declaration.ts includes them. */
+import { MEMORY_BYTES_MIN } from "../../engine/common/memory-budget.ts";
 import { defaultEngineSettings, fsyncModes } from "../../engine/common/settings.ts";
 import {
   durationValidator,
@@ -106,11 +107,23 @@ export const databaseSettings = {
     plausibleMin: 3_600_000,
     reload: "yes",
   },
+  memory: {
+    form: "size",
+    default: "auto",
+    help: "Memory for all processes together; auto: three quarters of the container or machine",
+    check: orAuto(sizeValidator(MEMORY_BYTES_MIN, 2 ** 44)),
+  },
   "memtable-size": {
     form: "size",
-    default: formatSize(engine.memtableBytes),
-    help: "Size of the rows in memory at which they are written to the base tree",
-    check: sizeValidator(2 ** 14, 2 ** 30),
+    default: "auto",
+    help: "Rows in memory before they are written to the base tree; auto: up to 64MB, by memory",
+    check: orAuto(sizeValidator(2 ** 14, 2 ** 30)),
+  },
+  "row-cache-size": {
+    form: "size",
+    default: "auto",
+    help: "Cache of rows that were read from the base tree; auto: up to 128MB, by memory",
+    check: orAuto(sizeValidator(2 ** 14, 2 ** 30)),
   },
   "disk-reserve": {
     form: "size",
@@ -121,9 +134,9 @@ export const databaseSettings = {
   },
   "series-head-size": {
     form: "size",
-    default: formatSize(engine.seriesHeadBytes),
-    help: "Memory for points of time series; above it they are compressed into blocks",
-    check: sizeValidator(2 ** 14, 2 ** 32),
+    default: "auto",
+    help: "Points in memory before they are compressed into blocks; auto: up to 64MB, by memory",
+    check: orAuto(sizeValidator(2 ** 14, 2 ** 32)),
   },
   "max-series-per-database": {
     form: "number",

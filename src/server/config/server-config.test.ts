@@ -106,3 +106,11 @@ test("buildServerConfig: the deadlines of a cluster are settings", () => {
   assert.equal(configOf({ ...node, "cluster-align-timeout": "1m" }).cluster?.alignMs, 60_000);
   assert.throws(() => configOf({ ...node, "cluster-lease": "1s" }), /from 2s to 10m/);
 });
+
+test("buildServerConfig: --memory is divided among processes, and explicit sizes win", () => {
+  const flags = { memory: "816MB", "row-cache-size": "128MB" };
+  const { engine } = buildServerConfig(readSettings({ flags, environment: {} }).values, 2);
+  const sizes = [engine.memoryBytes, engine.memtableBytes, engine.rowCacheBytes];
+  assert.deepEqual(sizes, [384 * 2 ** 20, 16 * 2 ** 20, 128 * 2 ** 20]);
+  assert.throws(() => configOf({ memory: "64MB" }), /from 128MB/);
+});

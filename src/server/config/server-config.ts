@@ -2,6 +2,7 @@
 import { CronosError } from "../../base/errors.ts";
 import type { ReplicaCount } from "../../cluster/assignment.ts";
 import type { ClusterTimeouts } from "../../cluster/deadlines.ts";
+import { memoryBudgetBytes } from "../../engine/common/memory-budget.ts";
 import { resolveEngineSettings } from "../../engine/common/settings.ts";
 import type { EngineSettings } from "../../engine/common/settings.ts";
 import { defaultClusterName } from "../../log/jetstream/cluster-name.ts";
@@ -117,8 +118,11 @@ export interface TlsSettings extends TlsFiles {
   readonly isOnly: boolean;
 }
 
-/** Groups the settings. Throws INVALID_ARGUMENT for impossible or unsafe combinations. */
-export function buildServerConfig(values: SettingValues): ServerConfig {
+/**
+ * Groups the settings for one of `processCount` shard processes. Throws INVALID_ARGUMENT for
+ * impossible or unsafe combinations.
+ */
+export function buildServerConfig(values: SettingValues, processCount = 1): ServerConfig {
   rejectUnavailable(values);
   rejectPublic(values);
   return Object.freeze({
@@ -138,9 +142,8 @@ export function buildServerConfig(values: SettingValues): ServerConfig {
       retryBackoffMs: values["retry-backoff"],
       maxCredits: values["max-credits"],
       dedupTtlMs: values["dedup-ttl"],
-      memtableBytes: values["memtable-size"],
+      ...memorySettings(values, processCount),
       diskReserveBytes: values["disk-reserve"],
-      seriesHeadBytes: values["series-head-size"],
       seriesPerDatabaseMax: values["max-series-per-database"],
       valuesPerTagMax: values["max-values-per-tag"],
       queryTimeoutMs: values["query-timeout"],
@@ -183,6 +186,18 @@ export function buildServerConfig(values: SettingValues): ServerConfig {
     ...clusterConfig(values),
     isDetached: values.detach,
   });
+}
+
+/** Leaves out the sizes that are "auto", which the budget then determines. */
+function memorySettings(values: SettingValues, processCount: number): Partial<EngineSettings> {
+  const { "memtable-size": memtableBytes, "row-cache-size": rowCacheBytes } = values;
+  const { "series-head-size": seriesHeadBytes, memory: memoryBytes } = values;
+  return {
+    memoryBytes: processCount > 1 ? memoryBudgetBytes({ memoryBytes }, processCount) : memoryBytes,
+    ...(memtableBytes > 0 && { memtableBytes }),
+    ...(rowCacheBytes > 0 && { rowCacheBytes }),
+    ...(seriesHeadBytes > 0 && { seriesHeadBytes }),
+  };
 }
 
 function enabledListeners(values: SettingValues) {

@@ -1,6 +1,7 @@
 /** The validators that setting declarations share. Each error message says what was expected. */
 import * as z from "zod";
-import { formatDuration, formatSize, parseDuration, parseSize } from "./units.ts";
+import { parseSize } from "../../base/parse-size.ts";
+import { formatDuration, formatSize, parseDuration } from "./units.ts";
 
 export const pathValidator = z.string().min(1, { error: "a path" });
 

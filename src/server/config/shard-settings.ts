@@ -1,4 +1,5 @@
 /** Declares the sharding settings. declaration.ts includes them. */
+import { availableParallelism } from "node:os";
 import { SHARDS_MAX } from "../../cluster/slot-map.ts";
 import { balancerModes } from "../../sharding/placement/load-balancer.ts";
 import { enumValidator, validatorFromParser } from "./setting-checks.ts";
@@ -34,6 +35,10 @@ export function parseProcessCount(text: string): ProcessCountSetting | undefined
   const word = text.trim().toLowerCase();
   if (word === "auto" || word === "last") return word;
   return /^[1-9]\d?$/.test(word) && Number(word) <= SHARDS_MAX ? Number(word) : undefined;
+}
+
+export function processCountOf(setting: ProcessCountSetting): number | "last" {
+  return setting === "auto" ? Math.min(availableParallelism(), SHARDS_MAX) : setting;
 }
 
 /** Parses --shard-ports. 0 picks free ports. */

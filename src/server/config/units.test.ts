@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { formatDuration, formatSize, parseDuration, parseSize } from "./units.ts";
+import { parseSize } from "../../base/parse-size.ts";
+import { formatDuration, formatSize, parseDuration } from "./units.ts";
 
 test("parseSize() reads sizes with units and refuses everything else", () => {
   const cases: readonly (readonly [string, number | undefined])[] = [

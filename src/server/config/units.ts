@@ -6,19 +6,9 @@
  *
  * A bare number is bytes, or milliseconds. KiB and MiB mean the same as KB and MB.
  */
+import { sizeUnits } from "../../base/parse-size.ts";
 
-const sizeUnits = { B: 1, KB: 2 ** 10, MB: 2 ** 20, GB: 2 ** 30, TB: 2 ** 40 } as const;
 const durationUnits = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000, d: 86_400_000 } as const;
-
-/** Parses a size. Returns undefined if the text is invalid or not a whole number of bytes. */
-export function parseSize(text: string): number | undefined {
-  const match = /^(\d+(?:\.\d+)?)\s?([kmgt]?)(i?)(b?)$/i.exec(text.trim());
-  if (match === null) return undefined;
-  const [, amount = "", prefix = "", binary = "", byte = ""] = match;
-  if (binary !== "" && (prefix === "" || byte === "")) return undefined;
-  const unit = `${prefix.toUpperCase()}B` as keyof typeof sizeUnits;
-  return wholeNumber(Number(amount) * sizeUnits[unit]);
-}
 
 /**
  * Parses a duration. Returns undefined if the text is invalid or not a whole number of

@@ -25,6 +25,8 @@ export function sharesMongoPort(config: ServerConfig): boolean {
 
 export interface ShardProcessInfo {
   readonly shard: number;
+  /** The number of shard processes on this machine, which share the memory budget. */
+  readonly processCount: number;
   /** The directory of the local sockets that link the processes. */
   readonly linksDir: string;
   /** The addresses on which the supervisor accepts clients. */
@@ -111,11 +113,13 @@ export type ShardToSupervisorMessage =
  * - A port name offers the socket that is sent with it.
  * - "reload" makes the meta shard reread the settings. The other shards then receive the values.
  * - "followed" acknowledges a "planned" message, once any directory removal for it has finished.
+ * - "processCount" reports that the memory budget is now shared by this many processes.
  * - "retire" gives up leadership on a cluster node, and precedes "drain".
  */
 export type SupervisorCommand =
   | SharedPortName
   | SuspendedClientMessage
+  | { readonly processCount: number }
   | ("ping" | "reload" | "followed" | "retire" | "drain" | "close")
   | SettingValues;
 

@@ -2,11 +2,9 @@
  * Runs in the meta shard's process. It applies --processes and --replicas to the sharding plan, and
  * notifies the supervisor of the processes that the plan needs.
  */
-import { availableParallelism } from "node:os";
 import { CronosError, toCronosError } from "../../base/errors.ts";
 import { shardsStoredBy } from "../../cluster/assignment.ts";
 import type { ReplicaAssignment, ReplicaCount } from "../../cluster/assignment.ts";
-import { SHARDS_MAX } from "../../cluster/slot-map.ts";
 import type { Engine } from "../../engine/engine.ts";
 import { firstNamespaceWithOrderedMap } from "../../sharding/moves/drop-maps.ts";
 import {
@@ -22,6 +20,7 @@ import { withPeakShardCount } from "../../sharding/shard-admin-service.ts";
 import type { ShardingRuntime } from "../../sharding/sharding-runtime.ts";
 import { countAllKeys } from "../../models/keys/keys.ts";
 import type { Clock } from "../../ports/clock.ts";
+import { processCountOf } from "../config/shard-settings.ts";
 import type { ProcessCountSetting } from "../config/shard-settings.ts";
 import type { ServerLog } from "../server.ts";
 import type { ProcessPlanMessage } from "./messages.ts";
@@ -123,7 +122,7 @@ export class ProcessPlanner {
    */
   #wanted({ shardParts: { shard } }: Engine): ((plan: ShardPlan) => ShardPlan) | undefined {
     const { processes, isNode, log } = this.#deps;
-    const count = processes === "auto" ? Math.min(availableParallelism(), SHARDS_MAX) : processes;
+    const count = processCountOf(processes);
     const stored = readShardPlan(shard.tip);
     const hasLeft = !isNode && withoutClusterSettings(stored) !== stored;
     if (count === "last") return hasLeft ? withoutClusterSettings : undefined;

@@ -5,7 +5,9 @@
  */
 import { once } from "node:events";
 import { META_SHARD } from "../../cluster/slot-map.ts";
+import { memoryBudgetBytes } from "../../engine/common/memory-budget.ts";
 import { setLockOwnerPid } from "../../ports/lock-holder.ts";
+import { processMemory } from "../../ports/memory-gauge.ts";
 import { CertificateReloader } from "../certificate-reloader.ts";
 import type { SettingValues } from "../config/declaration.ts";
 import { settingsAfterDetach, buildServerConfig } from "../config/server-config.ts";
@@ -27,7 +29,12 @@ export async function runShardProcess({ parts, read, onStarted }: ShardOptions):
   for (const signal of ["SIGTERM", "SIGINT", "SIGHUP"]) process.on(signal, () => {});
   setLockOwnerPid(process.ppid);
   const [{ place, values, tls: checked }] = (await once(process, "message")) as [ShardStartMessage];
-  const config = buildServerConfig(withPreviousAddresses(values, place));
+  const { processCount } = place;
+  const config = buildServerConfig(withPreviousAddresses(values, place), processCount);
+  const shareMemory = (count: number): void => {
+    processMemory.limitTo(memoryBudgetBytes({ memoryBytes: values.memory }, count));
+  };
+  shareMemory(processCount);
   const log = createLogger(config.logLevel).child({ shard: place.shard });
   exitOnUncaught(log);
   redirectConsoleToLog(log);
@@ -41,11 +48,13 @@ export async function runShardProcess({ parts, read, onStarted }: ShardOptions):
     read: () => withPreviousAddresses(given ?? settingsAfterDetach(read()), place),
     reloadTls: (files) => tls?.reload(files),
     onReloaded: (inForce) => void sendToSupervisor({ kind: "reloaded", values: inForce }),
+    processCount,
     log: quiet,
   });
   settings.onChange(({ logLevel }) => void (log.level = logLevel));
   const tracing = await startTracing(config.engine.nodeId, { clock, log });
-  const shard = new ShardProcess(place, config, { ...parts, log, tls, settings, onStarted });
+  const deps = { ...parts, log, tls, settings, onStarted, shareMemory };
+  const shard = new ShardProcess(place, config, deps);
   const status = await shard.run((all) => {
     given = all;
     reloadOnSignal(settings);

@@ -59,6 +59,8 @@ type Stop = () => Promise<void>;
 interface ShardProcessDependencies extends ServerDependencies {
   /** Called just before the shard reports that it is ready. */
   readonly onStarted: () => void;
+  /** Called when the number of processes that share the memory budget has changed. */
+  readonly shareMemory?: (processCount: number) => void;
 }
 
 /** Returns the settings with the listen addresses that the shard's previous process had bound. */
@@ -121,6 +123,7 @@ export class ShardProcess {
     process.on("message", (order: SupervisorCommand, socket?: Socket) => {
       if (typeof order === "object") {
         if ("kind" in order) this.#ports.accept(order.port, socket, order);
+        else if ("processCount" in order) this.#deps.shareMemory?.(order.processCount);
         else reload(order);
       } else if (order === "reload") reload();
       else if (order === "ping") void sendToSupervisor({ kind: "pong" });

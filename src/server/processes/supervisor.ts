@@ -39,6 +39,7 @@ import { buildServerConfig } from "../config/server-config.ts";
 import { ClientConnectionDistributor } from "./client-connection-distributor.ts";
 import { sharesMongoPort } from "./messages.ts";
 import { startShardProcessWatchdog } from "./watch-children.ts";
+import { processCountOf } from "../config/shard-settings.ts";
 
 /** The delay before restarting a process, which doubles after each failed start. */
 const RESTART_BACKOFF = { firstMs: 100, maxMs: 30_000 };
@@ -66,6 +67,8 @@ export class Supervisor {
   readonly #restarts = new Map<number, Timer>();
   readonly #ports = new ClientConnectionDistributor((port) => this.#acceptingProcesses(port));
   #plan: ProcessPlanMessage | undefined;
+  /** The number of shard processes that share the memory budget. */
+  #processCount = 1;
   /** The settings that are currently in effect. */
   #values: SettingValues;
   #state: "starting" | "ready" | "handing over" | "stopping" = "starting";
@@ -91,6 +94,11 @@ export class Supervisor {
       const shared = sharesMongoPort(this.#config) ? this.#config : withoutMongo;
       await this.#ports.listen(shared, this.#deps.probes);
       this.#planQueue = new Promise((resolve) => (this.#isStarted = resolve));
+      const wanted = processCountOf(this.#config.processes);
+      this.#processCount = Math.max(
+        wanted === "last" ? 1 : wanted,
+        new Set([META_SHARD, ...found]).size,
+      );
       const meta = this.#fork(META_SHARD);
       const { held, stored, isEmpty } = await meta.waitForMessage("planned");
       const isNode = this.#config.cluster !== undefined;
@@ -199,13 +207,25 @@ export class Supervisor {
     return isOpen ? ready.map(([, child]) => child) : [];
   }
 
+  #shareMemory(processCount: number): void {
+    if (processCount === this.#processCount) return;
+    this.#processCount = processCount;
+    for (const child of this.#children.values()) if (child.isReady) child.order({ processCount });
+  }
+
   #forkMissing(shards: readonly number[]): void {
+    this.#shareMemory(new Set([...this.#children.keys(), ...shards]).size);
     for (const shard of shards) if (!this.#children.has(shard)) this.#fork(shard);
   }
 
   #fork(shard: number, failedStarts = 0): ShardChildProcess {
     const known = { ports: this.#ports.addresses, before: this.#addresses.get(shard) };
-    const processInfo = { shard, linksDir: this.#linksDir, ...known };
+    const processInfo = {
+      shard,
+      processCount: this.#processCount,
+      linksDir: this.#linksDir,
+      ...known,
+    };
     const start = {
       place: processInfo,
       values: this.#values,
@@ -237,6 +257,7 @@ export class Supervisor {
   #onMessage(shard: number, message: ShardToSupervisorMessage): void {
     if (message.kind === "ready") {
       this.#addresses.set(shard, message);
+      this.#children.get(shard)?.order({ processCount: this.#processCount });
       const about = { shard, process: this.#children.get(shard)?.pid, port: message.shardPort };
       this.#deps.log.info(about, "A shard is ready");
       this.#ports.assignWaiting();

@@ -85,16 +85,20 @@ const cacheBytesMax = 128 * 1024 * 1024;
  */
 export function openLmdbTree(
   directory: string,
-  options: LmdbEnvironmentOptions & { readonly pinsMax?: number } = {},
+  options: LmdbEnvironmentOptions & {
+    readonly pinsMax?: number;
+    readonly cacheBytes?: number | undefined;
+  } = {},
 ): LmdbTree {
   if (options.readOnly !== true) removeCompactedCopy(join(directory, "base.mdb"));
-  return new LmdbTree(() => openLmdbEnvironment(directory, options), options.pinsMax);
+  const { pinsMax, cacheBytes } = options;
+  return new LmdbTree(() => openLmdbEnvironment(directory, options), pinsMax, cacheBytes);
 }
 
 export class LmdbTree implements BaseTree {
   readonly #open: () => LmdbEnvironment;
   readonly #pinsMax: number;
-  readonly #cache = new RowCache(cacheBytesMax);
+  readonly #cache: RowCache;
   #environment: LmdbEnvironment;
   #appliedIndex: LogIndex;
   #writing: Promise<void> | undefined = undefined;
@@ -119,7 +123,8 @@ export class LmdbTree implements BaseTree {
   /** Whether the file has been replaced, and that may not survive a power cut yet. */
   #isRenameUnsynced = false;
 
-  constructor(open: () => LmdbEnvironment, max = pinnedCommitsMax) {
+  constructor(open: () => LmdbEnvironment, max = pinnedCommitsMax, cacheBytes = cacheBytesMax) {
+    this.#cache = new RowCache(cacheBytes);
     this.#open = open;
     this.#pinsMax = max;
     this.#environment = open();

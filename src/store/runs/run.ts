@@ -28,7 +28,7 @@ import { RunFileReaderCache } from "./run-readers.ts";
 import type { RunInfo } from "./run-writer.ts";
 
 /** The default size of the page cache that all runs of a tree share. */
-const cacheBytesDefault = 32 * 1024 * 1024;
+export const RUN_CACHE_BYTES = 32 * 1024 * 1024;
 
 /** The directory, the open files and the page cache that the runs of a tree share. */
 export class RunFileStore {
@@ -38,7 +38,7 @@ export class RunFileStore {
   readonly cache: PageCache;
   nameDamage: DamagedRowDescriber | undefined;
 
-  constructor(disk: Disk, directory: string, cacheBytes = cacheBytesDefault) {
+  constructor(disk: Disk, directory: string, cacheBytes = RUN_CACHE_BYTES) {
     this.disk = disk;
     this.directory = directory;
     this.readers = new RunFileReaderCache(disk);

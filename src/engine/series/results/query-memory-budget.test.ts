@@ -41,3 +41,13 @@ test("hold() accepts any amount if there is no limit", () => {
   memory.hold(1e15);
   assert.equal(memory.held, 1e15);
 });
+
+test("QueryMemoryBudget fails a large query before the system would end the process", () => {
+  const pressure = { isHigh: true, isExhausted: false };
+  const budget = new QueryMemoryBudget(0, pressure);
+  budget.hold(2 ** 28);
+  pressure.isExhausted = true;
+  assert.throws(() => budget.hold(2 ** 20), /out of memory, and queries hold 257MB/);
+  budget.release(2 ** 28);
+  budget.hold(2 ** 20);
+});

@@ -4,15 +4,20 @@
  */
 import { CronosError } from "../../../base/errors.ts";
 import type { MemoryAccount } from "../../../influxql/memory-account.ts";
+import type { MemoryPressure } from "../../../ports/memory-gauge.ts";
 
 const MB = 1024 * 1024;
+/** Queries that hold less than this together are not the reason why memory has run out. */
+const HARMLESS_BYTES = 32 * MB;
 
 export class QueryMemoryBudget implements MemoryAccount {
   readonly #evictors: (() => boolean)[] = [];
+  readonly #pressure: MemoryPressure | undefined;
   #bytesMax = 0;
   #held = 0;
 
-  constructor(bytesMax: number) {
+  constructor(bytesMax: number, pressure?: MemoryPressure) {
+    this.#pressure = pressure;
     this.limitTo(bytesMax);
   }
 
@@ -37,6 +42,11 @@ export class QueryMemoryBudget implements MemoryAccount {
   hold(bytes: number): void {
     while (this.#held + bytes > this.#bytesMax) {
       if (!this.#evictors.some((end) => end())) throw this.#limitError(bytes);
+    }
+    if (this.#held + bytes > HARMLESS_BYTES && this.#pressure?.isExhausted === true) {
+      const held = `queries hold ${Math.ceil((this.#held + bytes) / MB)}MB`;
+      const remedy = "query less at a time, or give the server more memory";
+      throw new CronosError("TOO_LARGE", `The server is out of memory, and ${held}: ${remedy}`);
     }
     this.#held += bytes;
   }

@@ -4,7 +4,7 @@
  * blocks are dropped, and read again when needed.
  */
 
-const HELD_BYTES_MAX = 32 * 1024 * 1024;
+export const GROUP_BLOCK_CACHE_BYTES = 32 * 1024 * 1024;
 
 export interface CachedBlockOwner {
   forgetBlock(): void;
@@ -16,7 +16,7 @@ export class GroupBlockCache {
   readonly #holders = new Map<CachedBlockOwner, number>();
   #bytes = 0;
 
-  constructor(bytesMax = HELD_BYTES_MAX) {
+  constructor(bytesMax = GROUP_BLOCK_CACHE_BYTES) {
     this.#bytesMax = bytesMax;
   }
 

@@ -94,9 +94,10 @@ export class GroupRegistry {
   /** The groups of each topic by name. The map is weak, so entries disappear with their topics. */
   readonly #byTopic = new WeakMap<Topic, Map<string, Group>>();
   readonly #onWork: (group: Group) => void;
-  readonly #blocks = new GroupBlockCache();
+  readonly #blocks: GroupBlockCache;
 
-  constructor(catalog: TopicCatalog, onWork: (group: Group) => void) {
+  constructor(catalog: TopicCatalog, onWork: (group: Group) => void, cacheBytes?: number) {
+    this.#blocks = new GroupBlockCache(cacheBytes);
     this.#catalog = catalog;
     this.#onWork = onWork;
   }

@@ -43,3 +43,13 @@ test("HeadBufferManager reloads the written points from chunks, and continues in
   );
   await shard.close();
 });
+
+test("HeadBufferManager lets more heads wait if the memory budget has made them small", async () => {
+  const { shard } = await openTestShard();
+  const heads = new HeadBufferManager(shard, { bytesMax: 1, nominalBytes: 3, onFrozen: () => {} });
+  heads.load(shard.tip, new DropMarkerRegistry());
+  const write = () => shard.run((tx) => heads.write(tx, batch));
+  for (let i = 0; i < 13; i++) write();
+  assert.throws(write, hasCode("OVERLOADED"));
+  await shard.close();
+});

@@ -28,11 +28,14 @@ const FROZEN_MAX = 4;
 
 export interface HeadBufferManagerOptions {
   readonly bytesMax: number;
+  /** More heads may be frozen if they are smaller than this, so that as many points are accepted. */
+  readonly nominalBytes?: number | undefined;
   readonly onFrozen: () => void;
 }
 
 export class HeadBufferManager {
   readonly #bytesMax: number;
+  readonly #frozenMax: number;
   readonly #onFrozen: () => void;
   readonly #writer = new SeriesByteWriter();
   /**
@@ -46,7 +49,9 @@ export class HeadBufferManager {
   #chunkIndex = 0;
 
   /** A head is frozen when it reaches `bytesMax`, and `onFrozen` is then called. */
-  constructor(shard: Pick<Shard, "nextIndex">, { bytesMax, onFrozen }: HeadBufferManagerOptions) {
+  constructor(shard: Pick<Shard, "nextIndex">, options: HeadBufferManagerOptions) {
+    const { bytesMax, nominalBytes = bytesMax, onFrozen } = options;
+    this.#frozenMax = FROZEN_MAX * (nominalBytes > bytesMax ? nominalBytes / bytesMax : 1);
     this.#shard = shard;
     this.#bytesMax = bytesMax;
     this.#onFrozen = onFrozen;
@@ -107,7 +112,7 @@ export class HeadBufferManager {
   write(tx: Transaction, batch: WriteBatch): void {
     if (this.active.bytes >= this.#bytesMax) this.freeze();
     const frozen = this.#all.length - 1;
-    if (frozen > FROZEN_MAX) {
+    if (frozen > this.#frozenMax) {
       const text = `Too many points in memory: ${frozen} heads are not sealed yet`;
       throw new CronosError("OVERLOADED", text);
     }

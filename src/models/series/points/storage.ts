@@ -72,6 +72,8 @@ export interface SeriesStorageOptions {
   readonly onError: (error: unknown) => void;
   /** The size in bytes at which the in-memory write buffer is converted to blocks. */
   readonly headBytesMax?: number;
+  /** Replaces `headBytesMax` in the limit above which writes are refused. */
+  readonly nominalHeadBytes?: number;
 }
 
 export class SeriesStorage implements DerivedState {
@@ -88,6 +90,7 @@ export class SeriesStorage implements DerivedState {
     this.#shard = shard;
     this.#heads = new HeadBufferManager(shard, {
       bytesMax: headBytesMax,
+      nominalBytes: options.nominalHeadBytes,
       onFrozen: () => this.#background.requestSeal(),
     });
     this.#background = new StorageMaintenance({

@@ -14,8 +14,13 @@ interface Waiting {
 }
 
 export class InputMemoryBudget {
+  readonly #bytesMax: number;
   #reservedBytes = 0;
   readonly #waiting = new Set<Waiting>();
+
+  constructor(bytesMax = INPUT_MEMORY_BUDGET_BYTES) {
+    this.#bytesMax = bytesMax;
+  }
 
   /**
    * Reserves memory and calls `begin` once it is available, possibly immediately. Returns a
@@ -40,11 +45,7 @@ export class InputMemoryBudget {
    */
   #admit(): void {
     for (const waiting of this.#waiting) {
-      if (
-        this.#reservedBytes > 0 &&
-        this.#reservedBytes + waiting.bytes > INPUT_MEMORY_BUDGET_BYTES
-      )
-        return;
+      if (this.#reservedBytes > 0 && this.#reservedBytes + waiting.bytes > this.#bytesMax) return;
       this.#waiting.delete(waiting);
       this.#reservedBytes += waiting.bytes;
       waiting.begin();

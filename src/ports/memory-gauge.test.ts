@@ -1,0 +1,67 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { MemoryGauge } from "./memory-gauge.ts";
+
+const MiB = 2 ** 20;
+
+/** Returns a gauge with a budget of 256 MiB, on a system with 1,024 MiB. */
+function simulatedGauge({ collects }: { readonly collects: boolean }) {
+  const memory = { heap: 50, buffers: 0, garbage: 0, collections: 0 };
+  let now = 0;
+  const gauge = new MemoryGauge({
+    monotonic: () => (now += 1_000),
+    systemBytes: () => 1024 * MiB,
+    read: () => ({
+      heapBytes: memory.heap * MiB,
+      bufferBytes: (memory.buffers + memory.garbage) * MiB,
+      heapBytesMax: 512 * MiB,
+    }),
+  });
+  gauge.limitTo(256 * MiB);
+  const collect = (): void => {
+    memory.garbage = 0;
+    memory.collections++;
+  };
+  if (collects) gauge.collectWith(collect);
+  return { gauge, memory };
+}
+
+test("MemoryGauge collects garbage before it reports pressure", () => {
+  const { gauge, memory } = simulatedGauge({ collects: true });
+  memory.garbage = 100;
+  assert.deepEqual([gauge.isHigh, memory.collections], [false, 0]);
+  memory.garbage = 200;
+  assert.deepEqual([gauge.isHigh, memory.collections], [false, 1]);
+});
+
+test("MemoryGauge collects again under lasting pressure only when memory has grown", () => {
+  const { gauge, memory } = simulatedGauge({ collects: true });
+  memory.buffers = 200;
+  assert.deepEqual([gauge.isHigh, gauge.isHigh, memory.collections], [true, true, 1]);
+  memory.garbage = 30;
+  assert.deepEqual([gauge.isHigh, memory.collections], [true, 2]);
+  memory.buffers = 0;
+  assert.equal(gauge.isHigh, false);
+});
+
+test("MemoryGauge is exhausted by the limits of the system and of V8, never by the budget", () => {
+  const cases = [
+    { collects: true, use: { buffers: 500 }, isExhausted: false },
+    { collects: true, use: { buffers: 900 }, isExhausted: true },
+    { collects: true, use: { heap: 430 }, isExhausted: true },
+    { collects: false, use: { garbage: 900 }, isExhausted: false },
+  ];
+  for (const { collects, use, isExhausted } of cases) {
+    const { gauge, memory } = simulatedGauge({ collects });
+    Object.assign(memory, use);
+    assert.deepEqual([gauge.isHigh, gauge.isExhausted], [true, isExhausted], JSON.stringify(use));
+  }
+});
+
+test("MemoryGauge is not exhausted by what a failed query has left behind", () => {
+  const { gauge, memory } = simulatedGauge({ collects: true });
+  memory.buffers = 900;
+  assert.equal(gauge.isExhausted, true);
+  Object.assign(memory, { buffers: 0, garbage: 900 });
+  assert.equal(gauge.isExhausted, false);
+});

@@ -1,0 +1,39 @@
+/** Reads how much memory this process may use, and how much it uses. */
+import { readFileSync } from "node:fs";
+import { totalmem } from "node:os";
+import { getHeapStatistics } from "node:v8";
+import { tryOrUndefined } from "../base/or-undefined.ts";
+
+/** The memory that the garbage collector manages, including garbage. */
+export interface ManagedMemory {
+  /** The resident pages of the JavaScript heap. */
+  readonly heapBytes: number;
+  /** The contents of buffers and typed arrays, which are outside of the heap. */
+  readonly bufferBytes: number;
+  /** The size of the heap at which V8 ends the process. */
+  readonly heapBytesMax: number;
+}
+
+let limitBytes: number | undefined;
+
+/** Returns the limit of the container (cgroup v1 or v2), or else the memory of the machine. */
+export function systemMemoryBytes(): number {
+  // Without a limit, constrainedMemory() returns 0 or more than the machine has.
+  return (limitBytes ??= Math.min(totalmem(), process.constrainedMemory() || Infinity));
+}
+
+export function readManagedMemory(): ManagedMemory {
+  const heap = getHeapStatistics();
+  return {
+    heapBytes: heap.total_physical_size,
+    bufferBytes: heap.external_memory,
+    heapBytesMax: heap.heap_size_limit,
+  };
+}
+
+/** Returns the resident memory without pages of files, or undefined if the system is not Linux. */
+export function readAnonymousBytes(): number | undefined {
+  const status = tryOrUndefined(() => readFileSync("/proc/self/status", "latin1")) ?? "";
+  const kilobytes = /^RssAnon:\s+(\d+) kB/m.exec(status)?.[1];
+  return kilobytes === undefined ? undefined : Number(kilobytes) * 1024;
+}
