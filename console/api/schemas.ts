@@ -253,11 +253,13 @@ export interface ClusterBrokers { servers: readonly ({ address: string;
 export interface Server { version: string; node: string; startedAt: number; uptimeMs: number;
     addresses: Readonly<Record<string, string>>; dataDir: string; disk?: { freeBytes: number;
     totalBytes: number } | undefined; memory: { residentBytes: number; heapBytes: number;
-    totalBytes: number }; eventLoopDelay: { meanMs: number; maxMs: number }; stalls?: readonly ({
-    operation: string; client?: string | undefined; ms: number; at: number })[] | undefined;
-    logSync: { p50Ms: number; p99Ms: number }; lastBackupAt?: number | undefined;
-    backupFailure?: string | undefined; damagedReads?: number | undefined;
-    connections: Readonly<Record<string, number>>; settings: Readonly<Record<string, string>> }
+    totalBytes: number; budget?: { bytes: number; usedBytes: number; isUnderPressure: boolean;
+    uses: Readonly<Record<string, number>> } | undefined }; eventLoopDelay: { meanMs: number;
+    maxMs: number }; stalls?: readonly ({ operation: string; client?: string | undefined;
+    ms: number; at: number })[] | undefined; logSync: { p50Ms: number; p99Ms: number };
+    lastBackupAt?: number | undefined; backupFailure?: string | undefined;
+    damagedReads?: number | undefined; connections: Readonly<Record<string, number>>;
+    settings: Readonly<Record<string, string>> }
 
 export interface Reloaded { changed: readonly { setting: string; from: string; to: string }[];
     needRestart: readonly string[] }

@@ -43,6 +43,7 @@ import type { EventsScope } from "./events/events-scope-api.ts";
 import { SystemDatabaseClock } from "./library/database-clock.ts";
 import type { AnyEventInput } from "./events/events-api.ts";
 import { encodeAndCheckEvent, createTransactionEventsApi } from "./events/events-scope.ts";
+import type { MemoryUse } from "./common/memory-use.ts";
 import type { EngineStats, StatsSource } from "./common/metrics.ts";
 import { createLocalKeyWaitProvider, createNamespaceKeysApi } from "./library/namespace-keys.ts";
 import type { KeysApi } from "./keys/keys-api.ts";
@@ -425,6 +426,10 @@ export class Engine implements SliceableDatabase, StatsSource {
       (await this.shards?.topics.counts()) ?? (await this.#services.events.countsInSlices());
     const models = { ...events, ...(await this.documents.countsOfAllShards()) };
     return { ...models, ...own, ...this.seriesWork.statistics() };
+  }
+
+  memoryUse(): MemoryUse {
+    return this.#services.memoryUse();
   }
 
   [Symbol.asyncDispose](): Promise<void> {

@@ -15,6 +15,7 @@ import type { ConnectionlessCommandRunner } from "../protocols/resp/connectionle
 import type { RespServerOptions } from "../protocols/resp/resp-server.ts";
 import { createWebSettings } from "./web-settings.ts";
 import { createDroppedSamplesReporter } from "./dropped-samples.ts";
+import { describeMemoryBudget } from "./memory-status.ts";
 
 export const listenerStarters: Readonly<Record<ListenerName, ListenerStarter>> = {
   grpc: startGrpc,
@@ -160,6 +161,7 @@ export function respServerOptions(context: CommandContext): Omit<RespServerOptio
     nodeName: config.engine.nodeId,
     documentForm: () => context.configNow().respDocuments,
     memoryBytes: () => process.memoryUsage.rss(),
+    memoryBudget: () => describeMemoryBudget(engine, config.engine),
     cpuUsage: () => process.cpuUsage(),
     onFault: (fault, command) => log.error({ err: fault, command }, "A command failed"),
   };

@@ -1,14 +1,16 @@
 /** Builds the response of GET /api/v1/server, which describes this process and its machine. */
-import { totalmem } from "node:os";
 import { resolve } from "node:path";
 import { productVersion } from "../base/product-version.ts";
 import type { Clock } from "../ports/clock.ts";
 import { RealDisk } from "../ports/real-disk.ts";
+import { systemMemoryBytes } from "../ports/system-memory.ts";
 import type { ServerStatus } from "../protocols/http/server-control.ts";
 import { formatListenAddress } from "./config/listen-address.ts";
 import type { ListenAddress } from "./config/listen-address.ts";
 import type { ServerConfig } from "./config/server-config.ts";
 import type { BackupStatistics } from "./backup-scheduler.ts";
+import { describeMemoryBudget } from "./memory-status.ts";
+import type { MemoryUseSource } from "./memory-status.ts";
 import type { RecordedStall } from "./recent-stalls.ts";
 
 export interface ServerStatusInputs extends Pick<
@@ -17,6 +19,7 @@ export interface ServerStatusInputs extends Pick<
 > {
   readonly config: ServerConfig;
   readonly clock: Clock;
+  readonly engine?: MemoryUseSource;
   readonly backups: BackupStatistics;
   readonly damagedReads: number;
   readonly stalls: readonly RecordedStall[];
@@ -49,7 +52,7 @@ export async function buildServerStatus(parts: ServerStatusInputs): Promise<Serv
     addresses: Object.fromEntries(addresses) as ServerStatus["addresses"],
     dataDir: resolve(config.dataDir),
     ...(await diskOf(config.dataDir)),
-    memory: memory(),
+    memory: memory(parts),
     eventLoopDelay,
     ...(stalls.length > 0 && { stalls }),
     logSync,
@@ -72,10 +75,8 @@ async function diskOf(path: string): Promise<Pick<ServerStatus, "disk">> {
   );
 }
 
-function memory(): ServerStatus["memory"] {
+function memory({ engine, config }: ServerStatusInputs): ServerStatus["memory"] {
   const { rss: residentBytes, heapUsed: heapBytes } = process.memoryUsage();
-  // Use the process's memory limit if there is one. Without a limit, constrainedMemory() returns 0
-  // or more than the machine has.
-  const totalBytes = Math.min(totalmem(), process.constrainedMemory() || Infinity);
-  return { residentBytes, heapBytes, totalBytes };
+  const budget = describeMemoryBudget(engine, config.engine);
+  return { residentBytes, heapBytes, totalBytes: systemMemoryBytes(), budget };
 }

@@ -36,6 +36,8 @@ import type { ListenAddress, ListenerName } from "./config/listen-address.ts";
 import type { ServerConfig } from "./config/server-config.ts";
 import { EventLoopDelayMonitor } from "./event-loop-delay.ts";
 import { listenError } from "./listen-error.ts";
+import { describeMemoryBudget } from "./memory-status.ts";
+import type { MemoryUseSource } from "./memory-status.ts";
 import { RecentDurationHistogram } from "./metrics/recent-duration-histogram.ts";
 import { ServerMetrics } from "./metrics/server-metrics.ts";
 import type { HealthProbePort } from "./health-probe-port.ts";
@@ -63,7 +65,7 @@ interface DocumentsOfNamespaces {
 }
 
 /** The subset of an open database that the server uses. */
-export interface ServerEngine extends StatsSource, RespEngine {
+export interface ServerEngine extends StatsSource, RespEngine, MemoryUseSource {
   readonly events: EventsApi;
   /** The bindings through which a topic's events write documents. */
   readonly documentBindings?: TopicToBucketBindingManager;
@@ -265,6 +267,7 @@ export class Server {
     this.#logSyncs = new RecentDurationHistogram(deps.clock);
     this.#metrics.onLogSync((durationMs) => this.#logSyncs.add(durationMs));
     this.#backups = deps.node?.backups ?? new ServerBackupService(config.dataDir, deps);
+    this.#metrics.observeMemory(() => describeMemoryBudget(opened.engine, config.engine));
     this.#metrics.observeBackups(() => this.#backups.counts);
   }
 
@@ -421,7 +424,8 @@ export class Server {
         const backups = this.#backups.counts;
         const damagedReads = this.#metrics.countOf("damagedReads");
         const statistics = { logSync, backups, damagedReads, others, stalls: this.#stalls.longest };
-        return buildServerStatus({ ...state, ...statistics, config, clock, listeners });
+        const engine = this.#engine;
+        return buildServerStatus({ ...state, ...statistics, config, clock, engine, listeners });
       },
       reload: () => {
         if (settings !== undefined) return settings.reload();

@@ -88,6 +88,8 @@ export interface BaseTreeStats {
 export interface BaseTree extends ReadView {
   /** Index of the last record whose mutations are all in the tree; 0 for a new tree. */
   readonly appliedIndex: LogIndex;
+  /** The memory of the tree's caches, if it has any. */
+  readonly cacheBytes?: number;
   /**
    * Applies the mutations and resolves when they are durable. Range deletions must come first,
    * followed by puts and deletes in key order, with each key once. The mutations may be iterated

@@ -110,6 +110,10 @@ export class PrefixRoutedTree implements BaseTree {
     this.#view = new RoutedView(this.#routes, main, routed);
   }
 
+  get cacheBytes(): number {
+    return (this.#main.cacheBytes ?? 0) + (this.#routed.cacheBytes ?? 0);
+  }
+
   get appliedIndex(): LogIndex {
     return this.#main.appliedIndex;
   }

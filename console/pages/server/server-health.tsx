@@ -14,6 +14,21 @@ const listeners: Readonly<Record<string, string>> = {
   mongo: "MongoDB",
 };
 
+const memoryUses: Readonly<Record<string, string>> = {
+  seriesHeads: "recent points",
+  eventIds: "event ids",
+};
+const SHOWN_BYTES_MIN = 1024 * 1024;
+
+/** Lists the uses of memory, largest first. */
+function formatMemoryUses(uses: Readonly<Record<string, number>>): string {
+  return Object.entries(uses)
+    .filter(([, bytes]) => bytes >= SHOWN_BYTES_MIN)
+    .sort(([, a], [, b]) => b - a)
+    .map(([use, bytes]) => `${formatBytes(bytes)} ${memoryUses[use] ?? use}`)
+    .join(", ");
+}
+
 export function ServerHealth({ title }: { readonly title: string }) {
   const poll = useApiPoll("getServer", {}, 10_000);
   const { value: stats } = useApiPoll("getStats", {}, 10_000);
@@ -23,6 +38,7 @@ export function ServerHealth({ title }: { readonly title: string }) {
       <PollResult poll={poll}>
         {({ disk, memory, eventLoopDelay: delay, logSync, connections, uptimeMs, ...backups }) => {
           const open = Object.entries(connections).filter(([, value]) => value > 0);
+          const { budget } = memory;
           const used = stats && `${formatBytes(stats.storeBytesOnDisk + stats.logBytes)} used`;
           return (
             <PropertyList
@@ -46,6 +62,13 @@ export function ServerHealth({ title }: { readonly title: string }) {
                   "Memory",
                   `${formatBytes(memory.residentBytes)} of ${formatBytes(memory.totalBytes)}`,
                 ],
+                [
+                  "Memory budget",
+                  budget &&
+                    `${formatBytes(budget.usedBytes)} of ${formatBytes(budget.bytes)}` +
+                      (budget.isUnderPressure ? ", under pressure: writes may wait" : ""),
+                ],
+                ["Memory use", budget && formatMemoryUses(budget.uses)],
                 [
                   "Event loop delay",
                   `${formatDuration(delay.meanMs)}, at most ${formatDuration(delay.maxMs)}`,

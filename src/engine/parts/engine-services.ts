@@ -40,6 +40,7 @@ import type { SeriesApi } from "../series/statements/series-api.ts";
 import { SeriesTaskManager } from "../series/standing/series-task-manager.ts";
 import type { SeriesModels } from "../series/state/series-models.ts";
 import { SeriesWriteService } from "../series/results/write-service.ts";
+import type { MemoryUse } from "../common/memory-use.ts";
 import { queryLimits, seriesCardinalityLimits, topicDefaults } from "../common/settings.ts";
 import type { EngineSettings } from "../common/settings.ts";
 import { SyncTransactionRunner } from "../library/transact.ts";
@@ -301,6 +302,16 @@ export class EngineServices {
     const keys = this.#keys;
     const namespaces = this.namespaces;
     return { keys, namespaces, clock: this.#deps.clock };
+  }
+
+  memoryUse(): MemoryUse {
+    return {
+      memtables: this.#shard.stats.memtableBytes,
+      caches: this.#deps.base.cacheBytes ?? 0,
+      seriesHeads: this.seriesModels.storage.headBytes,
+      eventIds: this.#model.dedup.index.memoryBytes,
+      queries: Math.ceil(this.queryMemory.held),
+    };
   }
 
   changeSettings(settings: EngineSettings): void {

@@ -4,6 +4,7 @@
  */
 import {
   arraySchema,
+  booleanSchema,
   integerSchema,
   numberSchema,
   objectSchema,
@@ -18,6 +19,20 @@ export interface ServerControl {
   /** Reloads the settings. If they are invalid, throws INVALID_ARGUMENT and changes nothing. */
   reload(): ReloadResult;
 }
+
+const memoryBudgetSchema = objectSchema(
+  {
+    bytes: integerSchema({ description: "The part of the setting memory that this process has" }),
+    usedBytes: integerSchema({ description: "Resident memory without mapped files" }),
+    isUnderPressure: booleanSchema({
+      description: "Writers wait and queries spill to save memory",
+    }),
+    uses: recordSchema(integerSchema(), {
+      description: "Bytes of memtables, caches, seriesHeads, eventIds, queries, heap and other",
+    }),
+  },
+  { description: "With several shards, of the process of shard 0" },
+);
 
 export const ServerStatus = objectSchema(
   {
@@ -43,6 +58,7 @@ export const ServerStatus = objectSchema(
       totalBytes: integerSchema({
         description: "Memory of the machine, or the limit of the container",
       }),
+      budget: optionalSchema(memoryBudgetSchema),
     }),
     eventLoopDelay: objectSchema(
       { meanMs: numberSchema(), maxMs: numberSchema() },

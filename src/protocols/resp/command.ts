@@ -35,6 +35,7 @@ import type { ClientPubSubSubscriptions } from "./subscriptions.ts";
 import type { CommandItemLimitOptions } from "../../engine/operations/item-limit.ts";
 import type { AsyncTransact } from "../../engine/library/async-transaction.ts";
 import type { NamespaceWithoutJobs } from "../../engine/library/database-api.ts";
+import type { MemoryBudgetStatus } from "../memory-budget-status.ts";
 
 /**
  * Runs a command. A handler writes exactly one reply or throws. A thrown ReplyError or CronosError
@@ -307,6 +308,7 @@ export interface RespServer {
   readonly onAnswered?: ((durationMs: number, commands: number) => void) | undefined;
   /** Returns the memory usage of the process, in bytes. */
   readonly memoryBytes: () => number;
+  readonly memoryBudget?: (() => MemoryBudgetStatus) | undefined;
   /** Returns the processor time that the process has used, in microseconds. */
   readonly cpuUsage: (() => { readonly system: number; readonly user: number }) | undefined;
   /** Called when a command throws an unexpected error. */

@@ -30,6 +30,7 @@ export class RespServerState implements RespServer {
   readonly allCommands: CommandLookup;
   readonly onFault: RespServerOptions["onFault"];
   readonly memoryBytes: () => number;
+  readonly memoryBudget: RespServer["memoryBudget"];
   readonly cpuUsage: RespServer["cpuUsage"];
   readonly encoder = new PubSubMessageEncoder();
   readonly httpWarning: HttpRequestWarningLog;
@@ -73,6 +74,7 @@ export class RespServerState implements RespServer {
     this.clientsMax = options.clientsMax ?? CLIENTS_MAX;
     this.nodeName = options.nodeName;
     this.memoryBytes = options.memoryBytes;
+    this.memoryBudget = options.memoryBudget;
     this.cpuUsage = options.cpuUsage;
     this.startedAt = options.clock.now();
   }

@@ -21,6 +21,8 @@ import type { FinishedCallMetrics } from "../../protocols/grpc/services/call-tra
 import type { FinishedRequestMetrics } from "../../protocols/http/http-server.ts";
 import type { BackupStatistics } from "../backup-scheduler.ts";
 import { LimitMetrics } from "./limit-metrics.ts";
+import { MemoryMetrics } from "./memory-metrics.ts";
+import type { MemoryBudgetStatus } from "../../protocols/memory-budget-status.ts";
 import { TimingHistogram } from "./timing-histogram.ts";
 import { ShardMetrics } from "./shard-metrics.ts";
 import type { ShardReport } from "../../sharding/sharding-runtime.ts";
@@ -149,6 +151,8 @@ export class ServerMetrics implements EngineMetrics {
   #onLogSync: ((durationMs: number) => void) | undefined;
   readonly #limitMetrics: LimitMetrics;
   readonly #shardMetrics = new ShardMetrics(this.#registry);
+  readonly #memoryMetrics = new MemoryMetrics(this.#registry);
+  #memory: (() => MemoryBudgetStatus) | undefined;
   #shards = async (): Promise<readonly ShardReport[]> => [];
   #limits: () => readonly LimitStatistics[] = () => [];
   #mongoClients: () => number = () => 0;
@@ -287,6 +291,10 @@ export class ServerMetrics implements EngineMetrics {
     this.#limits = observe;
   }
 
+  observeMemory(observe: () => MemoryBudgetStatus): void {
+    this.#memory = observe;
+  }
+
   observeShards(observe: () => Promise<readonly ShardReport[]>): void {
     this.#shards = observe;
   }
@@ -306,6 +314,7 @@ export class ServerMetrics implements EngineMetrics {
     for (const [name, gauge] of this.#gauges) gauge.set(stats[name]);
     this.#limitMetrics.set(this.#limits());
     this.#shardMetrics.set(shards);
+    if (this.#memory !== undefined) this.#memoryMetrics.set(this.#memory());
     return { contentType: this.#registry.contentType, text: await this.describe() };
   }
 

@@ -137,6 +137,10 @@ export class LmdbTree implements BaseTree {
     return this.#appliedIndex;
   }
 
+  get cacheBytes(): number {
+    return this.#cache.bytes;
+  }
+
   get(key: Key): Uint8Array | undefined {
     this.#checkReadable();
     const cached = this.#cache.get(key);

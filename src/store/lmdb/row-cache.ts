@@ -73,6 +73,10 @@ export class RowCache {
     this.#wordsMax = Math.floor(2 ** Math.floor(Math.log2(bytesMax / 4)));
   }
 
+  get bytes(): number {
+    return this.#ring.byteLength + this.#slots.byteLength;
+  }
+
   /**
    * Returns a copy of the value, null if the row is known to be absent, or undefined on a cache
    * miss.

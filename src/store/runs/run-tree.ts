@@ -121,6 +121,10 @@ export class RunTree implements BaseTree {
     this.#merger.consider(manifest.partitions.all());
   }
 
+  get cacheBytes(): number {
+    return this.#files.cache.bytes;
+  }
+
   get appliedIndex(): LogIndex {
     return this.#appliedIndex;
   }

@@ -110,6 +110,11 @@ export class SeriesStorage implements DerivedState {
     this.#heads.load(view, this.#drops);
   }
 
+  /** The memory of the points that are not sealed yet. */
+  get headBytes(): number {
+    return this.#heads.all.reduce((sum, head) => sum + head.bytes, 0);
+  }
+
   /** Applies backpressure: returns a promise to await before writing if sealing cannot keep up. */
   backpressure(): Promise<void> | undefined {
     return this.#heads.backpressure();

@@ -142,6 +142,7 @@ function memory({ server }: RespClient): InfoField[] {
     ["used_memory_human", formatHumanReadableBytes(server.memoryBytes())],
     ["used_memory_rss", server.memoryBytes()],
     ["used_memory_rss_human", formatHumanReadableBytes(server.memoryBytes())],
+    ...memoryBudgetFields(server),
     // Report 0, because Lua values last only as long as their script runs.
     ["used_memory_lua", 0],
     ["used_memory_scripts", server.engine.scripts.cached.bytes],
@@ -248,6 +249,20 @@ export function formatHumanReadableBytes(bytes: number): string {
   if (bytes < 1024) return `${bytes}B`;
   const power = Math.min(4, Math.floor(Math.log2(bytes) / 10));
   return `${(bytes / 1024 ** power).toFixed(2)}${"KMGT".charAt(power - 1)}`;
+}
+
+function memoryBudgetFields(server: RespServer): InfoField[] {
+  const budget = server.memoryBudget?.();
+  if (budget === undefined) return [];
+  const uses = Object.entries(budget.uses).map(([use, bytes]): InfoField => {
+    return [`mem_${use.replaceAll(/[A-Z]/g, "_$&").toLowerCase()}`, bytes];
+  });
+  return [
+    ["memory_budget", budget.bytes],
+    ["memory_budget_used", budget.usedBytes],
+    ["memory_pressure", budget.isUnderPressure ? 1 : 0],
+    ...uses,
+  ];
 }
 
 function uptimeSeconds({ clock, startedAt }: RespServer): number {
