@@ -103,6 +103,7 @@ export class InteractiveTransaction implements Transaction {
     this.#size = new TransactionSizeTracker({
       bytesMax: options.bytesMax ?? TRANSACTION_BYTES_MAX,
       writtenBytesMax: host.writtenBytesMax,
+      isMemoryExhausted: host.isMemoryExhausted,
       onTooLarge: (error) => this.end(error),
     });
     this.#rows = new TransactionRowView({

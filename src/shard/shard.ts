@@ -121,10 +121,10 @@ export class Shard {
       this.stamps.next,
     );
     this.#feed = new DurableRecordFeed(log, () => this.#storage.durableIndex);
-    this.#transactions = this.#openTransactions();
+    this.#transactions = this.#openTransactions(options);
   }
 
-  #openTransactions(): TransactionRegistry {
+  #openTransactions({ pressure }: ShardOptions): TransactionRegistry {
     return new TransactionRegistry({
       store: this.#store,
       commits: this.#commits,
@@ -133,6 +133,7 @@ export class Shard {
       clock: this.#clock,
       turns: this.retryPriorities,
       stager: this.stager,
+      pressure,
       now: () => this.now,
       checkOpen: () => this.#status.checkOpen(),
       execute: (operation, priority) => {

@@ -185,3 +185,18 @@ test("TransactionRegistry: a transaction that cannot advance is aborted when it 
   assert.equal(text(moves.get("a")), "old");
   assert.equal(shard.stats.transactions, 1);
 });
+
+test("a growing transaction is rolled back if transactions are exhausting the memory", async () => {
+  const pressure = { isHigh: false, isExhausted: true };
+  const { shard } = await openTestShard({ pressure, memtableBytesMax: 64 * 1024 * 1024 });
+  const megabyte = Buffer.alloc(1024 * 1024);
+  const [first, second, small] = [shard.begin(), shard.begin(), shard.begin()];
+  for (let n = 0; n < 20; n++) first.put(`a${n}`, megabyte);
+  const grow = (): void => {
+    for (let n = 0; n < 20; n++) second.put(`b${n}`, megabyte);
+  };
+  assert.throws(grow, { code: "OVERLOADED", message: /rolled back.* out of memory/ });
+  small.put("c", megabyte);
+  await Promise.all([first.commit(), small.commit(), assert.rejects(second.commit())]);
+  assert.equal([...shard.tip.range("", undefined)].length, 21);
+});

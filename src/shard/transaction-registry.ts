@@ -6,6 +6,7 @@
 import { CronosError } from "../base/errors.ts";
 import type { ShardTimeMs } from "../base/ids.ts";
 import type { Clock } from "../ports/clock.ts";
+import type { MemoryPressure } from "../ports/memory-gauge.ts";
 import type { Store } from "../store/store.ts";
 import { CommitHistory } from "./commit-history.ts";
 import type { GroupCommit } from "./group-commit.ts";
@@ -23,6 +24,9 @@ const OPEN_MAX = 1024;
 /** Snapshots younger than this are not replaced, because most transactions finish sooner. */
 const ADVANCE_AFTER_MS = 2000;
 
+/** Transactions that together hold less than this are not what has exhausted the memory. */
+const HARMLESS_BYTES = 32 * 1024 * 1024;
+
 export interface TransactionRegistryDependencies {
   readonly store: Store;
   readonly commits: GroupCommit;
@@ -31,6 +35,7 @@ export interface TransactionRegistryDependencies {
   readonly clock: Clock;
   readonly turns: RetryPriorityRegistry;
   readonly stager: CommitStager;
+  readonly pressure?: MemoryPressure | undefined;
   readonly now: () => ShardTimeMs;
   /** Throws CLOSED if the shard is closing, after which snapshots cannot be read. */
   readonly checkOpen: () => void;
@@ -76,6 +81,7 @@ export class TransactionRegistry {
         clock,
         turns,
         stager,
+        isMemoryExhausted: this.#isMemoryExhausted,
         now: now(),
         tip: store.tip,
         takeSnapshot: (onEnd) => this.#takeSnapshot(onEnd),
@@ -90,6 +96,12 @@ export class TransactionRegistry {
     this.#open.add(transaction);
     return transaction;
   }
+
+  readonly #isMemoryExhausted = (): boolean => {
+    let bytes = 0;
+    for (const transaction of this.#open) bytes += transaction.approximateSize;
+    return bytes > HARMLESS_BYTES && this.#host.pressure?.isExhausted === true;
+  };
 
   /** Rolls back all open transactions with the given error. */
   end(why: CronosError): void {

@@ -9,12 +9,17 @@ export const WRITE_OVERHEAD_BYTES = 160;
 export const READ_OVERHEAD_BYTES = 64;
 export const QUERY_OVERHEAD_BYTES = 512;
 
+/** A transaction looks at the memory of the process whenever it has grown by this much. */
+const MEMORY_CHECK_BYTES = 256 * 1024;
+
 export interface TransactionSizeLimits {
   /** The memory limit for the buffered writes and the read set together. */
   readonly bytesMax: number;
   /** The limit on the encoded size of the commit's writes. */
   readonly writtenBytesMax: number;
-  /** Called before the error for exceeding `bytesMax` is thrown. */
+  /** Whether the process would be killed if transactions kept growing. */
+  readonly isMemoryExhausted: () => boolean;
+  /** Called before the error for too much memory is thrown. */
   readonly onTooLarge: (error: CronosError) => void;
 }
 
@@ -24,6 +29,7 @@ export class TransactionSizeTracker {
   /** The part of `#bytes` that is used by writes. */
   #writeBytes = 0;
   #writtenBytes = 0;
+  #memoryCheckAt = MEMORY_CHECK_BYTES;
 
   constructor(limits: TransactionSizeLimits) {
     this.#limits = limits;
@@ -54,14 +60,21 @@ export class TransactionSizeTracker {
 
   add(bytes: number): void {
     this.#bytes += bytes;
-    const { bytesMax, onTooLarge } = this.#limits;
-    if (this.#bytes <= bytesMax) return;
-    const error = new CronosError(
-      "TOO_LARGE",
-      `Transaction must stay within ${bytesMax} bytes: it has ${this.#bytes}`,
-      { details: { bytes: this.#bytes, bytesMax } },
-    );
-    onTooLarge(error);
+    const { bytesMax, isMemoryExhausted } = this.#limits;
+    if (this.#bytes > bytesMax) {
+      const text = `Transaction must stay within ${bytesMax} bytes: it has ${this.#bytes}`;
+      this.#fail(new CronosError("TOO_LARGE", text, { details: { bytes: this.#bytes, bytesMax } }));
+    }
+    if (this.#bytes < this.#memoryCheckAt) return;
+    this.#memoryCheckAt = this.#bytes + MEMORY_CHECK_BYTES;
+    if (!isMemoryExhausted()) return;
+    const state = `it has ${this.#bytes} bytes, and the server is about to run out of memory`;
+    const advice = "run fewer large transactions at a time";
+    this.#fail(new CronosError("OVERLOADED", `Transaction was rolled back: ${state}; ${advice}`));
+  }
+
+  #fail(error: CronosError): never {
+    this.#limits.onTooLarge(error);
     throw error;
   }
 
