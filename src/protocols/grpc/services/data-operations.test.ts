@@ -17,6 +17,8 @@ test("dataOperations: each names a RESP command, with its categories and write f
     if (second !== undefined) assert.ok(shape !== undefined, name);
     const spec = shape === undefined ? found : buildSubcommandSpec(found, shape);
     assert.deepEqual(categories.toSorted(), aclCategoriesOf(spec).toSorted(), name);
-    assert.equal(spec.flags.includes("write"), operation.writes([]), name);
+    // As in Redis, CONFIG SET has no write flag, although it stores the size of a cache.
+    const writes = spec.flags.includes("write") || command === "config|set";
+    assert.equal(writes, operation.writes([]), name);
   }
 });
