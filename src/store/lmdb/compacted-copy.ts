@@ -23,13 +23,17 @@ import { checkMemoryMapCanGrow } from "./map-size.ts";
 
 const SLICE_ROWS = 1_500;
 const SLICE_BYTES = 2 * 1024 * 1024;
-/** The copy leaves this much of the disk free for the log, or this fraction of a small disk. */
+/**
+ * The copy leaves this much of the disk free for the log, or this fraction of a small disk. A smaller
+ * copy leaves only its own size, because it is soon done, and may be the only way to make room.
+ */
 const LEFT_FREE = { bytes: 16 * 1024 * 1024, fraction: 1 / 16 };
 /** The same, counting the free pages of the old file, so that writes do not reach the reserve. */
 const LEFT_USABLE = { bytes: 128 * 1024 * 1024, fraction: 1 / 4 };
 /** LMDB merges pages that are less than a quarter full. */
 const FILL_MIN = 1 / 4;
 const PAGE_BYTES = 4096;
+const EMPTY_FILE_BYTES = 16 * PAGE_BYTES;
 
 export interface RowWrite {
   readonly key: Key;
@@ -162,7 +166,10 @@ function checkSpace(file: string, source: BaseTreeStats, bytes: number): void {
   const { bavail, blocks, bsize } = statfsSync(dirname(file));
   const least = (left: typeof LEFT_FREE): number =>
     Math.min(left.bytes, blocks * bsize * left.fraction);
-  const kept = Math.max(least(LEFT_FREE), least(LEFT_USABLE) - source.bytesReusable);
+  const kept = Math.max(
+    Math.min(least(LEFT_FREE), source.bytesUsed + EMPTY_FILE_BYTES),
+    least(LEFT_USABLE) - source.bytesReusable,
+  );
   if (bavail * bsize - bytes >= kept) return;
   const needed = `up to ${Math.ceil((source.bytesUsed + kept) / 2 ** 20)} MB of free disk space`;
   const text = `Cannot compact ${file}: a copy of its rows needs ${needed}; nothing was changed`;

@@ -71,8 +71,9 @@ import { FlushSliceWriter } from "./slice-writer.ts";
  */
 const sliceRowsMin = 1000;
 const sliceRowsMax = 8000;
+const sliceRowsOnFullDisk = 50;
 /**
- * The free disk space that a flush needs per row to commit more than `sliceRowsMin` rows at once.
+ * The free disk space that a flush needs for each row that it commits at once.
  * Each row may make LMDB copy one 4 KiB page, and these copies may use a sixteenth of the free
  * space.
  */
@@ -309,7 +310,7 @@ export class LmdbTree implements BaseTree {
     this.#writer = writer;
     do {
       await this.#steps.run(async () => {
-        const rows = sliceRows(file, pace?.() ?? 0);
+        const rows = sliceRows(file, pace?.() ?? 0, this.stats().bytesReusable);
         const copy = this.#copy;
         const written: RowChange[] = [];
         await this.#commit(() => {
@@ -400,10 +401,11 @@ function failedWriteError(file: string): CronosError {
   return new CronosError("UNAVAILABLE", `Cannot compact ${file}: a write to it has failed`);
 }
 
-function sliceRows(file: string, wanted: number): number {
-  if (wanted <= sliceRowsMin) return sliceRowsMin;
-  const fitting = diskFreeBytes(file) / freeBytesPerRow;
-  return Math.max(sliceRowsMin, Math.min(wanted, fitting, sliceRowsMax));
+function sliceRows(file: string, wanted: number, bytesReusable: number): number {
+  const freeBytes = diskFreeBytes(file);
+  const least = Math.floor((freeBytes + bytesReusable) / freeBytesPerRow);
+  if (least < sliceRowsMin) return Math.max(sliceRowsOnFullDisk, least);
+  return Math.max(sliceRowsMin, Math.min(wanted, freeBytes / freeBytesPerRow, sliceRowsMax));
 }
 
 /** The functions through which a snapshot uses its tree. */
