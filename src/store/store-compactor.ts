@@ -16,7 +16,7 @@ export interface StoreCompactorDependencies {
 
 export interface CompactionRun {
   rowsCopied: number;
-  readonly bytesBefore: number;
+  bytesBefore: number;
   /** Set when the run has ended. */
   outcome: { readonly bytesAfter: number; readonly error: CronosError | undefined } | undefined;
 }
@@ -73,6 +73,7 @@ export class StoreCompactor {
       if (!isCronosError(error, "DISK_FULL")) throw error;
     });
     this.#checkOpen();
+    run.bytesBefore = Math.max(run.bytesBefore, base.stats().bytesOnDisk);
     if (this.#isUnchanged(base.stats())) return;
     await base.compact?.(async (rowsCopied) => {
       run.rowsCopied = rowsCopied;

@@ -24,6 +24,7 @@ import { readLivePages } from "./live-pages.ts";
  * The maximum number of attempts to read a stable meta page. Writing one takes only microseconds.
  */
 const READS_MAX = 1000;
+const OPENS_MAX = 5;
 
 interface Commit {
   readonly meta: LmdbMetaPage;
@@ -71,6 +72,17 @@ export class LmdbFileSnapshot {
    * when there is no tree.
    */
   static async open(disk: Disk, directory: string): Promise<LmdbFileSnapshot> {
+    for (let left = OPENS_MAX; left > 0; left--) {
+      const snapshot = await LmdbFileSnapshot.#openUnlessReplaced(disk, directory);
+      if (snapshot !== undefined) return snapshot;
+    }
+    throw replacedError(join(directory, "base.mdb"));
+  }
+
+  static async #openUnlessReplaced(
+    disk: Disk,
+    directory: string,
+  ): Promise<LmdbFileSnapshot | undefined> {
     const before = identityOf(join(directory, "base.mdb"));
     const environment = openLmdbEnvironment(directory, { readOnly: true });
     let reader: Transaction | undefined;
@@ -82,9 +94,11 @@ export class LmdbFileSnapshot {
       file = await disk.open(join(directory, "base.mdb"), { mode: "read" });
       const commit = await newestCommit(file);
       const identity = identityOf(environment.file);
-      if (identity.file !== before.file || identity.lock !== (before.lock ?? identity.lock))
-        throw replacedError(environment.file);
-      return new LmdbFileSnapshot(environment, { reader, file, commit, appliedMin, identity });
+      const held = { reader, file, commit, appliedMin, identity };
+      const snapshot = new LmdbFileSnapshot(environment, held);
+      if (identity.file === before.file && identity.lock === (before.lock ?? identity.lock))
+        return snapshot;
+      return snapshot.close().then(() => undefined);
     } catch (error) {
       reader?.done();
       await file?.close();
