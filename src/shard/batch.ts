@@ -4,7 +4,11 @@
  *
  *   open ──seal──▶ sealed ──its append and all earlier ones succeed──▶ durable
  *     └──────────────┴──────its append or an earlier one fails───────▶ lost
+ *
+ * Sessions and transactions keep their last batch for as long as they are idle. So a batch that is
+ * durable or lost keeps only its outcome, and refers to no memtable, record buffer or hook.
  */
+import { must } from "../base/assert.ts";
 import type { CronosError } from "../base/errors.ts";
 import type { LogIndex } from "../base/ids.ts";
 import type { MutationArena } from "../log/mutation-arena.ts";
@@ -36,7 +40,6 @@ export interface PendingWrites {
 
 export class GroupCommitBatch implements PendingWrites {
   state: PendingWrites["state"] = "pending";
-  readonly arena: MutationArena;
   /** Resolves when the batch is durable, and rejects if a failed log append discards it. */
   readonly settled: Promise<void>;
   /** The number of operations that wrote to this batch. */
@@ -51,12 +54,13 @@ export class GroupCommitBatch implements PendingWrites {
    * never reject.
    */
   copies: Set<() => Promise<void>> | undefined;
+  #arena: MutationArena | undefined;
   readonly #hooks: (() => void)[] = [];
   #resolve!: () => void;
   #reject!: (error: unknown) => void;
 
   constructor(arena: MutationArena) {
-    this.arena = arena;
+    this.#arena = arena;
     this.settled = new Promise((resolve, reject) => {
       this.#resolve = resolve;
       this.#reject = reject;
@@ -64,6 +68,11 @@ export class GroupCommitBatch implements PendingWrites {
     // Suppress the unhandled rejection, which would end the process if no caller is waiting.
     // Callers of execute() still receive the error.
     this.settled.catch(() => {});
+  }
+
+  /** The encoded mutations. The state must still be "pending". */
+  get arena(): MutationArena {
+    return must(this.#arena);
   }
 
   get empty(): boolean {
@@ -80,12 +89,21 @@ export class GroupCommitBatch implements PendingWrites {
     this.#endSpans();
     this.#resolve();
     for (const hook of this.#hooks) hook();
+    this.#dropContents();
   }
 
   becomeLost(error: CronosError): void {
     this.state = "lost";
     this.#endSpans(error.code);
     this.#reject(error);
+    this.#dropContents();
+  }
+
+  #dropContents(): void {
+    this.#arena = undefined;
+    this.seal = undefined;
+    this.copies = undefined;
+    this.#hooks.length = 0;
   }
 
   #endSpans(errorType?: string): void {

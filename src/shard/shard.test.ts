@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { liveMemory } from "../../test/support/live-memory.ts";
 import {
   bytes,
   hasCode,
@@ -252,4 +253,31 @@ test("Shard.open() refuses a base tree and a log that do not fit together", asyn
   await assert.rejects(openTestShard({}, { storage: parts.storage }), isCorruption);
   await parts.log.trim(logIndex(3));
   await assert.rejects(openTestShard({}, { log: parts.log }), isCorruption);
+});
+
+test("pending writes that became durable keep no memtable, record buffer or hook", async () => {
+  const { shard } = await openTestShard();
+  const watched: WeakRef<object>[] = [];
+  shard.run((tx) => {
+    const hook = (): void => {};
+    tx.onDurable(hook);
+    tx.put("small", bytes("1"));
+    watched.push(new WeakRef(hook), new WeakRef(tx.reserve("large", 100_000).buffer));
+  });
+  watched.push(new WeakRef(shard.tip.get("small")?.buffer ?? assert.fail()));
+  const { pending } = shard;
+  await shard.flush();
+  // Replace the stored values and the buffer that the shard writes to.
+  await shard.execute((tx) => {
+    tx.delete("small");
+    tx.reserve("large", 500_000);
+  });
+  await shard.flush();
+  await liveMemory();
+  assert.deepEqual(
+    watched.map((each) => each.deref() === undefined),
+    [true, true, true],
+  );
+  assert.equal(pending?.state, "durable");
+  await shard.close();
 });
