@@ -372,7 +372,7 @@ export class RpcClient {
     pending.release();
     const client = owner ?? channel.client;
     const { address } = channel;
-    const stream = open(client);
+    const stream = withoutStackTraces(() => open(client));
     clients.set(stream, client);
     // Register this listener before the caller's, so that they see the error with the server's
     // address added.
@@ -416,4 +416,19 @@ function connectionClosed(): CronosError {
 
 function asIs(bytes: Buffer): Buffer {
   return bytes;
+}
+
+/**
+ * grpc-js keeps an Error with the caller's stack for as long as a stream is open. That stack refers
+ * to the objects of its frames, such as the delivery whose acknowledgement has opened the stream.
+ */
+function withoutStackTraces<T>(run: () => T): T {
+  const { stackTraceLimit } = Error;
+  // Unlike an assignment, Reflect.set() does not throw if the application has frozen Error.
+  Reflect.set(Error, "stackTraceLimit", 0);
+  try {
+    return run();
+  } finally {
+    Reflect.set(Error, "stackTraceLimit", stackTraceLimit);
+  }
 }

@@ -62,6 +62,7 @@ export const longParts: ByPath<readonly string[]> = {
   "test/server/emergencies.test.ts": [...cluster, "src/cli/cluster/"],
   "test/server/full-brokers.test.ts": cluster,
   "test/server/handovers.test.ts": [...cluster, "src/protocols/", "src/server/"],
+  "test/server/idle-memory.test.ts": ["src/shard/", "src/engine/sessions/", "src/client/"],
   "test/server/into-cluster.test.ts": [...cluster, "src/engine/open/"],
   "test/server/large-batch.test.ts": ["src/jobs/", "src/models/events/results/"],
   "test/server/large-writes.test.ts": cluster,

@@ -4,10 +4,21 @@
  * event loop. If the snapshot is revoked because it retains too much disk space, `renew` may supply
  * a newer one.
  */
+import { assert } from "../../base/assert.ts";
 import { isCronosError } from "../../base/errors.ts";
 import type { Key } from "../../base/key.ts";
 import type { ConflictCheckedView, TrackedQuery } from "../../shard/transaction.ts";
 import type { RangeScanOptions, ReadView, Row } from "../../store/base-tree.ts";
+
+/** The target of a query that is not running, so that it keeps no memtable in memory. */
+export const noView: ReadView = {
+  get: refuseRead,
+  range: () => ({ [Symbol.iterator]: () => ({ next: refuseRead }) }),
+};
+
+function refuseRead(): never {
+  assert(false, "A query must not read before its start or after its end");
+}
 
 export class SwitchableView implements ConflictCheckedView {
   #target: ConflictCheckedView;
@@ -68,6 +79,7 @@ export class SwitchableView implements ConflictCheckedView {
   /** Ends all scans. */
   close(): void {
     for (const range of this.#open) range.return();
+    this.#target = noView;
   }
 }
 

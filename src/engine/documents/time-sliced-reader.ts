@@ -17,7 +17,7 @@ import type { Shard } from "../../shard/shard.ts";
 import type { ReadView, Snapshot } from "../../store/base-tree.ts";
 import type { SessionCallContext } from "../sessions/call-context.ts";
 import type { MaybePromise } from "./documents-api.ts";
-import { SwitchableView } from "./switchable-view.ts";
+import { noView, SwitchableView } from "./switchable-view.ts";
 import { nextSlice, TIME_SLICE_MS } from "../../ports/scheduler.ts";
 
 /** The number of items between two checks of the clock. */
@@ -86,7 +86,9 @@ export class TimeSlicedReader<T> {
     this.#deps = deps;
     const hasLimit = maxTimeMs !== undefined && maxTimeMs > 0;
     this.#deadline = hasLimit ? clock.monotonic() + maxTimeMs : Number.POSITIVE_INFINITY;
-    this.#view = new SwitchableView(context.view(), this.#renewSnapshot);
+    // A node that may not read refuses the query now, and not at its first read.
+    context.view();
+    this.#view = new SwitchableView(noView, this.#renewSnapshot);
     this.#isInTransaction = !context.isAutocommit;
     this.#hasStableView = this.#isInTransaction || context.hasSnapshot || deps.inputs !== undefined;
   }

@@ -42,9 +42,11 @@ export async function* iterateEvents(
 ): AsyncGenerator<EventDelivery, void> {
   try {
     for (;;) {
-      const event = await source.take();
+      let event = await source.take();
       if (event === undefined) return;
       yield event;
+      // The variable would keep the payload's buffer in memory until the next event arrives.
+      event = undefined;
     }
   } finally {
     await source.abandon(consumerLeftMessage);

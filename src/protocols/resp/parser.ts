@@ -64,13 +64,15 @@ const incomplete = Number.NEGATIVE_INFINITY;
 /** The maximum number of digits in a header's length. */
 const digitsMax = 15;
 const nothing = Buffer.alloc(0);
+const noMemory = nothing.buffer;
+const noArguments: readonly Buffer[] = [];
 
 export class RequestParser {
   /** The current limits, which may be changed between commands. */
   limits: RequestLimits;
   #buffer: Buffer = nothing;
   /** The buffer's underlying memory and offset, cached to create views quickly. */
-  #memory: ArrayBufferLike = nothing.buffer;
+  #memory: ArrayBufferLike = noMemory;
   #offset = 0;
   /** The offset of the next byte to read. #end is the end of the received data. */
   #at = 0;
@@ -143,7 +145,7 @@ export class RequestParser {
   /** Reads the next command into `name` and `args`. Returns false if more input is needed. */
   next(): boolean {
     while (this.#argumentsLeft < 0) {
-      if (this.#at === this.#end) return false;
+      if (this.#at === this.#end) return this.#dropInput();
       if (this.#buffer[this.#at] !== ASTERISK) {
         const inline = this.#inline();
         if (inline === "again") continue;
@@ -158,6 +160,16 @@ export class RequestParser {
       if (count > 0) this.#argumentsLeft = count;
     }
     return this.#arguments();
+  }
+
+  /** Forgets the parsed input, which would otherwise stay in memory while the client is idle. */
+  #dropInput(): false {
+    this.#buffer = nothing;
+    this.#memory = noMemory;
+    this.#offset = this.#at = this.#end = 0;
+    this.#owned = false;
+    this.args = noArguments;
+    return false;
   }
 
   #arguments(): boolean {

@@ -138,22 +138,43 @@ function changesOf<T extends object>(batches: AsyncIterator<ChangeBatch, undefin
   const opened = first.then(() => {});
   // Avoid an unhandled rejection. Reading the changes throws the same error.
   opened.catch(() => {});
-  async function* read(): AsyncGenerator<Change<T>, undefined> {
-    for (let next = first; ; next = batches.next()) {
-      const { done, value } = await next;
-      if (done === true) return undefined;
-      for (const change of value.changes)
-        yield decodeBsonToPlainObject(change) as unknown as Change<T>;
+  /** The unread changes of the current batch, last one first. */
+  let unread: Buffer[] = [];
+  let opening: typeof first | undefined = first;
+  let isEnded = false;
+  const readBatch = async (): Promise<void> => {
+    const next = opening ?? batches.next();
+    opening = undefined;
+    const { done, value } = await next;
+    if (done === true) isEnded = true;
+    else unread = value.changes.toReversed();
+  };
+  // This is not a generator, because that would keep its last batch in memory while it waits.
+  const read = async (): Promise<IteratorResult<Change<T>, undefined>> => {
+    for (;;) {
+      if (isEnded) return { done: true, value: undefined };
+      const change = unread.pop();
+      if (change === undefined) await readBatch();
+      else return { done: false, value: decodeBsonToPlainObject(change) as unknown as Change<T> };
     }
-  }
-  const rows = read();
+  };
+  const end = (): void => {
+    isEnded = true;
+    unread = [];
+  };
+  /** Resolves when all calls of next() so far have finished. */
+  let previous: Promise<void> = Promise.resolve();
   const changes: Changes<T> = {
     opened,
-    next: () => rows.next(),
+    next: () => {
+      const result = previous.then(read);
+      previous = result.then(() => {}, end);
+      return result;
+    },
     return: async () => {
       // Closing the source first ends any next() that is waiting for a change.
       await batches.return?.();
-      await rows.return(undefined);
+      await (previous = previous.then(end));
       return { done: true, value: undefined };
     },
     [Symbol.asyncIterator]: () => changes,

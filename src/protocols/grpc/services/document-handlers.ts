@@ -1,4 +1,5 @@
 /** Serves the streaming document rpcs of DataService: queries, aggregations and watches. */
+import { once } from "node:events";
 import { Metadata } from "@grpc/grpc-js";
 import type { ServerWritableStream, UntypedServiceImplementation } from "@grpc/grpc-js";
 import type {
@@ -16,7 +17,7 @@ import { namespaceOfRequest } from "./data-operations.ts";
 import type { GrpcEngine } from "./grpc-engine.ts";
 import type { LongLivedCallRegistry } from "./long-lived-call-registry.ts";
 import { authenticateCaller } from "./namespace-handlers.ts";
-import { streamResponses } from "./stream-responses.ts";
+import { serveStream, streamResponses } from "./stream-responses.ts";
 import type { CallGate } from "../../../engine/common/call-gate.ts";
 import type { ConnectionGates } from "./connection-gates.ts";
 
@@ -36,7 +37,7 @@ export function documentHandlers(
     QueryDocuments: read("find"),
     AggregateDocuments: read("aggregate"),
     WatchDocuments: (call: StreamCall) => {
-      streamResponses(call, live, (stop) => changeResponses(engine, call, stop));
+      serveStream(call, live, (stop) => writeChanges(engine, call, stop));
     },
   };
 }
@@ -71,11 +72,11 @@ async function* documentResponses(
   }
 }
 
-async function* changeResponses(
+async function writeChanges(
   engine: GrpcEngine & { readonly data: DataServiceBackend },
   call: StreamCall,
   stop: AbortSignal,
-): AsyncGenerator<object, undefined> {
+): Promise<void> {
   const account = authenticateCaller(engine, call);
   const namespace = namespaceOfRequest(call.request, account);
   const args = argumentsOf(call, "watch");
@@ -86,14 +87,17 @@ async function* changeResponses(
   // End the iterator as soon as the client cancels, because the next change may be hours away.
   const end = (): void => void batches.return?.();
   stop.addEventListener("abort", end, { once: true });
+  // Each batch has its own call, because a loop would keep its last batch in memory while it waits.
+  const writeBatch = async (): Promise<boolean> => {
+    const { done, value } = await batches.next();
+    if (done === true || stop.aborted) return false;
+    const hasCapacity = call.write({ token: value.token, documents: value.changes });
+    if (!hasCapacity) await once(call, "drain", { signal: stop });
+    return true;
+  };
   try {
     call.sendMetadata(new Metadata());
-    while (!stop.aborted) {
-      const { done, value } = await batches.next();
-      if (done === true) return undefined;
-      yield { token: value.token, documents: value.changes };
-    }
-    return undefined;
+    while (!stop.aborted && (await writeBatch()));
   } finally {
     end();
   }

@@ -12,25 +12,36 @@ export function streamResponses<Request>(
   live: LongLivedCallRegistry,
   make: (stop: AbortSignal) => AsyncIterable<object>,
 ): void {
+  serveStream(call, live, async (stop) => {
+    for await (const part of make(stop)) {
+      if (stop.aborted) return;
+      if (!call.write(part)) await once(call, "drain", { signal: stop });
+    }
+  });
+}
+
+/** Runs `write`, which writes the responses itself, and then ends the call or reports the error. */
+export function serveStream<Request>(
+  call: ServerWritableStream<Request, object>,
+  live: LongLivedCallRegistry,
+  write: (stop: AbortSignal) => Promise<void>,
+): void {
   const stop = new AbortController();
   const forget = live.add((details) => {
     stop.abort();
     failCall(call, { code: status.UNAVAILABLE, details });
   });
   call.once("cancelled", () => stop.abort());
-  void send(call, make(stop.signal), stop.signal).finally(forget);
+  void send(call, write, stop.signal).finally(forget);
 }
 
 async function send<Request>(
   call: ServerWritableStream<Request, object>,
-  parts: AsyncIterable<object>,
+  write: (stop: AbortSignal) => Promise<void>,
   stop: AbortSignal,
 ): Promise<void> {
   try {
-    for await (const part of parts) {
-      if (stop.aborted) return;
-      if (!call.write(part)) await once(call, "drain", { signal: stop });
-    }
+    await write(stop);
     if (!stop.aborted) call.end();
   } catch (thrown) {
     if (!stop.aborted) failCall(call, toGrpcStatus(thrown));
