@@ -105,16 +105,17 @@ export interface DeadLetterSelector { group?: string | undefined;
 
 export interface Topic { topic: string; partitions: number; retentionMs: number;
     retentionBytes: number; dedupTtlMs: number; maxAttempts: number; ackTimeoutMs: number;
-    retryBackoffMs: number; createdAt: number; paused: boolean; pending: number;
-    waiting?: number | undefined; retrying?: number | undefined; out?: number | undefined;
-    dead?: number | undefined; oldestDueAt?: number | undefined; nextDueAt?: number | undefined;
-    shard?: number | undefined; partitionShards?: readonly number[] | undefined;
-    published?: number | undefined; fired?: number | undefined; groups?: number | undefined }
+    retryBackoffMs: number; deadLetterRetentionMs: number; createdAt: number; paused: boolean;
+    pending: number; waiting?: number | undefined; retrying?: number | undefined;
+    out?: number | undefined; dead?: number | undefined; oldestDueAt?: number | undefined;
+    nextDueAt?: number | undefined; shard?: number | undefined;
+    partitionShards?: readonly number[] | undefined; published?: number | undefined;
+    fired?: number | undefined; groups?: number | undefined }
 
 export interface TopicSettings { partitions?: number | undefined; retentionMs?: number | undefined;
     retentionBytes?: number | undefined; dedupTtlMs?: number | undefined;
     maxAttempts?: number | undefined; ackTimeoutMs?: number | undefined;
-    retryBackoffMs?: number | undefined }
+    retryBackoffMs?: number | undefined; deadLetterRetentionMs?: number | undefined }
 
 export interface Group { group: string; topic: string; partitions: readonly number[];
     committedOffsets: Readonly<Record<string, number>>;

@@ -35,7 +35,7 @@ const calls: Readonly<Record<string, readonly [fields: string, call: Call]>> = {
   ],
   previewSchedule: ["count from", (events, wrong) => events.previewSchedule({ cron }, wrong)],
   configureTopic: [
-    "partitions retentionMs retentionBytes dedupTtlMs maxAttempts ackTimeoutMs retryBackoffMs",
+    "partitions retentionMs retentionBytes dedupTtlMs maxAttempts ackTimeoutMs retryBackoffMs deadLetterRetentionMs",
     (events, wrong) => events.configureTopic(`new-${made++}`, wrong),
   ],
   seekGroup: [

@@ -191,3 +191,36 @@ test("invalid dead-letter requests are rejected", async (t) => {
   await assert.rejects(db.events.redriveDeadLetters(unknown), { code: "NOT_FOUND" });
   await assert.rejects(db.events.purgeDeadLetters(unknown), { code: "NOT_FOUND" });
 });
+
+const hourMs = 3_600_000;
+
+test("dead letters are purged when they reach deadLetterRetentionMs, and not before", async (t) => {
+  const ids = Array.from({ length: 300 }, (_, at) => `old-${at}`);
+  const db = await withDead(t, ids, { deadLetterRetentionMs: hourMs });
+  await db.advance(hourMs / 2);
+  const inbox = await db.subscribe();
+  await db.publish("young", db.now);
+  await db.waitForIdle();
+  await inbox.nackAll("hurt");
+  await db.advance(1000);
+  await inbox.nackAll("broken");
+  await db.advance(hourMs / 2 - 1001);
+  assert.equal((await deadIds(db)).length, 301);
+  await db.advance(61_000);
+  await db.waitForIdle();
+  assert.deepEqual(await deadIds(db), ["young"]);
+  await db.advance(hourMs / 2 + 61_000);
+  assert.deepEqual(await deadIds(db), []);
+});
+
+test("dead letters have no maximum age until the topic gets one", async (t) => {
+  const db = await withDead(t, ["a"], { retentionMs: 1 });
+  await db.advance(2 * hourMs);
+  assert.deepEqual(await deadIds(db), ["a"]);
+  await db.events.configureTopic("t", { deadLetterRetentionMs: 3 * hourMs });
+  await db.restart();
+  await db.advance(hourMs / 2);
+  assert.deepEqual(await deadIds(db), ["a"]);
+  await db.advance(hourMs);
+  assert.deepEqual(await deadIds(db), []);
+});

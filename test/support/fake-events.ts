@@ -44,6 +44,7 @@ const settings: TopicSettings = {
   maxAttempts: 6,
   ackTimeoutMs: 30_000,
   retryBackoffMs: 1_000,
+  deadLetterRetentionMs: 0,
 };
 
 export const fakeStats: EngineStats = {

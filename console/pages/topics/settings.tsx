@@ -17,6 +17,11 @@ const durations = [
   ["ackTimeoutMs", "Ack timeout", "An event that is not acknowledged in time is delivered again"],
   ["retryBackoffMs", "Retry backoff", "Delay before the first retry; doubles with each retry"],
   ["retentionMs", "Retention", "How long finished events are kept; 0 keeps them forever"],
+  [
+    "deadLetterRetentionMs",
+    "Dead letter retention",
+    "How long dead letters are kept; 0 keeps them forever",
+  ],
   ["dedupTtlMs", "Deduplication window", "An id published again within this time is a duplicate"],
 ] as const;
 
@@ -49,7 +54,7 @@ export function Settings({ topic }: Props) {
               ([name, label]) =>
                 [
                   label,
-                  topic[name] === 0 && name === "retentionMs"
+                  topic[name] === 0 && (name === "retentionMs" || name === "deadLetterRetentionMs")
                     ? "forever"
                     : formatExactDuration(topic[name]),
                 ] as const,

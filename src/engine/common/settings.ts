@@ -54,6 +54,8 @@ export interface EngineSettings {
   readonly maxRetries: number;
   /** Topic default: delay before the first retry. It doubles with each retry, up to 1 h. */
   readonly retryBackoffMs: number;
+  /** Topic default: how long dead letters are kept; 0 keeps them until they are purged. */
+  readonly deadLetterRetentionMs: number;
   /** Maximum number of unacknowledged events of a subscription; higher requests are capped. */
   readonly maxCredits: number;
   /** Topic default: how long a published id is remembered. */
@@ -124,6 +126,7 @@ export const defaultEngineSettings: EngineSettings = Object.freeze({
   ackTimeoutMs: 30_000,
   maxRetries: 5,
   retryBackoffMs: 1_000,
+  deadLetterRetentionMs: 0,
   maxCredits: 10_000,
   dedupTtlMs: 168 * 60 * 60 * 1_000,
   memoryBytes: 0,
@@ -202,6 +205,7 @@ export function seriesCardinalityLimits(settings: EngineSettings): CardinalityLi
 
 /** Returns the settings for a topic that is created implicitly by its first event. */
 export function topicDefaults(settings: EngineSettings): TopicSettings {
+  const { deadLetterRetentionMs } = settings;
   return {
     partitions: settings.partitionCount,
     retentionMs: settings.dedupTtlMs,
@@ -210,5 +214,6 @@ export function topicDefaults(settings: EngineSettings): TopicSettings {
     maxAttempts: settings.maxRetries + 1,
     ackTimeoutMs: settings.ackTimeoutMs,
     retryBackoffMs: settings.retryBackoffMs,
+    ...(deadLetterRetentionMs === 0 ? {} : { deadLetterRetentionMs }),
   };
 }

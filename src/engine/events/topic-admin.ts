@@ -180,6 +180,7 @@ function topicInfo(topic: Topic): TopicInfo {
   return {
     topic: topic.name,
     ...topic.settings,
+    deadLetterRetentionMs: topic.settings.deadLetterRetentionMs ?? 0,
     createdAt: topic.createdAt,
     paused: topic.isPaused,
     pending: topic.pending,

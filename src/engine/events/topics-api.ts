@@ -15,6 +15,8 @@ export interface TopicSettings {
   readonly ackTimeoutMs: number;
   /** The delay before the first retry. It doubles with each retry, up to 1 h. */
   readonly retryBackoffMs: number;
+  /** Dead letters are purged this long after their last attempt; 0 = keep. */
+  readonly deadLetterRetentionMs: number;
 }
 
 /** A topic and its settings. */

@@ -183,6 +183,7 @@ export const topicSettingsShape = objectWithFields<TopicSettings>(
     maxAttempts: optional(positiveInt32Shape),
     ackTimeoutMs: optional(integerShape),
     retryBackoffMs: optional(integerShape),
+    deadLetterRetentionMs: optional(integerShape),
   },
   readOnlyTopicFields,
 );

@@ -236,6 +236,8 @@ export class EventsModel implements DerivedState {
       clock,
       alarm: this.#alarm,
       catalog: this.catalog,
+      groups: this.groups,
+      deadLetterHooks: { history, results },
       oldIds: new ExpiredDedupIdRemover({ ...this, shard }),
       notes: history.rows,
       onRemoved: (events) => listener.removed(events),

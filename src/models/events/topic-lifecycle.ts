@@ -181,6 +181,8 @@ export class TopicLifecycle {
       this.#parts.retention.touch(topic.id);
       this.onChanged(topic.id);
     };
+    // The dead letters of a topic that has moved here expire even if nothing else happens in it.
+    if (topic.settings.deadLetterRetentionMs) this.#parts.retention.touch(topic.id);
     for (const partition of topic.partitions) {
       partition.onWake = () => this.#parts.firing.fire(partition);
       partition.onChanged = onChanged;

@@ -92,6 +92,14 @@ export const databaseSettings = {
     plausibleMin: 100,
     reload: "yes",
   },
+  "dead-letter-retention": {
+    form: "duration",
+    default: formatDuration(engine.deadLetterRetentionMs),
+    help: "How long dead letters are kept; 0 keeps them until they are purged",
+    check: durationValidator(0, 10 * year),
+    plausibleMin: 3_600_000,
+    reload: "yes",
+  },
   "max-credits": {
     form: "number",
     default: String(engine.maxCredits),

@@ -140,6 +140,7 @@ export function buildServerConfig(values: SettingValues, processCount = 1): Serv
       ackTimeoutMs: values["ack-timeout"],
       maxRetries: values["max-retries"],
       retryBackoffMs: values["retry-backoff"],
+      deadLetterRetentionMs: values["dead-letter-retention"],
       maxCredits: values["max-credits"],
       dedupTtlMs: values["dedup-ttl"],
       ...memorySettings(values, processCount),

@@ -2,17 +2,23 @@
  * Runs retention, automatically and on request. It works in bounded operations and in time slices.
  *
  * An automatic run visits only the topics that are due: those that have changed (touch()), and those
- * in which an event, id or history entry expires. Runs are at least RUN_INTERVAL_MS apart. The
- * topics of a run take turns, one operation each.
+ * in which an event, id, dead letter or history entry expires. Runs are at least RUN_INTERVAL_MS
+ * apart. The topics of a run take turns, one operation each.
  */
 import { DueQueue } from "../../../base/due-queue.ts";
 import { CronosError } from "../../../base/errors.ts";
+import type { Key } from "../../../base/key.ts";
 import { partlyAppliedError } from "../../../base/outcome.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { Alarm, AlarmTarget } from "../timing/alarm.ts";
 import type { TopicCatalog } from "../topics/catalog.ts";
+import type { DeadLetterHooks } from "../groups/dead-letters.ts";
+import type { Group } from "../groups/group.ts";
+import type { GroupRegistry } from "../groups/groups.ts";
+import { purgeExpiredDeadLetters } from "./dead-letter-expiry.ts";
+import type { DeadLetterExpiryStep } from "./dead-letter-expiry.ts";
 import type { ExpiredDedupIdRemover } from "./dedup-expiry.ts";
 import {
   countUnremovableEvents,
@@ -73,6 +79,8 @@ export class RetentionRunner implements AlarmTarget {
   readonly #clock: Clock;
   readonly #alarm: Alarm;
   readonly #catalog: TopicCatalog;
+  readonly #groups: GroupRegistry;
+  readonly #deadLetterHooks: DeadLetterHooks;
   readonly #oldIds: ExpiredDedupIdRemover;
   readonly #history: EventHistoryStore;
   readonly #onRemoved: (events: number) => void;
@@ -102,6 +110,8 @@ export class RetentionRunner implements AlarmTarget {
     readonly clock: Clock;
     readonly alarm: Alarm;
     readonly catalog: TopicCatalog;
+    readonly groups: GroupRegistry;
+    readonly deadLetterHooks: DeadLetterHooks;
     readonly oldIds: ExpiredDedupIdRemover;
     readonly notes: EventHistoryStore;
     readonly onRemoved: (events: number) => void;
@@ -111,6 +121,8 @@ export class RetentionRunner implements AlarmTarget {
     this.backlog = new UpkeepBacklog(options.clock, "retention of events");
     this.#alarm = options.alarm;
     this.#catalog = options.catalog;
+    this.#groups = options.groups;
+    this.#deadLetterHooks = options.deadLetterHooks;
     this.#oldIds = options.oldIds;
     this.#history = options.notes;
     this.#onRemoved = options.onRemoved;
@@ -209,6 +221,13 @@ export class RetentionRunner implements AlarmTarget {
       yield* this.#removeIds(topic, partition, run);
       yield* this.#removeFinishTimes(topic, partition);
     }
+    if (run.options.partition === undefined && topic.settings.deadLetterRetentionMs) {
+      // A letter that dies from now on expires no earlier than this, so a death needs no touch().
+      this.#visitAt(topic, this.#clock.now() + topic.settings.deadLetterRetentionMs);
+      for (const group of this.#exists(topic) ? [...this.#groups.of(topic).values()] : []) {
+        yield* this.#removeDeadLetters(group, run);
+      }
+    }
     await this.#removeHistory(topic, run);
   }
 
@@ -287,6 +306,29 @@ export class RetentionRunner implements AlarmTarget {
     if (!hasKept) return;
     this.#timesKeptAt.set(partition, now);
     this.#visitAt(topic, now + dedupTtlMs);
+  }
+
+  async *#removeDeadLetters(group: Group, run: Run): Steps {
+    const { topic } = group;
+    if (group.deadLetters === 0) return;
+    // The dead letters of earlier releases are found only once they are in the index.
+    if (!group.isIndexed) this.#visitAt(topic, this.#clock.now());
+    let after: Key | undefined;
+    do {
+      const start = after;
+      const step = await this.#execute(run, (tx): DeadLetterExpiryStep | undefined => {
+        // The setting and the group can change while the operation waits.
+        const ageMs = topic.settings.deadLetterRetentionMs;
+        if (!ageMs || !this.#exists(topic)) return undefined;
+        if (this.#groups.of(topic).get(group.name) !== group) return undefined;
+        const range = { after: start, until: this.#clock.now() - ageMs };
+        const done = purgeExpiredDeadLetters(tx, { group, ...this.#deadLetterHooks }, range);
+        if (done.keptDeadAt !== undefined) this.#visitAt(topic, done.keptDeadAt + ageMs);
+        return done;
+      });
+      after = step?.next;
+      yield 0;
+    } while (after !== undefined);
   }
 
   async #removeHistory(topic: Topic, run: Run): Promise<void> {

@@ -22,6 +22,8 @@ export interface TopicSettings {
   readonly maxAttempts: number;
   readonly ackTimeoutMs: number;
   readonly retryBackoffMs: number;
+  /** Absent in topics that never had it, so that nodes of earlier releases accept the settings. */
+  readonly deadLetterRetentionMs?: number;
 }
 
 /** The maximum value of a topic's `partitions` setting. */
@@ -38,6 +40,7 @@ const bounds: Readonly<Record<keyof TopicSettings, readonly [number, number]>> =
   maxAttempts: [1, 1_000_000],
   ackTimeoutMs: [1, 2 ** 40],
   retryBackoffMs: [0, 2 ** 40],
+  deadLetterRetentionMs: [0, Number.MAX_SAFE_INTEGER],
 };
 
 /** Throws INVALID_ARGUMENT naming the first setting that is out of its bounds. */
@@ -111,7 +114,7 @@ export type ProvisionalTopicState = "forget" | "keep";
 /** Extracts the settings from a topic's row. */
 export function topicSettingsOfRow(row: TopicRow): TopicSettings {
   const { partitions, retentionMs, retentionBytes, dedupTtlMs } = row;
-  const { maxAttempts, ackTimeoutMs, retryBackoffMs } = row;
+  const { maxAttempts, ackTimeoutMs, retryBackoffMs, deadLetterRetentionMs } = row;
   return {
     partitions,
     retentionMs,
@@ -120,6 +123,7 @@ export function topicSettingsOfRow(row: TopicRow): TopicSettings {
     maxAttempts,
     ackTimeoutMs,
     retryBackoffMs,
+    ...(deadLetterRetentionMs === undefined ? {} : { deadLetterRetentionMs }),
   };
 }
 

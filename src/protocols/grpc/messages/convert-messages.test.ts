@@ -76,6 +76,7 @@ const settings = {
   maxAttempts: 3,
   ackTimeoutMs: 4,
   retryBackoffMs: 5,
+  deadLetterRetentionMs: 6,
 };
 
 test("topicInfoFromMessage undoes topicInfoToMessage", () => {

@@ -174,6 +174,7 @@ const settingNames = {
   maxAttempts: "max_attempts",
   ackTimeoutMs: "ack_timeout_ms",
   retryBackoffMs: "retry_backoff_ms",
+  deadLetterRetentionMs: "dead_letter_retention_ms",
 } as const satisfies Record<keyof TopicSettings, keyof ConfigureTopicRequest>;
 
 const settingKeys = Object.keys(settingNames) as (keyof TopicSettings)[];

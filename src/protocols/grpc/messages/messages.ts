@@ -424,6 +424,7 @@ export interface ConfigureTopicRequest {
   readonly max_attempts?: number;
   readonly ack_timeout_ms?: number;
   readonly retry_backoff_ms?: number;
+  readonly dead_letter_retention_ms?: number;
 }
 
 export interface TopicInfoMessage {
@@ -438,6 +439,7 @@ export interface TopicInfoMessage {
   readonly created_ts: number;
   readonly pending_count: number;
   readonly paused: boolean;
+  readonly dead_letter_retention_ms: number;
 }
 
 export interface PauseTopicRequest {

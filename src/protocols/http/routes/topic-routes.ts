@@ -35,6 +35,9 @@ const settingFields = {
   retryBackoffMs: integerSchema({
     description: "Wait before the first retry; doubles with each one",
   }),
+  deadLetterRetentionMs: integerSchema({
+    description: "Dead letters are purged this long after their last attempt; 0 = keep",
+  }),
 };
 
 const SettingsBody = objectSchema(
@@ -46,6 +49,7 @@ const SettingsBody = objectSchema(
     maxAttempts: optionalSchema(settingFields.maxAttempts),
     ackTimeoutMs: optionalSchema(settingFields.ackTimeoutMs),
     retryBackoffMs: optionalSchema(settingFields.retryBackoffMs),
+    deadLetterRetentionMs: optionalSchema(settingFields.deadLetterRetentionMs),
   },
   { title: "TopicSettings", description: "Absent settings keep their value, or get the default" },
 );
