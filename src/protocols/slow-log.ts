@@ -2,6 +2,7 @@
  * Records slow RESP commands for SLOWLOG. A duration includes waiting for a pause or an exclusive
  * transaction. It excludes waiting for the disk, and the intended wait of a blocking command.
  */
+import { unpooledCopy } from "../base/unpooled-copy.ts";
 import type { Clock } from "../ports/clock.ts";
 import { redactSecrets } from "./secret-words.ts";
 
@@ -87,9 +88,9 @@ function shortened(words: readonly Buffer[]): readonly Buffer[] {
   const isLong = words.length > ARGUMENTS_MAX;
   const shown = (isLong ? words.slice(0, ARGUMENTS_MAX - 1) : words).map((word) => {
     const more = word.length - ARGUMENT_BYTES_MAX;
-    if (more <= 0) return Buffer.from(word);
+    if (more <= 0) return unpooledCopy(word);
     const rest = Buffer.from(`... (${more} more bytes)`);
-    return Buffer.concat([word.subarray(0, ARGUMENT_BYTES_MAX), rest]);
+    return unpooledCopy(Buffer.concat([word.subarray(0, ARGUMENT_BYTES_MAX), rest]));
   });
   const left = words.length - shown.length;
   return isLong ? [...shown, Buffer.from(`... (${left} more arguments)`)] : shown;

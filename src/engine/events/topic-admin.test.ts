@@ -1,6 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { EngineFixture } from "../../../test/support/engine-fixture.ts";
+import { liveMemory } from "../../../test/support/live-memory.ts";
+import { open } from "../open/open.ts";
 import { hasCode } from "../../../test/support/test-shard.ts";
 
 test("configureTopic() returns the effective settings and the pending count", async (t) => {
@@ -62,4 +64,17 @@ test("deleteTopic() returns whether the topic existed", async (t) => {
   assert.equal(inbox.endReason, "Topic t was deleted");
   assert.equal(await db.events.deleteTopic("t"), false);
   assert.deepEqual(await db.events.listTopics(), []);
+});
+
+test("a deleted topic does not stay in memory", async () => {
+  const db = await open(":memory:");
+  await db.events.publish({ topic: "gone", id: "a", payload: "x" });
+  const topic = new WeakRef(db.shardParts.topics.model.catalog.get("gone"));
+  await db.events.deleteTopic("gone");
+  // The publisher keeps the topic of its last call.
+  await db.events.publish({ topic: "other", id: "a", payload: "x" });
+  await db.clock.advance(120_000);
+  await liveMemory();
+  assert.equal(topic.deref(), undefined);
+  await db.close();
 });

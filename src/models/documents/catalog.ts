@@ -4,6 +4,7 @@
  * a definition.
  */
 import { asBuffer } from "../../base/as-buffer.ts";
+import { unpooledCopy } from "../../base/unpooled-copy.ts";
 import type { Key } from "../../base/key.ts";
 import { mqlError } from "../../mql/mql-error.ts";
 import type { Random } from "../../ports/random.ts";
@@ -89,7 +90,7 @@ export class BucketCatalog {
     const { namespaceId, name } = parseBucketDefinitionKey(key);
     const bucket = decodeBucket(bytes, namespaceId, name);
     if (this.#cache.size >= CACHED_DEFINITIONS_MAX) this.#cache.clear();
-    this.#cache.set(key, { bytes: Buffer.from(bytes), bucket });
+    this.#cache.set(key, { bytes: unpooledCopy(bytes), bucket });
     return bucket;
   }
 
@@ -142,6 +143,7 @@ export class BucketCatalog {
 
   /** Deletes a bucket with its documents and indexes. */
   drop(tx: Transaction, bucket: Bucket): void {
+    tx.onDurable(() => this.#cache.delete(bucketDefinitionKey(bucket.namespaceId, bucket.name)));
     tx.delete(bucketDefinitionKey(bucket.namespaceId, bucket.name));
     if (readBucketTotals(tx, bucket.id).documents > 0) deleteAll(tx, documentRowPrefix(bucket.id));
     tx.delete(bucketTotalsKey(bucket.id));

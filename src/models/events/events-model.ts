@@ -538,6 +538,7 @@ export class EventsModel implements DerivedState {
   #topicRemoved(topic: Topic): void {
     this.lifecycle.unloadTopic(topic);
     this.retention.forget(topic.id);
+    this.dedup.removed(topic);
     this.onTopicRemoved(topic);
   }
 

@@ -40,3 +40,13 @@ test("PageCache.add() returns the page even if all other pages are in use", () =
     assert.equal(cache.add(pages, offset, added).page, added);
   }
 });
+
+test("PageCache.remove() frees the pages of one run at once", () => {
+  const cache = new PageCache(20_000);
+  const [gone, kept]: [Pages, Pages] = [new Map(), new Map()];
+  cache.add(kept, 0, page());
+  const { bytes } = cache;
+  for (let offset = 0; offset < 10; offset++) cache.add(gone, offset, page());
+  cache.remove(gone);
+  assert.deepEqual([cache.bytes, gone.size, kept.size], [bytes, 0, 1]);
+});

@@ -1,7 +1,6 @@
 /**
  * A size-limited cache of run pages with CLOCK eviction: a page that was used since the hand last
  * passed it stays for another round. Each run has its own map of pages, so a hit costs one lookup.
- * The pages of a deleted run are evicted when the hand reaches them.
  */
 import { must } from "../../base/assert.ts";
 
@@ -27,7 +26,7 @@ const overheadBytes = 250;
 
 export class PageCache {
   readonly #bytesMax: number;
-  readonly #slots: Slot[] = [];
+  #slots: Slot[] = [];
   #hand = 0;
   #bytes = 0;
 
@@ -51,6 +50,16 @@ export class PageCache {
     this.#bytes += page.bytes.length + overheadBytes;
     this.#shrink();
     return cached;
+  }
+
+  /** Removes the pages of a run that was closed, which would otherwise stay until the cache is full. */
+  remove(pages: CachedPagesByOffset<CacheablePage>): void {
+    if (pages.size === 0) return;
+    pages.clear();
+    this.#slots = this.#slots.filter((slot) => {
+      if (slot.pages === pages) this.#bytes -= slot.page.bytes.length + overheadBytes;
+      return slot.pages !== pages;
+    });
   }
 
   #shrink(): void {

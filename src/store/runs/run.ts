@@ -183,8 +183,8 @@ export class SortedRunFile {
 
   /** Drops the cached pages and closes the file, which can then be removed. */
   close(): void {
-    this.#pages.clear();
-    this.#filterPages.clear();
+    this.#files.cache.remove(this.#pages);
+    this.#files.cache.remove(this.#filterPages);
     this.#files.readers.close(this.path);
   }
 

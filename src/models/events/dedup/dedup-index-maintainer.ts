@@ -106,6 +106,11 @@ export class DedupIndexMaintainer {
     this.#schedule();
   }
 
+  /** Forgets a topic that was removed, which would otherwise stay in memory until a table is full. */
+  removed(topic: Topic): void {
+    for (const partition of topic.partitions) this.#touched.delete(partition);
+  }
+
   /** Records that a publish added `bytes` bytes of events to the partition. */
   published(partition: Partition, bytes: number): void {
     this.#touched.add(partition);
