@@ -90,6 +90,8 @@ export class Engine implements SliceableDatabase, StatsSource {
   readonly users: UserStore;
   readonly scripts: LuaScriptService;
   readonly pubsub: PubSub;
+  /** Frees the snapshots of idle cursors and queries. Absent in a database without files. */
+  readonly spooler: EngineServices["spooler"];
   /** Publishes notifications when the keys model reports a change. */
   readonly keyspaceEvents: KeyspaceEventPublisher;
   /** The state shared by the time-series services. */
@@ -144,6 +146,7 @@ export class Engine implements SliceableDatabase, StatsSource {
     this.users = services.users;
     this.scripts = services.scripts;
     this.pubsub = services.pubsub;
+    this.spooler = services.spooler;
     this.keyspaceEvents = services.keyspaceEvents;
     this.seriesModels = services.seriesModels;
     this.seriesWrites = services.seriesWrites;

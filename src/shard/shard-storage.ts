@@ -34,6 +34,8 @@ export interface ShardStorageCallbacks {
 
 export class ShardStorage {
   readonly snapshots: SnapshotTracker;
+  /** See Shard.onSnapshotCost(). */
+  readonly costListeners: ((grownBytes: number) => void)[] = [];
   readonly flusher: MemtableFlusher;
   readonly disk: DiskReserve | undefined;
   readonly #replica: Replica;
@@ -67,7 +69,10 @@ export class ShardStorage {
         memoryBytes: () => store.activeRowBytes + store.frozenRowBytes,
         flush: host.flush,
         moveOn: () => host.advanceSnapshots(0),
-        onChange: host.onCauseChange,
+        onChange: () => {
+          host.onCauseChange();
+          this.#reportSnapshotCost();
+        },
       });
     this.flusher = new MemtableFlusher({
       ...options,
@@ -76,6 +81,7 @@ export class ShardStorage {
       hasRoom: async (rowBytes) => (await this.disk?.hasSpace(rowBytes)) ?? true,
       heldBytesMax: () => this.disk?.logHeldBytesMax,
       onProgress: () => {
+        this.#reportSnapshotCost();
         snapshots.abortTooLarge();
         this.disk?.keepReserve();
       },
@@ -86,6 +92,11 @@ export class ShardStorage {
       onCause: host.onCauseChange,
     });
     if (options.othersNeedFrom !== undefined) this.flusher.hold(options.othersNeedFrom);
+  }
+
+  #reportSnapshotCost(): void {
+    const grownBytes = this.snapshots.takeGrowth();
+    for (const listener of this.costListeners) listener(grownBytes);
   }
 
   get durableIndex(): LogIndex {

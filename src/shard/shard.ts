@@ -419,6 +419,19 @@ export class Shard {
     return this.#storage.snapshot();
   }
 
+  /**
+   * Calls `listener` during flushes, and when the disk fills up, with the additional disk space that
+   * snapshots keep from being reused. The listener may release snapshots, but must not read them.
+   */
+  onSnapshotCost(listener: (grownBytes: number) => void): void {
+    this.#storage.costListeners.push(listener);
+  }
+
+  /** Whether `current` and snapshot() succeed. */
+  get isReadable(): boolean {
+    return this.isCurrent && !this.#status.isClosed;
+  }
+
   /** Like snapshot(), but of the tip. Its data may be returned only once `pending` is durable. */
   tipSnapshot(): Snapshot {
     if (this.#status.isClosed) this.#status.refuse();

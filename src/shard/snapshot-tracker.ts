@@ -76,6 +76,17 @@ export class SnapshotTracker {
     };
   }
 
+  /** Returns by how much the disk space that snapshots pin has grown since the last call. */
+  takeGrowth(): number {
+    let grown = 0;
+    for (const snapshot of this.#held) {
+      const { pinnedBytes } = snapshot;
+      grown = Math.max(grown, pinnedBytes - snapshot.reportedBytes);
+      snapshot.reportedBytes = pinnedBytes;
+    }
+    return grown;
+  }
+
   /**
    * Aborts the snapshots that keep more than `pinnedBytesMax` of disk space from being reused. Call
    * this during a flush.
@@ -140,6 +151,8 @@ interface Holding {
 
 class HeldSnapshot implements Snapshot {
   readonly takenAt: number;
+  /** The value of `pinnedBytes` at the last takeGrowth(). */
+  reportedBytes = 0;
   #view: TreeSnapshot | undefined;
   readonly #holding: Holding;
   #endedBy: CronosError | undefined;

@@ -33,6 +33,7 @@ import { collectDistinctValues } from "./read-documents.ts";
 import type { DocumentReadDependencies } from "./read-documents.ts";
 import { createQueryContext, DocumentQueryExecutor } from "./document-query-executor.ts";
 import type { QueryContextWithCounters } from "./document-query-executor.ts";
+import { spoolWhenIdle } from "./spooled-cursor.ts";
 import { TimeSlicedReader } from "./time-sliced-reader.ts";
 import type { UpdateDependencies } from "./update-documents.ts";
 import { resolveViews, viewDepthError, VIEW_DEPTH_MAX, expandView } from "./views.ts";
@@ -52,7 +53,7 @@ export function runAggregation(
   const reader = new TimeSlicedReader<Buffer>({ ...parts, context, open, maxTimeMs });
   const { end } = pipeline;
   if (end === undefined || stages.length === 0)
-    return new TimeSlicedCursor(reader, { use, memory });
+    return spoolWhenIdle(given, context, new TimeSlicedCursor(reader, { use, memory }));
   return writePipelineOutput(parts, context, {
     reader,
     end,
@@ -95,7 +96,8 @@ export function scanDocuments(
       environment,
     });
   };
-  return new TimeSlicedCursor(new TimeSlicedReader<Buffer>({ ...deps, context, open }));
+  const reader = new TimeSlicedReader<Buffer>({ ...deps, context, open });
+  return spoolWhenIdle(deps, context, new TimeSlicedCursor(reader));
 }
 
 function matchesIn(

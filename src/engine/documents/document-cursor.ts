@@ -1,9 +1,11 @@
 /** The general cursor, which collects the documents of a `TimeSlicedReader` into batches. */
+import { assert } from "../../base/assert.ts";
 import { toCronosError } from "../../base/errors.ts";
 import type { DocumentCursor, MaybePromise } from "./documents-api.ts";
 import type { QueryResourceTracker, IdleCursor } from "./query-resource-tracker.ts";
 import { andThen } from "./maybe-promise.ts";
-import type { TimeSlicedReader } from "./time-sliced-reader.ts";
+import type { SpoolableCursor } from "./spooled-cursor.ts";
+import type { ItemConsumer, TimeSlicedReader } from "./time-sliced-reader.ts";
 
 export interface TimeSlicedCursorOptions {
   readonly limit?: number | undefined;
@@ -12,7 +14,7 @@ export interface TimeSlicedCursorOptions {
   readonly memory?: { readonly heldBytes: number } | undefined;
 }
 
-export class TimeSlicedCursor implements DocumentCursor, IdleCursor {
+export class TimeSlicedCursor implements SpoolableCursor, IdleCursor {
   readonly #reader: TimeSlicedReader<Buffer>;
   /**
    * The number of documents that the limit still allows. At 0 the cursor ends without reading
@@ -49,6 +51,24 @@ export class TimeSlicedCursor implements DocumentCursor, IdleCursor {
   }
 
   next(count: number, bytesMax: number): MaybePromise<readonly Buffer[]> {
+    return this.#batch(count, bytesMax, (taker) => this.#reader.read(taker));
+  }
+
+  readAhead(count: number, bytesMax: number): readonly Buffer[] {
+    const batch = this.#batch(count, bytesMax, (taker) => this.#reader.readAhead(taker));
+    assert(!(batch instanceof Promise), "Reading ahead must not wait");
+    return batch;
+  }
+
+  dropSnapshot(): boolean {
+    return this.#reader.dropSnapshot();
+  }
+
+  #batch(
+    count: number,
+    bytesMax: number,
+    read: (taker: ItemConsumer<Buffer>) => MaybePromise<void>,
+  ): MaybePromise<readonly Buffer[]> {
     if (this.#reason !== undefined) throw this.#reason;
     if (count <= 0 || this.isExhausted) return [];
     const { use } = this.#options;
@@ -81,7 +101,7 @@ export class TimeSlicedCursor implements DocumentCursor, IdleCursor {
     if (batch.length === count || batch.length === this.#left) return end();
     let reading: MaybePromise<void>;
     try {
-      reading = this.#reader.read({ take, clear });
+      reading = read({ take, clear });
     } catch (error) {
       return this.#fail(error);
     }

@@ -84,12 +84,14 @@ import {
   isNotSupportedOnView,
 } from "./views.ts";
 import { RetryableWriteStore } from "./write-receipts.ts";
+import type { ReadSpooler } from "../common/read-spooler.ts";
 import { dropUnfinishedOutBuckets } from "./write-results.ts";
 
 export interface DocumentServiceDependencies extends QueryResourceTrackerDependencies {
   readonly shard: Shard;
   readonly log: { readonly headTime: number };
   readonly random: Random;
+  readonly spooler?: ReadSpooler | undefined;
   readonly warn: (message: string) => void;
   /** Returns undefined if the namespace no longer exists. */
   readonly namespaceName: (id: number) => string | undefined;

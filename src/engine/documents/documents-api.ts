@@ -114,6 +114,11 @@ export interface FindRequest extends BaseBucketRequest {
   readonly projection?: BsonDocument | undefined;
   readonly skip?: number | undefined;
   readonly limit?: number | undefined;
+  /**
+   * Whether a large scan in the order of _id may continue on a newer state when its snapshot becomes
+   * costly. It still returns no document twice, and every one that matched throughout.
+   */
+  readonly mayResume?: boolean | undefined;
 }
 
 export interface AggregateRequest extends BaseBucketRequest {

@@ -9,8 +9,8 @@ import { plansForIndexedEqualities } from "../../models/documents/plan/single-ra
 import type { SingleRangePlan } from "../../models/documents/plan/single-range-plan.ts";
 import { documentRowPrefix, idKeyOffsetInIndexEntry } from "../../models/documents/rows.ts";
 import type { ReadView } from "../../store/base-tree.ts";
-import type { DocumentCursor } from "./documents-api.ts";
 import type { DocumentQueryExecutor } from "./document-query-executor.ts";
+import type { SpoolableCursor } from "./spooled-cursor.ts";
 
 const FEW_DOCUMENTS = 2;
 /** Larger documents use the general path, because filtering them may take long. */
@@ -51,7 +51,7 @@ function candidatesOf(view: ReadView, bucket: Bucket, plan: SingleRangePlan): Bu
 }
 
 /** A cursor over documents that are already in memory. */
-export class InMemoryCursor implements DocumentCursor {
+export class InMemoryCursor implements SpoolableCursor {
   #documents: readonly Buffer[];
 
   constructor(documents: readonly Buffer[]) {
@@ -70,6 +70,14 @@ export class InMemoryCursor implements DocumentCursor {
     });
     this.#documents = this.#documents.slice(batch.length);
     return batch;
+  }
+
+  readAhead(count: number, bytesMax: number): readonly Buffer[] {
+    return this.next(count, bytesMax);
+  }
+
+  dropSnapshot(): boolean {
+    return false;
   }
 
   close(): void {

@@ -14,14 +14,19 @@ import type { QueryContext } from "../../mql/query-context.ts";
 import type { PausableIterable } from "../../mql/steps.ts";
 import type { Bucket } from "../../models/documents/bucket.ts";
 import { DOCUMENT_BYTES_MAX } from "../../models/documents/bucket-writer.ts";
+import { parseCappedLimits } from "../../models/documents/capped.ts";
+import { placementOf } from "../../models/documents/placement.ts";
 import { trySingleRangePlan } from "../../models/documents/plan/single-range-plan.ts";
 import { checkBucketIntegrity } from "../../models/documents/check-bucket.ts";
 import type { BucketCheckResult } from "../../models/documents/check-bucket.ts";
 import type { Shard } from "../../shard/shard.ts";
-import type { ReadView } from "../../store/base-tree.ts";
+import type { ReadView, Snapshot } from "../../store/base-tree.ts";
+import type { ReadSpooler } from "../common/read-spooler.ts";
 import type { SessionCallContext } from "../sessions/call-context.ts";
 import type { BucketManager } from "./bucket-manager.ts";
 import { SingleRangeCursor } from "./single-range-cursor.ts";
+import { spoolWhenIdle } from "./spooled-cursor.ts";
+import type { SpoolableCursor } from "./spooled-cursor.ts";
 import { TimeSlicedCursor } from "./document-cursor.ts";
 import type { QueryResourceTracker } from "./query-resource-tracker.ts";
 import type { DocumentCursor, FindRequest, MaybePromise } from "./documents-api.ts";
@@ -34,6 +39,7 @@ export interface DocumentReadDependencies extends QueryDependencies {
   readonly shard: Shard;
   readonly buckets: BucketManager;
   readonly use?: QueryResourceTracker | undefined;
+  readonly spooler?: ReadSpooler | undefined;
 }
 
 /** A request, compiled for the bucket as the session sees it. */
@@ -86,14 +92,33 @@ export function findDocuments(
   context: SessionCallContext,
   request: FindRequest,
 ): DocumentCursor {
-  return findDirectly(deps, context, request) ?? findWithFilter(deps, context, request);
+  const cursor = findDirectly(deps, context, request) ?? findWithFilter(deps, context, request);
+  return spoolWhenIdle(deps, context, cursor);
+}
+
+/**
+ * Returns a function that takes a newer snapshot for a cursor, or undefined if the cursor must read
+ * one state. The documents of a divided bucket can change shards, and a capped one has its own order.
+ */
+function resumption(
+  { shard, buckets }: DocumentReadDependencies,
+  bucket: Bucket | undefined,
+  { mayResume, skip }: FindRequest,
+): (() => Snapshot) | undefined {
+  if (mayResume !== true || skip || bucket === undefined) return undefined;
+  if (placementOf(bucket).shards.length > 1) return undefined;
+  if (parseCappedLimits(bucket.settings) !== undefined) return undefined;
+  return () => {
+    if (buckets.catalog.reload(shard.current, bucket)?.id === bucket.id) return shard.snapshot();
+    throw mqlError("QueryPlanKilled", `collection ${bucket.name} was dropped or renamed`);
+  };
 }
 
 function findWithFilter(
   given: DocumentReadDependencies,
   context: SessionCallContext,
   request: FindRequest,
-): DocumentCursor {
+): SpoolableCursor {
   // Track the cursor's memory only for a sorted query, because no other query keeps memory between
   // two batches.
   const memory = request.sort && given.use?.memoryOfCursor(request.allowDiskUse);
@@ -111,12 +136,22 @@ function findWithFilter(
     deps.use?.recordReturned(few.length);
     return new InMemoryCursor(projection ? few.map((document) => projection.apply(document)) : few);
   }
+  let running = selection;
   const open = (view: ReadView): PausableIterable<Buffer> => {
-    const documents = selectionIn(view).documents(view);
+    running = selectionIn(view);
+    const documents = running.documents(view);
     return projection === undefined ? documents : projected(documents, projection);
   };
   const { use } = deps;
-  const reader = new TimeSlicedReader<Buffer>({ ...deps, context, open, maxTimeMs });
+  const resume = resumption(deps, compiled.bucket, request);
+  const mayResume = (): boolean => {
+    // The request may have been compiled again, for another bucket of the same name.
+    if (resume === undefined || running !== selection) return false;
+    const read = selection.plan()?.read;
+    return read?.kind === "path" && read.path.rules === undefined;
+  };
+  const how = { open, maxTimeMs, resume, mayResume };
+  const reader = new TimeSlicedReader<Buffer>({ ...deps, context, ...how });
   return new TimeSlicedCursor(reader, { limit, use, memory });
 }
 
@@ -144,7 +179,7 @@ function findDirectly(
   deps: DocumentReadDependencies,
   context: SessionCallContext,
   request: FindRequest,
-): DocumentCursor | undefined {
+): SpoolableCursor | undefined {
   const { skip, maxTimeMs, collation, projection: spec, limit } = request;
   if (skip || maxTimeMs || collation !== undefined) return undefined;
   const bucket = deps.buckets.find(context.view(), context, request.bucket);
@@ -170,6 +205,7 @@ function findDirectly(
       if (isUnchanged()) return true;
       return bucket === deps.buckets.catalog.reload(context.view(), bucket);
     },
+    resume: resumption(deps, bucket, request),
     findAgain: () => findWithFilter(deps, context, request),
   });
 }

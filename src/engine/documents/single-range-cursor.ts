@@ -14,7 +14,8 @@ import type { Shard } from "../../shard/shard.ts";
 import type { ReadView, Snapshot } from "../../store/base-tree.ts";
 import type { SessionCallContext } from "../sessions/call-context.ts";
 import type { QueryResourceTracker, IdleCursor } from "./query-resource-tracker.ts";
-import type { DocumentCursor, MaybePromise } from "./documents-api.ts";
+import type { MaybePromise } from "./documents-api.ts";
+import type { SpoolableCursor } from "./spooled-cursor.ts";
 import { nextSlice } from "../../ports/scheduler.ts";
 
 /** The number of rows to read before yielding to the event loop: about a millisecond of work. */
@@ -37,7 +38,9 @@ export interface SingleRangeCursorDependencies {
   /** Returns true if the plan is still valid for the current state. */
   readonly isOfNow: () => boolean;
   /** Plans the query again and returns a general cursor, since the index may have been dropped. */
-  readonly findAgain: () => DocumentCursor;
+  readonly findAgain: () => SpoolableCursor;
+  /** Returns a snapshot to continue in after dropSnapshot(). Omitted if that is not allowed. */
+  readonly resume?: (() => Snapshot) | undefined;
   readonly use?: QueryResourceTracker | undefined;
 }
 
@@ -49,17 +52,19 @@ interface OpenBatch {
   bytes: number;
 }
 
-export class SingleRangeCursor implements DocumentCursor, IdleCursor {
+export class SingleRangeCursor implements SpoolableCursor, IdleCursor {
   readonly heldBytes = 0;
   readonly #deps: SingleRangeCursorDependencies;
   readonly #documents: Key;
   #left: number;
   /** The fallback cursor, which handles all reads once it is set. */
-  #fallback: DocumentCursor | undefined;
+  #fallback: SpoolableCursor | undefined;
   /** The row that was read last. */
   #last: Key | undefined;
   #snapshot: Snapshot | undefined;
   #isDone = false;
+  /** Whether dropSnapshot() has released the snapshot. */
+  #isDetached = false;
   /** Whether the cursor is registered as idle, waiting for its client's next read. */
   #isIdle = false;
   /**
@@ -92,6 +97,8 @@ export class SingleRangeCursor implements DocumentCursor, IdleCursor {
       bytes: 0,
     };
     try {
+      if (this.#isDetached) this.#snapshot = this.#deps.resume?.();
+      this.#isDetached = false;
       const isFull = this.#read(this.#snapshot ?? context.view(), openBatch);
       if (openBatch.batch.length === this.#left) return this.#end(openBatch);
       if (!this.#isDone && !isInside && !context.hasSnapshot && this.#snapshot === undefined) {
@@ -104,6 +111,26 @@ export class SingleRangeCursor implements DocumentCursor, IdleCursor {
       this.endWith(toCronosError(error));
       throw error;
     }
+  }
+
+  readAhead(count: number, bytesMax: number): readonly Buffer[] {
+    if (this.#reason !== undefined) throw this.#reason;
+    if (this.#fallback !== undefined) return this.#fallback.readAhead(count, bytesMax);
+    const openBatch = { batch: [], count: Math.min(count, this.#left), bytesMax, bytes: 0 };
+    const view = this.#snapshot ?? this.#deps.context.view();
+    for (let rows = 0; rows < count && !this.#read(view, openBatch); rows += SLICE_ROWS);
+    return this.#end(openBatch);
+  }
+
+  dropSnapshot(): boolean {
+    if (this.#fallback !== undefined) return this.#fallback.dropSnapshot();
+    const { resume, plan } = this.#deps;
+    // An update can move a document within another index, which would return it twice or never.
+    if (this.#snapshot === undefined || resume === undefined || plan.index !== undefined)
+      return false;
+    this.#snapshot.release();
+    this.#snapshot = undefined;
+    return (this.#isDetached = true);
   }
 
   #findAgain(count: number, bytesMax: number): MaybePromise<readonly Buffer[]> {

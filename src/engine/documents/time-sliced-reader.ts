@@ -6,6 +6,7 @@
  * view, and continues in a snapshot of that view after the first slice. If that view had writes
  * that were not durable, the query restarts once they are durable.
  */
+import { must } from "../../base/assert.ts";
 import { CronosError } from "../../base/errors.ts";
 import { mqlError } from "../../mql/mql-error.ts";
 import { withYieldingEnabled } from "../../mql/pauses.ts";
@@ -52,6 +53,13 @@ export interface TimeSlicedReaderDependencies {
    * disk space.
    */
   readonly mayMoveOn?: (() => boolean) | undefined;
+  /**
+   * Returns a snapshot of the newest state for a query that continues after dropSnapshot(), or
+   * throws if it cannot continue there.
+   */
+  readonly resume?: (() => Snapshot) | undefined;
+  /** Returns true if the running query is correct after dropSnapshot(). */
+  readonly mayResume?: (() => boolean) | undefined;
   /** Whether the read is part of a write, and so continues after its client disconnects. */
   readonly isOfWrite?: boolean | undefined;
   /** The remote inputs, if the steps read from other shards instead of the view. */
@@ -80,6 +88,8 @@ export class TimeSlicedReader<T> {
   /** Whether the view includes writes that are not durable yet. */
   #seesTip = false;
   #isDone = false;
+  /** Whether dropSnapshot() has left the query without a view. */
+  #isDetached = false;
 
   constructor(deps: TimeSlicedReaderDependencies) {
     const { context, clock, maxTimeMs } = deps;
@@ -102,6 +112,7 @@ export class TimeSlicedReader<T> {
     if (this.#isDone) return undefined;
     const { context } = this.#deps;
     try {
+      if (this.#isDetached) this.#attach();
       // Switch to the session's current view on the first read, and on every read in a transaction,
       // whose latest writes must be visible.
       if (this.#isInTransaction || this.#steps === undefined) this.#view.moveTo(context.view());
@@ -115,6 +126,26 @@ export class TimeSlicedReader<T> {
       throw error;
     }
     return context.interruptions.during((check) => this.#readRemaining(taker, check));
+  }
+
+  /** Continues a query that has a snapshot for one time slice, whatever its session is doing. */
+  readAhead(taker: ItemConsumer<T>): undefined {
+    if (!this.#isDone) this.#slice(taker, false);
+  }
+
+  /** Releases the snapshot between two reads, if the query may continue on a newer state. */
+  dropSnapshot(): boolean {
+    if (this.#snapshot === undefined || this.#deps.mayResume?.() !== true) return false;
+    this.#view.moveTo(noView);
+    this.#snapshot.release();
+    this.#snapshot = undefined;
+    return (this.#isDetached = true);
+  }
+
+  #attach(): void {
+    this.#snapshot = must(this.#deps.resume)();
+    this.#view.moveTo(this.#snapshot);
+    this.#isDetached = false;
   }
 
   async #readRemaining(taker: ItemConsumer<T>, checkInterrupt: () => void): Promise<void> {

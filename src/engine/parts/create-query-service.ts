@@ -13,6 +13,7 @@ import type { SeriesTaskManager } from "../series/standing/series-task-manager.t
 import type { SeriesModels } from "../series/state/series-models.ts";
 import type { DdlStatementKind } from "../series/statements/define.ts";
 import { QueryService } from "../series/statements/query-service.ts";
+import type { ReadSpooler } from "../common/read-spooler.ts";
 import { queryLimits } from "../common/settings.ts";
 
 /** The statements that can change retention, so that existing points may have expired. */
@@ -39,6 +40,7 @@ interface Services {
 interface QueryDependencies extends EngineDependencies {
   readonly shard: Shard;
   readonly memory: QueryMemoryBudget;
+  readonly spooler: ReadSpooler | undefined;
   /** Called when retention policies may have changed. */
   readonly onPolicies: () => void;
 }
@@ -58,6 +60,7 @@ export function createQueryService(engine: Services, deps: QueryDependencies): Q
     access: { users: engine.seriesUsers, keys: engine.seriesKeys, changes: engine.users.changes },
     limits: queryLimits(deps.settings),
     memory,
+    spooler: deps.spooler,
     stats: () => seriesStatistics(engine.seriesModels, queries.registry),
     diagnostics: () => serverDiagnostics(clock),
     work: {

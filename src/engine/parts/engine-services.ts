@@ -52,6 +52,7 @@ import { blockDocumentWritesForRecovery } from "../layout/protect-prepared.ts";
 import type { MonitorServiceDependencies } from "../monitor/monitor-service.ts";
 import { WebhookManager } from "../webhooks/webhook-manager.ts";
 import type { WebhookManagerDependencies } from "../webhooks/webhook-manager.ts";
+import { ReadSpooler } from "../common/read-spooler.ts";
 import { createQueryService } from "./create-query-service.ts";
 import { createSeriesModels } from "./create-series-models.ts";
 import type { CrossShardServices } from "./cross-shard-services.ts";
@@ -96,6 +97,8 @@ export class EngineServices {
    * that is refreshed more often.
    */
   readonly keysShard: Shard;
+  /** Absent in a database without files. */
+  readonly spooler: ReadSpooler | undefined;
   readonly #model: EventsModel;
   readonly #warnings: WarningThrottle;
   readonly queryMemory: QueryMemoryBudget;
@@ -108,8 +111,11 @@ export class EngineServices {
     this.#model = running.model;
     this.namespaces = this.#openNamespaces();
     this.queryMemory = new QueryMemoryBudget(deps.settings.queryMemoryBytes, deps.pressure);
+    const { spillFiles } = deps;
+    this.spooler = spillFiles && new ReadSpooler({ ...deps, spillFiles, shard: running.shard });
     this.documents = new DocumentService({
       ...deps,
+      spooler: this.spooler,
       memory: this.queryMemory,
       shard: this.keysShard,
       namespaceName: (id) => this.namespaces.pathOf(id),
@@ -167,6 +173,7 @@ export class EngineServices {
       ...deps,
       shard,
       memory: this.queryMemory,
+      spooler: this.spooler,
       onPolicies,
     });
     this.documentBindings = this.#openBindings(running);

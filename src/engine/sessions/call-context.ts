@@ -28,7 +28,7 @@ const dataRevealingErrorCodes: ReadonlySet<ErrorCode> = new Set([
 ]);
 
 export interface DurableSnapshot {
-  readonly view: ReadView;
+  readonly view: Snapshot;
   /** The last log record that the view contains. */
   readonly index: number;
 }
@@ -89,6 +89,11 @@ export class SessionCallContext {
   /** Whether view() always returns the snapshot that was given to atSnapshot(). */
   get hasSnapshot(): boolean {
     return this.#binding.snapshot !== undefined;
+  }
+
+  /** Releases the snapshot of atSnapshot() early, when the call has read all that it needs. */
+  releaseSnapshot(): void {
+    this.#binding.snapshot?.view.release();
   }
 
   /** Whether the call reads a snapshot that lacks this log record. */

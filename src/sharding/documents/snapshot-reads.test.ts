@@ -40,3 +40,18 @@ test("reads release their snapshots, also when they fail or are not finished", a
   await db.all.settle();
   assert.equal(held.size, 0);
 });
+
+test("an idle cursor releases the snapshots of all shards, and keeps its results", async (t) => {
+  const db = await BucketShards.divided(t, 600, "k");
+  const first = await db.run({ find: "b" });
+  await db.run({ delete: "b", deletes: [{ q: {}, limit: 0 }] });
+  await db.all.time.advance(2_000);
+  const shards = [0, 1, 2].map((number) => db.all.engine(number).shardParts.shard);
+  const holding = () => shards.filter(({ stats }) => stats.snapshotAgeMsMax > 0).length;
+  assert.equal(holding(), 3);
+  await db.all.until(Promise.all(shards.map((shard) => shard.flush())), 1);
+  await db.all.time.advance(100);
+  assert.equal(holding(), 0);
+  const rest = await db.run({ getMore: cursorIdOf(first), collection: "b" });
+  assert.deepEqual([...cursorBatchOf(first), ...cursorBatchOf(rest)], keyedDocuments(600));
+});

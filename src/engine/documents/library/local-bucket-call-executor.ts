@@ -91,7 +91,7 @@ export class LocalBucketCallExecutor implements BucketCallExecutor {
     try {
       cursor = this.#deps.documents.yieldingCursor(context, await openCursor(this.#deps, call));
       while (!cursor.isExhausted) {
-        const documents = await cursor.next(BATCH_DOCUMENTS, BATCH_BYTES);
+        const documents = copied(await cursor.next(BATCH_DOCUMENTS, BATCH_BYTES));
         await context.settled();
         if (documents.length > 0) yield { documents, isLast: cursor.isExhausted };
       }
@@ -107,6 +107,17 @@ export class LocalBucketCallExecutor implements BucketCallExecutor {
   watch(bucket: string, after: string | undefined): AsyncIterator<ChangeBatch, undefined> {
     return new ChangeReader(this.#deps, { bucket, after });
   }
+}
+
+/**
+ * Copies a batch that the application may read slowly or never finish. A stored document can be a
+ * view of a much larger record buffer, which it would keep in memory.
+ */
+function copied(documents: readonly Buffer[]): readonly Buffer[] {
+  if (documents.length < 2) return documents;
+  const all = Buffer.concat(documents);
+  let at = 0;
+  return documents.map(({ length }) => all.subarray(at, (at += length)));
 }
 
 class ChangeReader implements AsyncIterator<ChangeBatch, undefined> {

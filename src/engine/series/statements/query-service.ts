@@ -43,6 +43,7 @@ import { finishMeasurementRewrite } from "./measurement-rewrites.ts";
 import { rejectOnAbort } from "../points/shard-views.ts";
 import { SelectStatementRunner } from "./select-statements.ts";
 import type { SelectStatementDependencies } from "./select-statements.ts";
+import { spoolResultsWhenIdle } from "./spooled-results.ts";
 import { statementPacingContext } from "./statement-run.ts";
 import type { QueryRequest, RunningStatement } from "./statement-run.ts";
 import type { Scheduler } from "../../../ports/scheduler.ts";
@@ -227,7 +228,7 @@ export class QueryService {
         run: (steps) => this.#inTimeSlices(steps, run),
       });
     }
-    yield* this.#show(statement, run);
+    yield* spoolResultsWhenIdle(this.#options.spooler, this.#show(statement, run));
   }
 
   /**

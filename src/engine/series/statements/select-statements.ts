@@ -24,6 +24,8 @@ import type { SeriesModels } from "../state/series-models.ts";
 import { openSelectSnapshot, openLocalDataSource } from "../state/select-snapshot.ts";
 import { TagCache } from "../state/storage-data-source.ts";
 import type { StorageDataSource } from "../state/storage-data-source.ts";
+import type { ReadSpooler } from "../../common/read-spooler.ts";
+import { spoolResultsWhenIdle } from "./spooled-results.ts";
 import { statementPacingContext } from "./statement-run.ts";
 import type { QueryRequest, RunningStatement } from "./statement-run.ts";
 
@@ -40,6 +42,7 @@ export interface SelectStatementDependencies {
   readonly select: SelectExecutor;
   readonly write: LineProtocolWriter;
   readonly limits: QueryLimits;
+  readonly spooler?: ReadSpooler | undefined;
 }
 
 export class SelectStatementRunner {
@@ -59,7 +62,8 @@ export class SelectStatementRunner {
 
   select(statement: SelectStatement, run: RunningStatement): AsyncIterable<ResultSeries> {
     if (statement.into !== undefined) return this.#selectInto(statement, run);
-    return this.#chunks(statement, run, { rowsMax: this.#limits.rowsMax });
+    const chunks = this.#chunks(statement, run, { rowsMax: this.#limits.rowsMax });
+    return spoolResultsWhenIdle(this.#options.spooler, chunks);
   }
 
   /**

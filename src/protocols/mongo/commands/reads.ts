@@ -87,7 +87,9 @@ const find: CommandDefinition = {
         return replyWithCursor(call, { ns, source, batchSize, isSingleBatch, waitMs });
       });
     }
-    const effectiveRequest = batchSize === 0 ? { ...request, isLazy: true } : request;
+    // MongoDB's cursors do not promise a snapshot.
+    const resumable = { ...request, mayResume: true };
+    const effectiveRequest = batchSize === 0 ? { ...resumable, isLazy: true } : resumable;
     return andThen(client.server.documents.find(context, effectiveRequest), (cursor) => {
       const source = new QueryBatchSource(cursor, request.limit);
       const { bucket } = request;
