@@ -67,7 +67,10 @@ export function dispatchByNamespace(
       handlers = make(
         noting ? { ...parts, events: withEventAuditing(parts.events, noting) } : parts,
       );
-      if (kept.size >= CACHED_HANDLERS_MAX) kept.clear();
+      if (kept.size >= CACHED_HANDLERS_MAX) {
+        kept.clear();
+        owners.clear();
+      }
       kept.set(key, handlers);
       owners.set(key, isFree ? undefined : account);
     }
