@@ -6,10 +6,20 @@
 import { parseArgs } from "node:util";
 import { formatMeasurement } from "./support/figures.ts";
 import type { Measurements } from "./support/figures.ts";
+import { soakCache } from "./support/soak-cache.ts";
+import { soakCompact } from "./support/soak-compact.ts";
+import { soakExpiry } from "./support/soak-expiry.ts";
+import { soakLarge } from "./support/soak-large.ts";
+import { soakMemory } from "./support/soak-memory.ts";
 import { soakYear } from "./support/soak-year.ts";
 
 const rows: Readonly<Record<string, (options: { scale: number }) => Promise<Measurements>>> = {
   year: soakYear,
+  memory: soakMemory,
+  large: soakLarge,
+  expiry: soakExpiry,
+  compact: soakCompact,
+  cache: soakCache,
 };
 
 /** Formats the figures of one row, each on a line of its own. */
