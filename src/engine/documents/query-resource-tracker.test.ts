@@ -36,7 +36,7 @@ test("metrics count documents by operation", async () => {
   const counts = new Map<string, number>();
   const count = (name: string, by = 1) => counts.set(name, (counts.get(name) ?? 0) + by);
   const { engine, documents, session, insert, update, remove, cursor } = await documentsDatabase(
-    undefined,
+    new SimulatedClock(),
     { ...noMetrics, count },
   );
   await insert(...numberedDocuments(10, (at) => ({ a: at })));
