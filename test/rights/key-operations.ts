@@ -412,6 +412,7 @@ const namespaces: readonly PermissionRow[] = [
     ],
     data: [
       ["namespaces.exists", "{namespace}"],
+      ["namespaces.getCache", "{namespace}"],
       ["namespaces.list", "{namespace}"],
     ],
   },
@@ -424,7 +425,6 @@ const namespaces: readonly PermissionRow[] = [
     does: "see the cache of a namespace",
     needs: "@read",
     http: ["GET /api/v1/cache"],
-    data: [["namespaces.getCache", "{namespace}"]],
   },
   {
     does: "make a namespace a cache",

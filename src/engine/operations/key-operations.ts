@@ -9,7 +9,6 @@ import { mutationKinds } from "../../models/zmap/mutations.ts";
 import type { AccessRequest } from "../auth/access-request.ts";
 import { toBinaryString } from "../auth/binary.ts";
 import { cacheChangeAccessRequest } from "../auth/cache-request.ts";
-import { statisticsAccessRequest } from "../auth/statistics-request.ts";
 import { keyAccessesOfCommand } from "../auth/key-use.ts";
 import { namespaceCommandPermissions } from "../auth/namespace-access.ts";
 import {
@@ -412,16 +411,12 @@ const cacheSettings = objectWithFields<Partial<CacheSettings>>({
   policy: optional(oneOf(cachePolicies)),
 });
 
-function defineCacheOperation(
-  kind: "read" | "write",
-  row: CallSignature,
-  request: (path: string) => AccessRequest,
-): OperationDefinition {
-  const { command, categories } = request("");
+function defineCacheChange(row: CallSignature): OperationDefinition {
+  const { command, categories } = cacheChangeAccessRequest("");
   const needs: OperationDefinition["needs"] = ([path]) => [
-    request(typeof path === "string" ? path : ""),
+    cacheChangeAccessRequest(typeof path === "string" ? path : ""),
   ];
-  return { ...row, rule: { command, categories }, writes: () => kind === "write", needs };
+  return { ...row, rule: { command, categories }, writes: () => true, needs };
 }
 
 export const namespaceOperations = {
@@ -439,12 +434,8 @@ export const namespaceOperations = {
   ),
   remove: defineNamespaceOperation("remove", "write", ofPath),
   purge: defineNamespaceOperation("purge", "write", ofPath),
-  setCache: defineCacheOperation(
-    "write",
-    defineCallSignature({ path: textShape, settings: cacheSettings }),
-    cacheChangeAccessRequest,
-  ),
-  getCache: defineCacheOperation("read", ofPath, statisticsAccessRequest),
+  setCache: defineCacheChange(defineCallSignature({ path: textShape, settings: cacheSettings })),
+  getCache: defineNamespaceOperation("exists", "read", ofPath),
 };
 
 export const withKeysArgumentChecks = createArgumentCheckWrapper<KeysApi>("keys", keyOperations);
