@@ -1,4 +1,4 @@
-/** Tells the followers of a shard to compact their files, through a row that the leader writes. */
+/** The row with which a leader requests a compaction from the followers of its shard. */
 import { encodeKeyU8 } from "../base/key.ts";
 import type { Key } from "../base/key.ts";
 import type { ReadView } from "../store/base-tree.ts";

@@ -162,7 +162,7 @@ export class BatchMaintenanceRunner implements AlarmTarget {
       const key = batchRowKeys.link(topic?.id ?? 0, id);
       const isLinked = readJsonRow<BatchNumberAndChildIndex>(tx, key)?.[0] === number;
       // Skip a child event if the row that links it to the batch is gone although its topic was not
-      // deleted. The child is not published yet, or has ended and the batch has not been told yet.
+      // deleted. The child is not published yet, or its outcome is not recorded in the batch yet.
       if (!isLinked && topic !== undefined && topic.id <= lastTopicId) continue;
       const state = topic && isLinked ? stateOf(tx, topic, id) : undefined;
       if (topic === undefined || state === undefined || !isUnfinished(state)) {
