@@ -312,6 +312,11 @@ const database: Table = {
     list: noPath,
     remove: noPath,
     purge: noPath,
+    getCache: noPath,
+    setCache: [
+      ...noPath,
+      [["a", { maxBytes: -1 }], "settings.maxBytes -1: expected a whole number of bytes"],
+    ],
     move: [[["a"], "to undefined: expected text"]],
   },
   namespace: [[[5], "name 5: expected the name of a namespace"]],
@@ -319,6 +324,7 @@ const database: Table = {
   zmap: [[[5], "namespace 5: expected the name of a namespace"]],
   series: [[[], "database undefined: expected text"]],
   transact,
+  compact: [[[{ onProgress: 5 }], "options.onProgress 5: expected a function"]],
   close: nothing,
 };
 const series: Table = {
