@@ -257,10 +257,10 @@ export interface Server { version: string; node: string; startedAt: number; upti
     totalBytes: number; budget?: { bytes: number; usedBytes: number; isUnderPressure: boolean;
     uses: Readonly<Record<string, number>> } | undefined }; eventLoopDelay: { meanMs: number;
     maxMs: number }; stalls?: readonly ({ operation: string; client?: string | undefined;
-    ms: number; at: number })[] | undefined; logSync: { p50Ms: number; p99Ms: number };
-    lastBackupAt?: number | undefined; backupFailure?: string | undefined;
-    damagedReads?: number | undefined; connections: Readonly<Record<string, number>>;
-    settings: Readonly<Record<string, string>> }
+    ms: number; processorMs: number; isSystemDelay: boolean; at: number })[] | undefined; logSync: {
+    p50Ms: number; p99Ms: number }; lastBackupAt?: number | undefined;
+    backupFailure?: string | undefined; damagedReads?: number | undefined;
+    connections: Readonly<Record<string, number>>; settings: Readonly<Record<string, string>> }
 
 export interface Reloaded { changed: readonly { setting: string; from: string; to: string }[];
     needRestart: readonly string[] }

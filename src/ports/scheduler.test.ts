@@ -112,7 +112,7 @@ test("a stall names the request or the background work that held the thread", as
   spend("slice", 200);
   await nextTurn();
   assert.deepEqual(stalls, [
-    { operation: "KEYS", client: "ann", ms: STALL_MS + 1 },
-    { operation: "expiry", ms: 200 },
+    { operation: "KEYS", client: "ann", ms: STALL_MS + 1, processorMs: STALL_MS + 1 },
+    { operation: "expiry", ms: 200, processorMs: 200 },
   ]);
 });

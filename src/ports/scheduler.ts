@@ -12,6 +12,7 @@
 import { Fifo } from "../base/fifo.ts";
 import { RotatingQueue } from "../base/rotating-queue.ts";
 import type { Clock } from "./clock.ts";
+import { ProcessorStopwatch } from "./processor-stopwatch.ts";
 
 /** How long any long work may run before it awaits nextSlice() or nextUpkeepSlice(). */
 export const TIME_SLICE_MS = 4;
@@ -42,9 +43,11 @@ export interface WorkDescription {
 /** Work that has held the thread for more than STALL_MS. */
 export interface Stall extends WorkDescription {
   readonly ms: number;
+  /** The part of `ms` in which the process ran. In the rest it waited for a processor or a disk. */
+  readonly processorMs: number;
 }
 
-export type SchedulerClock = Pick<Clock, "monotonic" | "soon" | "afterPromises">;
+export type SchedulerClock = Pick<Clock, "monotonic" | "processorMs" | "soon" | "afterPromises">;
 
 interface Task {
   readonly work: Work | undefined;
@@ -70,6 +73,9 @@ export class Scheduler {
   readonly #stallListeners = new Set<(stall: Stall) => void>();
   #current: Task | undefined;
   #currentSince = 0;
+  readonly #stopwatch: ProcessorStopwatch;
+  /** The stopwatch's time at #currentSince. */
+  #workedBefore = 0;
   /** When the first request of this turn began. */
   #requestsSince: number | undefined;
   #isTurnPlanned = false;
@@ -78,6 +84,7 @@ export class Scheduler {
 
   constructor(clock: SchedulerClock) {
     this.#clock = clock;
+    this.#stopwatch = new ProcessorStopwatch(clock);
   }
 
   /** Returns a promise if a request must wait for a later turn, and otherwise begins it. */
@@ -147,6 +154,7 @@ export class Scheduler {
     else this.#reportIfStalled(now);
     this.#current = task;
     this.#currentSince = now;
+    if (this.#stallListeners.size > 0) this.#workedBefore = this.#stopwatch.read(now);
   }
 
   readonly #endCurrent = (): void => {
@@ -158,7 +166,9 @@ export class Scheduler {
     const ms = now - this.#currentSince;
     const description = ms > STALL_MS ? this.#current?.work?.describe() : undefined;
     if (description === undefined) return;
-    for (const listener of this.#stallListeners) listener({ ...description, ms: Math.round(ms) });
+    const workedMs = Math.max(0, Math.min(ms, this.#stopwatch.read(now) - this.#workedBefore));
+    const stall = { ...description, ms: Math.round(ms), processorMs: Math.round(workedMs) };
+    for (const listener of this.#stallListeners) listener(stall);
   }
 
   #planTurn(): void {

@@ -1,6 +1,6 @@
 /** Logs the work that holds the thread for too long, and keeps it for the server's status. */
 import type { Clock } from "../ports/clock.ts";
-import { schedulerOf } from "../ports/scheduler.ts";
+import { schedulerOf, STALL_MS } from "../ports/scheduler.ts";
 import type { Stall } from "../ports/scheduler.ts";
 
 const KEPT_MS = 10 * 60_000;
@@ -8,6 +8,8 @@ const KEPT_MAX = 10;
 
 export interface RecordedStall extends Stall {
   readonly at: number;
+  /** Whether the cause was a busy machine, swapping or a slow disk, rather than the operation. */
+  readonly isSystemDelay: boolean;
 }
 
 interface StallLog {
@@ -20,8 +22,12 @@ export function watchStalls(
   onStall: (stall: RecordedStall) => void,
 ): () => void {
   return schedulerOf(clock).onStall((stall) => {
-    log.info(stall, "An operation held the thread, so due events had to wait");
-    onStall({ ...stall, at: clock.now() });
+    const isSystemDelay = stall.processorMs <= STALL_MS && stall.processorMs < stall.ms / 2;
+    const cause = isSystemDelay
+      ? "The process waited for a processor or a disk during an operation"
+      : "An operation held the thread";
+    log.info(stall, `${cause}, so due events had to wait`);
+    onStall({ ...stall, at: clock.now(), isSystemDelay });
   });
 }
 
@@ -39,6 +45,9 @@ export class RecentStalls {
   }
 
   readonly add = (stall: RecordedStall): void => {
-    this.#stalls = [...this.longest, stall].toSorted((a, b) => b.ms - a.ms).slice(0, KEPT_MAX);
+    const all = [...this.longest, stall].toSorted((a, b) => b.ms - a.ms);
+    // A busy machine delays any operation. One example is kept, so that it hides no other cause.
+    const example = all.find(({ isSystemDelay }) => isSystemDelay);
+    this.#stalls = all.filter((each) => !each.isSystemDelay || each === example).slice(0, KEPT_MAX);
   };
 }

@@ -382,8 +382,10 @@ describe("console actions on events", { skip: skipWithoutBrowser }, () => {
     const redis = new Redis(server.respPort, "127.0.0.1");
     const stalls = async () =>
       JSON.parse(await (await fetch(server.url("/api/v1/server"))).text()).stalls ?? [];
-    const isEval = ({ operation }: { operation: string }) => /eval/i.test(operation);
-    for (let rounds = 1e6; !(await stalls()).some(isEval); rounds *= 2)
+    const longestOperation = async () =>
+      (await stalls()).find((each: { isSystemDelay: boolean }) => !each.isSystemDelay)?.operation;
+    // The page shows only the longest stalls, and earlier tests may have caused some.
+    for (let rounds = 1e6; !/eval/i.test(await longestOperation()); rounds *= 2)
       await redis.eval(`local x = 0 for i = 1, ${rounds} do x = x + i % 7 end`, 0);
     redis.disconnect();
     await visitor.open("group?topic=late&group=g");

@@ -9,9 +9,11 @@ export function Stalls() {
   const { stalls = [] } = useApiPoll("getServer", {}, 10_000).value ?? {};
   return (
     <>
-      {stalls.slice(0, SHOWN_MAX).map(({ operation, client, ms, at }) => (
+      {stalls.slice(0, SHOWN_MAX).map(({ operation, client, ms, at, isSystemDelay }) => (
         <p class="stall">
-          Due events waited {formatDuration(ms)} for <code>{operation}</code>
+          Due events waited {formatDuration(ms)} for{" "}
+          {isSystemDelay && "a busy machine or a slow disk, during "}
+          <code>{operation}</code>
           {client !== undefined && ` of ${client}`}, <RelativeTime at={at} />.
         </p>
       ))}

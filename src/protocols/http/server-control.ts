@@ -70,6 +70,10 @@ export const ServerStatus = objectSchema(
           operation: stringSchema(),
           client: optionalSchema(stringSchema({ description: "Absent for background work" })),
           ms: integerSchema(),
+          processorMs: integerSchema({ description: "The part of `ms` in which the process ran" }),
+          isSystemDelay: booleanSchema({
+            description: "Whether the process mostly waited for a processor or a disk",
+          }),
           at: integerSchema({ description: "Unix ms" }),
         }),
         {

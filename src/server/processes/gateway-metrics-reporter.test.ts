@@ -22,7 +22,7 @@ test("the meta shard counts the requests of other processes, periodically and on
   }));
   for (const call of calls) other.grpcCall(call);
   other.pointsFrom("ann");
-  const stall = { operation: "eval", ms: 200, at: 1 };
+  const stall = { operation: "eval", ms: 200, processorMs: 200, isSystemDelay: false, at: 1 };
   other.stalled(stall);
   await all.time.advance(200);
   assert.deepEqual(seen.splice(0), [...calls, "ann", stall]);
