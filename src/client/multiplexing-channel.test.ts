@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
-import { Channel, Server } from "@grpc/grpc-js";
+import { Channel, connectivityState, Server } from "@grpc/grpc-js";
+import { startLeaderAndFollower } from "../../test/support/following-server.ts";
 import { serveDatabase } from "../../test/support/grpc-database.ts";
 import { until } from "../../test/support/until.ts";
 import { must } from "../base/assert.ts";
@@ -108,4 +109,24 @@ test("a large request is not overtaken by later calls", async (t) => {
   const tooLarge = remote.keys.set("key", Buffer.alloc(64 * 1024 * 1024));
   await Promise.all([assert.rejects(tooLarge, /larger than max/), remote.keys.set("key", "x")]);
   assert.deepEqual(streams(), ["Exchange"]);
+});
+
+test("a stream that waits for a leader takes no calls after its connection began to close", async (t) => {
+  const { grpc, state } = await startLeaderAndFollower(t);
+  const remote = await connect(grpc);
+  t.after(() => remote.close());
+  const waiting: (() => void)[] = [];
+  state.waitForLeader = () => new Promise((resolve) => waiting.push(resolve));
+  const streams = watchStreams(t);
+  const first = remote.keys.set("a", "1");
+  await until(() => waiting.length > 0);
+  const closing = t.mock.method(Channel.prototype, "getConnectivityState", () => {
+    return connectivityState.IDLE;
+  });
+  const second = remote.keys.set("b", "2");
+  await until(() => closing.mock.callCount() > 0);
+  closing.mock.restore();
+  for (const resume of waiting) resume();
+  await Promise.all([first, second]);
+  assert.deepEqual(streams(), ["Exchange", "Exchange"]);
 });

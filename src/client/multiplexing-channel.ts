@@ -77,7 +77,8 @@ export class MultiplexingChannel extends Channel {
     if (!this.isReady) {
       this.#isUnsupported = false;
       // Stop adding calls to the current exchange: the server wants no new calls on its connection.
-      if (this.#exchange?.isAccepted === true) this.#exchange.retire();
+      // That includes an exchange that still waits for a leader, but not one that is still unsent.
+      if (this.#exchange?.outer.getPeer() !== this.getTarget()) this.#exchange?.retire();
     }
     if (this.#isUnsupported || bulkRpcPattern.test(path)) return this.#plainCall(path);
     if (this.#exchange?.isOpen !== true) {

@@ -28,8 +28,14 @@ export async function startLeaderAndFollower(t: TestContext) {
   const parts = { clock, log: { info: log, warn: log, error: log }, listeners: listenerStarters };
   const leader = await Server.start(config, { ...parts, openEngine: async () => led });
   const passedOn = new Set<RelayedConnection>();
-  /** While `breaks` is set, new connections to the leader are closed immediately. */
-  const state = { leads: true, refreshed: 0, breaks: false, catchUp: async () => true };
+  const state = {
+    leads: true,
+    refreshed: 0,
+    /** Whether new connections to the leader are closed immediately. */
+    breaks: false,
+    catchUp: async () => true,
+    waitForLeader: async () => {},
+  };
   const cluster = () => {
     return {
       ...standaloneClusterView,
@@ -51,6 +57,7 @@ export async function startLeaderAndFollower(t: TestContext) {
         refreshAllShards: async () => ++state.refreshed > 0,
         address: undefined,
         connect: async () => {
+          await state.waitForLeader();
           if (!state.leads) throw new CronosError("UNAVAILABLE", "No node leads");
           const port = Number(leader.readyLine[name]?.split(":").at(-1));
           const connection = connect(port, "127.0.0.1");
