@@ -291,6 +291,7 @@ export class ClusterServer {
     return {
       close: () => {
         stopFollowing?.();
+        this.#routes.drain();
         return server.stop();
       },
     };

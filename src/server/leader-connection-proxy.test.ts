@@ -39,3 +39,33 @@ test("LeaderConnectionProxy waits for a leader, but not for ever", async () => {
   await clock.advance(100);
   await movedOn;
 });
+
+test("requests that wait for a slow takeover are refused before their server drops them", async () => {
+  const clock = new SimulatedClock();
+  const open = () => {
+    let destroy = () => {};
+    const isAccepted = new Promise((resolve) => (destroy = () => resolve(false)));
+    return { node: "self", isAccepted, destroy };
+  };
+  const node = { leader: "self", streams: { open, destroyMatching: () => {}, size: 0 } };
+  const routes = new LeaderConnectionProxy({
+    clock,
+    node: Promise.resolve(node as unknown as RunningClusterNode),
+    cluster: () => standaloneClusterView,
+    waitMs: leaderWaitTimeoutMs(),
+    refusal: () => undefined,
+  });
+  const reading = { refresh: () => {}, refreshAllShards: async () => true, hasRows: true };
+  const refused: string[] = [];
+  const connect = (name: string) => {
+    const route = routes.to("grpc", reading, () => false);
+    route.connect({}).catch(({ code }) => refused.push(`${name}: ${code}`));
+  };
+  connect("draining server");
+  routes.drain();
+  connect("next server");
+  await clock.advance(2_000);
+  assert.deepEqual(refused, []);
+  await clock.advance(2_000);
+  assert.deepEqual(refused, ["draining server: UNAVAILABLE"]);
+});

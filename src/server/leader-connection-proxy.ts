@@ -3,6 +3,7 @@
  * failover the proxied connections are closed, as if the server had restarted, so that their
  * clients reconnect and reach the new leader.
  */
+import { setMaxListeners } from "node:events";
 import { CronosError } from "../base/errors.ts";
 import { leaderOf } from "../cluster/cluster-view.ts";
 import type { ClusterView } from "../cluster/cluster-view.ts";
@@ -14,6 +15,11 @@ import type { RelayedConnection } from "../protocols/open-port.ts";
 import type { ListenerName } from "./config/listen-address.ts";
 
 const POLL_MS = 50;
+/**
+ * How long requests still wait for a leader once their server drains. The drain drops connections
+ * after 5 s, and a client then could not know that its request was never sent.
+ */
+const DRAINING_WAIT_MS = 3_000;
 
 export interface LeaderConnectionProxyOptions {
   readonly clock: Clock;
@@ -32,6 +38,8 @@ export class LeaderConnectionProxy {
   readonly #waitMs: number;
   readonly #refusal: () => string | undefined;
   #isWatching = false;
+  /** Aborted when the requests of the follower's current server must stop waiting. */
+  #patience = new AbortController();
 
   constructor({ clock, node, cluster, waitMs, refusal }: LeaderConnectionProxyOptions) {
     this.#clock = clock;
@@ -47,8 +55,11 @@ export class LeaderConnectionProxy {
     isPartial: () => boolean,
   ): LeaderConnector {
     const cluster = this.#cluster;
+    const { signal } = this.#patience;
+    // Each waiting connection adds a listener.
+    setMaxListeners(0, signal);
     return {
-      connect: (ends) => this.#connect(port, ends),
+      connect: (ends) => this.#connect(port, ends, signal),
       catchUp: async () => (await this.#node).catchUp(),
       ...reading,
       get isPartial() {
@@ -60,14 +71,29 @@ export class LeaderConnectionProxy {
     };
   }
 
-  async #connect(port: ListenerName, ends: ConnectionAddresses): Promise<RelayedConnection> {
+  /** Limits the waiting of the connectors that exist, because their server begins to drain. */
+  drain(): void {
+    const patience = this.#patience;
+    this.#patience = new AbortController();
+    this.#clock.after(DRAINING_WAIT_MS, () => patience.abort());
+  }
+
+  async #connect(
+    port: ListenerName,
+    ends: ConnectionAddresses,
+    signal: AbortSignal,
+  ): Promise<RelayedConnection> {
     const node = await this.#node;
     const since = this.#clock.monotonic();
-    while (this.#clock.monotonic() - since < this.#waitMs) {
+    while (this.#clock.monotonic() - since < this.#waitMs && !signal.aborted) {
       if (node.leader !== undefined) {
         this.#watch(node);
         const stream = node.streams.open(node.leader, { port, ends });
-        if (await stream.isAccepted) return stream;
+        const giveUp = (): void => void stream.destroy();
+        signal.addEventListener("abort", giveUp);
+        const isAccepted = await stream.isAccepted;
+        signal.removeEventListener("abort", giveUp);
+        if (isAccepted) return stream;
         if (node.leader !== undefined && node.leader !== stream.node) continue;
       }
       const refusal = node.leader === undefined ? this.#refusal() : undefined;
