@@ -142,7 +142,9 @@ export class WriteOverlay {
   /** Returns the written value, null if the key was deleted, or undefined if it was not written. */
   lookup(key: Key): ValueOrTombstone | undefined {
     const count = this.#keys.length;
-    if (!this.#shouldScan()) return this.#indexed().lookup(key);
+    // A counter that is written after each batch of rows is read again without building the index.
+    const isLast = count > 0 && this.#keys[count - 1] === key && this.#ends[count - 1] === single;
+    if (!isLast && !this.#shouldScan()) return this.#indexed().lookup(key);
     for (let at = count - 1; at >= 0; at--) {
       const written = this.#keys[at] as Key;
       const end = this.#ends[at] as End;

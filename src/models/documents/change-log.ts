@@ -24,9 +24,10 @@ import {
 import type { QualifiedBucketName, WatchedScope } from "./change-scope.ts";
 import {
   appendChanges,
+  appendPreparedChanges,
   estimateChangeBytes,
   decodeChange,
-  encodeChange,
+  prepareChange,
   lastChangeStoredAt,
   nextChangeNumber,
   firstChangeNumberSince,
@@ -34,7 +35,7 @@ import {
   storedChangeTime,
   trimChangeToWriteLimit,
 } from "./changes.ts";
-import type { ChangedBucket, StoredChange } from "./changes.ts";
+import type { ChangedBucket, PreparedChange, StoredChange } from "./changes.ts";
 import { LastChangeTimes, fallbackLastChangeTime } from "./change-times.ts";
 import { decodeUnwatchedWrites, encodeUnwatchedWrites } from "./prepared-changes.ts";
 import { RecentChangeBuffer } from "./recent-changes.ts";
@@ -208,9 +209,11 @@ export class ChangeLog {
     if (changed.length === 0) return;
     const added = changed.map(trimChangeToWriteLimit);
     const bytes = added.reduce((sum, change) => sum + estimateChangeBytes(change), 0);
+    // Encoding takes most of the time. It is done now, because a commit cannot pause for it.
+    const prepared = added.map(prepareChange);
     tx.atCommit((own) => {
-      if (own.atFinish !== undefined) return postpone(own, "change", added);
-      appendChanges(own, added);
+      if (own.atFinish !== undefined) return postpone(own, "change", prepared);
+      appendPreparedChanges(own, prepared);
       own.onDurable(this.#onDurable);
       this.#pending.add(own);
     }, bytes);
@@ -258,7 +261,8 @@ export class ChangeLog {
 
   #recordUnwatched(tx: Transaction, change: StoredChange): void {
     tx.atCommit((own) => {
-      if (own.atFinish !== undefined) return postpone(own, "unwatched change", [change]);
+      if (own.atFinish !== undefined)
+        return postpone(own, "unwatched change", [prepareChange(change)]);
       const { now } = own;
       this.#pending.add(own);
       for (const { namespace, bucket } of bucketsOfChange(change)) {
@@ -419,8 +423,8 @@ function changedIn(scope: WatchedScope): WatchedScope {
   return scope === "" || scope.includes("\0") ? scope : encodeWatchedScope(scope, "");
 }
 
-function postpone(tx: Transaction, kind: string, changed: readonly StoredChange[]): void {
-  for (const change of changed) tx.atFinish?.(kind, encodeChange(change, 0));
+function postpone(tx: Transaction, kind: string, changed: readonly PreparedChange[]): void {
+  for (const { row } of changed) tx.atFinish?.(kind, row);
 }
 
 function bucketsOfChange(change: StoredChange): readonly QualifiedBucketName[] {

@@ -87,15 +87,32 @@ export function estimateChangeBytes({ before, after, was, is }: StoredChange): n
   return CHANGE_BYTES + (before?.length ?? 0) + (after?.length ?? 0) + definitions;
 }
 
+/** The row of a change, whose time is set when it is appended. */
+export interface PreparedChange {
+  readonly row: Buffer;
+  readonly mayUseReserve: boolean;
+}
+
+export function prepareChange(change: StoredChange): PreparedChange {
+  // Allow the change of a delete to use reserved disk space, so that a change feed does not block
+  // deletes on a full disk.
+  const mayUseReserve = change.kind === "delete" && change.before === undefined;
+  return { row: encodeChange(change, 0), mayUseReserve };
+}
+
 /** Appends changes to the change log and numbers them consecutively. */
 export function appendChanges(tx: Transaction, added: Iterable<StoredChange>): void {
+  appendPreparedChanges(tx, Array.from(added, prepareChange));
+}
+
+export function appendPreparedChanges(tx: Transaction, added: readonly PreparedChange[]): void {
   let number = nextChangeNumber(tx);
-  for (const change of added) {
-    const row = encodeChange(change, tx.now);
-    tx.put(changeLogRowKey(number++), row);
-    // Allow the change of a delete to use reserved disk space, so that a change feed does not block
-    // deletes on a full disk.
-    if (change.kind === "delete" && change.before === undefined) tx.useReserve(row.length);
+  const { now } = tx;
+  for (const { row, mayUseReserve } of added) {
+    const stored = tx.reserve(changeLogRowKey(number++), row.length);
+    stored.set(row);
+    stored.writeUIntLE(now, TIME_AT, NUMBER_BYTES);
+    if (mayUseReserve) tx.useReserve(row.length);
   }
   tx.reserve(nextChangeNumberKey, NUMBER_BYTES).writeUIntLE(number, 0, NUMBER_BYTES);
 }
