@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { documentsDatabase } from "../../../test/support/documents-database.ts";
-import { drainCursor, documentOf } from "../../../test/support/documents-fixture.ts";
+import { drainCursor, documentOf, encodeObject } from "../../../test/support/documents-fixture.ts";
 import type { FindRequest } from "./documents-api.ts";
 
 const idsOf = (rows: readonly unknown[]) => rows.map((row) => (row as { _id: unknown })._id);
@@ -78,4 +78,19 @@ test("a large document can replace another one in a watched bucket", async (t) =
   documents.watch(session.context, { bucket: "b" });
   for (const _id of "ba") await insert({ _id, text: "x".repeat(12_000_000) });
   assert.equal(await ids(), "a");
+});
+
+test("the batches of an atomic insert share the limit on evicted documents in changes", async (t) => {
+  const { documents, session } = await fixture(t, { size: 1e6, max: 1 });
+  const feed = documents.watch(session.context, { bucket: "b" });
+  const rows = [..."abcdef"].map((_id) => encodeObject({ _id, text: "x".repeat(600_000) }));
+  await session.begin();
+  await documents.insert(session.context, { bucket: "b", documents: rows, isAtomic: true });
+  await session.commit(session.transaction ?? assert.fail());
+  const hasBefore: boolean[] = [];
+  while (hasBefore.length < 5) {
+    for (const { kind, before } of await feed.next(9, 60_000))
+      if (kind === "delete") hasBefore.push(before !== undefined);
+  }
+  assert.deepEqual(hasBefore, [true, true, false, false, false]);
 });

@@ -5,6 +5,7 @@ import type { NumberedChange, StoredChangeKind } from "../../models/documents/ch
 import type { IndexDefinition } from "../../models/documents/define-index.ts";
 import type { BucketShardLayout } from "../../models/documents/placement.ts";
 import type { RetryableWriteId } from "../../models/documents/retryable-write-receipts.ts";
+import type { CallGate } from "../common/call-gate.ts";
 
 export type MaybePromise<T> = T | Promise<T>;
 
@@ -180,8 +181,13 @@ export interface InsertRequest extends Pick<BaseBucketRequest, "bucket" | "newId
   readonly omitsIds?: boolean | undefined;
   /** Whether running out of space after some documents returns `stoppedAt` instead of throwing. */
   readonly reportsStop?: boolean | undefined;
-  /** The monotonic time after which an atomic insert is undone, so that it can be sliced instead. */
-  readonly givesUpAt?: number;
+  /**
+   * Whether a large atomic insert may pause. By default it does so only in a transaction. In
+   * autocommit, the client's later calls must wait for its result, or at `gate`.
+   */
+  readonly mayPause?: boolean | undefined;
+  /** It is held while the insert pauses. It cannot be sent to another shard. */
+  readonly gate?: Pick<CallGate, "after"> | undefined;
 }
 
 export interface InsertResult {

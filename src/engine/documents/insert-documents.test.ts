@@ -57,3 +57,49 @@ test("a large insert runs in time slices, also in a transaction", async () => {
   assert.deepEqual(await find({}, "c"), []);
   await engine.close();
 });
+
+test("an atomic insert in a transaction pauses, and is undone as a whole", async (t) => {
+  const { engine, documents, session, insert } = await documentsDatabase(new TickingClock());
+  t.after(() => engine.close());
+  const rows = Array.from({ length: 3_000 }, (_, _id) => encodeObject({ _id }));
+  const atomic = (list: readonly Buffer[]): Promise<unknown> => {
+    const request = { bucket: "b", documents: list, isAtomic: true };
+    const inserting = documents.insert(session.context, request);
+    assert.ok(inserting instanceof Promise);
+    return inserting;
+  };
+  const count = () => documents.count(session.context, { bucket: "b" });
+  await session.begin();
+  await insert({ _id: "first" });
+  const repeating = [...rows, encodeObject({ _id: "first" })];
+  await assert.rejects(atomic(repeating), hasMongoCode(11_000));
+  assert.equal(await count(), 1);
+  // Another call of the transaction completes the paused insert first.
+  const failing = assert.rejects(atomic(repeating), hasMongoCode(11_000));
+  await insert({ _id: "second" });
+  await failing;
+  assert.deepEqual((await Promise.all([atomic(rows), count()]))[1], 3_002);
+  await session.commit(session.transaction ?? assert.fail());
+  assert.equal(await count(), 3_002);
+});
+
+test("a transaction's changes have the time and the order of its commit", async (t) => {
+  const clock = new TickingClock();
+  const { engine, documents, session } = await documentsDatabase(clock);
+  t.after(() => engine.close());
+  const other = engine.openSession().context;
+  documents.createBucket(other, "b");
+  const feed = documents.watch(other, { bucket: "b" });
+  const rows = Array.from({ length: 600 }, (_, _id) => encodeObject({ _id }));
+  await session.begin();
+  await documents.insert(session.context, { bucket: "b", documents: rows, isAtomic: true });
+  await documents.insert(other, { bucket: "b", documents: [encodeObject({ _id: -1 })] });
+  await clock.advance(1_000);
+  await session.commit(session.transaction ?? assert.fail());
+  const changes = [];
+  while (changes.length <= rows.length) changes.push(...(await feed.next(1_000, 60_000)));
+  assert.deepEqual(
+    changes.map(({ id, time }) => [id, clock.now() - time]),
+    [[-1, 1_000], ...rows.map((_, id) => [id, 0])],
+  );
+});

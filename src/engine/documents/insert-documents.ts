@@ -1,10 +1,11 @@
 /**
  * Inserts documents in batches, so that a hundred documents cost one commit. If a batch fails, its
- * documents are inserted one by one.
+ * documents are inserted one by one. A large atomic insert writes its batches in a transaction.
  */
 import { isCronosError, toCronosError } from "../../base/errors.ts";
 import type { CronosError } from "../../base/errors.ts";
 import { partlyAppliedError } from "../../base/outcome.ts";
+import type { Steps } from "../../base/steps.ts";
 import { findElement, readValue } from "../../bson/read.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import { validatorOf } from "../../models/documents/bucket-rules.ts";
@@ -14,9 +15,11 @@ import { computeYieldingIfSlow } from "../../mql/pauses.ts";
 import type { SharedMemoryBudget } from "../../mql/query-context.ts";
 import type { Pausable } from "../../mql/steps.ts";
 import type { Clock } from "../../ports/clock.ts";
+import { runSlice } from "../../ports/run-slice.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { SessionNamespace } from "../common/session-namespace.ts";
 import type { SessionCallContext } from "../sessions/call-context.ts";
+import { writeInOpenTransaction } from "../sessions/sliced-write.ts";
 import { documentIdOf } from "./bucket-manager.ts";
 import type { BucketManager } from "./bucket-manager.ts";
 import { awaitMultiCommitWrite } from "./multi-commit-write.ts";
@@ -29,6 +32,7 @@ import type {
 } from "./documents-api.ts";
 import { runSyncOrInTimeSlices } from "./slow-values.ts";
 import { andThen } from "./maybe-promise.ts";
+import { tryInOwnTransaction } from "./own-transaction.ts";
 import { WriteThrottle } from "./write-throttle.ts";
 import type { RetryableWriteStore } from "./write-receipts.ts";
 import { isOutOfSpace } from "./stopped-insert.ts";
@@ -38,6 +42,10 @@ import { TIME_SLICE_MS } from "../../ports/scheduler.ts";
 /** The limits on the number and size of the documents that one operation inserts. */
 const OPERATION_DOCUMENTS = 250;
 const OPERATION_BYTES = 1024 * 1024;
+/** A transaction costs more than one operation, so it is used only where that would take long. */
+const FEW_DOCUMENTS_MAX = 10_000;
+/** With many index entries, a validator or a watch, fewer documents can take too long as well. */
+const OPERATION_MS_MAX = 30;
 
 export interface DocumentWriteDependencies {
   readonly shard: Shard;
@@ -49,7 +57,7 @@ export interface DocumentWriteDependencies {
 }
 
 /** Thrown, with nothing stored, if an atomic insert is not done at `givesUpAt`. */
-export class SlowInsertError extends Error {}
+class SlowInsertError extends Error {}
 
 export function insertDocuments(
   deps: DocumentWriteDependencies,
@@ -57,11 +65,65 @@ export function insertDocuments(
   request: InsertRequest,
 ): MaybePromise<InsertResult> {
   const insert = new InsertExecution(deps, context, request);
-  return andThen(insert.validate(), () => {
-    if (request.isAtomic === true) {
-      return deps.buckets.locks.retrying(() => insert.all(), insert.deadline);
-    }
-    return insert.inSlices();
+  if (request.isAtomic !== true) return andThen(insert.validate(), () => insert.inSlices());
+  const atOnce = (givesUpAt?: () => number): MaybePromise<InsertResult> => {
+    return andThen(insert.validate(), () => {
+      return deps.buckets.locks.retrying(() => insert.all(givesUpAt?.()), insert.deadline);
+    });
+  };
+  if (!mayPauseAtomicInsert(deps, context, request)) return atOnce();
+  if (context.transaction !== undefined) {
+    return andThen(insert.validate(), () => {
+      return writeInOpenTransaction(context, deps.clock, () => insert.allInSteps());
+    });
+  }
+  const inTransaction = (): Promise<InsertResult> => {
+    const stored = insertInOwnTransaction(deps, context, request);
+    // The last resort may wait for the caller's own transaction, so it must not hold the gate.
+    const finish = async (result: Awaited<typeof stored>) => {
+      return result?.value ?? andThen(context.room(), () => atOnce());
+    };
+    return request.gate?.after(stored, finish) ?? stored.then(finish);
+  };
+  if (request.documents.length > FEW_DOCUMENTS_MAX) return inTransaction();
+  const ifSlow = (error: unknown): Promise<InsertResult> => {
+    if (!(error instanceof SlowInsertError)) throw error;
+    return inTransaction();
+  };
+  try {
+    const result = atOnce(() => deps.clock.monotonic() + OPERATION_MS_MAX);
+    return result instanceof Promise ? result.catch(ifSlow) : result;
+  } catch (error) {
+    return ifSlow(error);
+  }
+}
+
+function mayPauseAtomicInsert(
+  { shard }: DocumentWriteDependencies,
+  { isAtomic, transaction }: SessionCallContext,
+  { documents, once, mayPause, newIds }: InsertRequest,
+): boolean {
+  if (documents.length <= 1 || isAtomic || mayPause === false || once !== undefined) return false;
+  // An exclusive transaction blocks all writes, and may be waiting for a call behind the gate.
+  if (transaction !== undefined) return !transaction.holdsWrites;
+  // The check of `newIds` is bound to the caller's context, which has no transaction.
+  return mayPause === true && newIds === undefined && shard.retryPriorities.exclusive === undefined;
+}
+
+function insertInOwnTransaction(
+  deps: DocumentWriteDependencies,
+  context: SessionCallContext,
+  request: InsertRequest,
+): Promise<{ readonly value: InsertResult } | undefined> {
+  return tryInOwnTransaction(deps, context, async (transaction, pause) => {
+    const inside = context.inTransaction(transaction);
+    // A write would create a namespace that has been removed meanwhile.
+    void inside.namespace;
+    const insert = new InsertExecution(deps, inside, request);
+    await insert.validate();
+    const steps = insert.allInSteps();
+    while (runSlice(steps, deps.clock).done !== true) await pause();
+    return insert.result;
   });
 }
 
@@ -89,6 +151,8 @@ class InsertExecution {
   /** The documents for which the validator was already evaluated, with _id as their first field. */
   readonly #validated: (Buffer | undefined)[] = [];
   #inserted = 0;
+  /** BucketWriter.movedBytes after the previous batch of an atomic insert. */
+  #movedBytes = 0;
   /** The number of inserted documents, and the position after the last of them. */
   readonly #progress = new WriteProgress({ inserted: 0, end: 0 });
   /** The position of the next document to insert. */
@@ -146,9 +210,20 @@ class InsertExecution {
   }
 
   /** Inserts all documents in one atomic operation. */
-  all(): InsertResult {
-    if (!this.#skipDone()) this.#write(0, this.#request.documents.length);
+  all(givesUpAt?: number): InsertResult {
+    if (!this.#skipDone()) this.#write(0, this.#request.documents.length, givesUpAt);
     return this.result;
+  }
+
+  /** Inserts all documents into the transaction. If a step throws, the caller undoes the others. */
+  *allInSteps(): Steps<InsertResult> {
+    for (;;) {
+      const end = this.#endFrom(this.#at);
+      this.#write(this.#at, end);
+      this.#at = end;
+      if (end === this.#request.documents.length) return this.result;
+      yield;
+    }
   }
 
   inSlices(): MaybePromise<InsertResult> {
@@ -289,15 +364,17 @@ class InsertExecution {
     return last;
   }
 
-  #write(start: number, end: number): void {
+  #write(start: number, end: number, givesUpAt?: number): void {
     const { bucket: name, documents, bypassValidation: skipsValidator, once } = this.#request;
-    const { newIds, givesUpAt } = this.#request;
+    const { newIds, isAtomic } = this.#request;
     const { buckets, receipts, clock } = this.#deps;
     const namespace = this.#namespace;
+    let movedBytes = 0;
     const ids = buckets.locks.write(this.#context, (tx) => {
       const bucket = buckets.findOrCreate(tx, namespace, name);
       const inserted = buckets.write(tx, { namespace, bucket, skipsValidator }, (writer) => {
         const written: BsonValue[] = [];
+        writer.movedBytes = this.#movedBytes;
         for (let at = start; at < end; at++) {
           if (givesUpAt !== undefined && at % 32 === 31 && clock.monotonic() > givesUpAt)
             throw new SlowInsertError();
@@ -318,6 +395,7 @@ class InsertExecution {
           );
           if (this.#request.omitsIds !== true) written.push(documentIdOf(document));
         }
+        movedBytes = writer.movedBytes;
         return written;
       });
       if (once !== undefined) {
@@ -328,6 +406,7 @@ class InsertExecution {
       }
       return inserted;
     });
+    if (isAtomic === true) this.#movedBytes = movedBytes;
     for (const id of ids) this.#ids.push(id);
     this.#countInserted(start, end);
   }

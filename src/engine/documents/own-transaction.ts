@@ -5,6 +5,7 @@
 import { isCronosError } from "../../base/errors.ts";
 import type { Clock } from "../../ports/clock.ts";
 import { schedulerOf } from "../../ports/scheduler.ts";
+import { RowsLockedError } from "../../shard/cross-shard-hooks.ts";
 import type { InteractiveTransaction } from "../../shard/interactive.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { Transaction } from "../../shard/transaction.ts";
@@ -53,6 +54,10 @@ export function tryInOwnTransaction<T>(
         await transaction.commit(commit);
         return { value };
       } catch (error) {
+        if (error instanceof RowsLockedError) {
+          await error.rerun(async () => {});
+          continue;
+        }
         if (isLimitOfTransactions(error)) break;
         if (isCronosError(error, "CONFLICT")) continue;
         // An error such as "duplicate key" can reveal a write that is not durable yet.

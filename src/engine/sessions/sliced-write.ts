@@ -1,13 +1,16 @@
 /** Runs a session's write on keys in time slices. See docs/design/large-keys.md. */
+import { must } from "../../base/assert.ts";
 import { toCronosError } from "../../base/errors.ts";
 import { finishSteps } from "../../base/steps.ts";
 import type { Steps } from "../../base/steps.ts";
+import type { Clock } from "../../ports/clock.ts";
 import { runSlice } from "../../ports/run-slice.ts";
 import type { InteractiveTransaction } from "../../shard/interactive.ts";
 import { isInternalError } from "../../shard/operation.ts";
 import type { SlicedKeyWrite, SlicedWriteCaller } from "../keys/sliced-key-writer.ts";
 import { abandonSteps, keysAtFixedTime } from "../keys/transaction-write.ts";
 import { connectionClosedError } from "./call-context.ts";
+import type { SessionCallContext } from "./call-context.ts";
 import type { Session } from "./session.ts";
 import { continueStepsInTransaction } from "./transaction-pauses.ts";
 
@@ -24,7 +27,10 @@ export function writeKeysInSlices<T>(
   const { transaction } = context;
   // An exclusive transaction blocks all writes, so a pause would only delay them further.
   if (context.isAtomic || transaction?.holdsWrites === true) return writeKeysAtOnce(session, write);
-  if (transaction !== undefined) return writeInOpenTransaction(session, transaction, write);
+  if (transaction !== undefined) {
+    const keys = keysAtFixedTime(session.keys());
+    return writeInOpenTransaction(context, session.sliceClock, (tx) => write.steps(tx, keys));
+  }
   const caller: SlicedWriteCaller = {
     keys: () => {
       if (context.isAbandoned) throw connectionClosedError();
@@ -45,13 +51,12 @@ export function writeKeysAtOnce<T>(session: Session, write: SlicedKeyWrite<T>): 
  * The transaction may receive another call while the write is paused. The write is then completed
  * first, so that the call sees all of it or, if it fails, nothing.
  */
-function writeInOpenTransaction<T>(
-  session: Session,
-  transaction: InteractiveTransaction,
-  write: SlicedKeyWrite<T>,
+export function writeInOpenTransaction<T>(
+  context: SessionCallContext,
+  sliceClock: Clock,
+  write: (transaction: InteractiveTransaction) => Steps<T>,
 ): T | Promise<T> {
-  const { context, sliceClock } = session;
-  const keys = keysAtFixedTime(session.keys());
+  const transaction = must(context.transaction);
   context.completePausedReads();
   const savepoint = transaction.longSavepoint();
   let steps: Steps<T> | undefined;
@@ -60,7 +65,7 @@ function writeInOpenTransaction<T>(
     try {
       context.throwIfEnded();
       return savepoint.write(() => {
-        steps ??= write.steps(transaction, keys);
+        steps ??= write(transaction);
         return isLast ? { done: true, value: finishSteps(steps) } : runSlice(steps, sliceClock);
       });
     } catch (error) {

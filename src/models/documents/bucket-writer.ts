@@ -91,7 +91,8 @@ export class BucketWriter {
   readonly #head: Key;
   readonly counts = { inserted: 0, updated: 0, deleted: 0 };
   readonly #order: CappedInsertionOrder | undefined;
-  #movedBytes = 0;
+  /** The bytes that the operation has inserted into a capped bucket and evicted from it. */
+  movedBytes = 0;
   #bucket: Bucket;
   #bytes = 0;
 
@@ -133,13 +134,13 @@ export class BucketWriter {
   /** Appends a document to a capped bucket and evicts the oldest documents beyond the limits. */
   #append(order: CappedInsertionOrder, idKey: Key, bytes: number): void {
     order.add(idKey);
-    this.#movedBytes += bytes;
+    this.movedBytes += bytes;
     for (;;) {
       const documents = this.counts.inserted - this.counts.deleted;
       const oldest = order.takeExcess({ documents, bytes: this.#bytes });
       if (oldest === undefined) return;
-      this.#movedBytes += oldest.length;
-      this.delete(oldest, this.#movedBytes > CAPPED_CHANGE_BYTES_MAX);
+      this.movedBytes += oldest.length;
+      this.delete(oldest, this.movedBytes > CAPPED_CHANGE_BYTES_MAX);
     }
   }
 

@@ -36,7 +36,7 @@ export const commandNamesByCost: Readonly<Record<CommandCost, readonly string[]>
     workflow.get workflow.steps workflow.list workflow.read workflow.start workflow.signal
     workflow.cancel workflow.retry workflow.fork workflow.claim workflow.step workflow.wait
     workflow.end workflow.save workflow.write
-    bucket.create bucket.locate bucket.remove bucket.purge bucket.insert bucket.close bucket.cursors
+    bucket.create bucket.locate bucket.remove bucket.purge bucket.close bucket.cursors
     bucket.watch`),
   sliced: words(`
     exists touch keys move copy rename renamenx sort_ro mget lcs bitop xrange xrevrange
@@ -51,8 +51,9 @@ export const commandNamesByCost: Readonly<Record<CommandCost, readonly string[]>
     del unlink mset msetnx dump restore sort swapdb memory|usage
     cluster|countkeysinslot cluster|getkeysinslot
     zgetrange namespace|list namespace|move namespace|purge event.batch bucket.list
-    bucket.divide bucket.query bucket.update bucket.delete bucket.advance bucket.count
-    bucket.distinct bucket.aggregate bucket.findandmodify bucket.explain bucket.vector bucket.index`),
+    bucket.insert bucket.divide bucket.query bucket.update bucket.delete bucket.advance
+    bucket.count bucket.distinct bucket.aggregate bucket.findandmodify bucket.explain bucket.vector
+    bucket.index`),
   user: words("exec eval evalsha eval_ro evalsha_ro fcall fcall_ro function"),
 };
 

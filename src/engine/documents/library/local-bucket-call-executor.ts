@@ -62,8 +62,7 @@ export class LocalBucketCallExecutor implements BucketCallExecutor {
   #start(call: BucketCall<BucketCallName>): MaybePromise<Buffer | undefined> {
     const { documents, context, gate } = this.#deps;
     if (gate === undefined || call.operation !== "insertMany") return this.#runAtOnce(call);
-    const atOnce = async () => this.#runAtOnce(call);
-    return insertInSlices({ documents, context, gate }, call, atOnce) ?? this.#runAtOnce(call);
+    return insertInSlices({ documents, context, gate }, call) ?? this.#runAtOnce(call);
   }
 
   /** Each call of a remote client has a session of its own. */

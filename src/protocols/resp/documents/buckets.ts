@@ -9,7 +9,7 @@ import { argumentAt, upperCaseArgumentAt } from "../commands/arguments.ts";
 import { listAdvertisedNodes } from "../advertised-nodes.ts";
 import { notAnIntegerError, ReplyError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
-import { computeInSlices, valueReply, writeReply } from "../sliced-commands.ts";
+import { arrayReply, computeInSlices, valueReply, writeReply } from "../sliced-commands.ts";
 import { runTranslatingBucketErrors, noSuchBucketError } from "./bucket-errors.ts";
 import {
   parseCollationOption,
@@ -17,7 +17,7 @@ import {
   optionValueError,
   unknownArgumentError,
 } from "./bucket-query-options.ts";
-import { isBson, parseDocumentToInsert, writeDocumentIdsReply } from "./document-forms.ts";
+import { isBson, parseDocumentToInsert, writeDocumentIdReply } from "./document-forms.ts";
 import { parseIndexSchema } from "./index-schema.ts";
 import type { RequestedIndex } from "./index-schema.ts";
 import { documentServiceOf, findBucket, parseBucketName, openBucket } from "./open-bucket.ts";
@@ -181,13 +181,19 @@ export function handleInsertDocuments(
   findBucket(client, name);
   const { context } = client.session;
   const insert = (documents: Buffer[]) => {
-    const request = { bucket: name, documents, isAtomic: true };
+    const request = {
+      bucket: name,
+      documents,
+      isAtomic: true,
+      mayPause: client.isInForwardedExec !== true,
+    };
     return runTranslatingBucketErrors(name, () =>
       documentServiceOf(client).insert(context, request),
     );
   };
   const parsed = computeInSlices(client, mapInSteps(args.slice(2), parseDocumentToInsert));
-  return andThen(andThen(parsed, insert), ({ ids }) =>
-    writeDocumentIdsReply(reply, client.attributes, ids),
-  );
+  const answer = andThen(andThen(parsed, insert), ({ ids }) => {
+    return arrayReply(ids, (writer, id) => writeDocumentIdReply(writer, client.attributes, id));
+  });
+  return writeReply(client.session, reply, answer);
 }
