@@ -188,8 +188,7 @@ export class BucketDefinitionService {
     if (namespace === undefined) return undefined;
     const drop = (tx: Transaction): Steps<void> => this.#dropAll(tx, context, namespace);
     const atOnce = (): void => context.write((tx) => finishSteps(drop(tx)));
-    const mayPause = context.isAutocommit && this.#buckets.router === undefined;
-    if (!mayPause || !this.#hasManyBuckets(namespace)) return atOnce();
+    if (!context.isAutocommit || !this.#hasManyBuckets(namespace)) return atOnce();
     const dropped = tryInOwnTransaction(this.#deps, context, async (transaction, pause) => {
       const steps = drop(transaction);
       while (runSlice(steps, this.#deps.clock).done !== true) await pause();

@@ -130,11 +130,11 @@ export function isSameBucketDefinition(
   a: Uint8Array | undefined,
   b: Uint8Array | undefined,
 ): boolean {
+  if (a === undefined || b === undefined) return a === b;
   return sameBytes(withoutShape(a), withoutShape(b));
 }
 
-function withoutShape(row: Uint8Array | undefined): Buffer | undefined {
-  if (row === undefined) return undefined;
+function withoutShape(row: Uint8Array): Buffer {
   const bucket = decodeBucket(asBuffer(row), 0, "");
   const indexes = bucket.indexes.map((index) => {
     const fields = index.fields.map(({ path, isDescending }) => {

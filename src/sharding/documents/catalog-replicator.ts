@@ -26,6 +26,7 @@ import {
   parseBucketDefinitionKey,
   watchedScopesKey,
 } from "../../models/documents/rows.ts";
+import { nextUpkeepSlice } from "../../ports/scheduler.ts";
 import { sleep } from "../../ports/sleep.ts";
 import type { OperationTransaction } from "../../shard/operation.ts";
 import type { Transaction } from "../../shard/transaction.ts";
@@ -38,6 +39,8 @@ import type { DocumentShardDependencies } from "./document-shard-dependencies.ts
  */
 const COPY_MS_MAX = 10_000;
 const POLL_MS = 5;
+/** The number of buckets that one operation drops, if an update does nothing else. */
+const OPERATION_DROPS_MAX = 256;
 
 type Rows = Map<Key, Uint8Array | undefined>;
 
@@ -54,6 +57,7 @@ interface Calls {
 }
 
 const definitions = bucketDefinitionRange();
+const storing = "Storing definitions of buckets";
 
 export class CatalogReplicator {
   /**
@@ -193,10 +197,26 @@ export class CatalogReplicator {
       withoutQuotas(shard, () => shard.run(this.#store));
     } catch {
       this.#isStoring = true;
-      void this.#host.tasks.retryUntilDone("Storing definitions of buckets", () =>
-        executeWithoutQuotas(shard, this.#store),
-      );
     }
+    if (this.#isStoring) void this.#host.tasks.retryUntilDone(storing, () => this.#storeRest());
+  }
+
+  async #storeRest(): Promise<void> {
+    const { shard, clock } = this.#host;
+    for (;;) {
+      await executeWithoutQuotas(shard, this.#store);
+      if (!this.#isStoring) return;
+      await nextUpkeepSlice(clock, storing);
+    }
+  }
+
+  /**
+   * Returns the received rows that the next operation stores. Only drops can be divided: a rename
+   * deletes a definition too, and its documents are kept only if the new one is stored with it.
+   */
+  #nextRows(): readonly (readonly [Key, Uint8Array | undefined])[] {
+    const rows = [...this.#rows];
+    return rows.every(([, row]) => row === undefined) ? rows.slice(0, OPERATION_DROPS_MAX) : rows;
   }
 
   readonly #store = (tx: Transaction): void => {
@@ -204,7 +224,8 @@ export class CatalogReplicator {
     const { catalog } = parts.buckets;
     const before: Bucket[] = [];
     const after: Bucket[] = [];
-    for (const [key, row] of this.#rows) {
+    const rows = this.#nextRows();
+    for (const [key, row] of rows) {
       const { namespaceId, name } = parseBucketDefinitionKey(key);
       const own = catalog.find(tx, namespaceId, name);
       if (own !== undefined) before.push(own);
@@ -224,8 +245,8 @@ export class CatalogReplicator {
       // The definitions were stored without quota accounting, so have the namespaces' usage
       // measured again.
       if (this.#rows.size > 0) namespaces.touch();
-      this.#rows.clear();
-      this.#isStoring = false;
+      for (const [key] of rows) this.#rows.delete(key);
+      this.#isStoring = this.#rows.size > 0;
       this.#hasRemoteBuckets = undefined;
     });
   };
