@@ -50,6 +50,13 @@ export function globMatches(pattern: string, text: string): boolean {
   }
 }
 
+/** Returns true only if `pattern` matches every text that begins with `prefix`. */
+export function globMatchesAllAfter(pattern: string, prefix: string): boolean {
+  // The last asterisk is not a wildcard if it is escaped, and may not be one after a bracket.
+  const rest = pattern.replaceAll(/\\./gs, "?");
+  return rest.endsWith("*") && !rest.includes("[") && globMatches(pattern, prefix);
+}
+
 /**
  * Matches the pattern element at `at` against one character. Returns the position of the next
  * element, or -1 on a mismatch.

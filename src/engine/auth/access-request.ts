@@ -57,7 +57,8 @@ export interface AccessRequest extends RequestedCommand {
   /** The full names of the namespaces that the request accesses. */
   readonly namespaces: readonly string[];
   /**
-   * The affected descendant namespaces. They are looked up only if all `namespaces` are allowed.
+   * The affected descendants of `namespaces`. They are looked up only if all `namespaces` are
+   * allowed, and no pattern allows all that can be below them.
    */
   readonly below?: Iterable<string>;
   /** The namespace whose children the request lists. Only permitted children are returned. */

@@ -18,7 +18,7 @@
  * binary (one character per byte). A new user is disabled, may run no commands, and is limited to
  * the namespace "global".
  */
-import { globMatches, globPrefix } from "../../base/glob.ts";
+import { globMatches, globMatchesAllAfter, globPrefix } from "../../base/glob.ts";
 import type { Key } from "../../base/key.ts";
 import { baseNamespacePath } from "../../models/namespaces/databases.ts";
 import { globalNamespace } from "../common/session-namespace.ts";
@@ -208,10 +208,16 @@ export class UserPermissions {
       return { ...denied("*"), hint: `${inOne} applies to a single namespace` };
     }
     for (const name of namespaces) if (!this.mayUseNamespace(name)) return denied(name);
-    for (const name of below) if (!this.mayUseNamespace(name)) return denied(name);
+    // A tree can be very large, so it is walked only if the patterns may leave out a part of it.
+    if (namespaces.length === 0 || !namespaces.every((name) => this.#mayUseAllBelow(name)))
+      for (const name of below) if (!this.mayUseNamespace(name)) return denied(name);
     if (listed === undefined || this.mayUseNamespace(listed)) return undefined;
     const isAbove = this.state.namespaces.some((rule) => globPrefix(rule).startsWith(`${listed}.`));
     return isAbove ? undefined : denied(listed);
+  }
+
+  #mayUseAllBelow(namespace: string): boolean {
+    return this.state.namespaces.some((pattern) => globMatchesAllAfter(pattern, `${namespace}.`));
   }
 }
 

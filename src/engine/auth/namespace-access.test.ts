@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { commandAccessRequest } from "./access-request.ts";
 import { UserPermissions, initialUserState } from "./access.ts";
 import {
   homeNamespace,
@@ -42,4 +43,28 @@ test("homeNamespace defaults to global and is decoded as UTF-8", () => {
     homeNamespace(new UserPermissions({ ...initialUserState, home: "\xc3\xbc" })),
     "\u00fc",
   );
+});
+
+test("a tree is walked only if no pattern allows all of it", () => {
+  const rows = [
+    [["*"], ["a", "b"], "not walked"],
+    [["a", "a.*"], ["a"], "not walked"],
+    [["?*"], ["a", "b"], "not walked"],
+    [["a*", "b"], ["a", "b"], "b.x"],
+    [["a", "a.x*"], ["a"], "allowed"],
+    [["a", "a.*x"], ["a"], "a.x.y"],
+    [["a", "a[.*"], ["a"], "a.x"],
+    [["a", String.raw`a.\*`], ["a"], "a.x"],
+  ] as const;
+  for (const [namespaces, paths, expected] of rows) {
+    const access = new UserPermissions({ ...initialUserState, commands: ["+@all"], namespaces });
+    let outcome = "not walked";
+    const word = paths.length === 1 ? "remove" : "move";
+    const needs = namespaceCommandPermissions(word, paths, function* (path) {
+      outcome = "allowed";
+      yield* below(path);
+    });
+    const denial = access.denial({ ...commandAccessRequest(`namespace|${word}`, []), ...needs });
+    assert.equal(denial?.object ?? outcome, expected, String(namespaces));
+  }
 });
