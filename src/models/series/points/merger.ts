@@ -19,9 +19,10 @@ import { allBlockDurationsMask, windowBlocksKeyRange, readBlockKey } from "../ca
 import type { TimeWindowWithStats } from "./window-stats.ts";
 import { emptyWindowStats, readWindowStats, writeWindowStats } from "./window-stats.ts";
 
-/** The maximum numbers of points and of series that one operation processes. */
+/** The maximum number of points that one operation processes. */
 const POINTS_PER_OPERATION = 8192;
-const SERIES_PER_OPERATION = 256;
+/** Each series takes a seek for every class of block duration, so these take a few milliseconds. */
+const SERIES_PER_OPERATION = 32;
 /** The target size of the blocks merged at once. Blocks that start close together may exceed it. */
 const PART_POINTS = 16_384;
 const PART_BYTES = 1024 * 1024;
