@@ -13,6 +13,7 @@ import { admitRequest } from "../admit-request.ts";
 import { toHttpError, retryAfterSecondsOf, requestForLog } from "../http-errors.ts";
 import { isFromConsole } from "../console/request-origin.ts";
 import { browserContextOf } from "../console/browser-checks.ts";
+import { endingInTurn } from "../ending-in-turn.ts";
 import { waitForTurn, waitIfPaused } from "../open-request.ts";
 import { hasLargeBody } from "../read-body.ts";
 import { negotiateMediaType } from "./accepted-type.ts";
@@ -49,6 +50,10 @@ export function serveInflux(server: FastifyInstance, options: InfluxOptions): vo
       const type = raw.headers["content-type"];
       if (type !== undefined && !mediaType.test(type)) delete raw.headers["content-type"];
       done();
+    });
+    // oxlint-disable-next-line max-params -- the framework's hook
+    scope.addHook("preParsing", (request, _reply, body, done) => {
+      done(null, endingInTurn(request, body, INFLUX_BODY_BYTES_MAX));
     });
     scope.setErrorHandler((thrown, _request, reply) => sendError(thrown, reply, options));
     const paths = new Set(options.routes.map(({ path }) => path));
