@@ -3,11 +3,11 @@ import type { ReadView } from "../../../store/base-tree.ts";
 import type { Group } from "../groups/group.ts";
 import type { GroupPartition } from "../groups/group-partition.ts";
 import type { EventBlock } from "../topics/block.ts";
-import { firstFiredSequence, readFiredLog } from "../topics/fired-log.ts";
+import { firedRowFirstEvent, readFiredLog } from "../topics/fired-log.ts";
 import { findBlock } from "../topics/lookup.ts";
 import type { Partition } from "../topics/partition.ts";
 import { sampleRetryAndParkedDueTimes } from "./failed-rows.ts";
-import { timeFromDueIndexKey } from "../topics/rows.ts";
+import { sequenceFromFiredLogKey, timeFromDueIndexKey } from "../topics/rows.ts";
 
 /** The maximum number of cancelled events that the search for the oldest queued event skips. */
 const PASSED_EVENTS_MAX = 256;
@@ -64,9 +64,15 @@ export function backlogWithoutGroups(tip: ReadView, partitions: readonly Partiti
   let waiting = 0;
   const oldest = partitions.map((partition) => {
     if (partition.nextSequence === 0) return undefined;
-    const sequence = firstFiredSequence(tip, partition);
+    const [row] = tip.range(partition.firedPrefix, partition.firedEnd, { limit: 1 });
+    if (row === undefined) return undefined;
+    const sequence = sequenceFromFiredLogKey(row[0]);
     const count = partition.nextSequence - sequence;
     waiting += count;
+    // The first event is rarely cancelled, and the search costs two more seeks.
+    const { due, offset } = firedRowFirstEvent(row);
+    const block = findBlock(tip, partition, offset);
+    if (block !== undefined && !block.isGone(offset - block.firstOffset)) return due;
     return firstDue(tip, partition, [{ sequence, count }]);
   });
   return { waiting, retrying: 0, out: 0, dead: 0, oldestDueAt: earliestTime(oldest) };
