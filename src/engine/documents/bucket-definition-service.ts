@@ -31,6 +31,8 @@ import { checkViewDefinition } from "./views.ts";
 const FEW_BUCKETS_MAX = 256;
 /** Dropping a bucket costs about as much as reading this many bytes of rows. */
 const DROP_BYTES = 8 * 1024;
+/** One operation of a purge drops at most this many buckets of each namespace. */
+const PURGED_BUCKETS_MAX = 64;
 
 export class BucketDefinitionService {
   readonly #buckets: BucketManager;
@@ -221,12 +223,19 @@ export class BucketDefinitionService {
     this.#buckets.recordChange(tx, { kind: "dropDatabase", namespace: namespace.name, bucket: "" });
   }
 
-  /** Deletes the buckets and bindings of a namespace that is being purged. */
-  purgeNamespace(tx: Transaction, namespaceId: number): void {
+  /**
+   * Deletes the bindings and some buckets of a namespace that is being purged. Returns false if
+   * buckets may remain.
+   */
+  purgeNamespace(tx: Transaction, namespaceId: number): boolean {
     const { catalog } = this.#buckets;
-    for (const bucket of Array.from(catalog.list(tx, namespaceId))) catalog.drop(tx, bucket);
+    const buckets: Bucket[] = [];
+    for (const bucket of catalog.list(tx, namespaceId))
+      if (buckets.push(bucket) === PURGED_BUCKETS_MAX) break;
+    for (const bucket of buckets) catalog.drop(tx, bucket);
     for (const { name } of listTopicBindings(tx, namespaceId))
       deleteTopicBinding(tx, namespaceId, name);
+    return buckets.length < PURGED_BUCKETS_MAX;
   }
 
   #write(

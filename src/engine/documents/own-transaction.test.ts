@@ -32,3 +32,24 @@ for (const conflicts of [0, 1, 3]) {
     await changes.return?.();
   });
 }
+
+test("a purge drops many buckets in several operations", async (t) => {
+  const engine = await open(":memory:");
+  t.after(() => engine.close());
+  const { shard, buckets } = engine.documents.shardParts.parts;
+  const { context } = engine.openSession();
+  for (const name of ["a", "a.b"]) {
+    const inside = context.inNamespace(name);
+    for (let at = 0; at < COUNT; at++) engine.documents.createBucket(inside, `b${at}`);
+  }
+  await engine.namespaces.remove("a");
+  const count = (): number => [...buckets.catalog.list(shard.tip)].length;
+  const left = [count()];
+  const execute = shard.execute.bind(shard);
+  t.mock.method(shard, "execute", (...args: Parameters<typeof execute>) => {
+    return execute(...args).finally(() => left.push(count()));
+  });
+  await engine.namespaces.purge("a");
+  assert.deepEqual([left[0], left.at(-1)], [2 * COUNT, 0]);
+  assert.ok(left.every((now, at) => (left[at - 1] ?? now) - now < COUNT / 2));
+});

@@ -248,10 +248,11 @@ export class EngineServices {
   }
 
   #openNamespaces(): NamespacesService {
-    const purge = (tx: Transaction, id: number): void => {
+    const purge = (tx: Transaction, id: number): boolean => {
+      if (!this.documents.purgeNamespace(tx, id)) return false;
       this.#model.catalog.removeNamespace(tx, id);
-      this.documents.purgeNamespace(tx, id);
       this.limits.caches.purge(tx, id);
+      return true;
     };
     const { tracking } = this.keyspaceEvents;
     return new NamespacesService(this.keysShard, {

@@ -240,8 +240,11 @@ export interface PurgeOptions {
   readonly models: readonly NamespaceRowRanges[];
   /** The maximum number of namespaces to delete in one call. */
   readonly limit: number;
-  /** Called for each namespace, for cleanup that goes beyond deleting row ranges. */
-  readonly onPurge?: undefined | ((tx: Transaction, namespaceId: number) => void);
+  /**
+   * Called for each namespace, for cleanup that goes beyond deleting row ranges. Returns false if it
+   * must be called again in another operation.
+   */
+  readonly onPurge?: undefined | ((tx: Transaction, namespaceId: number) => boolean);
 }
 
 /**
@@ -257,7 +260,8 @@ export function purgeNamespace(tx: Transaction, path: string, options: PurgeOpti
     throw invalidNamespaceError(path, `Namespace '${path}' must be logically removed before purge`);
   }
   if (purgeBelow(tx, row.id, options) === 0) return false;
-  for (const each of namespaceAndDatabaseIds(row.id)) purgeData(tx, each, options);
+  for (const each of namespaceAndDatabaseIds(row.id))
+    if (!purgeData(tx, each, options)) return false;
   tx.delete(rowKey(tx, names));
   return true;
 }
@@ -273,7 +277,7 @@ function purgeBelow(tx: Transaction, parentId: number, options: PurgeOptions): n
     const { id } = decodeNamespace(bytes);
     left = purgeBelow(tx, id, { ...options, limit: left });
     if (left === 0) return 0;
-    for (const each of namespaceAndDatabaseIds(id)) purgeData(tx, each, options);
+    for (const each of namespaceAndDatabaseIds(id)) if (!purgeData(tx, each, options)) return 0;
     tx.delete(key);
     if (--left === 0) return 0;
   }
@@ -282,16 +286,17 @@ function purgeBelow(tx: Transaction, parentId: number, options: PurgeOptions): n
 
 /**
  * Deletes a namespace's data. Empty ranges are skipped, because a check is cheaper than a range
- * delete.
+ * delete. Returns false if some data remains.
  */
-function purgeData(tx: Transaction, id: number, { models, onPurge }: PurgeOptions): void {
-  onPurge?.(tx, id);
+function purgeData(tx: Transaction, id: number, { models, onPurge }: PurgeOptions): boolean {
+  if (onPurge?.(tx, id) === false) return false;
   for (const rangesOf of models) {
     for (const { start, end } of rangesOf(id)) {
       const [some] = tx.range(start, end, { limit: 1 });
       if (some !== undefined) tx.deleteRange(start, end);
     }
   }
+  return true;
 }
 
 function refuseDefault(path: string, verb: "move" | "remove" | "purge"): void {
