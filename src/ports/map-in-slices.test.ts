@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { TickingClock } from "../../test/support/ticking-clock.ts";
-import { mapInSlices } from "./map-in-slices.ts";
+import { mapAsyncInSlices, mapInSlices } from "./map-in-slices.ts";
+import { SimulatedClock } from "./simulated-clock.ts";
 
 const numbers = Array.from({ length: 500 }, (_, n) => n);
 
@@ -25,4 +26,15 @@ test("an error after a pause ends the mapping", async () => {
     /Closed/,
   );
   assert.ok(mapped < 100);
+});
+
+test("mapAsyncInSlices() keeps the order, and lets other work run", async () => {
+  const clock = new SimulatedClock();
+  const items = Array.from({ length: 3_000 }, (_, at) => at);
+  let mapped = 0;
+  let mappedBefore = 0;
+  clock.soon(() => (mappedBefore = mapped));
+  const results = await mapAsyncInSlices(clock, items, async () => mapped++);
+  assert.deepEqual(results, items);
+  assert.ok(mappedBefore > 0 && mappedBefore < items.length);
 });

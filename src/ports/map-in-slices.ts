@@ -28,6 +28,24 @@ export async function mapInSlices<Item, Result>(
   return results;
 }
 
+/** Works like mapInSlices(), but awaits each result before it maps the next item. */
+export async function mapAsyncInSlices<Item, Result>(
+  clock: SchedulerClock,
+  items: Iterable<Item>,
+  map: (item: Item) => Result | Promise<Result>,
+): Promise<Result[]> {
+  const results: Result[] = [];
+  const nextSlice = schedulerOf(clock).join();
+  let sliceEnd = clock.monotonic() + TIME_SLICE_MS;
+  for (const item of items) {
+    const count = results.push(await map(item));
+    if (clock.monotonic() < sliceEnd && count % SLICE_ITEMS_MAX !== 0) continue;
+    await nextSlice();
+    sliceEnd = clock.monotonic() + TIME_SLICE_MS;
+  }
+  return results;
+}
+
 /** Yields consecutive parts of a list. */
 export function* partsOfList<Item>(items: readonly Item[], length: number): Iterable<Item[]> {
   for (let from = 0; from < items.length; from += length) yield items.slice(from, from + length);

@@ -12,6 +12,8 @@
  * Errors carry MongoDB's codes (see mql-error.ts). Failures of individual statements in an insert,
  * update or delete are reported in its result.
  */
+import { StepMeter } from "../../base/steps.ts";
+import type { Steps } from "../../base/steps.ts";
 import type { BsonArray, BsonDocument } from "../../bson/types.ts";
 import { ChangeLog } from "../../models/documents/change-log.ts";
 import type { BucketCheckResult } from "../../models/documents/check-bucket.ts";
@@ -28,6 +30,7 @@ import type { EngineStats } from "../common/metrics.ts";
 import { readShardIdentity } from "../layout/rows.ts";
 import type { SessionCallContext } from "../sessions/call-context.ts";
 import type { Session, TransactionControl } from "../sessions/session.ts";
+import { readInSlices } from "../sessions/sliced-read.ts";
 import { BucketDefinitionService } from "./bucket-definition-service.ts";
 import { BucketManager } from "./bucket-manager.ts";
 import { BucketChangeFeed, ChangeFeedNotifier, watchedScopeOf } from "./change-feeds.ts";
@@ -220,8 +223,12 @@ export class DocumentService extends BucketDefinitionService {
   }
 
   /** Returns the sorted names of the namespaces that have buckets. */
-  listNamespaces(context: SessionCallContext): readonly string[] {
-    const view = context.view();
+  listNamespaces(context: SessionCallContext): MaybePromise<readonly string[]> {
+    return readInSlices(context, this.#parts.clock, (view) => this.#namespacesIn(view));
+  }
+
+  *#namespacesIn(view: ReadView): Steps<readonly string[]> {
+    const meter = new StepMeter();
     const names: string[] = [];
     const { start, end } = bucketDefinitionRange();
     for (let from = start; ;) {
@@ -231,6 +238,7 @@ export class DocumentService extends BucketDefinitionService {
       const name = this.#parts.namespaceName(namespaceId);
       if (name !== undefined) names.push(name);
       from = bucketDefinitionRange(namespaceId).end;
+      if (meter.add(0)) yield;
     }
   }
 

@@ -4,10 +4,11 @@ import type { BsonDocument } from "../../../bson/types.ts";
 import { encodeDocument } from "../../../bson/write.ts";
 import { toBinaryString } from "../../../engine/auth/binary.ts";
 import { permittedNamespaces } from "../../../engine/auth/namespace-access.ts";
-import { andThen, mapInOrder } from "../../../engine/documents/maybe-promise.ts";
+import { andThen } from "../../../engine/documents/maybe-promise.ts";
 import { documentOperations } from "../../../engine/operations/document-operations.ts";
 import { compileFilter } from "../../../mql/filter/compile-filter.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
+import { mapAsyncInSlices } from "../../../ports/map-in-slices.ts";
 import { declareDatabaseOperation } from "../access.ts";
 import type { CommandCall, CommandDefinitions } from "../command.ts";
 import { toBsonInt32OrInt64 } from "../request/reply.ts";
@@ -24,8 +25,8 @@ export function requireAdminDatabase({ args }: CommandCall): void {
 }
 
 /** Returns the namespaces that are valid MongoDB database names and are visible to the user. */
-function databasesFor({ client, context }: CommandCall): readonly string[] {
-  const names = client.server.documents.listNamespaces(context).filter((name) => {
+async function databasesFor({ client, context }: CommandCall): Promise<readonly string[]> {
+  const names = (await client.server.documents.listNamespaces(context)).filter((name) => {
     try {
       checkDatabaseName(name);
       return true;
@@ -44,11 +45,12 @@ function databasesFor({ client, context }: CommandCall): readonly string[] {
 
 async function listDatabases(call: CommandCall): Promise<BsonDocument> {
   requireAdminDatabase(call);
-  const { args, context } = call;
+  const { args, client, context } = call;
   const matches = compileListFilter(args.document("filter"));
   const isNameOnly = args.flag("nameOnly") === true;
   let total = 0;
-  const databases = await mapInOrder(databasesFor(call), async (name) => {
+  const names = await databasesFor(call);
+  const databases = await mapAsyncInSlices(client.server.clock, names, async (name) => {
     if (isNameOnly) return bsonDocumentFromFields({ name });
     const inDatabase = { ...call, context: context.inNamespace(name) };
     const { bytes, indexBytes } = await databaseStatistics(inDatabase);

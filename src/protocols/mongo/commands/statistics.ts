@@ -3,12 +3,13 @@ import { Binary, bsonDocumentFromFields, Double } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { validateCollectionAction } from "../../../engine/auth/roles.ts";
 import type { BucketStats, MaybePromise } from "../../../engine/documents/documents-api.ts";
-import { andThen, mapInOrder } from "../../../engine/documents/maybe-promise.ts";
+import { andThen } from "../../../engine/documents/maybe-promise.ts";
 import { documentOperations } from "../../../engine/operations/document-operations.ts";
 import { parseCappedLimits } from "../../../models/documents/capped.ts";
 import type { BucketCheckResult } from "../../../models/documents/check-bucket.ts";
 import { notSupportedOnViewError } from "../../../engine/documents/view-definition.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
+import { mapAsyncInSlices } from "../../../ports/map-in-slices.ts";
 import {
   declareCollectionOperation,
   declareDatabaseOperation,
@@ -90,7 +91,9 @@ export async function databaseStatistics(call: CommandCall): Promise<DatabaseSta
   const listed = await client.server.documents.listBucketsInSlices(context);
   const all = listed.filter((each) => !each.isRemoved);
   const buckets = all.filter((each) => !isViewInfo(each));
-  const stats = await mapInOrder(buckets, ({ name }) => statsOf(call, name));
+  const stats = await mapAsyncInSlices(client.server.clock, buckets, ({ name }) =>
+    statsOf(call, name),
+  );
   const indexes = stats.flatMap((each) => each.indexes);
   return {
     collections: buckets.length,
