@@ -136,7 +136,10 @@ export class ChangeLog {
     if (tx.assume === undefined) return false;
     tx.get(watchedScopesKey);
     tx.assume(watchedScopesKey, {
-      isCheckedIfUnchanged: true,
+      // Each statement adds a condition, and nearly all of them hold for any row.
+      get isCheckedIfUnchanged() {
+        return writes?.fits === false;
+      },
       holds: (row) =>
         writes?.fits !== false || !row || !isWatched(decodeWatched(row), changedBucket),
     });

@@ -28,3 +28,21 @@ test("beyond the limit, the times of all scopes collapse into a single time", as
   assert.deepEqual([later.defaultTime, later.byScope.size], [clock.now(), 0]);
   await shard.close();
 });
+
+test("an operation writes a scope's row once, and again after that was undone", async (t) => {
+  const { shard, clock } = await openTestShard();
+  const times = new LastChangeTimes(shard.tip, -1);
+  shard.run((tx) => {
+    const undone = (): never => {
+      times.note(tx, "n\0b");
+      throw new RangeError("undone");
+    };
+    assert.throws(() => tx.savepoint(undone), RangeError);
+    times.note(tx, "n\0b");
+    const reserve = t.mock.method(tx, "reserve");
+    times.note(tx, "n\0b");
+    assert.equal(reserve.mock.callCount(), 0);
+  });
+  assert.deepEqual(new LastChangeTimes(shard.tip, -1).byScope, new Map([["n\0b", clock.now()]]));
+  await shard.close();
+});

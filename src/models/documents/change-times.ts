@@ -34,6 +34,8 @@ export function fallbackLastChangeTime(view: ReadView, newestAt: number): number
 
 export class LastChangeTimes {
   readonly #times = new Map<WatchedScope, number>();
+  /** The scopes whose rows the running operation has written. */
+  readonly #noted = new Set<WatchedScope>();
   #all: number;
   #isAllStored = false;
 
@@ -64,7 +66,7 @@ export class LastChangeTimes {
    */
   note(tx: Transaction, changed: WatchedScope): void {
     const { now } = tx;
-    if (this.#times.get(changed) === now) return;
+    if (this.#times.get(changed) === now || this.#noted.has(changed)) return;
     const row = watchedScopesKey + keyFromBytes(Buffer.from(changed));
     if (changed === "" || row.length > keyBytesMax || this.#times.size >= CHANGE_TIME_ROWS_MAX) {
       if (this.#times.size > 0) tx.deleteRange(allKey, end);
@@ -74,7 +76,12 @@ export class LastChangeTimes {
     }
     if (!this.#isAllStored) this.#putAll(tx, this.#all);
     put(tx, row, now);
-    tx.onApplied(() => this.#times.set(changed, now));
+    this.#noted.add(changed);
+    tx.onUndone(() => this.#noted.delete(changed));
+    tx.onApplied(() => {
+      this.#noted.delete(changed);
+      this.#times.set(changed, now);
+    });
   }
 
   #putAll(tx: Transaction, time: number): void {
