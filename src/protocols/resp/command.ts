@@ -150,6 +150,8 @@ export interface ParsedCommand {
   readonly name: Buffer;
   readonly spec: CommandSpec;
   readonly args: readonly Buffer[];
+  /** The command in RESP, if it has been encoded in advance for another shard. */
+  readonly encoded?: Buffer | undefined;
 }
 
 /** A command together with its statistics counters. */

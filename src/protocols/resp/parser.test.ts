@@ -106,3 +106,19 @@ test("splitInlineCommand() decodes escapes inside double quotes", () => {
   const words = splitInlineCommand(Buffer.from(String.raw`"\n\r\t\b\a\\\"\q\x0f\xg"`));
   assert.deepEqual(words, [Buffer.from('\n\r\t\b\x07\\"q\x0fxg', "latin1")]);
 });
+
+test("RequestParser pauses after the given number of arguments, however they arrive", () => {
+  const parser = new RequestParser();
+  const outcomes: string[] = [];
+  for (const part of [
+    "*6\r\n$1\r\nC\r\n$1\r\n1\r\n",
+    "$1\r\nx\r\n".repeat(4),
+    "*3\r\n",
+    "$0\r\n\r\n".repeat(3),
+  ]) {
+    parser.push(Buffer.from(part));
+    do outcomes.push(parser.next(2) ? parser.args.join("") : parser.wantsPause ? "pause" : "more");
+    while (parser.wantsPause);
+  }
+  assert.deepEqual(outcomes, ["more", "pause", "pause", "1xxxx", "more", ""]);
+});

@@ -45,6 +45,9 @@ export const unauthenticatedRequestLimits: RequestLimits = Object.freeze({
   whose: "unauthenticated",
 });
 
+/** A longer command is parsed, forwarded and compared with locks in time slices. */
+export const ARGUMENTS_AT_ONCE_MAX = 8_192;
+
 /** Thrown for malformed input. The server sends an error reply and closes the connection. */
 export class ProtocolError extends Error {
   override readonly name = "ProtocolError";
@@ -82,6 +85,7 @@ export class RequestParser {
   #argumentsLeft = -1;
   #bulkLength = -1;
   #commandBytes = 0;
+  #argumentsAtPause = 0;
   #name: Buffer | undefined;
   #lastName: Buffer = nothing;
   #args: Buffer[] = [];
@@ -94,6 +98,8 @@ export class RequestParser {
   name: Buffer = nothing;
   /** The command's arguments, excluding the name. Each command gets a new array. */
   args: readonly Buffer[] = [];
+  /** Whether next() has stopped within a long command, and continues it when it is called again. */
+  wantsPause = false;
 
   /** The number of received bytes that have not been parsed yet. */
   get waitingBytes(): number {
@@ -142,8 +148,12 @@ export class RequestParser {
     this.#end += chunk.length;
   }
 
-  /** Reads the next command into `name` and `args`. Returns false if more input is needed. */
-  next(): boolean {
+  /**
+   * Reads the next command into `name` and `args`. Returns false if more input is needed. It also
+   * does so, and sets `wantsPause`, after every `argumentsMax` arguments of a longer command.
+   */
+  next(argumentsMax = this.limits.arguments): boolean {
+    this.wantsPause = false;
     while (this.#argumentsLeft < 0) {
       if (this.#at === this.#end) return this.#dropInput();
       if (this.#buffer[this.#at] !== ASTERISK) {
@@ -159,7 +169,7 @@ export class RequestParser {
       // An empty array is not a command and gets no reply.
       if (count > 0) this.#argumentsLeft = count;
     }
-    return this.#arguments();
+    return this.#arguments(argumentsMax);
   }
 
   /** Forgets the parsed input, which would otherwise stay in memory while the client is idle. */
@@ -172,8 +182,13 @@ export class RequestParser {
     return false;
   }
 
-  #arguments(): boolean {
+  #arguments(countMax: number): boolean {
     while (this.#argumentsLeft > 0) {
+      if (this.#args.length - this.#argumentsAtPause >= countMax) {
+        this.#argumentsAtPause = this.#args.length;
+        this.wantsPause = true;
+        return false;
+      }
       if (this.#bulkLength < 0 && !this.#bulkHeader()) return false;
       const start = this.#at;
       const end = start + this.#bulkLength;
@@ -186,7 +201,7 @@ export class RequestParser {
       this.#argumentsLeft--;
     }
     this.#argumentsLeft = -1;
-    this.#commandBytes = 0;
+    this.#commandBytes = this.#argumentsAtPause = 0;
     this.name = this.#name ?? nothing;
     this.args = this.#args;
     this.#name = undefined;

@@ -4,6 +4,7 @@ import type { TestContext } from "node:test";
 import { SimulatedShards } from "../../../../test/support/simulated-shards.ts";
 import { must } from "../../../base/assert.ts";
 import { hashSlotOfLatin1 } from "../../../base/crc16.ts";
+import { SessionProxy } from "./session-proxy.ts";
 import { Scheduler } from "../../../ports/scheduler.ts";
 import { sleep } from "../../../ports/sleep.ts";
 import { OperationTransaction } from "../../../shard/operation.ts";
@@ -123,6 +124,25 @@ for (const shard of [0, 2]) {
     assert.deepEqual(all.keyCounts(), [0, 1, 1]);
   });
 }
+
+test("a command with many arguments is forwarded in slices, and keeps its place", async (t) => {
+  const { all, c, keys, client } = await start(t);
+  const many = keys.slice(1);
+  const id = String(await client.call("CLIENT ID"));
+  const send = t.mock.method(SessionProxy.prototype, "send").mock;
+  const replies = client.pipeline(`SET ${many[0]} 1`, ["EXISTS", ...many], `SET ${many[1]} 1`);
+  assert.deepEqual(await all.until(replies), ["OK", "1", "OK"]);
+  const wasEncoded = send.calls.map((call) => call.arguments[0].encoded !== undefined);
+  assert.deepEqual(wasEncoded, [false, true, false]);
+  // CLIENT UNBLOCK must reach a command that the other shard is still parsing.
+  onPause(t, () => {
+    // Only the other shard can still pause after the command has been sent.
+    if (send.callCount() === 4) void all.connect(0).call(`CLIENT UNBLOCK ${id}`);
+    return sleep(all.time, 10);
+  });
+  const blocked = client.call(["BLPOP", ...numbers.map((n) => `{${c}}list${n}`), "0"]);
+  assert.equal(await all.until(blocked), undefined);
+});
 
 test("an MSET of many keys is atomic if their slot moves meanwhile", async (t) => {
   const { all, c, keys, mset, client } = await start(t);

@@ -9,6 +9,7 @@
 import { must } from "../../../base/assert.ts";
 import { Fifo } from "../../../base/fifo.ts";
 import type { ScriptCallRequest } from "../../../engine/scripts/scripts.ts";
+import { nextSlice } from "../../../ports/scheduler.ts";
 import type { TransactionBranch } from "../../../sharding/transactions/branch.ts";
 import type { SlotRoutingTable } from "../../../sharding/placement/routes.ts";
 import type { UnblockReason } from "../../clients.ts";
@@ -27,7 +28,7 @@ import type {
 import { dispatchRespCommand } from "../dispatch.ts";
 import { commandBehaviorInTransaction } from "../in-transaction.ts";
 import { MultiQueue } from "../multi-queue.ts";
-import { RequestParser, defaultRequestLimits } from "../parser.ts";
+import { ARGUMENTS_AT_ONCE_MAX, RequestParser, defaultRequestLimits } from "../parser.ts";
 import { errorReplyText } from "../reply-error.ts";
 import { ReplyWriter } from "../reply-writer.ts";
 import type { SharedReplyBuffer } from "../reply-writer.ts";
@@ -142,6 +143,8 @@ export class ProxiedSession implements ClientConnection, LocalShardSession {
   #timedAt = -1;
   /** Whether the parser's current command has yet to run, after waiting for its turn. */
   #hasTurn = false;
+  /** The pause between two parts of a command with very many arguments, while it lasts. */
+  #parserPause: Promise<void> | undefined;
   #unreadBytes = 0;
   #isWorking = false;
   #isWaiting = false;
@@ -200,6 +203,7 @@ export class ProxiedSession implements ClientConnection, LocalShardSession {
 
   cancel(why: UnblockReason): void {
     if (this.client.cancelWait !== undefined) this.client.cancelWait(why);
+    else if (this.#parserPause !== undefined) void this.#parserPause.then(() => this.cancel(why));
     // Cancel in the next tick, because a command that has just arrived may not have started to
     // block yet.
     else this.#dependencies.server.clock.soon(() => this.client.cancelWait?.(why));
@@ -271,12 +275,25 @@ export class ProxiedSession implements ClientConnection, LocalShardSession {
         this.#hasTurn = false;
         this.#turns.isAdmitted = true;
         this.#runNext();
-      } else if (this.#parser.next()) this.#runInTurn();
+      } else if (this.#parser.next(this.#mayQueue ? ARGUMENTS_AT_ONCE_MAX : undefined))
+        this.#runInTurn();
+      else if (this.#parser.wantsPause) this.#pauseParser();
       else if (!this.#nextBatch()) break;
     }
     this.#isWorking = this.#turns.isAdmitted = false;
     this.#timedAt = -1;
     this.#flush();
+  }
+
+  /** The parts of a transaction do not queue, because they hold locks that others wait for. */
+  get #mayQueue(): boolean {
+    return this.#kind === "commands" && this.#transaction === undefined;
+  }
+
+  #pauseParser(): void {
+    const pause = nextSlice(this.#dependencies.server.clock);
+    this.#parserPause = pause.then(() => (this.#parserPause = undefined));
+    this.#wait(this.#parserPause);
   }
 
   #nextBatch(): boolean {
@@ -307,9 +324,7 @@ export class ProxiedSession implements ClientConnection, LocalShardSession {
       this.#known = table.find(name);
       this.#knownName = name;
     }
-    // The parts of a transaction do not queue, because they hold locks that others wait for.
-    const mayQueue = this.#kind === "commands" && this.#transaction === undefined;
-    const turn = mayQueue ? this.#turns.admit(this.#known, this.#timedAt) : undefined;
+    const turn = this.#mayQueue ? this.#turns.admit(this.#known, this.#timedAt) : undefined;
     this.#timedAt = -1;
     if (turn === undefined) return this.#runNext();
     this.#hasTurn = true;

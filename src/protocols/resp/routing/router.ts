@@ -11,6 +11,7 @@
 import { META_SHARD } from "../../../cluster/slot-map.ts";
 import type { TransactionControl } from "../../../engine/sessions/session.ts";
 import type { ScriptCallRequest } from "../../../engine/scripts/scripts.ts";
+import { runInSlices } from "../../../ports/run-slice.ts";
 import type { CrossShardBlockingCommands } from "../../../sharding/keys/cross-shard-waits.ts";
 import { isOutdatedSlotMapError } from "../../../sharding/placement/routes.ts";
 import type {
@@ -22,6 +23,7 @@ import type {
 } from "../command.ts";
 import { commandBehaviorInTransaction } from "../in-transaction.ts";
 import { MultiQueue } from "../multi-queue.ts";
+import { ARGUMENTS_AT_ONCE_MAX } from "../parser.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
 import { runCommand } from "../run-command.ts";
 import { BucketRouter, initCursorHomeShard } from "./bucket-router.ts";
@@ -44,6 +46,7 @@ import type { CommandRoute } from "./command-routes.ts";
 import { checkHashSlotOrRedirect, usesClientSideRouting } from "./redirects.ts";
 import { routeExecCommand } from "./route-exec.ts";
 import { waitForDurableLocalWrites } from "./run-locally.ts";
+import { encodeCommandInSteps } from "./session-proxy.ts";
 import { runCrossShardCommand } from "./split-commands.ts";
 import { runCrossShardBlockingCommand } from "./cross-shard-blocking.ts";
 import { forwardScriptToShard, runCrossShardScript } from "./cross-shard-script.ts";
@@ -195,6 +198,12 @@ export class ShardCommandRouter implements CommandRouter {
     return this.#executor.waitUnlessReset(wait).then(() => this.run(command, reply));
   }
 
+  async #retryEncoded(command: CommandWithStats, reply: ReplyWriter): Promise<void> {
+    const encoding = runInSlices(encodeCommandInSteps(command), this.#client.session.sliceClock);
+    await this.#executor.waitUnlessReset(encoding);
+    return this.run({ ...command, encoded: await encoding }, reply);
+  }
+
   #onEvents(command: CommandWithStats, reply: ReplyWriter): Done {
     const { parts } = this.#executor.state;
     const { routes, topics } = this.#dependencies.shards;
@@ -242,6 +251,11 @@ export class ShardCommandRouter implements CommandRouter {
     const shard = parts.ownerOf(command);
     const idle = this.#inOrder(shard, command);
     if (idle !== undefined) return this.#retryAfter(idle, command, reply);
+    const isForwarded = shard !== parts.links.own && shard !== MULTIPLE_SHARDS_SENTINEL;
+    const isLong = command.args.length > ARGUMENTS_AT_ONCE_MAX && command.encoded === undefined;
+    // An exclusive transaction blocks all writes, so a pause would only delay them further.
+    if (isForwarded && isLong && client.session.transaction?.holdsWrites !== true)
+      return this.#retryEncoded(command, reply);
     const mayWait = command.spec.flags.includes("blocking") && !parts.coordinator.isOpen;
     if (mayWait) return this.#blocking(shard, command, reply);
     if (shard === MULTIPLE_SHARDS_SENTINEL)

@@ -11,6 +11,7 @@ import type { CommandKeyUsage } from "../../../sharding/transactions/command-adm
 import type { CommandWithStats, RespClient, ParsedCommand } from "../command.ts";
 import { extraDatabasesUsedByCommand } from "../database-arguments.ts";
 import { runQueuedCommand } from "../multi-queue.ts";
+import { ARGUMENTS_AT_ONCE_MAX } from "../parser.ts";
 import { errorReplyText, ReplyError } from "../reply-error.ts";
 import { SharedReplyBuffer, ReplyWriter } from "../reply-writer.ts";
 import type { RespVersion } from "../reply-writer.ts";
@@ -28,9 +29,6 @@ import {
   isEventMutationCommand,
   moveTopicsToMetaShard,
 } from "./topic-routes.ts";
-
-/** The keys of a longer command are compared with the locks in time slices. */
-const ARGUMENTS_AT_ONCE_MAX = 8_192;
 
 const slab = new SharedReplyBuffer();
 const noReply = Buffer.alloc(0);

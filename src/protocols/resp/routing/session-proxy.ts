@@ -2,7 +2,10 @@
  * Implements the client's end of a proxied session (proxied-session.ts). It sends consecutive
  * commands to one shard as a batch, and passes each reply to its waiter.
  */
+import { must } from "../../../base/assert.ts";
 import { Fifo } from "../../../base/fifo.ts";
+import { forEachInSteps } from "../../../base/steps.ts";
+import type { Steps } from "../../../base/steps.ts";
 import { lostResponseError } from "../../../cluster/shard-link.ts";
 import type { UnblockReason } from "../../clients.ts";
 import type {
@@ -56,6 +59,18 @@ export interface ForwardedBatchOptions {
   readonly isInExec?: boolean;
 }
 
+/** Encodes a long command ahead of SessionProxy.send(), which cannot pause. */
+export function* encodeCommandInSteps({ name, args }: ParsedCommand): Steps<Buffer> {
+  const writer = new ReplyWriter();
+  writer.array(args.length + 1);
+  writer.bulk(name);
+  yield* forEachInSteps(args, (arg) => {
+    writer.bulk(arg);
+    return arg.length;
+  });
+  return must(writer.take());
+}
+
 export class SessionProxy implements ProxiedSessionOutput {
   /**
    * Whether the shard pushes to the client, which must then be disconnected if the link is lost.
@@ -82,7 +97,7 @@ export class SessionProxy implements ProxiedSessionOutput {
   }
 
   /** Adds a command to the batch. Its reply goes to the most recently added waiter. */
-  send({ name, args }: Omit<ParsedCommand, "spec">, sending: ForwardedBatchOptions): void {
+  send({ name, args, encoded }: Omit<ParsedCommand, "spec">, sending: ForwardedBatchOptions): void {
     const batch = this.#batch;
     if (batch?.sending !== sending) {
       this.#flush();
@@ -92,6 +107,7 @@ export class SessionProxy implements ProxiedSessionOutput {
       if (batch === undefined) void soon.then(this.#flush);
     }
     const commands = this.#commands;
+    if (encoded !== undefined) return commands.raw(encoded);
     commands.array(args.length + 1);
     commands.bulk(name);
     for (const arg of args) commands.bulk(arg);
