@@ -12,6 +12,7 @@ import { readKeysInSlices } from "../../engine/sessions/sliced-read.ts";
 import type { KeyRead } from "../../engine/sessions/sliced-read.ts";
 import { writeKeysAtOnce, writeKeysInSlices } from "../../engine/sessions/sliced-write.ts";
 import { schedulerOf } from "../../ports/scheduler.ts";
+import type { KeyStepRunner } from "../../sharding/keys/deferred-steps.ts";
 import { keyArgumentAt } from "./commands/arguments.ts";
 import { commandKeys } from "./command-keys.ts";
 import {
@@ -70,6 +71,16 @@ export function runSlicedWrite<T>(client: RespClient, write: CommandWrite<T>): T
   if (write.isShort === true || client.isInForwardedExec === true)
     return writeKeysAtOnce(session, write);
   return writeKeysInSlices(session, write, () => waitUntilWritesAllowed(client));
+}
+
+/** Runs a handler on rows fetched from several shards, and passes its steps to `runSteps`. */
+export function withKeyStepRunner<T>(client: RespClient, runSteps: KeyStepRunner, run: () => T): T {
+  client.runKeySteps = runSteps;
+  try {
+    return run();
+  } finally {
+    client.runKeySteps = undefined;
+  }
 }
 
 /** Returns every `stride`th argument as a key. They are converted only as they are used. */

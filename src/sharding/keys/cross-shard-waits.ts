@@ -24,6 +24,7 @@ import { CrossShardCoordinator } from "../transactions/coordinator.ts";
 import type { CoordinatorDependencies } from "../transactions/coordinator.ts";
 import { LockPlan } from "./several-keys.ts";
 import { runInCrossShardTransaction } from "./cross-shard-key-runner.ts";
+import type { KeyStepRunner } from "./deferred-steps.ts";
 
 /**
  * How long a shard waits for an answer after telling the first blocked client's process that a key
@@ -46,6 +47,8 @@ export interface BlockedCommandCaller {
    * this shard.
    */
   readonly hasTriedHere: boolean;
+  /** Runs an attempt that may pause through `runSteps`. If omitted, attempts do not pause. */
+  readonly withSteps?: <T>(runSteps: KeyStepRunner, attempt: () => T) => T;
 }
 
 interface Watcher extends Pick<KeyWaitRequest<unknown>, "keys" | "type" | "noticesRemoval"> {
@@ -253,7 +256,9 @@ export class CrossShardBlockingCommands {
       return undefined;
     };
     return runInCrossShardTransaction(coordinator, { plan, session }, async (work) => {
-      const result = await work.complete(keys, attempt);
+      const result = await work.complete(keys, (runSteps) =>
+        wait.withSteps === undefined ? attempt() : wait.withSteps(runSteps, attempt),
+      );
       checkIsWaiting();
       wait.isCommitting = result !== undefined;
       return result;

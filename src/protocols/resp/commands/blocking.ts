@@ -4,11 +4,13 @@ import { keyFromBytes } from "../../../base/key.ts";
 import type { Key } from "../../../base/key.ts";
 import type { KeyWaitRequest } from "../../../engine/keys/key-waiter-registry.ts";
 import { parseLongDouble } from "../../../models/keys/long-double.ts";
+import type { KeyStepRunner } from "../../../sharding/keys/deferred-steps.ts";
 import { isOutcomeUnknown } from "../../../sharding/links/local-shard.ts";
 import { checkCommandAccess } from "../access.ts";
 import { commandKeys } from "../command-keys.ts";
 import type { RespClient } from "../command.ts";
 import { ReplyError, clientUnblockedError } from "../reply-error.ts";
+import { withKeyStepRunner } from "../sliced-commands.ts";
 import { argumentAt, keyArgumentAt } from "./arguments.ts";
 
 export interface BlockingCommand<T> extends Omit<
@@ -24,20 +26,23 @@ export interface BlockingCommand<T> extends Omit<
   readonly hasTriedHere?: boolean;
 }
 
-/** Collects the commands that would block. It is set only while runWithoutBlocking() runs. */
-let deferred: BlockingCommand<unknown>[] | undefined;
+/** The receiver of the command that would block, for each client that is in runWithoutBlocking(). */
+const deferrals = new WeakMap<RespClient, (command: BlockingCommand<unknown>) => void>();
 
 /**
- * Runs a handler without letting it block. If the handler would block, it writes no reply, and this
- * returns the command to pass to startBlockingCommand().
+ * Keeps the client's handlers from blocking until `run` has ended. A handler that would block writes
+ * no reply, and `defer` receives the command to pass to startBlockingCommand().
  */
-export function runWithoutBlocking(handle: () => void): BlockingCommand<unknown> | undefined {
-  deferred = [];
+export async function runWithoutBlocking(
+  client: RespClient,
+  defer: (command: BlockingCommand<unknown>) => void,
+  run: () => Promise<void>,
+): Promise<void> {
+  deferrals.set(client, defer);
   try {
-    handle();
-    return deferred[0];
+    await run();
   } finally {
-    deferred = undefined;
+    deferrals.delete(client);
   }
 }
 
@@ -67,9 +72,10 @@ function tryKeysUntilResult<T>(
 /**
  * Whether the client may block. In MULTI, scripts and BEGIN, blocking commands reply immediately.
  */
-export function clientMayBlock({ session, connection }: RespClient): boolean {
+export function clientMayBlock(client: RespClient): boolean {
+  const { session, connection } = client;
   const isAlone = !session.isAtomic && session.transaction === undefined;
-  return (isAlone || deferred !== undefined) && connection.isEnding !== true;
+  return (isAlone || deferrals.has(client)) && connection.isEnding !== true;
 }
 
 /** Blocks a command that has just found no data in the newest state of its keys. */
@@ -79,8 +85,9 @@ export function blockUntilKeysHaveData<T>(
   command: BlockingCommand<T>,
 ): void | Promise<void> {
   if (!clientMayBlock(client)) return command.answer(undefined);
-  if (deferred === undefined) return startBlockingCommand(client, args, command);
-  return void deferred.push(command as BlockingCommand<unknown>);
+  const defer = deferrals.get(client);
+  if (defer === undefined) return startBlockingCommand(client, args, command);
+  return defer(command as BlockingCommand<unknown>);
 }
 
 export function startBlockingCommand<T>(
@@ -108,8 +115,10 @@ export function startBlockingCommand<T>(
     },
   };
   const otherKeys = commandKeys(spec, args).slice(keys.length).map(keyFromBytes);
+  const withSteps = <R>(runSteps: KeyStepRunner, run: () => R): R =>
+    withKeyStepRunner(client, runSteps, run);
   const wait =
-    router?.waits.wait(request, { session, otherKeys, isWrite, hasTriedHere }) ??
+    router?.waits.wait(request, { session, otherKeys, isWrite, hasTriedHere, withSteps }) ??
     session.waiters.wait(request);
   let isRefused = false;
   client.cancelWait = (why) => {

@@ -2,15 +2,17 @@
 import { must } from "../../../base/assert.ts";
 import { runInCrossShardTransaction } from "../../../sharding/keys/cross-shard-key-runner.ts";
 import type { CrossShardKeyRunner } from "../../../sharding/keys/cross-shard-key-runner.ts";
+import type { KeyStepRunner } from "../../../sharding/keys/deferred-steps.ts";
 import type { UnblockReason } from "../../clients.ts";
 import type { ParsedCommand } from "../command.ts";
 import { runWithoutBlocking, startBlockingCommand } from "../commands/blocking.ts";
-import { ReplyError } from "../reply-error.ts";
+import type { BlockingCommand } from "../commands/blocking.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
+import { withKeyStepRunner } from "../sliced-commands.ts";
 import { waitForDelayedKeyNotifications } from "./delay-blocking-replies.ts";
 import type { RoutingContext } from "./routing-context.ts";
 import { commandKeyNames } from "./command-routes.ts";
-import { clientNamespaceExists, replyWriterFor } from "./run-locally.ts";
+import { clientNamespaceExists, connectionClosedError, replyWriterFor } from "./run-locally.ts";
 import { lockPlanOfCommand } from "./split-commands.ts";
 
 /**
@@ -27,18 +29,25 @@ export async function runCrossShardBlockingCommand(
   if (!clientNamespaceExists(client)) return spec.handler(client, args, reply);
   const writer = replyWriterFor(client);
   const ended: { why?: UnblockReason } = {};
-  const handle = () => {
-    if (ended.why === "gone") throw new ReplyError("ERR Connection is closed");
+  let deferred: BlockingCommand<unknown> | undefined;
+  const checkIsConnected = (): void => {
+    if (ended.why === "gone") throw connectionClosedError();
+  };
+  const handle = (runSteps: KeyStepRunner) => {
+    checkIsConnected();
     writer.rewind(0);
-    return runWithoutBlocking(() => void spec.handler(client, args, writer));
+    deferred = undefined;
+    return withKeyStepRunner(client, runSteps, () => spec.handler(client, args, writer));
   };
   const keys = commandKeyNames(command);
   const plan = () => lockPlanOfCommand(routingContext, command, keys);
-  const run = (work: CrossShardKeyRunner) => work.complete(keys, handle);
+  const run = (work: CrossShardKeyRunner) => work.complete(keys, handle).then(checkIsConnected);
   client.cancelWait = (why) => (ended.why = why);
-  const deferred = await shards.routes
-    .runRouted(() => runInCrossShardTransaction(coordinator, { plan }, run))
-    .finally(() => (client.cancelWait = undefined));
+  await runWithoutBlocking(
+    client,
+    (blocked) => (deferred = blocked),
+    () => shards.routes.runRouted(() => runInCrossShardTransaction(coordinator, { plan }, run)),
+  ).finally(() => (client.cancelWait = undefined));
   if (deferred !== undefined) {
     writer.take();
     const answered = startBlockingCommand(client, args, { ...deferred, hasTriedHere: false });

@@ -1,9 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
+import { closedReply } from "../../../../test/support/pipe-client.ts";
+import type { PipeClient } from "../../../../test/support/pipe-client.ts";
 import { SimulatedShards } from "../../../../test/support/simulated-shards.ts";
 import { must } from "../../../base/assert.ts";
 import { hashSlotOfLatin1 } from "../../../base/crc16.ts";
+import type { Steps } from "../../../base/steps.ts";
 import { SessionProxy } from "./session-proxy.ts";
 import { Scheduler } from "../../../ports/scheduler.ts";
 import { sleep } from "../../../ports/sleep.ts";
@@ -210,6 +213,48 @@ test("commands on a large collection fetch it in parts, and pause between their 
   assert.deepEqual(read, [["m0"], numbers.map((n) => `m${n}`)]);
   assert.deepEqual(all.keyCounts(), [1, 1, 2]);
   assert.ok(pauses > 50, `${pauses} pauses`);
+});
+
+for (const when of ["ready", "woken"] as const) {
+  test(`a ${when} BLMPOP across shards pauses, and pops nothing if its client leaves`, async (t) => {
+    const { all, a, b, c, client } = await start(t);
+    const other = all.connect(1);
+    const list = `{${b}}list`;
+    const wide = numbers.slice(0, 600).map((n) => n.padEnd(8_000));
+    await all.until(other.call(["RPUSH", b, ...wide]));
+    const pop = async (popper: PipeClient) => {
+      const fill = () => all.until(other.call(`COPY ${b} ${list}`));
+      if (when === "ready") await fill();
+      const popped = popper.call(`BLMPOP 0 3 ${a} ${c} ${list} LEFT COUNT 599`);
+      if (when === "woken") await all.time.advance(10).then(fill);
+      return all.until(popped);
+    };
+    const { inSlices } = CrossShardCoordinator.prototype;
+    let onPausedAttempt = (): void => client.close();
+    t.mock.method(
+      CrossShardCoordinator.prototype,
+      "inSlices",
+      function (this: CrossShardCoordinator, steps: Steps<unknown>) {
+        const result = inSlices.call(this, steps);
+        if (result instanceof Promise) onPausedAttempt();
+        return result;
+      },
+    );
+    assert.equal(await pop(client), closedReply);
+    await all.time.advance(100);
+    assert.deepEqual(await all.until(other.pipeline(`LLEN ${list}`, `DEL ${list}`)), ["600", "1"]);
+    onPausedAttempt = () => {};
+    assert.deepEqual(await pop(all.connect(0)), [list, wide.slice(0, -1)]);
+    assert.equal(await all.until(other.call(`LLEN ${list}`)), "1");
+  });
+}
+
+test("an XREAD of many streams blocks without locks after it has paused", async (t) => {
+  const { all, b, keys, client } = await start(t);
+  const read = client.call(["XREAD", "BLOCK", "0", "STREAMS", ...keys, ...keys.map(() => "$")]);
+  await all.time.advance(1_000);
+  assert.equal(await all.until(all.connect(1).call(`XADD ${b} 1-1 f v`)), "1-1");
+  assert.deepEqual(await all.until(read), [[b, [["1-1", ["f", "v"]]]]]);
 });
 
 test("a command that fails after a pause leaves its transaction without its writes", async (t) => {

@@ -20,7 +20,7 @@ import type { ParsedCommand } from "../command.ts";
 import { extraDatabasesUsedByCommand } from "../database-arguments.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
 import { parseScriptCall } from "../scripts/evaluation.ts";
-import { bulksReply } from "../sliced-commands.ts";
+import { bulksReply, withKeyStepRunner } from "../sliced-commands.ts";
 import type { RoutingContext } from "./routing-context.ts";
 import { isWriteCommand, keyArguments } from "./command-routes.ts";
 import { clientNamespaceExists, captureReply, replyWriterFor } from "./run-locally.ts";
@@ -66,14 +66,9 @@ export async function runCrossShardCommand(
   if (split !== undefined)
     return (await (await plan()).atomically(() => split(routingContext, keys, args)))(reply);
   const bytes = await runInCrossShardTransaction(coordinator, { plan, found }, (work) => {
-    return work.complete(keys, (runSteps) => {
-      client.runKeySteps = runSteps;
-      try {
-        return captureReply(client, handle);
-      } finally {
-        client.runKeySteps = undefined;
-      }
-    });
+    return work.complete(keys, (runSteps) =>
+      withKeyStepRunner(client, runSteps, () => captureReply(client, handle)),
+    );
   });
   return reply.raw(bytes);
 }
