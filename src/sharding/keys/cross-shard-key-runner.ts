@@ -102,7 +102,8 @@ export async function runInCrossShardTransaction<T>(
     try {
       const planned = plan();
       const known = planned instanceof Promise ? await planned : planned;
-      return await found.addTo(known).atomically(once);
+      const whole = coordinator.inSlices(found.addToInSteps(known));
+      return await (whole instanceof Promise ? await whole : whole).atomically(once);
     } catch (error) {
       if (!found.restartsAfter(error)) throw error;
     }

@@ -7,6 +7,8 @@
  */
 import { isCronosError } from "../../base/errors.ts";
 import type { Key } from "../../base/key.ts";
+import { finishSteps, forEachInSteps } from "../../base/steps.ts";
+import type { Steps } from "../../base/steps.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import {
   abortReasonBucketMoved,
@@ -41,8 +43,15 @@ export class RuntimeDiscoveredLocks {
   #tries = 1;
 
   addTo(plan: LockPlan): LockPlan {
+    return finishSteps(this.addToInSteps(plan));
+  }
+
+  *addToInSteps(plan: LockPlan): Steps<LockPlan> {
     const isStarving = this.#tries > TRIES_BEFORE_LOCKING_ALL;
-    for (const [name, key] of this.keys) plan.addKeys(parseHeaderRowKey(name).namespaceId, [key]);
+    yield* forEachInSteps(this.keys, ([name, key]) => {
+      plan.addKeys(parseHeaderRowKey(name).namespaceId, [key]);
+      return key.length;
+    });
     for (const id of this.maps) plan.addEntries(id, "all");
     if (this.usesMeta) plan.addShard(META_SHARD);
     if (this.usesBuckets) plan.addBuckets();
