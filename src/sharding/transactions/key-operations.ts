@@ -4,8 +4,10 @@
  * plain data.
  */
 import type { Key } from "../../base/key.ts";
+import { countInSteps } from "../../base/steps.ts";
 import { createMethodInvoker } from "../../engine/operations/operation.ts";
-import { deleteKey, typeOfKey } from "../../models/keys/generic.ts";
+import { FEW_ITEMS_MAX } from "../../models/keys/bulk-adds.ts";
+import { deleteKey, deleteKeys, typeOfKey } from "../../models/keys/generic.ts";
 import {
   findKeyNearestToPrefix,
   scanKeyBatchByPrefix,
@@ -18,6 +20,8 @@ import type { ZMapRange } from "../../engine/keys/zmap-api.ts";
 import { createTransactionZMapApi } from "../../engine/keys/zmap-scope.ts";
 import type { Session } from "../../engine/sessions/session.ts";
 import { callKeyOnShard, readZMapInSlices } from "../../engine/sessions/sliced-calls.ts";
+import { readKeysInSlices } from "../../engine/sessions/sliced-read.ts";
+import { writeKeysInSlices } from "../../engine/sessions/sliced-write.ts";
 import { abortReasonAlreadyEnded, transactionAbortedError } from "../links/local-shard.ts";
 import { readRequestedRows, applyRemoteRowWrites } from "./key-rows.ts";
 import type { RowReadOptions, RowReply, RowRequest, RowWrite } from "./key-rows.ts";
@@ -61,12 +65,23 @@ export const keyOperations = {
       for (const [key, value] of pairs) setString(tx, keys, { key, value });
     });
   },
-  count(session: Session, names: readonly Key[]): number {
+  count(session: Session, names: readonly Key[]): number | Promise<number> {
+    if (pausesInTransaction(session, names)) {
+      return readKeysInSlices(session, (view, keys) =>
+        countInSteps(names, (key) => typeOfKey(view, keys, key) !== undefined),
+      );
+    }
     const view = session.view();
     const keys = session.keys();
     return names.filter((key) => typeOfKey(view, keys, key) !== undefined).length;
   },
-  delete(session: Session, names: readonly Key[]): number {
+  delete(session: Session, names: readonly Key[]): number | Promise<number> {
+    if (pausesInTransaction(session, names)) {
+      return writeKeysInSlices(session, {
+        keys: names,
+        steps: (tx, keys) => deleteKeys(tx, keys, names),
+      });
+    }
     const keys = session.keys();
     return session.write((tx) => names.filter((key) => deleteKey(tx, keys, key)).length);
   },
@@ -98,6 +113,14 @@ export const keyOperations = {
   },
 } as const;
 
+/**
+ * The coordinator does not divide the calls of an interactive transaction, because later calls would
+ * overtake the parts. The shard can pause instead: a later call completes the paused one first.
+ */
+function pausesInTransaction({ transaction }: Session, names: readonly Key[]): boolean {
+  return transaction !== undefined && names.length > FEW_ITEMS_MAX;
+}
+
 function transactionOf({ transaction }: Session) {
   if (transaction === undefined) throw transactionAbortedError(abortReasonAlreadyEnded);
   return transaction;
@@ -106,6 +129,6 @@ function transactionOf({ transaction }: Session) {
 export type KeyOperationName = keyof typeof keyOperations;
 export type KeyOperationArguments<Name extends KeyOperationName> =
   Parameters<(typeof keyOperations)[Name]> extends [Session, ...infer Rest] ? Rest : never;
-export type KeyOperationResult<Name extends KeyOperationName> = ReturnType<
-  (typeof keyOperations)[Name]
+export type KeyOperationResult<Name extends KeyOperationName> = Awaited<
+  ReturnType<(typeof keyOperations)[Name]>
 >;

@@ -175,6 +175,26 @@ test("an MSET of many keys is atomic if their slot moves meanwhile", async (t) =
   }
 });
 
+test("the library's delete() and exists() pause in a transaction, and keep their order", async (t) => {
+  const { all, keys: names, mset, client } = await start(t);
+  await all.until(client.call(mset));
+  const conversation = all.engine(0).converse();
+  await all.until(Promise.resolve(conversation.begin()));
+  const { keys } = conversation.namespace("global");
+  let pauses = 0;
+  onPause(t, () => void pauses++);
+  assert.equal(await all.until(keys.exists(...names)), names.length);
+  assert.ok(pauses > 0);
+  pauses = 0;
+  const [deleted] = await all.until(
+    Promise.all([keys.delete(...names), keys.set(must(names.at(-1)), "later")]),
+  );
+  assert.deepEqual([deleted, pauses > 0], [names.length, true]);
+  assert.deepEqual(all.keyCounts(), [0, 1, COUNT]);
+  await all.until(conversation.commit());
+  assert.deepEqual(all.keyCounts(), [0, 0, 1]);
+});
+
 test("a quota refuses an MSET of many keys on all shards", async (t) => {
   const { all, mset, client } = await start(t);
   await all.engine(0).limits.set({ kind: "namespaces", name: "global" }, { storageBytes: 10_000 });
