@@ -15,6 +15,8 @@
  */
 import { CronosError } from "../base/errors.ts";
 import type { Key } from "../base/key.ts";
+import { StepMeter } from "../base/steps.ts";
+import type { Steps } from "../base/steps.ts";
 
 /** The first byte of a mutation. New ones may be added; the old ones keep their meaning. */
 export const mutationOpcodes = {
@@ -36,24 +38,35 @@ export interface MutationVisitor {
 /** Calls `visitor` for each mutation of `body`; throws CORRUPTION at the first malformed one. */
 export function decodeMutations(body: Uint8Array, visitor: MutationVisitor): void {
   const reader = new MutationReader(body);
+  while (!reader.isAtEnd) decodeMutation(reader, visitor);
+}
+
+export function* decodeMutationsInSteps(body: Uint8Array, visitor: MutationVisitor): Steps<void> {
+  const reader = new MutationReader(body);
+  const meter = new StepMeter();
   while (!reader.isAtEnd) {
-    const op = reader.byte();
-    switch (op) {
-      case mutationOpcodes.put:
-        visitor.put(reader.key(), reader.bytes());
-        break;
-      case mutationOpcodes.delete:
-        visitor.delete(reader.key());
-        break;
-      case mutationOpcodes.deleteRange:
-        visitor.deleteRange(reader.key(), reader.key());
-        break;
-      case mutationOpcodes.deleteToLast:
-        visitor.deleteRange(reader.key(), undefined);
-        break;
-      default:
-        throw reader.corruption(`unknown mutation ${op}`);
-    }
+    decodeMutation(reader, visitor);
+    if (meter.add(0)) yield;
+  }
+}
+
+function decodeMutation(reader: MutationReader, visitor: MutationVisitor): void {
+  const op = reader.byte();
+  switch (op) {
+    case mutationOpcodes.put:
+      visitor.put(reader.key(), reader.bytes());
+      break;
+    case mutationOpcodes.delete:
+      visitor.delete(reader.key());
+      break;
+    case mutationOpcodes.deleteRange:
+      visitor.deleteRange(reader.key(), reader.key());
+      break;
+    case mutationOpcodes.deleteToLast:
+      visitor.deleteRange(reader.key(), undefined);
+      break;
+    default:
+      throw reader.corruption(`unknown mutation ${op}`);
   }
 }
 

@@ -57,7 +57,7 @@ const IDLE_TIMEOUT_MS = 60_000;
 /** The assumed size of an atCommit() write if the caller gives none. */
 const SMALL_ROW_BYTES = 64;
 /** Fewer writes are applied within about 30 ms, which is not worth the flush that staging causes. */
-const STAGED_WRITES_MIN = 8_192;
+export const STAGED_WRITES_MIN = 8_192;
 
 export interface MultiStepSavepoint {
   /** Runs one step of the statement. */

@@ -11,8 +11,9 @@ import { must } from "../../base/assert.ts";
 import type { ShardTimeMs } from "../../base/ids.ts";
 import type { Key } from "../../base/key.ts";
 import { readKeyU32 } from "../../base/key.ts";
+import type { Steps } from "../../base/steps.ts";
 import { MutationArena } from "../../log/mutation-arena.ts";
-import { decodeMutations } from "../../log/mutation-codec.ts";
+import { decodeMutations, decodeMutationsInSteps } from "../../log/mutation-codec.ts";
 import { addToBucketTotals, readBucketTotals } from "../../models/documents/bucket-totals.ts";
 import { bucketIdOfTotalsKey, bucketTotalsKey } from "../../models/documents/rows.ts";
 import { decodeJsonRowValue } from "../../models/events/topics/rows.ts";
@@ -27,6 +28,7 @@ import {
 import { OperationTransaction } from "../../shard/operation.ts";
 import type { StagedWrites } from "../../shard/staged-writes.ts";
 import type { Transaction } from "../../shard/transaction.ts";
+import { WriteOverlay } from "../../shard/write-overlay.ts";
 import type { WriteSink } from "../../shard/write-overlay.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { KeyLockRequest } from "./key-locks.ts";
@@ -61,6 +63,8 @@ export interface StagedPreparedWrites {
   readonly writes: StagedWrites;
   /** The number of bytes of the mutations that precede the part. */
   readonly offset: number;
+  /** The number of bytes of the mutations that the part replaces. */
+  readonly bytes: number;
   /** The earliest time at which one of its keys expires, or Infinity. */
   readonly expiresAt: number;
 }
@@ -89,7 +93,8 @@ class DryRunOperation extends OperationTransaction {
       else note(row);
     };
     writes.list.replayInto({ put, delete: note, deleteRange: () => {} });
-    this.reusable = hasCounts ? undefined : { writes, offset, expiresAt };
+    const bytes = writes.arena.byteLength;
+    this.reusable = hasCounts ? undefined : { writes, offset, bytes, expiresAt };
   }
 
   /** Works like peek(), but may leave out writes that are not counts. */
@@ -208,6 +213,40 @@ export function readPreparedTransactionHeader(row: Uint8Array): PreparedTransact
   return decodeJsonRowValue<PreparedTransactionHeader>(row.subarray(LENGTH_BYTES, headEnd(row)));
 }
 
+/** A prepared transaction's mutations, decoded so that they can be staged again. */
+export interface DecodedPreparedWrites extends Omit<StagedPreparedWrites, "writes"> {
+  readonly list: WriteOverlay;
+}
+
+/** The result refers to the memory of `row`. */
+export function* decodePreparedWrites(row: Uint8Array): Steps<DecodedPreparedWrites> {
+  const header = readPreparedTransactionHeader(row);
+  const mutations = row.subarray(mutationsStart(row, header));
+  const list = new WriteOverlay();
+  let expiresAt = Number.POSITIVE_INFINITY;
+  const sink = sinkWithoutCounts(list, header, (at) => (expiresAt = Math.min(expiresAt, at)));
+  yield* decodeMutationsInSteps(mutations, sink);
+  return { list, offset: 0, bytes: mutations.length, expiresAt };
+}
+
+/** Leaves out the counts that are applied as differences, and reports when keys expire. */
+function sinkWithoutCounts(
+  target: WriteSink,
+  { counts }: PreparedTransactionHeader,
+  onExpiry: (at: number) => void,
+): WriteSink {
+  return {
+    put: (key, value) => {
+      if (bucketIdOfTotalsKey(key) !== undefined) return;
+      if (counts !== undefined && key.startsWith(keyCountPrefix)) return;
+      target.put(key, value);
+      if (key.startsWith(expiryPrefix)) onExpiry(decodeExpiryRowKey(key).at);
+    },
+    delete: (key) => target.delete(key),
+    deleteRange: (start, end) => target.deleteRange(start, end),
+  };
+}
+
 /**
  * Applies the writes that are stored in a prepared transaction's row. Returns the calls that it
  * deferred with Transaction.atFinish(), in their order.
@@ -217,26 +256,17 @@ export function applyPreparedWrites(
   { row, staged }: { readonly row: Uint8Array; readonly staged?: StagedPreparedWrites | undefined },
   watcher: KeyWatcher,
 ): (readonly [kind: string, argument: Buffer])[] {
-  const { counts, figures = [], calls = [] } = readPreparedTransactionHeader(row);
-  const mutationsAt = calls.reduce((at, [, bytes]) => at + bytes, headEnd(row));
-  const sink: WriteSink = {
-    put: (key, value) => {
-      if (bucketIdOfTotalsKey(key) !== undefined) return;
-      if (counts !== undefined && key.startsWith(keyCountPrefix)) return;
-      tx.put(key, value);
-      if (!key.startsWith(expiryPrefix)) return;
-      tx.onApplied(() => watcher.expiresAt(decodeExpiryRowKey(key).at));
-    },
-    delete: (key) => tx.delete(key),
-    deleteRange: (start, end) => tx.deleteRange(start, end),
-  };
+  const header = readPreparedTransactionHeader(row);
+  const { counts, figures = [], calls = [] } = header;
+  const mutationsAt = mutationsStart(row, header);
+  const sink = sinkWithoutCounts(tx, header, (at) => tx.onApplied(() => watcher.expiresAt(at)));
   let restAt = mutationsAt;
   if (staged !== undefined && tx.applyStaged !== undefined) {
-    const { writes, offset, expiresAt } = staged;
+    const { writes, offset, bytes, expiresAt } = staged;
     decodeMutations(row.subarray(mutationsAt, mutationsAt + offset), sink);
     tx.applyStaged(writes);
     tx.onApplied(() => watcher.expiresAt(expiresAt));
-    restAt += offset + writes.arena.byteLength;
+    restAt += offset + bytes;
   }
   decodeMutations(row.subarray(restAt), sink);
   for (const [id, keys, timed] of counts ?? [])
@@ -244,6 +274,10 @@ export function applyPreparedWrites(
   for (const [id, documents, bytes] of figures) addToBucketTotals(tx, id, { documents, bytes });
   let at = headEnd(row);
   return calls.map(([kind, bytes]) => [kind, Buffer.from(row.subarray(at, (at += bytes)))]);
+}
+
+function mutationsStart(row: Uint8Array, { calls = [] }: PreparedTransactionHeader): number {
+  return calls.reduce((at, [, bytes]) => at + bytes, headEnd(row));
 }
 
 function headEnd(row: Uint8Array): number {

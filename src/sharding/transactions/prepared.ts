@@ -10,6 +10,9 @@
  */
 import { assert, must } from "../../base/assert.ts";
 import type { Timer } from "../../ports/clock.ts";
+import { runInSlices } from "../../ports/run-slice.ts";
+import { STAGED_WRITES_MIN } from "../../shard/interactive.ts";
+import { stageWrites } from "../../shard/staged-writes.ts";
 import type { OperationTransaction } from "../../shard/operation.ts";
 import type { PreparedCommitHandlers } from "../../shard/cross-shard-hooks.ts";
 import type { Transaction } from "../../shard/transaction.ts";
@@ -21,6 +24,7 @@ import { withoutQuotas } from "../links/local-shard.ts";
 import type { LocalShardServices } from "../links/local-shard.ts";
 import {
   applyPreparedWrites,
+  decodePreparedWrites,
   encodePreparedWrites,
   readPreparedTransactionHeader,
   DryRunExecutor,
@@ -31,6 +35,8 @@ import { preparedTransactionPrefix, rowsWithPrefix } from "../../engine/layout/r
 import type { WriteOutcomeListener } from "../../shard/shard.ts";
 
 const OUTCOME_TIMEOUT_MS = 5_000;
+/** A smaller row has too few writes to be staged. */
+const RESTAGED_BYTES_MIN = 8 * STAGED_WRITES_MIN;
 
 export interface PreparedTransaction {
   readonly id: string;
@@ -218,10 +224,13 @@ export class PreparedTransactionStore {
 
   async #finish(entry: Entry, isCommitted: boolean): Promise<void> {
     const { shard, locks, held, keys, namespaces } = this.#own;
-    const staged = isCommitted ? entry.staged : undefined;
-    entry.staged = undefined;
-    if (staged !== undefined) await shard.stager.whenStackable();
     const key = preparedTransactionPrefix + entry.id;
+    let staged = isCommitted ? entry.staged : undefined;
+    entry.staged = undefined;
+    const stored = isCommitted && staged === undefined ? shard.tip.get(key) : undefined;
+    if (stored !== undefined && stored.length >= RESTAGED_BYTES_MIN)
+      staged = await this.#stageAgain(Buffer.from(stored));
+    if (staged !== undefined) await shard.stager.whenStackable();
     const finish = (tx: Transaction): void => {
       tx.useReserve();
       const row = isCommitted ? must(tx.get(key)) : undefined;
@@ -241,6 +250,14 @@ export class PreparedTransactionStore {
     if (namespaces.version !== entry.version) namespaces.touch();
     await shard.tipDurable();
     this.#forget(entry);
+  }
+
+  /** Replaces the staged writes that a restart or a failed append has lost, if there are many. */
+  async #stageAgain(row: Buffer): Promise<StagedPreparedWrites | undefined> {
+    const { shard, clock } = this.#own;
+    const { list, ...part } = await runInSlices(decodePreparedWrites(row), clock);
+    if (list.size < STAGED_WRITES_MIN) return undefined;
+    return shard.stager.run(stageWrites(list), async (writes) => ({ ...part, writes }));
   }
 
   #remember(promised: PreparedTransaction, hooks: Entry["hooks"]): Entry {

@@ -92,6 +92,7 @@ for (const victim of [0, 1, 2, "client"] as const) {
 for (const mishap of ["restart", "restart after the finish", "full disk", "none"] as const) {
   test(`a large prepared transaction keeps its expiries and counts; mishap: ${mishap}`, async (t) => {
     const { all, b, c, mset, client } = await start(t);
+    const staged = t.mock.method(OperationTransaction.prototype, "applyStaged").mock;
     const { finish } = PreparedTransactionStore.prototype;
     const { mock } = t.mock.method(PreparedTransactionStore.prototype, "finish");
     mock.mockImplementationOnce(function (this: PreparedTransactionStore, ...args) {
@@ -107,6 +108,8 @@ for (const mishap of ["restart", "restart after the finish", "full disk", "none"
     const found = all.connect(2).call(`MGET ${b} ${c} {${c}}7 {${c}}8`);
     assert.deepEqual(await all.until(found), [`of ${b}`, "1", undefined, `of {${c}}8`]);
     assert.deepEqual(all.keyCounts(), [0, 1, COUNT]);
+    const applied = staged.calls.filter((call) => call.error === undefined).length;
+    assert.equal(applied, mishap === "full disk" ? 3 : 2, "Each attempt must stage its writes");
     await all.time.advance(10_000);
     assert.deepEqual(all.keyCounts(), [0, 1, COUNT - 1]);
   });
