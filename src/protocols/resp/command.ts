@@ -358,8 +358,8 @@ export interface ClientTrackingState {
   /** Records the keys that a completed command has read. */
   afterCommand(spec: CommandSpec, args: readonly Buffer[]): void;
   /**
-   * Records the keys of routed commands before they run, because another shard may change the keys
-   * before the reply arrives. Returns a function to call when the commands have completed.
+   * Records the keys of routed or paused commands in advance, because the keys may change before
+   * the reply is written. Returns a function to call when the commands have completed.
    */
   willRun(commands: readonly ParsedCommand[], namespaceIds?: readonly number[]): () => void;
   /**

@@ -87,6 +87,8 @@ export class RespServerConnection implements ClientConnection {
   #waiting = false;
   /** Whether the running command is a blocking command, which may wait for another client. */
   #blocked = false;
+  /** Whether pushes wait for the running command, whose reply they may invalidate. */
+  #delaysPushes = false;
   /** Whether the next command is delayed by a pause, an exclusive transaction or backpressure. */
   #held = false;
   /** The last command name, cached together with the result of its lookup. */
@@ -186,7 +188,7 @@ export class RespServerConnection implements ClientConnection {
     // Queue pushes while a command runs on another shard, because a push from there can arrive
     // before the reply that it must follow.
     const isRouted = this.client.router !== undefined && this.#waiting;
-    if (this.#executing || (isRouted && !this.#blocked && !this.#held)) {
+    if (this.#executing || this.#delaysPushes || (isRouted && !this.#blocked && !this.#held)) {
       this.#pushes.push(bytes);
       return;
     }
@@ -379,6 +381,7 @@ export class RespServerConnection implements ClientConnection {
       return undefined;
     }
     this.#blocked = request.spec?.flags.includes("blocking") === true;
+    this.#delaysPushes = client.tracking !== undefined && !this.#blocked;
     // Earlier replies are flushed while the command waits, so its reply starts at offset 0.
     return done.then(() => {
       const forwarded = this.#forwarder?.afterLocalCommand(request, 0, errors);
@@ -415,7 +418,7 @@ export class RespServerConnection implements ClientConnection {
     const resume = (): void => {
       this.#waiting = false;
       this.#timer.resume(this.#blocked);
-      this.#blocked = false;
+      this.#blocked = this.#delaysPushes = false;
       if (this.#isClosed) return this.#spans?.end();
       if (this.#pushes.length > 0) this.#writePushes();
       const done = next?.();

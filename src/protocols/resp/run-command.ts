@@ -26,13 +26,17 @@ export function runCommand(
   }
   if (missed !== undefined) notifyKeyMisses(client, missed);
   if (done === undefined) return ended(client, command);
-  return done.then(
+  // A paused read returns the values of this tick, so later changes must invalidate them.
+  const isPausedRead = spec.flags.includes("readonly") && !spec.flags.includes("blocking");
+  const endTracking = isPausedRead ? client.tracking?.willRun([command]) : undefined;
+  const settled = done.then(
     () => ended(client, command),
     (error: unknown) => {
       failed(client, command);
       throw error;
     },
   );
+  return endTracking === undefined ? settled : settled.finally(endTracking);
 }
 
 function ended(client: RespClient, command: CommandWithStats): void {

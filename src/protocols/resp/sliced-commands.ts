@@ -41,17 +41,22 @@ export function readInSlices(
 }
 
 /** Returns a promise only if the read needs more than one slice. */
-export function runSlicedRead<T>(
-  { session, tracking, isInForwardedExec, runKeySteps }: RespClient,
-  read: KeyRead<T>,
-): T | Promise<T> {
+export function runSlicedRead<T>(client: RespClient, read: KeyRead<T>): T | Promise<T> {
+  const { session, isInForwardedExec, runKeySteps } = client;
   if (runKeySteps !== undefined) return runKeySteps(read);
-  // A tracking client's read must not pause, because its keys are tracked only after the command:
-  // it would cache a value whose invalidation it has missed. The reads of an EXEC would add up
-  // their pauses while it holds locks.
-  return tracking === undefined && isInForwardedExec !== true
+  // The reads of an EXEC would add up their pauses while it holds locks.
+  return !mayMissInvalidation(client) && isInForwardedExec !== true
     ? readKeysInSlices(session, read)
     : finishSteps(read(session.view(), session.keys()));
+}
+
+/**
+ * Whether an invalidation could arrive before the reply to a paused read, so that the client would
+ * cache the outdated reply. A connection delays only its own pushes, and not for a blocking command.
+ */
+function mayMissInvalidation({ tracking, lastCommand }: RespClient): boolean {
+  if (tracking === undefined) return false;
+  return tracking.options.redirect !== 0 || lastCommand?.flags.includes("blocking") !== false;
 }
 
 /** Runs a write whose reply can be long. */
