@@ -13,6 +13,8 @@
 import { must } from "../../base/assert.ts";
 import { pushToMapList } from "../../base/maps.ts";
 import type { ShardRpcClient } from "../../cluster/shard-link-manager.ts";
+import type { Steps } from "../../base/steps.ts";
+import { runInSlices } from "../../ports/run-slice.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import { allSettledOrThrow } from "../../engine/common/all-settled-or-throw.ts";
 import { commitDecisionPrefix, preparedTransactionPrefix } from "../../engine/layout/rows.ts";
@@ -21,7 +23,12 @@ import { isInternalError } from "../../shard/operation.ts";
 import { WriteOverlay } from "../../shard/write-overlay.ts";
 import { abortReasonProcessDown, transactionAbortedError } from "../links/local-shard.ts";
 import type { TransactionBranchDependencies } from "./branch.ts";
-import { applyPreparedWrites, DryRunExecutor } from "./prepared-writes.ts";
+import {
+  applyPreparedCounts,
+  decodePreparedWrites,
+  DryRunExecutor,
+  readPreparedTransactionHeader,
+} from "./prepared-writes.ts";
 
 /**
  * The longest time for which a shard delays acknowledging writes while it waits for the other
@@ -62,10 +69,7 @@ interface Part {
   readonly members: readonly InteractiveTransaction[];
 }
 
-type Host = Pick<
-  TransactionBranchDependencies,
-  "shard" | "links" | "clock" | "keys" | "open" | "prepared"
->;
+type Host = Pick<TransactionBranchDependencies, "shard" | "links" | "clock" | "open" | "prepared">;
 
 export class CrossShardSnapshotService {
   /**
@@ -89,7 +93,7 @@ export class CrossShardSnapshotService {
       take: (...[, round, ids, delayMs]) => this.#take(round, ids, delayMs),
       resume: () => this.#resume(),
       committed: (_from, round, ids) => this.#committed(round, ids),
-      add: (_from, round, ids) => this.#add(round, ids),
+      add: (_from, round, ids) => runInSlices(this.#addInSteps(round, ids), host.clock),
       end: (_from, round) => this.#end(round),
     });
     host.links.onDown((shard) => {
@@ -202,17 +206,20 @@ export class CrossShardSnapshotService {
     return found;
   }
 
-  #add(round: number, ids: readonly string[]): void {
-    const { state, members } = this.#partOf(round);
+  *#addInSteps(round: number, ids: readonly string[]): Steps<void> {
     const writes = new WriteOverlay();
-    const { operation } = this.#trials.run(state.now, state, (tx) => {
-      for (const id of ids) {
-        const row = must(state.get(preparedTransactionPrefix + id));
-        applyPreparedWrites(tx, { row }, this.#host.keys);
-      }
-    });
-    operation.peek(writes);
-    for (const member of members) member.snapshot.extend(writes);
+    for (const id of ids) {
+      // Copy the row, because a value from the store is valid only until the next pause.
+      const row = Buffer.from(must(this.#partOf(round).state.get(preparedTransactionPrefix + id)));
+      yield* decodePreparedWrites(row, writes);
+      yield* writes.indexInSteps();
+      const { state } = this.#partOf(round);
+      const { operation } = this.#trials.run(state.now, writes.over(state), (tx) =>
+        applyPreparedCounts(tx, readPreparedTransactionHeader(row)),
+      );
+      operation.peek(writes);
+    }
+    for (const member of this.#partOf(round).members) member.snapshot.extend(writes);
   }
 
   #partOf(round: number): Part {

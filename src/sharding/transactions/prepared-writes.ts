@@ -218,11 +218,13 @@ export interface DecodedPreparedWrites extends Omit<StagedPreparedWrites, "write
   readonly list: WriteOverlay;
 }
 
-/** The result refers to the memory of `row`. */
-export function* decodePreparedWrites(row: Uint8Array): Steps<DecodedPreparedWrites> {
+/** Appends the writes to `list`, without the counts. They refer to the memory of `row`. */
+export function* decodePreparedWrites(
+  row: Uint8Array,
+  list = new WriteOverlay(),
+): Steps<DecodedPreparedWrites> {
   const header = readPreparedTransactionHeader(row);
   const mutations = row.subarray(mutationsStart(row, header));
-  const list = new WriteOverlay();
   let expiresAt = Number.POSITIVE_INFINITY;
   const sink = sinkWithoutCounts(list, header, (at) => (expiresAt = Math.min(expiresAt, at)));
   yield* decodeMutationsInSteps(mutations, sink);
@@ -257,7 +259,7 @@ export function applyPreparedWrites(
   watcher: KeyWatcher,
 ): (readonly [kind: string, argument: Buffer])[] {
   const header = readPreparedTransactionHeader(row);
-  const { counts, figures = [], calls = [] } = header;
+  const { calls = [] } = header;
   const mutationsAt = mutationsStart(row, header);
   const sink = sinkWithoutCounts(tx, header, (at) => tx.onApplied(() => watcher.expiresAt(at)));
   let restAt = mutationsAt;
@@ -269,11 +271,17 @@ export function applyPreparedWrites(
     restAt += offset + bytes;
   }
   decodeMutations(row.subarray(restAt), sink);
-  for (const [id, keys, timed] of counts ?? [])
-    addToKeyCounts(tx, new Keyspace(id), { keys, timed });
-  for (const [id, documents, bytes] of figures) addToBucketTotals(tx, id, { documents, bytes });
+  applyPreparedCounts(tx, header);
   let at = headEnd(row);
   return calls.map(([kind, bytes]) => [kind, Buffer.from(row.subarray(at, (at += bytes)))]);
+}
+
+export function applyPreparedCounts(
+  tx: Transaction,
+  { counts = [], figures = [] }: PreparedTransactionHeader,
+): void {
+  for (const [id, keys, timed] of counts) addToKeyCounts(tx, new Keyspace(id), { keys, timed });
+  for (const [id, documents, bytes] of figures) addToBucketTotals(tx, id, { documents, bytes });
 }
 
 function mutationsStart(row: Uint8Array, { calls = [] }: PreparedTransactionHeader): number {

@@ -198,6 +198,22 @@ test("the library's delete() and exists() pause in a transaction, and keep their
   assert.deepEqual(all.keyCounts(), [0, 0, 1]);
 });
 
+test("a consistent snapshot includes a large transaction that is still prepared", async (t) => {
+  const { all, keys: names, mset, client } = await start(t);
+  t.mock.method(PreparedTransactionStore.prototype, "finish", () => undefined);
+  assert.equal(await all.until(client.call(mset)), "OK");
+  assert.deepEqual(all.keyCounts(), [0, 1, 0]);
+  const coordinator = all.shards(0).coordinate(all.engine(0).openSession());
+  t.after(() => coordinator.close());
+  let pauses = 0;
+  onPause(t, () => void pauses++);
+  await all.until(coordinator.begin(false, true));
+  assert.deepEqual([coordinator.isAligned, pauses > 0], [true, true]);
+  const keys = names.slice(-3);
+  const use = { shard: 2, namespace: "global", keys, isWrite: false };
+  assert.equal(await all.until(coordinator.operate(use, "count", keys)), 3);
+});
+
 test("a quota refuses an MSET of many keys on all shards", async (t) => {
   const { all, mset, client } = await start(t);
   await all.engine(0).limits.set({ kind: "namespaces", name: "global" }, { storageBytes: 10_000 });
