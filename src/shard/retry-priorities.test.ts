@@ -157,3 +157,26 @@ test("an exclusive priority blocks all other writes", async () => {
   await write;
   assert.equal(formatRows(shard.durable), "a=12");
 });
+
+test("an exclusive priority keeps the process alive until it ends or times out", async (t) => {
+  const clock = new SimulatedClock();
+  let alive = 0;
+  t.mock.method(clock, "keepAlive", () => {
+    alive++;
+    return { cancel: () => void alive-- };
+  });
+  const registry = new RetryPriorityRegistry(clock);
+  const ordinary = registry.take(change("a"));
+  await ordinary?.begun;
+  assert.equal(alive, 0);
+  ordinary?.end();
+  for (const ending of ["end", "timeout"]) {
+    const exclusive = registry.take(allKeysReadWriteSet);
+    await exclusive?.begun;
+    assert.equal(alive, 1, ending);
+    if (ending === "end") exclusive?.end();
+    else await clock.advance(60_000);
+    await nextTick();
+    assert.equal(alive, 0, ending);
+  }
+});
