@@ -38,6 +38,14 @@ const transactions = ["src/shard/", "src/sharding/", "src/engine/", "test/interr
 export const longParts: ByPath<readonly string[]> = {
   "src/cli/cluster/rebuild-cluster.test.ts": [...cluster, "src/cli/cluster/"],
   "src/cluster/broker-storage-monitor.test.ts": cluster,
+  "src/protocols/resp/all-in-place-changes.test.ts": [
+    "src/engine/keys/",
+    "src/models/keys/",
+    "src/protocols/resp/commands/",
+    "src/protocols/resp/sliced-commands.ts",
+    "src/shard/",
+    "test/support/in-place-changes.ts",
+  ],
   "test/console/pages.test.ts": ["console/", "test/console/", "src/protocols/http/monitor/"],
   "test/contracts/nats-message-feed.test.ts": ["src/log/jetstream/"],
   "test/deploy/rehearsal.test.ts": ["deploy/", "test/deploy/"],
