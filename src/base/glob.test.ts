@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { globMatches, globPrefix } from "./glob.ts";
+import { compileGlob, globMatches, globPrefix } from "./glob.ts";
 
 const cases: readonly (readonly [pattern: string, text: string, matches: boolean])[] = [
   ["", "", true],
@@ -39,6 +39,7 @@ for (const [pattern, text, matches] of cases) {
   const says = matches ? "matches" : "does not match";
   test(`globMatches(): ${JSON.stringify(pattern)} ${says} ${JSON.stringify(text)}`, () => {
     assert.equal(globMatches(pattern, text), matches);
+    assert.equal(compileGlob(pattern)(text), matches);
   });
 }
 

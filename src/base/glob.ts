@@ -100,3 +100,13 @@ export function globPrefix(pattern: string): string {
   const special = pattern.search(/[*?[\\]/);
   return special < 0 ? pattern : pattern.slice(0, special);
 }
+
+/**
+ * Returns a function that works like globMatches(), for many texts. It first searches for the
+ * pattern's longest literal part, which rejects most texts several times as fast.
+ */
+export function compileGlob(pattern: string): (text: string) => boolean {
+  const [simple = ""] = pattern.split(/[[\\]/, 1);
+  const literal = simple.split(/[*?]/).reduce((a, b) => (b.length > a.length ? b : a));
+  return (text) => text.includes(literal) && globMatches(pattern, text);
+}

@@ -235,6 +235,26 @@ export function listKeys(
   return { keys: listed, next: undefined };
 }
 
+/** Implements KEYS. The rows of all matching keys must start with `prefix`. */
+export function* findMatchingKeys(
+  view: ReadView,
+  { space, now }: KeyOperationContext,
+  { prefix, matches }: { readonly prefix: Key; readonly matches: (key: Key) => boolean },
+): Steps<Key[]> {
+  const start = space.headers + prefix;
+  const found: Key[] = [];
+  const meter = new StepMeter();
+  for (const [row, value] of view.range(start, keyAfterPrefix(start))) {
+    const key = keyNameFromHeader(row.slice(space.headers.length), value);
+    if (matches(key)) {
+      const expiry = expiryFromHeader(value);
+      if (expiry === 0 || expiry > now) found.push(key);
+    }
+    if (meter.add(value.length)) yield;
+  }
+  return found;
+}
+
 /**
  * Implements FLUSHDB by removing every key of the namespace. Expiry rows are deleted later, when
  * due.

@@ -2,10 +2,9 @@
  * Implements the SCAN family, KEYS and RANDOMKEY. Keys are stored in byte order, so a pattern with
  * a literal prefix scans only the keys with that prefix.
  */
-import { globMatches, globPrefix } from "../../../base/glob.ts";
+import { compileGlob, globMatches, globPrefix } from "../../../base/glob.ts";
 import type { Key } from "../../../base/key.ts";
-import type { KeyPage } from "../../../models/keys/generic.ts";
-import { listKeys, randomKey, typeOfKey } from "../../../models/keys/generic.ts";
+import { findMatchingKeys, listKeys, randomKey, typeOfKey } from "../../../models/keys/generic.ts";
 import { countHashFields, listHashFields } from "../../../models/keys/hashes.ts";
 import type { HashField } from "../../../models/keys/hashes.ts";
 import { keyTypeCodes } from "../../../models/keys/header.ts";
@@ -51,8 +50,6 @@ export const scanCommands = defineCommands(
 /** The default and maximum number of elements that one scan call examines. */
 const COUNT_DEFAULT = 10;
 const COUNT_MAX = 10_000;
-/** The number of keys that KEYS reads per page. */
-const PAGE_KEYS = 512;
 /**
  * A hash or sorted set with at most this many short elements is returned in one call, as in Redis.
  */
@@ -73,16 +70,9 @@ function keys(
   reply: ReplyWriter,
 ): void | Promise<void> {
   const pattern = keyArgumentAt(args, 0);
-  const prefix = globPrefix(pattern);
+  const search = { prefix: shortenedPrefix(globPrefix(pattern)), matches: compileGlob(pattern) };
   return readInSlices(client, reply, function* (view, at) {
-    const found: Key[] = [];
-    let from: Key | undefined = shortenedPrefix(prefix);
-    while (from !== undefined) {
-      const page: KeyPage = listKeys(view, at, { from, limit: PAGE_KEYS });
-      for (const { key } of page.keys) if (globMatches(pattern, key)) found.push(key);
-      from = page.next !== undefined && isPastPrefix(page.next, prefix) ? undefined : page.next;
-      if (from !== undefined) yield;
-    }
+    const found = yield* findMatchingKeys(view, at, search);
     return (out) => {
       out.array(found.length);
       return writeBinaries(out, found);
