@@ -1,6 +1,7 @@
 /** Restores lists, sets, sorted sets, streams and large hashes in steps, as hidden collections. */
 import { keyFromBytes } from "../../../base/key.ts";
 import type { Key } from "../../../base/key.ts";
+import { PackedKeyList } from "../../../base/packed-key-list.ts";
 import { forEachInSteps, sortInSteps } from "../../../base/steps.ts";
 import type { Steps } from "../../../base/steps.ts";
 import { CollectionKeyHandle } from "../collection.ts";
@@ -31,7 +32,7 @@ const STREAM_PART_BYTES = 512;
 /** A decoded value. At most one of the lists has items. */
 export interface DecodedParts {
   readonly elements: Buffer[];
-  readonly members: Key[];
+  readonly members: PackedKeyList;
   readonly scored: ScoredMember[];
   readonly fields: HashField[];
   readonly stream: RdbStreamElement[];
@@ -40,7 +41,13 @@ export interface DecodedParts {
 }
 
 export function* decodeInSteps(all: Iterable<RdbValueElement | undefined>): Steps<DecodedParts> {
-  const parts: DecodedParts = { elements: [], members: [], scored: [], fields: [], stream: [] };
+  const parts: DecodedParts = {
+    elements: [],
+    members: new PackedKeyList(),
+    scored: [],
+    fields: [],
+    stream: [],
+  };
   const names = new Set<Key>();
   const newName = (bytes: Buffer): Key => {
     const name = keyFromBytes(bytes);
@@ -54,7 +61,7 @@ export function* decodeInSteps(all: Iterable<RdbValueElement | undefined>): Step
     if ((total += bytes + PART_BYTES) > DECODED_BYTES_MAX)
       throw dumpTooLargeError(DECODED_BYTES_MAX);
     if (part.kind === "list") parts.elements.push(part.value);
-    else if (part.kind === "set") parts.members.push(keyFromBytes(part.value));
+    else if (part.kind === "set") parts.members.push(part.value);
     else if (part.kind === "zset")
       parts.scored.push({ member: newName(part.value), score: part.score });
     else if (part.kind === "hash") parts.fields.push([newName(part.name), part.value]);

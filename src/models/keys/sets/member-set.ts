@@ -4,6 +4,7 @@
  */
 import { compareKeys, joinKey, keyAfterPrefix, encodeKeyU32 } from "../../../base/key.ts";
 import type { Key } from "../../../base/key.ts";
+import type { KeyList } from "../../../base/packed-key-list.ts";
 import { sortInSteps, StepMeter } from "../../../base/steps.ts";
 import type { Steps } from "../../../base/steps.ts";
 import type { Random } from "../../../ports/random.ts";
@@ -16,7 +17,7 @@ import type { MemberPage } from "../members.ts";
 
 const HASH_BYTES = 4;
 /** fill() sorts by hash in buckets of about this size. */
-const BUCKET_MEMBERS = 128;
+const BUCKET_MEMBERS = 16;
 /**
  * A random member is picked among this many rows after a random hash. Always taking the first row
  * would favour members that follow a wide gap between hashes.
@@ -60,24 +61,18 @@ export class MemberSet {
    * Stores the members of a new set. Returns false if one is repeated. The rows are written in
    * order, which is several times cheaper for the store, and shows repeats without any read.
    */
-  *fill(tx: Transaction, members: readonly Key[]): Steps<boolean> {
-    const bucketCount = Math.ceil(members.length / BUCKET_MEMBERS);
-    const buckets = Array.from({ length: bucketCount }, (): number[] => []);
-    const hashes = new Uint32Array(members.length);
-    const meter = new StepMeter();
-    for (let at = 0; at < members.length; at++) {
-      const member = members[at] as Key;
-      const hash = (hashes[at] = hashOf(memberKeySuffix(member)));
-      buckets[Math.floor((hash / 2 ** 32) * bucketCount)]?.push(at);
-      if (meter.add(member.length)) yield;
-    }
+  *fill(tx: Transaction, members: KeyList): Steps<boolean> {
+    const { hashes, newest, previous } = yield* groupByHash(members);
     const compare = (a: number, b: number): number =>
       (hashes[a] as number) - (hashes[b] as number) ||
-      compareKeys(members[a] as Key, members[b] as Key);
+      compareKeys(members.at(a) as Key, members.at(b) as Key);
+    const meter = new StepMeter();
     let last: Key | undefined;
-    for (const bucket of buckets) {
+    for (const head of newest) {
+      const bucket: number[] = [];
+      for (let at = head; at >= 0; at = previous[at] as number) bucket.push(at);
       for (const at of yield* sortInSteps(bucket, compare)) {
-        const member = members[at] as Key;
+        const member = members.at(at) as Key;
         if (member === last) return false;
         last = member;
         const tail = encodeKeyU32(hashes[at] as number) + memberKeySuffix(member);
@@ -148,6 +143,28 @@ export class MemberSet {
     const tail = memberKeySuffix(member);
     return this.collection.prefix + encodeKeyU32(hashOf(tail)) + tail;
   }
+}
+
+/**
+ * Divides the members into buckets of consecutive hashes. A bucket is a chain of indexes from its
+ * entry in `newest` through `previous` to -1, so that the garbage collector has nothing to visit.
+ */
+function* groupByHash(
+  members: KeyList,
+): Steps<{ hashes: Uint32Array; newest: Int32Array; previous: Int32Array }> {
+  const hashes = new Uint32Array(members.length);
+  const previous = new Int32Array(members.length);
+  const newest = new Int32Array(Math.ceil(members.length / BUCKET_MEMBERS)).fill(-1);
+  const meter = new StepMeter();
+  for (let at = 0; at < members.length; at++) {
+    const member = members.at(at) as Key;
+    const hash = (hashes[at] = hashOf(memberKeySuffix(member)));
+    const bucket = Math.floor((hash / 2 ** 32) * newest.length);
+    previous[at] = newest[bucket] as number;
+    newest[bucket] = at;
+    if (meter.add(member.length)) yield;
+  }
+  return { hashes, newest, previous };
 }
 
 /**
