@@ -16,7 +16,7 @@ import type { Steps } from "../../base/steps.ts";
 import type { KeyOperationContext } from "../../models/keys/keys.ts";
 import type { Clock } from "../../ports/clock.ts";
 import { runInSlices, runSlice } from "../../ports/run-slice.ts";
-import { schedulerOf } from "../../ports/scheduler.ts";
+import { schedulerOf, TIME_SLICE_MS } from "../../ports/scheduler.ts";
 import { notWritableError } from "../../shard/shard-errors.ts";
 import type { Shard } from "../../shard/shard.ts";
 import { HiddenCollectionCleaner } from "./hidden-collection-cleaner.ts";
@@ -34,6 +34,8 @@ const PAUSED_ATTEMPTS_MAX = 3;
 const WATCHED_KEYS_MAX = 1_024;
 /** A transaction costs about twice as much, so an operation first gets this long to end. */
 const SINGLE_OPERATION_MS = 16;
+/** The steps that fill a hidden collection get this long. Applying their rows takes the rest of the slice. */
+const FILLING_MS = TIME_SLICE_MS / 2;
 
 /** Undoes an operation that could neither end nor pause. */
 class NeedsTransaction extends Error {}
@@ -227,7 +229,7 @@ function runOperationSteps<T>(
   running: Running<T>,
   clock: Clock,
 ): IteratorResult<undefined, T> {
-  const step = runSlice(steps, clock);
+  const step = runSlice(steps, clock, tx.hidden === undefined ? TIME_SLICE_MS : FILLING_MS);
   if (step.done === true) return step;
   const isPossible = running.transaction === "possible" && running.attempts < PAUSED_ATTEMPTS_MAX;
   if (
