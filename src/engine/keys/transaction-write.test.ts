@@ -94,3 +94,13 @@ for (const [name, interrupt] of Object.entries(interruptions)) {
     assertClean();
   });
 }
+
+test("a long command is parsed in slices, and runs although its input has ended", async (t) => {
+  const { all, client, other } = await start(t);
+  await all.until(Promise.all([client.call("PING"), other.call("PING")]));
+  const counted = client.pipeline(["EXISTS", ...names], "PING");
+  client.socket.push(null);
+  const listed = await all.until(other.call("CLIENT LIST"));
+  assert.doesNotMatch(String(listed), /cmd=exists/);
+  assert.deepEqual(await all.until(counted), ["0", "PONG"]);
+});

@@ -16,6 +16,7 @@
  * Memory is bounded for pending requests (limits.queryBytes and INPUT_WAITING_BYTES), unread
  * replies (OUTPUT_WAITING_BYTES) and unread pushes (PUSH_BYTES_MAX).
  */
+import { nextSlice } from "../../ports/scheduler.ts";
 import { isTracing } from "../../ports/tracing.ts";
 import type { SuspendedConnectionStore, ClientSocket } from "../open-port.ts";
 import { SuspendableSocket } from "../suspendable-socket.ts";
@@ -34,6 +35,7 @@ import { LingeringClose } from "./lingering-close.ts";
 import { OutputQueue } from "./output-queue.ts";
 import type { OutputFlushScheduler } from "./output-queue.ts";
 import {
+  ARGUMENTS_AT_ONCE_MAX,
   ProtocolError,
   RequestParser,
   defaultRequestLimits,
@@ -87,6 +89,8 @@ export class RespServerConnection implements ClientConnection {
   #waiting = false;
   /** Whether the running command is a blocking command, which may wait for another client. */
   #blocked = false;
+  /** Whether the rest of a command with very many arguments is parsed in a later time slice. */
+  #isParserPaused = false;
   /** Whether pushes wait for the running command, whose reply they may invalidate. */
   #delaysPushes = false;
   /** Whether the next command is delayed by a pause, an exclusive transaction or backpressure. */
@@ -285,8 +289,11 @@ export class RespServerConnection implements ClientConnection {
         this.#parser.limits = this.client.authenticated
           ? defaultRequestLimits
           : unauthenticatedRequestLimits;
-        if (this.#parser.next()) {
+        if (this.#parser.next(ARGUMENTS_AT_ONCE_MAX)) {
           this.#startCommand();
+        } else if (this.#parser.wantsPause) {
+          // An exclusive transaction blocks all writes, so a pause would only delay them further.
+          if (this.client.session.transaction?.holdsWrites !== true) void this.#pauseParser();
         } else {
           this.#closing = this.#inputEnded;
           break;
@@ -299,8 +306,15 @@ export class RespServerConnection implements ClientConnection {
     this.#flush();
   }
 
+  async #pauseParser(): Promise<void> {
+    this.#isParserPaused = true;
+    await nextSlice(this.#server.clock);
+    this.#isParserPaused = false;
+    if (!this.#isClosed) this.#work();
+  }
+
   #canContinue(): boolean {
-    if (this.#waiting || this.#closing) return false;
+    if (this.#waiting || this.#closing || this.#isParserPaused) return false;
     this.#stalled = this.#output.bytes + this.#reply.length > OUTPUT_WAITING_BYTES;
     return !this.#stalled;
   }

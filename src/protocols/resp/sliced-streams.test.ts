@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { numbers, SIZE, startLargeKeyWorld } from "../../../test/support/large-keys.ts";
+import { Stream } from "../../models/keys/streams/stream.ts";
 
 const ids = numbers.map((number) => `1-${number}`);
 const entries = numbers.map((number) => [`1-${number}`, ["f", number]]);
@@ -28,7 +29,13 @@ test("a sliced XREAD returns the state in which it began, also after waiting", a
 
 test("an XREAD of many streams misses no entry that is added while it looks", async (t) => {
   const { all, client, other } = await startLargeKeyWorld(t);
+  const { clock } = all.engine(0).shardParts;
+  const looks = t.mock.method(Stream, "read").mock;
   const read = client.call(["XREAD", "BLOCK", "0", "STREAMS", ...numbers, ...ids.map(() => "$")]);
+  // The command is parsed in slices before it looks at its first stream.
+  while (looks.callCount() === 0) await new Promise<void>((done) => clock.soon(done));
+  assert.ok(looks.callCount() < SIZE);
+  looks.restore();
   await all.until(other.call("XADD 0 1-1 f v"));
   assert.deepEqual(await all.until(read), [["0", [["1-1", ["f", "v"]]]]]);
 });
