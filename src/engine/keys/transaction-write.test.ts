@@ -104,3 +104,12 @@ test("a long command is parsed in slices, and runs although its input has ended"
   assert.doesNotMatch(String(listed), /cmd=exists/);
   assert.deepEqual(await all.until(counted), ["0", "PONG"]);
 });
+
+test("a command with many keys waits for a sliced write that uses its last key", async (t) => {
+  const { all, client, other, call, untilPaused } = await start(t);
+  const stored = client.call(mset);
+  const keys = [...numbers.slice(0, 4_500), "{a}1"];
+  const deleted = untilPaused().then(() => other.call(["DEL", ...keys]));
+  assert.deepEqual(await all.until(Promise.all([stored, deleted])), ["OK", "1"]);
+  assert.equal(await call("DBSIZE"), String(SIZE - 1));
+});

@@ -216,6 +216,11 @@ export function writeInSlices<T>(
   return result instanceof Promise ? result.then(answer) : answer(result);
 }
 
+/** The keys that are compared with those of the sliced writes in one slice. */
+const COMPARED_KEYS_MAX = 2_000;
+/** The commands with more keys that have had their wait. They are not compared a second time. */
+const comparedInSlices = new WeakSet<ParsedCommand>();
+
 /**
  * Returns a promise if the command may change a key that a sliced write is using, which would make
  * that write start again. A transaction does not wait, because it may hold locks that the write needs.
@@ -228,12 +233,22 @@ export function waitForSlicedWrites(
   const { slicedWriter, context } = session;
   if (slicedWriter.isIdle || !context.isAutocommit) return undefined;
   const space = tryOrUndefined(() => session.keys().space);
-  if (space === undefined) return undefined;
-  const names = (command.spec.name === "exec" ? (queue?.commands ?? []) : [command])
+  if (space === undefined || comparedInSlices.delete(command)) return undefined;
+  const keys = (command.spec.name === "exec" ? (queue?.commands ?? []) : [command])
     .filter((each) => mayWriteOrPublish(each) || each.spec.group === "scripting")
-    .flatMap(({ spec, args }) => commandKeys(spec, args))
-    .map((key) => space.header(keyFromBytes(key)));
-  return slicedWriter.whenFree(names)?.then(async () => {
+    .map(({ spec, args }) => commandKeys(spec, args));
+  const whenFree = (some: readonly Buffer[]) =>
+    slicedWriter.whenFree(some.map((key) => space.header(keyFromBytes(key))));
+  const all = keys.length === 1 ? must(keys[0]) : keys.flat();
+  const waitInSlices = async (): Promise<void> => {
+    const nextSlice = schedulerOf(session.sliceClock).join();
+    for (let done = 0; done < all.length && !slicedWriter.isIdle; done += COMPARED_KEYS_MAX) {
+      await nextSlice();
+      await whenFree(all.slice(done, done + COMPARED_KEYS_MAX));
+    }
+    comparedInSlices.add(command);
+  };
+  return (all.length > COMPARED_KEYS_MAX ? waitInSlices() : whenFree(all))?.then(async () => {
     await waitUntilCommandMayStart(client, command);
     if (context.isAbandoned) throw connectionClosedError();
   });
