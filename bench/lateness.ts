@@ -100,7 +100,9 @@ async function measure(
     const cpuBefore = cpuMs(pid);
     let calls = 0;
     const repeat = async (client: HeavyClient): Promise<void> => {
-      while (performance.now() < end) await work.run(client, `${clients.length}x${calls++}`);
+      // Every client makes a call, even if the others' arguments took all the time to build.
+      do await work.run(client, `${clients.length}x${calls++}`);
+      while (performance.now() < end);
     };
     await Promise.all(clients.map(repeat));
     const workMs = (cpuMs(pid) - cpuBefore) / calls;
