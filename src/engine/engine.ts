@@ -10,6 +10,8 @@ import { FollowerShard } from "../shard/follower-shard.ts";
 import type { Shard } from "../shard/shard.ts";
 import type { Transaction } from "../shard/transaction.ts";
 import type { DocumentService } from "./documents/document-service.ts";
+import { AtomicEventChange } from "./events/atomic-event-change.ts";
+import type { AtomicEventChangeRequest } from "./events/atomic-event-change.ts";
 import type { NamespaceEventsApi } from "./events/events-service.ts";
 import type { AsyncTransact } from "./library/async-transaction.ts";
 import type { SliceableDatabase } from "./library/ordered-database.ts";
@@ -236,7 +238,6 @@ export class Engine implements SliceableDatabase, StatsSource {
       zmap: { shard, namespaces, watches },
       documents: this.documents,
       series: this.seriesWrites,
-      eventsIn: (tx, namespaceId) => this.eventsIn(tx, namespaceId),
       checkEvent: (event) => this.checkEvent(event),
       model: this.#model,
       olderNode: this.#deps.leading?.olderNode,
@@ -308,6 +309,10 @@ export class Engine implements SliceableDatabase, StatsSource {
   /** Returns the event operations bound to a running transaction. */
   eventsIn(tx: Transaction, namespaceId: number): EventsScope {
     return createTransactionEventsApi(this.#model, tx, namespaceId);
+  }
+
+  atomicEventChange(request: AtomicEventChangeRequest): AtomicEventChange {
+    return new AtomicEventChange(this.#model, request, () => this.#deps.clock.now());
   }
 
   /** Throws INVALID_ARGUMENT unless the event can be published. */

@@ -67,6 +67,10 @@ class FakeEngine implements ServerEngine {
     throw new Error("Not used");
   }
 
+  atomicEventChange(): never {
+    throw new Error("Not used");
+  }
+
   eventsIn(): never {
     throw new Error("Not used");
   }

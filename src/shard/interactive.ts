@@ -34,9 +34,10 @@ import type {
   InteractiveTransactionOptions,
 } from "./interactive-host.ts";
 import { isInternalError } from "./operation.ts";
+import { STAGED_WRITES_MIN } from "./staged-commits.ts";
 import type { StagedWrites } from "./staged-writes.ts";
 import { TransactionHooks } from "./transaction-hooks.ts";
-import type { TransactionHook } from "./transaction-hooks.ts";
+import type { CommitPreparation, TransactionHook } from "./transaction-hooks.ts";
 import { readOfLostWritesError, TransactionReadTracker } from "./transaction-reads.ts";
 import { TransactionRowView } from "./transaction-rows.ts";
 import { TransactionSizeTracker, WRITE_OVERHEAD_BYTES } from "./transaction-size.ts";
@@ -56,8 +57,6 @@ const TRANSACTION_BYTES_MAX = 64 * 1024 * 1024;
 const IDLE_TIMEOUT_MS = 60_000;
 /** The assumed size of an atCommit() write if the caller gives none. */
 const SMALL_ROW_BYTES = 64;
-/** Fewer writes are applied within about 30 ms, which is not worth the flush that staging causes. */
-export const STAGED_WRITES_MIN = 8_192;
 
 export interface MultiStepSavepoint {
   /** Runs one step of the statement. */
@@ -279,6 +278,12 @@ export class InteractiveTransaction implements Transaction {
     this.#hooks.atCommit.push(run);
   }
 
+  /** Lets an atCommit() callback do its work in advance, unless the commit must not pause. */
+  prepareCommit(preparation: CommitPreparation): void {
+    this.#use();
+    this.#hooks.preparations.push(preparation);
+  }
+
   useReserve(bytes = Number.POSITIVE_INFINITY): void {
     this.atCommit((tx) => tx.useReserve(bytes), 0);
   }
@@ -405,8 +410,12 @@ export class InteractiveTransaction implements Transaction {
         return this.#host.commitPosition();
       });
     };
+    const { stager } = this.#host;
+    const stage = () => (this.#isStaged ? stager.run(this.#rows.stage(), finish) : finish());
     try {
-      return await (this.#isStaged ? this.#host.stager.run(this.#rows.stage(), finish) : finish());
+      const mayPause = through === undefined && !this.holdsWrites;
+      const prepared = mayPause ? this.#hooks.prepare() : undefined;
+      return await (prepared === undefined ? stage() : stager.after(prepared, stage));
     } catch (error) {
       if (isCronosError(error, "CONFLICT")) {
         this.#failed = { reads: this.#reads.toKeySet(), writes: this.#written() };
@@ -416,6 +425,7 @@ export class InteractiveTransaction implements Transaction {
       throw error;
     } finally {
       this.#release();
+      for (const preparation of this.#hooks.preparations) preparation.release();
       if (!isApplied) this.#hooks.runUndone();
     }
   }

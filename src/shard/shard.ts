@@ -49,6 +49,7 @@ import { CommitStampGenerator } from "./stamps.ts";
 import type { Transaction } from "./transaction.ts";
 import { RetryPriorityRegistry } from "./retry-priorities.ts";
 import { RowWatchRegistry } from "./row-watch-registry.ts";
+import { DraftRegistry } from "./write-draft.ts";
 
 const alreadyDurable: Promise<void> = Promise.resolve();
 
@@ -61,6 +62,7 @@ export class Shard {
   readonly retryPriorities: RetryPriorityRegistry;
   readonly longWrites: LongWriteTracker;
   readonly stager: CommitStager;
+  readonly drafts: DraftRegistry;
   readonly stamps: CommitStampGenerator;
   readonly watched = new RowWatchRegistry();
   /** The cleanups that writers of keys and documents must not outrun. See room(). */
@@ -120,6 +122,14 @@ export class Shard {
       this.#commits.operationBytesMax,
       this.stamps.next,
     );
+    this.drafts = new DraftRegistry({
+      clock,
+      tip: store.tip,
+      operation: this.#operation,
+      bytesMax: this.#commits.operationBytesMax,
+      stager: this.stager,
+      longWrites: this.longWrites,
+    });
     this.#feed = new DurableRecordFeed(log, () => this.#storage.durableIndex);
     this.#transactions = this.#openTransactions(options);
   }
@@ -267,6 +277,7 @@ export class Shard {
     const { history } = this.#transactions;
     if (history.active) tx.peekUnstaged(history.sinkFor(this.written + 1, tx.staged));
     if (this.watched.active) tx.peek(this.watched);
+    this.drafts.observe(tx);
     const copy = this.crossShard?.copying(tx);
     if (copy !== undefined) (this.#commits.open.copies ??= new Set()).add(copy);
     const mayStack = tx.staged !== undefined && !isFull && this.#store.canStack;
@@ -540,6 +551,7 @@ export class Shard {
   #lost(cause: CronosError): void {
     this.#storage.rollBack();
     this.watched.deleteRange("", undefined);
+    this.drafts.invalidateAll();
     this.#transactions.lost(cause);
     this.#status.appendFailed(cause);
   }

@@ -6,6 +6,9 @@ import type { Store } from "../store/store.ts";
 import type { LongWriteTracker } from "./long-writes.ts";
 import type { StagedWrites } from "./staged-writes.ts";
 
+/** Fewer writes are applied within about 30 ms, which is not worth the flush that staging causes. */
+export const STAGED_WRITES_MIN = 8_192;
+
 export interface CommitStagerDependencies {
   readonly clock: Clock;
   readonly store: Store;
@@ -32,6 +35,11 @@ export class CommitStager {
       await this.whenStackable();
       return apply(staged);
     });
+  }
+
+  /** Calls `apply` when `prepare` has ended. Closing the shard waits for both. */
+  after<T>(prepare: () => Promise<void>, apply: () => Promise<T>): Promise<T> {
+    return this.#deps.longWrites.run(() => prepare().then(apply));
   }
 
   /** Waits until the store has room for a staged memtable, or flushes make no progress. */

@@ -4,7 +4,17 @@ import type { Transaction } from "./transaction.ts";
 
 export type TransactionHook = () => void;
 
+/** Work that a write can do in time slices just before it is applied, usually on a WriteDraft. */
+export interface CommitPreparation {
+  /** Whether the write is large enough to be worth preparing. */
+  readonly isNeeded: boolean;
+  prepare(): Promise<void>;
+  /** Called when the write has been applied, or never will be. */
+  release(): void;
+}
+
 export class TransactionHooks {
+  readonly preparations: CommitPreparation[] = [];
   readonly checks: ((view: ReadView) => void)[] = [];
   readonly atCommit: ((tx: Transaction) => void)[] = [];
   readonly applied: TransactionHook[] = [];
@@ -18,14 +28,25 @@ export class TransactionHooks {
    */
   mark(): () => void {
     const atCommitCount = this.atCommit.length;
+    const preparationCount = this.preparations.length;
     const appliedCount = this.applied.length;
     const durableCount = this.durable.length;
     const undoneCount = this.undone.length;
     return () => {
       this.atCommit.length = atCommitCount;
+      this.preparations.length = preparationCount;
       this.applied.length = appliedCount;
       this.durable.length = durableCount;
       for (const run of this.undone.splice(undoneCount).toReversed()) run();
+    };
+  }
+
+  /** Returns a function that runs the needed preparations, or undefined if there are none. */
+  prepare(): (() => Promise<void>) | undefined {
+    const needed = this.preparations.filter(({ isNeeded }) => isNeeded);
+    if (needed.length === 0) return undefined;
+    return async () => {
+      for (const preparation of needed) await preparation.prepare();
     };
   }
 

@@ -136,6 +136,10 @@ export class WriteOverlay {
       this.#indexed(this.#indexedCount + INDEX_STEP_WRITES);
       yield;
     }
+    return this.image();
+  }
+
+  image(): LayerSnapshot {
     return this.#indexed().image();
   }
 

@@ -11,9 +11,7 @@ import { must } from "../../base/assert.ts";
 import { CronosError } from "../../base/errors.ts";
 import type { Key } from "../../base/key.ts";
 import type { InteractiveTransaction } from "../../shard/interactive.ts";
-import type { Transaction } from "../../shard/transaction.ts";
 import type { DocumentService } from "../documents/document-service.ts";
-import type { EventsScope } from "../events/events-scope-api.ts";
 import type { AnyEventInput } from "../events/events-api.ts";
 import type { BucketCallExecutor } from "../documents/library/bucket-call-executor.ts";
 import { BucketCallGuard } from "../documents/library/bucket-call-guard.ts";
@@ -21,11 +19,11 @@ import { LocalBucketCallExecutor } from "../documents/library/local-bucket-call-
 import { isDocumentWriteCall } from "../operations/document-operations.ts";
 import type { RemoteTransactionEvents } from "./async-transaction-api.ts";
 import { createDeferredEventsApi } from "./deferred-events.ts";
-import { applyDeferredEventOperation } from "./deferred-event-operation.ts";
 import type { DeferredEventOperation, ReservedBatchOperation } from "./deferred-event-operation.ts";
 import { writeSeriesAtCommit } from "./deferred-series.ts";
 import type { SeriesWriteService, LineWriteRequest } from "../series/results/write-service.ts";
 import type { KeyCallRunner } from "./key-call-runner.ts";
+import { LocalEventChanges } from "./local-event-changes.ts";
 import { createNamespaceKeysApi } from "./namespace-keys.ts";
 import type { NamespaceKeysOptions } from "./namespace-keys.ts";
 import type { KeysApi } from "../keys/keys-api.ts";
@@ -63,11 +61,9 @@ export interface LibrarySessionDependencies {
   readonly zmap: NamespaceZMapOptions;
   readonly documents: DocumentService;
   readonly series: SeriesWriteService;
-  /** Returns the event operations bound to a running transaction. */
-  readonly eventsIn: (tx: Transaction, namespaceId: number) => EventsScope;
   /** Throws INVALID_ARGUMENT unless the event can be published. */
   readonly checkEvent: (event: AnyEventInput) => void;
-  readonly model: Pick<EventsModel, "largeBatches" | "results">;
+  readonly model: EventsModel;
   /** Returns the name of a node of the cluster that runs an earlier release, if any. */
   readonly olderNode?: (() => string | undefined) | undefined;
   readonly now: () => number;
@@ -77,6 +73,7 @@ export class LibrarySession {
   readonly #deps: LibrarySessionDependencies;
   readonly #transactions: TransactionControl;
   readonly #reservers: BatchReserver[] = [];
+  readonly #eventChanges = new WeakMap<InteractiveTransaction, LocalEventChanges>();
 
   constructor(deps: LibrarySessionDependencies) {
     this.#deps = deps;
@@ -178,17 +175,16 @@ export class LibrarySession {
 
   /** Returns a namespace's event operations. Each call must resolve before the commit. */
   eventsIn(name: string): RemoteTransactionEvents {
-    const { checkEvent, eventsIn, spread } = this.#deps;
+    const { checkEvent, spread } = this.#deps;
     return createDeferredEventsApi({
       checkEvent,
       atCommit: (change, heldBytes) => {
         const session = this.#sessionIn(name);
         const { id } = session.namespace;
-        session.writeAtCommit((tx) => {
-          if (spread?.changeEvents === undefined)
-            applyDeferredEventOperation(eventsIn(tx, id), change);
-        }, heldBytes);
-        spread?.changeEvents?.(id, change);
+        if (spread?.changeEvents === undefined)
+          return this.#localEvents().add(id, change, heldBytes);
+        session.writeAtCommit(() => {}, heldBytes);
+        return spread.changeEvents(id, change);
       },
       startLargeBatch: (batch) => {
         const calls = spread ? spread.reservations : localReservations(this.#deps.model);
@@ -197,6 +193,16 @@ export class LibrarySession {
         return this.#startLargeBatch(name, batch, calls);
       },
     });
+  }
+
+  #localEvents(): LocalEventChanges {
+    const { model, now, session } = this.#deps;
+    const transaction = must(this.transaction);
+    const changes =
+      this.#eventChanges.get(transaction) ??
+      new LocalEventChanges({ model, now, clock: session.sliceClock }, transaction);
+    this.#eventChanges.set(transaction, changes);
+    return changes;
   }
 
   async #startLargeBatch(name: string, given: BatchInput, calls: ChildReservationCalls) {
@@ -215,6 +221,7 @@ export class LibrarySession {
       const cancelsRest = onFailure === "cancel-rest";
       const batch = { namespaceId, id, join, cancelsRest, children, reserved };
       operation = { kind: "reservedBatch", batch };
+      this.#localEvents().beforeOtherPublish();
       this.#sessionIn(name).writeAtCommit((tx) => {
         if (spread === undefined) model.results.batches.start(tx, batch);
       }, bytes);

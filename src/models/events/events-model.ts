@@ -68,6 +68,7 @@ import { EventHistory } from "./history/event-history.ts";
 import { TopicLifecycle } from "./topic-lifecycle.ts";
 import { WorkflowRuns } from "./runs/workflow-runs.ts";
 import { NewRunWorkQuota } from "./runs/new-work-quota.ts";
+import { batchRowKeys } from "./results/batch-rows.ts";
 import { LargeBatches } from "./results/large-batches.ts";
 import { isRunStored } from "./runs/run-keys.ts";
 
@@ -269,7 +270,10 @@ export class EventsModel implements DerivedState {
   #openChanges(): CancelRescheduleService {
     return new CancelRescheduleService({
       shard: this.#shard,
+      clock: this.#clock,
       reads: this.reads,
+      results: () => this.results,
+      linkKey: batchRowKeys.link,
       wallNow: () => this.#clock.now(),
       catalog: this.catalog,
       dedup: this.dedup.index,

@@ -30,7 +30,7 @@ export const commandNamesByCost: Readonly<Record<CommandCost, readonly string[]>
     zset.i64 zinc.i64 zget.i64 zset.f64 zinc.f64 zget.f64 zset.d128 zinc.d128 zget.d128
     begin commit rollback snapshotread getreadversion getapproximatesize multi discard watch unwatch
     info script namespace
-    event.publish event.cancel event.reschedule event.pending event.get event.state event.subscribe
+    event.publish event.pending event.get event.state event.subscribe
     event.unsubscribe event.ack event.nack event.postpone event.extend event.take event.progress
     event.result event.replay series.stream series.unstream
     workflow.get workflow.steps workflow.list workflow.read workflow.start workflow.signal
@@ -51,6 +51,7 @@ export const commandNamesByCost: Readonly<Record<CommandCost, readonly string[]>
     del unlink mset msetnx dump restore sort swapdb memory|usage
     cluster|countkeysinslot cluster|getkeysinslot
     zgetrange namespace|list namespace|move namespace|purge event.batch bucket.list
+    event.cancel event.reschedule
     bucket.insert bucket.divide bucket.query bucket.update bucket.delete bucket.advance
     bucket.count bucket.distinct bucket.aggregate bucket.findandmodify bucket.explain bucket.vector
     bucket.index`),

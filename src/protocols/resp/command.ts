@@ -9,6 +9,10 @@ import type { SeriesAccessControl } from "../../engine/operations/series-access.
 import type { AccessDenialLog } from "../../engine/auth/access-log.ts";
 import type { KeyRange } from "../../engine/auth/key-range.ts";
 import type { Account, UserStore } from "../../engine/auth/user-store.ts";
+import type {
+  AtomicEventChange,
+  AtomicEventChangeRequest,
+} from "../../engine/events/atomic-event-change.ts";
 import type { EventsScope } from "../../engine/events/events-scope-api.ts";
 import type { EncodedEventsApi } from "../../engine/events/encoded-events.ts";
 import type { EventPollingApi } from "../../engine/events/event-poll.ts";
@@ -254,6 +258,7 @@ export interface RespEngine extends CommandItemLimitOptions {
   readonly shardParts?: { readonly shard: { readonly written: number } };
   /** Returns the event operations that run inside the transaction `tx`. */
   eventsIn(tx: Transaction, namespaceId: number): EventsScope;
+  atomicEventChange(request: AtomicEventChangeRequest): AtomicEventChange;
   /** Throws INVALID_ARGUMENT unless the event can be published. */
   checkEvent(event: AnyEventInput): void;
   /** Whether an event with this id would be a duplicate now. */

@@ -11,7 +11,7 @@
 import { assert, must } from "../../base/assert.ts";
 import type { Timer } from "../../ports/clock.ts";
 import { runInSlices } from "../../ports/run-slice.ts";
-import { STAGED_WRITES_MIN } from "../../shard/interactive.ts";
+import { STAGED_WRITES_MIN } from "../../shard/staged-commits.ts";
 import { stageWrites } from "../../shard/staged-writes.ts";
 import type { OperationTransaction } from "../../shard/operation.ts";
 import type { PreparedCommitHandlers } from "../../shard/cross-shard-hooks.ts";

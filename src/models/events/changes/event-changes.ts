@@ -34,6 +34,8 @@ import { findStoredEvent } from "../topics/lookup.ts";
 import { PendingEventEditor } from "./pending-event-editor.ts";
 import type { EventChange, PendingEventEditorHooks } from "./pending-event-editor.ts";
 import type { MatchingOffsets } from "./pending-scan.ts";
+import { ChangePreparer } from "./prepared-change.ts";
+import type { ChangePreparerDependencies } from "./prepared-change.ts";
 import { compileEventSelector } from "./select.ts";
 import type { EventSelectorInput } from "./select.ts";
 import { findEventIdByteRange } from "../messages/stored-event.ts";
@@ -82,7 +84,8 @@ interface ChildBacklog {
   whenPublished(topic: TopicRef): Promise<void> | undefined;
 }
 
-export interface CancelRescheduleOptions extends Hooks {
+export interface CancelRescheduleOptions
+  extends Hooks, Pick<ChangePreparerDependencies, "clock" | "results" | "linkKey"> {
   readonly shard: Shard;
   readonly reads: LongReadRunner;
   readonly catalog: TopicCatalog;
@@ -91,6 +94,7 @@ export interface CancelRescheduleOptions extends Hooks {
 }
 
 export class CancelRescheduleService {
+  readonly preparer: ChangePreparer;
   readonly #shard: Shard;
   readonly #reads: LongReadRunner;
   readonly #catalog: TopicCatalog;
@@ -107,6 +111,11 @@ export class CancelRescheduleService {
     const onCancelled = (location: EventLocation, block: EventBlock): void =>
       this.#forgetId(location, block);
     this.#hooks = { ...options, onCancelled };
+    this.preparer = new ChangePreparer({
+      ...options,
+      onCancelled,
+      changeAt: (...args) => this.changeAt(...args),
+    });
   }
 
   /** Changes the selected events in the running operation. */
@@ -418,7 +427,7 @@ class ChangeStep {
     this.#events += offsets.length + LOOKUP_EVENTS;
     for (const offset of offsets) {
       const location = { partition, offset };
-      const isPending = this.#pending.add(location);
+      const isPending = !this.#fired.isKnownAsFired(location) && this.#pending.add(location);
       if (isPending) this.#changed.push({ partition, offset, hasFired: false });
       if (isPending || this.#fired.has(location)) continue;
       this.#events += LOOKUP_EVENTS;

@@ -42,6 +42,8 @@ export interface EventSearchRequest {
   readonly unknown: Set<string>;
 }
 
+type WantedIds = Omit<EventSearchRequest, "selection"> & { readonly ids: ReadonlySet<string> };
+
 /** Returns a search for the selected events of the topic. */
 export function searchEvents(
   views: EventSearchReadViews,
@@ -68,16 +70,26 @@ export function* searchRepeatedIds(
 function* searchIds(
   views: EventSearchReadViews,
   index: DedupIndex,
-  wanted: Omit<EventSearchRequest, "selection"> & { readonly ids: ReadonlySet<string> },
+  wanted: WantedIds,
 ): EventSearchGenerator {
-  const { topic, ids, unknown } = wanted;
-  const found = new Map<Partition, OffsetSet>();
   const often = new Set<string>();
+  yield* lookUpIds(views.tip, index, { ...wanted, often });
+  yield* searchRepeatedIds(views.view, wanted.topic, often);
+}
+
+/** Finds ids in the dedup index. The ids that need searchRepeatedIds() are added to `often`. */
+export function* lookUpIds(
+  tip: ReadView,
+  index: DedupIndex,
+  wanted: WantedIds & { readonly often: Set<string> },
+): EventSearchGenerator {
+  const { topic, ids, unknown, often } = wanted;
+  const found = new Map<Partition, OffsetSet>();
   let looked = 0;
   let blocks = new RecentBlocks();
   for (const id of ids) {
     // Read the newest state, so that an id is found even before its publish is durable.
-    const known = findEventsById({ tip: views.tip, view: views.tip, blocks }, index, { topic, id });
+    const known = findEventsById({ tip, view: tip, blocks }, index, { topic, id });
     const locations = known.hasMore ? [] : known.places;
     if (known.hasMore) often.add(id);
     else if (locations.length === 0) unknown.add(id);
@@ -92,15 +104,22 @@ function* searchIds(
   }
   // Yield the events in offset order, so that each block is read and written once.
   for (const [partition, offsets] of found) yield* offsetsInBatches(partition, offsets);
-  yield* searchRepeatedIds(views.view, topic, often);
 }
 
 function* searchAll(view: ReadView, topic: Topic, matches: EventMatcher): EventSearchGenerator {
   for (const partition of topic.partitions) {
     yield* scanPendingEvents(view, partition, matches);
-    yield* scanFired(view, partition, matches);
-    yield* scanRetries(view, partition, matches);
+    yield* scanFiredAndRetries(view, partition, matches);
   }
+}
+
+export function* scanFiredAndRetries(
+  view: ReadView,
+  partition: Partition,
+  matches: EventMatcher,
+): EventSearchGenerator {
+  yield* scanFired(view, partition, matches);
+  yield* scanRetries(view, partition, matches);
 }
 
 /**

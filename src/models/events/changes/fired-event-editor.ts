@@ -82,6 +82,11 @@ export class FiredEventEditor {
     return state;
   }
 
+  /** Returns true if the event is known to have fired, without reading a row. */
+  isKnownAsFired(location: EventLocation): boolean {
+    return this.#states.hasJustFound(location);
+  }
+
   has({ partition, offset }: EventLocation): boolean {
     return this.#changes.get(partition)?.has(offset) === true;
   }
@@ -90,7 +95,7 @@ export class FiredEventEditor {
   store(at?: number): void {
     for (const [partition, changes] of this.#changes) {
       const moves = at === undefined ? [] : this.#movesOf(changes.values());
-      for (const change of changes.values()) this.#recordHistory(change, at);
+      for (const change of changes.values()) if (!this.#recordHistory(change, at)) break;
       this.#cancel(partition, changes);
       if (at === undefined || moves.length === 0) continue;
       const events = moves.map(({ event }) => withScheduleTime(event, at));
@@ -123,11 +128,12 @@ export class FiredEventEditor {
     return event;
   }
 
-  #recordHistory(change: FiredEvent, at: number | undefined): void {
+  /** Returns false if the history takes no more notes now. */
+  #recordHistory(change: FiredEvent, at: number | undefined): boolean {
     const event = this.#eventOf(change);
-    if (event === undefined) return;
+    if (event === undefined) return true;
     const note = createCancelOrRescheduleEntry(readScheduleTime(event, 0, event.length), at);
-    this.#hooks.history.note(this.#tx, { topic: change.partition.topic, event, note });
+    return this.#hooks.history.note(this.#tx, { topic: change.partition.topic, event, note });
   }
 
   #cancel(partition: Partition, changes: ReadonlyMap<number, FiredEvent>): void {

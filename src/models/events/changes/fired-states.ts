@@ -77,6 +77,12 @@ export class FiredEventStateReader {
     return { partition, offset, block, span };
   }
 
+  /** Returns true if the previous find() has shown that this event has fired too. */
+  hasJustFound({ partition, offset }: EventLocation): boolean {
+    const span = this.#last?.partition === partition ? this.#last.span : undefined;
+    return span !== undefined && offset >= span.offset && offset < span.offset + span.count;
+  }
+
   /** Returns the event's combined state across all consumer groups except ephemeral ones. */
   combinedState(event: FiredEvent): EventState {
     const states: EventState[] = [];

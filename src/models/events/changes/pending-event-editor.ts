@@ -1,6 +1,5 @@
 /**
- * Cancels and reschedules pending events inside one operation. It collects the events first, so
- * that each affected block and each affected span of the due index is rewritten only once.
+ * Cancels and reschedules pending events inside one operation.
  *
  *   cancel      the event's length becomes 0; its offset is not reused
  *   reschedule  a new schedule_ts is appended to the event, which gets a new span; if the new
@@ -8,20 +7,20 @@
  *
  * Other events in the same blocks may have fired; they are not changed here.
  */
-import type { Key } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { EventBlock } from "../topics/block.ts";
-import { deleteDueSpan, dueSpanKey, findDueSpan, putDueSpan } from "../topics/due-index.ts";
+import { deleteDueSpan, putDueSpan } from "../topics/due-index.ts";
 import type { BlockChange } from "../topics/edited-block.ts";
 import { editAndStoreBlock } from "../topics/edited-block.ts";
 import { appendFiredLog } from "../topics/fired-log.ts";
 import type { EventLocation } from "../dedup/find-event.ts";
-import { findBlock } from "../topics/lookup.ts";
 import { putPartitionCheckpoint } from "../topics/partition-checkpoint.ts";
 import type { Partition } from "../topics/partition.ts";
 import type { DueSpan, FiredSpan } from "../topics/due-span.ts";
 import type { HistoryRecorder } from "../topics/history-entry.ts";
 import { createCancelOrRescheduleEntry } from "../topics/history-entry.ts";
+import { PendingEventSet, spansOfOffsets, spansWithout } from "./pending-event-set.ts";
+import type { PartitionEdits } from "./pending-event-set.ts";
 
 export type EventChange =
   | { readonly kind: "cancel" }
@@ -43,225 +42,115 @@ export interface PendingEventEditorHooks {
   readonly history: HistoryRecorder;
 }
 
-/** An unmodified block, and which of its events are to be changed. */
-interface Edit {
-  readonly block: EventBlock;
-  /** One flag for each event of the block: 1 if the event is to be changed. */
-  readonly isChanged: Uint8Array;
-}
-
-/** The changes collected for one partition. */
-class PartitionEdits {
-  readonly partition: Partition;
-  readonly blocks = new Map<number, Edit>();
-  /** The entries of the due index (ranges of offsets) that contain changed events. */
-  readonly spans = new Map<Key, DueSpan>();
-  /** The offsets of the changed events. */
-  readonly offsets: number[] = [];
-  /** The result of the previous block lookup, cached because events mostly come in offset order. */
-  lastEdit: Edit | undefined;
-  lastSpan: DueSpan | undefined;
-
-  constructor(partition: Partition) {
-    this.partition = partition;
-  }
-}
-
 export class PendingEventEditor {
   readonly #tx: Transaction;
   readonly #change: EventChange;
   readonly #hooks: PendingEventEditorHooks;
-  readonly #partitions = new Map<Partition, PartitionEdits>();
+  readonly #events: PendingEventSet;
   /** Whether the events are rescheduled to a time that has already come. */
   readonly #isDue: boolean;
-  #bytes = 0;
 
   constructor(tx: Transaction, change: EventChange, hooks: PendingEventEditorHooks) {
     this.#tx = tx;
     this.#change = change;
     this.#hooks = hooks;
+    this.#events = new PendingEventSet(tx);
     this.#isDue = change.kind === "reschedule" && change.at <= Math.min(hooks.wallNow(), tx.now);
   }
 
   /** The total size of the blocks that will be rewritten. */
   get bytes(): number {
-    return this.#bytes;
+    return this.#events.bytes;
   }
 
   /**
    * If the event is pending, adds it to the events to change and returns true. Nothing is written
    * until store().
    */
-  add({ partition, offset }: EventLocation): boolean {
-    let edits = this.#partitions.get(partition);
-    if (edits === undefined) {
-      edits = new PartitionEdits(partition);
-      this.#partitions.set(partition, edits);
-    }
-    const edit = this.#findEdit(edits, offset);
-    if (edit === undefined) return false;
-    const { block, isChanged } = edit;
-    const position = offset - block.firstOffset;
-    if (isChanged[position] === 1) return true;
-    if (block.isGone(position)) return false;
-    if (!this.#findSpan(edits, { due: block.due(position), offset })) return false;
-    if (!edits.blocks.has(block.firstOffset)) {
-      edits.blocks.set(block.firstOffset, edit);
-      this.#bytes += block.bytes.length;
-    }
-    isChanged[position] = 1;
-    edits.offsets.push(offset);
-    return true;
+  add(location: EventLocation): boolean {
+    return this.#events.add(location);
   }
 
   /** Writes all collected changes and returns the number of changed events. */
   store(): number {
-    const change = this.#blockChange();
+    const change = blockChangeOf(this.#change, this.#isDue ? this.#tx.now : 0);
     let count = 0;
-    for (const edits of this.#partitions.values()) {
-      if (edits.offsets.length > 0) this.#storePartition(edits, change);
+    for (const edits of this.#events.partitions()) {
+      this.#storePartition(edits, change);
       count += edits.offsets.length;
     }
     return count;
   }
 
-  #blockChange(): BlockChange {
-    const change = this.#change;
-    if (change.kind === "cancel") return change;
-    const { at } = change;
-    return { kind: "reschedule", at, due: this.#isDue ? Math.max(at, this.#tx.now) : at };
-  }
-
-  #findEdit(edits: PartitionEdits, offset: number): Edit | undefined {
-    const last = edits.lastEdit;
-    if (last !== undefined && offset >= last.block.firstOffset && offset < last.block.endOffset) {
-      return last;
-    }
-    const block = findBlock(this.#tx, edits.partition, offset);
-    if (block === undefined) return undefined;
-    const known = edits.blocks.get(block.firstOffset);
-    edits.lastEdit = known ?? { block, isChanged: new Uint8Array(block.count) };
-    return edits.lastEdit;
-  }
-
-  /**
-   * Finds the entry that contains the event in the index of pending events, and adds it to the
-   * entries to rewrite. Returns false if there is none.
-   */
-  #findSpan(
-    edits: PartitionEdits,
-    event: { readonly due: number; readonly offset: number },
-  ): boolean {
-    const { due, offset } = event;
-    const last = edits.lastSpan;
-    const skipped = offset - (last?.offset ?? 0);
-    if (last?.due === due && skipped >= 0 && skipped < last.count) return true;
-    const span = findDueSpan(this.#tx, edits.partition, event);
-    if (span === undefined) return false;
-    edits.lastSpan = span;
-    edits.spans.set(dueSpanKey(edits.partition, span.due, span.offset), span);
-    return true;
-  }
-
   #storePartition(edits: PartitionEdits, change: BlockChange): void {
     const tx = this.#tx;
+    const hooks = this.#hooks;
     const { partition } = edits;
-    const { cancelled } = partition;
-    tx.onUndone(() => {
-      partition.cancelled = cancelled;
-    });
     const offsets = Float64Array.from(edits.offsets).sort();
-    this.#shortenSpans(edits, offsets);
-    this.#recordHistory(edits, change);
+    for (const span of edits.spans.values()) {
+      deleteDueSpan(tx, partition, span);
+      for (const rest of spansWithout(span, offsets)) putDueSpan(tx, partition, rest);
+    }
+    recordChangeHistory(tx, edits, { change, history: hooks.history });
     for (const edit of edits.blocks.values()) editAndStoreBlock(tx, partition, { ...edit, change });
     if (change.kind === "cancel") {
-      partition.cancelled += offsets.length;
-      this.#reportCancelled(edits);
-    } else this.#move(partition, spansOfOffsets(offsets, change.due), change);
+      countCancelled(tx, partition, offsets.length);
+      tx.onDurable(() => reportCancelled(edits, hooks));
+    } else {
+      const spans = spansOfOffsets(offsets, change.due);
+      if (this.#isDue) fireRescheduled(tx, partition, { spans, at: change.at, hooks });
+      else {
+        for (const span of spans) putDueSpan(tx, partition, span);
+        tx.onApplied(() => hooks.onScheduled(partition, change.due));
+      }
+    }
     putPartitionCheckpoint(tx, partition);
   }
+}
 
-  /**
-   * Removes the changed events from the index of pending events, by splitting each affected range
-   * of offsets around them.
-   */
-  #shortenSpans({ partition, spans }: PartitionEdits, offsets: Float64Array): void {
-    for (const span of spans.values()) {
-      const { due, offset, count } = span;
-      deleteDueSpan(this.#tx, partition, span);
-      let start = offset;
-      for (let i = lowerBound(offsets, offset); start < offset + count; i++) {
-        const end = Math.min(offsets[i] ?? Number.POSITIVE_INFINITY, offset + count);
-        if (end > start)
-          putDueSpan(this.#tx, partition, { due, offset: start, count: end - start });
-        start = end + 1;
-      }
+/** Rescheduled events are due at their new time, but not before `dueMin`. */
+export function blockChangeOf(change: EventChange, dueMin: number): BlockChange {
+  return change.kind === "cancel" ? change : { ...change, due: Math.max(change.at, dueMin) };
+}
+
+export function recordChangeHistory(
+  tx: Transaction,
+  { partition: { topic }, blocks }: PartitionEdits,
+  { change, history }: { readonly change: EventChange; readonly history: HistoryRecorder },
+): void {
+  const at = change.kind === "cancel" ? undefined : change.at;
+  for (const { block, isChanged } of blocks.values()) {
+    for (let k = isChanged.indexOf(1); k >= 0; k = isChanged.indexOf(1, k + 1)) {
+      const note = createCancelOrRescheduleEntry(block.due(k), at);
+      if (!history.note(tx, { topic, event: block.event(k), note })) return;
     }
-  }
-
-  #recordHistory({ partition: { topic }, blocks }: PartitionEdits, change: BlockChange): void {
-    for (const { block, isChanged } of blocks.values()) {
-      for (let k = isChanged.indexOf(1); k >= 0; k = isChanged.indexOf(1, k + 1)) {
-        const note = createCancelOrRescheduleEntry(
-          block.due(k),
-          change.kind === "cancel" ? undefined : change.at,
-        );
-        this.#hooks.history.note(this.#tx, { topic, event: block.event(k), note });
-      }
-    }
-  }
-
-  #reportCancelled({ partition, blocks }: PartitionEdits): void {
-    this.#tx.onDurable(() => {
-      for (const { block, isChanged } of blocks.values()) {
-        for (let k = isChanged.indexOf(1); k >= 0; k = isChanged.indexOf(1, k + 1)) {
-          this.#hooks.onCancelled({ partition, offset: block.firstOffset + k }, block);
-        }
-      }
-    });
-  }
-
-  /**
-   * Adds rescheduled events to the index of pending events or, if they are already due, to the log
-   * of fired events.
-   */
-  #move(
-    partition: Partition,
-    spans: readonly DueSpan[],
-    { at, due }: { readonly at: number; readonly due: number },
-  ): void {
-    const tx = this.#tx;
-    if (this.#isDue) {
-      const fired = appendFiredLog(tx, partition, { spans, scheduledFrom: at });
-      tx.onDurable(() => this.#hooks.onFired(partition, fired));
-      return;
-    }
-    for (const span of spans) putDueSpan(tx, partition, span);
-    tx.onApplied(() => this.#hooks.onScheduled(partition, due));
   }
 }
 
-/** Groups ascending offsets into spans of consecutive offsets. */
-function spansOfOffsets(offsets: Float64Array, due: number): DueSpan[] {
-  const spans: DueSpan[] = [];
-  for (let i = 0; i < offsets.length;) {
-    const offset = offsets[i] as number;
-    let count = 1;
-    while (offsets[i + count] === offset + count) count++;
-    spans.push({ due, offset, count });
-    i += count;
-  }
-  return spans;
+export function countCancelled(tx: Transaction, partition: Partition, count: number): void {
+  partition.cancelled += count;
+  tx.onUndone(() => {
+    partition.cancelled -= count;
+  });
 }
 
-/** Returns the index of the first element that is not less than `offset`. */
-function lowerBound(ascending: Float64Array, offset: number): number {
-  let low = 0;
-  let high = ascending.length;
-  while (low < high) {
-    const middle = (low + high) >>> 1;
-    if ((ascending[middle] as number) < offset) low = middle + 1;
-    else high = middle;
+export function reportCancelled(
+  { partition, blocks }: PartitionEdits,
+  hooks: PendingEventEditorHooks,
+): void {
+  for (const { block, isChanged } of blocks.values()) {
+    for (let k = isChanged.indexOf(1); k >= 0; k = isChanged.indexOf(1, k + 1)) {
+      hooks.onCancelled({ partition, offset: block.firstOffset + k }, block);
+    }
   }
-  return low;
+}
+
+/** Adds events to the fired log that were rescheduled to `at`, a time that has already come. */
+export function fireRescheduled(
+  tx: Transaction,
+  partition: Partition,
+  moved: { spans: readonly DueSpan[]; at: number; hooks: PendingEventEditorHooks },
+): void {
+  const fired = appendFiredLog(tx, partition, { spans: moved.spans, scheduledFrom: moved.at });
+  tx.onDurable(() => moved.hooks.onFired(partition, fired));
 }

@@ -24,7 +24,7 @@ const topic = new Topic("t", {
   retryBackoffMs: 1000,
 });
 const all: DeadLetterFilter = { topic, groupId: undefined, ids: undefined };
-const history = { note: () => {} };
+const history = { note: () => false };
 const results = { purged: () => {} };
 const times = { due: 10, createdAt: 5, deadAt: 20 };
 

@@ -43,10 +43,10 @@ export class EventHistory implements HistoryRecorder {
     this.watchers = new TopicWatcherRegistry(shard, clock);
   }
 
-  note(tx: Transaction, { topic, event, note }: EventWithHistoryEntry): void {
+  note(tx: Transaction, { topic, event, note }: EventWithHistoryEntry): boolean {
     const isKept = this.#shard.cause === undefined && this.#consumeEntryBudget();
     const isWatched = this.watchers.has(topic);
-    if (!isKept && !isWatched) return;
+    if (!isKept && !isWatched) return false;
     const id = eventIdOf(event);
     const error = "error" in note ? note.error?.slice(0, ERROR_CHARACTERS_MAX) : undefined;
     const brief = error === undefined ? note : { ...note, error: error.toWellFormed() };
@@ -54,9 +54,9 @@ export class EventHistory implements HistoryRecorder {
       this.rows.put(tx, topic, { id, note: brief });
       this.#onStored(topic);
     }
-    if (!isWatched) return;
     const time = tx.now;
-    tx.onDurable(() => this.watchers.notify(topic, { time, id, ...brief }));
+    if (isWatched) tx.onDurable(() => this.watchers.notify(topic, { time, id, ...brief }));
+    return true;
   }
 
   /** Records, in memory only, that a range of events was acknowledged at its first attempt. */

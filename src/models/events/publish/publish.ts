@@ -25,7 +25,7 @@ import {
   eventCompletionStateOf,
 } from "../dedup/known-id.ts";
 import type { EventCreationOrder, LocatedEvent } from "../dedup/known-id.ts";
-import { findStoredEvent } from "../topics/lookup.ts";
+import { RecentBlocks, storedEventIn } from "../topics/lookup.ts";
 import type { Partition } from "../topics/partition.ts";
 import { readScheduleTime } from "../messages/schedule-time.ts";
 import { topicRef } from "../messages/topic-ref.ts";
@@ -189,6 +189,8 @@ export class Publisher {
   readonly #spareBatches: PartitionBatch[] = [];
   readonly #hooks: PublishHooks;
   #wallNow = 0;
+  /** The blocks that the duplicate checks of the current publish have read. */
+  #blocks: RecentBlocks | undefined;
   /** The partition that all events of the current publish must use, if the caller fixed one. */
   #fixedPartition: number | undefined;
   /**
@@ -222,6 +224,7 @@ export class Publisher {
     } finally {
       for (const share of this.#partitionBatches.values()) this.#spareBatches.push(share);
       this.#partitionBatches.clear();
+      this.#blocks = undefined;
     }
     return outcome;
   }
@@ -377,7 +380,10 @@ export class Publisher {
       const order = list.bytes.compare(list.bytes, idStart, idEnd, list.idStart[j], list.idEnd[j]);
       return order === 0 ? { createdAt: tx.now, at: list.at[j] as number } : undefined;
     }
-    const stored = findStoredEvent(tx, partition, offset);
+    const stored = storedEventIn(
+      (this.#blocks ??= new RecentBlocks()).find(tx, partition, offset),
+      offset,
+    );
     if (stored === undefined) return undefined;
     const { bytes, createdAt } = stored;
     const order = list.bytes.compare(bytes, stored.idStart, stored.idEnd, idStart, idEnd);

@@ -22,7 +22,7 @@ import { decodeFailedEvent, ERROR_MESSAGE_BYTES_MAX } from "../groups/retry.ts";
 import { eventIdOf } from "../messages/stored-event.ts";
 import type { TopicRef } from "../messages/topic-ref.ts";
 import { topicRef } from "../messages/topic-ref.ts";
-import { findStoredEvent } from "../topics/lookup.ts";
+import { findStoredEvent, RecentBlocks, storedEventIn } from "../topics/lookup.ts";
 import { deadLetterKey } from "../topics/rows.ts";
 import type { Topic } from "../topics/topic.ts";
 import { BatchCoordinator } from "./batches.ts";
@@ -30,7 +30,7 @@ import type { BatchCoordinatorDependencies } from "./batches.ts";
 import { encodeDeadLetterTopicEvent } from "./dead-letter-event.ts";
 import { CrossShardOutbox } from "./outbox.ts";
 import type { OutboxMessage, OutboxDependencies } from "./outbox.ts";
-import { deleteResultRow, readResultRow, updateResultRow } from "./result-row.ts";
+import { deleteResultRowsAt, readResultRow, updateResultRow } from "./result-row.ts";
 import { ResultWaiterRegistry } from "./result-waiters.ts";
 import type { BatchChildOutcome } from "./batch-rows.ts";
 import type { RunMessage } from "./run-message.ts";
@@ -125,7 +125,7 @@ export class EventResultStore {
   acknowledged(tx: Transaction, group: Group, events: Acknowledged): void {
     const { partition, result } = events;
     const isRelevant =
-      this.#reportsEnds(group.topic) || result !== undefined || this.waiters.has(partition);
+      this.reportsEnds(group.topic) || result !== undefined || this.waiters.has(partition);
     if (!isRelevant || !this.#determinesResult(group)) return;
     for (let { offset } = events; offset < events.offset + events.count; offset++) {
       const location = { partition, offset };
@@ -174,11 +174,13 @@ export class EventResultStore {
    * Updates the results and batches of cancelled or rescheduled events. See StepHooks.onChanging().
    */
   changing(tx: Transaction, events: readonly ChangedEvent[], change: EventChange): () => void {
-    for (const event of events) {
-      if (event.hasFired) deleteResultRow(tx, event);
-      this.waiters.changed(tx, event);
-    }
-    const children = events.flatMap((event) => this.#childAt(tx, event) ?? []);
+    deleteResultRowsAt(
+      tx,
+      events.filter(({ hasFired }) => hasFired),
+    );
+    for (const event of events) this.waiters.changed(tx, event);
+    const blocks = new RecentBlocks();
+    const children = events.flatMap((event) => this.#childAt(tx, event, blocks) ?? []);
     return () => {
       for (const child of children) {
         if (change.kind === "cancel") this.#reportEnd(tx, child, { state: "cancelled" });
@@ -244,7 +246,8 @@ export class EventResultStore {
     }
   }
 
-  #reportsEnds({ jobs }: Topic): boolean {
+  /** Whether a batch or a run may have to be told when an event of the topic ends. */
+  reportsEnds({ jobs }: Topic): boolean {
     return this.#isReporting && (jobs.hasBatches === true || jobs.hasRunRows === true);
   }
 
@@ -255,10 +258,16 @@ export class EventResultStore {
   }
 
   /** Identifies the event, unless no batch or run can depend on it. */
-  #childAt(view: ReadView, { partition, offset }: EventLocation): EndedEvent | undefined {
+  #childAt(
+    view: ReadView,
+    { partition, offset }: EventLocation,
+    blocks?: RecentBlocks,
+  ): EndedEvent | undefined {
     const topic = this.#deps.catalog.byId(partition.topic.id);
-    if (topic === undefined || !this.#reportsEnds(topic)) return undefined;
-    const stored = findStoredEvent(view, partition, offset);
+    if (topic === undefined || !this.reportsEnds(topic)) return undefined;
+    const stored = blocks
+      ? storedEventIn(blocks.find(view, partition, offset), offset)
+      : findStoredEvent(view, partition, offset);
     if (stored === undefined) return undefined;
     const id = stored.bytes.toString("utf8", stored.idStart, stored.idEnd);
     return { topic, id, position: { partition: partition.number, offset } };

@@ -49,6 +49,21 @@ export function deleteResultRow(tx: Transaction, location: EventLocation): void 
   if (tx.get(keyAt(location)) !== undefined) tx.delete(keyAt(location));
 }
 
+/** Deletes the result rows of the events. Consecutive offsets take one read together. */
+export function deleteResultRowsAt(tx: Transaction, events: readonly EventLocation[]): void {
+  for (let from = 0, to = 1; from < events.length; from = to++) {
+    const first = events[from] as EventLocation;
+    const { partition } = first;
+    while (events[to]?.partition === partition && events[to]?.offset === first.offset + to - from)
+      to++;
+    if (to - from === 1) deleteResultRow(tx, first);
+    else {
+      const end = keyAt({ partition, offset: first.offset + to - from });
+      for (const key of Array.from(tx.range(keyAt(first), end), (row) => row[0])) tx.delete(key);
+    }
+  }
+}
+
 /** Deletes the result rows of the block's events at `positions`, or of all its events. */
 export function deleteResultRows(
   tx: Transaction,

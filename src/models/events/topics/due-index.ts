@@ -20,10 +20,20 @@ export function dueSpanKey(partition: Partition, due: number, offset: number): K
 
 /** Adds a range of events with one due time to the index of pending events. */
 export function putDueSpan(tx: Transaction, partition: Partition, span: DueSpan): void {
+  const key = writeDueSpanRow(tx, partition, span);
+  partition.dueTally?.changed(tx, { key, item: span }, 1);
+}
+
+/** Writes only the row, and returns its key. The caller must discard the partition's `dueTally`. */
+export function writeDueSpanRow(
+  rows: Pick<Transaction, "put">,
+  partition: Partition,
+  span: DueSpan,
+): Key {
   countBytes.writeUInt32LE(span.count, 0);
   const key = dueSpanKey(partition, span.due, span.offset);
-  tx.put(key, countBytes);
-  partition.dueTally?.changed(tx, { key, item: span }, 1);
+  rows.put(key, countBytes);
+  return key;
 }
 
 export function deleteDueSpan(tx: Transaction, partition: Partition, span: DueSpan): void {

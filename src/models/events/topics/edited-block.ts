@@ -74,23 +74,34 @@ export function buildReplacementBlocks(
   return pieces;
 }
 
+interface BlockEdit {
+  readonly block: EventBlock;
+  readonly isChanged: Uint8Array;
+  readonly change: BlockChange;
+}
+
 /** Applies the change to a block and stores the resulting blocks. */
-export function editAndStoreBlock(
-  tx: Transaction,
+export function editAndStoreBlock(tx: Transaction, partition: Partition, edit: BlockEdit): void {
+  countRewrittenBlocks(tx, partition, writeEditedBlock(tx, partition, edit));
+}
+
+/** Writes only the rows, and returns the number of bytes by which they grow. */
+export function writeEditedBlock(
+  rows: Pick<Transaction, "reserve">,
   partition: Partition,
-  edit: {
-    readonly block: EventBlock;
-    readonly isChanged: Uint8Array;
-    readonly change: BlockChange;
-  },
-): void {
-  const { block, isChanged, change } = edit;
+  { block, isChanged, change }: BlockEdit,
+): number {
   let added = -block.bytes.length;
   for (const piece of buildReplacementBlocks(block, isChanged, change)) {
     const key = partition.blocksPrefix + encodeKeyU48(block.firstOffset + piece.first);
-    writeBlock(tx.reserve(key, piece.size), piece, piece.sameDue);
+    writeBlock(rows.reserve(key, piece.size), piece, piece.sameDue);
     added += piece.size;
   }
+  return added;
+}
+
+/** Updates the partition's counters for rewritten blocks that have grown by `added` bytes. */
+export function countRewrittenBlocks(tx: Transaction, partition: Partition, added: number): void {
   partition.bytes += added;
   tx.onUndone(() => {
     partition.bytes -= added;

@@ -39,7 +39,8 @@ export interface EventWithHistoryEntry {
 
 /** Receives the history notes that operations on events produce. */
 export interface HistoryRecorder {
-  note(tx: Transaction, noted: EventWithHistoryEntry): void;
+  /** Returns false if the note was dropped, as further notes of the topic would be now. */
+  note(tx: Transaction, noted: EventWithHistoryEntry): boolean;
 }
 
 /**

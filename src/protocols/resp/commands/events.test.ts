@@ -84,3 +84,25 @@ test("EVENT.* work in the session's namespace", async () => {
     await database.close();
   }
 });
+
+test("a large EVENT.CANCEL or EVENT.RESCHEDULE keeps its place in a pipeline and a transaction", async (t) => {
+  const database = await respDatabase();
+  t.after(() => database.close());
+  const ids = Array.from({ length: 2000 }, (_, n) => `e${n}`);
+  await database.engine.events.publishBatch(
+    ids.map((id) => ({ topic: "t", id, payload: "x", in: 600_000 })),
+  );
+  const client = await database.connect();
+  client.ask("EVENT.RESCHEDULE t IN 900000 PREFIX e");
+  client.ask("EVENT.PUBLISH t e-later IN 600000 x");
+  assert.equal(await client.line(), ":2000");
+  await client.lines(13);
+  await client.check("BEGIN", ok);
+  await client.check("EVENT.CANCEL t PREFIX e", "+QUEUED\r\n");
+  await client.check("ROLLBACK", ok);
+  await client.check("BEGIN", ok);
+  await client.check("EVENT.CANCEL t PREFIX e19", "+QUEUED\r\n");
+  await client.check("COMMIT", ok);
+  await client.check(`EVENT.CANCEL t ${ids.join(" ")}`, ":1889\r\n");
+  await client.check("EVENT.CANCEL t PREFIX e", ":1\r\n");
+});

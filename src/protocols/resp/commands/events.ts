@@ -15,6 +15,7 @@
  * already exists, and the event is not stored. Inside MULTI, writes run at EXEC. Topics belong to
  * the session's namespace.
  */
+import { CronosError } from "../../../base/errors.ts";
 import { withoutUndefined } from "../../../base/without-undefined.ts";
 import {
   checkDuplicatePrediction,
@@ -32,6 +33,8 @@ import type {
   PublishReceipt,
   StoredEvent,
 } from "../../../engine/events/events-api.ts";
+import { connectionClosedError } from "../../../engine/sessions/call-context.ts";
+import type { CommitPreparation } from "../../../shard/transaction-hooks.ts";
 import { topicRef } from "../../../models/events/messages/topic-ref.ts";
 import type { CommandSpec, RespClient } from "../command.ts";
 import { ReplyError, syntaxError } from "../reply-error.ts";
@@ -207,22 +210,47 @@ function change(
     const entry = eventsAuditEntry({ ...wanted, count }, account);
     if (entry !== false) void engine.users.changes.record(account, { ...entry, namespace });
   };
-  const remote = remoteEvents(client, selector.topic);
-  if (remote !== undefined) {
-    const changed = at === undefined ? remote.cancel(selector) : remote.reschedule(selector, at);
-    return changed.then((count) => {
-      note(count);
-      reply.integer(count);
+  const atomic = engine.atomicEventChange({ namespaceId: id, selector, at });
+  const apply = (): Done => {
+    const remote = remoteEvents(client, selector.topic);
+    if (remote !== undefined) {
+      const changed = at === undefined ? remote.cancel(selector) : remote.reschedule(selector, at);
+      return changed.then((count) => {
+        note(count);
+        reply.integer(count);
+      });
+    }
+    expectChange(client, selector);
+    const count = session.writeAtCommit((tx) => {
+      const changed = atomic.apply(tx);
+      tx.onDurable(() => note(changed));
+      return changed;
     });
-  }
-  expectChange(client, selector);
-  const count = session.writeAtCommit((tx) => {
-    const events = engine.eventsIn(tx, id);
-    const changed = at === undefined ? events.cancel(selector) : events.reschedule(selector, at);
-    tx.onDurable(() => note(changed));
-    return changed;
-  });
-  return count === undefined ? reply.queued() : reply.integer(count);
+    session.transaction?.prepareCommit(atomic);
+    return count === undefined ? reply.queued() : reply.integer(count);
+  };
+  const mayPause = session.context.isAutocommit && client.isInForwardedExec !== true;
+  if (!mayPause || !atomic.isNeeded) return apply();
+  return whenPrepared(client, atomic, apply).finally(() => atomic.release());
+}
+
+/** Repeats the checks that came before the command, because its preparation pauses. */
+async function whenPrepared(
+  { server, session }: RespClient,
+  preparation: CommitPreparation,
+  apply: () => Done,
+): Promise<void> {
+  const { context } = session;
+  const { id, name } = context.namespace;
+  await preparation.prepare();
+  const { pause } = server.clients;
+  for (let held = pause.holds(true); held !== undefined; held = pause.holds(true)) await held;
+  const room = context.roomForEvents();
+  if (room !== undefined) await room;
+  if (context.isAbandoned) throw connectionClosedError();
+  if (context.namespace.id !== id)
+    throw new CronosError("NOT_FOUND", `Namespace ${name} was moved or removed`);
+  return apply();
 }
 
 async function pending(

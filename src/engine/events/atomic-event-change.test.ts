@@ -1,0 +1,163 @@
+/** A prepared change must have the same effect as one that is not, whatever happens meanwhile. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import type { TestContext } from "node:test";
+import { CrashableDatabase, neverSettles } from "../../../test/support/crashable-database.ts";
+import { collectItems } from "../../../test/support/library-database.ts";
+import { must } from "../../base/assert.ts";
+import type { Shard } from "../../shard/shard.ts";
+import type { EventSelector } from "./events-api.ts";
+
+const COUNT = 1600;
+const HOUR_MS = 3_600_000;
+const ids = Array.from({ length: COUNT }, (_, n) => `e${n}`);
+const byIds = {
+  topic: "t",
+  ids: [...ids.filter((_, n) => n % 50 !== 7), ...ids.map((id) => `x${id}`)],
+};
+const byPrefix = { topic: "t", prefix: "e1" };
+
+/** Runs the simulation until the promise has settled, without letting time pass. */
+async function settled<T>(lives: CrashableDatabase, promise: Promise<T>): Promise<T> {
+  let isDone = false;
+  const result = promise.finally(() => (isDone = true));
+  result.catch(() => {});
+  // oxlint-disable-next-line no-unmodified-loop-condition -- the promise sets it
+  while (!isDone) await lives.advance(0);
+  return result;
+}
+
+/** A few events are due, or due soon. The others share due times in runs of three. */
+async function openWithEvents(t: TestContext): Promise<CrashableDatabase> {
+  const lives = await CrashableDatabase.start(t);
+  const events = ids.map((id, n) => {
+    const soon = n % 100 === 0 ? 0 : 1000;
+    return { topic: "t", id, payload: id, in: n % 50 === 0 ? soon : HOUR_MS + Math.floor(n / 3) };
+  });
+  await settled(lives, lives.db.events.publishBatch(events));
+  return lives;
+}
+
+async function stateOf({ db, node }: CrashableDatabase) {
+  const { partitions } = must(db.shardParts.topics.model.catalog.find("t"));
+  const events = await collectItems(db.events.replay({ topic: "t" }));
+  return {
+    now: node.clock.now(),
+    counters: partitions.map(({ pending, nextOffset, cancelled }) => [
+      pending,
+      nextOffset,
+      cancelled,
+    ]),
+    events: events.map(({ id, at, offset }) => `${id} ${at} ${offset}`),
+  };
+}
+
+type Meanwhile = (lives: CrashableDatabase) => Promise<unknown>;
+const event = (id: string) => ({ topic: "t", id, payload: "new", in: HOUR_MS });
+const meanwhile: Record<string, [keepsDraft: boolean, Meanwhile]> = {
+  "events fire and start": [
+    true,
+    async (lives) => {
+      await lives.work(() => neverSettles);
+      await lives.advance(1000);
+    },
+  ],
+  "selected ids are published": [
+    true,
+    ({ db }) => {
+      const events = [event("xe1"), event("e1"), { ...event("e1x"), priority: 1 }];
+      return db.events.publishBatch(events, { allowDuplicate: true });
+    },
+  ],
+  "a selected event is cancelled": [
+    false,
+    ({ db }) => db.events.cancel({ topic: "t", ids: ["e11"] }),
+  ],
+  "the topic is replaced": [
+    false,
+    async ({ db }) => {
+      await db.events.deleteTopic("t");
+      await db.events.publish(event("e11"));
+    },
+  ],
+};
+
+const changes: Record<string, [EventSelector, delayMs: number | undefined]> = {
+  "a cancel by ids": [byIds, undefined],
+  "a reschedule by prefix": [byPrefix, 2 * HOUR_MS],
+  "a reschedule by ids to now": [byIds, 0],
+};
+
+for (const [what, [selector, delayMs]] of Object.entries(changes)) {
+  test(`${what} has the same effect when it is prepared`, async (t) => {
+    for (const [name, [keepsDraft, interfere]] of Object.entries(meanwhile)) {
+      const outcomes = [];
+      for (const isPrepared of [false, true]) {
+        const lives = await openWithEvents(t);
+        const { db } = lives;
+        const at = delayMs === undefined ? undefined : lives.node.clock.now() + delayMs;
+        const change = db.atomicEventChange({ namespaceId: 0, selector, at });
+        const direct = t.mock.method(db.shardParts.topics.model.changes, "change");
+        assert.ok(change.isNeeded);
+        if (isPrepared) await settled(lives, change.prepare());
+        await settled(lives, interfere(lives));
+        const shard = db.shardParts.shard as Shard;
+        const count = await settled(
+          lives,
+          shard.execute((tx) => change.apply(tx)),
+        );
+        change.release();
+        assert.equal(direct.mock.callCount(), isPrepared && keepsDraft ? 0 : 1, name);
+        const state = await settled(lives, stateOf(lives));
+        void lives.die();
+        await lives.open();
+        assert.deepEqual(await settled(lives, stateOf(lives)), state, name);
+        outcomes.push({ count, state });
+      }
+      assert.deepEqual(outcomes[1], outcomes[0], name);
+    }
+  });
+}
+
+test("a transaction's large cancel includes its earlier publishes, and not its later ones", async (t) => {
+  const lives = await openWithEvents(t);
+  const { db } = lives;
+  const direct = t.mock.method(db.shardParts.topics.model.changes, "change");
+  const committed = db.transactAsync(async (tx) => {
+    await tx.events.publish(event("early"));
+    await tx.events.cancel({ topic: "t", prefix: "" });
+    await tx.events.publish(event("e1"));
+  });
+  await settled(lives, committed);
+  assert.equal(direct.mock.callCount(), 0);
+  const { events } = await settled(lives, stateOf(lives));
+  assert.match(String(events), /^e1 \d+ 1601$/);
+});
+
+test("a kill between the preparation and the operation changes nothing", async (t) => {
+  const lives = await openWithEvents(t);
+  const before = await settled(lives, stateOf(lives));
+  await settled(lives, lives.db.atomicEventChange({ namespaceId: 0, selector: byIds }).prepare());
+  void lives.die();
+  await lives.open();
+  assert.deepEqual(await settled(lives, stateOf(lives)), before);
+});
+
+test("a prepared cancel counts the children of a batch, and rescheduled events fire", async (t) => {
+  const lives = await openWithEvents(t);
+  const { db } = lives;
+  const batch = { id: "b", children: [event("e1c")], join: { ...event("j"), topic: "joins" } };
+  const commit = (change: Parameters<typeof db.transactAsync>[0]) =>
+    settled(lives, db.transactAsync(change));
+  await commit((tx) => tx.events.startBatch(batch));
+  await commit((tx) =>
+    tx.events.reschedule({ topic: "t", ids: byIds.ids }, lives.node.clock.now() + 9000),
+  );
+  await commit((tx) => tx.events.cancel({ topic: "t", ids: ["e1c", ...byIds.ids.slice(3)] }));
+  assert.equal((await settled(lives, db.events.getBatch("b")))?.cancelled, 1);
+  await lives.work(() => {});
+  await lives.advance(8999);
+  assert.equal(lives.take(), "");
+  await lives.advance(1);
+  assert.deepEqual(lives.take().split(" ").toSorted(), ["e0@1", "e1@1", "e2@1"]);
+});

@@ -1,0 +1,63 @@
+/** A cancel or reschedule that is one operation. A large one is prepared in time slices first. */
+import { tryOrUndefined } from "../../base/or-undefined.ts";
+import type { PreparedChange } from "../../models/events/changes/prepared-change.ts";
+import type { EventsModel } from "../../models/events/events-model.ts";
+import { topicRef } from "../../models/events/messages/topic-ref.ts";
+import type { CommitPreparation } from "../../shard/transaction-hooks.ts";
+import type { Transaction } from "../../shard/transaction.ts";
+import { createRescheduleChange } from "./event-lookup-and-change.ts";
+import type { EventSelector } from "./events-api.ts";
+import { createTransactionEventsApi } from "./events-scope.ts";
+
+export interface AtomicEventChangeRequest {
+  readonly namespaceId: number;
+  readonly selector: EventSelector;
+  /** The new time of the events. If it is undefined, they are cancelled. */
+  readonly at?: number | undefined;
+}
+
+export class AtomicEventChange implements CommitPreparation {
+  readonly #model: EventsModel;
+  readonly #request: AtomicEventChangeRequest;
+  readonly #now: () => number;
+  #prepared: PreparedChange | undefined;
+
+  constructor(model: EventsModel, request: AtomicEventChangeRequest, now: () => number) {
+    this.#model = model;
+    this.#request = request;
+    this.#now = now;
+  }
+
+  /** An invalid request is not prepared, and apply() reports its error. */
+  get isNeeded(): boolean {
+    return tryOrUndefined(() => this.#model.changes.preparer.isLarge(this.#selector)) === true;
+  }
+
+  async prepare(): Promise<void> {
+    const { at } = this.#request;
+    const change =
+      at === undefined
+        ? ({ kind: "cancel" } as const)
+        : tryOrUndefined(() => createRescheduleChange(at, this.#now()));
+    this.#prepared = change && (await this.#model.changes.preparer.prepare(this.#selector, change));
+  }
+
+  /** Changes the events in the running operation, and returns their number. */
+  apply(tx: Transaction): number {
+    const count = this.#prepared && this.#model.changes.preparer.apply(tx, this.#prepared);
+    if (count !== undefined) return count;
+    const { namespaceId, selector, at } = this.#request;
+    const events = createTransactionEventsApi(this.#model, tx, namespaceId);
+    return at === undefined ? events.cancel(selector) : events.reschedule(selector, at);
+  }
+
+  release(): void {
+    this.#prepared?.draft.release();
+    this.#prepared = undefined;
+  }
+
+  get #selector() {
+    const { namespaceId, selector } = this.#request;
+    return { ...selector, topic: topicRef(namespaceId, selector.topic) };
+  }
+}

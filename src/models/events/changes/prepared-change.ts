@@ -1,0 +1,334 @@
+/**
+ * Prepares an atomic cancel or reschedule of many events in time slices, so that the operation that
+ * applies it is short. The rows of the pending events are rewritten in a draft (shard/write-draft.ts).
+ *
+ * The operation selects the same events as it would without preparation. It adds to the draft:
+ *
+ *   events that have fired, or fire soon   their state changes all the time
+ *   children of batches and runs           their end changes other rows and topics too
+ *   events that were published meanwhile   found in the blocks after the partition's former end
+ */
+import { isCronosError } from "../../../base/errors.ts";
+import { encodeKeyU48 } from "../../../base/key.ts";
+import type { Key } from "../../../base/key.ts";
+import type { Steps } from "../../../base/steps.ts";
+import type { Clock } from "../../../ports/clock.ts";
+import { runInSlices } from "../../../ports/run-slice.ts";
+import type { Shard } from "../../../shard/shard.ts";
+import type { Transaction } from "../../../shard/transaction.ts";
+import type { Drafted, WriteDraft } from "../../../shard/write-draft.ts";
+import type { ReadView } from "../../../store/base-tree.ts";
+import type { DedupIndex } from "../dedup/dedup.ts";
+import type { EventLocation } from "../dedup/find-event.ts";
+import type { TopicRef, WithTopicRef } from "../messages/topic-ref.ts";
+import { WORKFLOW_TOPIC_PREFIX } from "../messages/run-event-tag.ts";
+import { RecentBlocks, storedEventIn } from "../topics/lookup.ts";
+import { EventBlock } from "../topics/block.ts";
+import type { TopicCatalog } from "../topics/catalog.ts";
+import { writeDueSpanRow } from "../topics/due-index.ts";
+import type { DueSpan } from "../topics/due-span.ts";
+import { countRewrittenBlocks, writeEditedBlock } from "../topics/edited-block.ts";
+import type { BlockChange } from "../topics/edited-block.ts";
+import { putPartitionCheckpoint } from "../topics/partition-checkpoint.ts";
+import type { Partition } from "../topics/partition.ts";
+import { firstOffsetFromBlockKey } from "../topics/rows.ts";
+import type { Topic } from "../topics/topic.ts";
+import { lookUpIds, scanFiredAndRetries, searchRepeatedIds } from "./event-search.ts";
+import type { EventSearchGenerator } from "./event-search.ts";
+import type { EventCountsByState } from "./event-state.ts";
+import {
+  blockChangeOf,
+  countCancelled,
+  fireRescheduled,
+  recordChangeHistory,
+  reportCancelled,
+} from "./pending-event-editor.ts";
+import type { EventChange, PendingEventEditorHooks } from "./pending-event-editor.ts";
+import { PendingEventSet, spansOfOffsets, spansWithout } from "./pending-event-set.ts";
+import type { PartitionEdits } from "./pending-event-set.ts";
+import { scanPendingEvents } from "./pending-scan.ts";
+import type { MatchingOffsets } from "./pending-scan.ts";
+import { compileEventSelector, idMatcher } from "./select.ts";
+import type { EventSelection, EventSelectorInput } from "./select.ts";
+
+/** Fewer events are changed within about 20 ms. */
+const PREPARED_EVENTS_MIN = 1500;
+/** An event that is due sooner is left to the operation, because its firing would end the draft. */
+const DUE_MARGIN_MS = 5000;
+const STEP_EVENTS = 256;
+
+export interface ChangePreparerDependencies extends PendingEventEditorHooks {
+  readonly shard: Shard;
+  readonly clock: Clock;
+  readonly catalog: TopicCatalog;
+  readonly dedup: DedupIndex;
+  readonly backlog: { whenPublished(topic: TopicRef): Promise<void> | undefined };
+  results(): {
+    readonly waiters: { has(partition: Partition): boolean; wakeAll(): void };
+    reportsEnds(topic: Topic): boolean;
+  };
+  /** Returns the key of the row that links an event to the batch or run that waits for it. */
+  linkKey(topicId: number, id: string): Key;
+  changeAt(
+    tx: Transaction,
+    locations: Iterable<EventLocation>,
+    change: EventChange,
+  ): EventCountsByState;
+}
+
+/** The pending events of one partition that one step has rewritten. */
+interface DraftedEdits {
+  readonly edits: PartitionEdits;
+  readonly addedBytes: number;
+  /** The events that the operation must add to the fired log. */
+  readonly firing: readonly DueSpan[] | undefined;
+}
+
+interface ChangePlan {
+  readonly topic: Topic;
+  readonly selection: EventSelection;
+  readonly change: BlockChange;
+  /** Whether the events are rescheduled to a time that has already come. */
+  readonly isDue: boolean;
+  /** Whether an event may have a link to a batch or a run that waits for it. */
+  readonly reportsEnds: boolean;
+  /** The `nextOffset` of each partition when the search began. */
+  readonly ends: ReadonlyMap<Partition, number>;
+  readonly drafted: DraftedEdits[];
+  /** The selected events that are not in the draft. */
+  readonly rest: EventLocation[];
+  /** The ids that the dedup index does not list completely. */
+  readonly often: Set<string>;
+}
+
+export type PreparedChange = Drafted<ChangePlan>;
+
+export class ChangePreparer {
+  readonly #deps: ChangePreparerDependencies;
+
+  constructor(deps: ChangePreparerDependencies) {
+    this.#deps = deps;
+  }
+
+  /** Returns whether the selector, which need not be valid, may take long to apply. */
+  isLarge({ topic, ids }: WithTopicRef<EventSelectorInput>): boolean {
+    if (this.#isRefusing) return false;
+    if (ids !== undefined) return ids.length >= PREPARED_EVENTS_MIN;
+    const partitions = this.#deps.catalog.find(topic)?.partitions ?? [];
+    return partitions.reduce((sum, { pending }) => sum + pending, 0) >= PREPARED_EVENTS_MIN;
+  }
+
+  /** The caller must release the result's draft. */
+  async prepare(
+    selector: WithTopicRef<EventSelectorInput>,
+    change: EventChange,
+  ): Promise<PreparedChange | undefined> {
+    const { shard, backlog } = this.#deps;
+    // The operation reports the failure, if it lasts.
+    await backlog.whenPublished(selector.topic)?.catch(() => {});
+    return shard.drafts.build((draft) => this.#plan(draft, selector, change));
+  }
+
+  /**
+   * Applies the change in the running operation, and returns the number of changed events. Returns
+   * undefined, and changes nothing, if the preparation is outdated.
+   */
+  apply(tx: Transaction, { draft, result: plan }: PreparedChange): number | undefined {
+    if (!draft.isValid || this.#isRefusing || !this.#isCurrent(plan)) return undefined;
+    // Search first, so that events that the draft makes due are not found again.
+    const rest = findRest(tx, plan);
+    if (rest === undefined) return undefined;
+    try {
+      return tx.savepoint(() => {
+        if (!draft.applyTo(tx)) return undefined;
+        const count = this.#applyDrafted(tx, plan);
+        return count + this.#deps.changeAt(tx, rest, plan.change).changed;
+      });
+    } catch (error) {
+      // A draft may write a row twice, so the change may still fit without it.
+      if (isCronosError(error, "TOO_LARGE")) return undefined;
+      throw error;
+    }
+  }
+
+  *#plan(
+    draft: WriteDraft,
+    selector: WithTopicRef<EventSelectorInput>,
+    change: EventChange,
+  ): Steps<ChangePlan | undefined> {
+    const { shard, catalog } = this.#deps;
+    const selection = compileEventSelector(selector);
+    const topic = catalog.find(selector.topic);
+    if (topic?.isWhole !== true) return undefined;
+    const now = Math.min(this.#deps.wallNow(), shard.now);
+    const isDue = change.kind === "reschedule" && change.at <= now;
+    const plan: ChangePlan = {
+      topic,
+      selection,
+      change: blockChangeOf(change, isDue ? shard.now : 0),
+      isDue,
+      reportsEnds: this.#reportsEnds(topic),
+      ends: new Map(topic.partitions.map((partition) => [partition, partition.nextOffset])),
+      drafted: [],
+      rest: [],
+      often: new Set(),
+    };
+    for (const found of this.#search(plan)) {
+      if (found === undefined) {
+        yield;
+        continue;
+      }
+      const { partition } = found;
+      const end = plan.ends.get(partition) ?? 0;
+      const offsets = found.offsets.filter((offset) => offset < end);
+      for (let at = 0; at < offsets.length; at += STEP_EVENTS) {
+        this.#draft(draft, plan, { partition, offsets: offsets.slice(at, at + STEP_EVENTS) });
+        yield;
+      }
+    }
+    return plan;
+  }
+
+  *#search({ topic, selection, often, ends }: ChangePlan): EventSearchGenerator {
+    const { shard, dedup } = this.#deps;
+    if (selection.kind === "ids") {
+      const { ids } = selection;
+      return yield* lookUpIds(shard.tip, dedup, { topic, ids, often, unknown: new Set() });
+    }
+    const view = shard.tipSnapshot();
+    try {
+      for (const partition of ends.keys())
+        yield* scanPendingEvents(view, partition, selection.matches);
+    } finally {
+      view.release();
+    }
+  }
+
+  #draft(draft: WriteDraft, plan: ChangePlan, { partition, offsets }: MatchingOffsets): void {
+    const { change, isDue } = plan;
+    const events = new PendingEventSet(draft, this.#deps.wallNow() + DUE_MARGIN_MS);
+    const blocks = new RecentBlocks();
+    for (const offset of offsets) {
+      const location = { partition, offset };
+      const isPlain =
+        mayDraft(plan) && !(plan.reportsEnds && this.#hasLink(draft, location, blocks));
+      if (!isPlain || !events.add(location)) plan.rest.push(location);
+    }
+    for (const edits of events.partitions()) {
+      const changed = Float64Array.from(edits.offsets).sort();
+      for (const [key, span] of edits.spans) {
+        draft.delete(key);
+        for (const rest of spansWithout(span, changed)) writeDueSpanRow(draft, partition, rest);
+      }
+      edits.spans.clear();
+      let addedBytes = 0;
+      for (const edit of edits.blocks.values())
+        addedBytes += writeEditedBlock(draft, partition, { ...edit, change });
+      const moved = change.kind === "cancel" ? [] : spansOfOffsets(changed, change.due);
+      if (!isDue) for (const span of moved) writeDueSpanRow(draft, partition, span);
+      plan.drafted.push({ edits, addedBytes, firing: isDue ? moved : undefined });
+    }
+  }
+
+  /** A full disk accepts a change by the size of its writes, and a draft may have more of them. */
+  get #isRefusing(): boolean {
+    return this.#deps.shard.cause !== undefined;
+  }
+
+  #hasLink(draft: WriteDraft, location: EventLocation, blocks: RecentBlocks): boolean {
+    const { partition, offset } = location;
+    const stored = storedEventIn(blocks.find(draft, partition, offset), offset);
+    const id = stored?.bytes.toString("utf8", stored.idStart, stored.idEnd);
+    if (id === undefined) return false;
+    return draft.getChecked(this.#deps.linkKey(partition.topic.id, id)) !== undefined;
+  }
+
+  #reportsEnds(topic: Topic): boolean {
+    return this.#deps.results().reportsEnds(topic);
+  }
+
+  #isCurrent(plan: ChangePlan): boolean {
+    const { topic, ends, drafted, isDue, change } = plan;
+    if (this.#deps.catalog.find(topic.ref) !== topic || !topic.isWhole) return false;
+    if (topic.backlog.length > 0 || this.#reportsEnds(topic) !== plan.reportsEnds) return false;
+    // The clock may have been set back.
+    if (isDue && change.kind === "reschedule" && change.at > this.#deps.wallNow()) return false;
+    if (drafted.length > 0 && !mayDraft(plan)) return false;
+    return [...ends.keys()].every((partition) => topic.partitionAt(partition.number) === partition);
+  }
+
+  /** Does for the drafted events what PendingEventEditor does besides writing their rows. */
+  #applyDrafted(tx: Transaction, { topic, drafted, change }: ChangePlan): number {
+    const hooks = this.#deps;
+    const partitions = new Set<Partition>();
+    let count = 0;
+    for (const { edits, addedBytes, firing } of drafted) {
+      const { partition, offsets } = edits;
+      partitions.add(partition);
+      count += offsets.length;
+      countRewrittenBlocks(tx, partition, addedBytes);
+      recordChangeHistory(tx, edits, { change, history: hooks.history });
+      if (change.kind === "cancel") countCancelled(tx, partition, offsets.length);
+      else if (firing === undefined) tx.onApplied(() => hooks.onScheduled(partition, change.due));
+      else fireRescheduled(tx, partition, { spans: firing, at: change.at, hooks });
+    }
+    const { waiters } = hooks.results();
+    for (const partition of partitions) putPartitionCheckpoint(tx, partition);
+    // The partitions share one histogram, which the next request of a monitor builds again.
+    if (count > 0) tx.onApplied(() => topic.partitions.forEach((it) => (it.dueTally = undefined)));
+    if ([...partitions].some((each) => waiters.has(each))) tx.onApplied(() => waiters.wakeAll());
+    if (change.kind === "cancel")
+      tx.onDurable(() => void runInSlices(forgetIds(drafted, hooks), hooks.clock));
+    return count;
+  }
+}
+
+/**
+ * A change of a run's event also changes the run. An ordered group needs all events that become due
+ * together to have the same due time.
+ */
+function mayDraft({ topic, isDue, reportsEnds }: ChangePlan): boolean {
+  if (reportsEnds && topic.name.startsWith(WORKFLOW_TOPIC_PREFIX)) return false;
+  return !(isDue && topic.hasOrderedGroup);
+}
+
+/** This may come late, because an entry of the dedup index is only a hint. */
+function* forgetIds(drafted: readonly DraftedEdits[], hooks: PendingEventEditorHooks): Steps<void> {
+  for (const { edits } of drafted) {
+    reportCancelled(edits, hooks);
+    yield;
+  }
+}
+
+/** Returns the selected events that are not in the draft, or undefined if that needs a new search. */
+function findRest(view: ReadView, plan: ChangePlan): EventLocation[] | undefined {
+  const { topic, selection, ends } = plan;
+  const matches = selection.kind === "ids" ? idMatcher(selection.ids) : selection.matches;
+  const rest = [...plan.rest];
+  const addAll = (search: EventSearchGenerator): void => {
+    for (const found of search) {
+      if (found === undefined) continue;
+      for (const offset of found.offsets) rest.push({ partition: found.partition, offset });
+    }
+  };
+  addAll(searchRepeatedIds(view, topic, plan.often));
+  for (const partition of topic.partitions) {
+    if (selection.kind === "matching") addAll(scanFiredAndRetries(view, partition, matches));
+    let offset = ends.get(partition) ?? 0;
+    const start = partition.blocksPrefix + encodeKeyU48(offset);
+    for (const [key, row] of view.range(start, partition.blocksEnd)) {
+      const block = new EventBlock(row, firstOffsetFromBlockKey(key));
+      if (block.firstOffset !== offset) return undefined;
+      for (let k = 0; k < block.count; k++, offset++) {
+        // Retention has left only the id, but the event may still wait for a retry.
+        if (block.isRemoved(k)) return undefined;
+        const from = block.start(k);
+        const isSelected = !block.isGone(k) && matches(block.bytes, from, from + block.length(k));
+        if (isSelected) rest.push({ partition, offset });
+      }
+    }
+    if (offset !== partition.nextOffset) return undefined;
+  }
+  // Rescheduled events that have fired are published again, and must keep their order.
+  return rest.sort((a, b) => a.partition.number - b.partition.number || a.offset - b.offset);
+}

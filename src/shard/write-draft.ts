@@ -1,0 +1,240 @@
+/**
+ * A draft holds the writes of a large operation, computed in time slices before the operation runs.
+ * It reads the tip through its own writes, and blocks nobody. It becomes invalid when an operation
+ * writes one of its rows, or when writes are lost. See docs/design/scheduler.md.
+ *
+ * Invariant: a valid draft's rows have not changed since it first wrote them. Rows that it only
+ * reads are not checked, unless it reads them with getChecked().
+ */
+import { isCronosError } from "../base/errors.ts";
+import type { Key } from "../base/key.ts";
+import type { Steps } from "../base/steps.ts";
+import type { Clock } from "../ports/clock.ts";
+import { runSlice } from "../ports/run-slice.ts";
+import { schedulerOf } from "../ports/scheduler.ts";
+import type { RangeScanOptions, ReadView, Row } from "../store/base-tree.ts";
+import { checkRowKey } from "../store/store.ts";
+import type { LongWriteTracker } from "./long-writes.ts";
+import { isInternalError } from "./operation.ts";
+import type { OperationTransaction } from "./operation.ts";
+import { STAGED_WRITES_MIN } from "./staged-commits.ts";
+import type { CommitStager } from "./staged-commits.ts";
+import { StagedHistoryPart } from "./staged-history-part.ts";
+import { stageWrites } from "./staged-writes.ts";
+import type { StagedWrites } from "./staged-writes.ts";
+import type { Transaction } from "./transaction.ts";
+import { WriteOverlay } from "./write-overlay.ts";
+import type { WriteSink } from "./write-overlay.ts";
+
+/** After this many invalid drafts, the operation computes its writes itself. */
+const ATTEMPTS_MAX = 3;
+/** Each draft holds its rows in memory, so further ones wait. */
+const BUILDING_MAX = 2;
+
+export interface DraftDependencies {
+  readonly clock: Clock;
+  readonly tip: ReadView;
+  readonly operation: OperationTransaction;
+  /** The maximum number of bytes that one operation may write. */
+  readonly bytesMax: number;
+  readonly stager: CommitStager;
+  readonly longWrites: LongWriteTracker;
+}
+
+/** A finished draft, and the result of the steps that have written it. */
+export interface Drafted<T> {
+  readonly draft: WriteDraft;
+  readonly result: T;
+}
+
+export class WriteDraft implements ReadView {
+  readonly #deps: DraftDependencies;
+  /** The drafts that are told about writes. A draft leaves the set when it becomes invalid. */
+  readonly #valid: Set<WriteDraft>;
+  readonly #overlay = new WriteOverlay();
+  readonly #keys = new Set<Key>();
+  /** The rows that were read with getChecked(). */
+  readonly #checked = new WriteOverlay();
+  #bytes = 0;
+  #staged: StagedWrites | undefined;
+
+  /** Receives the writes of operations. */
+  readonly observer: WriteSink = {
+    put: (key) => this.#written(key),
+    delete: (key) => this.#written(key),
+    deleteRange: (start, end) => this.#rangeDeleted(start, end),
+  };
+
+  constructor(deps: DraftDependencies, valid: Set<WriteDraft>) {
+    this.#deps = deps;
+    this.#valid = valid.add(this);
+  }
+
+  get isValid(): boolean {
+    return this.#valid.has(this);
+  }
+
+  get isTooLarge(): boolean {
+    return this.#bytes > this.#deps.bytesMax;
+  }
+
+  get(key: Key): Uint8Array | undefined {
+    const own = this.#keys.has(key) ? this.#overlay.lookup(key) : undefined;
+    return own === undefined ? this.#deps.tip.get(key) : (own ?? undefined);
+  }
+
+  range(start: Key, end: Key | undefined, options?: RangeScanOptions): Iterable<Row> {
+    return this.#overlay.over(this.#deps.tip).range(start, end, options);
+  }
+
+  put(key: Key, value: Uint8Array): void {
+    this.reserve(key, value.length).set(value);
+  }
+
+  reserve(key: Key, length: number): Buffer {
+    checkRowKey(key);
+    const bytes = Buffer.allocUnsafe(length).fill(0);
+    this.#overlay.put(key, bytes);
+    this.#add(key, length);
+    return bytes;
+  }
+
+  delete(key: Key): void {
+    this.#overlay.delete(key);
+    this.#add(key, 0);
+  }
+
+  /** Reads a row on which the draft depends, so that a later write to it makes the draft invalid. */
+  getChecked(key: Key): Uint8Array | undefined {
+    this.#keys.add(key);
+    this.#checked.delete(key);
+    return this.get(key);
+  }
+
+  /** Indexes the rows of the last slice, so that an operation never has to index many. */
+  endSlice(): void {
+    this.#overlay.image();
+    this.#checked.image();
+  }
+
+  /** Prepares applyTo(). The draft must not write afterwards. */
+  async stage(): Promise<void> {
+    if (this.#overlay.size < STAGED_WRITES_MIN) return;
+    this.#staged = await this.#deps.stager.run(stageWrites(this.#overlay), async (it) => it);
+  }
+
+  /**
+   * Adds the writes to the running operation. Returns false, and writes nothing, if the draft is
+   * invalid, also because of the operation's own earlier writes.
+   */
+  applyTo(tx: Transaction): boolean {
+    const { operation } = this.#deps;
+    if (tx !== operation) return false;
+    if (this.isValid) operation.peek(this.observer);
+    if (!this.isValid) return false;
+    if (this.#staged === undefined || operation.staged !== undefined) this.#overlay.replayInto(tx);
+    else operation.applyStaged(this.#staged);
+    this.release();
+    tx.onUndone(() => this.#valid.add(this));
+    return true;
+  }
+
+  /** Ends the draft. Its owner must call this, whether or not it was applied. */
+  release(): void {
+    this.#valid.delete(this);
+  }
+
+  #add(key: Key, length: number): void {
+    this.#keys.add(key);
+    this.#bytes += key.length + length;
+  }
+
+  #written(key: Key): void {
+    if (this.#keys.has(key)) this.release();
+  }
+
+  #rangeDeleted(start: Key, end: Key | undefined): void {
+    for (const rows of [this.#overlay, this.#checked]) {
+      if (new StagedHistoryPart(rows.image(), 0).mayBeWrittenIn({ start, end }, 0)) this.release();
+    }
+  }
+}
+
+export class DraftRegistry {
+  readonly #deps: DraftDependencies;
+  readonly #valid = new Set<WriteDraft>();
+  readonly #waiting: (() => void)[] = [];
+  #building = 0;
+
+  constructor(deps: DraftDependencies) {
+    this.#deps = deps;
+  }
+
+  /**
+   * Runs the steps in time slices on a new draft, and again if that becomes invalid. Resolves with
+   * undefined if that fails, or if the steps return undefined. The operation must then do the work
+   * itself, which also gives the client the right error.
+   */
+  async build<T>(
+    write: (draft: WriteDraft) => Steps<T | undefined>,
+  ): Promise<Drafted<T> | undefined> {
+    const nextSlice = schedulerOf(this.#deps.clock).join();
+    if (this.#building < BUILDING_MAX) this.#building++;
+    else await new Promise<void>((resolve) => this.#waiting.push(resolve));
+    try {
+      return await this.#deps.longWrites.run(() => this.#build(write, nextSlice));
+    } catch (error) {
+      if (!isCronosError(error) || isInternalError(error)) throw error;
+      return undefined;
+    } finally {
+      const next = this.#waiting.shift();
+      if (next === undefined) this.#building--;
+      else next();
+    }
+  }
+
+  /** Must be called for each operation that has succeeded, before it finishes. */
+  observe(operation: OperationTransaction): void {
+    if (this.#valid.size === 0) return;
+    for (const draft of this.#valid) operation.peek(draft.observer);
+  }
+
+  /** Must be called when the tip rolls back. */
+  invalidateAll(): void {
+    this.#valid.clear();
+  }
+
+  async #build<T>(
+    write: (draft: WriteDraft) => Steps<T | undefined>,
+    nextSlice: () => Promise<void>,
+  ): Promise<Drafted<T> | undefined> {
+    const { clock, longWrites } = this.#deps;
+    for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
+      const draft = new WriteDraft(this.#deps, this.#valid);
+      const steps = write(draft);
+      let isKept = false;
+      try {
+        let step: IteratorResult<undefined, T | undefined> | undefined;
+        while (step?.done !== true) {
+          await nextSlice();
+          longWrites.checkTime();
+          if (!draft.isValid) break;
+          step = runSlice(steps, clock);
+          draft.endSlice();
+          if (draft.isTooLarge) return undefined;
+        }
+        if (step?.done !== true) continue;
+        if (step.value === undefined) return undefined;
+        await draft.stage();
+        // The operation gets a slice of its own.
+        await nextSlice();
+        isKept = draft.isValid;
+        if (isKept) return { draft, result: step.value };
+      } finally {
+        steps.return(undefined);
+        if (!isKept) draft.release();
+      }
+    }
+    return undefined;
+  }
+}
