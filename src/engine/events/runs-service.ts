@@ -1,7 +1,13 @@
 /** Implements RunsApi for the topics of one namespace on this shard. */
 import { topicRef } from "../../models/events/messages/topic-ref.ts";
 import type { OutputPage, RunReads } from "../../models/events/runs/run-reader.ts";
-import type { RunCommand, RunWrites } from "../../models/events/run-data/run-requests.ts";
+import { isLargeSave } from "../../models/events/runs/drafted-steps.ts";
+import type {
+  RunCommand,
+  RunWrites,
+  SaveRunReply,
+  SaveRunRequest,
+} from "../../models/events/run-data/run-requests.ts";
 import { awaitOutput, hasOutputOrEnded } from "./await-result.ts";
 import { checkRunRequest } from "./run-request-shapes.ts";
 import { withCallerTrace } from "./run-trace.ts";
@@ -54,7 +60,21 @@ export class RunsService implements RunsApi {
   }
 
   saveRun(request: RequestOf<"saveRun">) {
-    return this.#write("saveRun", request);
+    return isLargeSave(request) ? this.#saveInSlices(request) : this.#write("saveRun", request);
+  }
+
+  async #saveInSlices(request: SaveRunRequest): Promise<SaveRunReply> {
+    checkRunRequest("saveRun", request);
+    const { shard, model } = this.#parts.options;
+    const command = withCallerTrace({ operation: "saveRun", request });
+    const drafted = await model.runs.draftSteps(this.#namespaceId(), request);
+    try {
+      return (await shard.execute((tx) => {
+        return model.runs.apply(tx, this.#namespaceId(), { ...command, drafted });
+      })) as SaveRunReply;
+    } finally {
+      drafted?.draft.release();
+    }
   }
 
   writeOutput(request: RequestOf<"writeOutput">) {

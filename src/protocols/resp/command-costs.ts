@@ -35,7 +35,7 @@ export const commandNamesByCost: Readonly<Record<CommandCost, readonly string[]>
     event.result event.replay series.stream series.unstream
     workflow.get workflow.steps workflow.list workflow.read workflow.start workflow.signal
     workflow.cancel workflow.retry workflow.fork workflow.claim workflow.step workflow.wait
-    workflow.end workflow.save workflow.write
+    workflow.end workflow.write
     bucket.create bucket.locate bucket.remove bucket.purge bucket.close bucket.cursors
     bucket.watch`),
   sliced: words(`
@@ -51,7 +51,7 @@ export const commandNamesByCost: Readonly<Record<CommandCost, readonly string[]>
     del unlink mset msetnx dump restore sort swapdb memory|usage
     cluster|countkeysinslot cluster|getkeysinslot
     zgetrange namespace|list namespace|move namespace|purge event.batch bucket.list
-    event.cancel event.reschedule
+    event.cancel event.reschedule workflow.save
     bucket.insert bucket.divide bucket.query bucket.update bucket.delete bucket.advance
     bucket.count bucket.distinct bucket.aggregate bucket.findandmodify bucket.explain bucket.vector
     bucket.index`),

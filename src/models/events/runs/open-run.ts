@@ -4,6 +4,7 @@
  */
 import type { Key } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
+import type { Drafted } from "../../../shard/write-draft.ts";
 import { readJsonRow } from "../results/batch-rows.ts";
 import { encodeJsonRowValue } from "../topics/rows.ts";
 import type { Topic } from "../topics/topic.ts";
@@ -35,6 +36,15 @@ interface Indexed {
   readonly timerAt: number | undefined;
 }
 
+/** The first steps of a save, written in advance. See drafted-steps.ts. */
+export type DraftedSteps = Drafted<{
+  readonly topic: Topic;
+  readonly id: string;
+  /** The run's row after these steps. */
+  readonly row: RunRow;
+  readonly count: number;
+}>;
+
 export class RunOperation {
   readonly tx: Transaction;
   readonly deps: RunDependencies;
@@ -43,6 +53,7 @@ export class RunOperation {
   readonly now: number;
   /** Whether the operation has added rows that 0.2.0 does not know. */
   hasAddedRows = false;
+  draftedSteps: DraftedSteps | undefined;
   readonly #runs = new Map<string, OpenRun>();
   readonly #effects: (() => void)[] = [];
 

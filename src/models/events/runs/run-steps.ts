@@ -14,6 +14,12 @@ import type { StepRow } from "../run-data/run-types.ts";
 
 const ATTEMPTS_KEPT = 5;
 
+/** What storing a step needs of a run. Its rows may also be in a draft (drafted-steps.ts). */
+export interface RunWithSteps extends Pick<OpenRun, "row" | "keys" | "write"> {
+  readonly tx: ReadView & Pick<OpenRun["tx"], "put">;
+  readonly op: { readonly now: number };
+}
+
 export function findStep(view: ReadView, keys: RunDataKeys, name: string): StepRow | undefined {
   const index = readJsonRow<number>(view, keys.named("stepName", name));
   return index === undefined ? undefined : readJsonRow(view, keys.numbered("step", index));
@@ -37,7 +43,7 @@ export function readSteps(
 }
 
 /** Writes a step. A new step has the index `run.row.steps`. */
-export function putStep(run: OpenRun, step: StepRow): StepRow {
+export function putStep(run: RunWithSteps, step: StepRow): StepRow {
   const { row, keys } = run;
   if (step.index === row.steps) run.write(keys.named("stepName", step.name), row.steps++);
   row.sequence = Math.max(row.sequence, step.sequence ?? 0);
@@ -45,13 +51,13 @@ export function putStep(run: OpenRun, step: StepRow): StepRow {
   return step;
 }
 
-export function endStep(run: OpenRun, step: StepRow): StepRow {
+export function endStep(run: RunWithSteps, step: StepRow): StepRow {
   run.row.claims = 0;
   return putStep(run, { ...step, finishedAt: run.op.now, sequence: run.row.sequence + 1 });
 }
 
 /** Applies a worker's change, and returns the step as it was before. */
-export function changeStep(run: OpenRun, change: StepChange): StepRow | undefined {
+export function changeStep(run: RunWithSteps, change: StepChange): StepRow | undefined {
   const before = findStep(run.tx, run.keys, change.name);
   if (before?.sequence !== undefined) {
     throw new CronosError("ALREADY_EXISTS", `Step "${change.name}" has already ended`);
@@ -66,7 +72,7 @@ export function changeStep(run: OpenRun, change: StepChange): StepRow | undefine
   return before;
 }
 
-function changedStep(run: OpenRun, change: StepChange, before: StepRow | undefined): StepRow {
+function changedStep(run: RunWithSteps, change: StepChange, before: StepRow | undefined): StepRow {
   const { name, kind, state, until, signals, result, hasUndo, undoes, failure, start } = change;
   const { now } = run.op;
   let { failures = 0, attempts } = before ?? {};
@@ -99,7 +105,7 @@ function changedStep(run: OpenRun, change: StepChange, before: StepRow | undefin
   };
 }
 
-function markUndone(run: OpenRun, name: string): void {
+function markUndone(run: RunWithSteps, name: string): void {
   const step = findStep(run.tx, run.keys, name);
   if (step?.state !== "done" || step.isUndone === true) {
     throw new CronosError("INVALID_ARGUMENT", `Step "${name}" cannot be undone: it is not done`);
@@ -109,7 +115,7 @@ function markUndone(run: OpenRun, name: string): void {
 }
 
 /** Records that a retry of the run repeats this step. */
-export function markForRetry(run: OpenRun, name: string): void {
+export function markForRetry(run: RunWithSteps, name: string): void {
   run.tx.put(run.keys.named("retryStep", name), emptyValue);
 }
 

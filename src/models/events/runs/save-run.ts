@@ -4,6 +4,7 @@
  */
 import { invalidArgumentError } from "../../../base/invalid-argument.ts";
 import { unknownDeliveryError } from "../deliveries/delivery-errors.ts";
+import { applyDraftedSteps } from "./drafted-steps.ts";
 import { continueAfterUndo, finishRun } from "./end-run.ts";
 import type { OpenRun, RunOperation } from "./open-run.ts";
 import { deleteOldOutput } from "./output-streams.ts";
@@ -47,7 +48,7 @@ export function saveRun(
     addSignal(run, signal);
     row.documentSignals = (row.documentSignals ?? 0) + 1;
   }
-  for (const change of steps) {
+  for (const change of steps.slice(applyDraftedSteps(run))) {
     if (isInterrupted && change.start !== undefined) continue;
     if (change.kind === "undo" && row.hasUndo !== true) beginAddedUndo(run);
     startChild(run, change, changeStep(run, change));

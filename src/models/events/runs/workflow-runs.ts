@@ -16,6 +16,9 @@ import type { Topic } from "../topics/topic.ts";
 import { claimRun, eventOfRunEnded } from "./claim-run.ts";
 import { cancelRun, retryRun } from "./end-run.ts";
 import { forkRun } from "./fork-run.ts";
+import { writeSteps } from "./drafted-steps.ts";
+import type { DraftRegistry } from "../../../shard/write-draft.ts";
+import type { DraftedSteps } from "./open-run.ts";
 import { RunOperation } from "./open-run.ts";
 import { writeOutput } from "./output-streams.ts";
 import type { RunMessage } from "../results/run-message.ts";
@@ -32,6 +35,7 @@ import type {
   CancelRunRequest,
   RunCommand,
   RunReply,
+  SaveRunRequest,
   SignalRunRequest,
 } from "../run-data/run-requests.ts";
 import { RunTimers } from "./run-timers.ts";
@@ -68,6 +72,7 @@ export class WorkflowRuns {
   readonly #olderNode: WorkflowRunsDependencies["olderNode"];
   readonly #quota: NewRunWorkQuota;
   readonly #backlog: LargeBatches["backlog"];
+  readonly #drafts: DraftRegistry;
   #isReplacing = false;
 
   constructor(deps: WorkflowRunsDependencies) {
@@ -75,6 +80,7 @@ export class WorkflowRuns {
     this.#catalog = catalog;
     this.#quota = deps.quota;
     this.#backlog = deps.largeBatches.backlog;
+    this.#drafts = deps.shard.drafts;
     this.#olderNode = deps.olderNode;
     this.timers = new RunTimers({ ...deps, operate: this.#operate.bind(this) });
     this.#deps = {
@@ -87,8 +93,12 @@ export class WorkflowRuns {
   }
 
   /** Runs a command whose request has been validated. */
-  apply(tx: Transaction, namespaceId: number, command: RunCommand): RunReply {
-    const { operation, request, expected } = command;
+  apply(
+    tx: Transaction,
+    namespaceId: number,
+    command: RunCommand & { readonly drafted?: DraftedSteps | undefined },
+  ): RunReply {
+    const { operation, request, expected, drafted } = command;
     const ref = topicRef(namespaceId, request.topic);
     const isDefault = operation === "deployWorkflow" && !hasDeployedSettings(request);
     // The topic of a workflow without settings stays as it is until it has a run.
@@ -102,10 +112,24 @@ export class WorkflowRuns {
     const reply =
       topic === undefined
         ? replyWithoutTopic(command)
-        : this.#operate(tx, topic, (op) => this.#applyIfUpgraded(op, command));
+        : this.#operate(tx, topic, (op) => {
+            op.draftedSteps = drafted;
+            return this.#applyIfUpgraded(op, command);
+          });
     if (reply === true) this.#quota.check(tx, namespaceId, command);
     if (expected === undefined || reply === expected) return reply;
     throw new CronosError("CONFLICT", `A run in ${request.topic} changed during the transaction`);
+  }
+
+  /** Writes the steps of a large save in time slices. The caller must release the result's draft. */
+  draftSteps(namespaceId: number, request: SaveRunRequest): Promise<DraftedSteps | undefined> {
+    const { events, clock } = this.#deps;
+    const topic = this.#catalog.find(topicRef(namespaceId, request.topic));
+    const id = topic && (request.id ?? events.delivered(topic, request.deliveryId)?.id);
+    if (topic === undefined || id === undefined) return Promise.resolve(undefined);
+    return this.#drafts.build((draft) =>
+      writeSteps(draft, request, { topic, id, now: clock.now() }),
+    );
   }
 
   /** Keeps the work of a committed transaction whose command apply() has refused. */

@@ -7,6 +7,7 @@ import type {
   RunCommand,
   RunReply,
 } from "../../../models/events/run-data/run-requests.ts";
+import { isLargeSave } from "../../../models/events/runs/drafted-steps.ts";
 import type { CommandSpec, RespClient } from "../command.ts";
 import { isInTransaction } from "../commands/consumers.ts";
 import { estimateEventBytes, remoteEvents } from "../commands/events.ts";
@@ -86,6 +87,7 @@ function run(client: RespClient, call: Call, reply: ReplyWriter): void | Promise
 /** Commands that need not wait share a log record with the rest of their pipeline. */
 function mustWait(client: RespClient, { operation, request }: RunCommand): boolean {
   if (operation === "claimRun" || remoteEvents(client, request.topic) !== undefined) return true;
+  if (operation === "saveRun" && isLargeSave(request)) return true;
   return !("deliveryId" in request) && mayHaveDocuments(client, request.topic);
 }
 
