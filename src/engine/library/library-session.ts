@@ -36,6 +36,8 @@ import type { ChildReservationCalls } from "./reserved-batch.ts";
 import { checkIdFormat } from "../events/batch-queries.ts";
 import type { BatchInput } from "../events/results-api.ts";
 import type { EventsModel } from "../../models/events/events-model.ts";
+import { encodeChildNames } from "../../models/events/results/batches.ts";
+import { runInSlices } from "../../ports/run-slice.ts";
 import { schedulerOf } from "../../ports/scheduler.ts";
 
 /** A session whose keys and ordered maps are on several shards. */
@@ -206,31 +208,35 @@ export class LibrarySession {
   }
 
   async #startLargeBatch(name: string, given: BatchInput, calls: ChildReservationCalls) {
-    const { spread, model, now } = this.#deps;
+    const { spread, model, now, session } = this.#deps;
     const { id, join, onFailure } = given;
     checkIdFormat("Batch id", id);
     const { transaction } = this;
     const namespaceId = this.#sessionIn(name).namespace.id;
     const reserver = new BatchReserver({ calls, now, pause: this.slices() });
-    let operation: ReservedBatchOperation;
+    let operation: ReservedBatchOperation | undefined;
     try {
       const events = [...given.children];
       const { reserved, bytes } = await reserver.reserve(namespaceId, events);
+      const batch = { namespaceId, id, join, cancelsRest: onFailure === "cancel-rest", reserved };
+      const names = spread
+        ? undefined
+        : await runInSlices(encodeChildNames(events), session.sliceClock);
       this.#checkCurrent(transaction);
-      const children = events.map((child) => ({ topic: child.topic, id: child.id }));
-      const cancelsRest = onFailure === "cancel-rest";
-      const batch = { namespaceId, id, join, cancelsRest, children, reserved };
-      operation = { kind: "reservedBatch", batch };
-      this.#localEvents().beforeOtherPublish();
+      if (names === undefined) {
+        const children = events.map((child) => ({ topic: child.topic, id: child.id }));
+        operation = { kind: "reservedBatch", batch: { ...batch, children } };
+      }
       this.#sessionIn(name).writeAtCommit((tx) => {
-        if (spread === undefined) model.results.batches.start(tx, batch);
+        if (names !== undefined) model.results.batches.start(tx, { ...batch, names });
       }, bytes);
+      this.#localEvents().beforeOtherPublish();
     } catch (error) {
       void reserver.release();
       throw error;
     }
     this.#reservers.push(reserver);
-    spread?.changeEvents?.(namespaceId, operation);
+    if (operation !== undefined) spread?.changeEvents?.(namespaceId, operation);
   }
 
   async #releaseBatches(): Promise<void> {

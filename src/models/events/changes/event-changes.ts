@@ -220,7 +220,11 @@ export class CancelRescheduleService {
 
   /** Returns whether an event with this id would be a duplicate. */
   isKnown(ref: TopicRef, id: Buffer, tip: ReadView = this.#shard.tip): boolean {
-    if (this.#catalog.find(ref)?.backlog.some((set) => set.has(String(id))) === true) return true;
+    const backlog = this.#catalog.find(ref)?.backlog ?? [];
+    if (backlog.length > 0) {
+      const [text, hash] = [String(id), primaryIdHash(id, 0, id.length)];
+      if (backlog.some((set) => set.has(text, hash))) return true;
+    }
     return this.#someRemembered({ ref, id, tip }, () => true);
   }
 

@@ -10,6 +10,8 @@
  */
 import { must } from "../../../base/assert.ts";
 import { CronosError } from "../../../base/errors.ts";
+import { finishSteps } from "../../../base/steps.ts";
+import type { Steps } from "../../../base/steps.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import type { DelayedEventFields, EventFields } from "../messages/event-encoder.ts";
@@ -57,6 +59,27 @@ export interface NewBatch {
 export interface ReservedBatch extends Omit<NewBatch, "children"> {
   readonly children: readonly Pick<NewEvent, "topic" | "id">[];
   readonly reserved: readonly ReservedChildren[];
+}
+
+/** The rows that list the children of a batch, and the number of children. */
+export interface EncodedChildNames {
+  readonly total: number;
+  readonly rows: readonly Uint8Array[];
+}
+
+/** A large batch on a single shard, whose rows were encoded before the commit. */
+export interface EncodedBatch extends Omit<ReservedBatch, "children"> {
+  readonly names: EncodedChildNames;
+}
+
+export function* encodeChildNames(children: ReservedBatch["children"]): Steps<EncodedChildNames> {
+  const rows: Uint8Array[] = [];
+  for (let from = 0; from < children.length; from += BATCH_CHILDREN_PER_CHUNK) {
+    const chunk = children.slice(from, from + BATCH_CHILDREN_PER_CHUNK);
+    rows.push(encodeJsonRowValue(chunk.map(({ topic, id }): BatchChildTopicAndId => [topic, id])));
+    yield;
+  }
+  return { total: children.length, rows };
 }
 
 interface Publishing {
@@ -110,7 +133,7 @@ export class BatchCoordinator {
    * Stores a batch and publishes its events. Returns false if the batch already exists. Throws
    * ALREADY_EXISTS if the id of one of its events is in use.
    */
-  start(tx: Transaction, batch: NewBatch | ReservedBatch): boolean {
+  start(tx: Transaction, batch: NewBatch | EncodedBatch): boolean {
     const { namespaceId, id, join } = batch;
     if (tx.get(batchRowKeys.name(namespaceId, id)) !== undefined) return false;
     const number = this.newNumber(tx);
@@ -122,7 +145,8 @@ export class BatchCoordinator {
       this.addChildren(tx, { namespaceId, number, events, indexes: [...events.keys()] });
     }
     this.addJoin(tx, { namespaceId, event: join });
-    this.record(tx, createBatchDefinition(batch, number, tx.now));
+    const names = "names" in batch ? batch.names : finishSteps(encodeChildNames(batch.children));
+    this.#record(tx, createBatchDefinition({ ...batch, children: [] }, number, tx.now), names);
     return true;
   }
 
@@ -156,20 +180,23 @@ export class BatchCoordinator {
     this.#publish(tx, [{ topic, id, at: INDEFINITE_DUE_TIME, payload, meta, priority }], how);
   }
 
-  record(tx: Transaction, { children, ...batch }: BatchDefinition): void {
+  record(tx: Transaction, batch: BatchDefinition): void {
+    const children = batch.children.map(([topic, id]) => ({ topic, id }));
+    this.#record(tx, batch, finishSteps(encodeChildNames(children)));
+  }
+
+  #record(
+    tx: Transaction,
+    { children: _, ...batch }: BatchDefinition,
+    names: EncodedChildNames,
+  ): void {
     const { namespaceId, id, number } = batch;
     const name = batchRowKeys.name(namespaceId, id);
     if (tx.get(name) !== undefined) throw new CronosError("ALREADY_EXISTS", `Batch ${id} exists`);
     tx.put(batchRowKeys.counter, encodeJsonRowValue(Math.max(number, storedNumber(tx))));
     tx.put(name, encodeJsonRowValue(number));
-    for (let from = 0; from < children.length; from += BATCH_CHILDREN_PER_CHUNK) {
-      const names = children.slice(from, from + BATCH_CHILDREN_PER_CHUNK);
-      tx.put(
-        batchRowKeys.chunk(number, from / BATCH_CHILDREN_PER_CHUNK),
-        encodeJsonRowValue(names),
-      );
-    }
-    const counts = { total: children.length, done: 0, dead: 0, cancelled: 0 };
+    for (const [chunk, row] of names.rows.entries()) tx.put(batchRowKeys.chunk(number, chunk), row);
+    const counts = { total: names.total, done: 0, dead: 0, cancelled: 0 };
     this.#store(tx, { ...batch, ...counts, lastTopicId: this.#deps.catalog.lastTopicId(tx) });
   }
 

@@ -74,10 +74,10 @@ export class LargeBatches {
     const { children, suspects, overlaps } = own;
     const others = this.#reservationsOf(ref).filter((other) => other !== own);
     const chunk = { position: children.chunks.length, bytes };
-    for (const id of children.add(chunk, this.#list, clock.now())) {
+    for (const [i, id] of children.add(chunk, this.#list, clock.now()).entries()) {
       if (this.#isInUse(shard.tip, ref, id)) suspects.add(id);
       for (const other of others) {
-        if (!other.children.has(id)) continue;
+        if (!other.children.has(id, this.#list.hash1[i])) continue;
         overlaps.set(other.children, id);
         other.overlaps.set(children, id);
       }
@@ -130,8 +130,11 @@ export class LargeBatches {
         if (this.#mustKeepOrder(topic)) this.backlog.publishNow(tx, topic);
       }
       const id = listedEventId(list, i);
-      for (const { children, suspects } of reservations) if (children.has(id)) suspects.add(id);
-      this.backlog.publishNow(tx, topic, id);
+      const hash = list.hash1[i];
+      for (const { children, suspects } of reservations)
+        if (children.has(id, hash)) suspects.add(id);
+      if (topic?.backlog.some((set) => set.has(id, hash)) === true)
+        this.backlog.publishNow(tx, topic, id);
     }
   }
 

@@ -5,6 +5,8 @@ import { varintSize, WIRE_TYPE_BYTES, writeVarint } from "../../../base/protobuf
 import type { EventList } from "../messages/event-list.ts";
 
 const U32_BYTES = 4;
+/** The filter takes 128 kB, and rules out nine of ten other ids if the set has 100,000. */
+const FILTER_BITS = 1 << 20;
 const EVENT_TAG = (1 << 3) | WIRE_TYPE_BYTES;
 
 /**
@@ -54,6 +56,8 @@ export class ChildSet {
   /** An id that two of the children have. */
   repeatedId: string | undefined;
   readonly #chunkOfId = new Map<string, number>();
+  /** A bit for the hash of each id. Every published id is checked against all sets of its topic. */
+  readonly #filter = new Uint8Array(FILTER_BITS / 8);
 
   /** The number of unpublished events that are not due yet. */
   get pending(): number {
@@ -72,14 +76,19 @@ export class ChildSet {
     for (const [i, id] of ids.entries()) {
       const { size } = this.#chunkOfId;
       if (this.#chunkOfId.set(id, this.chunks.length).size === size) this.repeatedId ??= id;
+      const bit = must(list.hash1[i]) & (FILTER_BITS - 1);
+      this.#filter[bit >>> 3] = must(this.#filter[bit >>> 3]) | (1 << (bit & 7));
       if (must(list.at[i]) > now) pending++;
     }
     this.chunks.push({ ...chunk, pending });
     return ids;
   }
 
-  /** Returns whether a child with this id is not published yet. */
-  has(id: string): boolean {
+  /** Returns whether a child with this id is not published yet. Its primaryIdHash() saves time. */
+  has(id: string, hash?: number): boolean {
+    const bit = (hash ?? 0) & (FILTER_BITS - 1);
+    if (hash !== undefined && (must(this.#filter[bit >>> 3]) & (1 << (bit & 7))) === 0)
+      return false;
     return (this.#chunkOfId.get(id) ?? -1) >= this.next;
   }
 }
