@@ -31,6 +31,8 @@ import type { DeliverySender } from "./start-records.ts";
 const WRITE_AGAIN_MS = 1000;
 /** The maximum number of deliveries that one run makes before it yields to the event loop. */
 const DELIVERIES_PER_RUN = 64;
+/** Skipping this many ranges of cancelled events takes about as long as making a delivery. */
+const SKIPS_PER_DELIVERY = 16;
 /**
  * The delay before an ordered group checks again whether the overdue events that it waits for have
  * reached its queue.
@@ -126,7 +128,8 @@ export class DeliveryPump {
       }
       if (!draft.isEmpty) {
         this.#handOut(member, draft);
-        hasMore = ++made >= DELIVERIES_PER_RUN;
+        made += Math.max(1, (draft.spans.length - draft.events.length) / SKIPS_PER_DELIVERY);
+        hasMore = made >= DELIVERIES_PER_RUN;
         if (hasMore) break;
         continue;
       }
@@ -232,7 +235,8 @@ export class DeliveryPump {
       groupPartition.fill(this.#shard.durable);
     }
     const draft = new OrderedDeliveryBuilder({ shard: this.#shard, all, ...sources });
-    draft.fill();
+    if (sources.order.continueBuilding()) draft.fill();
+    else this.request(group);
     const { awaited } = draft;
     if (awaited?.isBehind === true) this.request(group);
     // The group waits for this partition's overdue events, so check it again shortly. They normally

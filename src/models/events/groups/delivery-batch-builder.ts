@@ -20,6 +20,8 @@ import type { LocatedEventBytes } from "../messages/stored-event.ts";
 
 /** A delivery of several events has at most this many bytes. */
 const DELIVERY_BYTES = 512 * 1024;
+/** A delivery takes no more events once it has skipped this many that no longer exist. */
+const SKIPPED_EVENTS_MAX = 1000;
 /**
  * The limits on the events that are set aside (parked) at once because their keys are at their
  * limits. One operation copies them all into separate rows.
@@ -56,6 +58,7 @@ export class DeliveryBatchBuilder implements EventsToDeliverOrPark {
   readonly #limiter: GroupDeliveryLimiter | undefined;
   #bytes = 0;
   #parkedBytes = 0;
+  #skipped = 0;
   #isFull = false;
 
   constructor(shard: Shard, countMax: number, limiter: GroupDeliveryLimiter | undefined) {
@@ -174,6 +177,7 @@ export class DeliveryBatchBuilder implements EventsToDeliverOrPark {
       // finished with it.
       if (block === undefined || at.isPassedOver(block, offset)) {
         at.passOver();
+        if (++this.#skipped >= SKIPPED_EVENTS_MAX) this.#isFull = true;
         continue;
       }
       const bytes = block.event(offset - block.firstOffset);

@@ -89,3 +89,17 @@ test("limitGroup() rejects options that contradict the order", async (t) => {
     await assert.rejects(db.events.limitGroup("g", "t", { perKey }), { code: "INVALID_ARGUMENT" });
   }
 });
+
+test("an index that is built in several steps holds the keys of all rows", async (t) => {
+  const db = await startOrdered(t, {});
+  const keys = Array.from({ length: 1100 }, (_, n) => String(n));
+  const keyed = (id: string, k: string) => db.event(id, db.now, { meta: { k } });
+  await db.events.publishBatch(keys.map((k) => keyed(`first ${k}`, k)));
+  const inbox = await db.subscribe();
+  while (inbox.ids.length > 0) await inbox.nackAll("First");
+  await db.events.pauseGroup("g", "t", true);
+  await db.events.limitGroup("g", "t", orderedLimits);
+  await db.events.publishBatch([...keys, "free"].map((k) => keyed(`second ${k}`, k)));
+  await db.events.pauseGroup("g", "t", false);
+  assert.equal(await drainInbox(db, inbox), "second free");
+});

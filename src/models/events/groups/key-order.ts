@@ -9,7 +9,8 @@
  */
 import type { Key } from "../../../base/key.ts";
 import { readKeyU16 } from "../../../base/key.ts";
-import type { ReadView } from "../../../store/base-tree.ts";
+import type { Steps } from "../../../base/steps.ts";
+import type { ReadView, Row } from "../../../store/base-tree.ts";
 import {
   blockingDeadLettersPrefix,
   blockerKeyToDeadLetterKey,
@@ -25,6 +26,14 @@ import { eventSortsBefore, EventOrderHeap } from "./event-order-heap.ts";
 import type { EventSortKey } from "./event-order-heap.ts";
 import { decodeFailedEvent } from "./retry.ts";
 import type { EventRowKind, EventRowWatcher } from "./row-watcher.ts";
+
+/** About 4 ms of work. */
+const BUILD_STEP_ROWS = 1000;
+const rowKinds = [
+  [retriesPrefix, "retry"],
+  [parkedEventsPrefix, "parked"],
+  [blockingDeadLettersPrefix, "dead"],
+] as const;
 
 interface Entry extends EventSortKey {
   readonly row: Key;
@@ -65,6 +74,8 @@ export class PerKeyEventOrderIndex implements EventRowWatcher {
    */
   readonly #candidates = new Map<number, EventOrderHeap<Entry>>();
   #isStale = true;
+  /** The steps that read the remaining rows, once a stale index has begun to be built. */
+  #building: Steps<void> | undefined;
 
   constructor(deps: PerKeyOrderDependencies) {
     this.#deps = deps;
@@ -72,7 +83,7 @@ export class PerKeyEventOrderIndex implements EventRowWatcher {
   }
 
   added(row: Key, kind: EventRowKind): void {
-    if (this.#isStale) return;
+    if (this.#isStale && this.#building === undefined) return;
     this.#add(row, kind, this.#deps.shard.tip.get(row));
     this.returned(row);
   }
@@ -97,10 +108,23 @@ export class PerKeyEventOrderIndex implements EventRowWatcher {
 
   invalidate(): void {
     this.#isStale = true;
+    this.#building = undefined;
     this.#entries.clear();
     this.#queues.clear();
     this.#candidates.clear();
     this.#deps.onWork();
+  }
+
+  /** Reads some more rows if the index is stale, and returns whether it is complete. */
+  continueBuilding(): boolean {
+    if (!this.#isStale) return true;
+    try {
+      (this.#building ??= this.#build()).next();
+    } catch (error) {
+      this.#building = undefined;
+      throw error;
+    }
+    return !this.#isStale;
   }
 
   /** Reconsiders the key's first event, because the key's limits may allow a start again. */
@@ -184,19 +208,30 @@ export class PerKeyEventOrderIndex implements EventRowWatcher {
   }
 
   #refresh(): void {
-    if (!this.#isStale) return;
+    while (!this.continueBuilding());
+  }
+
+  /** Rows may change between the steps, because added() and removed() already follow them. */
+  *#build(): Steps<void> {
     const { topicId, groupId, shard } = this.#deps;
-    const rowsOf = (prefixOf: typeof blockingDeadLettersPrefix) => {
+    let count = 0;
+    for (const [prefixOf, kind] of rowKinds) {
       const prefix = prefixOf(topicId, groupId);
-      return shard.tip.range(prefix, prefixUpperBound(prefix));
-    };
-    for (const [row, value] of rowsOf(retriesPrefix)) this.#add(row, "retry", value);
-    for (const [row, value] of rowsOf(parkedEventsPrefix)) this.#add(row, "parked", value);
-    for (const [blocker] of rowsOf(blockingDeadLettersPrefix)) {
-      const row = blockerKeyToDeadLetterKey(blocker);
-      this.#add(row, "dead", shard.tip.get(row));
+      for (let start: Key | undefined = prefix; start !== undefined;) {
+        const rows: Iterable<Row> = shard.tip.range(start, prefixUpperBound(prefix));
+        start = undefined;
+        for (const [key, value] of rows) {
+          const row = kind === "dead" ? blockerKeyToDeadLetterKey(key) : key;
+          this.#add(row, kind, row === key ? value : shard.tip.get(row));
+          if (++count % BUILD_STEP_ROWS !== 0) continue;
+          start = `${key}\0`;
+          break;
+        }
+        if (start !== undefined) yield;
+      }
     }
     this.#isStale = false;
+    this.#building = undefined;
     for (const entry of this.#entries.values()) this.#propose(entry);
   }
 }
