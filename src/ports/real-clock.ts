@@ -45,6 +45,7 @@ const sleepMsLimit = 0x7fffffff;
 /** The machine's clock for the scheduler, and for long work that is given no clock. */
 export const machineClock: SchedulerClock = {
   monotonic: monotonicTime,
+  processorMs,
   soon: (run) => runOnNextLoopTick(detachFromTrace(run)),
   afterPromises: (run) => runAfterMicrotasks(detachFromTrace(run)),
 };
@@ -66,8 +67,7 @@ export class RealClock implements Clock {
   }
 
   processorMs(): number {
-    const { user, system } = process.cpuUsage();
-    return (user + system) / 1_000;
+    return processorMs();
   }
 
   monotonic(): number {
@@ -223,4 +223,9 @@ class BackwardJumpWatcher implements Timer {
     if (isSetBack || lead > this.#lead) this.#lead = lead;
     if (isSetBack) this.#notice();
   }
+}
+
+function processorMs(): number {
+  const { user, system } = process.cpuUsage();
+  return (user + system) / 1_000;
 }

@@ -1,8 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { schedulerOf } from "../ports/scheduler.ts";
+import { RealClock } from "../ports/real-clock.ts";
+import { schedulerOf, STALL_MS } from "../ports/scheduler.ts";
 import { SimulatedClock } from "../ports/simulated-clock.ts";
 import { RecentStalls, watchStalls } from "./recent-stalls.ts";
+import type { RecordedStall } from "./recent-stalls.ts";
 
 test("a busy machine is not blamed on requests, and hides no operation that held the thread", () => {
   const time = { elapsed: 0, worked: 0 };
@@ -32,4 +34,19 @@ test("a busy machine is not blamed on requests, and hides no operation that held
   );
   assert.match(String(messages[0]), /^An operation held the thread/);
   assert.match(String(messages[1]), /^The process waited for a processor or a disk/);
+});
+
+test("the real clock gives the scheduler the processor time", (t) => {
+  const clock = new RealClock();
+  // Other threads of the test process may use the processor meanwhile.
+  const usage = process.cpuUsage();
+  t.mock.method(process, "cpuUsage", () => usage);
+  const stalls: RecordedStall[] = [];
+  t.after(watchStalls({ clock, log: { info: () => {} } }, (stall) => stalls.push(stall)));
+  for (const operation of ["frozen", "next"]) {
+    schedulerOf(clock).enter({ client: {}, describe: () => ({ operation }) });
+    if (operation === "frozen")
+      Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, STALL_MS + 10);
+  }
+  assert.equal(stalls.find(({ operation }) => operation === "frozen")?.isSystemDelay, true);
 });
