@@ -116,6 +116,7 @@ export const slowUnitTests: readonly string[] = [
   "src/protocols/resp/commands/transactions.test.ts",
   "src/protocols/resp/connection.test.ts",
   "src/protocols/resp/dispatch.fuzz.test.ts",
+  "src/protocols/resp/drafted-events.test.ts",
   "src/protocols/resp/relay.test.ts",
   "src/protocols/resp/routing/cross-shard-script.test.ts",
   "src/protocols/resp/routing/deferred-command.test.ts",
