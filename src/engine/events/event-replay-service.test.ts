@@ -3,6 +3,7 @@ import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { isCronosError } from "../../base/errors.ts";
 import { decodeEvent } from "../../models/events/messages/stored-event.ts";
+import { LayeredView } from "../../store/layered-view.ts";
 import type { EventInput, ReplayOptions } from "./events-api.ts";
 import { open } from "../open/open.ts";
 import type { MemoryDatabase } from "../open/open.ts";
@@ -158,4 +159,20 @@ test("replay() rejects invalid options and unknown topics", async (t) => {
   for (const [options, pattern] of wrong) await assert.rejects(replay(db, options), pattern);
   const unknown = replay(db, { topic: "nowhere" });
   await assert.rejects(unknown, (error) => isCronosError(error, "NOT_FOUND"));
+});
+
+test("replay() and listPending() do not read a block again for each of its events", async (t) => {
+  const db = await openMemory(t);
+  const start = db.clock.now() + 60_000;
+  const all = ids(0, 900);
+  await db.events.publishBatch(all.map((id, n) => event(id, start + n)));
+  // Finding a block from the middle is a backward scan.
+  const scans = t.mock.method(LayeredView.prototype, "range");
+  const blockReads = () => scans.mock.calls.filter((call) => call.arguments[2]?.reverse).length;
+  assert.deepEqual(await replay(db), all);
+  const afterReplay = blockReads();
+  assert.ok(afterReplay > 0 && afterReplay < 30, `${afterReplay} reads`);
+  const { items } = await db.events.listPending({ topic, limit: all.length });
+  assert.equal(items.length, all.length);
+  assert.ok(blockReads() - afterReplay < 30, `${blockReads() - afterReplay} reads`);
 });

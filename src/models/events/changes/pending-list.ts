@@ -4,7 +4,7 @@
  */
 import type { ReadView } from "../../../store/base-tree.ts";
 import type { LongReadRunner } from "../topics/long-reads.ts";
-import { findBlock } from "../topics/lookup.ts";
+import { RecentBlocks } from "../topics/lookup.ts";
 import { mergeDueIndexes } from "./pending-merge.ts";
 import type { DueOrderPosition } from "./pending-merge.ts";
 import { PageByteBudget, estimateEventResponseBytes } from "../topics/page-size.ts";
@@ -71,19 +71,14 @@ class PageReader {
 
   readSlice(view: ReadView): void {
     const end = this.#items.length + SLICE_EVENTS;
-    let block: EventBlock | undefined;
+    const blocks = new RecentBlocks();
     for (const span of mergeDueIndexes(view, this.#topic.partitions, this.#position)) {
       if (span.due >= this.#range.to) break;
       const { partition, due } = span;
       for (let offset = span.offset; offset < span.offset + span.count; offset++) {
         if (this.#items.length >= this.#range.limit) this.#isFull = true;
-        if (this.#items.length >= end || this.#isFull) return;
-        // Look up the block again at the start of each range of events. The cached block may cover
-        // the same offsets but belong to another partition.
-        if (offset === span.offset || block === undefined || offset >= block.endOffset) {
-          block = findBlock(view, partition, offset);
-        }
-        if (!this.#take(block, partition, offset)) return;
+        if (this.#items.length >= end || this.#isFull || blocks.isSliceOver) return;
+        if (!this.#take(blocks.find(view, partition, offset), partition, offset)) return;
         this.#position = { due, partition: partition.number, offset };
       }
     }

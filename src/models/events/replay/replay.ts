@@ -18,8 +18,7 @@
 import type { CronosError } from "../../../base/errors.ts";
 import type { Clock, Timer } from "../../../ports/clock.ts";
 import type { Shard } from "../../../shard/shard.ts";
-import type { EventBlock } from "../topics/block.ts";
-import { findBlock } from "../topics/lookup.ts";
+import { RecentBlocks } from "../topics/lookup.ts";
 import type { LongReadRunner } from "../topics/long-reads.ts";
 import type { DueOrderPosition } from "../changes/pending-merge.ts";
 import { positionBeforeDueTime } from "../changes/pending-merge.ts";
@@ -197,16 +196,15 @@ export class EventReplayIterator implements AsyncIterableIterator<ReplayedEvent>
     const eventsMax = this.#speed > 0 ? 1 : Math.min(SLICE_EVENTS, this.#left);
     const slice: ReplayedEvent[] = [];
     let bytes = 0;
-    let block: EventBlock | undefined;
+    const blocks = new RecentBlocks();
     while (slice.length < eventsMax && bytes < SLICE_BYTES && this.#sinceYield < SLICE_EVENTS) {
       const span = this.#currentSpan();
       if (span === undefined) break;
       this.#sinceYield++;
       const offset = this.#nextOffset++;
       const partition = this.#plan.range.partition(span.partition);
-      if (offset === span.offset || block === undefined || offset >= block.endOffset) {
-        block = findBlock(durable, partition, offset);
-      }
+      const block = blocks.find(durable, partition, offset);
+      if (blocks.isSliceOver) this.#sinceYield = SLICE_EVENTS;
       const position = offset - (block?.firstOffset ?? 0);
       if (block === undefined || block.isGone(position)) continue;
       if (span.isPending && block.due(position) !== span.due) {

@@ -24,18 +24,28 @@ export function findBlock(
   return undefined;
 }
 
+/** Reading this much takes a few milliseconds, if the blocks are on disk. */
+const SLICE_BLOCK_BYTES = 2 * 1024 * 1024;
+
 /**
  * Remembers the last block of each partition. Reading a block costs as much as its size, and many
  * ids are usually in the same one. It may be used only while the view does not change.
  */
 export class RecentBlocks {
   readonly #blocks = new Map<Partition, EventBlock>();
+  #bytesRead = 0;
+
+  /** Whether so many blocks were read that the caller should pause. */
+  get isSliceOver(): boolean {
+    return this.#bytesRead >= SLICE_BLOCK_BYTES;
+  }
 
   find(view: ReadView, partition: Partition, offset: number): EventBlock | undefined {
     const last = this.#blocks.get(partition);
     if (last !== undefined && offset >= last.firstOffset && offset < last.endOffset) return last;
     const block = findBlock(view, partition, offset);
     if (block !== undefined) this.#blocks.set(partition, block);
+    this.#bytesRead += block?.bytes.length ?? 0;
     return block;
   }
 }
