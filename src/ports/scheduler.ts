@@ -112,6 +112,11 @@ export class Scheduler {
     this.#begin({ work, slices: 0 }, now);
   }
 
+  /** Whether the running code has no name, for example because it continues after I/O. */
+  get isUnnamed(): boolean {
+    return this.#current === undefined;
+  }
+
   /** Resolves when the running request may use its next slice. */
   nextSlice(): Promise<void> {
     // Work that has waited for I/O since its last slice is unknown, and has had a slice already.

@@ -1,7 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SimulatedShards } from "../../../../test/support/simulated-shards.ts";
+import { schedulerOf } from "../../../ports/scheduler.ts";
 import { CrossShardKeyRunner } from "../../../sharding/keys/cross-shard-key-runner.ts";
+import { ScriptCommandRunner } from "../scripts/script-commands.ts";
 
 test("scripts that compete for undeclared keys all succeed, also in MULTI", async (t) => {
   const all = await SimulatedShards.start(t, { count: 3, delayMsMax: 2 });
@@ -95,4 +97,20 @@ test("a MULTI runs document commands and scripts in their order, on any shards",
       assert.equal(replies.at(-1), "0");
     }
   }
+});
+
+test("a script that holds the thread after it has waited for other shards is named", async (t) => {
+  const all = await SimulatedShards.start(t, { count: 3, delayMsMax: 2 });
+  const { clock } = all.engine(0).shardParts;
+  const stalls: string[] = [];
+  t.after(schedulerOf(clock).onStall(({ operation }) => stalls.push(operation)));
+  const monotonic = clock.monotonic.bind(clock);
+  const checked = t.mock.method(ScriptCommandRunner.prototype, "checked");
+  // The script's last command, which follows its fetches, takes 200 ms.
+  const isSlow = () => checked.mock.calls.some(({ arguments: [words] }) => words[1] === "slow");
+  t.mock.method(clock, "monotonic", () => monotonic() + (isSlow() ? 200 : 0));
+  const source =
+    "for n = 1, 3 do redis.call('incr', KEYS[n]) end return redis.call('echo', 'slow')";
+  assert.equal(await all.until(all.connect(0).call(["EVAL", source, "3", ...all.keys()])), "slow");
+  assert.deepEqual(stalls, ["eval"]);
 });
