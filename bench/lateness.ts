@@ -10,9 +10,6 @@
  * `median` and `p99` count the time for which the server's main thread ran while a job was due. The
  * `clock` columns count all time. `work` is the server's processor time for one call of the work.
  */
-import { fork } from "node:child_process";
-import { once } from "node:events";
-import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { Redis } from "ioredis";
 import { MongoClient } from "mongodb";
@@ -23,6 +20,7 @@ import { withServer } from "./support/cronosdb.ts";
 import type { Measurements } from "./support/figures.ts";
 import { heavyWork } from "./support/heavy-work.ts";
 import type { HeavyClient, HeavyWork } from "./support/heavy-work.ts";
+import { latenessDuring } from "./support/lateness-probe.ts";
 import type { LatenessWorkerOptions } from "./support/lateness-worker.ts";
 import { cpuMs } from "./support/process-usage.ts";
 import { withRedisProcess } from "./support/redis.ts";
@@ -89,29 +87,23 @@ async function measure(
   { pid, server }: Target,
   { clients, durationMs }: { clients: readonly HeavyClient[]; durationMs: number },
 ): Promise<Measurements> {
-  const options: LatenessWorkerOptions = { pid, server, queue: `due-${clients.length}` };
-  const program = join(import.meta.dirname, "support/lateness-worker.js");
-  const worker = fork(program, [JSON.stringify(options)]);
-  const exited = once(worker, "exit").then(() => Promise.reject(new Error("The worker has ended")));
-  const nextMessage = () => Promise.race([once(worker, "message"), exited]);
-  try {
-    await nextMessage();
-    const end = performance.now() + durationMs;
-    const cpuBefore = cpuMs(pid);
-    let calls = 0;
-    const repeat = async (client: HeavyClient): Promise<void> => {
-      // Every client makes a call, even if the others' arguments took all the time to build.
-      do await work.run(client, `${clients.length}x${calls++}`);
-      while (performance.now() < end);
-    };
-    await Promise.all(clients.map(repeat));
-    const workMs = (cpuMs(pid) - cpuBefore) / calls;
-    worker.send("end");
-    const [lateness] = (await nextMessage()) as [Measurements];
-    return { ...lateness, workMs };
-  } finally {
-    worker.kill();
-  }
+  let workMs = 0;
+  const lateness = await latenessDuring(
+    { pid, server, queue: `due-${clients.length}` },
+    async () => {
+      const end = performance.now() + durationMs;
+      const cpuBefore = cpuMs(pid);
+      let calls = 0;
+      const repeat = async (client: HeavyClient): Promise<void> => {
+        // Every client makes a call, even if the others' arguments took all the time to build.
+        do await work.run(client, `${clients.length}x${calls++}`);
+        while (performance.now() < end);
+      };
+      await Promise.all(clients.map(repeat));
+      workMs = (cpuMs(pid) - cpuBefore) / calls;
+    },
+  );
+  return { ...lateness, workMs };
 }
 
 const columns = {

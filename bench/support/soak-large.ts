@@ -1,22 +1,22 @@
 /**
  * Stores ten million each of pending jobs, documents and keys on a server with `--memory 1GB`, and
- * kills it. Meanwhile, and again after the restart, jobs become due and their lateness is measured.
+ * kills it. Meanwhile, and again after the restart, jobs become due and their lateness is measured
+ * as in the lateness benchmark. The figures of the load are those of its worst minute.
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { connect } from "../../src/client/connect.ts";
 import { ServerProcess } from "../../test/support/server-process.ts";
-import { until } from "../../test/support/until.ts";
 import { withDirectory } from "./cronosdb.ts";
 import type { Measurements } from "./figures.ts";
+import { latenessDuring } from "./lateness-probe.ts";
 import { insertDocuments, publishJobs, watchPeakMemory, writeKeys } from "./mixed-load.ts";
 import { cpuMs } from "./process-usage.ts";
 
 const COUNT = 10_000_000;
 const DAY_MS = 86_400_000;
 const flags = ["--memory", "1GB"];
-const PROBE_INTERVAL_MS = 20;
-const PROBE_DELAY_MS = 1_000;
-const PROBES_AFTER_RESTART = 200;
+const PROBE_MS = 60_000;
+const PROBE_AFTER_RESTART_MS = 4_000;
 
 export function soakLarge({ scale }: { scale: number }): Promise<Measurements> {
   const count = Math.ceil(COUNT * scale);
@@ -29,8 +29,13 @@ export function soakLarge({ scale }: { scale: number }): Promise<Measurements> {
       const readyMs = performance.now() - startMs;
       const readyProcessorMs = cpuMs(second.pid);
       const peak = watchPeakMemory(second.pid);
-      const lateP99Ms = await probeLateness(second, "after", (sent) => sent < PROBES_AFTER_RESTART);
-      const restarted = { readyMs, readyProcessorMs, restartedPeakMb: peak(), lateP99Ms };
+      const late = await probeLateness(second, "after", () => sleep(PROBE_AFTER_RESTART_MS));
+      const restarted = {
+        readyMs,
+        readyProcessorMs,
+        restartedPeakMb: peak(),
+        lateP99Ms: late["p99Ms"] ?? 0,
+      };
       return { count, ...loaded, ...restarted };
     } finally {
       await second.stop("SIGKILL");
@@ -52,28 +57,22 @@ async function load(server: ServerProcess, count: number): Promise<Measurements>
     isLoading = false;
     return db.close();
   });
-  const probing = probeLateness(server, "during", () => isLoading);
-  const [loadingLateP99Ms] = await Promise.all([probing, loading]);
-  return { peakMb: peak(), loadingLateP99Ms, processorSeconds: cpuMs(server.pid) / 1_000 };
+  const minutes: Measurements[] = [];
+  const minute = () => Promise.race([loading, sleep(PROBE_MS, undefined, { ref: false })]);
+  // oxlint-disable-next-line no-unmodified-loop-condition -- the load sets it
+  while (isLoading) minutes.push(await probeLateness(server, `during-${minutes.length}`, minute));
+  await loading;
+  // The last minute has no figures if the load ended before its first job.
+  const worst = (name: string): number => Math.max(0, ...minutes.map((each) => each[name] || 0));
+  return {
+    peakMb: peak(),
+    loadingLateMedianMs: worst("medianMs"),
+    loadingLateP99Ms: worst("p99Ms"),
+    loadingClockP99Ms: worst("clockP99Ms"),
+    processorSeconds: cpuMs(server.pid) / 1_000,
+  };
 }
 
-/** Publishes delayed jobs while `continues`, and returns the 99th percentile of their lateness. */
-async function probeLateness(
-  server: ServerProcess,
-  topic: string,
-  continues: (sent: number) => boolean,
-): Promise<number> {
-  const db = await connect(server.ready.grpc ?? "");
-  const lateness: number[] = [];
-  db.events.work({ topic, from: "earliest", concurrency: 100 }, ({ at }) => {
-    lateness.push(Date.now() - at);
-  });
-  let sent = 0;
-  do {
-    await db.events.publish({ topic, id: String(sent++), in: PROBE_DELAY_MS, payload: "x" });
-    await sleep(PROBE_INTERVAL_MS);
-  } while (continues(sent));
-  await until(() => lateness.length >= sent);
-  await db.close();
-  return lateness.toSorted((a, b) => a - b)[Math.floor(lateness.length * 0.99)] ?? 0;
+function probeLateness(server: ServerProcess, queue: string, work: () => Promise<unknown>) {
+  return latenessDuring({ pid: server.pid, server: server.ready.grpc ?? "", queue }, work);
 }
