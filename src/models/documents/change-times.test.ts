@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { openTestShard } from "../../../test/support/test-shard.ts";
-import { LastChangeTimes, CHANGE_TIME_ROWS_MAX } from "./change-times.ts";
+import { LastChangeTimes, CHANGE_TIME_AGE_MS_MAX, CHANGE_TIME_ROWS_MAX } from "./change-times.ts";
 
 test("recorded times are read back regardless of the time of the last log record", async () => {
   const { shard, clock } = await openTestShard();
@@ -44,5 +44,19 @@ test("an operation writes a scope's row once, and again after that was undone", 
     assert.equal(reserve.mock.callCount(), 0);
   });
   assert.deepEqual(new LastChangeTimes(shard.tip, -1).byScope, new Map([["n\0b", clock.now()]]));
+  await shard.close();
+});
+
+test("a new scope folds old times into the time for all scopes", async () => {
+  const { shard, clock } = await openTestShard();
+  const times = new LastChangeTimes(shard.tip, -1);
+  const began = clock.now();
+  for (let at = 0; at < 20; at++) shard.run((tx) => times.note(tx, `n\0${at}`));
+  await clock.advance(CHANGE_TIME_AGE_MS_MAX + 1);
+  const scopes = ["n\u00001", "n\0new", "n\u00002"];
+  shard.run((tx) => scopes.forEach((scope) => times.note(tx, scope)));
+  const wanted = new Map(scopes.map((scope) => [scope, clock.now()]));
+  for (const each of [times, new LastChangeTimes(shard.tip, -1)])
+    assert.deepEqual([each.defaultTime, each.byScope], [began, wanted]);
   await shard.close();
 });

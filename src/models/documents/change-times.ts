@@ -18,6 +18,14 @@ import { nextCatalogIdKey, rowRangeOfPrefix, watchedScopesKey } from "./rows.ts"
 
 /** The maximum number of rows. Beyond it, they are replaced by a single time for all scopes. */
 export const CHANGE_TIME_ROWS_MAX = 10_000;
+/**
+ * When a scope is added, rows of this age are folded into the time for all scopes, so that the rows
+ * of dropped buckets do not stay. A database with fewer than FOLDED_FROM_ROWS rows keeps them all.
+ */
+export const CHANGE_TIME_AGE_MS_MAX = 30 * 24 * 3_600_000;
+const FOLDED_FROM_ROWS = 16;
+const FOLDED_ROWS_MAX = 100;
+const FOLD_INTERVAL_MS = 3_600_000;
 const TIME_BYTES = 6;
 const allKey: Key = `${watchedScopesKey}\0`;
 const { end } = rowRangeOfPrefix(watchedScopesKey);
@@ -38,6 +46,7 @@ export class LastChangeTimes {
   readonly #noted = new Set<WatchedScope>();
   #all: number;
   #isAllStored = false;
+  #foldNotBefore = 0;
 
   /** Reads all rows. */
   constructor(view: ReadView, untracked: number) {
@@ -67,7 +76,7 @@ export class LastChangeTimes {
   note(tx: Transaction, changed: WatchedScope): void {
     const { now } = tx;
     if (this.#times.get(changed) === now || this.#noted.has(changed)) return;
-    const row = watchedScopesKey + keyFromBytes(Buffer.from(changed));
+    const row = rowOf(changed);
     if (changed === "" || row.length > keyBytesMax || this.#times.size >= CHANGE_TIME_ROWS_MAX) {
       if (this.#times.size > 0) tx.deleteRange(allKey, end);
       this.#putAll(tx, now);
@@ -75,12 +84,29 @@ export class LastChangeTimes {
       return;
     }
     if (!this.#isAllStored) this.#putAll(tx, this.#all);
+    if (!this.#times.has(changed)) this.#foldOld(tx);
     put(tx, row, now);
     this.#noted.add(changed);
     tx.onUndone(() => this.#noted.delete(changed));
     tx.onApplied(() => {
       this.#noted.delete(changed);
       this.#times.set(changed, now);
+    });
+  }
+
+  #foldOld(tx: Transaction): void {
+    const { now } = tx;
+    if (this.#times.size < FOLDED_FROM_ROWS || now < this.#foldNotBefore) return;
+    const old = [...this.#times]
+      .filter(([scope, time]) => time < now - CHANGE_TIME_AGE_MS_MAX && !this.#noted.has(scope))
+      .slice(0, FOLDED_ROWS_MAX);
+    if (old.length < FOLDED_ROWS_MAX) this.#foldNotBefore = now + FOLD_INTERVAL_MS;
+    if (old.length === 0) return;
+    this.#putAll(tx, Math.max(this.#all, ...old.map(([, time]) => time)));
+    for (const [scope] of old) tx.delete(rowOf(scope));
+    tx.onApplied(() => {
+      for (const [scope, time] of old)
+        if (this.#times.get(scope) === time) this.#times.delete(scope);
     });
   }
 
@@ -93,6 +119,10 @@ export class LastChangeTimes {
     this.#isAllStored = true;
     tx.onUndone(() => ([this.#all, this.#isAllStored] = before));
   }
+}
+
+function rowOf(scope: WatchedScope): Key {
+  return watchedScopesKey + keyFromBytes(Buffer.from(scope));
 }
 
 function put(tx: Transaction, row: Key, time: number): void {
