@@ -104,3 +104,35 @@ test("SeriesHashIndex rolls back undone additions, and omits deleted series", as
   });
   assert.deepEqual(isThere, [false, true, true, false]);
 });
+
+test("SeriesHashIndex stays small while series come and go, also across restarts", async () => {
+  const { shard } = await openTestShard();
+  const hashes = new SeriesHashIndex({ isAlive: options.isAlive });
+  const storedBytes = () =>
+    [...shard.tip.range("Si", "Sj")].reduce((sum, [, { length }]) => sum + length, 0);
+  const seriesOf = (seriesId: number) => ({ hash: hashOf(seriesId), measurementId: 1, seriesId });
+  for (let id = 1; id < 2_000; id++) {
+    shard.run((tx) => {
+      hashes.begin(tx);
+      hashes.add(seriesOf(id));
+      if (id > 50) hashes.remove(seriesOf(id - 50));
+      hashes.flush(tx);
+    });
+    if (id % 100 === 0) hashes.rebuild(shard.tip);
+    while (hashes.isWorkDue) shard.run((tx) => hashes.mergeStep(tx));
+  }
+  assert.ok(storedBytes() < 8_000);
+  for (let id = 1_950; id < 2_000; id++)
+    assert.equal(
+      hashes.find(shard.tip, seriesOf(id), (found) => found === id),
+      id,
+    );
+  shard.run((tx) => {
+    hashes.begin(tx);
+    for (let id = 2_000; id < 4_000; id++) hashes.add({ ...seriesOf(id), measurementId: dead });
+    hashes.flush(tx);
+  });
+  hashes.countRemoved(2_000);
+  while (hashes.isWorkDue) shard.run((tx) => hashes.mergeStep(tx));
+  assert.ok(storedBytes() < 1_000);
+});

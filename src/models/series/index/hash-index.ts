@@ -39,6 +39,9 @@ import {
 /** A merge starts when the new hashes reach MERGE_MIN and 1/MERGE_PART of the stored hashes. */
 const MERGE_MIN = 128 * 1024;
 const MERGE_PART = 16;
+/** A merge also starts when it would drop DEAD_MIN entries and 1/DEAD_PART of all entries. */
+const DEAD_MIN = 512;
+const DEAD_PART = 2;
 /** The maximum average number of entries per bucket after a merge. */
 const BUCKET_ENTRIES = 384;
 /** The Bloom filter's bits per entry. About one in 250 lookups of a missing hash costs a read. */
@@ -94,6 +97,8 @@ export class SeriesHashIndex {
   #merging: MergeState | undefined;
   /** The number of table entries that belong to a merge that an earlier process started. */
   #begunEntries = 0;
+  /** The estimated number of entries that the next merge will drop. */
+  #dead = 0;
 
   constructor({ isAlive, mergeMin = MERGE_MIN }: SeriesHashIndexOptions) {
     this.#isAlive = isAlive;
@@ -108,6 +113,7 @@ export class SeriesHashIndex {
     this.#merging = undefined;
     this.#layout = readLayout(view);
     this.#begunEntries = 0;
+    this.#dead = 0;
     for (const [key, bytes] of view.range(
       unmergedHashesPrefix,
       prefixUpperBound(unmergedHashesPrefix),
@@ -120,6 +126,7 @@ export class SeriesHashIndex {
           at + WORDS_PER_HASH_ENTRY,
         );
         this.#table.add({ hash, measurementId, seriesId });
+        if (measurementId >= DELETED_FLAG && sequence >= this.#layout.until) this.#dead += 2;
       }
       if (sequence < this.#layout.until) this.#begunEntries = this.#table.count;
       this.#sequence = sequence + 1;
@@ -151,7 +158,9 @@ export class SeriesHashIndex {
   begin(tx: Transaction): void {
     const count = this.#table.count;
     const sequence = this.#sequence;
+    const dead = this.#dead;
     tx.onUndone(() => {
+      this.#dead = dead;
       this.#table.truncate(count);
       this.#written = count;
       this.#sequence = sequence;
@@ -165,6 +174,13 @@ export class SeriesHashIndex {
   /** Marks a series as deleted, so that the next merge drops its entry. */
   remove({ hash, measurementId, seriesId }: HashedSeries): void {
     this.#table.add({ hash, measurementId: (measurementId | DELETED_FLAG) >>> 0, seriesId });
+    // The merge drops both the series' entry and this mark.
+    this.#dead += 2;
+  }
+
+  /** Counts the entries of a removed measurement, which have no marks. A restart forgets them. */
+  countRemoved(seriesCount: number): void {
+    this.#dead += seriesCount;
   }
 
   /** Writes the pending additions and removals as one row. */
@@ -179,6 +195,7 @@ export class SeriesHashIndex {
   get isWorkDue(): boolean {
     const { count, until } = this.#layout;
     if (until > 0 || (count > 0 && this.#filter === undefined)) return true;
+    if (this.#dead >= Math.max(DEAD_MIN, (count + this.#table.count) / DEAD_PART)) return true;
     return this.#table.count >= Math.max(this.#mergeMin, count / MERGE_PART);
   }
 
@@ -198,6 +215,7 @@ export class SeriesHashIndex {
     }
     tx.onApplied(() => {
       this.#merging = merging;
+      if (!isBegun) this.#dead = 0;
     });
     if (done < end) {
       this.#saveLayout(tx, { ...layout, done, count });

@@ -322,7 +322,12 @@ export class SeriesIndex implements DerivedState {
     this.#renamed.forget(tx, measurementId);
     const counts = this.#counts.get(measurementId);
     this.#counts.delete(measurementId);
-    if (counts !== undefined) tx.onUndone(() => this.#counts.set(measurementId, counts));
+    if (counts === undefined) return;
+    tx.onUndone(() => this.#counts.set(measurementId, counts));
+    tx.onApplied(() => {
+      this.#hashes.countRemoved(counts.count);
+      this.#scheduleWork();
+    });
   }
 
   /** Reloads the in-memory state from the rows. */
