@@ -1,7 +1,8 @@
 /**
  * Chooses the keys that a cache evicts. Each key has a rank, such as the time of its last use. The
  * sweep goes round the keys in their stored order, and chooses those whose rank was among the lowest
- * fifth of the previous round. That reads about five keys per eviction, as Redis does.
+ * fifth of the previous round. That reads about five keys per eviction, as Redis does with its
+ * default `maxmemory-samples`.
  *
  * Redis compares random keys, which an ordered tree cannot pick. Comparing neighbours instead would
  * evict from a prefix whose keys are all in use.
@@ -11,7 +12,9 @@ import { keyNameFromHeader } from "../../models/keys/header.ts";
 import type { Keyspace } from "../../models/keys/rows.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 
-const LOWEST_SHARE = 0.2;
+export const DEFAULT_KEYS_PER_EVICTION = 5;
+/** A higher setting has no further effect, which bounds the cost of an eviction. */
+const KEYS_PER_EVICTION_MAX = 16;
 const SAMPLES_MAX = 256;
 /** The most that one step reads. */
 const STEP = { rows: 256, bytes: 1024 * 1024 };
@@ -24,6 +27,8 @@ export interface SweptKey {
 }
 
 export interface SweepVisitor {
+  /** The sweep chooses about one in this many keys. */
+  readonly keysPerEviction: number;
   /** Returns undefined for a key that must not be evicted. */
   rank(key: SweptKey): number | undefined;
   /** Returns whether more keys are wanted. */
@@ -61,7 +66,7 @@ export class EvictionSweep {
       else if (rank !== undefined && !visitor.choose(key)) return bytes;
       if (++rows >= STEP.rows || bytes >= STEP.bytes) return bytes;
     }
-    this.#endRound();
+    this.#endRound(Math.min(visitor.keysPerEviction, KEYS_PER_EVICTION_MAX));
     return bytes;
   }
 
@@ -71,9 +76,10 @@ export class EvictionSweep {
     this.#stride *= 2;
   }
 
-  #endRound(): void {
+  #endRound(keysPerEviction: number): void {
     const sorted = this.#samples.sort((a, b) => a - b);
-    this.#rankMax = sorted[Math.floor(sorted.length * LOWEST_SHARE)] ?? 0;
+    const at = Math.min(Math.floor(sorted.length / keysPerEviction), sorted.length - 1);
+    this.#rankMax = sorted[at] ?? 0;
     this.#next = this.#space.headers;
     this.#samples = [];
     this.#stride = 1;

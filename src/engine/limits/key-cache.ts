@@ -1,8 +1,9 @@
 /** The keys of one namespace or numbered database that has a maximum size, on one shard. */
 import { CronosError } from "../../base/errors.ts";
+import type { Key } from "../../base/key.ts";
 import { finishSteps } from "../../base/steps.ts";
 import { estimateKeyBytes } from "../../models/keys/generic.ts";
-import { expiryFromHeader } from "../../models/keys/header.ts";
+import { expiryFromHeader, keyNameFromHeader } from "../../models/keys/header.ts";
 import { elementsPrefix, keyTypeInfoOfHeader } from "../../models/keys/key-types.ts";
 import {
   countKeys,
@@ -19,17 +20,20 @@ import { EvictionSweep } from "./eviction-sweep.ts";
 import type { SweptKey } from "./eviction-sweep.ts";
 import type { KeyRecency } from "./key-recency.ts";
 import { RowStorageMeter } from "./row-bytes.ts";
+import type { StorageUsageDelta } from "./row-changes.ts";
 
 /** One eviction deletes little enough for the meter to count it exactly (row-changes.ts). */
 const BATCH = { elements: 200, bytes: 256 * 1024 };
 const SIZE_SAMPLES = 64;
 /** After this many rounds without an eviction, the remaining keys are all locked. */
 const EMPTY_ROUNDS_MAX = 6;
+const LARGE_KEYS_MAX = 64;
 
 export interface KeyCacheDependencies {
   readonly shard: Shard;
   readonly keys: SharedKeyspaceServices;
   readonly recency: () => KeyRecency;
+  readonly keysPerEviction: () => number;
 }
 
 export interface CacheUsage {
@@ -52,6 +56,8 @@ export class KeyCache {
   readonly #deps: KeyCacheDependencies;
   #settings: CacheSettings;
   #sweep: EvictionSweep;
+  /** The header rows of recently written keys that may be larger than the whole cache. */
+  readonly #large = new Set<Key>();
 
   constructor(deps: KeyCacheDependencies, namespaceId: number, settings: CacheSettings) {
     this.#deps = deps;
@@ -126,20 +132,35 @@ export class KeyCache {
     throw new CronosError("LIMIT_EXCEEDED", text, { details: { limit: "maxmemory", max, reply } });
   }
 
+  /** Remembers the key that grows most in a very large write, for evictSome(). */
+  noteWrite({ bytes, rows }: StorageUsageDelta): void {
+    if (bytes <= this.ownBytesMax / 2) return;
+    let largest: (typeof rows)[number] | undefined;
+    for (const row of rows)
+      if (row[1] > (largest?.[1] ?? 0) && row[0].startsWith(this.space.headers)) largest = row;
+    if (this.#large.size >= LARGE_KEYS_MAX) this.#large.clear();
+    if (largest !== undefined) this.#large.add(largest[0]);
+  }
+
   /** Reads the next few keys and evicts the chosen ones. Throws what Shard.run() throws. */
   evictSome(): { readonly readBytes: number; readonly freedBytes: number } {
     const { shard, keys: watcher } = this.#deps;
     // At time 0 no key has expired, so each one is measured.
     const keys: KeyOperationContext = { space: this.space, now: 0, watcher };
+    const oversized = this.#takeOversized(keys);
+    if (oversized !== undefined) {
+      this.#evict(keys, [oversized]);
+      return { readBytes: 0, freedBytes: oversized.bytes };
+    }
     const wanted = Math.min(BATCH.bytes, this.ownBytes - this.ownBytesMax);
     const victims: Victim[] = [];
     let freedBytes = 0;
     let elements = 0;
     const readBytes = this.#sweep.step(shard.tip, {
+      keysPerEviction: this.#deps.keysPerEviction(),
       rank: (key) => this.#rankOf(key),
       choose: ({ key, row }) => {
-        const sized = estimateKeyBytes(shard.tip, keys, { key, samples: SIZE_SAMPLES });
-        const bytes = finishSteps(sized) ?? 0;
+        const bytes = this.#bytesOf(keys, key);
         victims.push({ key, row, bytes });
         freedBytes += bytes;
         const type = keyTypeInfoOfHeader(row);
@@ -149,6 +170,24 @@ export class KeyCache {
     });
     if (victims.length > 0) this.#evict(keys, victims);
     return { readBytes, freedBytes };
+  }
+
+  /** A key that cannot fit goes first. In its turn, it would go only after all the others. */
+  #takeOversized(keys: KeyOperationContext): Victim | undefined {
+    for (const header of this.#large) {
+      this.#large.delete(header);
+      const row = this.#deps.shard.tip.get(header);
+      if (row === undefined) continue;
+      const key = keyNameFromHeader(header.slice(this.space.headers.length), row);
+      const victim = { key, row, bytes: this.#bytesOf(keys, key) };
+      if (victim.bytes > this.ownBytesMax && this.#rankOf(victim) !== undefined) return victim;
+    }
+    return undefined;
+  }
+
+  #bytesOf(keys: KeyOperationContext, key: Key): number {
+    const sized = estimateKeyBytes(this.#deps.shard.tip, keys, { key, samples: SIZE_SAMPLES });
+    return finishSteps(sized) ?? 0;
   }
 
   #evict(keys: KeyOperationContext, victims: readonly Victim[]): void {

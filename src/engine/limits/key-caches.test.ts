@@ -6,7 +6,10 @@ import { ReplicaNode } from "../../../test/support/replica-node.ts";
 import { SimulatedShards } from "../../../test/support/simulated-shards.ts";
 import { SimulatedNode } from "../../../test/support/simulated-node.ts";
 import { until } from "../../../test/support/until.ts";
+import { epoch, logIndex } from "../../base/ids.ts";
 import { MemoryLog } from "../../log/memory/memory-log.ts";
+import { openReplica } from "../../shard/replica.ts";
+import { openMemoryTree } from "../../store/memory/memory-tree.ts";
 import type { Engine } from "../engine.ts";
 import type { KeySetOptions } from "../keys/keys-api.ts";
 import type { CachePolicy } from "../keys/namespaces-api.ts";
@@ -102,6 +105,39 @@ test("evicting a large key spares the keys that now fit", async (t) => {
   assert.ok((await keys.exists(...names("a", 1_000))) >= 800);
 });
 
+test("a key that is larger than the whole cache is evicted instead of the others", async (t) => {
+  const { keys, fill, fits } = await setUp(t, "allkeys-lru");
+  await fill(names("a", 90));
+  const writes = [
+    () => keys.set("large", value.repeat(102)),
+    () => keys.set("large", value.repeat(3_000)),
+    () => keys.sets.add("large", ...names("m".repeat(50), 4_000)),
+  ];
+  for (const write of writes) {
+    await write();
+    await fits();
+    assert.deepEqual([await keys.exists("large"), await keys.exists(...names("a", 90))], [0, 90]);
+  }
+  await keys.set("large", value.repeat(80));
+  await fits();
+  assert.equal(await keys.exists("large"), 1);
+});
+
+for (const [samples, isExact] of [
+  [1, false],
+  [1_000, true],
+] as const) {
+  test(`with ${samples} keys per eviction, the order is ${isExact ? "" : "not "}exact`, async (t) => {
+    const { engine, keys, fill, fits } = await setUp(t, "volatile-ttl");
+    engine.limits.caches.keysPerEviction = samples;
+    await fill(names("a", 85), { ex: 2_000 });
+    await fill(names("b", 15), { ex: 1_000 });
+    await fill(names("c", 5), { ex: 3_000 });
+    await fits();
+    assert.equal((await keys.exists(...names("a", 85))) === 85, isExact);
+  });
+}
+
 test("a cache stays near its size under a writer that never pauses", async (t) => {
   const { engine, fill, status } = await setUp(t, "allkeys-lru");
   await engine.namespaces.setCache("cache", { maxBytes: 1_000_000 });
@@ -159,6 +195,26 @@ test("a cache can be set on a full disk, and goes on evicting after a crash", as
   assert.equal(await cacheIn(db).keys.exists(...names("b", 20)), 20);
   assert.equal(await cacheIn(db).keys.exists(...names("a", 100)), 30);
   await db.close();
+});
+
+test("a size is refused while a node of an earlier release is in the cluster", async (t) => {
+  let older: string | undefined = "old";
+  const leading = { epoch: epoch(1), leadership: { isHeld: true }, olderNode: () => older };
+  const base = openMemoryTree();
+  const replica = openReplica(base, 1_000_000);
+  const { engine } = await openLimitsTestEngine({
+    base,
+    leading: { ...leading, replica, othersNeedFrom: () => logIndex(1) },
+  });
+  t.after(() => engine.close());
+  const setSize = (maxBytes: number) => engine.namespaces.setCache("global", { maxBytes });
+  await assert.rejects(setSize(1_000), /node old runs an earlier release/);
+  assert.equal(engine.limits.caches.active.size, 0);
+  older = undefined;
+  await setSize(1_000);
+  older = "old";
+  await setSize(0);
+  assert.equal(engine.limits.caches.active.size, 0);
 });
 
 test("a follower shows the setting, and only copies the leader's evictions", async (t) => {

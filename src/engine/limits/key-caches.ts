@@ -21,6 +21,7 @@ import type { WarningThrottle } from "../common/warning-throttle.ts";
 import type { CacheSettings, CacheStatus } from "../keys/namespaces-api.ts";
 import type { NamespaceCaches } from "../keys/namespaces-service.ts";
 import type { SharedKeyspaceServices } from "../keys/shared-keyspace-services.ts";
+import { DEFAULT_KEYS_PER_EVICTION } from "./eviction-sweep.ts";
 import { KeyCache } from "./key-cache.ts";
 import { KeyRecency } from "./key-recency.ts";
 import { limitsPrefix } from "./limit-subject-store.ts";
@@ -49,6 +50,8 @@ export interface KeyCachesDependencies {
 export class KeyCaches implements NamespaceCaches {
   /** The caches that have a size, by namespace id. */
   readonly active = new Map<number, KeyCache>();
+  /** Redis' `maxmemory-samples`. It applies to all caches, and is not stored. */
+  keysPerEviction = DEFAULT_KEYS_PER_EVICTION;
   readonly #deps: KeyCachesDependencies;
   readonly #onChange: () => void;
   readonly #backlog: UpkeepBacklog;
@@ -153,7 +156,11 @@ export class KeyCaches implements NamespaceCaches {
     const ids = new Set([...stored.keys(), ...this.#stored.keys()]);
     const changed = [...ids].filter((id) => stored.get(id) !== this.#stored.get(id));
     this.#stored = stored;
-    const deps = { ...this.#deps, recency: () => (this.#recency ??= new KeyRecency()) };
+    const deps = {
+      ...this.#deps,
+      recency: () => (this.#recency ??= new KeyRecency()),
+      keysPerEviction: () => this.keysPerEviction,
+    };
     for (const id of changed) {
       const settings = parseSettings(stored.get(id));
       const cache = this.active.get(id);

@@ -252,7 +252,10 @@ export class QuotaEnforcer {
     }
     const listeners = Array.from(changes, ([owner, change]) => {
       const listener = owner.rows?.add(change);
-      if (owner instanceof KeyCache && change.adds) this.#caches.grown(owner, change.bytes);
+      if (owner instanceof KeyCache && change.adds) {
+        owner.noteWrite(change);
+        this.#caches.grown(owner, change.bytes);
+      }
       return listener;
     });
     return (isApplied) => listeners.forEach((listener) => listener?.(isApplied));

@@ -19,7 +19,7 @@ test("CONFIG SET maxmemory applies to the connection's database, all or nothing"
   await client.pipeline(
     "SELECT 1",
     "CONFIG SET maxmemory 2MB",
-    "CONFIG SET maxmemory-policy Allkeys-LRU",
+    "CONFIG SET maxmemory-policy Allkeys-LRU maxmemory-samples 10",
   );
   const rejected = [
     ["CONFIG SET maxmemory -1", /'maxmemory'\) - argument must be a memory value/],
@@ -27,19 +27,23 @@ test("CONFIG SET maxmemory applies to the connection's database, all or nothing"
       "CONFIG SET maxmemory 1 maxmemory-policy lfu",
       /'maxmemory-policy'\) - argument\(s\) must be one/,
     ],
+    ["CONFIG SET maxmemory-samples 0", /between 1 and 2147483647 inclusive/],
     ["CONFIG SET maxmemory 1 slowlog-max-len x", /'slowlog-max-len'/],
     ["CONFIG SET maxmemory 1 requirepass x", /together with maxmemory/],
   ] as const;
   for (const [command, error] of rejected) assert.match(String(await client.call(command)), error);
   const queued = await client.pipeline("MULTI", "CONFIG SET maxmemory 1", "EXEC");
   assert.match(String(queued), /transaction/);
-  assert.equal(await shown(), "maxmemory,2097152,maxmemory-policy,allkeys-lru");
+  assert.equal(
+    await shown(),
+    "maxmemory,2097152,maxmemory-policy,allkeys-lru,maxmemory-samples,10",
+  );
   const info =
     /dataset:0\r\nmaxmemory:2097152\r\nmaxmemory_human:2.00M\r\nmaxmemory_policy:allkeys-lru/;
   assert.match(String(await client.call("INFO memory")), info);
   assert.equal((await database.engine.namespaces.getCache("global..db1")).maxBytes, 2_097_152);
   await client.call("SELECT 0");
-  assert.equal(await shown(), "maxmemory,0,maxmemory-policy,noeviction");
+  assert.equal(await shown(), "maxmemory,0,maxmemory-policy,noeviction,maxmemory-samples,10");
 });
 
 test("only an administrator of the namespace can make it a cache", async (t) => {

@@ -8,6 +8,7 @@ import { CronosError, isCronosError } from "../../../base/errors.ts";
 import { globMatches } from "../../../base/glob.ts";
 import { ACCESS_LOG_LENGTH_LIMIT } from "../../../engine/auth/access-log.ts";
 import type { AuditEntry } from "../../../engine/auth/audit-log.ts";
+import { DEFAULT_KEYS_PER_EVICTION } from "../../../engine/limits/eviction-sweep.ts";
 import { DATABASES_PER_NAMESPACE } from "../../../models/namespaces/databases.ts";
 import { initialClientCounters } from "../../clients.ts";
 import { checkCommandAccess } from "../access.ts";
@@ -110,6 +111,13 @@ const parameters: Readonly<Record<string, Parameter>> = {
   // These two belong to the client's database, so cache-settings.ts reads and stores them.
   maxmemory: { get: () => "", set: () => {} },
   "maxmemory-policy": { get: () => "", set: () => {} },
+  "maxmemory-samples": {
+    get: ({ engine }) => String(engine.limits?.caches.keysPerEviction ?? DEFAULT_KEYS_PER_EVICTION),
+    set: ({ engine }, value) => {
+      const samples = integerIn(value, 1, 2 ** 31 - 1);
+      if (engine.limits !== undefined) engine.limits.caches.keysPerEviction = samples;
+    },
+  },
   "notify-keyspace-events": {
     get: ({ engine }) => engine.keyspaceEvents.setting,
     set: ({ engine }, value) => {
