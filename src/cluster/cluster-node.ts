@@ -268,6 +268,16 @@ export class ClusterNode {
     return { stream, wholeFrom, newest, release: this.#logRetention.add(after) };
   }
 
+  /** Writes the rows in memory to the store, unless the disk is full or the role is changing. */
+  async flush(): Promise<void> {
+    await this.#flushOwner?.flush?.();
+  }
+
+  get #flushOwner(): { flush?(): Promise<void> } | undefined {
+    if (this.#term.isEnding || this.#disk.isFull) return undefined;
+    return this.#role === "leading" ? this.#term.leader : this.#following.follower;
+  }
+
   #assertCopyable(): void {
     if (this.#rows.mayBeCopied) return;
     const state = this.#rows.mustCopy ? "is still copying another node's rows" : "is not in sync";
@@ -480,9 +490,7 @@ export class ClusterNode {
   }
 
   #flushIfDue(): void {
-    if (this.#term.isEnding || this.#disk.isFull) return;
-    const owner = this.#role === "leading" ? this.#term.leader : this.#following.follower;
-    this.#rows.flushIfDue(this.index, owner);
+    this.#rows.flushIfDue(this.index, this.#flushOwner);
   }
 
   #sendHeartbeat(): void {

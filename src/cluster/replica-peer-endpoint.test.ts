@@ -23,6 +23,7 @@ function twoShards() {
     olderNode: undefined,
     storage: { isWhole: true, isFull: false },
     keepLogFor: () => {},
+    flush: async () => {},
     check: { differing: [], compare: () => assert.fail("Nothing is compared") },
     transfer: (to) => Promise.reject(new CronosError("INVALID_ARGUMENT", `No node ${to}`)),
     holdLog: (after = 0) => {
@@ -120,3 +121,11 @@ for (const obstacle of ["lag", "copy", "unchecked rows", "backup"] as const) {
     assert.equal(calls, 1);
   });
 }
+
+test("ReplicaPeerEndpoint flushes another shard's replica", async (t) => {
+  const { clock, soon, node, meta } = twoShards();
+  const flush = t.mock.method(node, "flush");
+  await clock.advance(1_000);
+  await soon(meta.flush(1));
+  assert.equal(flush.mock.callCount(), 1);
+});

@@ -37,6 +37,7 @@ const HOLD_MS = 30_000;
 type ReplicaRequest =
   | { readonly kind: "transfer"; readonly to: string }
   | { readonly kind: "hold"; readonly id: string; readonly after?: number | undefined }
+  | { readonly kind: "flush" }
   | { readonly kind: "compare"; readonly start: string }
   | { readonly kind: "read"; readonly id: string; readonly piece: number }
   | { readonly kind: "release"; readonly id: string };
@@ -66,7 +67,7 @@ export interface ReplicaPeerEndpointDependencies {
   readonly node: Pick<
     ClusterNode,
     | ("role" | "epoch" | "index" | "holdsLease" | "storage" | "olderNode")
-    | ("transfer" | "holdLog" | "keepLogFor")
+    | ("transfer" | "holdLog" | "keepLogFor" | "flush")
   > & { readonly check: Pick<ReplicaConsistencyChecker, "differing" | "compare"> };
   /** The messaging with the processes of all shards. */
   readonly peers: PeerMessaging;
@@ -206,6 +207,11 @@ export class ReplicaPeerEndpoint {
     return { ...held, release, readStore };
   }
 
+  /** Calls ClusterNode.flush() on the replica that sourceOf() names. Release 0.2.0 ignores it. */
+  async flush(shard: number): Promise<void> {
+    await this.#ask({ shard, node: this.sourceOf(shard) }, { kind: "flush" });
+  }
+
   /** Calls ReplicaConsistencyChecker.compare() in a process of the given shard. */
   async compare(shard: number, start: string): Promise<RangeComparison> {
     const node = this.sourceOf(shard);
@@ -334,6 +340,7 @@ export class ReplicaPeerEndpoint {
     const { node, clock } = this.#deps;
     const question = JSON.parse(bytes.toString()) as ReplicaRequest;
     if (question.kind === "transfer") await node.transfer(question.to, false);
+    if (question.kind === "flush") await node.flush();
     if (question.kind === "compare") return { compared: await node.check.compare(question.start) };
     if (question.kind === "read") return this.#readStore(question.id, question.piece);
     if (question.kind === "release") this.#release(question.id);

@@ -95,8 +95,8 @@ export class ClusterServer {
       },
       () => undefined,
     );
-    const toBackUp = this.#node.then(({ holdLog, holdLogOf }) => {
-      return { holdLog, holdLogOf, countShards: () => this.#countShards() };
+    const toBackUp = this.#node.then(({ holdLog, holdLogOf, flush }) => {
+      return { holdLog, holdLogOf, flush, countShards: () => this.#countShards() };
     });
     toBackUp.catch(() => undefined);
     this.#backups = new ServerBackupService(options.config.dataDir, options.parts, toBackUp);

@@ -23,7 +23,7 @@ test("ServerBackupService makes backups on request and on schedule, and then ver
       onRead();
       return true;
     };
-    backups.setDatabase({ databaseId: () => "a1", readAllRows });
+    backups.setDatabase({ databaseId: () => "a1", readAllRows, flush: () => db.flush() });
     backups.setSchedule({ directory, intervalMs: 3_600_000, keep: 1 });
   });
   await backups.stop();

@@ -6,6 +6,7 @@ import type { BackupEndPosition } from "../engine/backup/increment.ts";
 import { throttleChunks } from "../engine/backup/throttle.ts";
 import type { RunningClusterNode } from "../engine/open/open-node.ts";
 import { RealDisk } from "../ports/real-disk.ts";
+import { awaitWithTimeout } from "../ports/sleep.ts";
 import { isInsideDirectory } from "./config/backup-directory.ts";
 import { BackupScheduler } from "./backup-scheduler.ts";
 import type {
@@ -16,14 +17,20 @@ import type {
 
 type Dependencies = Pick<BackupSchedulerDependencies, "clock" | "log">;
 type Node = Promise<
-  Pick<RunningClusterNode, "holdLog" | "holdLogOf"> & {
+  Pick<RunningClusterNode, "holdLog" | "holdLogOf" | "flush"> & {
     /**
      * Returns the cluster's current number of shards. Rejects if this node lacks their processes.
      */
     countShards(): Promise<number>;
   }
 >;
-type Database = Pick<BackupSchedulerDependencies, "databaseId" | "readAllRows">;
+type Database = Pick<BackupSchedulerDependencies, "databaseId" | "readAllRows"> & {
+  /** Flushes all shards of a server that is not part of a cluster. */
+  flush(): Promise<void>;
+};
+
+/** A backup waits this long for its flush. `cronosdb backup` waits twice as long for a response. */
+const FLUSH_MS_MAX = 15_000;
 
 export class ServerBackupService {
   readonly #dataDir: string;
@@ -31,7 +38,11 @@ export class ServerBackupService {
   readonly #node: Node | undefined;
   #schedule: BackupSchedule | undefined;
   #scheduled: BackupScheduler | undefined;
-  #database: Database = { databaseId: () => undefined, readAllRows: async () => false };
+  #database: Database = {
+    databaseId: () => undefined,
+    readAllRows: async () => false,
+    flush: async () => {},
+  };
   #isStopped = false;
 
   /** `node` is given only if the server is part of a cluster. */
@@ -48,6 +59,7 @@ export class ServerBackupService {
   readonly create = async (since?: BackupEndPosition): Promise<AsyncIterable<Uint8Array>> => {
     const dataDir = this.#dataDir;
     const deps = this.#deps;
+    if (since === undefined) await awaitWithTimeout(deps.clock, FLUSH_MS_MAX, this.#flush());
     if (this.#node === undefined) {
       return throttleChunks(await createBackup(dataDir, deps, since), deps.clock);
     }
@@ -63,6 +75,17 @@ export class ServerBackupService {
       deps.clock,
     );
   };
+
+  /**
+   * Moves the log's records into the store, so that a full backup holds only live rows. If that
+   * fails, as on a full disk, the backup includes the records.
+   */
+  async #flush(): Promise<void> {
+    if (this.#node === undefined) return this.#database.flush();
+    const { flush, countShards } = await this.#node;
+    const shards = await countShards().then(shardNumbers, () => []);
+    await Promise.allSettled(shards.map((shard) => flush(shard)));
+  }
 
   /** Sets the open database. A cluster node calls this again after each role change. */
   setDatabase(database: Database): void {

@@ -69,7 +69,7 @@ export interface ServerEngine extends StatsSource, RespEngine, MemoryUseSource {
   readonly events: EventsApi;
   /** The bindings through which a topic's events write documents. */
   readonly documentBindings?: TopicToBucketBindingManager;
-  readonly admin?: AdminApi & Pick<AdminService, "databaseId" | "readAllRows">;
+  readonly admin?: AdminApi & Pick<AdminService, "databaseId" | "readAllRows" | "flushForBackup">;
   readonly monitors?: Pick<MonitorService, "of" | "recordRates">;
   readonly webhooks?: Pick<WebhookManager, "start" | "list" | "put" | "delete">;
   /**
@@ -446,6 +446,7 @@ export class Server {
     const isReady = (): boolean => this.#state === "ready";
     this.#backups.setDatabase({
       databaseId: () => (isReady() ? admin?.databaseId() : undefined),
+      flush: async () => (isReady() ? admin?.flushForBackup() : undefined),
       readAllRows: async (isWanted) => {
         const shouldContinue = (): boolean => isReady() && isWanted();
         if ((await admin?.readAllRows(shouldContinue)) !== true) return false;

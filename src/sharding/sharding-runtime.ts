@@ -82,7 +82,7 @@ export interface ShardEngine extends MetaRowReplicatorDependencies, StatsSource 
     readonly series: SeriesLinkDependencies;
     readonly topics: LocalEventDependencies;
   };
-  readonly admin: Pick<AdminService, "ownCompaction">;
+  readonly admin: Pick<AdminService, "ownCompaction" | "flushOwnForBackup">;
   readonly documents: DocumentService;
   readonly pubsub: PubSub;
   readonly scripts: LuaScriptService;
@@ -136,6 +136,7 @@ interface Calls {
   figures(): ShardStatistics;
   leaving(): void;
   compaction(request: CompactionRequest): CompactionStatus;
+  flush(): void;
 }
 
 export class ShardingRuntime implements CrossShardServices {
@@ -227,6 +228,7 @@ export class ShardingRuntime implements CrossShardServices {
         await Promise.all([...writes, ...calls]);
       },
       compaction: (_from, request) => engine.admin.ownCompaction(request),
+      flush: () => engine.admin.flushOwnForBackup(),
       figures: async () => {
         const { logBytes, storeBytesOnDisk } = await engine.stats();
         const sizes = { keys: countAllKeys(shard.tip), diskBytes: logBytes + storeBytesOnDisk };
@@ -340,6 +342,10 @@ export class ShardingRuntime implements CrossShardServices {
     const all = shardNumbers(requiredShardProcessCount(this.#own.shard.tip));
     const others = all.filter((shard) => shard !== this.links.own);
     return Promise.all(others.map((shard) => this.#service.call(shard, "compaction", request)));
+  }
+
+  flushOthersForBackup(): Promise<unknown> {
+    return Promise.allSettled(this.links.others.map((shard) => this.#service.call(shard, "flush")));
   }
 
   /** Collects the statistics of all shards. Runs on the meta shard. */

@@ -82,3 +82,18 @@ test("all types of keys and scripts are restored, also to another number of shar
   await server.stop();
   for (const shard of ["", "shards/1", "shards/2"]) await run("inspect", join(restored, shard));
 });
+
+test("a full backup lacks deleted data, and does not interrupt incremental backups", async (t) => {
+  const { folder, start, connect } = shardedServers(t);
+  const at = (name: string): string => join(folder, name);
+  const server = await start(["--processes", "2"]);
+  await server.logged("All keys are on their shards", "ever");
+  const ask = await connect(server);
+  await run("backup", server.url(""), at("first"));
+  await ask("MSET", ...keys.flatMap((key) => [key, "deleted value"]));
+  await ask("DEL", ...keys);
+  await ask("SET", "left", "live value");
+  const full = await (await fetch(server.url("/api/v1/backup"))).text();
+  assert.deepEqual([full.includes("live value"), full.includes("deleted value")], [true, false]);
+  await run("backup", server.url(""), at("second"), "--since", at("first"));
+});

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { CronosError } from "../../base/errors.ts";
 import { open } from "../open/open.ts";
 
 const event = { topic: "t", id: "a", at: 1, payload: "x" };
@@ -32,4 +33,22 @@ test("AdminService.compact leaves no records for recovery to replay", async () =
   assert.equal(after.lastIndex, before.lastIndex);
   assert.equal(after.firstIndex, 0);
   await database.close();
+});
+
+test("AdminService.flushForBackup keeps the log until the next flush, and never fails", async (t) => {
+  const database = await open(":memory:");
+  t.after(() => database.close());
+  const { admin, keys } = database;
+  const { shard } = database.shardParts;
+  await keys.set("k", "1");
+  await admin.flushForBackup();
+  const { firstIndex, lastIndex } = await admin.logStatus();
+  assert.equal(firstIndex, 1);
+  await keys.set("k", "2");
+  await admin.flushForBackup();
+  assert.equal((await admin.logStatus()).firstIndex, lastIndex + 1);
+  t.mock.method(shard, "flush", () => Promise.reject(new CronosError("DISK_FULL", "Full")), {
+    times: 1,
+  });
+  await admin.flushForBackup();
 });

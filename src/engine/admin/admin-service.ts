@@ -1,4 +1,5 @@
 /** Implements AdminApi on top of the log, the shard and the disk of an open database. */
+import { logIndex } from "../../base/ids.ts";
 import type { Log } from "../../log/log.ts";
 import type { Clock } from "../../ports/clock.ts";
 import { awaitWithTimeout } from "../../ports/sleep.ts";
@@ -29,6 +30,8 @@ export interface AdminDependencies {
   readonly otherCompactions: (
     request: CompactionRequest,
   ) => Promise<readonly CompactionStatus[]> | undefined;
+  /** Calls flushOwnForBackup() on the other shards, if there are any. */
+  readonly flushOthers: () => Promise<unknown> | undefined;
   readonly settings: Pick<EngineSettings, "nodeId" | "tickMs" | "wheelSize">;
   /** Flushes the memtable to the base tree, then trims the log. */
   flush(): Promise<void>;
@@ -100,6 +103,24 @@ export class AdminService implements AdminApi {
       segmentsRemoved: removedSegments.length,
       bytesFreed: Math.max(0, before.bytes - after.bytes),
     };
+  }
+
+  /**
+   * Flushes all shards, so that a full backup has no log records with deleted data. Never rejects,
+   * because the backup is complete without the flush.
+   */
+  async flushForBackup(): Promise<void> {
+    await Promise.allSettled([this.flushOwnForBackup(), this.#deps.flushOthers()]);
+  }
+
+  /** This shard's part of flushForBackup(). */
+  async flushOwnForBackup(): Promise<void> {
+    const { shard, base } = this.#deps;
+    if (shard.cause !== undefined) return;
+    // The records stay until the next flush, because an incremental backup may still need them.
+    const firstUnflushed = logIndex(base.appliedIndex + 1);
+    const release = shard.holdLog(() => firstUnflushed);
+    await shard.flush().finally(release);
   }
 
   readonly compaction: CompactionControl = async (request) => {

@@ -102,6 +102,8 @@ export interface RunningClusterNode {
   catchUp(): Promise<boolean>;
   /** Prevents trimming of the log. See ClusterNode.holdLog(). */
   holdLog(after?: number): LogRetentionHandle;
+  /** Flushes the replica of a shard that a backup on this node copies. */
+  flush(shard: number): Promise<void>;
   /** Returns the current status of the NATS servers. Rejects if they do not respond. */
   report(): Promise<BrokerReport>;
   /** The shard's replica process. It is set only with the option `isShard`. */
@@ -249,6 +251,7 @@ function opened(
       return verifyReplicas({ clock, shardCount, nodesOf, compare }, after);
     },
     holdLog: (after) => node.holdLog(after),
+    flush: async (shard) => (shard === META_SHARD ? node.flush() : rest.process?.flush(shard)),
     holdLogOf: (shard) => {
       const replica = must(rest.process);
       const source = replica.sourceOf(shard);

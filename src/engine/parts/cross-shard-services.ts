@@ -24,6 +24,8 @@ export interface CrossShardServices {
   spread(session: Session): CrossShardSession;
   /** Passes the request to every other shard. It is absent on a follower. */
   otherCompactions?(request: CompactionRequest): Promise<readonly CompactionStatus[]>;
+  /** Flushes every other shard. It is absent on a follower. */
+  flushOthersForBackup?(): Promise<unknown>;
   close(): void;
 }
 

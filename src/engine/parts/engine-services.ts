@@ -185,6 +185,7 @@ export class EngineServices {
       shard: this.keysShard,
       flush: () => shard.flush(),
       otherCompactions: (request) => host.shards?.otherCompactions?.(request),
+      flushOthers: () => host.shards?.flushOthersForBackup?.(),
     });
   }
 
