@@ -13,9 +13,12 @@ import {
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
+import type { TestContext } from "node:test";
 import { MongoClient } from "mongodb";
+import { logIndex } from "../../src/base/ids.ts";
 import { connect, open } from "../../src/index.ts";
 import type { Database } from "../../src/index.ts";
+import { openLmdbTree } from "../../src/store/lmdb/lmdb-tree.ts";
 import { runCommand } from "../support/server-process.ts";
 import { shardedServers } from "../support/sharded-server.ts";
 import { hasCode } from "../support/test-shard.ts";
@@ -107,7 +110,8 @@ test("a backup soon after FLUSHALL is small, and a kill during a compaction lose
   await restored.close();
 });
 
-test("a compaction that does not fit on the disk changes nothing", async (t) => {
+/** Returns the path of a new file system of 48 MB, or skips the test. */
+function mountSmallDisk(t: TestContext): string | undefined {
   const disk = mkdtempSync(join(tmpdir(), "cronosdb-compact-"));
   const isMounted =
     spawnSync("mount", ["-t", "tmpfs", "-o", "size=48m", "tmpfs", disk]).status === 0;
@@ -115,7 +119,12 @@ test("a compaction that does not fit on the disk changes nothing", async (t) => 
     if (isMounted) spawnSync("umount", ["--lazy", disk]);
     rmSync(disk, { recursive: true, force: true });
   });
-  if (!isMounted) return t.skip("needs the right to mount a small file system");
+  return isMounted ? disk : void t.skip("needs the right to mount a small file system");
+}
+
+test("a compaction that does not fit on the disk changes nothing", async (t) => {
+  const disk = mountSmallDisk(t);
+  if (disk === undefined) return;
   const directory = join(disk, "data");
   mkdirSync(directory);
   const db = await open(directory);
@@ -132,4 +141,53 @@ test("a compaction that does not fit on the disk changes nothing", async (t) => 
   assert.ok(bytesAfter < bytesBefore);
   assert.equal(await db.keys.exists(...names, "later"), names.length - kept.length + 1);
   await db.close();
+});
+
+test("a disk that fills up at any step of a compaction loses nothing", async (t) => {
+  const disk = mountSmallDisk(t);
+  if (disk === undefined) return;
+  const other = join(disk, "other");
+  let tree = openLmdbTree(disk);
+  t.after(() => tree.close());
+  const model = new Map<string, string>();
+  const write = async (keys: readonly string[]): Promise<void> => {
+    const index = logIndex(tree.appliedIndex + 1);
+    const text = String(index).padEnd(200);
+    await tree.write(
+      keys.map((key) => ({ kind: "put", key, value: Buffer.from(text) })),
+      index,
+    );
+    for (const key of keys) model.set(key, text);
+  };
+  const stored = () =>
+    new Map(
+      Array.from(tree.range("", undefined), ([key, row]) => [key, Buffer.from(row).toString()]),
+    );
+  await write(names.toSorted());
+  // The steps are three slices of rows, and the replacement of the file.
+  for (const fullAt of [0, 1, 2, 3]) {
+    for (const flushes of [false, true]) {
+      let step = 0;
+      const compaction = tree.compact(async () => {
+        if (step++ !== fullAt) return;
+        const { bavail, bsize } = statfsSync(disk);
+        writeFileSync(other, Buffer.alloc(bavail * bsize));
+        // Whether a flush fits depends on the free pages. One that fails is repeated below.
+        if (flushes) await write(kept.toSorted()).catch(() => {});
+      });
+      await assert.rejects(
+        compaction,
+        (error) => hasCode("DISK_FULL")(error) || (flushes && hasCode("UNAVAILABLE")(error)),
+      );
+      assert.ok(!existsSync(join(disk, "compacted")));
+      if (!flushes) assert.deepEqual(stored(), model);
+      rmSync(other);
+      await write(kept.toSorted());
+      await tree.close();
+      tree = openLmdbTree(disk);
+      assert.deepEqual(stored(), model);
+    }
+  }
+  await tree.compact(async () => {});
+  assert.deepEqual(stored(), model);
 });
