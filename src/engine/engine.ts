@@ -389,11 +389,11 @@ export class Engine implements SliceableDatabase, StatsSource {
   get shardParts() {
     const { random, warn, log, metrics, clock, queryClock = clock } = this.#deps;
     const own = { zmapWatches: this.#services.zmapWatches, openSession: () => this.openSession() };
-    const { seriesModels: models, seriesWrites: writes, seriesWork, monitors } = this;
+    const { seriesModels: models, seriesWrites: writes, seriesWork, monitors, spooler } = this;
     const rights = { users: this.users, access: this.seriesAccess };
     const shard = this.#shard;
     const memory = this.#services.queryMemory;
-    const series = { shard, models, writes, rights, bypass: seriesWork.bypass, memory };
+    const series = { shard, models, writes, rights, bypass: seriesWork.bypass, memory, spooler };
     const model = this.#model;
     const events = this.#services.events;
     const { webhooks } = this;

@@ -1,7 +1,7 @@
 /**
  * The read-only shard that serves stale reads on a follower. It reads the node's rows as of one log
  * record. refresh() advances it to the newest applied record and rebuilds the models' in-memory
- * state.
+ * state. Reads call it, and so does the shard itself when its snapshot makes the data file grow.
  *
  *   Follower applies records ──> rows ──refresh()──> snapshot, used until the next refresh
  */
@@ -29,6 +29,8 @@ import type { WriteSink } from "./write-overlay.ts";
 const REFRESH_MS_MIN = 5;
 const REFRESH_MS_MAX = 5_000;
 const REFRESH_COST_FACTOR = 20;
+/** Without reads, the shard refreshes when this much disk space has been kept from being reused. */
+export const REFRESH_PINNED_BYTES = 16 * 1024 * 1024;
 
 /** The size limit for an operation's writes, which are always undone on a follower. */
 const OPERATION_BYTES_MAX = 32 * 1024 * 1024;
@@ -41,6 +43,8 @@ export interface FollowerSnapshotSource {
   readonly isEmpty?: boolean;
   /** Returns a snapshot of the follower's data as of log record `index`. */
   snapshot(): Snapshot;
+  /** See FollowerLogApplier.onSnapshotCost(). Absent if the data is never flushed. */
+  onSnapshotCost?(listener: (grownBytes: number) => void): () => void;
 }
 
 export class FollowerShard extends Shard {
@@ -57,6 +61,11 @@ export class FollowerShard extends Shard {
   #state: SharedSnapshot;
   #index: LogIndex;
   #refreshNotBefore = 0;
+  /** The growth of the space that snapshots pin, since the last refresh. */
+  #pinnedBytes = 0;
+  #isClosed = false;
+  readonly #costListeners: ((grownBytes: number) => void)[] = [];
+  readonly #ignoreCosts: (() => void) | undefined;
 
   private constructor(rows: FollowerSnapshotSource, clock: Clock) {
     const base = openMemoryTree(new MemoryTreeStorage());
@@ -68,6 +77,12 @@ export class FollowerShard extends Shard {
     this.#time = clock;
     this.#index = rows.index;
     this.#state = new SharedSnapshot(rows.snapshot());
+    this.#ignoreCosts = rows.onSnapshotCost?.((grownBytes) => {
+      for (const listener of this.#costListeners) listener(grownBytes);
+      this.#pinnedBytes += grownBytes;
+      // The store must not be read during this call.
+      if (this.#pinnedBytes >= REFRESH_PINNED_BYTES) clock.soon(() => this.#refreshUnasked());
+    });
   }
 
   static follow(rows: FollowerSnapshotSource, clock: Clock): FollowerShard {
@@ -79,13 +94,27 @@ export class FollowerShard extends Shard {
     const now = this.#time.monotonic();
     if (this.#index === this.#rows.index || (now < this.#refreshNotBefore && !isUrgent)) return;
     const before = this.#state;
-    this.#index = this.#rows.index;
     this.#state = new SharedSnapshot(this.#rows.snapshot());
+    this.#index = this.#rows.index;
+    this.#pinnedBytes = 0;
     before.release();
     for (const model of this.#models) model.rebuild(this.#view);
     const tookMs = this.#time.monotonic() - now;
     const pauseMs = Math.min(tookMs * REFRESH_COST_FACTOR, REFRESH_MS_MAX);
     this.#refreshNotBefore = now + tookMs + Math.max(REFRESH_MS_MIN, pauseMs);
+  }
+
+  #refreshUnasked(): void {
+    try {
+      if (!this.#isClosed && this.#pinnedBytes >= REFRESH_PINNED_BYTES) this.refresh();
+    } catch {
+      // The next read refreshes again, and its client gets the error.
+      this.#index = logIndex(0);
+    }
+  }
+
+  override onSnapshotCost(listener: (grownBytes: number) => void): void {
+    this.#costListeners.push(listener);
   }
 
   override attach(derived: DerivedState): void {
@@ -165,6 +194,8 @@ export class FollowerShard extends Shard {
   override async flush(): Promise<void> {}
 
   override async close(): Promise<void> {
+    this.#isClosed = true;
+    this.#ignoreCosts?.();
     await super.close();
     this.#state.release();
   }

@@ -17,6 +17,7 @@ import { hasDiskSpaceForRows } from "./disk-reserve.ts";
 import type { DiskSpaceProbe } from "./disk-reserve.ts";
 import { MemtableFlusher } from "./flusher.ts";
 import type { Replica } from "./replica.ts";
+import { SnapshotTracker } from "./snapshot-tracker.ts";
 
 /** Records are not applied while this many frozen memtables are waiting to be flushed. */
 const FROZEN_MAX = 2;
@@ -39,6 +40,8 @@ export class FollowerLogApplier {
   readonly #options: FollowerLogApplierOptions;
   readonly #flusher: MemtableFlusher;
   readonly #compactor: StoreCompactor;
+  readonly #snapshots: SnapshotTracker;
+  readonly #costListeners = new Set<(grownBytes: number) => void>();
   #compactionRequests: number;
   #time = 0;
   #isClosed = false;
@@ -46,6 +49,7 @@ export class FollowerLogApplier {
   constructor(options: FollowerLogApplierOptions) {
     this.#options = options;
     const { replica, history } = options;
+    this.#snapshots = new SnapshotTracker({ clock: options.clock });
     this.#flusher = new MemtableFlusher({
       ...options,
       store: replica.store,
@@ -53,6 +57,10 @@ export class FollowerLogApplier {
       durableIndex: () => replica.index,
       hasRoom: (rowBytes) => hasDiskSpaceForRows({ ...options, base: replica.base }, rowBytes),
       heldBytesMax: () => undefined,
+      onProgress: () => {
+        const grownBytes = this.#snapshots.takeGrowth();
+        for (const listener of this.#costListeners) listener(grownBytes);
+      },
     });
     this.#compactor = new StoreCompactor({
       base: replica.base,
@@ -82,7 +90,13 @@ export class FollowerLogApplier {
   /** Returns a snapshot of `view`, which the caller must release. */
   snapshot(): Snapshot {
     const { store } = this.#options.replica;
-    return store.snapshot(store.mark());
+    return this.#snapshots.hold(store.snapshot(store.mark()));
+  }
+
+  /** Works like Shard.onSnapshotCost(), and returns a function that removes the listener. */
+  onSnapshotCost(listener: (grownBytes: number) => void): () => void {
+    this.#costListeners.add(listener);
+    return () => void this.#costListeners.delete(listener);
   }
 
   /** Applies the next record. The caller must wait for backpressure() first. */

@@ -5,11 +5,15 @@ import { logIndex } from "../../src/base/ids.ts";
 import { Engine } from "../../src/engine/engine.ts";
 import { noMetrics } from "../../src/engine/common/metrics.ts";
 import { resolveEngineSettings } from "../../src/engine/common/settings.ts";
+import { SpillFileManager } from "../../src/engine/common/spill-file-manager.ts";
 import { RealClock } from "../../src/ports/real-clock.ts";
 import { SeededRandom } from "../../src/ports/seeded-random.ts";
+import { SimulatedDisk } from "../../src/ports/simulated-disk.ts";
+import { REFRESH_PINNED_BYTES } from "../../src/shard/follower-shard.ts";
 import { FollowerLogApplier } from "../../src/shard/follower.ts";
 import { openReplica } from "../../src/shard/replica.ts";
 import { openMemoryTree } from "../../src/store/memory/memory-tree.ts";
+import { drainCursor } from "../support/documents-fixture.ts";
 import { memoryEngine } from "../support/memory-engine.ts";
 import { until } from "../support/until.ts";
 
@@ -82,4 +86,44 @@ test("a follower's database serves reads and rejects writes", async () => {
   assert.deepEqual(warnings, []);
   await engine.close();
   await leader.close();
+});
+
+test("neither an idle follower nor its idle cursor keeps an old snapshot", async (t) => {
+  const clock = new RealClock();
+  const { engine: leader, log } = await memoryEngine(clock);
+  const base = openMemoryTree();
+  const follower = new FollowerLogApplier({ replica: openReplica(base, 1e9), clock });
+  leader.shardParts.shard.holdLog(() => logIndex(1));
+  const catchUp = async (): Promise<void> => {
+    for await (const record of log.read(logIndex(follower.index + 1))) follower.apply(record);
+    await follower.flush();
+  };
+  const documents = Array.from({ length: 500 }, (_, _id) => ({ _id, text: "x".repeat(1_000) }));
+  await leader.bucket("b").insertMany(documents);
+  const large = Array.from({ length: 5 }, (_, n) => `k${n}`);
+  for (const name of large) await leader.keys.set(name, Buffer.alloc(REFRESH_PINNED_BYTES / 4));
+  await catchUp();
+  const random = new SeededRandom(1);
+  const disk = new SimulatedDisk(random);
+  await disk.makeDirectory("data");
+  const deps = { settings: resolveEngineSettings({}), warn: assert.fail };
+  const spillFiles = await SpillFileManager.open("data", { ...deps, disk });
+  const engine = Engine.follow({
+    ...deps,
+    rows: follower,
+    base,
+    clock,
+    random,
+    spillFiles,
+    metrics: noMetrics,
+  });
+  t.after(() => Promise.all([engine.close(), leader.close()]));
+  const cursor = await engine.documents.find(engine.openSession().context, { bucket: "b" });
+  await cursor.next(10, 1e6);
+
+  await leader.bucket("b").deleteMany({});
+  await leader.keys.delete(...large);
+  await catchUp();
+  await until(() => base.stats().bytesOnDisk < REFRESH_PINNED_BYTES);
+  assert.deepEqual(await drainCursor(cursor), documents.slice(10));
 });

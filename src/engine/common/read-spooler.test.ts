@@ -96,7 +96,7 @@ for (const request of [{}, { filter }]) {
   });
 }
 
-test("a cursor that cannot be spooled is aborted only after a long idle time", async (t) => {
+test("a cursor that cannot be spooled is aborted only after an idle time", async (t) => {
   const { db, find, change, spooler } = await start(t, { files: 0, blockedPinnedBytes: 1 });
   const [slow, forgotten] = [await find({}), await find({})];
   await change();
@@ -105,8 +105,22 @@ test("a cursor that cannot be spooled is aborted only after a long idle time", a
   assert.deepEqual(await drainCursor(slow), documents.slice(10));
   await db.clock.advance(defaultSpoolLimits.blockedIdleMs);
   await change();
-  await assert.rejects(drainCursor(forgotten), /aborted: it was idle for 60 s/);
+  await assert.rejects(drainCursor(forgotten), /aborted: it was idle for 3 s/);
   assert.equal(forgotten.isExhausted, false);
+});
+
+test("a cursor that cannot be spooled is not aborted for what it cost before its last use", async (t) => {
+  const { db, find, change, spooler } = await start(t, { files: 0, blockedPinnedBytes: 1e9 });
+  const cursor = await find({});
+  await change();
+  const [spool = assert.fail()] = spooler.spools;
+  await until(() => spool.hasBlocks);
+  for (let round = 0; round < 3; round++) {
+    await db.clock.advance(defaultSpoolLimits.blockedIdleMs);
+    spool.review(0.6e9);
+    await cursor.next(1, 1e6);
+  }
+  assert.deepEqual(await drainCursor(cursor), documents.slice(13));
 });
 
 test("a spool gives its space back when the disk is full", async (t) => {

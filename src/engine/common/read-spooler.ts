@@ -33,9 +33,12 @@ export const defaultSpoolLimits = {
   totalBytes: 1024 * MB,
   /** The number of temporary files, each of which needs a file descriptor. */
   files: 256,
-  /** A read that cannot be spooled is aborted when it exceeds both of these limits. */
+  /**
+   * A read that cannot be spooled is aborted when it exceeds both of these limits since its client
+   * last used it. Small writes at full speed need about that time for that size.
+   */
   blockedPinnedBytes: 100 * MB,
-  blockedIdleMs: 60_000,
+  blockedIdleMs: 3_000,
   /** The library's cursors have no timeout, so their spools are removed after this idle time. */
   forgottenMs: 24 * 3_600_000,
 };
@@ -45,6 +48,8 @@ const MEMORY_BLOCK_BYTES_MAX = 64 * 1024;
 
 /** A read that holds a snapshot. */
 export interface SpoolSource {
+  /** Whether the read also holds snapshots on the other shards, if there are any. */
+  readonly spansShards?: boolean;
   /** Reads for about one time slice. Returns the encoded results, or undefined at their end. */
   readAhead(): Buffer | undefined | Promise<Buffer | undefined>;
   /** Releases the snapshot and returns true, if the read may continue on a newer state. */
@@ -72,6 +77,11 @@ export class ReadSpooler {
       for (const spool of this.spools) spool.review(grownBytes);
     });
   }
+
+  /** Called when the snapshots that this shard's reads hold on another shard have become costlier. */
+  reviewRemote(grownBytes: number): void {
+    for (const spool of this.spools) if (spool.spansShards) spool.review(grownBytes);
+  }
 }
 
 interface StoredBlock {
@@ -94,6 +104,8 @@ export class Spool {
   #state: "direct" | "filling" | "detached" | "blocked" | "complete" = "direct";
   #isClientReading = false;
   #pinnedBytes = 0;
+  /** The part of `#pinnedBytes` that was added since the client last used the read. */
+  #idlePinnedBytes = 0;
   #usedAt: number;
   #filledAt = 0;
   /** The error that follows the spooled results, so that a partial result never looks complete. */
@@ -104,6 +116,10 @@ export class Spool {
     this.#source = source;
     this.#usedAt = spooler.deps.clock.monotonic();
     spooler.spools.add(this);
+  }
+
+  get spansShards(): boolean {
+    return this.#source.spansShards === true;
   }
 
   get hasBlocks(): boolean {
@@ -123,6 +139,7 @@ export class Spool {
   /** Records that the client is still reading. */
   touch(): void {
     this.#usedAt = this.#spooler.deps.clock.monotonic();
+    this.#idlePinnedBytes = 0;
   }
 
   /** Returns the next block, if there is one. After the last one, throws the source's error. */
@@ -156,7 +173,10 @@ export class Spool {
     const now = deps.clock.monotonic();
     const idleMs = now - this.#usedAt;
     const hasSnapshot = this.#state !== "detached" && this.#state !== "complete";
-    if (hasSnapshot) this.#pinnedBytes += grownBytes;
+    if (hasSnapshot) {
+      this.#pinnedBytes += grownBytes;
+      this.#idlePinnedBytes += grownBytes;
+    }
     if (this.#isClientReading) return;
     const idle = (): string => `it was idle for ${Math.floor(idleMs / 1000)} s`;
     if (this.#file !== undefined && deps.shard.cause?.code === "DISK_FULL") {
@@ -164,7 +184,8 @@ export class Spool {
     } else if (Math.min(idleMs, now - this.#filledAt) >= limits.forgottenMs && this.hasBlocks) {
       this.#abort(abortedError(idle()));
     } else if (this.#state === "blocked") {
-      if (this.#pinnedBytes < limits.blockedPinnedBytes || idleMs < limits.blockedIdleMs) return;
+      if (this.#idlePinnedBytes < limits.blockedPinnedBytes || idleMs < limits.blockedIdleMs)
+        return;
       const cost = `prevents the reuse of ${Math.ceil(this.#pinnedBytes / MB)} MB of disk space`;
       this.#abort(abortedError(`${idle()}, ${cost}, and is too large for a temporary file`));
     } else if (this.#state === "direct") {

@@ -32,7 +32,7 @@ import { isSlotMigrationComplete } from "../../engine/layout/rows.ts";
 import type { CrossShardServices } from "../../engine/parts/cross-shard-services.ts";
 import { ReplicaKeyReader } from "./replica-key-reader.ts";
 
-const readOnlyCalls = /^(?:cop(?:y|ied)|points\.(?:open|ask|release|windows|bytes)$)/;
+const readOnlyCalls = /^(?:cop(?:y|ied)|view costs\.|points\.(?:open|ask|release|windows|bytes)$)/;
 
 export type NodeStaleReadRouterOptions = Pick<
   ShardLinkManagerDependencies,

@@ -10,7 +10,7 @@ import type { PointServiceDependencies } from "./serve-points.ts";
 
 export interface SeriesLinkDependencies extends Pick<
   PointServiceDependencies,
-  "shard" | "models" | "memory"
+  "shard" | "models" | "memory" | "spooler"
 > {
   readonly writes: SeriesWriteService;
   readonly bypass: WriteFeedBypassSwitch;

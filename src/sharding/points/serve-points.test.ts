@@ -26,3 +26,20 @@ test("servePointShardCalls() fails a query whose view was lost in a restart", as
   await assert.rejects(all.until(views.ask(1, "windowStarts", 1)), /Shard 1 restarted/);
   views.release();
 });
+
+test("servePointShardCalls() has an idle query spooled when only another shard flushes", async (t) => {
+  const series = await SeriesShards.start(t);
+  const { all, engine } = series;
+  await series.write(pointPerHost("v=1", 10));
+  const rows = engine.series("db").rows("SELECT v FROM m GROUP BY *");
+  const read = [(await all.until(rows.next())).value];
+  await all.time.advance(1_000);
+  const { shard } = all.engine(1).shardParts;
+  assert.ok(shard.stats.snapshotAgeMsMax >= 1_000);
+  await all.until(shard.execute((tx) => tx.put("unused", Buffer.from("1"))));
+  await all.until(shard.flush());
+  await all.time.advance(100);
+  assert.equal(shard.stats.snapshotAgeMsMax, 0);
+  for await (const row of rows) read.push(row);
+  assert.equal(read.length, 12);
+});

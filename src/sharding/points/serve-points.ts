@@ -22,6 +22,7 @@ import type { SeriesStorageReadView } from "../../models/series/points/view.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { Transaction } from "../../shard/transaction.ts";
+import type { ReadSpooler } from "../../engine/common/read-spooler.ts";
 import { PointStorageMeter } from "../../engine/limits/point-bytes.ts";
 import { handlePointReadRequest } from "../../engine/series/points/point-views.ts";
 import type {
@@ -40,6 +41,7 @@ import { seriesHashSlot } from "../../engine/series/points/point-calls.ts";
  * refused.
  */
 const WAITS_MAX = 64;
+const COST_SERVICE = "view costs";
 
 export interface PointServiceDependencies {
   readonly links: ShardLinkManager;
@@ -48,6 +50,7 @@ export interface PointServiceDependencies {
   readonly models: SeriesModels;
   /** The memory budget, which is shared with this process's own queries. */
   readonly memory: MemoryAccount;
+  readonly spooler?: Pick<ReadSpooler, "reviewRemote"> | undefined;
   /** Whether `links` connects the replicas of one node, for stale reads. */
   readonly isCopy?: boolean;
 }
@@ -212,6 +215,20 @@ class OpenViews {
     this.#deps = deps;
     deps.links.onDown((shard) => {
       if (shard === META_SHARD) for (const view of this.#open.keys()) this.release(view);
+    });
+    this.#reportCosts();
+  }
+
+  /** Lets the meta shard spool its idle queries, even if only this shard is written to. */
+  #reportCosts(): void {
+    const { links, shard, spooler } = this.#deps;
+    const service = links.offer<{ grown(bytes: number): void }>(COST_SERVICE, {
+      grown: (_from, bytes) => spooler?.reviewRemote(bytes),
+    });
+    if (links.own === META_SHARD) return;
+    shard.onSnapshotCost((grownBytes) => {
+      if (this.#open.size > 0 && !links.lacksService(META_SHARD, COST_SERVICE))
+        service.notify(META_SHARD, "grown", grownBytes);
     });
   }
 

@@ -23,6 +23,7 @@ class SpooledResults implements AsyncIterableIterator<ResultSeries, void> {
   constructor(spooler: ReadSpooler, source: AsyncIterable<ResultSeries>) {
     const results = (this.#results = source[Symbol.asyncIterator]());
     this.#spool = new Spool(spooler, {
+      spansShards: true,
       readAhead: async () => {
         const step = await results.next();
         return step.done === true ? undefined : serialize(step.value);
