@@ -236,8 +236,10 @@ export class DiskReserve {
         await flush().catch(() => {});
         space = await this.#measure();
       }
+      // If even a flush leaves hardly any space, the next record could already use the reserve.
+      const marginBytes = isWanted ? usefulBytesMin(space) : 0;
       while (
-        this.#isShort(space) &&
+        (this.#isShort(space) || space.rowBytes <= marginBytes) &&
         this.#abortLargestSnapshot(usefulBytesMin(space) - Math.min(0, space.rowBytes))
       ) {
         space = await this.#measure();
