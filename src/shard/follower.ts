@@ -128,6 +128,7 @@ export class FollowerLogApplier {
   async flush(): Promise<void> {
     const { replica } = this.#options;
     replica.store.freeze(logIndex(replica.index));
+    replica.freezeRule.restart();
     await this.#flusher.flush();
   }
 

@@ -47,7 +47,12 @@ export class MemtableFreezePolicy {
     const isSmall = activeBytes < limit && this.#logBytes < LOG_FACTOR * limit;
     const isPressed = activeBytes >= this.#bytesMax * PRESSURE_PART && pressure?.isHigh === true;
     if (isSmall && !isPressed && store.hasLargeDeletion !== true) return false;
-    this.#logBytes = 0;
+    this.restart();
     return true;
+  }
+
+  /** Call this when the memtable is frozen for another reason, such as an explicit flush. */
+  restart(): void {
+    this.#logBytes = 0;
   }
 }

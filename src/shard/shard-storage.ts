@@ -99,6 +99,12 @@ export class ShardStorage {
     for (const listener of this.costListeners) listener(grownBytes);
   }
 
+  /** Freezes the active memtable before the freeze policy asks for it. */
+  freeze(index: LogIndex): void {
+    this.#store.freeze(index);
+    this.#replica.freezeRule.restart();
+  }
+
   get durableIndex(): LogIndex {
     return this.#durableIndex;
   }

@@ -281,3 +281,17 @@ test("pending writes that became durable keep no memtable, record buffer or hook
   assert.equal(pending?.state, "durable");
   await shard.close();
 });
+
+test("records that were flushed explicitly do not count towards the next flush", async () => {
+  let flushes = 0;
+  const { shard } = await openTestShard({
+    memtableBytesMax: 10_000,
+    onFlush: () => void flushes++,
+  });
+  for (let round = 0; round < 30; round++) {
+    for (const key of "ab") await shard.execute((tx) => tx.put(key, Buffer.alloc(900)));
+    await shard.flush();
+  }
+  assert.equal(flushes, 30);
+  await shard.close();
+});

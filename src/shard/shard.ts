@@ -496,7 +496,7 @@ export class Shard {
   async flush(): Promise<void> {
     assert(!this.#operation.running, "A shard must not be flushed inside an operation");
     this.#commits.seal();
-    this.#store.freeze(this.#commits.tipIndex);
+    this.#storage.freeze(this.#commits.tipIndex);
     // Take a new handle to the store's state after the freeze. The old handle would keep the
     // flushed rows in memory until the next record.
     const mark = this.#store.mark();
