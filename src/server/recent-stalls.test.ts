@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { RealClock } from "../ports/real-clock.ts";
+import { machineClock, RealClock } from "../ports/real-clock.ts";
 import { schedulerOf, STALL_MS } from "../ports/scheduler.ts";
 import { SimulatedClock } from "../ports/simulated-clock.ts";
 import { RecentStalls, watchStalls } from "./recent-stalls.ts";
@@ -43,10 +43,10 @@ test("the real clock gives the scheduler the processor time", (t) => {
   t.mock.method(process, "cpuUsage", () => usage);
   const stalls: RecordedStall[] = [];
   t.after(watchStalls({ clock, log: { info: () => {} } }, (stall) => stalls.push(stall)));
-  for (const operation of ["frozen", "next"]) {
-    schedulerOf(clock).enter({ client: {}, describe: () => ({ operation }) });
-    if (operation === "frozen")
-      Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, STALL_MS + 10);
-  }
+  const start = clock.monotonic();
+  const monotonic = t.mock.method(machineClock, "monotonic", () => start);
+  schedulerOf(clock).enter({ client: {}, describe: () => ({ operation: "frozen" }) });
+  monotonic.mock.mockImplementation(() => start + 2 * STALL_MS);
+  schedulerOf(clock).enter({ client: {}, describe: () => ({ operation: "next" }) });
   assert.equal(stalls.find(({ operation }) => operation === "frozen")?.isSystemDelay, true);
 });
