@@ -4,6 +4,7 @@ import type { LocalRecordHistory, RecordIdentity } from "../log/jetstream/local-
 import type { ShardStream } from "../log/jetstream/shard-stream.ts";
 import type { Log } from "../log/log.ts";
 import type { Clock } from "../ports/clock.ts";
+import type { MemoryPressure } from "../ports/memory-gauge.ts";
 import type { Random } from "../ports/random.ts";
 import type { DiskSpaceProbe } from "../shard/disk-reserve.ts";
 import type { FollowerSnapshotSource } from "../shard/follower-shard.ts";
@@ -61,6 +62,8 @@ export interface ClusterNodeOptions {
    */
   readonly setAside: () => Promise<string>;
   readonly memtableBytesMax: number;
+  /** While the pressure is high, a follower flushes its memtables early. */
+  readonly pressure?: MemoryPressure | undefined;
   readonly disk?: DiskSpaceProbe | undefined;
   /** Where clients reach this node. */
   readonly addresses?: ClientAddresses;

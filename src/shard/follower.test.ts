@@ -115,3 +115,18 @@ test("a follower flushes and compacts its files when the leader asks for that", 
   await clock.advance(1);
   assert.deepEqual(compactedAt, [2]);
 });
+
+test("FollowerLogApplier flushes early under memory pressure", async () => {
+  const { shard, log } = await openTestShard({}, { clock });
+  await shard.execute((tx) => tx.put("k", bytes("x".repeat(memtableBytesMax / 3))));
+  for (const isHigh of [false, true]) {
+    const replica = newReplica();
+    const pressure = { isHigh, isExhausted: false };
+    const follower = new FollowerLogApplier({ replica, clock, pressure });
+    await catchUp(follower, log);
+    await follower.idle();
+    assert.equal(replica.base.appliedIndex, isHigh ? shard.durableIndex : 0);
+    await follower.close();
+  }
+  await shard.close();
+});

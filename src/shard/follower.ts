@@ -10,6 +10,7 @@ import type { LogIndex } from "../base/ids.ts";
 import type { LogRecord } from "../log/log.ts";
 import { decodeMutations } from "../log/mutation-codec.ts";
 import type { Clock } from "../ports/clock.ts";
+import type { MemoryPressure } from "../ports/memory-gauge.ts";
 import type { ReadView, Snapshot } from "../store/base-tree.ts";
 import { StoreCompactor } from "../store/store-compactor.ts";
 import { countCompactionRequests } from "./compaction-requests.ts";
@@ -27,6 +28,8 @@ const CAPACITY_POLL_MS = 250;
 export interface FollowerLogApplierOptions {
   readonly replica: Replica;
   readonly clock: Clock;
+  /** While the pressure is high, memtables are flushed early. */
+  readonly pressure?: MemoryPressure | undefined;
   readonly disk?: DiskSpaceProbe | undefined;
   /**
    * Saves how far this node has applied the log, with the log's checksum at that position. It is
@@ -114,7 +117,7 @@ export class FollowerLogApplier {
     replica.index = record.index;
     this.#time = record.time;
     this.#compactIfRequested();
-    if (!freezeRule.isDue(store, record.body.length)) return;
+    if (!freezeRule.isDue(store, record.body.length, this.#options.pressure)) return;
     store.freeze(record.index);
     this.#flusher.start();
   }

@@ -190,6 +190,7 @@ export async function openNode(
       base,
       ...filesOf(path, { disk, base, openStore, connection }, options),
       memtableBytesMax,
+      pressure: processMemory,
       disk: space,
     });
     const process = processOf(node, { connection, path }, options);
