@@ -65,3 +65,9 @@ test("MemoryGauge is not exhausted by what a failed query has left behind", () =
   Object.assign(memory, { buffers: 0, garbage: 900 });
   assert.equal(gauge.isExhausted, false);
 });
+
+test("MemoryGauge predicts exhaustion by an allocation, without counting garbage", () => {
+  const { gauge, memory } = simulatedGauge({ collects: true });
+  Object.assign(memory, { buffers: 600, garbage: 200 });
+  assert.deepEqual([gauge.wouldExhaust(100 * MiB), gauge.wouldExhaust(300 * MiB)], [false, true]);
+});

@@ -14,6 +14,8 @@ export interface MemoryPressure {
   readonly isHigh: boolean;
   /** Whether the system or V8 would end the process if it took much more. */
   readonly isExhausted: boolean;
+  /** Whether the memory would be exhausted after allocating `bytes` on the heap. */
+  wouldExhaust?(bytes: number): boolean;
 }
 
 export interface MemoryGaugeSources {
@@ -64,6 +66,16 @@ export class MemoryGauge implements MemoryPressure {
     return this.#isExhausted;
   }
 
+  wouldExhaust(bytes: number): boolean {
+    const isTooMuch = (): boolean => {
+      const now = this.#sources.read();
+      return this.#systemPart({ ...now, heapBytes: now.heapBytes + bytes }) > EXHAUSTED_PART;
+    };
+    if (this.#collect === undefined || !isTooMuch()) return false;
+    this.#collectGarbage();
+    return isTooMuch();
+  }
+
   limitTo(budgetBytes: number): void {
     this.#budgetBytes = budgetBytes;
   }
@@ -90,16 +102,26 @@ export class MemoryGauge implements MemoryPressure {
     this.#lowestBytes = this.#judge(this.#sources.read());
   }
 
-  /** Updates the state, and returns the memory in use. */
-  #judge({ heapBytes, bufferBytes, heapBytesMax }: ManagedMemory): number {
-    const usedBytes = heapBytes + bufferBytes + UNMEASURED_BYTES;
+  /** Returns the used part of the system's memory or of V8's heap limit, whichever is larger. */
+  #systemPart(memory: ManagedMemory): number {
+    const { heapBytes, heapBytesMax } = memory;
     const heapPart = heapBytes / Math.max(heapBytesMax - YOUNG_BYTES, heapBytesMax / 2);
-    const systemPart = Math.max(heapPart, usedBytes / this.#sources.systemBytes());
+    return Math.max(heapPart, usedBytesOf(memory) / this.#sources.systemBytes());
+  }
+
+  /** Updates the state, and returns the memory in use. */
+  #judge(memory: ManagedMemory): number {
+    const usedBytes = usedBytesOf(memory);
+    const systemPart = this.#systemPart(memory);
     this.#isHigh = Math.max(systemPart, usedBytes / this.budgetBytes) > PRESSURE_PART;
     // Without forced collections the memory may be mostly garbage, which is no reason to refuse.
     this.#isExhausted = this.#collect !== undefined && systemPart > EXHAUSTED_PART;
     return usedBytes;
   }
+}
+
+function usedBytesOf({ heapBytes, bufferBytes }: ManagedMemory): number {
+  return heapBytes + bufferBytes + UNMEASURED_BYTES;
 }
 
 /** The gauge of this process, which all of its databases share. */

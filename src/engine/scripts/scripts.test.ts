@@ -86,3 +86,23 @@ test("run() restores the session's namespace, however the script ends", async (t
   assert.throws(() => run("string.rep('a', 2^30)"), { code: "TOO_LARGE" });
   assert.equal(session.namespaceName, "global");
 });
+
+test("run() stops a large script before the process runs out of memory, but not a small one", async (t) => {
+  const { engine } = await memoryEngine();
+  t.after(() => engine.close());
+  const session = engine.openSession();
+  const scripts = new LuaScriptService(engine.shardParts.shard, {
+    clock: new RealClock(),
+    random: new SeededRandom(1),
+    settings: resolveEngineSettings({}),
+    pressure: { isHigh: true, isExhausted: true, wouldExhaust: () => true },
+    warn: () => {},
+  });
+  const run = (bytes: number): string => {
+    const script = scripts.compile(session, `return #string.rep('x', ${bytes})`);
+    const host = { call: String, mayCall: () => true };
+    return scripts.run(session, { script, host, keys: [], args: [], convert: String });
+  };
+  assert.equal(run(4_000_000), "4000000");
+  assert.throws(() => run(100_000_000), { code: "TOO_LARGE", details: { limit: "system" } });
+});

@@ -11,6 +11,7 @@ import { runLua } from "../../lua/runtime/state.ts";
 import type { Value } from "../../lua/runtime/values.ts";
 import { signalBusy } from "../../ports/busy-signal.ts";
 import type { Clock } from "../../ports/clock.ts";
+import type { MemoryPressure } from "../../ports/memory-gauge.ts";
 import { ProcessorStopwatch } from "../../ports/processor-stopwatch.ts";
 import type { Random } from "../../ports/random.ts";
 import { isInternalError } from "../../shard/operation.ts";
@@ -41,6 +42,7 @@ export interface LuaScriptServiceDependencies {
   readonly clock: Clock;
   readonly random: Random;
   readonly settings: EngineSettings;
+  readonly pressure?: MemoryPressure | undefined;
   readonly warn: (message: string) => void;
 }
 
@@ -90,7 +92,7 @@ export class LuaScriptService {
   readonly #clock: Clock;
   readonly #random: Random;
   readonly #stopwatch: ProcessorStopwatch;
-  readonly #gauges: TimeAndHeapGauges = { processorMs: () => this.#readTime(), heapBytes };
+  readonly #gauges: TimeAndHeapGauges;
   readonly #warnings: WarningThrottle;
   readonly #warn: (message: string) => void;
   /** The compiled scripts by SHA-1, least recently used first. */
@@ -111,6 +113,11 @@ export class LuaScriptService {
     this.#random = deps.random;
     this.#clock = deps.clock;
     this.#settings = deps.settings;
+    this.#gauges = {
+      processorMs: () => this.#readTime(),
+      heapBytes,
+      wouldExhaust: (bytes) => deps.pressure?.wouldExhaust?.(bytes) === true,
+    };
     this.#stopwatch = new ProcessorStopwatch(deps.clock);
     this.#warn = (message) => warnings.warn("log", `A script logged ${JSON.stringify(message)}`);
   }
@@ -302,6 +309,7 @@ function limitError({ limit }: ScriptLimitExceeded, limits: ScriptBudget): Crono
     memoryBytes: `it needed more than ${limits.memoryBytes} bytes (--script-max-memory)`,
     depth: `it nested more than ${limits.depth} calls (--script-max-depth)`,
     timeMs: `it used more than ${limits.totalMs} ms of processor time (--script-timeout)`,
+    system: "the server is about to run out of memory",
     stack: "its calls, patterns or data are nested too deeply for the stack",
   };
   const message = `Script was stopped and rolled back: ${reasons[limit]}`;

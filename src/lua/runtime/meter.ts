@@ -22,13 +22,16 @@ export interface ScriptLimits {
 export interface TimeAndHeapGauges {
   processorMs(): number;
   heapBytes(): number;
+  /** Whether the process would be close to being killed after allocating `bytes`. */
+  wouldExhaust?(bytes: number): boolean;
 }
 
 /**
- * Aborts a run and cannot be caught by Lua code. The limit "stack" is a JavaScript stack overflow.
+ * Aborts a run and cannot be caught by Lua code. The limit "stack" is a JavaScript stack overflow,
+ * and "system" is the memory of the process.
  */
 export class ScriptLimitExceeded extends Error {
-  readonly limit: keyof ScriptLimits | "stack";
+  readonly limit: keyof ScriptLimits | "stack" | "system";
 
   constructor(limit: ScriptLimitExceeded["limit"]) {
     super(`Script exceeded a limit: ${limit}`);
@@ -40,6 +43,8 @@ const SLICE_STEPS = 50_000;
 const BYTES_PER_STEP = 32;
 /** The largest single allocation, which is just below V8's maximum string length. */
 const ALLOCATION_BYTES_MAX = 500 * 1024 * 1024;
+/** A run that uses no more than this is not the reason why the process runs out of memory. */
+const HARMLESS_BYTES = 16 * 1024 * 1024;
 /** Up to this nesting, most of the stack is certainly free. */
 const SHALLOW_NESTING = 400;
 /** requireStackSpace() passes this array as call arguments, which takes 160 KiB of stack. */
@@ -145,4 +150,7 @@ function checkMemory(run: Run, neededBytes: number): void {
   run.heapBytes = Math.min(run.heapBytes, heapBytes);
   const usedBytes = Math.min(scriptUsage.allocatedBytes, heapBytes - run.heapBytes + neededBytes);
   if (usedBytes > run.limits.memoryBytes) throw new ScriptLimitExceeded("memoryBytes");
+  if (usedBytes > HARMLESS_BYTES && run.gauges.wouldExhaust?.(neededBytes) === true) {
+    throw new ScriptLimitExceeded("system");
+  }
 }
