@@ -255,7 +255,9 @@ export interface Server { version: string; node: string; startedAt: number; upti
     addresses: Readonly<Record<string, string>>; dataDir: string; disk?: { freeBytes: number;
     totalBytes: number } | undefined; memory: { residentBytes: number; heapBytes: number;
     totalBytes: number; budget?: { bytes: number; usedBytes: number; isUnderPressure: boolean;
-    uses: Readonly<Record<string, number>> } | undefined }; eventLoopDelay: { meanMs: number;
+    uses: Readonly<Record<string, number>> } | undefined; shards?: readonly { shard: number;
+    budget: { bytes: number; usedBytes: number; isUnderPressure: boolean;
+    uses: Readonly<Record<string, number>> } }[] | undefined }; eventLoopDelay: { meanMs: number;
     maxMs: number }; stalls?: readonly ({ operation: string; client?: string | undefined;
     ms: number; processorMs: number; isSystemDelay: boolean; at: number })[] | undefined; logSync: {
     p50Ms: number; p99Ms: number }; lastBackupAt?: number | undefined;

@@ -7,3 +7,8 @@ export interface MemoryBudgetStatus {
   /** The bytes of each use. They are estimates, and memory on the heap may be counted twice. */
   readonly uses: Readonly<Record<string, number>>;
 }
+
+export interface ShardMemoryStatus {
+  readonly shard: number;
+  readonly budget: MemoryBudgetStatus;
+}

@@ -1,10 +1,12 @@
 /** Builds the response of GET /api/v1/server, which describes this process and its machine. */
 import { resolve } from "node:path";
 import { productVersion } from "../base/product-version.ts";
+import { META_SHARD } from "../cluster/slot-map.ts";
 import type { Clock } from "../ports/clock.ts";
 import { RealDisk } from "../ports/real-disk.ts";
 import { systemMemoryBytes } from "../ports/system-memory.ts";
 import type { ServerStatus } from "../protocols/http/server-control.ts";
+import type { ShardMemoryStatus } from "../protocols/memory-budget-status.ts";
 import { formatListenAddress } from "./config/listen-address.ts";
 import type { ListenAddress } from "./config/listen-address.ts";
 import type { ServerConfig } from "./config/server-config.ts";
@@ -27,6 +29,7 @@ export interface ServerStatusInputs extends Pick<
   readonly listeners: ReadonlyMap<string, StatusOfListener>;
   /** The connection counts of each other process, keyed by listener name. */
   readonly others?: readonly Readonly<Record<string, number>>[];
+  readonly otherMemory?: readonly ShardMemoryStatus[];
 }
 
 interface StatusOfListener {
@@ -75,8 +78,11 @@ async function diskOf(path: string): Promise<Pick<ServerStatus, "disk">> {
   );
 }
 
-function memory({ engine, config }: ServerStatusInputs): ServerStatus["memory"] {
+function memory({ engine, config, otherMemory = [] }: ServerStatusInputs): ServerStatus["memory"] {
   const { rss: residentBytes, heapUsed: heapBytes } = process.memoryUsage();
   const budget = describeMemoryBudget(engine, config.engine);
-  return { residentBytes, heapBytes, totalBytes: systemMemoryBytes(), budget };
+  const shards = otherMemory.length > 0 && {
+    shards: [{ shard: META_SHARD, budget }, ...otherMemory],
+  };
+  return { residentBytes, heapBytes, totalBytes: systemMemoryBytes(), budget, ...shards };
 }

@@ -36,6 +36,7 @@ import type { ListenAddress, ListenerName } from "./config/listen-address.ts";
 import type { ServerConfig } from "./config/server-config.ts";
 import { EventLoopDelayMonitor } from "./event-loop-delay.ts";
 import { listenError } from "./listen-error.ts";
+import type { ShardMemoryStatus } from "../protocols/memory-budget-status.ts";
 import { describeMemoryBudget } from "./memory-status.ts";
 import type { MemoryUseSource } from "./memory-status.ts";
 import { RecentDurationHistogram } from "./metrics/recent-duration-histogram.ts";
@@ -194,6 +195,7 @@ export interface MultiShardServices {
   sharedPort(name: ListenerName): PortOpener | undefined;
   /** Collects the request metrics of the other processes, and returns their connection counts. */
   others(): Promise<readonly Readonly<Record<string, number>>[]>;
+  otherMemory?(): Promise<readonly ShardMemoryStatus[]>;
   notReady(): string | undefined;
   /**
    * Runs AdminService.readAllRows() on the other shards. Omitted in a cluster, where they may be
@@ -418,14 +420,18 @@ export class Server {
       status: async () => {
         const config = this.#config;
         const listeners = this.#listeners;
-        const others = (await this.#shards?.others()) ?? [];
+        const shards = this.#shards;
+        const [others = [], otherMemory = []] = await Promise.all([
+          shards?.others(),
+          shards?.otherMemory?.(),
+        ]);
         const state = { eventLoopDelay: this.#delay.recent, settings: settings?.nonDefault ?? {} };
         const logSync = this.#logSyncs.percentiles;
         const backups = this.#backups.counts;
         const damagedReads = this.#metrics.countOf("damagedReads");
         const statistics = { logSync, backups, damagedReads, others, stalls: this.#stalls.longest };
-        const engine = this.#engine;
-        return buildServerStatus({ ...state, ...statistics, config, clock, engine, listeners });
+        const memory = { engine: this.#engine, otherMemory };
+        return buildServerStatus({ ...state, ...statistics, ...memory, config, clock, listeners });
       },
       reload: () => {
         if (settings !== undefined) return settings.reload();

@@ -1,4 +1,5 @@
 /** Shows the server's health: disk, memory, event loop delay, connections and backups. */
+import type { Server } from "../../api/schemas.ts";
 import { PropertyList, PollResult, Section } from "../../parts/layout.tsx";
 import { RelativeTime } from "../../parts/time.tsx";
 import { useApiPoll } from "../../state/poll.ts";
@@ -29,6 +30,22 @@ function formatMemoryUses(uses: Readonly<Record<string, number>>): string {
     .join(", ");
 }
 
+function memoryFacts({ budget, shards }: Server["memory"]): [string, string][] {
+  const processes = shards ?? (budget ? [{ shard: 0, budget }] : []);
+  return processes.flatMap(
+    ({ shard, budget: { usedBytes, bytes, isUnderPressure, uses } }): [string, string][] => {
+      const pressure = isUnderPressure ? ", under pressure: writes may wait" : "";
+      const used = `${formatBytes(usedBytes)} of ${formatBytes(bytes)}${pressure}`;
+      if (shards !== undefined)
+        return [[`Shard ${shard} memory`, `${used} (${formatMemoryUses(uses)})`]];
+      return [
+        ["Memory budget", used],
+        ["Memory use", formatMemoryUses(uses)],
+      ];
+    },
+  );
+}
+
 export function ServerHealth({ title }: { readonly title: string }) {
   const poll = useApiPoll("getServer", {}, 10_000);
   const { value: stats } = useApiPoll("getStats", {}, 10_000);
@@ -38,7 +55,6 @@ export function ServerHealth({ title }: { readonly title: string }) {
       <PollResult poll={poll}>
         {({ disk, memory, eventLoopDelay: delay, logSync, connections, uptimeMs, ...backups }) => {
           const open = Object.entries(connections).filter(([, value]) => value > 0);
-          const { budget } = memory;
           const used = stats && `${formatBytes(stats.storeBytesOnDisk + stats.logBytes)} used`;
           return (
             <PropertyList
@@ -60,15 +76,10 @@ export function ServerHealth({ title }: { readonly title: string }) {
                 ],
                 [
                   "Memory",
-                  `${formatBytes(memory.residentBytes)} of ${formatBytes(memory.totalBytes)}`,
+                  memory.shards === undefined &&
+                    `${formatBytes(memory.residentBytes)} of ${formatBytes(memory.totalBytes)}`,
                 ],
-                [
-                  "Memory budget",
-                  budget &&
-                    `${formatBytes(budget.usedBytes)} of ${formatBytes(budget.bytes)}` +
-                      (budget.isUnderPressure ? ", under pressure: writes may wait" : ""),
-                ],
-                ["Memory use", budget && formatMemoryUses(budget.uses)],
+                ...memoryFacts(memory),
                 [
                   "Event loop delay",
                   `${formatDuration(delay.meanMs)}, at most ${formatDuration(delay.maxMs)}`,

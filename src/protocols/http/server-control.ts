@@ -31,7 +31,7 @@ const memoryBudgetSchema = objectSchema(
       description: "Bytes of memtables, caches, seriesHeads, eventIds, queries, heap and other",
     }),
   },
-  { description: "With several shards, of the process of shard 0" },
+  { description: "Of one process. With several shards, `memory.budget` is that of shard 0" },
 );
 
 export const ServerStatus = objectSchema(
@@ -59,6 +59,11 @@ export const ServerStatus = objectSchema(
         description: "Memory of the machine, or the limit of the container",
       }),
       budget: optionalSchema(memoryBudgetSchema),
+      shards: optionalSchema(
+        arraySchema(objectSchema({ shard: integerSchema(), budget: memoryBudgetSchema }), {
+          description: "With several shards, the process of each shard that has answered",
+        }),
+      ),
     }),
     eventLoopDelay: objectSchema(
       { meanMs: numberSchema(), maxMs: numberSchema() },

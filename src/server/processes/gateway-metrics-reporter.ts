@@ -8,6 +8,10 @@ import { awaitWithTimeout } from "../../ports/sleep.ts";
 import type { FinishedCallMetrics } from "../../protocols/grpc/services/call-tracking.ts";
 import type { FinishedRequestMetrics } from "../../protocols/http/http-server.ts";
 import type { ClientRequestCounter } from "../../protocols/http/influx/client-request-counter.ts";
+import type {
+  MemoryBudgetStatus,
+  ShardMemoryStatus,
+} from "../../protocols/memory-budget-status.ts";
 import type { ServerMetrics } from "../metrics/server-metrics.ts";
 import type { RecentStalls, RecordedStall } from "../recent-stalls.ts";
 
@@ -33,6 +37,8 @@ interface Calls {
   served(report: Report): void;
   /** Sends the pending report, and then returns the connection counts. */
   connections(): ConnectionCountsByListener;
+  /** Release 0.2.0 does not have this call. */
+  memory(): MemoryBudgetStatus | undefined;
 }
 
 interface Receivers {
@@ -43,6 +49,7 @@ interface Receivers {
 
 export class GatewayMetricsReporter {
   connections: () => ConnectionCountsByListener = () => ({});
+  memory: (() => MemoryBudgetStatus) | undefined;
   readonly #links: ShardLinkManager;
   readonly #clock: Clock;
   readonly #service: ShardRpcClient<Calls>;
@@ -55,6 +62,7 @@ export class GatewayMetricsReporter {
     this.#clock = clock;
     this.#service = links.offer<Calls>("fronts", {
       served: (_from, report) => this.#receivers && replay(report, this.#receivers),
+      memory: () => this.memory?.(),
       connections: () => {
         this.#send();
         return this.connections();
@@ -77,6 +85,17 @@ export class GatewayMetricsReporter {
       return awaitWithTimeout(this.#clock, REPLY_TIMEOUT_MS, counts);
     });
     return (await Promise.all(replies)).filter((counts) => counts !== undefined);
+  }
+
+  /** Returns the memory of the other processes that answer in time. */
+  async collectMemory(): Promise<ShardMemoryStatus[]> {
+    if (this.#links.olderNode !== undefined) return [];
+    const replies = this.#links.others.map(async (shard) => {
+      const asked = this.#service.call(shard, "memory").catch(() => undefined);
+      const budget = await awaitWithTimeout(this.#clock, REPLY_TIMEOUT_MS, asked);
+      return budget ? [{ shard, budget }] : [];
+    });
+    return (await Promise.all(replies)).flat().sort((a, b) => a.shard - b.shard);
   }
 
   grpcCall(seen: FinishedCallMetrics): void {

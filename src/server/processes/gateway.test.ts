@@ -58,6 +58,10 @@ test("all processes serve HTTP alike, with one set of users, keys and metrics", 
   }
   for (const ask of clients) {
     assert.match(await ask("/metrics"), /path="\/write",status="204"} 2$/m);
+    assert.match(
+      await ask("/api/v1/server"),
+      /"shards":\[{"shard":0,.*{"shard":1,"budget":{"bytes"/,
+    );
     assert.match(await ask("/api/v1/server"), /"connections":{"grpc":0,"http":2,/);
   }
 

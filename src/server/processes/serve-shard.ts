@@ -44,6 +44,7 @@ export async function serveShard(
   const resp = { ...serving.resp, table: commandTable };
   const routing = new RespShardRoutingService(shards, resp);
   const reports = new GatewayMetricsReporter(shards.links, resp.clock);
+  reports.memory = resp.memoryBudget;
   const relayLink = new CommandRelayChannel(shards.links);
   shards.onLeaving = (shard) => relayLink.finish(shard);
   await shards.start();

@@ -253,8 +253,8 @@ export class ShardProcess {
     const readOthers = (shouldContinue: () => boolean) =>
       shards.verifier.verifyOthers(shouldContinue);
     const readOtherRows = node === undefined ? readOthers : undefined;
-    const others = () => reports.collect();
-    return { ...served, control, sharedPort: this.#ports.opener, drain, readOtherRows, others };
+    const others = { others: () => reports.collect(), otherMemory: () => reports.collectMemory() };
+    return { ...served, control, sharedPort: this.#ports.opener, drain, readOtherRows, ...others };
   }
 
   /** Starts the links and listeners of a shard other than the meta shard. */
