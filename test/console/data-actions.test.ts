@@ -267,6 +267,17 @@ describe("console actions on data", { skip: skipWithoutBrowser }, () => {
     await page.unrouteAll();
   });
 
+  test("the memory budget and the unused space are shown, and the files are compacted", async () => {
+    const { visitor } = own;
+    await visitor.open("nodes");
+    await visitor.sees("Memory budget");
+    await visitor.sees(/\d\sMB heap/);
+    await visitor.sees("Unused space");
+    await visitor.press("Compact…");
+    await visitor.complete("Compact");
+    await visitor.sees(/The files went from|The compaction has started/);
+  });
+
   test("settings are reloaded", async () => {
     await own.visitor.open("nodes");
     await own.visitor.press("Reload settings…");

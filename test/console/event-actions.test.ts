@@ -174,7 +174,9 @@ describe("console actions on events", { skip: skipWithoutBrowser }, () => {
     await visitor.press("Resume delivery");
     await untilEqual(async () => (await topic())?.paused, false);
     await visitor.press("Edit…");
-    await visitor.complete("Save settings", { Attempts: "2", "Ack timeout": "1 min 30 s" });
+    const durations = { "Ack timeout": "1 min 30 s", "Dead letter retention": "3 h" };
+    await visitor.complete("Save settings", { Attempts: "2", ...durations });
+    await visitor.sees(/^3\sh$/);
     assert.deepEqual([(await topic())?.maxAttempts, (await topic())?.ackTimeoutMs], [2, 90_000]);
     await visitor.sees(/paused the topic/);
     await visitor.press("Delete topic…");
