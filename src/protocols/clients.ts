@@ -11,8 +11,10 @@ import { keepsAllPermissions } from "../engine/auth/lost-permissions.ts";
 import type { UserChange, UserStore } from "../engine/auth/user-store.ts";
 import type { LimitEnforcer } from "../engine/limits/limits.ts";
 import type { Clock } from "../ports/clock.ts";
+import { processMemory } from "../ports/memory-gauge.ts";
 import type { InteractiveTransaction } from "../shard/interactive.ts";
 import { ClientPauseGate } from "./client-pause-gate.ts";
+import { MessageAllowance } from "./message-allowance.ts";
 import { RateMeter } from "./resp/rate-meter.ts";
 import { CommandStats } from "./resp/command-stats.ts";
 import { LatencyMonitor } from "./resp/latency-monitor.ts";
@@ -98,6 +100,8 @@ export function abortIfPermissionsLost(
 export class ClientRegistry {
   readonly pause: ClientPauseGate;
   readonly slowLog: SlowLog;
+  /** The memory for the large requests and unread replies of all clients. */
+  readonly allowance: MessageAllowance;
   /**
    * The latency spikes that the LATENCY command reports. Like `stats` and `monitors`, this covers
    * only RESP.
@@ -125,6 +129,7 @@ export class ClientRegistry {
     limits?: Pick<LimitEnforcer, "onChange">,
   ) {
     this.pause = new ClientPauseGate(clock);
+    this.allowance = new MessageAllowance(clock, processMemory);
     this.slowLog = new SlowLog(clock);
     this.monitors = new MonitorBroadcaster(clock);
     this.latency = new LatencyMonitor(clock);

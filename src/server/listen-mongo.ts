@@ -1,7 +1,5 @@
 /** Starts the MongoDB listener with the server's settings, in any of the server's processes. */
-import { sizeInBudget } from "../engine/common/memory-budget.ts";
 import type { MongoListener, MongoListenOptions } from "../protocols/mongo/listen.ts";
-import { INPUT_MEMORY_BUDGET_BYTES } from "../protocols/mongo/wire/input-budget.ts";
 import type { ListenAddress } from "./config/listen-address.ts";
 import type { ListenerDependencies } from "./server.ts";
 
@@ -28,7 +26,6 @@ export async function listenForMongo(
     isolation: config.mongoIsolation,
     hasFailPoints: config.hasMongoFailPoints,
     memoryBytes: () => process.memoryUsage.rss(),
-    inputBytesMax: sizeInBudget(INPUT_MEMORY_BUDGET_BYTES, config.engine),
     onFault: (fault, command) => log.error({ err: fault, command }, "A command failed"),
   });
 }

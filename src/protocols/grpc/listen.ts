@@ -115,10 +115,12 @@ export async function listenGrpc(options: GrpcListenOptions): Promise<GrpcListen
   const keepalive = { "grpc.keepalive_time_ms": everyMs, "grpc.keepalive_timeout_ms": timeoutMs };
   const live = new LongLivedCallRegistry();
   const gates = new ConnectionGates(clock);
-  const intercepting = [...interceptors(options), gates.interceptor];
+  const clients = options.clients ?? new ClientRegistry(clock, engine.users);
+  const intercepting = [...interceptors(options, clients), gates.interceptor];
   const settings = { ...serverOptions, ...keepalive, interceptors: intercepting };
   const server = new EnvelopeServer(settings, {
     live,
+    allowance: clients.allowance,
     scheduler: schedulerOf(options.clock),
     token: engine.shards?.locator?.token,
   });
@@ -160,11 +162,10 @@ export async function listenGrpc(options: GrpcListenOptions): Promise<GrpcListen
   };
 }
 
-function interceptors(options: GrpcListenOptions): ServerInterceptor[] {
-  const { clock, engine, clients, onCall, front } = options;
+function interceptors(options: GrpcListenOptions, clients: ClientRegistry): ServerInterceptor[] {
+  const { clock, engine, onCall, front } = options;
   const { users, limits } = engine;
-  const all = clients ?? new ClientRegistry(clock, users);
-  const open = callTrackingInterceptor({ clock, users, limits, onCall, clients: all });
+  const open = callTrackingInterceptor({ clock, users, limits, onCall, clients });
   const own = [...(isTracing() ? [callTracingInterceptor] : []), fieldCountLimitInterceptor, open];
   if (front === undefined) return own;
   return own.map((each): ServerInterceptor => (method, call) => {

@@ -15,7 +15,7 @@ import type { LeaderConnector } from "../leader-connector.ts";
 import type { ClientSocket, PortOpener } from "../open-port.ts";
 import type { ListenerTlsSettings } from "../tls-detecting-port.ts";
 import { admitRequest, chargeBodyBytes } from "./admit-request.ts";
-import { limitTotalBodyBytes } from "./body-budget.ts";
+import { meterBodies } from "./meter-bodies.ts";
 import { validateRequest } from "./check-request.ts";
 import { compressResponses } from "./compress-responses.ts";
 import {
@@ -237,12 +237,9 @@ export function createServer(options: HttpOptions): FastifyInstance {
   const endless = new OpenStreamRegistry();
   const { users, clock } = options.backend;
   traceRequests(server);
-  registerRequestsAsClients(server, {
-    users,
-    clock,
-    clients: options.clients ?? new ClientRegistry(clock, users),
-  });
-  limitTotalBodyBytes(server);
+  const clients = options.clients ?? new ClientRegistry(clock, users);
+  registerRequestsAsClients(server, { users, clock, clients });
+  meterBodies(server, clients.allowance);
   installBodyParsers(server, clock);
   compressResponses(server);
   drainUnreadBodies(server, { clock: options.backend.clock, endless });
@@ -272,7 +269,10 @@ function fastifyRoute(each: Route, options: HttpOptions, endless: Set<() => void
     method: isReading ? ["GET", "HEAD"] : each.method,
     url: fastifyPath(each.path),
     bodyLimit: each.bodyBytesMax ?? bodyBytesMaxDefault,
-    config: { bodyForm: each.bodyForm } satisfies RouteBodyConfig,
+    config: {
+      bodyForm: each.bodyForm,
+      isUrgent: isUrgent && each.path !== commandPath,
+    } satisfies RouteBodyConfig,
     onRequest: async (request, reply) => {
       const { users, seriesAccess, limits } = backend;
       const { authorization } = request.headers;

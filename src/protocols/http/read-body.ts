@@ -66,6 +66,8 @@ export function installBodyParsers(server: FastifyInstance, clock: SchedulerCloc
 /** The Fastify route config that passes a route's `bodyForm` to the body parser. */
 export interface RouteBodyConfig {
   readonly bodyForm?: BodyFormat | undefined;
+  /** Whether the route finishes work, so that its body never waits for memory. */
+  readonly isUrgent?: boolean | undefined;
 }
 
 function formOf({ routeOptions }: FastifyRequest): BodyFormat {

@@ -11,12 +11,12 @@
  * the leader. A hello that waits for topology changes (topology-tracker.ts) gets repeated replies
  * if the client sets exhaustAllowed.
  *
- * Memory is limited for one message (`MESSAGE_BYTES_MAX`, less before login), for all messages
- * being received (`InputMemoryBudget`), for queued input (`INPUT_WAITING_BYTES`), and for unread
- * replies (`OUTPUT_WAITING_BYTES`).
+ * Memory is limited for one message (`MESSAGE_BYTES_MAX`, less before login), and for queued input
+ * and unread replies (connection-allowance.ts).
  */
 import type { Timer } from "../../ports/clock.ts";
 import { isTracing } from "../../ports/tracing.ts";
+import { ConnectionAllowance, INPUT_WAITING_BYTES } from "../connection-allowance.ts";
 import type { SuspendedConnectionStore, ClientSocket } from "../open-port.ts";
 import { OutputQueue } from "../resp/output-queue.ts";
 import type { OutputFlushScheduler } from "../resp/output-queue.ts";
@@ -38,7 +38,6 @@ import {
   decompressMessage,
   shouldCompressReply,
 } from "./wire/compression.ts";
-import { BUDGET_EXEMPT_MESSAGE_BYTES_MAX } from "./wire/input-budget.ts";
 import {
   setMoreToComeFlag,
   encodeReplyMessage,
@@ -59,10 +58,6 @@ import { ProtocolError } from "./wire/protocol-error.ts";
 import { nextSlice, schedulerOf } from "../../ports/scheduler.ts";
 import { ClientWork } from "../client-work.ts";
 
-/** The socket is paused when more input than this is queued behind a running command. */
-const INPUT_WAITING_BYTES = 1024 * 1024;
-/** The next command waits while the client's unread replies exceed this size. */
-const OUTPUT_WAITING_BYTES = 4 * 1024 * 1024;
 /**
  * How long a closing connection stays open after its last reply, so that a client that is still
  * sending can read it.
@@ -93,6 +88,7 @@ export class MongoConnection implements ClientConnection {
   readonly #resumed: SavedClientState | undefined;
   readonly #reader = new MessageReader();
   readonly #output: OutputQueue;
+  readonly #allowance: ConnectionAllowance;
   /** Whether an asynchronous command is in progress. */
   #isBusy = false;
   #isWorking = false;
@@ -100,9 +96,6 @@ export class MongoConnection implements ClientConnection {
   #inputEnded = false;
   #isDisconnected = false;
   #isProxied = false;
-  /** Releases or cancels the memory reservation for the large message being received. */
-  #releaseMemory: (() => void) | undefined;
-  #waitsForMemory = false;
   #linger: Timer | undefined;
   /** The streaming hello to answer again, if its last reply had the moreToCome flag. */
   #repeated: RequestMessage | undefined;
@@ -117,6 +110,11 @@ export class MongoConnection implements ClientConnection {
     this.#server = server;
     this.#commands = commands;
     this.#socket = socket;
+    this.#allowance = new ConnectionAllowance(server.clients.allowance, {
+      resume: () => this.#work(),
+      disconnect: () => this.destroy(),
+      isBackedUp: () => socket.isPaused() || this.#reader.waitingBytes > INPUT_WAITING_BYTES,
+    });
     this.#output = new OutputQueue(socket, turn, {
       onRoom: () => this.#work(),
       onEmpty: () => this.#closeOrLingerIfDone(),
@@ -137,25 +135,9 @@ export class MongoConnection implements ClientConnection {
     this.#server.traffic.network.bytesIn += chunk.length;
     this.#reader.push(chunk);
     this.#work();
-    const { expectedBytes } = this.#reader;
-    const isLarge = expectedBytes > BUDGET_EXEMPT_MESSAGE_BYTES_MAX;
-    if (isLarge && this.#releaseMemory === undefined) this.#reserveMemory(expectedBytes);
     const isFull = this.#reader.waitingBytes > INPUT_WAITING_BYTES;
     if (isFull && !this.#canProcess) this.#socket.pause();
   };
-
-  /** Reserves memory for a large message, and pauses the socket until the memory is available. */
-  #reserveMemory(bytes: number): void {
-    let hasCapacity = false;
-    this.#releaseMemory = this.#server.inputBudget.reserve(bytes, () => {
-      hasCapacity = true;
-      this.#waitsForMemory = false;
-      if (this.#socket.isPaused() && this.#canProcess) this.#socket.resume();
-    });
-    if (hasCapacity) return;
-    this.#waitsForMemory = true;
-    this.#socket.pause();
-  }
 
   readonly #onEnd = (): void => {
     this.#inputEnded = true;
@@ -216,13 +198,15 @@ export class MongoConnection implements ClientConnection {
   }
 
   get #canProcess(): boolean {
-    return !this.#isBusy && !this.#isClosing && this.#output.bytes <= OUTPUT_WAITING_BYTES;
+    if (this.#isBusy || this.#isClosing) return false;
+    return !this.#allowance.mustRead(this.#output.bytes);
   }
 
   /** Runs the buffered commands until the input is exhausted or the connection has to wait. */
   #work(): void {
     if (this.#isWorking) return;
     this.#isWorking = true;
+    this.#allowance.setUnread(this.#output.bytes);
     try {
       while (this.#canProcess) {
         if (this.#repeated !== undefined && !this.#inputEnded) {
@@ -235,10 +219,10 @@ export class MongoConnection implements ClientConnection {
         const message = this.#reader.next();
         if (message === undefined) {
           this.#isClosing = this.#inputEnded;
+          if (!this.#allowance.receive(this.#reader.waitingBytes)) this.#socket.pause();
           break;
         }
-        this.#releaseMemory?.();
-        this.#releaseMemory = undefined;
+        this.#allowance.start();
         if (opcodeOf(message) !== compressedOpcode) this.#handle(message, false);
         else
           this.#wait(
@@ -249,7 +233,7 @@ export class MongoConnection implements ClientConnection {
       this.#closeAfterError(error);
     }
     this.#isWorking = false;
-    const isRead = this.#canProcess && !this.#waitsForMemory;
+    const isRead = this.#canProcess && !this.#allowance.isWaiting;
     if (isRead && this.#socket.isPaused()) this.#socket.resume();
     this.#closeOrLingerIfDone();
   }
@@ -371,6 +355,7 @@ export class MongoConnection implements ClientConnection {
     if (settled === undefined) this.#output.add(bytes);
     else
       this.#output.addWhen(settled, bytes, (error) => encodeReplyMessage(message, instead(error)));
+    this.#allowance.setUnread(this.#output.bytes);
   }
 
   /** Suspends command processing until `promise` settles. */
@@ -455,7 +440,7 @@ export class MongoConnection implements ClientConnection {
     this.#isDisconnected = true;
     this.#isClosing = true;
     this.#linger?.cancel();
-    this.#releaseMemory?.();
+    this.#allowance.close();
     this.#output.ended();
     this.#leaveServer();
   }

@@ -26,7 +26,6 @@ import { SnapshotRegistry } from "./sessions/snapshots.ts";
 import { TopologyTracker } from "./topology-tracker.ts";
 import { TrafficCounters } from "./traffic.ts";
 import type { ProcessTrafficStatistics } from "./traffic.ts";
-import { InputMemoryBudget } from "./wire/input-budget.ts";
 
 /** The default maximum number of connections. Further connections are closed. */
 const CLIENTS_MAX = 10_000;
@@ -77,8 +76,6 @@ export interface MongoServerOptions {
   readonly relayLink?: CommandRelayChannel | undefined;
   readonly random?: Random;
   readonly memoryBytes: () => number;
-  /** The memory for large messages that are being received. Further ones wait. */
-  readonly inputBytesMax?: number;
   readonly clientsMax?: number;
 }
 
@@ -103,7 +100,6 @@ export class MongoServer {
   readonly failPoints: FailPointRegistry | undefined;
   /** The node's replica set state, or undefined on a standalone server. */
   readonly topology: TopologyTracker | undefined;
-  readonly inputBudget: InputMemoryBudget;
   readonly traffic = new TrafficCounters();
   readonly startedAt: number;
   /** Whether the listener is closing, in which case waiting commands reply immediately. */
@@ -117,7 +113,6 @@ export class MongoServer {
     this.clock = clock;
     this.random = random;
     this.memoryBytes = options.memoryBytes;
-    this.inputBudget = new InputMemoryBudget(options.inputBytesMax);
     this.onFault = options.onFault;
     this.onAnswered = options.onAnswered;
     this.clients = options.clients ?? new ClientRegistry(clock, engine.users);

@@ -13,11 +13,12 @@
  *
  * A client is unregistered as soon as its connection is closing and no command is running.
  *
- * Memory is bounded for pending requests (limits.queryBytes and INPUT_WAITING_BYTES), unread
- * replies (OUTPUT_WAITING_BYTES) and unread pushes (PUSH_BYTES_MAX).
+ * Memory is bounded for one request (limits.queryBytes), for pending requests and unread replies
+ * (connection-allowance.ts), and for unread pushes (PUSH_BYTES_MAX).
  */
 import { nextSlice } from "../../ports/scheduler.ts";
 import { isTracing } from "../../ports/tracing.ts";
+import { ConnectionAllowance, INPUT_WAITING_BYTES } from "../connection-allowance.ts";
 import type { SuspendedConnectionStore, ClientSocket } from "../open-port.ts";
 import { SuspendableSocket } from "../suspendable-socket.ts";
 import { useSharedReadBuffer } from "../shared-read-buffer.ts";
@@ -47,12 +48,8 @@ import type { SharedReplyBuffer } from "./reply-writer.ts";
 import type { RespServerState } from "./resp-server.ts";
 import { CommandTurns } from "./command-turns.ts";
 
-/** While a command waits, the socket is paused above this many bytes of pending requests. */
-const INPUT_WAITING_BYTES = 1024 * 1024;
 /** The limit on pending requests for a client whose password is still being verified. */
 const UNAUTHENTICATED_INPUT_BYTES = 64 * 1024;
-/** No further command runs while the client has more than this many bytes of unread replies. */
-const OUTPUT_WAITING_BYTES = 4 * 1024 * 1024;
 /** A push closes the connection if the client has more than this many unread bytes. */
 const PUSH_BYTES_MAX = 32 * 1024 * 1024;
 
@@ -78,6 +75,7 @@ export class RespServerConnection implements ClientConnection {
   readonly #parser = new RequestParser();
   readonly #reply: ReplyWriter;
   readonly #output: OutputQueue;
+  readonly #allowance: ConnectionAllowance;
   readonly #timer: CommandTimer;
   readonly #turns: CommandTurns;
   readonly #linger: LingeringClose;
@@ -129,8 +127,14 @@ export class RespServerConnection implements ClientConnection {
     this.#reply = new ReplyWriter(slab);
     this.#reply.onError = server.clients.stats.error;
     this.#spans = isTracing() ? new CommandTracer(this.#reply) : undefined;
+    this.#allowance = new ConnectionAllowance(server.clients.allowance, {
+      resume: () => this.#work(),
+      disconnect: () => this.destroy(),
+      isBackedUp: () => socket.isPaused() || this.#parser.waitingBytes > INPUT_WAITING_BYTES,
+    });
     this.#output = new OutputQueue(socket, turn, {
       onRoom: () => {
+        this.#allowance.setUnread(this.#output.bytes);
         if (this.#stalled) this.#work();
       },
       onEmpty: () => this.#endIfDone(),
@@ -278,7 +282,8 @@ export class RespServerConnection implements ClientConnection {
     while (this.#stalled && this.#canContinue());
     // As in Redis, an unauthenticated client may not make the server buffer replies.
     if (this.#stalled && !this.client.authenticated) this.destroy();
-    if (this.#socket.isPaused() && this.#canContinue()) this.#socket.resume();
+    const mayResume = this.#socket.isPaused() && !this.#allowance.isWaiting;
+    if (mayResume && this.#canContinue()) this.#socket.resume();
     if (this.#closing) this.#endIfDone();
   }
 
@@ -290,12 +295,14 @@ export class RespServerConnection implements ClientConnection {
           ? defaultRequestLimits
           : unauthenticatedRequestLimits;
         if (this.#parser.next(ARGUMENTS_AT_ONCE_MAX)) {
+          this.#allowance.start();
           this.#startCommand();
         } else if (this.#parser.wantsPause) {
           // An exclusive transaction blocks all writes, so a pause would only delay them further.
           if (this.client.session.transaction?.holdsWrites !== true) void this.#pauseParser();
         } else {
           this.#closing = this.#inputEnded;
+          this.#awaitInput();
           break;
         }
       }
@@ -304,6 +311,13 @@ export class RespServerConnection implements ClientConnection {
     }
     this.#executing = this.#turns.isAdmitted = false;
     this.#flush();
+    this.#allowance.setUnread(this.#output.bytes);
+  }
+
+  #awaitInput(): void {
+    // Other requests may be waiting for a transaction, which has memory limits of its own.
+    const bytes = this.client.session.transaction === undefined ? this.#parser.incompleteBytes : 0;
+    if (!this.#allowance.receive(bytes)) this.#socket.pause();
   }
 
   async #pauseParser(): Promise<void> {
@@ -315,7 +329,7 @@ export class RespServerConnection implements ClientConnection {
 
   #canContinue(): boolean {
     if (this.#waiting || this.#closing || this.#isParserPaused) return false;
-    this.#stalled = this.#output.bytes + this.#reply.length > OUTPUT_WAITING_BYTES;
+    this.#stalled = this.#allowance.mustRead(this.#output.bytes + this.#reply.length);
     return !this.#stalled;
   }
 
@@ -501,6 +515,7 @@ export class RespServerConnection implements ClientConnection {
     this.#isClosed = true;
     this.#closing = true;
     this.#linger.cancel();
+    this.#allowance.close();
     this.#output.ended();
     this.#server.remove(this.client);
     this.#resolveClosed();

@@ -53,6 +53,9 @@ export class ProtocolError extends Error {
   override readonly name = "ProtocolError";
 }
 
+/** The heap that the view of one argument takes. */
+const ARGUMENT_VIEW_BYTES = 100;
+
 const CR = 0x0d;
 const LF = 0x0a;
 const SPACE = 0x20;
@@ -104,6 +107,11 @@ export class RequestParser {
   /** The number of received bytes that have not been parsed yet. */
   get waitingBytes(): number {
     return this.#end - this.#at;
+  }
+
+  /** The approximate memory of the incomplete command, after next() has returned false. */
+  get incompleteBytes(): number {
+    return this.#commandBytes + this.#args.length * ARGUMENT_VIEW_BYTES + this.waitingBytes;
   }
 
   /** The number of bytes in the buffer, including the part that was already parsed. */

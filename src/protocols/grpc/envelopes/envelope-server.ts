@@ -1,25 +1,34 @@
 /** A gRPC server whose rpcs can also be multiplexed over one stream (see envelope.ts). */
 import { Server, ServerInterceptingCall } from "@grpc/grpc-js";
 import type { ServerInterceptor, ServerOptions } from "@grpc/grpc-js";
+import type { MessageAllowance } from "../../message-allowance.ts";
+import { MessageMeter } from "./message-meter.ts";
 import type { MultiplexedStreamOptions } from "./serve-multiplexed-stream.ts";
 import { exchangeRpcPath } from "./envelope.ts";
 import type { RegisteredRpc } from "./run-handler.ts";
 import { serveMultiplexedStream } from "./serve-multiplexed-stream.ts";
 import type { InterceptedCall } from "./served-call.ts";
 
+interface EnvelopeServerDependencies extends Pick<
+  MultiplexedStreamOptions,
+  "live" | "scheduler" | "token"
+> {
+  readonly allowance?: MessageAllowance;
+}
+
 export class EnvelopeServer extends Server {
   readonly #rpcs: Map<string, RegisteredRpc>;
 
-  constructor(
-    options: ServerOptions,
-    shared: Pick<MultiplexedStreamOptions, "live" | "scheduler" | "token">,
-  ) {
+  constructor(options: ServerOptions, { allowance, ...shared }: EnvelopeServerDependencies) {
     const { interceptors = [] } = options;
     const rpcs = new Map<string, RegisteredRpc>();
     // Interceptors apply to each call inside an exchange, but not to the exchange itself.
     const intercept: ServerInterceptor = (method, outer) => {
+      // Other requests may be waiting for an acknowledgement or a transaction.
+      const isUrgent = method.path.endsWith("/Ack") || method.path.endsWith("/Transact");
+      const meter = allowance && !isUrgent ? new MessageMeter(outer, allowance) : undefined;
       if (method.path === exchangeRpcPath) {
-        const parts = { rpcs, interceptors, ...shared };
+        const parts = { rpcs, interceptors, meter, ...shared };
         return new ExchangeCall(outer, () => serveMultiplexedStream(outer, parts));
       }
       const call = interceptors.reduce<InterceptedCall>(

@@ -9,11 +9,14 @@
 import { Metadata, status } from "@grpc/grpc-js";
 import type { ServerInterceptor } from "@grpc/grpc-js";
 import { runOnNextLoopTick } from "../../../ports/machine-time.ts";
+import { SMALL_MESSAGE_BYTES } from "../../message-allowance.ts";
+import type { LargeRequest } from "../../message-allowance.ts";
 import { servingProcessTokenHeader } from "../messages/direct-calls.ts";
 import { toGrpcStatus } from "../messages/grpc-status.ts";
 import type { LongLivedCallRegistry } from "../services/long-lived-call-registry.ts";
 import { decodeMetadata, createEnvelope, EnvelopeReader, envelopeKinds } from "./envelope.ts";
 import type { Envelope } from "./envelope.ts";
+import type { MessageMeter } from "./message-meter.ts";
 import { EnvelopeOutbox } from "./outbox.ts";
 import { runHandler } from "./run-handler.ts";
 import type { RegisteredRpc } from "./run-handler.ts";
@@ -35,6 +38,7 @@ export interface MultiplexedStreamOptions {
   readonly interceptors: readonly ServerInterceptor[];
   readonly live: LongLivedCallRegistry;
   readonly scheduler: Scheduler;
+  readonly meter?: MessageMeter | undefined;
   /**
    * The token of this process on a sharded server, sent as the `servingProcessTokenHeader` header.
    */
@@ -57,6 +61,8 @@ class MultiplexedStream implements ParentMultiplexedStream {
   readonly peer: string;
   readonly #options: MultiplexedStreamOptions;
   readonly #calls = new Map<number, EnvelopedServerCall>();
+  /** The latest large message of each call. It is counted until the call ends. */
+  readonly #large = new Map<number, LargeRequest>();
   readonly #forget: () => void;
   readonly #work: Work;
   /** The message that is being read. */
@@ -106,9 +112,11 @@ class MultiplexedStream implements ParentMultiplexedStream {
     this.#state = "ended";
     this.#forget();
     for (const call of this.#calls.values()) call.cancel();
+    for (const large of this.#large.values()) large.release();
   }
 
   onEnded(call: number): void {
+    if (this.#large.size > 0) this.#releaseLarge(call);
     this.#calls.delete(call);
     this.#endOrResume();
   }
@@ -138,13 +146,27 @@ class MultiplexedStream implements ParentMultiplexedStream {
       }
       if (next === undefined) {
         this.#reader = undefined;
+        this.#options.meter?.take()?.release();
         return this.outer.startRead();
       }
+      if (next.bytes.length > SMALL_MESSAGE_BYTES) this.#keepLarge(next.call);
       // Envelopes of unknown calls are ignored: the call may have ended while they were in flight.
       if (next.kind !== envelopeKinds.open) this.#calls.get(next.call)?.receive(next);
       else if (!this.#openInTurn(next)) return;
     }
     return runOnNextLoopTick(() => this.#read());
+  }
+
+  #keepLarge(call: number): void {
+    const large = this.#calls.has(call) ? this.#options.meter?.take() : undefined;
+    if (large === undefined) return;
+    this.#releaseLarge(call);
+    this.#large.set(call, large);
+  }
+
+  #releaseLarge(call: number): void {
+    this.#large.get(call)?.release();
+    this.#large.delete(call);
   }
 
   /**

@@ -24,12 +24,6 @@ export class MessageReader {
     return this.#bytes;
   }
 
-  /** The length of the next message, or 0 if its header is not available yet. */
-  get expectedBytes(): number {
-    const [first] = this.#chunks;
-    return first === undefined || first.length < MESSAGE_HEADER_BYTES ? 0 : int32At(first, 0);
-  }
-
   push(chunk: Buffer): void {
     this.#chunks.push(chunk);
     this.#bytes += chunk.length;

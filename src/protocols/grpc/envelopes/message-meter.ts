@@ -1,0 +1,69 @@
+/**
+ * Counts the large messages of a gRPC call in the message allowance, and pauses its HTTP/2 stream
+ * while the allowance is used up. The other streams of the connection continue.
+ *
+ * The library reports only whole messages, so this reads two private fields of its call. A test
+ * fails if a new version renames them.
+ */
+import type { ServerHttp2Stream } from "node:http2";
+import { SMALL_MESSAGE_BYTES } from "../../message-allowance.ts";
+import type { LargeRequest, MessageAllowance } from "../../message-allowance.ts";
+
+interface LibraryCall {
+  readonly stream: ServerHttp2Stream;
+  readonly decoder: { readonly readMessageSize: number; readonly readMessageRemaining: number };
+}
+
+export class MessageMeter {
+  readonly #call: LibraryCall;
+  readonly #allowance: MessageAllowance;
+  #arriving: LargeRequest | undefined;
+  #arrivedBytes = 0;
+  /** The latest complete message, until it is taken, the next one is large, or the call ends. */
+  #complete: LargeRequest | undefined;
+  #watchesClose = false;
+
+  constructor(call: object, allowance: MessageAllowance) {
+    this.#call = call as LibraryCall;
+    this.#allowance = allowance;
+    // The library's listener is the first, and it has paused the stream.
+    this.#call.stream.on("data", () => this.#count());
+  }
+
+  /** Returns the large message that has just arrived, if any. The caller must release it. */
+  take(): LargeRequest | undefined {
+    const complete = this.#complete;
+    this.#complete = undefined;
+    return complete;
+  }
+
+  #count(): void {
+    const { stream, decoder } = this.#call;
+    const { readMessageSize: size, readMessageRemaining: remaining } = decoder;
+    const bytes = remaining > 0 ? size - remaining : 0;
+    if (this.#arriving !== undefined && bytes < this.#arrivedBytes) {
+      this.#arriving.complete();
+      this.#complete = this.#arriving;
+      this.#arriving = undefined;
+    }
+    this.#arrivedBytes = bytes;
+    if (bytes <= SMALL_MESSAGE_BYTES || stream.destroyed) return;
+    if (!(this.#arriving ??= this.#begin()).receive(bytes)) stream.pause();
+  }
+
+  #begin(): LargeRequest {
+    const { stream } = this.#call;
+    this.take()?.release();
+    if (!this.#watchesClose) {
+      this.#watchesClose = true;
+      stream.once("close", () => {
+        this.take()?.release();
+        this.#arriving?.release();
+      });
+    }
+    return this.#allowance.begin({
+      resume: () => this.#arriving !== undefined && stream.resume(),
+      disconnect: () => stream.destroy(),
+    });
+  }
+}

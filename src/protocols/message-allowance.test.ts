@@ -1,0 +1,92 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { SimulatedClock } from "../ports/simulated-clock.ts";
+import { ConnectionAllowance } from "./connection-allowance.ts";
+import { MessageAllowance } from "./message-allowance.ts";
+
+const MiB = 2 ** 20;
+
+/** Returns an allowance of 16 MiB, and the log of what it does to its clients. */
+function smallAllowance() {
+  const clock = new SimulatedClock();
+  const gauge = { budgetBytes: 256 * MiB, isHigh: false, isExhausted: false };
+  const allowance = new MessageAllowance(clock, gauge);
+  const log: string[] = [];
+  const client = (name: string) => ({
+    resume: () => void log.push(name),
+    disconnect: () => void log.push(`disconnect ${name}`),
+  });
+  const send = (name: string, mebibytes: number) => {
+    const request = allowance.begin(client(name));
+    request.receive(mebibytes * MiB);
+    return request;
+  };
+  return { clock, gauge, allowance, log, client, send };
+}
+
+test("MessageAllowance reads one request of any size, and the others in order", async () => {
+  const { clock, allowance, log, send } = smallAllowance();
+  const all = [send("a", 48), send("b", 9), send("c", 9), send("d", 1), send("e", 1)];
+  assert.deepEqual(
+    all.map(({ isWaiting }) => isWaiting),
+    [false, true, true, true, true],
+  );
+  all[0]?.release();
+  all[0]?.release();
+  await clock.advance(1);
+  assert.deepEqual(log, ["b"]);
+  all[3]?.release();
+  all[1]?.release();
+  await clock.advance(1);
+  assert.deepEqual([log, allowance.bytes], [["b", "c", "e"], 10 * MiB]);
+});
+
+test("MessageAllowance is not blocked by a stalled, slow or blocked request", async () => {
+  for (const [kind, waitMs] of [
+    ["stalled", 500],
+    ["slow", 2_000],
+    ["blocked", 2_000],
+  ] as const) {
+    const { clock, log, send } = smallAllowance();
+    const first = send("first", 20);
+    if (kind === "blocked") first.complete();
+    send("second", 1);
+    let waitedMs = 0;
+    for (; log.length === 0 && waitedMs < 60_000; waitedMs += 100) {
+      if (kind === "slow") assert.ok(first.receive(20 * MiB + waitedMs));
+      await clock.advance(100);
+    }
+    assert.deepEqual([log, waitedMs], [["second"], waitMs], kind);
+    assert.ok(first.receive(30 * MiB), "it is still read");
+  }
+});
+
+test("MessageAllowance disconnects stalled clients only to save the process", async () => {
+  const { clock, gauge, allowance, log, client, send } = smallAllowance();
+  send("running", 1).complete();
+  send("sender", 20);
+  allowance.setUnread(client("reader"), 4 * MiB);
+  await clock.advance(6_000);
+  assert.deepEqual(log, []);
+  gauge.isExhausted = true;
+  await clock.advance(500);
+  assert.deepEqual(log, ["disconnect sender", "disconnect reader"]);
+});
+
+test("ConnectionAllowance buffers fewer replies, unless the client is still sending", () => {
+  const { allowance, client } = smallAllowance();
+  let isBackedUp = false;
+  const connection = new ConnectionAllowance(allowance, {
+    ...client("a"),
+    isBackedUp: () => isBackedUp,
+  });
+  assert.equal(connection.mustRead(MiB), false);
+  connection.setUnread(20 * MiB);
+  assert.equal(connection.mustRead(MiB), true);
+  assert.equal(connection.mustRead(1_000), false);
+  isBackedUp = true;
+  assert.equal(connection.mustRead(MiB), false);
+  connection.receive(MiB);
+  connection.close();
+  assert.equal(allowance.bytes, 0);
+});

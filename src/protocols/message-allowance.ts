@@ -1,0 +1,195 @@
+/**
+ * Limits the memory of large requests and unread replies, for all connections of a process
+ * (docs/design/memory.md).
+ *
+ * Received bytes are counted, not declared lengths, so a header alone reserves nothing. While the
+ * allowance is used up, large requests are not read, except for the oldest, which has the *pass*.
+ *
+ *   reading <──> waiting ── gets the pass ──> passed
+ *   any ── complete() ──> running ── release() ──> released
+ *
+ * The pass moves on when its request is released, stalls or has had it for PASS_MS. That request
+ * is still read to its end. So no wait depends on another client, and none lasts forever.
+ */
+import type { Clock, Timer } from "../ports/clock.ts";
+import type { MemoryPressure } from "../ports/memory-gauge.ts";
+
+/** Requests and unread replies up to this size are not counted, and never wait. */
+export const SMALL_MESSAGE_BYTES = 256 * 1024;
+const ALLOWANCE_BYTES_MAX = 256 * 1024 * 1024;
+/** A request is copied several times on its way to the log, so it gets a small part. */
+const PART_OF_BUDGET = 1 / 16;
+const CHECK_MS = 500;
+const PASS_MS = 2_000;
+/** After this time, a running request is a stream or a blocked command, and is not counted. */
+const RUNNING_MS_MAX = 10_000;
+/** A client that has sent or read nothing for this long may be disconnected to save the process. */
+const STALLED_MS = 5_000;
+
+export interface AllowanceGauge extends MemoryPressure {
+  readonly budgetBytes: number;
+}
+
+export interface RequestSender {
+  /** Continues to read after receive() has returned false. */
+  resume(): void;
+  disconnect(): void;
+}
+
+export type ReplyReader = Pick<RequestSender, "disconnect">;
+
+/** One large request, from its first counted bytes until it is answered. */
+export interface LargeRequest {
+  readonly isWaiting: boolean;
+  readonly isComplete: boolean;
+  /** Records the bytes received so far. If it returns false, stop reading until resume(). */
+  receive(bytes: number): boolean;
+  /** Records that the request has arrived completely, and runs. */
+  complete(): void;
+  /** Ends the request in any state. Further calls have no effect. */
+  release(): void;
+}
+
+interface Usage {
+  bytes: number;
+  changedAt: number;
+}
+
+interface RequestUsage extends Usage {
+  readonly sender: RequestSender;
+  state: "reading" | "waiting" | "passed" | "running" | "released";
+}
+
+export class MessageAllowance {
+  readonly #clock: Clock;
+  readonly #gauge: AllowanceGauge | undefined;
+  /** The requests, oldest first. */
+  readonly #requests = new Set<RequestUsage>();
+  readonly #replies = new Map<ReplyReader, Usage>();
+  #bytes = 0;
+  #pass: { readonly request: RequestUsage; readonly since: number } | undefined;
+  #timer: Timer | undefined;
+
+  /** Without a gauge, the allowance has its full size. */
+  constructor(clock: Clock, gauge?: AllowanceGauge) {
+    this.#clock = clock;
+    this.#gauge = gauge;
+  }
+
+  get bytes(): number {
+    return this.#bytes;
+  }
+
+  get isUsedUp(): boolean {
+    const share = (this.#gauge?.budgetBytes ?? Infinity) * PART_OF_BUDGET;
+    return this.#bytes > Math.min(ALLOWANCE_BYTES_MAX, share);
+  }
+
+  begin(sender: RequestSender): LargeRequest {
+    const request: RequestUsage = { sender, state: "reading", bytes: 0, changedAt: 0 };
+    this.#requests.add(request);
+    return {
+      get isWaiting() {
+        return request.state === "waiting";
+      },
+      get isComplete() {
+        return request.state === "running" || request.state === "released";
+      },
+      receive: (bytes) => this.#receive(request, bytes),
+      complete: () => {
+        if (request.state !== "released") request.state = "running";
+      },
+      release: () => this.#release(request),
+    };
+  }
+
+  /** Records how many bytes of replies a client has not read yet. */
+  setUnread(reader: ReplyReader, bytes: number): void {
+    const isLarge = bytes > SMALL_MESSAGE_BYTES;
+    if (!isLarge && !this.#replies.has(reader)) return;
+    const usage = this.#replies.get(reader) ?? { bytes: 0, changedAt: 0 };
+    if (isLarge) this.#replies.set(reader, usage);
+    else this.#replies.delete(reader);
+    this.#resize(usage, isLarge ? bytes : 0);
+    this.#admit();
+  }
+
+  #receive(request: RequestUsage, bytes: number): boolean {
+    if (request.state === "released") return true;
+    this.#resize(request, bytes);
+    if (request.state === "reading" && this.isUsedUp) {
+      if (this.#pass === undefined) this.#givePass(request);
+      else request.state = "waiting";
+    }
+    return request.state !== "waiting";
+  }
+
+  #release(request: RequestUsage): void {
+    if (!this.#requests.delete(request)) return;
+    request.state = "released";
+    this.#resize(request, 0);
+    if (this.#pass?.request === request) this.#pass = undefined;
+    this.#admit();
+  }
+
+  #resize(usage: Usage, bytes: number): void {
+    if (bytes === usage.bytes) return;
+    this.#bytes += bytes - usage.bytes;
+    usage.bytes = bytes;
+    usage.changedAt = this.#clock.monotonic();
+    this.#checkLater();
+  }
+
+  #givePass(request: RequestUsage): void {
+    request.state = "passed";
+    request.changedAt = this.#clock.monotonic();
+    this.#pass = { request, since: request.changedAt };
+  }
+
+  #admit(): void {
+    const { isUsedUp } = this;
+    for (const request of this.#requests) {
+      if (isUsedUp && this.#pass !== undefined) return;
+      if (request.state !== "waiting") continue;
+      if (isUsedUp) this.#givePass(request);
+      else Object.assign(request, { state: "reading", changedAt: this.#clock.monotonic() });
+      // The caller is in the middle of another connection's work.
+      this.#clock.afterPromises(() => request.state !== "released" && request.sender.resume());
+    }
+  }
+
+  #checkLater(): void {
+    if (this.#timer !== undefined || !this.isUsedUp) return;
+    this.#timer = this.#clock.after(CHECK_MS, () => this.#check());
+  }
+
+  #check(): void {
+    this.#timer = undefined;
+    const now = this.#clock.monotonic();
+    for (const request of this.#requests) {
+      const isOld = request.state === "running" && now - request.changedAt >= RUNNING_MS_MAX;
+      if (isOld) this.#release(request);
+    }
+    const isExhausted = this.#gauge?.isExhausted === true;
+    if (isExhausted) this.#disconnectStalled(now);
+    if (this.#pass !== undefined) {
+      const { request, since } = this.#pass;
+      const isStalled = request.state === "passed" && now - request.changedAt >= CHECK_MS;
+      const isOver = isExhausted ? now - since > STALLED_MS : isStalled || now - since >= PASS_MS;
+      if (isOver) this.#pass = undefined;
+    }
+    this.#admit();
+    this.#checkLater();
+  }
+
+  /** Waiting does not free the memory of stalled clients, and the process is about to be killed. */
+  #disconnectStalled(now: number): void {
+    for (const { state, changedAt, sender } of this.#requests) {
+      const isRead = state === "reading" || state === "passed";
+      if (isRead && now - changedAt >= STALLED_MS) sender.disconnect();
+    }
+    for (const [reader, { changedAt }] of this.#replies) {
+      if (now - changedAt >= STALLED_MS) reader.disconnect();
+    }
+  }
+}

@@ -1,0 +1,84 @@
+/** Sends large requests with real clients to listeners that share one allowance. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import type { TestContext } from "node:test";
+import { MongoClient } from "mongodb";
+import { GrpcCaller } from "../support/grpc-caller.ts";
+import { memoryEngine } from "../support/memory-engine.ts";
+import { RespConnection } from "../support/resp-connection.ts";
+import { assertLargeRequestWaits, LARGE_BYTES } from "../support/used-up-allowance.ts";
+import { connect } from "../../src/client/connect.ts";
+import { RealClock } from "../../src/ports/real-clock.ts";
+import { SimulatedClock } from "../../src/ports/simulated-clock.ts";
+import { ClientRegistry } from "../../src/protocols/clients.ts";
+import { listenGrpc } from "../../src/protocols/grpc/listen.ts";
+import { mongoCommands } from "../../src/protocols/mongo/commands.ts";
+import { listenMongo } from "../../src/protocols/mongo/listen.ts";
+import { commandTable } from "../../src/protocols/resp/commands.ts";
+import { listenResp } from "../../src/protocols/resp/listen.ts";
+
+async function listenerOptions(t: TestContext) {
+  const clock = new RealClock();
+  const { engine } = await memoryEngine(clock);
+  t.after(() => engine.close());
+  const clients = new ClientRegistry(new SimulatedClock());
+  const process = { memoryBytes: () => 0, onFault: assert.ifError };
+  return { engine, clock, clients, host: "127.0.0.1", port: 0, ...process };
+}
+
+test("a large RESP command waits for the allowance, except in a transaction", async (t) => {
+  const options = await listenerOptions(t);
+  const { allowance } = options.clients;
+  const listener = await listenResp({ ...options, table: commandTable, nodeName: "a" });
+  t.after(() => listener.close());
+  const small = await RespConnection.open(listener.port);
+  const large = await RespConnection.open(listener.port);
+  const set = async (bytes: number): Promise<void> => {
+    const client = bytes === LARGE_BYTES ? large : small;
+    await client.check(["SET", "k", "x".repeat(bytes)], "+OK\r\n");
+  };
+  await assertLargeRequestWaits(allowance, set);
+  allowance.begin({ resume() {}, disconnect() {} }).receive(2 ** 30);
+  await large.check("BEGIN", "+OK\r\n");
+  await set(LARGE_BYTES);
+  await large.check("COMMIT", "+OK\r\n");
+  large.ask("GET k", "GET k", "GET k", "PING");
+  await large.skip(3 * (`$${LARGE_BYTES}\r\n`.length + LARGE_BYTES + 2));
+  await large.expect("+PONG\r\n");
+  for (const client of [small, large]) client.close();
+});
+
+test("a large MongoDB message waits for the allowance", async (t) => {
+  const options = await listenerOptions(t);
+  const listener = await listenMongo({ ...options, commands: mongoCommands });
+  t.after(() => listener.close());
+  const client = new MongoClient(`mongodb://127.0.0.1:${listener.port}/?directConnection=true`);
+  const collection = client.db("a").collection("b");
+  const insert = (bytes: number) => collection.insertOne({ text: "x".repeat(bytes) });
+  await assertLargeRequestWaits(options.clients.allowance, insert).finally(() => client.close());
+});
+
+test("a large gRPC message waits for the allowance, in a call and in an exchange", async (t) => {
+  const options = await listenerOptions(t);
+  const { allowance } = options.clients;
+  const listener = await listenGrpc({ ...options, address: "127.0.0.1:0" });
+  const caller = new GrpcCaller(listener.address);
+  const [small, large] = await Promise.all([connect(listener.address), connect(listener.address)]);
+  t.after(async () => {
+    caller.close();
+    await Promise.all([small.close(), large.close()]);
+    await listener.close();
+  });
+  await assertLargeRequestWaits(allowance, (bytes) => {
+    const event = {
+      topic: "t",
+      messageId: `id${bytes}`,
+      payload: Buffer.alloc(bytes),
+      scheduleTs: 1,
+    };
+    return caller.call("EventService", "Publish", { event });
+  });
+  await assertLargeRequestWaits(allowance, (bytes) =>
+    (bytes === LARGE_BYTES ? large : small).keys.set("k", "x".repeat(bytes)),
+  );
+});
