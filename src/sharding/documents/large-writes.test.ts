@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { BucketShards } from "../../../test/support/sharded-buckets.ts";
+import { CallGate } from "../../engine/common/call-gate.ts";
 
 const COUNT = 10_001;
 
@@ -74,5 +75,18 @@ for (const isKilled of [false, true]) {
     assert.equal(begun.mock.callCount(), 1);
     assert.ok(left.some((count) => count > 0 && count < names.length));
     assert.deepEqual(db.stored(), [0, 0]);
+  });
+}
+
+for (const shard of [0, 1]) {
+  test(`insertMany() pauses on shard ${shard}, and the client's later calls wait`, async (t) => {
+    const db = await BucketShards.start(t, { count: 2 });
+    await db.run({ create: "b" });
+    await db.move("b", shard);
+    const begun = t.mock.method(db.all.engine(shard).shardParts.shard, "begin");
+    const bucket = db.all.engine(0).bucket("b", new CallGate(db.all.time));
+    const inserted = bucket.insertMany(Array.from({ length: COUNT }, () => ({})));
+    const [, count] = await db.all.until(Promise.all([inserted, bucket.count()]));
+    assert.deepEqual([count, begun.mock.callCount()], [COUNT, 1]);
   });
 }

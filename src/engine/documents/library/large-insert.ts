@@ -5,6 +5,11 @@ import { documentsIn, encodeReply } from "./run-call.ts";
 import type { BucketCallContext } from "./run-call.ts";
 
 const SMALL_CALL_BYTES = 32 * 1024;
+/**
+ * Another shard does not report whether it has paused, so the gate is held until it replies. Smaller
+ * inserts do not pause there, and a client can run them on several shards at the same time.
+ */
+const ROUTED_DOCUMENTS_MIN = 5_000;
 
 /** Returns undefined if the call is to run as usual. Otherwise it holds `gate` while it pauses. */
 export function insertInSlices(
@@ -14,14 +19,25 @@ export function insertInSlices(
   if (args.length < SMALL_CALL_BYTES) return undefined;
   const { shard, buckets } = documents.shardParts.parts;
   // The function of an exclusive transaction may be waiting for a call behind the gate.
-  if (buckets.router !== undefined || shard.retryPriorities.exclusive !== undefined)
-    return undefined;
-  const request = { bucket, documents: documentsIn(args), isAtomic: true, mayPause: true, gate };
+  if (shard.retryPriorities.exclusive !== undefined) return undefined;
+  const given = documentsIn(args);
+  const isRouted = buckets.router !== undefined;
+  const mayPause = !isRouted || given.length >= ROUTED_DOCUMENTS_MIN;
+  const request = {
+    bucket,
+    documents: given,
+    isAtomic: true,
+    mayPause,
+    ...(!isRouted && { gate }),
+  };
   const insert = async (): Promise<Buffer> => {
     // A write would create a namespace that does not exist.
     void context.namespace;
     return encodeReply({ ids: (await documents.insert(context, request)).ids });
   };
   const room = context.room();
-  return room === undefined ? insert() : gate.after(room, insert);
+  if (!isRouted) return room === undefined ? insert() : gate.after(room, insert);
+  const reply = room === undefined ? insert() : room.then(insert);
+  if (mayPause) gate.hold(reply);
+  return reply;
 }
