@@ -180,3 +180,12 @@ test("an exclusive priority keeps the process alive until it ends or times out",
     assert.equal(alive, 0, ending);
   }
 });
+
+test("KeyRangeSet covers many ranges with a few", () => {
+  const set = range("z");
+  const keys = Array.from({ length: 5_000 }, (_, at) => `k${(at * 7919) % 5_000}`);
+  for (const key of keys) set.deleteRange(key, `${key}\0`);
+  assert.ok(set.toJSON().ranges.length <= 1_005);
+  for (const key of [...keys, "zz"]) assert.ok(set.overlaps(area(key)), key);
+  assert.equal(set.overlaps(area("a")), false);
+});

@@ -32,7 +32,7 @@ export const RETRY_PRIORITY_WAITS_MAX = 3;
  */
 const IDLE_MS_MAX = 1_000;
 const PRIORITY_MS_MAX = 10_000;
-/** If a set has more single keys than this, they are replaced by one range that covers them. */
+/** More single keys than this, or more ranges, are replaced by one range that covers them. */
 const KEYS_MAX = 1_000;
 
 export interface StoredKeyRangeSet {
@@ -44,6 +44,8 @@ export interface StoredKeyRangeSet {
 export class KeyRangeSet implements WriteSink {
   #keys: Set<Key>;
   readonly #ranges: KeyRange[];
+  /** The ranges before this position have replaced others, and are not replaced again. */
+  #covering = 0;
 
   constructor(stored?: StoredKeyRangeSet) {
     this.#keys = new Set(stored?.keys);
@@ -68,7 +70,7 @@ export class KeyRangeSet implements WriteSink {
       if (each > last) last = each;
     }
     this.#keys = new Set();
-    this.#ranges.push({ start, end: `${last}\0` });
+    this.#addCovering({ start, end: `${last}\0` });
   }
 
   delete(key: Key): void {
@@ -76,7 +78,17 @@ export class KeyRangeSet implements WriteSink {
   }
 
   deleteRange(start: Key, end: Key | undefined): void {
-    this.#ranges.push({ start, end });
+    if (this.#ranges.push({ start, end }) - this.#covering <= KEYS_MAX) return;
+    const all = { start, end };
+    for (const each of this.#ranges.splice(this.#covering)) {
+      if (each.start < all.start) all.start = each.start;
+      if (all.end !== undefined && isBefore(all.end, each.end)) all.end = each.end;
+    }
+    this.#addCovering(all);
+  }
+
+  #addCovering(range: KeyRange): void {
+    this.#ranges.splice(this.#covering++, 0, range);
   }
 
   /**
