@@ -9,9 +9,12 @@ import type { Transaction } from "./transaction.ts";
 /**
  * The functions that run the calls stored by Transaction.atFinish() when a cross-shard commit is
  * applied, keyed by the call's `kind`. They may run after a restart, and must not fail, because the
- * transaction is already committed.
+ * transaction is already committed. Each receives the arguments of consecutive calls of its kind.
  */
-export type PreparedCommitHandlers = Record<string, (tx: Transaction, argument: Buffer) => void>;
+export type PreparedCommitHandlers = Record<
+  string,
+  (tx: Transaction, args: readonly Buffer[]) => void
+>;
 
 export interface CrossShardHooks {
   /** Checks each operation before its writes are applied. Throws RowsLockedError to undo it. */

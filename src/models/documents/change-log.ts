@@ -213,7 +213,12 @@ export class ChangeLog {
     const added = changed.map(trimChangeToWriteLimit);
     const bytes = added.reduce((sum, change) => sum + estimateChangeBytes(change), 0);
     // Encoding takes most of the time. It is done now, because a commit cannot pause for it.
-    const prepared = added.map(prepareChange);
+    this.addPrepared(tx, added.map(prepareChange), bytes);
+  }
+
+  /** Works like add() for encoded changes. `bytes` counts against an interactive transaction. */
+  addPrepared(tx: Transaction, prepared: readonly PreparedChange[], bytes = 0): void {
+    if (prepared.length === 0) return;
     tx.atCommit((own) => {
       if (own.atFinish !== undefined) return postpone(own, "change", prepared);
       appendPreparedChanges(own, prepared);
@@ -257,9 +262,18 @@ export class ChangeLog {
    * changes get their numbers and times.
    */
   readonly finishers: PreparedCommitHandlers = {
-    change: (tx, bytes) => this.add(tx, [decodeChange(0, bytes)]),
-    "unwatched change": (tx, bytes) => this.#recordUnwatched(tx, decodeChange(0, bytes)),
-    "unwatched writes": (tx, bytes) => this.addUnwatched(tx, ...decodeUnwatchedWrites(bytes)),
+    // The whole operation may use the disk reserve.
+    change: (tx, rows) =>
+      this.addPrepared(
+        tx,
+        rows.map((row) => ({ row, mayUseReserve: false })),
+      ),
+    "unwatched change": (tx, rows) => {
+      for (const row of rows) this.#recordUnwatched(tx, decodeChange(0, row));
+    },
+    "unwatched writes": (tx, args) => {
+      for (const bytes of args) this.addUnwatched(tx, ...decodeUnwatchedWrites(bytes));
+    },
   };
 
   #recordUnwatched(tx: Transaction, change: StoredChange): void {

@@ -3,7 +3,7 @@
  * change-log.ts decides which changes are stored, and for how long.
  */
 import { asBuffer } from "../../base/as-buffer.ts";
-import { ElementCursor, readDocument, readField } from "../../bson/read.ts";
+import { ElementCursor, findElement, readDocument, readField } from "../../bson/read.ts";
 import { Binary, BsonDate, isDocument } from "../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../bson/types.ts";
 import { encodeDocument } from "../../bson/write.ts";
@@ -98,6 +98,20 @@ export function prepareChange(change: StoredChange): PreparedChange {
   // deletes on a full disk.
   const mayUseReserve = change.kind === "delete" && change.before === undefined;
   return { row: encodeChange(change, 0), mayUseReserve };
+}
+
+const happenedAtField = Buffer.from("h");
+const beforeField = Buffer.from("o");
+
+/** Prepares a row of another shard's change log, usually without decoding its documents. */
+export function prepareForeignChange(row: Buffer): PreparedChange & QualifiedBucketName {
+  const namespace = readField(row, "n") as string;
+  const bucket = readField(row, "b") as string;
+  // The change gets the time at which it is stored here, so that the times stay in order.
+  if (findElement(row, 0, happenedAtField) !== undefined)
+    return { namespace, bucket, ...prepareChange(decodeChange(0, row)) };
+  const hasBefore = findElement(row, 0, beforeField) !== undefined;
+  return { namespace, bucket, row, mayUseReserve: !hasBefore && readField(row, "k") === "delete" };
 }
 
 /** Appends changes to the change log and numbers them consecutively. */

@@ -44,3 +44,19 @@ test("a read sees a change that a change stream has already reported", async (t)
   for (const read of await db.all.until(reads))
     assert.deepEqual(cursorBatchOf(read), keyedDocuments(1));
 });
+
+test("a prepared transaction's changes reach the stream in the order of its statements", async (t) => {
+  const db = await BucketShards.divided(t, 0);
+  await db.move("b", 1);
+  await db.run({ create: "other" });
+  await db.move("other", 0);
+  const stream = await db.run({ aggregate: "b", pipeline: [{ $changeStream: {} }], cursor: {} });
+  const tx = db.transaction(1);
+  await tx.ask({ insert: "b", documents: keyedDocuments(3) });
+  await tx.ask({ insert: "other", documents: [{}] });
+  await tx.ask({ delete: "b", deletes: [{ q: { _id: 1 }, limit: 1 }] });
+  await tx.commit();
+  const events = cursorBatchOf(await db.run({ getMore: cursorIdOf(stream), collection: "b" }));
+  const shown = events.map((each) => each["fullDocument"] ?? each["documentKey"]);
+  assert.deepEqual(shown, [...keyedDocuments(3), { _id: 1 }]);
+});

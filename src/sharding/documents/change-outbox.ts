@@ -11,8 +11,8 @@ import type { Key } from "../../base/key.ts";
 import type { ShardRpcClient } from "../../cluster/shard-link-manager.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import {
-  decodeChange,
   nextChangeNumber,
+  prepareForeignChange,
   storedChangeTime,
 } from "../../models/documents/changes.ts";
 import {
@@ -161,10 +161,10 @@ export class ChangeStreamOutbox {
       const last = keyFromBytes(tx.get(lastCollectedChangeKey(from)) ?? Buffer.alloc(0));
       const fresh = batch.filter((change) => positionOf(change) > last);
       if (fresh.length === 0) return;
-      const decoded = fresh.map(([number, row]) => decodeChange(number, row));
-      parts.changes.add(
+      const prepared = fresh.map(([, row]) => prepareForeignChange(row));
+      parts.changes.addPrepared(
         tx,
-        decoded.filter((change) => parts.changes.storesChangesOf(tx, change)),
+        prepared.filter((change) => parts.changes.storesChangesOf(tx, change)),
       );
       tx.put(lastCollectedChangeKey(from), keyToBytes(positionOf(must(fresh.at(-1)))));
     });

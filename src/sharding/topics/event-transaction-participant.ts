@@ -98,9 +98,9 @@ export class EventTransactionParticipant {
   constructor(deps: EventParticipantDependencies) {
     const { links, model, prepared, audit } = (this.#deps = deps);
     const finisher = new CommittedChangeApplier(deps);
-    prepared.finishers[FINISHER] = (tx, bytes) => {
-      const stored = decodePreparedTopicChanges(bytes);
-      this.#report(tx, stored, finisher.finish(tx, stored));
+    prepared.finishers[FINISHER] = (tx, args) => {
+      for (const stored of args.map(decodePreparedTopicChanges))
+        this.#report(tx, stored, finisher.finish(tx, stored));
     };
     this.service = links.offer<EventChangeCalls>("event changes", {
       atCommit: (from, request) => this.#atCommit(from, request),

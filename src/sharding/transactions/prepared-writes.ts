@@ -39,6 +39,7 @@ const LENGTH_BYTES = 4;
 type CountChange = readonly [namespaceId: number, keys: number, timed: number];
 type StatisticsChange = readonly [bucketId: number, documents: number, bytes: number];
 type Call = readonly [kind: string, argument: Uint8Array];
+type CallGroup = readonly [kind: string, args: Buffer[]];
 
 export interface PreparedTransactionHeader {
   /** The commit-point shard, whose own commit decides whether the transaction is committed. */
@@ -251,13 +252,13 @@ function sinkWithoutCounts(
 
 /**
  * Applies the writes that are stored in a prepared transaction's row. Returns the calls that it
- * deferred with Transaction.atFinish(), in their order.
+ * deferred with Transaction.atFinish(), in their order, with consecutive calls of a kind together.
  */
 export function applyPreparedWrites(
   tx: Transaction,
   { row, staged }: { readonly row: Uint8Array; readonly staged?: StagedPreparedWrites | undefined },
   watcher: KeyWatcher,
-): (readonly [kind: string, argument: Buffer])[] {
+): CallGroup[] {
   const header = readPreparedTransactionHeader(row);
   const { calls = [] } = header;
   const mutationsAt = mutationsStart(row, header);
@@ -272,8 +273,16 @@ export function applyPreparedWrites(
   }
   decodeMutations(row.subarray(restAt), sink);
   applyPreparedCounts(tx, header);
-  let at = headEnd(row);
-  return calls.map(([kind, bytes]) => [kind, Buffer.from(row.subarray(at, (at += bytes)))]);
+  const copy = Buffer.from(row.subarray(headEnd(row), mutationsAt));
+  const groups: CallGroup[] = [];
+  let at = 0;
+  for (const [kind, bytes] of calls) {
+    const argument = copy.subarray(at, (at += bytes));
+    const last = groups.at(-1);
+    if (last?.[0] === kind) last[1].push(argument);
+    else groups.push([kind, [argument]]);
+  }
+  return groups;
 }
 
 export function applyPreparedCounts(

@@ -237,7 +237,7 @@ export class PreparedTransactionStore {
       tx.delete(key);
       if (row === undefined) return;
       const calls = applyPreparedWrites(tx, { row, staged }, keys);
-      for (const [kind, argument] of calls) must(this.finishers[kind])(tx, argument);
+      for (const [kind, args] of calls) must(this.finishers[kind])(tx, args);
       for (const hook of entry.hooks) tx.onDurable(hook);
     };
     withoutQuotas(shard, () => {
