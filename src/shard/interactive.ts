@@ -25,6 +25,7 @@ import type { LogIndex, ShardTimeMs } from "../base/ids.ts";
 import type { Key } from "../base/key.ts";
 import type { RangeScanOptions, ReadView, Row } from "../store/base-tree.ts";
 import type { PendingWrites } from "./batch.ts";
+import type { CommitPreparation } from "./commit-preparation.ts";
 import { IdleTimer } from "./idle-timer.ts";
 import { transactionEndedErrors, idleTimeoutError } from "./interactive-errors.ts";
 import type {
@@ -37,7 +38,7 @@ import { isInternalError } from "./operation.ts";
 import { STAGED_WRITES_MIN } from "./staged-commits.ts";
 import type { StagedWrites } from "./staged-writes.ts";
 import { TransactionHooks } from "./transaction-hooks.ts";
-import type { CommitPreparation, TransactionHook } from "./transaction-hooks.ts";
+import type { TransactionHook } from "./transaction-hooks.ts";
 import { readOfLostWritesError, TransactionReadTracker } from "./transaction-reads.ts";
 import { TransactionRowView } from "./transaction-rows.ts";
 import { TransactionSizeTracker, WRITE_OVERHEAD_BYTES } from "./transaction-size.ts";
@@ -413,8 +414,7 @@ export class InteractiveTransaction implements Transaction {
     const { stager } = this.#host;
     const stage = () => (this.#isStaged ? stager.run(this.#rows.stage(), finish) : finish());
     try {
-      const mayPause = through === undefined && !this.holdsWrites;
-      const prepared = mayPause ? this.#hooks.prepare() : undefined;
+      const prepared = this.holdsWrites ? undefined : this.#hooks.prepare(through !== undefined);
       return await (prepared === undefined ? stage() : stager.after(prepared, stage));
     } catch (error) {
       if (isCronosError(error, "CONFLICT")) {

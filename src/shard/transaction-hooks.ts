@@ -1,17 +1,9 @@
 /** The callbacks that an interactive transaction collects until it commits or rolls back. */
 import type { ReadView } from "../store/base-tree.ts";
+import type { CommitPreparation } from "./commit-preparation.ts";
 import type { Transaction } from "./transaction.ts";
 
 export type TransactionHook = () => void;
-
-/** Work that a write can do in time slices just before it is applied, usually on a WriteDraft. */
-export interface CommitPreparation {
-  /** Whether the write is large enough to be worth preparing. */
-  readonly isNeeded: boolean;
-  prepare(): Promise<void>;
-  /** Called when the write has been applied, or never will be. */
-  release(): void;
-}
 
 export class TransactionHooks {
   readonly preparations: CommitPreparation[] = [];
@@ -42,8 +34,10 @@ export class TransactionHooks {
   }
 
   /** Returns a function that runs the needed preparations, or undefined if there are none. */
-  prepare(): (() => Promise<void>) | undefined {
-    const needed = this.preparations.filter(({ isNeeded }) => isNeeded);
+  prepare(holdsLocks: boolean): (() => Promise<void>) | undefined {
+    const needed = this.preparations.filter((each) => {
+      return (!holdsLocks || each.mayHoldLocks === true) && each.isNeeded;
+    });
     if (needed.length === 0) return undefined;
     return async () => {
       for (const preparation of needed) await preparation.prepare();

@@ -10,6 +10,7 @@ import type { Key } from "../base/key.ts";
 import type { ReadView } from "../store/base-tree.ts";
 import type { KeyRange } from "./commit-history.ts";
 import type { StagedWrites } from "./staged-writes.ts";
+import type { CommitPreparation } from "./commit-preparation.ts";
 
 /**
  * Computes a row's new value from its current value, where undefined means no row. It must not
@@ -141,6 +142,8 @@ export interface Transaction extends ConflictCheckedView {
    * method exists only while such a commit is being prepared. See PreparedCommitHandlers.
    */
   atFinish?(kind: string, argument: Uint8Array): void;
+  /** Lets a call of atFinish() do its work in advance. A restart loses the preparation. */
+  prepareFinish?(preparation: CommitPreparation): void;
   /**
    * Updates one row with a function of its current value. An interactive transaction defers this to
    * the commit, so it never causes a conflict. Reading the row earlier returns the updated value

@@ -15,8 +15,7 @@ import { schedulerOf } from "../ports/scheduler.ts";
 import type { RangeScanOptions, ReadView, Row } from "../store/base-tree.ts";
 import { checkRowKey } from "../store/store.ts";
 import type { LongWriteTracker } from "./long-writes.ts";
-import { isInternalError } from "./operation.ts";
-import type { OperationTransaction } from "./operation.ts";
+import { isInternalError, OperationTransaction } from "./operation.ts";
 import { STAGED_WRITES_MIN } from "./staged-commits.ts";
 import type { CommitStager } from "./staged-commits.ts";
 import { StagedHistoryPart } from "./staged-history-part.ts";
@@ -137,6 +136,13 @@ export class WriteDraft implements ReadView {
     this.release();
     tx.onUndone(() => this.#valid.add(this));
     return true;
+  }
+
+  /** Returns whether applyTo() would succeed after the writes of a dry run. */
+  isValidAfter(dryRun: Transaction): boolean {
+    if (!(dryRun instanceof OperationTransaction)) return false;
+    if (this.isValid) dryRun.peek(this.observer);
+    return this.isValid;
   }
 
   /** Ends the draft. Its owner must call this, whether or not it was applied. */

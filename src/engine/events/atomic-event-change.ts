@@ -3,7 +3,7 @@ import { tryOrUndefined } from "../../base/or-undefined.ts";
 import type { PreparedChange } from "../../models/events/changes/prepared-change.ts";
 import type { EventsModel } from "../../models/events/events-model.ts";
 import { topicRef } from "../../models/events/messages/topic-ref.ts";
-import type { CommitPreparation } from "../../shard/transaction-hooks.ts";
+import type { CommitPreparation } from "../../shard/commit-preparation.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import { createRescheduleChange } from "./event-lookup-and-change.ts";
 import type { EventSelector } from "./events-api.ts";
@@ -44,11 +44,16 @@ export class AtomicEventChange implements CommitPreparation {
 
   /** Changes the events in the running operation, and returns their number. */
   apply(tx: Transaction): number {
-    const count = this.#prepared && this.#model.changes.preparer.apply(tx, this.#prepared);
+    const count = tx.atFinish === undefined ? this.applyPrepared(tx) : undefined;
     if (count !== undefined) return count;
     const { namespaceId, selector, at } = this.#request;
     const events = createTransactionEventsApi(this.#model, tx, namespaceId);
     return at === undefined ? events.cancel(selector) : events.reschedule(selector, at);
+  }
+
+  /** Returns undefined, and changes nothing, if the change is not prepared or that is outdated. */
+  applyPrepared(tx: Transaction): number | undefined {
+    return this.#prepared && this.#model.changes.preparer.apply(tx, this.#prepared);
   }
 
   release(): void {

@@ -9,7 +9,7 @@ import { RUN_EVENT_TAG } from "../../models/events/run-data/run-types.ts";
 import { encodeChildChunk, scanChildChunk } from "../../models/events/topics/child-set.ts";
 import { nextSlice } from "../../ports/scheduler.ts";
 import type { SchedulerClock } from "../../ports/scheduler.ts";
-import type { CommitPreparation } from "../../shard/transaction-hooks.ts";
+import type { CommitPreparation } from "../../shard/commit-preparation.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import { publishInTransaction } from "../events/event-publishing.ts";
 import type { AnyEventInput, PublishOptions } from "../events/events-api.ts";

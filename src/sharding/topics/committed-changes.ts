@@ -18,6 +18,7 @@ import {
 } from "../../models/events/topics/rows.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { LocalShardServices } from "../links/local-shard.ts";
+import type { ApplyDraft, DraftedTopicChanges } from "./drafted-changes.ts";
 import type { PreparedTopicChange, PreparedTopicChangeSet } from "./stored-changes.ts";
 import { applyTopicChange } from "./topic-change.ts";
 import type { TopicChangeResult } from "./topic-change.ts";
@@ -45,7 +46,11 @@ export class CommittedChangeApplier {
   }
 
   /** Applies the changes and returns their results. If it throws, the caller must retry later. */
-  finish(tx: Transaction, stored: PreparedTopicChangeSet): TopicChangeResult[] {
+  finish(
+    tx: Transaction,
+    stored: PreparedTopicChangeSet,
+    drafts?: DraftedTopicChanges,
+  ): TopicChangeResult[] {
     const { id, changes } = stored;
     if (this.#inSteps.has(id)) throw new CronosError("UNAVAILABLE", "Events are being changed");
     const hasSteps = tx.get(stepKey(id, 0)) !== undefined;
@@ -53,7 +58,7 @@ export class CommittedChangeApplier {
       const results = changes.map((change, at) => {
         const done = hasSteps ? tx.get(stepKey(id, at)) : undefined;
         return done === undefined
-          ? this.#apply(tx, change)
+          ? this.#apply(tx, change, () => drafts?.apply(tx, at))
           : decodeJsonRowValue<TopicChangeResult>(done);
       });
       if (hasSteps) tx.deleteRange(stepKey(id, 0), stepKey(id, changes.length));
@@ -100,7 +105,7 @@ export class CommittedChangeApplier {
     }
   }
 
-  #apply(tx: Transaction, change: PreparedTopicChange): TopicChangeResult {
+  #apply(tx: Transaction, change: PreparedTopicChange, applyDraft?: ApplyDraft): TopicChangeResult {
     const { model } = this.#deps;
     const { onStored } = model;
     if (change.tried?.error !== undefined) return change.tried;
@@ -112,7 +117,7 @@ export class CommittedChangeApplier {
       if (change.kind === "settle") return this.#settle(tx, change);
       if (change.kind === "run") return this.#changeRun(tx, change);
       const decided = { ...change, isDecided: true };
-      return applyTopicChange(tx, model, decided);
+      return applyDraft?.() ?? applyTopicChange(tx, model, decided);
     } catch (error) {
       // Log an invalid argument and return it as the result, because retrying would block the
       // topic. It indicates a bug, since the arguments were accepted when the transaction was

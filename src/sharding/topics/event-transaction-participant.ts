@@ -27,6 +27,8 @@ import type { CoordinatorDependencies } from "../transactions/coordinator.ts";
 import { DryRunExecutor } from "../transactions/prepared-writes.ts";
 import type { PreparedTransactionStore } from "../transactions/prepared.ts";
 import { CommittedChangeApplier } from "./committed-changes.ts";
+import { DraftedTopicChanges } from "./drafted-changes.ts";
+import type { ApplyDraft } from "./drafted-changes.ts";
 import { eventLockName, offsetsLockName, topicLockRange } from "./topic-locks.ts";
 import { decodePreparedTopicChanges, encodePreparedTopicChanges } from "./stored-changes.ts";
 import type { PreparedTopicChange, PreparedTopicChangeSet } from "./stored-changes.ts";
@@ -94,13 +96,15 @@ export class EventTransactionParticipant {
   readonly listeners = new Map<string, (results: readonly TopicChangeResult[]) => void>();
   readonly #deps: EventParticipantDependencies;
   readonly #trials = new DryRunExecutor();
+  /** The drafts of the prepared transactions that are being finished, by transaction id. */
+  readonly #finishing = new Map<string, DraftedTopicChanges>();
 
   constructor(deps: EventParticipantDependencies) {
     const { links, model, prepared, audit } = (this.#deps = deps);
     const finisher = new CommittedChangeApplier(deps);
     prepared.finishers[FINISHER] = (tx, args) => {
       for (const stored of args.map(decodePreparedTopicChanges))
-        this.#report(tx, stored, finisher.finish(tx, stored));
+        this.#report(tx, stored, finisher.finish(tx, stored, this.#finishing.get(stored.id)));
     };
     this.service = links.offer<EventChangeCalls>("event changes", {
       atCommit: (from, request) => this.#atCommit(from, request),
@@ -119,7 +123,12 @@ export class EventTransactionParticipant {
       // such locks, because it always commits directly instead of preparing.
       const isMeta = this.#deps.links.own === META_SHARD;
       if (!isMeta) for (const change of request.changes) this.#hold(branch, change);
-      transaction.atCommit((tx) => this.#commit(tx, { id, replyTo, changes: request.changes }));
+      const { changes } = request;
+      const drafts = new DraftedTopicChanges(this.#deps, changes, (isBusy) => {
+        if (isBusy) branch.prolongEverywhere();
+      });
+      transaction.atCommit((tx) => this.#commit(tx, { id, replyTo, changes }, drafts));
+      transaction.prepareCommit(drafts);
       return { id, busy: request.isLocked ? branch.tryClaim() : undefined };
     } catch (error) {
       transaction.end(toCronosError(error));
@@ -176,16 +185,16 @@ export class EventTransactionParticipant {
     throw transactionAbortedError(abortReasonTopicsChanged);
   }
 
-  #commit(tx: Transaction, all: PreparedTopicChangeSet): void {
+  #commit(tx: Transaction, all: PreparedTopicChangeSet, drafts: DraftedTopicChanges): void {
     if (tx.atFinish === undefined) {
       return this.#report(
         tx,
         all,
-        all.changes.map((change) => this.#apply(tx, change)),
+        all.changes.map((change, at) => this.#apply(tx, change, () => drafts.apply(tx, at))),
       );
     }
     const { open } = this.#deps.model.dispatcher;
-    const results = this.#try(tx, all);
+    const results = this.#try(tx, all, drafts);
     const changes = all.changes.map((change, at): PreparedTopicChange => {
       const isBatchDelivery =
         change.kind === "settle" && open.decodeId(change.deliveryId) === undefined;
@@ -195,6 +204,15 @@ export class EventTransactionParticipant {
       const tried = change.mayFail === true ? results[at] : undefined;
       return { ...this.#toStore(change), topicId: this.#topicOf(change)?.id, singleIds, tried };
     });
+    const again: DraftedTopicChanges = new DraftedTopicChanges(
+      this.#deps,
+      all.changes,
+      (isBusy) => {
+        if (isBusy) this.#finishing.set(all.id, again);
+        else this.#finishing.delete(all.id);
+      },
+    );
+    tx.prepareFinish?.(again);
     return tx.atFinish(FINISHER, encodePreparedTopicChanges({ ...all, changes }));
   }
 
@@ -206,11 +224,16 @@ export class EventTransactionParticipant {
     return { ...change, decidedChunks: model.largeBatches.chunksOf(change.key) };
   }
 
-  #try(tx: Transaction, { changes }: Pick<EventChangeRequest, "changes">): TopicChangeResult[] {
+  #try(
+    tx: Transaction,
+    { changes }: Pick<EventChangeRequest, "changes">,
+    drafts?: DraftedTopicChanges,
+  ): TopicChangeResult[] {
     const results: TopicChangeResult[] = [];
     try {
       tx.savepoint(() => {
-        for (const change of changes) results.push(this.#apply(tx, change));
+        for (const [at, change] of changes.entries())
+          results.push(this.#apply(tx, change, () => drafts?.apply(tx, at)));
         throw endOfTrial;
       });
     } catch (error) {
@@ -223,11 +246,11 @@ export class EventTransactionParticipant {
    * Applies a change. Throws if its result differs from the result that the client has already
    * received.
    */
-  #apply(tx: Transaction, change: ShardTopicChange): TopicChangeResult {
+  #apply(tx: Transaction, change: ShardTopicChange, applyDraft: ApplyDraft): TopicChangeResult {
     const { namespaceId: id, namespace: name, expected, foreseen } = change;
     if (name !== undefined) this.#deps.host.namespaces.check(tx, { id, name });
     this.#topicOf(change);
-    const result = this.#resultOf(tx, change);
+    const result = this.#resultOf(tx, change, applyDraft);
     if (foreseen !== undefined && comparableResult(foreseen) !== comparableResult(result))
       throw transactionAbortedError(abortReasonTopicsChanged);
     if (expected !== undefined && change.kind === "publish") {
@@ -236,9 +259,9 @@ export class EventTransactionParticipant {
     return result;
   }
 
-  #resultOf(tx: Transaction, change: ShardTopicChange): TopicChangeResult {
+  #resultOf(tx: Transaction, change: ShardTopicChange, applyDraft: ApplyDraft): TopicChangeResult {
     try {
-      return applyTopicChange(tx, this.#deps.model, change);
+      return applyDraft() ?? applyTopicChange(tx, this.#deps.model, change);
     } catch (error) {
       if (change.mayFail !== true || !isCronosError(error, "INVALID_ARGUMENT")) throw error;
       return { error: { code: error.code, message: error.message } };

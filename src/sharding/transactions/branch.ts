@@ -277,6 +277,11 @@ export class TransactionBranch {
     this.keepAlive();
   }
 
+  /** Asks all shards to wait longer, because the commit is about to run in time slices. */
+  prolongEverywhere(): void {
+    if (this.#open !== undefined) this.#host.prolongEverywhere(this.#open.id);
+  }
+
   /** Runs operations outside of the transaction, on keys that the transaction has locked. */
   whileLocked<T>(run: () => T): T {
     const lock = this.#open?.lock;

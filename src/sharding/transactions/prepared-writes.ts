@@ -25,6 +25,7 @@ import {
   Keyspace,
   decodeExpiryRowKey,
 } from "../../models/keys/rows.ts";
+import type { CommitPreparation } from "../../shard/commit-preparation.ts";
 import { OperationTransaction } from "../../shard/operation.ts";
 import type { StagedWrites } from "../../shard/staged-writes.ts";
 import type { Transaction } from "../../shard/transaction.ts";
@@ -72,6 +73,7 @@ export interface StagedPreparedWrites {
 
 class DryRunOperation extends OperationTransaction {
   readonly calls: Call[] = [];
+  readonly preparations: CommitPreparation[] = [];
   /** The staged writes, unless they include counts, which must be applied as differences. */
   reusable: StagedPreparedWrites | undefined;
   #arena: MutationArena | undefined;
@@ -107,6 +109,10 @@ class DryRunOperation extends OperationTransaction {
   atFinish(kind: string, argument: Uint8Array): void {
     this.calls.push([kind, argument]);
     this.onUndone(() => this.calls.pop());
+  }
+
+  prepareFinish(preparation: CommitPreparation): void {
+    this.preparations.push(preparation);
   }
 }
 

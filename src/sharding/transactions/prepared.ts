@@ -13,6 +13,7 @@ import type { Timer } from "../../ports/clock.ts";
 import { runInSlices } from "../../ports/run-slice.ts";
 import { STAGED_WRITES_MIN } from "../../shard/staged-commits.ts";
 import { stageWrites } from "../../shard/staged-writes.ts";
+import type { CommitPreparation } from "../../shard/commit-preparation.ts";
 import type { OperationTransaction } from "../../shard/operation.ts";
 import type { PreparedCommitHandlers } from "../../shard/cross-shard-hooks.ts";
 import type { Transaction } from "../../shard/transaction.ts";
@@ -78,6 +79,8 @@ interface Entry extends PreparedTransaction {
   onOutcome?: WriteOutcomeListener | undefined;
   /** The writes as the prepare has staged them. Only the first attempt to finish can use them. */
   staged?: StagedPreparedWrites | undefined;
+  /** See Transaction.prepareFinish(). */
+  preparations?: readonly CommitPreparation[];
   isAsking: boolean;
   /**
    * Whether the transaction has committed or aborted, or undefined until this shard learns the
@@ -156,6 +159,7 @@ export class PreparedTransactionStore {
     const entry = this.#remember(promised, hooksOf(trial.operation));
     entry.onOutcome = onOutcome;
     entry.staged = trial.operation.reusable;
+    entry.preparations = trial.operation.preparations;
     return shard.tipDurable().catch((error: unknown) => {
       this.#forget(entry);
       throw error;
@@ -193,7 +197,7 @@ export class PreparedTransactionStore {
     entry.isCommitted ??= isCommitted;
     assert(entry.isCommitted === isCommitted, () => `The decision on ${id} must not change`);
     assert(this.#own.locks.isHeld(entry.lock), "A prepared transaction must hold its lock");
-    entry.finishing ??= this.#finish(entry, isCommitted).catch(() => {
+    entry.finishing ??= this.#prepareAndFinish(entry, isCommitted).catch(() => {
       void this.#own.tasks.retryUntilDone("Finishing a prepared transaction", () =>
         this.#finish(entry, isCommitted),
       );
@@ -220,6 +224,16 @@ export class PreparedTransactionStore {
       isCommitted = await this.#decisions.outcomeOf(id, decider);
     });
     if (isCommitted !== undefined) await this.finish(id, isCommitted);
+  }
+
+  async #prepareAndFinish(entry: Entry, isCommitted: boolean): Promise<void> {
+    const needed = isCommitted ? (entry.preparations ?? []).filter((it) => it.isNeeded) : [];
+    try {
+      for (const preparation of needed) await preparation.prepare();
+      await this.#finish(entry, isCommitted);
+    } finally {
+      for (const preparation of needed) preparation.release();
+    }
   }
 
   async #finish(entry: Entry, isCommitted: boolean): Promise<void> {

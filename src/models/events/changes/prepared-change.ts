@@ -132,6 +132,9 @@ export class ChangePreparer {
   /**
    * Applies the change in the running operation, and returns the number of changed events. Returns
    * undefined, and changes nothing, if the preparation is outdated.
+   *
+   * The dry run of a cross-shard commit needs only the result or the error, so it leaves out the
+   * drafted rows. It must be undone before anything reads the events.
    */
   apply(tx: Transaction, { draft, result: plan }: PreparedChange): number | undefined {
     if (!draft.isValid || this.#isRefusing || !this.#isCurrent(plan)) return undefined;
@@ -140,7 +143,8 @@ export class ChangePreparer {
     if (rest === undefined) return undefined;
     try {
       return tx.savepoint(() => {
-        if (!draft.applyTo(tx)) return undefined;
+        const isDryRun = tx.atFinish !== undefined;
+        if (!(isDryRun ? draft.isValidAfter(tx) : draft.applyTo(tx))) return undefined;
         const count = this.#applyDrafted(tx, plan);
         return count + this.#deps.changeAt(tx, rest, plan.change).changed;
       });

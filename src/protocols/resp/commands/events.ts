@@ -34,7 +34,7 @@ import type {
   StoredEvent,
 } from "../../../engine/events/events-api.ts";
 import { connectionClosedError } from "../../../engine/sessions/call-context.ts";
-import type { CommitPreparation } from "../../../shard/transaction-hooks.ts";
+import type { CommitPreparation } from "../../../shard/commit-preparation.ts";
 import { topicRef } from "../../../models/events/messages/topic-ref.ts";
 import type { CommandSpec, RespClient } from "../command.ts";
 import { ReplyError, syntaxError } from "../reply-error.ts";

@@ -1,0 +1,10 @@
+/** Work that a write can do in time slices just before it is applied, usually on a WriteDraft. */
+export interface CommitPreparation {
+  /** Whether the write is large enough to be worth preparing. */
+  readonly isNeeded: boolean;
+  /** Whether prepare() waits for no other writer, so that a cross-shard commit may run it. */
+  readonly mayHoldLocks?: boolean;
+  prepare(): Promise<void>;
+  /** Called when the write has been applied, or never will be. */
+  release(): void;
+}

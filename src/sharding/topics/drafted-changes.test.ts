@@ -1,0 +1,83 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import type { TestContext } from "node:test";
+import { TopicShards } from "../../../test/support/sharded-topics.ts";
+import { ChangePreparer } from "../../models/events/changes/prepared-change.ts";
+
+const COUNT = 1_600;
+const selector = { topic: "t", prefix: "t-" };
+
+/** Topic "t" has many pending events and a ready one. Topic "u" makes the meta shard decide. */
+async function start(t: TestContext, shard: number) {
+  const world = await TopicShards.start(t);
+  await world.create("t", shard);
+  await world.create("u", 0);
+  await world.publish("t", COUNT, { in: 1e7 });
+  await world.publish("t", 1, { from: COUNT });
+  const transact = (change: Parameters<TopicShards["transact"]>[0]) => {
+    return world.transact(async (events) => {
+      await events.publish({ topic: "u", id: "u", payload: "x" });
+      await change(events);
+    });
+  };
+  const pending = async () => (await world.done(world.all.engine(0).stats())).eventsPending;
+  const state = (id: string) => world.done(world.events.eventState("t", id));
+  return { world, transact, pending, state };
+}
+
+for (const shard of [0, 1]) {
+  test(`a transaction drafts its cancel of many events on shard ${shard}`, async (t) => {
+    const { world, transact, pending } = await start(t, shard);
+    const apply = t.mock.method(ChangePreparer.prototype, "apply");
+    await world.done(transact((events) => events.cancel(selector)));
+    const counts = apply.mock.calls.map(({ result }) => result);
+    assert.deepEqual(counts, shard === 0 ? [COUNT + 1] : [COUNT + 1, COUNT + 1]);
+    assert.equal(await pending(), 0);
+    await world.all.restart(shard);
+    assert.equal(await pending(), 0);
+  });
+}
+
+test("a publish after a drafted cancel may use the id of a cancelled event", async (t) => {
+  const { world, transact, pending, state } = await start(t, 1);
+  const committed = transact(async (events) => {
+    await events.cancel(selector);
+    await events.publish({ topic: "t", id: "t-5", payload: "x" });
+  });
+  await world.done(committed);
+  assert.deepEqual([await pending(), await state("t-5")], [0, "ready"]);
+});
+
+test("a drafted reschedule changes nothing if the deciding shard refuses", async (t) => {
+  const { world, pending, state } = await start(t, 1);
+  const committed = world.transact(async (events) => {
+    await events.reschedule({ topic: "u", ids: ["u"] }, -1);
+    await events.reschedule(selector, world.all.time.now());
+  });
+  await assert.rejects(world.done(committed), { code: "INVALID_ARGUMENT" });
+  assert.deepEqual([await pending(), await state("t-5")], [COUNT, "pending"]);
+});
+
+for (const [draft, when] of ["before", "after"].entries()) {
+  test(`a cancel is atomic if its shard is killed in the draft ${when} the decision`, async (t) => {
+    const { world, transact, pending } = await start(t, 1);
+    const { drafts } = world.all.engine(1).shardParts.shard;
+    const build = drafts.build.bind(drafts);
+    let count = 0;
+    t.mock.method(drafts, "build", (...args: Parameters<typeof build>) => {
+      if (count++ === draft) queueMicrotask(() => void world.all.kill(1));
+      return build(...args);
+    });
+    const [{ status }] = await world.done(
+      Promise.allSettled([transact((it) => it.cancel(selector))]),
+    );
+    await world.all.restart(1);
+    await world.done(world.events.get("t", "t-0"));
+    const outcome = [status, await pending(), await world.done(world.events.get("u", "u"))];
+    assert.deepEqual(
+      outcome.map(Boolean).slice(1),
+      when === "before" ? [true, false] : [false, true],
+    );
+    assert.equal(status, when === "before" ? "rejected" : "fulfilled");
+  });
+}
