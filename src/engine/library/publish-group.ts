@@ -16,8 +16,8 @@ import type { AnyEventInput, PublishOptions } from "../events/events-api.ts";
 import { hasReplaceOption } from "../events/publish-options.ts";
 
 /** A change of one event rewrites its block, so blocks must stay small. */
-const GROUP_EVENTS_MAX = 1000;
-const GROUP_BYTES_MAX = 1024 * 1024;
+export const GROUP_EVENTS_MAX = 1000;
+export const GROUP_BYTES_MAX = 1024 * 1024;
 const PREPARED_EVENTS_MIN = 500;
 
 /** Returns whether the publish does nothing but store the event unless its id is known. */

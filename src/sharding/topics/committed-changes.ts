@@ -19,6 +19,7 @@ import {
 import type { Transaction } from "../../shard/transaction.ts";
 import type { LocalShardServices } from "../links/local-shard.ts";
 import type { ApplyDraft, DraftedTopicChanges } from "./drafted-changes.ts";
+import { applyInGroups, publishGroup } from "./grouped-publishes.ts";
 import type { PreparedTopicChange, PreparedTopicChangeSet } from "./stored-changes.ts";
 import { applyTopicChange } from "./topic-change.ts";
 import type { TopicChangeResult } from "./topic-change.ts";
@@ -55,11 +56,18 @@ export class CommittedChangeApplier {
     if (this.#inSteps.has(id)) throw new CronosError("UNAVAILABLE", "Events are being changed");
     const hasSteps = tx.get(stepKey(id, 0)) !== undefined;
     try {
-      const results = changes.map((change, at) => {
-        const done = hasSteps ? tx.get(stepKey(id, at)) : undefined;
-        return done === undefined
-          ? this.#apply(tx, change, () => drafts?.apply(tx, at))
-          : decodeJsonRowValue<TopicChangeResult>(done);
+      const results = applyInGroups(stored, {
+        applyOne: (change, at) => {
+          const done = hasSteps ? tx.get(stepKey(id, at)) : undefined;
+          return done === undefined
+            ? this.#apply(tx, change, () => drafts?.apply(tx, at))
+            : decodeJsonRowValue<TopicChangeResult>(done);
+        },
+        applyGroup: ({ namespaceId, topicId = 0 }, events) => {
+          const { model } = this.#deps;
+          if (hasSteps || !model.catalog.byId(topicId)) return false;
+          return this.#withoutQuota(() => publishGroup(tx, model, { namespaceId, events }));
+        },
       });
       if (hasSteps) tx.deleteRange(stepKey(id, 0), stepKey(id, changes.length));
       return results;
@@ -107,17 +115,15 @@ export class CommittedChangeApplier {
 
   #apply(tx: Transaction, change: PreparedTopicChange, applyDraft?: ApplyDraft): TopicChangeResult {
     const { model } = this.#deps;
-    const { onStored } = model;
     if (change.tried?.error !== undefined) return change.tried;
     if (!model.catalog.byId(change.topicId ?? 0)) return this.#withoutTopic(tx, change);
-    // Disable the quota check, because a quota that was set after the transaction was prepared must
-    // not refuse a committed change.
-    model.onStored = undefined;
     try {
-      if (change.kind === "settle") return this.#settle(tx, change);
-      if (change.kind === "run") return this.#changeRun(tx, change);
-      const decided = { ...change, isDecided: true };
-      return applyDraft?.() ?? applyTopicChange(tx, model, decided);
+      return this.#withoutQuota(() => {
+        if (change.kind === "settle") return this.#settle(tx, change);
+        if (change.kind === "run") return this.#changeRun(tx, change);
+        const decided = { ...change, isDecided: true };
+        return applyDraft?.() ?? applyTopicChange(tx, model, decided);
+      });
     } catch (error) {
       // Log an invalid argument and return it as the result, because retrying would block the
       // topic. It indicates a bug, since the arguments were accepted when the transaction was
@@ -126,6 +132,16 @@ export class CommittedChangeApplier {
         throw error;
       this.#deps.warn(`A committed transaction could not ${change.kind}: ${error.message}`);
       return { error: { code: error.code, message: error.message } };
+    }
+  }
+
+  /** A quota that was set after the transaction was prepared must not refuse a committed change. */
+  #withoutQuota<T>(run: () => T): T {
+    const { model } = this.#deps;
+    const { onStored } = model;
+    model.onStored = undefined;
+    try {
+      return run();
     } finally {
       model.onStored = onStored;
     }

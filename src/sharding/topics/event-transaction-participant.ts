@@ -29,6 +29,8 @@ import type { PreparedTransactionStore } from "../transactions/prepared.ts";
 import { CommittedChangeApplier } from "./committed-changes.ts";
 import { DraftedTopicChanges } from "./drafted-changes.ts";
 import type { ApplyDraft } from "./drafted-changes.ts";
+import { applyInGroups, publishGroup } from "./grouped-publishes.ts";
+import type { ChangesToApply } from "./grouped-publishes.ts";
 import { eventLockName, offsetsLockName, topicLockRange } from "./topic-locks.ts";
 import { decodePreparedTopicChanges, encodePreparedTopicChanges } from "./stored-changes.ts";
 import type { PreparedTopicChange, PreparedTopicChangeSet } from "./stored-changes.ts";
@@ -143,7 +145,11 @@ export class EventTransactionParticipant {
     const busy = branch.tryClaim();
     if (busy !== undefined) return { id, busy };
     let result: TopicChangeResult | undefined;
-    this.#trials.run(shard.now, shard.tip, (tx) => (result = this.#try(tx, request).at(-1)));
+    this.#trials.run(
+      shard.now,
+      shard.tip,
+      (tx) => (result = this.#try(tx, { changes: request.changes, replyTo: from }).at(-1)),
+    );
     return { id, busy, result };
   }
 
@@ -186,13 +192,7 @@ export class EventTransactionParticipant {
   }
 
   #commit(tx: Transaction, all: PreparedTopicChangeSet, drafts: DraftedTopicChanges): void {
-    if (tx.atFinish === undefined) {
-      return this.#report(
-        tx,
-        all,
-        all.changes.map((change, at) => this.#apply(tx, change, () => drafts.apply(tx, at))),
-      );
-    }
+    if (tx.atFinish === undefined) return this.#report(tx, all, this.#applyAll(tx, all, drafts));
     const { open } = this.#deps.model.dispatcher;
     const results = this.#try(tx, all, drafts);
     const changes = all.changes.map((change, at): PreparedTopicChange => {
@@ -224,16 +224,23 @@ export class EventTransactionParticipant {
     return { ...change, decidedChunks: model.largeBatches.chunksOf(change.key) };
   }
 
-  #try(
+  #applyAll(
     tx: Transaction,
-    { changes }: Pick<EventChangeRequest, "changes">,
+    all: ChangesToApply,
     drafts?: DraftedTopicChanges,
   ): TopicChangeResult[] {
-    const results: TopicChangeResult[] = [];
+    return applyInGroups(all, {
+      applyOne: (change, at) => this.#apply(tx, change, () => drafts?.apply(tx, at)),
+      applyGroup: ({ namespaceId }, events) =>
+        publishGroup(tx, this.#deps.model, { namespaceId, events }),
+    });
+  }
+
+  #try(tx: Transaction, all: ChangesToApply, drafts?: DraftedTopicChanges): TopicChangeResult[] {
+    let results: TopicChangeResult[] = [];
     try {
       tx.savepoint(() => {
-        for (const [at, change] of changes.entries())
-          results.push(this.#apply(tx, change, () => drafts?.apply(tx, at)));
+        results = this.#applyAll(tx, all, drafts);
         throw endOfTrial;
       });
     } catch (error) {
