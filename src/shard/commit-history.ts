@@ -55,12 +55,18 @@ const always: ConflictFilter = () => true;
 export interface CommitHistoryReader {
   /** Returns a conflict if anything in the read set was written since the reader's snapshot. */
   conflict(reads: ReadSet, isConflict?: ConflictFilter): ReadConflict | undefined;
+  /**
+   * Stops recording writes for this reader, whose own commit is running. It must not check anything
+   * until the returned function is called, which only the undoing of that commit may do.
+   */
+  suspend(): () => void;
   close(): void;
 }
 
 export class CommitHistory implements WriteSink {
   readonly #bytesMax: number;
   #readers = 0;
+  readonly #suspended = new Set<CommitHistoryReader>();
   #older = new Generation();
   #newer = new Generation();
   #version = 0;
@@ -74,9 +80,9 @@ export class CommitHistory implements WriteSink {
     this.#bytesMax = bytesMax;
   }
 
-  /** Whether any reader is open, in which case writes must be recorded. */
+  /** Whether any reader needs the next writes to be recorded. */
   get active(): boolean {
-    return this.#readers > 0;
+    return this.#readers > this.#suspended.size;
   }
 
   /**
@@ -86,14 +92,20 @@ export class CommitHistory implements WriteSink {
   open(seen: number): CommitHistoryReader {
     this.#readers++;
     let closed = false;
-    return {
+    const reader: CommitHistoryReader = {
       conflict: (reads, isConflict = always) => this.#conflict(reads, seen, isConflict),
+      suspend: () => {
+        if (!closed) this.#suspended.add(reader);
+        return () => void this.#suspended.delete(reader);
+      },
       close: () => {
         assert(!closed, "A reader of the history must be closed once");
         closed = true;
+        this.#suspended.delete(reader);
         if (--this.#readers === 0) this.#forget();
       },
     };
+    return reader;
   }
 
   /**

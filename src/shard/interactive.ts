@@ -475,6 +475,9 @@ export class InteractiveTransaction implements Transaction {
     correct(tx);
     this.#rows.applyTo(tx, staged);
     this.#hooks.applyTo(tx);
+    // The history need not record these writes for this transaction. A dry run records nothing.
+    const resume = tx.atFinish === undefined ? this.#reads.snapshot.suspend?.() : undefined;
+    if (resume !== undefined) tx.onUndone(resume);
   }
 
   #written(): KeyRangeSet {

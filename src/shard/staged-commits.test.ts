@@ -67,3 +67,16 @@ test("closing the shard waits for a commit that is being prepared", async () => 
   await Promise.all([committed, parts.shard.close()]);
   assert.equal(text((await openTestShard({}, parts)).shard.tip.get("k19999")), "large");
 });
+
+test("a commit that is undone and runs again still sees the writes in between", async () => {
+  const { shard } = await openTestShard();
+  const tx = shard.begin();
+  tx.get("read");
+  tx.put("written", bytes("1"));
+  const committed = tx.commit(async (operation) => {
+    assert.throws(() => shard.run((own) => (operation(own), assert.fail("undone"))));
+    shard.run((other) => other.put("read", bytes("1")));
+    return shard.run(operation);
+  });
+  await assert.rejects(committed, hasCode("CONFLICT"));
+});

@@ -46,6 +46,8 @@ export interface TransactionSnapshot {
   readonly isBehind: boolean;
   /** Returns a conflict if anything in the read set was written since the snapshot. */
   conflict(reads: ReadSet, isConflict?: ConflictFilter): ReadConflict | undefined;
+  /** See CommitHistoryReader.suspend(). */
+  suspend?(): () => void;
   /** Releases the snapshot. It must be called exactly once. */
   release(): void;
 }

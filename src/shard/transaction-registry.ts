@@ -147,6 +147,7 @@ export class TransactionRegistry {
         return store.appliedIndex > appliedIndex;
       },
       conflict: (reads, isConflict) => reader.conflict(reads, isConflict),
+      suspend: () => reader.suspend(),
       release: () => {
         reader.close();
         snapshot.release();
