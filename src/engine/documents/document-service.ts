@@ -74,6 +74,7 @@ import { IndexBuilder } from "./index-builder.ts";
 import type { CreateIndexesRequest, CreateIndexesResult } from "./index-definitions.ts";
 import { IndexRebuildScheduler } from "./index-rebuild-scheduler.ts";
 import { createLocalDocumentOperations } from "./local-calls.ts";
+import { tryInOwnTransaction } from "./own-transaction.ts";
 import { runStatementsInSlices } from "./sliced-statements.ts";
 import type { SlicedStatements } from "./sliced-statements.ts";
 import { VectorIndexCache } from "./vector-index-cache.ts";
@@ -281,6 +282,25 @@ export class DocumentService extends BucketDefinitionService {
     const { router } = this.#parts.buckets;
     if (router !== undefined) return router.atomically(context, bucket, work);
     return context.atomically(() => expectSync(work(context)));
+  }
+
+  /**
+   * Works like atomically() for much work, which pauses in a transaction of its own if it can. The
+   * client's later calls must wait for the result.
+   */
+  atomicallyInSlices<T>(
+    context: SessionCallContext,
+    bucket: string,
+    work: AtomicCallback<T>,
+  ): MaybePromise<T> {
+    const { buckets, shard } = this.#parts;
+    const atOnce = () => this.atomically(context, bucket, work);
+    const isAlone = buckets.router === undefined && shard.retryPriorities.exclusive === undefined;
+    if (!isAlone || !context.isAutocommit) return atOnce();
+    const tried = tryInOwnTransaction(this.#parts, context, async (transaction) => {
+      return work(context.inTransaction(transaction));
+    });
+    return tried.then((result) => (result ? result.value : andThen(context.room(), atOnce)));
   }
 
   /**

@@ -81,3 +81,18 @@ bucketScenario("ALL changes and deletes all documents, not a batch", async (clie
   assert.equal(await client.ask("BUCKET.COUNT", "b"), 0);
   assert.equal(await countOf("BUCKET.UPDATE", "b", {}, { $set: { a: 1 } }, "UPSERT", "ALL"), 1);
 });
+
+bucketScenario("BUCKET.UPDATE changes all documents of a large batch, or none", async (client) => {
+  const count = 5_000;
+  await client.ask("BUCKET.CREATE", "b", "INDEXES", { n: { bson_type: "int32", unique: true } });
+  const documents = Array.from({ length: count }, (_, n) => ({ n }));
+  await client.ask("BUCKET.INSERT", "b", "DOCS", ...documents, { n: 2 * count - 1 });
+  const add = (n: number) => {
+    const options = ["SORT", { n: 1 }, "LIMIT", count];
+    return client.ask("BUCKET.UPDATE", "b", { n: { $lt: count } }, { $inc: { n } }, ...options);
+  };
+  assert.match(String(await add(count)), /^-DUPLICATEKEY/);
+  assert.equal(await client.ask("BUCKET.COUNT", "b", { n: { $lt: count } }), count);
+  assert.equal(((await add(-count)) as { object_ids: unknown[] }).object_ids.length, count);
+  assert.equal(await client.ask("BUCKET.COUNT", "b", { n: { $lt: 0 } }), count);
+});

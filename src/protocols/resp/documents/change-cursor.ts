@@ -22,6 +22,9 @@ import { isReplyError, ReplyError } from "../reply-error.ts";
 import { toSerializableError } from "../transaction-failure.ts";
 import { nextSlice } from "../../../ports/scheduler.ts";
 
+/** A transaction costs twice as much as one operation, so it is used only where that would take long. */
+const SLICED_UPDATES_MIN = 5_000;
+
 /**
  * Changes the documents that still match, and returns their ids. It runs inside
  * Documents.atomically(), so a batch is all or nothing.
@@ -33,6 +36,7 @@ export type DocumentBatchMutator = (
 
 export interface UpdateOrDeleteCursorOptions extends Omit<DocumentsCursorOptions, "shape"> {
   readonly context: SessionCallContext;
+  readonly kind: "UPDATE" | "DELETE";
   /** Whether all batches run in one command, with a single reply (the ALL option). */
   readonly isAll: boolean;
   readonly change: DocumentBatchMutator;
@@ -96,7 +100,7 @@ export class UpdateOrDeleteCursor implements BucketCursor {
 
   /** Changes one batch, and returns the ids of the changed documents. */
   #change(): MaybePromise<readonly BsonValue[]> {
-    const { client, context, limit, bucket, change, onNone } = this.#options;
+    const { client, context, limit, bucket, kind, change, onNone } = this.#options;
     const isFirst = this.#isFirst;
     this.#isFirst = false;
     return runTranslatingBucketErrors(bucket, () => {
@@ -104,7 +108,11 @@ export class UpdateOrDeleteCursor implements BucketCursor {
         const insert = isFirst && documents.length === 0 ? onNone : undefined;
         if (documents.length === 0 && insert === undefined) return [];
         const run = insert ?? ((inner: SessionCallContext) => change(inner, documents));
-        return client.server.engine.documents.atomically(context, bucket, run);
+        const service = client.server.engine.documents;
+        const isLong = kind === "UPDATE" && documents.length >= SLICED_UPDATES_MIN;
+        return isLong && client.isInForwardedExec !== true
+          ? service.atomicallyInSlices(context, bucket, run)
+          : service.atomically(context, bucket, run);
       });
     });
   }

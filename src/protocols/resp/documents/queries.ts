@@ -146,6 +146,7 @@ function changeInBatches(client: RespClient, work: Change, reply: ReplyWriter): 
       const cursor = new UpdateOrDeleteCursor({
         client,
         context: bucket.context,
+        kind: work.kind,
         bucket: bucket.name,
         query: asked,
         found,
