@@ -8,8 +8,11 @@ import type { EventsModel } from "../models/events/events-model.ts";
 import { topicRef } from "../models/events/messages/topic-ref.ts";
 import { FollowerShard } from "../shard/follower-shard.ts";
 import type { Shard } from "../shard/shard.ts";
+import type { InteractiveTransaction } from "../shard/interactive.ts";
 import type { Transaction } from "../shard/transaction.ts";
 import type { DocumentService } from "./documents/document-service.ts";
+import { queuePublish } from "./library/queued-publishes.ts";
+import type { QueuedPublish } from "./library/queued-publishes.ts";
 import { AtomicEventChange } from "./events/atomic-event-change.ts";
 import type { AtomicEventChangeRequest } from "./events/atomic-event-change.ts";
 import type { NamespaceEventsApi } from "./events/events-service.ts";
@@ -313,6 +316,11 @@ export class Engine implements SliceableDatabase, StatsSource {
 
   atomicEventChange(request: AtomicEventChangeRequest): AtomicEventChange {
     return new AtomicEventChange(this.#model, request, () => this.#deps.clock.now());
+  }
+
+  queuePublish(transaction: InteractiveTransaction, publish: QueuedPublish): void {
+    const { clock } = this.#deps;
+    queuePublish({ model: this.#model, clock, now: () => clock.now() }, transaction, publish);
   }
 
   /** Throws INVALID_ARGUMENT unless the event can be published. */

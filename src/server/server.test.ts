@@ -71,6 +71,10 @@ class FakeEngine implements ServerEngine {
     throw new Error("Not used");
   }
 
+  queuePublish(): never {
+    throw new Error("Not used");
+  }
+
   eventsIn(): never {
     throw new Error("Not used");
   }

@@ -279,6 +279,11 @@ export class InteractiveTransaction implements Transaction {
     this.#hooks.atCommit.push(run);
   }
 
+  /** The newest callback of atCommit() that has not been undone. */
+  get lastAtCommit(): object | undefined {
+    return this.#hooks.atCommit.at(-1);
+  }
+
   /** Lets an atCommit() callback do its work in advance, unless the commit must not pause. */
   prepareCommit(preparation: CommitPreparation): void {
     this.#use();

@@ -267,6 +267,15 @@ export function publishInTransaction(
   return buildPublishReceipt(model.list, outcome, replaced);
 }
 
+/** Works like publishInTransaction() without options, and returns the outcome of each event. */
+export function publishPlainList(
+  tx: Transaction,
+  model: EventsModel,
+  namespaceId: number,
+): PublishOutcome {
+  return publishList(tx, model, { options: {}, namespaceId, unindexed: [] }).outcome;
+}
+
 function publishList(
   tx: Transaction,
   model: EventsModel,

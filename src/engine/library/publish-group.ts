@@ -11,7 +11,9 @@ import { nextSlice } from "../../ports/scheduler.ts";
 import type { SchedulerClock } from "../../ports/scheduler.ts";
 import type { CommitPreparation } from "../../shard/commit-preparation.ts";
 import type { Transaction } from "../../shard/transaction.ts";
-import { publishInTransaction } from "../events/event-publishing.ts";
+import { checkDuplicatePrediction } from "../events/duplicate-prediction.ts";
+import type { DuplicatePrediction } from "../events/duplicate-prediction.ts";
+import { publishPlainList } from "../events/event-publishing.ts";
 import type { AnyEventInput, PublishOptions } from "../events/events-api.ts";
 import { hasReplaceOption } from "../events/publish-options.ts";
 
@@ -38,6 +40,7 @@ export class PublishGroup implements CommitPreparation {
   readonly #deps: PublishGroupDependencies;
   readonly #namespaceId: number;
   readonly #events: AnyEventInput[] = [];
+  readonly #expected: (DuplicatePrediction | undefined)[] = [];
   #bytes = 0;
   #encoded: Buffer | undefined;
 
@@ -55,9 +58,17 @@ export class PublishGroup implements CommitPreparation {
     return namespaceId === this.#namespaceId;
   }
 
-  add(event: AnyEventInput, bytes: number): void {
+  /** The commit fails if `expected`, which the client has been told, turns out to be wrong. */
+  add(event: AnyEventInput, bytes: number, expected?: DuplicatePrediction): void {
     this.#events.push(event);
+    this.#expected.push(expected);
     this.#bytes += bytes;
+  }
+
+  /** Undoes the last add(). The event still counts toward the size of the group. */
+  removeLast(): void {
+    this.#events.pop();
+    this.#expected.pop();
   }
 
   /** Encodes the events, which takes longer than storing them. */
@@ -81,7 +92,11 @@ export class PublishGroup implements CommitPreparation {
       scanChildChunk(this.#encoded, model.list);
       this.#checkList();
     }
-    publishInTransaction(tx, model, { options: {}, namespaceId });
+    const { duplicate } = publishPlainList(tx, model, namespaceId);
+    for (const [at, event] of this.#events.entries()) {
+      const expected = this.#expected[at];
+      if (expected !== undefined) checkDuplicatePrediction(expected, duplicate[at] === 1, event);
+    }
   }
 
   release(): void {

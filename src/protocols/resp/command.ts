@@ -13,6 +13,8 @@ import type {
   AtomicEventChange,
   AtomicEventChangeRequest,
 } from "../../engine/events/atomic-event-change.ts";
+import type { QueuedPublish } from "../../engine/library/queued-publishes.ts";
+import type { InteractiveTransaction } from "../../shard/interactive.ts";
 import type { EventsScope } from "../../engine/events/events-scope-api.ts";
 import type { EncodedEventsApi } from "../../engine/events/encoded-events.ts";
 import type { EventPollingApi } from "../../engine/events/event-poll.ts";
@@ -259,6 +261,8 @@ export interface RespEngine extends CommandItemLimitOptions {
   /** Returns the event operations that run inside the transaction `tx`. */
   eventsIn(tx: Transaction, namespaceId: number): EventsScope;
   atomicEventChange(request: AtomicEventChangeRequest): AtomicEventChange;
+  /** Publishes the event when the transaction commits, together with its neighbours. */
+  queuePublish(transaction: InteractiveTransaction, publish: QueuedPublish): void;
   /** Throws INVALID_ARGUMENT unless the event can be published. */
   checkEvent(event: AnyEventInput): void;
   /** Whether an event with this id would be a duplicate now. */

@@ -106,3 +106,27 @@ test("a large EVENT.CANCEL or EVENT.RESCHEDULE keeps its place in a pipeline and
   await client.check(`EVENT.CANCEL t ${ids.join(" ")}`, ":1889\r\n");
   await client.check("EVENT.CANCEL t PREFIX e", ":1\r\n");
 });
+
+test("many publishes after BEGIN keep their place among other changes, and their replies", async (t) => {
+  const database = await respDatabase();
+  t.after(() => database.close());
+  const client = await database.connect();
+  const { events } = database.engine;
+  const queue = async (): Promise<void> => {
+    await client.check("BEGIN", ok);
+    for (let n = 0; n < 600; n++) client.ask(`EVENT.PUBLISH t e${n} IN 600000 x`);
+    await client.lines(600);
+    await client.check("EVENT.PUBLISH t e1 IN 600000 x", "+DUPLICATE\r\n");
+    await client.check("EVENT.CANCEL t PREFIX e1", "+QUEUED\r\n");
+    await client.check("EVENT.PUBLISH t e1-later IN 600000 x", "+QUEUED\r\n");
+  };
+  await queue();
+  await events.publish({ topic: "t", id: "e300", payload: "x", in: 600_000 });
+  client.ask("COMMIT");
+  assert.match(await client.line(), /^-NOT_COMMITTED .*: event e300 of topic t$/);
+  assert.equal(await events.get("t", "e0"), undefined);
+  await queue();
+  await client.check("COMMIT", ok);
+  await client.check("EVENT.CANCEL t PREFIX e1", ":1\r\n");
+  await client.check("EVENT.CANCEL t PREFIX e", ":489\r\n");
+});
