@@ -17,7 +17,7 @@ import type { MemoryPressure } from "../ports/memory-gauge.ts";
 /** Requests and unread replies up to this size are not counted, and never wait. */
 export const SMALL_MESSAGE_BYTES = 256 * 1024;
 const ALLOWANCE_BYTES_MAX = 256 * 1024 * 1024;
-/** A request is copied several times on its way to the log, so it gets a small part. */
+/** A request is copied several times before it is logged, so the fraction is small. */
 const PART_OF_BUDGET = 1 / 16;
 const CHECK_MS = 500;
 const PASS_MS = 2_000;

@@ -48,7 +48,7 @@ export interface Drafted<T> {
 
 export class WriteDraft implements ReadView {
   readonly #deps: DraftDependencies;
-  /** The drafts that are told about writes. A draft leaves the set when it becomes invalid. */
+  /** The drafts that observe writes. A draft leaves the set when it becomes invalid. */
   readonly #valid: Set<WriteDraft>;
   readonly #overlay = new WriteOverlay();
   readonly #keys = new Set<Key>();

@@ -58,7 +58,7 @@ export class PublishGroup implements CommitPreparation {
     return namespaceId === this.#namespaceId;
   }
 
-  /** The commit fails if `expected`, which the client has been told, turns out to be wrong. */
+  /** The commit fails if `expected`, which the client has received, turns out to be wrong. */
   add(event: AnyEventInput, bytes: number, expected?: DuplicatePrediction): void {
     this.#events.push(event);
     this.#expected.push(expected);

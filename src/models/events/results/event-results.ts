@@ -246,7 +246,7 @@ export class EventResultStore {
     }
   }
 
-  /** Whether a batch or a run may have to be told when an event of the topic ends. */
+  /** Whether a batch or a run may have to be updated when an event of the topic ends. */
   reportsEnds({ jobs }: Topic): boolean {
     return this.#isReporting && (jobs.hasBatches === true || jobs.hasRunRows === true);
   }
