@@ -6,6 +6,7 @@ import { MongoClient } from "mongodb";
 import { GrpcCaller } from "../support/grpc-caller.ts";
 import { memoryEngine } from "../support/memory-engine.ts";
 import { RespConnection } from "../support/resp-connection.ts";
+import { until } from "../support/until.ts";
 import { assertLargeRequestWaits, LARGE_BYTES } from "../support/used-up-allowance.ts";
 import { connect } from "../../src/client/connect.ts";
 import { RealClock } from "../../src/ports/real-clock.ts";
@@ -81,4 +82,25 @@ test("a large gRPC message waits for the allowance, in a call and in an exchange
   await assertLargeRequestWaits(allowance, (bytes) =>
     (bytes === LARGE_BYTES ? large : small).keys.set("k", "x".repeat(bytes)),
   );
+});
+
+test("a client with a transaction or a worker never waits, and an answered step is released", async (t) => {
+  const options = await listenerOptions(t);
+  const { allowance } = options.clients;
+  const listener = await listenGrpc({ ...options, address: "127.0.0.1:0" });
+  const db = await connect(listener.address);
+  t.after(() => db.close().then(() => listener.close()));
+  const heldBytes = 2 ** 30;
+  allowance.begin({ resume() {}, disconnect() {} }).receive(heldBytes);
+  const large = "x".repeat(LARGE_BYTES);
+  await db.transact(async (tx) => {
+    await tx.keys().set("a", large);
+    assert.equal((await tx.keys().get("a"))?.length, LARGE_BYTES);
+    assert.equal(allowance.bytes, heldBytes);
+  });
+  const handled: string[] = [];
+  db.events.work({ topic: "t", from: "earliest" }, ({ id }) => void handled.push(id));
+  await db.events.publish({ topic: "t", id: "e", in: 0, payload: "x" });
+  await until(() => handled.length > 0);
+  await db.keys.set("b", large);
 });

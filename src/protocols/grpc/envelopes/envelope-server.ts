@@ -2,7 +2,7 @@
 import { Server, ServerInterceptingCall } from "@grpc/grpc-js";
 import type { ServerInterceptor, ServerOptions } from "@grpc/grpc-js";
 import type { MessageAllowance } from "../../message-allowance.ts";
-import { MessageMeter } from "./message-meter.ts";
+import { isUrgentRpc, MessageMeter } from "./message-meter.ts";
 import type { MultiplexedStreamOptions } from "./serve-multiplexed-stream.ts";
 import { exchangeRpcPath } from "./envelope.ts";
 import type { RegisteredRpc } from "./run-handler.ts";
@@ -24,8 +24,7 @@ export class EnvelopeServer extends Server {
     const rpcs = new Map<string, RegisteredRpc>();
     // Interceptors apply to each call inside an exchange, but not to the exchange itself.
     const intercept: ServerInterceptor = (method, outer) => {
-      // Other requests may be waiting for an acknowledgement or a transaction.
-      const isUrgent = method.path.endsWith("/Ack") || method.path.endsWith("/Transact");
+      const isUrgent = isUrgentRpc(method.path);
       const meter = allowance && !isUrgent ? new MessageMeter(outer, allowance) : undefined;
       if (method.path === exchangeRpcPath) {
         const parts = { rpcs, interceptors, meter, ...shared };

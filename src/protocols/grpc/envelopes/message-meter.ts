@@ -9,12 +9,19 @@ import type { ServerHttp2Stream } from "node:http2";
 import { SMALL_MESSAGE_BYTES } from "../../message-allowance.ts";
 import type { LargeRequest, MessageAllowance } from "../../message-allowance.ts";
 
+/** Jobs and other requests may be waiting for these rpcs, so their messages never wait. */
+export function isUrgentRpc(path: string): boolean {
+  return path.endsWith("/Ack") || path.endsWith("/Transact") || path.endsWith("/Subscribe");
+}
+
 interface LibraryCall {
   readonly stream: ServerHttp2Stream;
   readonly decoder: { readonly readMessageSize: number; readonly readMessageRemaining: number };
 }
 
 export class MessageMeter {
+  /** While this is false, messages are counted, but the stream is never paused. */
+  mayPause = true;
   readonly #call: LibraryCall;
   readonly #allowance: MessageAllowance;
   #arriving: LargeRequest | undefined;
@@ -48,7 +55,8 @@ export class MessageMeter {
     }
     this.#arrivedBytes = bytes;
     if (bytes <= SMALL_MESSAGE_BYTES || stream.destroyed) return;
-    if (!(this.#arriving ??= this.#begin()).receive(bytes)) stream.pause();
+    const mustWait = !(this.#arriving ??= this.#begin()).receive(bytes);
+    if (mustWait && this.mayPause) stream.pause();
   }
 
   #begin(): LargeRequest {

@@ -16,6 +16,7 @@ import { toGrpcStatus } from "../messages/grpc-status.ts";
 import type { LongLivedCallRegistry } from "../services/long-lived-call-registry.ts";
 import { decodeMetadata, createEnvelope, EnvelopeReader, envelopeKinds } from "./envelope.ts";
 import type { Envelope } from "./envelope.ts";
+import { isUrgentRpc } from "./message-meter.ts";
 import type { MessageMeter } from "./message-meter.ts";
 import { EnvelopeOutbox } from "./outbox.ts";
 import { runHandler } from "./run-handler.ts";
@@ -61,8 +62,10 @@ class MultiplexedStream implements ParentMultiplexedStream {
   readonly peer: string;
   readonly #options: MultiplexedStreamOptions;
   readonly #calls = new Map<number, EnvelopedServerCall>();
-  /** The latest large message of each call. It is counted until the call ends. */
+  /** The latest large message of each call. It is counted until the call replies or ends. */
   readonly #large = new Map<number, LargeRequest>();
+  /** The calls that must not wait behind a large message of another call. */
+  readonly #urgent = new Set<number>();
   readonly #forget: () => void;
   readonly #work: Work;
   /** The message that is being read. */
@@ -115,8 +118,13 @@ class MultiplexedStream implements ParentMultiplexedStream {
     for (const large of this.#large.values()) large.release();
   }
 
-  onEnded(call: number): void {
+  onReplied(call: number): void {
     if (this.#large.size > 0) this.#releaseLarge(call);
+  }
+
+  onEnded(call: number): void {
+    this.onReplied(call);
+    if (this.#urgent.delete(call)) this.#updateMeter();
     this.#calls.delete(call);
     this.#endOrResume();
   }
@@ -155,6 +163,11 @@ class MultiplexedStream implements ParentMultiplexedStream {
       else if (!this.#openInTurn(next)) return;
     }
     return runOnNextLoopTick(() => this.#read());
+  }
+
+  #updateMeter(): void {
+    const { meter } = this.#options;
+    if (meter !== undefined) meter.mayPause = this.#urgent.size === 0;
   }
 
   #keepLarge(call: number): void {
@@ -207,6 +220,10 @@ class MultiplexedStream implements ParentMultiplexedStream {
     }
     const served = new EnvelopedServerCall(id, this, { method, metadata });
     this.#calls.set(id, served);
+    if (isUrgentRpc(method.path)) {
+      this.#urgent.add(id);
+      this.#updateMeter();
+    }
     let call: InterceptedCall = served;
     for (const intercept of this.#options.interceptors) call = intercept(method, call);
     return runHandler(call, method);

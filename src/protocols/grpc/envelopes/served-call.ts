@@ -22,6 +22,7 @@ export interface ParentMultiplexedStream {
   /** The underlying gRPC call of the exchange, which provides the connection's details. */
   readonly outer: InterceptedCall;
   readonly peer: string;
+  onReplied(call: number): void;
   onEnded(call: number): void;
 }
 
@@ -133,6 +134,7 @@ export class EnvelopedServerCall implements InterceptedCall {
       return;
     }
     this.#flow.send(bytes, onWritable);
+    this.#carrier.onReplied(this.#id);
   }
 
   sendStatus(sent: SentStatus): void {
