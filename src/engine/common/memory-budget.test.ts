@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { systemMemoryBytes } from "../../ports/system-memory.ts";
 import { checkOpenArguments } from "../open/open-arguments.ts";
 import { settingsOf } from "../open/open.ts";
-import { memoryBudgetBytes } from "./memory-budget.ts";
+import { memoryBudgetBytes, memoryBudgetWarning } from "./memory-budget.ts";
 import { defaultEngineSettings, nominalBytes } from "./settings.ts";
 
 const MiB = 2 ** 20;
@@ -12,6 +12,13 @@ test("memoryBudgetBytes() follows the system, and is divided among processes", (
   assert.equal(memoryBudgetBytes(), Math.floor(systemMemoryBytes() * 0.75));
   const shares = [1, 2, 64].map((count) => memoryBudgetBytes({ memoryBytes: 1024 * MiB }, count));
   assert.deepEqual(shares, [1024 * MiB, 488 * MiB, 128 * MiB]);
+});
+
+test("memoryBudgetWarning() names a budget that is too small for the processes", () => {
+  const warning = (size: number, count: number) =>
+    memoryBudgetWarning({ memoryBytes: size * MiB }, count);
+  assert.match(String(warning(256, 2)), /at least 304MB, but it is 256MB/);
+  assert.deepEqual([warning(304, 2), warning(128, 1)], [undefined, undefined]);
 });
 
 test("an ample budget leaves the defaults as they are", () => {

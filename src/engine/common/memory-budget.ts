@@ -27,6 +27,18 @@ export function memoryBudgetBytes(
   return Math.max(MEMORY_BYTES_MIN, Math.floor(share));
 }
 
+/** Returns a warning if the budget is too small for the processes, which then exceed it. */
+export function memoryBudgetWarning(
+  { memoryBytes }: MemoryBudgetSetting,
+  processes: number,
+): string | undefined {
+  const whole = memoryBytes || systemMemoryBytes() * SYSTEM_PART;
+  const needed = SUPERVISOR_BYTES + processes * MEMORY_BYTES_MIN;
+  if (processes <= 1 || whole >= needed) return undefined;
+  const state = `${processes} processes need a memory budget of at least ${needed / MiB}MB`;
+  return `${state}, but it is ${Math.round(whole / MiB)}MB: raise --memory, or lower --processes`;
+}
+
 /** Returns the size of a cache or buffer that has `fullBytes` if memory is ample. */
 export function sizeInBudget(fullBytes: number, settings: MemoryBudgetSetting | undefined): number {
   return Math.floor(fullBytes * Math.min(1, memoryBudgetBytes(settings) / AMPLE_BYTES));

@@ -40,6 +40,7 @@ import { ClientConnectionDistributor } from "./client-connection-distributor.ts"
 import { sharesMongoPort } from "./messages.ts";
 import { startShardProcessWatchdog } from "./watch-children.ts";
 import { processCountOf } from "../config/shard-settings.ts";
+import { memoryBudgetWarning } from "../../engine/common/memory-budget.ts";
 
 /** The delay before restarting a process, which doubles after each failed start. */
 const RESTART_BACKOFF = { firstMs: 100, maxMs: 30_000 };
@@ -95,9 +96,8 @@ export class Supervisor {
       await this.#ports.listen(shared, this.#deps.probes);
       this.#planQueue = new Promise((resolve) => (this.#isStarted = resolve));
       const wanted = processCountOf(this.#config.processes);
-      this.#processCount = Math.max(
-        wanted === "last" ? 1 : wanted,
-        new Set([META_SHARD, ...found]).size,
+      this.#shareMemory(
+        Math.max(wanted === "last" ? 1 : wanted, new Set([META_SHARD, ...found]).size),
       );
       const meta = this.#fork(META_SHARD);
       const { held, stored, isEmpty } = await meta.waitForMessage("planned");
@@ -210,6 +210,8 @@ export class Supervisor {
   #shareMemory(processCount: number): void {
     if (processCount === this.#processCount) return;
     this.#processCount = processCount;
+    const warning = memoryBudgetWarning({ memoryBytes: this.#values.memory }, processCount);
+    if (warning !== undefined) this.#deps.log.warn({}, warning);
     for (const child of this.#children.values()) if (child.isReady) child.order({ processCount });
   }
 
