@@ -24,7 +24,6 @@ import {
 import type { PointSourceWithColumns } from "./newest-point.ts";
 import type { PointSource } from "./point-source.ts";
 import {
-  allBlockDurationsMask,
   blockKeyInWindow,
   blockKeyRangesForTimeRange,
   windowBlocksPrefix,
@@ -254,7 +253,8 @@ export class WindowBlockEditor {
     const { count, lastOffset: from } = sealed.source;
     const known = this.#mayHaveNewest() ? readNewestPoint(this.#tx, at, seriesId) : undefined;
     if (known === undefined ? count < POINTS_TO_CACHE_NEWEST_MIN : known.lastOffset > from) return;
-    const range = { from, to: WINDOW_OFFSET_END_NS, spans: allBlockDurationsMask };
+    // Each class of block duration costs a seek per series, so search only those that are in use.
+    const range = { from, to: WINDOW_OFFSET_END_NS, spans: this.#stats.spans | this.#spans };
     const others = known === undefined ? readBlocks(this.#tx, at, range) : [{ source: known }];
     const rivals = others.flatMap(({ source }) => (source.lastOffset >= from ? [source] : []));
     this.#hasNewest = true;

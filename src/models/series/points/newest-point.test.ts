@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { test } from "node:test";
+import { mock, test } from "node:test";
 import { seriesBatch } from "../../../../test/support/series-batch.ts";
 import type { TestPoint } from "../../../../test/support/series-batch.ts";
 import { openTestShard } from "../../../../test/support/test-shard.ts";
@@ -15,12 +15,13 @@ const second = 1_000_000_000n;
 
 /**
  * Seals a head with the given sequence number, whose points have one field and are a second apart.
+ * Returns the number of range reads that this took.
  */
 function seal(
   { shard }: TestShard,
   sequence: number,
   points: { readonly from: number; readonly count: number; readonly field: number },
-): void {
+): number {
   const head = new HeadBuffer(sequence);
   const { from, count, field } = points;
   const rows = Array.from({ length: count }, (_, i): TestPoint => {
@@ -31,10 +32,14 @@ function seal(
   assert.ok(window !== undefined);
   const source = HeadBufferPointSource.of(head, window, { seriesId: 4, end: count });
   assert.ok(source !== undefined);
-  shard.run((tx) => {
+  return shard.run((tx) => {
+    const range = mock.method(tx, "range");
     const edit = new WindowBlockEditor(tx, at);
     edit.seal(4, { source, columns: readPointSourceColumns(source) }, 0);
     edit.finishSeal(true);
+    const reads = range.mock.callCount();
+    range.mock.restore();
+    return reads;
   });
 }
 
@@ -74,5 +79,15 @@ test("the newest point is found in the blocks after its row was deleted", async 
   assert.deepEqual(newest(parts), [29, { 0: 1 }]);
   const range = { from: 0, to: Number.POSITIVE_INFINITY, spans: allBlockDurationsMask };
   assert.equal(readBlocks(parts.shard.tip, at, range).length, 2, "blocks are apart from it");
+  await parts.shard.close();
+});
+
+test("sealing searches only the classes of block duration that the window has", async () => {
+  const parts = await openTestShard();
+  assert.equal(seal(parts, 1, { from: 0, count: 100, field: 0 }), 0);
+  assert.equal(seal(parts, 2, { from: 5000, count: 1, field: 0 }), 0);
+  parts.shard.run((tx) => new WindowBlockEditor(tx, at).forgetNewest(4));
+  assert.equal(seal(parts, 3, { from: 10, count: 10, field: 0 }), 2);
+  assert.deepEqual(newest(parts), [5000, { 0: 2 }]);
   await parts.shard.close();
 });
