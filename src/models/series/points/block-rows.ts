@@ -169,6 +169,7 @@ export class WindowBlockEditor {
   readonly #window: TimeWindowId;
   readonly #prefix: Key;
   readonly #stats: WindowStats;
+  readonly #newestMin: number;
   #points = 0;
   #blocks = 0;
   #bytes = 0;
@@ -179,8 +180,10 @@ export class WindowBlockEditor {
   /** Whether this edit has written newest-point rows. */
   #hasNewest = false;
 
-  constructor(tx: Transaction, window: TimeWindowId) {
+  /** A series gets its first newest-point row when at least `newestMin` points are sealed. */
+  constructor(tx: Transaction, window: TimeWindowId, newestMin = POINTS_TO_CACHE_NEWEST_MIN) {
     this.#tx = tx;
+    this.#newestMin = newestMin;
     this.#window = window;
     // Read before writing, because a read after many writes forces the transaction to sort them.
     this.#stats = readWindowStats(tx, window);
@@ -252,7 +255,7 @@ export class WindowBlockEditor {
     const at = { ...this.#window, seriesId };
     const { count, lastOffset: from } = sealed.source;
     const known = this.#mayHaveNewest() ? readNewestPoint(this.#tx, at, seriesId) : undefined;
-    if (known === undefined ? count < POINTS_TO_CACHE_NEWEST_MIN : known.lastOffset > from) return;
+    if (known === undefined ? count < this.#newestMin : known.lastOffset > from) return;
     // Each class of block duration costs a seek per series, so search only those that are in use.
     const range = { from, to: WINDOW_OFFSET_END_NS, spans: this.#stats.spans | this.#spans };
     const others = known === undefined ? readBlocks(this.#tx, at, range) : [{ source: known }];

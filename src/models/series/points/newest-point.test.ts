@@ -9,6 +9,7 @@ import { HeadBuffer } from "./head-buffer.ts";
 import { HeadBufferPointSource } from "./head-source.ts";
 import { POINTS_TO_CACHE_NEWEST_MIN, readNewestPoint } from "./newest-point.ts";
 import { allBlockDurationsMask } from "../catalog/rows.ts";
+import { SeriesStorage } from "./storage.ts";
 
 const at = { policyId: 1, startHour: 0, seriesId: 4 };
 const second = 1_000_000_000n;
@@ -90,4 +91,24 @@ test("sealing searches only the classes of block duration that the window has", 
   assert.equal(seal(parts, 3, { from: 10, count: 10, field: 0 }), 2);
   assert.deepEqual(newest(parts), [5000, { 0: 2 }]);
   await parts.shard.close();
+});
+
+test("a head that the budget has shrunk needs more points for a row, but keeps it right", async () => {
+  const parts = await openTestShard();
+  const { shard, clock } = parts;
+  const sizes = { headBytesMax: 2 ** 20, nominalHeadBytes: 2 ** 22 };
+  const storage = new SeriesStorage({ shard, clock, onError: assert.ifError, ...sizes });
+  const newestAfter = async (from: number, length: number): Promise<unknown> => {
+    const rows = Array.from({ length }, (_, i): TestPoint => {
+      return { seriesId: 4, time: BigInt(from + i) * second, fields: { 0: from } };
+    });
+    await shard.execute((tx) => storage.write(tx, seriesBatch(rows)));
+    await storage.seal();
+    return newest(parts);
+  };
+  assert.equal(await newestAfter(100, 15), undefined);
+  assert.deepEqual(await newestAfter(0, 16), [114, { 0: 100 }]);
+  assert.deepEqual(await newestAfter(200, 2), [201, { 0: 200 }]);
+  await storage.close();
+  await shard.close();
 });

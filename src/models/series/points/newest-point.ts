@@ -28,6 +28,14 @@ import { WINDOW_OFFSET_END_NS } from "../catalog/series-time.ts";
  */
 export const POINTS_TO_CACHE_NEWEST_MIN = 4;
 
+/**
+ * Returns that minimum for heads that the memory budget has made smaller than `nominalBytes`. They
+ * are sealed more often, and updating the row costs more than writing a block of a few points.
+ */
+export function pointsToCacheNewest(headBytes: number, nominalBytes = headBytes): number {
+  return POINTS_TO_CACHE_NEWEST_MIN * (nominalBytes > headBytes ? nominalBytes / headBytes : 1);
+}
+
 const noSeries = encodeKeyU32(0);
 const U32_MAX = 0xffffffff;
 const row = new SeriesByteWriter();

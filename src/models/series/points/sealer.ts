@@ -77,9 +77,9 @@ export class HeadBufferSealer {
 
   /**
    * Seals the next part in one operation, and returns true if it was the last. The sealer advances
-   * only when the operation is applied.
+   * only when the operation is applied. `newestMin` is passed to WindowBlockEditor.
    */
-  seal(tx: Transaction): boolean {
+  seal(tx: Transaction, newestMin?: number): boolean {
     let { window, series, done } = { window: this.#window, series: this.#series, done: this.#done };
     let begun = this.#begun;
     let cost = 0;
@@ -90,7 +90,7 @@ export class HeadBufferSealer {
     };
     while (window < this.#windows.length && hasCapacity()) {
       const at = this.#windows[window] as HeadBufferTimeWindow;
-      edit ??= new WindowBlockEditor(tx, at);
+      edit ??= new WindowBlockEditor(tx, at, newestMin);
       const end = this.#dropped.window(this.head, at) ? done : series.length;
       while (done < end && hasCapacity()) {
         const seriesId = series[done] as number;

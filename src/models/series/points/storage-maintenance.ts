@@ -55,6 +55,8 @@ export interface StorageMaintenanceOptions {
   readonly onError: (error: unknown) => void;
   readonly heads: HeadBufferManager;
   readonly drops: DropMarkerRegistry;
+  /** The points that a series needs in a head to get a newest-point row. */
+  readonly newestMin?: number;
 }
 
 export class StorageMaintenance {
@@ -200,7 +202,7 @@ export class StorageMaintenance {
   }
 
   async #seal(head: HeadBuffer): Promise<void> {
-    const { heads, drops, shard } = this.#options;
+    const { heads, drops, shard, newestMin } = this.#options;
     // Run an empty operation as a barrier. A frozen head accepts no writes, so all its points are
     // durable once that operation is.
     await this.step(() => undefined);
@@ -208,7 +210,7 @@ export class StorageMaintenance {
     const sealer = new HeadBufferSealer(head, shard.tip, drops);
     for (let isDone = false; !isDone && heads.all.includes(head);) {
       isDone = await this.freeingStep((tx) => {
-        const isLast = sealer.seal(tx);
+        const isLast = sealer.seal(tx, newestMin);
         if (isLast) tx.onDurable(() => heads.forget(head));
         return isLast;
       });

@@ -22,6 +22,7 @@ import { PointDeleter } from "./deleter.ts";
 import type { DeleteCondition } from "./deleter.ts";
 import { DropMarkerRegistry } from "./drop-markers.ts";
 import { HeadBufferManager } from "./head-buffer-manager.ts";
+import { pointsToCacheNewest } from "./newest-point.ts";
 import {
   windowRowsKeyRange,
   policyBlocksKeyRange,
@@ -72,7 +73,7 @@ export interface SeriesStorageOptions {
   readonly onError: (error: unknown) => void;
   /** The size in bytes at which the in-memory write buffer is converted to blocks. */
   readonly headBytesMax?: number;
-  /** Replaces `headBytesMax` in the limit above which writes are refused. */
+  /** The head size with ample memory. The limit above which writes are refused derives from it. */
   readonly nominalHeadBytes?: number;
 }
 
@@ -99,6 +100,7 @@ export class SeriesStorage implements DerivedState {
       onError,
       heads: this.#heads,
       drops: this.#drops,
+      newestMin: pointsToCacheNewest(headBytesMax, options.nominalHeadBytes),
     });
     this.rebuild(shard.tip);
     shard.attach(this);
