@@ -20,6 +20,8 @@ import { hasReplaceOption } from "../events/publish-options.ts";
 /** A change of one event rewrites its block, so blocks must stay small. */
 export const GROUP_EVENTS_MAX = 1000;
 export const GROUP_BYTES_MAX = 1024 * 1024;
+/** Fewer events are stored one by one, so that their blocks do not depend on how a topic is divided. */
+export const GROUP_EVENTS_MIN = 16;
 const PREPARED_EVENTS_MIN = 500;
 
 /** Returns whether the publish does nothing but store the event unless its id is known. */
@@ -75,7 +77,7 @@ export class PublishGroup implements CommitPreparation {
   async prepare(): Promise<void> {
     const { model, clock, now } = this.#deps;
     await nextSlice(clock);
-    this.#encode(now());
+    this.#encode(this.#events, now());
     this.#encoded = encodeChildChunk(model.list, [...this.#events.keys()]);
   }
 
@@ -87,15 +89,16 @@ export class PublishGroup implements CommitPreparation {
       if (topic !== checked) model.catalog.findWhole(topicRef(namespaceId, topic));
       checked = topic;
     }
-    if (this.#encoded === undefined) this.#encode(tx.now);
-    else {
+    if (this.#encoded !== undefined) {
       scanChildChunk(this.#encoded, model.list);
-      this.#checkList();
+      this.#checkList(this.#events);
+      return this.#publishList(tx, this.#events, 0);
     }
-    const { duplicate } = publishPlainList(tx, model, namespaceId);
-    for (const [at, event] of this.#events.entries()) {
-      const expected = this.#expected[at];
-      if (expected !== undefined) checkDuplicatePrediction(expected, duplicate[at] === 1, event);
+    const isSmall = this.#events.length < GROUP_EVENTS_MIN;
+    const lists = isSmall ? this.#events.map((event) => [event]) : [this.#events];
+    for (const [first, events] of lists.entries()) {
+      this.#encode(events, tx.now);
+      this.#publishList(tx, events, first);
     }
   }
 
@@ -103,14 +106,23 @@ export class PublishGroup implements CommitPreparation {
     this.#encoded = undefined;
   }
 
-  #encode(now: number): void {
-    this.#deps.model.list.encodeAll(this.#events, now);
-    this.#checkList();
+  /** Publishes the model's list. It contains `events`, which start at the index `first`. */
+  #publishList(tx: Transaction, events: readonly AnyEventInput[], first: number): void {
+    const { duplicate } = publishPlainList(tx, this.#deps.model, this.#namespaceId);
+    for (const [at, event] of events.entries()) {
+      const expected = this.#expected[first + at];
+      if (expected !== undefined) checkDuplicatePrediction(expected, duplicate[at] === 1, event);
+    }
   }
 
-  #checkList(): void {
+  #encode(events: readonly AnyEventInput[], now: number): void {
+    this.#deps.model.list.encodeAll(events, now);
+    this.#checkList(events);
+  }
+
+  #checkList(events: readonly AnyEventInput[]): void {
     const { list } = this.#deps.model;
-    for (const [at, event] of this.#events.entries())
+    for (const [at, event] of events.entries())
       if (list.error[at] !== eventErrorNumber.none) throw list.refusal(at, event);
   }
 }

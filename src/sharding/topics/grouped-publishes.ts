@@ -9,6 +9,7 @@ import type { AnyEventInput } from "../../engine/events/events-api.ts";
 import {
   GROUP_BYTES_MAX,
   GROUP_EVENTS_MAX,
+  GROUP_EVENTS_MIN,
   isPlainPublish,
 } from "../../engine/library/publish-group.ts";
 import type { EventsModel } from "../../models/events/events-model.ts";
@@ -42,7 +43,7 @@ export function applyInGroups(
     if (replyTo !== undefined || at < groupEnd || !mayJoinGroup(first)) continue;
     const events = eventsAfter(first, changes, at + 1);
     groupEnd = at + 1 + events.length;
-    if (events.length > 1 && runner.applyGroup(first, events))
+    if (events.length >= GROUP_EVENTS_MIN && runner.applyGroup(first, events))
       while (results.length < groupEnd) results.push({});
   }
   return results;
