@@ -81,13 +81,17 @@ class Hunt {
         const counts = `${found.length} documents, ${JSON.stringify(total)}`;
         return `${counts}; events without a document: ${missing().slice(0, 10).join()}`;
       };
+      // Unacknowledged events may be stored too. Until both bindings have all of them, they may have
+      // applied equally many events, but different ones.
+      const { published } = await ask(server, "GET", "topics/readings");
       await until(
         async () => {
           found = (await ask(server, "GET", "buckets/each/documents"))["documents"] as typeof found;
           // The server may have been killed before it wrote any document.
           const totals = (await ask(server, "GET", "buckets/total/documents")) as unknown;
           total = (totals as Documents).documents[0] ?? { _id: "all", count: 0, sum: 0 };
-          return total["count"] === found.length && missing().length === 0;
+          const counts = [total["count"], found.length];
+          return counts.every((count) => count === published) && missing().length === 0;
         },
         { explain },
       );
