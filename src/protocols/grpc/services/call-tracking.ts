@@ -77,6 +77,11 @@ export function linkCallToSession(metadata: Metadata, holder: TransactionHolder)
   holder.setOwner(`client ${call.id} of gRPC at ${call.remoteAddress}`);
 }
 
+/** Returns a promise if the next request of a Transact call must wait for its turn at the thread. */
+export function turnOfCall(metadata: Metadata): Promise<void> | undefined {
+  return byMetadata.get(metadata)?.turn();
+}
+
 /** Returns an interceptor that registers each call as a client. */
 export function callTrackingInterceptor(options: CallTrackingOptions): ServerInterceptor {
   return ({ path }, call) => new TrackedCall(path, call, options);
@@ -146,6 +151,10 @@ class TrackedCall extends ServerInterceptingCall implements Client {
     if (this.#isOver) return;
     this.#finish(sent.code ?? status.OK, sent.details ?? "");
     super.sendStatus(sent);
+  }
+
+  turn(): Promise<void> | undefined {
+    return schedulerOf(this.#options.clock).admit((this.#work ??= new ClientWork(this)));
   }
 
   get remoteAddress(): string {

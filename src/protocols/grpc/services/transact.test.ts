@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { serveDatabase } from "../../../../test/support/grpc-database.ts";
+import { Scheduler } from "../../../ports/scheduler.ts";
 
 const names = { isCommand: () => true, isCategory: () => true };
 
@@ -33,4 +34,20 @@ test("Transact continues after a failed operation", async (t) => {
     await Promise.all(["b", "c", "d"].map((key) => tx.keys().set(key, "1")));
   });
   assert.equal(await remote.keys.exists("a", "b", "c", "d"), 4);
+});
+
+test("the operations of Transact wait for their turn, but its begin and commit do not", async (t) => {
+  const { remote } = await serveDatabase(t);
+  await remote.transact((tx) => tx.keys().set("a", "1"));
+  const admit = t.mock.method(Scheduler.prototype, "admit", () => Promise.resolve());
+  const turnsOf = async (count: number) => {
+    admit.mock.resetCalls();
+    await remote.transact(async (tx) => {
+      await Promise.all(Array.from({ length: count }, () => tx.keys().increment("a")));
+    });
+    return admit.mock.callCount();
+  };
+  assert.equal((await turnsOf(50)) - (await turnsOf(10)), 40);
+  assert.ok((await turnsOf(1)) <= 2);
+  assert.equal(String(await remote.keys.get("a")), "62");
 });

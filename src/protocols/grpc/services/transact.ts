@@ -35,7 +35,7 @@ import type { GrpcEngine } from "./grpc-engine.ts";
 import { failCall } from "./long-lived-call-registry.ts";
 import type { LongLivedCallRegistry } from "./long-lived-call-registry.ts";
 import { authenticateCaller } from "./namespace-handlers.ts";
-import { linkCallToSession } from "./call-tracking.ts";
+import { linkCallToSession, turnOfCall } from "./call-tracking.ts";
 import { TransactionCursorRegistry } from "./transaction-documents.ts";
 import { runEventOperation } from "./transaction-events.ts";
 import { writePointsInTransaction } from "./transaction-series.ts";
@@ -46,6 +46,7 @@ import { operationsByName } from "../../../engine/operations/table.ts";
 
 type TransactCall = ServerDuplexStream<DataRequest, DataReply>;
 
+/** The operations that neither count toward limits nor wait for their turn at the thread. */
 const unlimited: ReadonlySet<string> = new Set([
   "begin",
   "commit",
@@ -111,6 +112,9 @@ interface Step {
  * open.
  */
 async function respondTo(engine: GrpcEngine, step: Step): Promise<DataReply> {
+  // A client that does not await its operations sends thousands at once.
+  const turn = unlimited.has(step.request.operation) ? undefined : turnOfCall(step.call.metadata);
+  if (turn !== undefined) await turn;
   try {
     const account = authenticateCaller(engine, step.call);
     if (engine.limits?.isOn === true) admit(step);
