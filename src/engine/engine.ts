@@ -11,8 +11,8 @@ import type { Shard } from "../shard/shard.ts";
 import type { InteractiveTransaction } from "../shard/interactive.ts";
 import type { Transaction } from "../shard/transaction.ts";
 import type { DocumentService } from "./documents/document-service.ts";
-import { queuePublish } from "./library/queued-publishes.ts";
-import type { QueuedPublish } from "./library/queued-publishes.ts";
+import { localPublishesOf } from "./library/local-publishes.ts";
+import type { QueuedPublish } from "./library/local-publishes.ts";
 import { AtomicEventChange } from "./events/atomic-event-change.ts";
 import type { AtomicEventChangeRequest } from "./events/atomic-event-change.ts";
 import type { NamespaceEventsApi } from "./events/events-service.ts";
@@ -319,8 +319,13 @@ export class Engine implements SliceableDatabase, StatsSource {
   }
 
   queuePublish(transaction: InteractiveTransaction, publish: QueuedPublish): void {
-    const { clock } = this.#deps;
-    queuePublish({ model: this.#model, clock, now: () => clock.now() }, transaction, publish);
+    const publishes = localPublishesOf(
+      { model: this.#model, clock: this.#deps.clock },
+      transaction,
+    );
+    // Any Redis command may defer a change of events to the commit.
+    publishes.endGroupsAfterOtherWrite();
+    publishes.add(publish);
   }
 
   /** Throws INVALID_ARGUMENT unless the event can be published. */

@@ -5,6 +5,7 @@
 import { isBytes } from "../../base/any-realm.ts";
 import { CronosError } from "../../base/errors.ts";
 import { BATCH_EVENTS_MAX } from "../../models/events/messages/event-list.ts";
+import type { EventList } from "../../models/events/messages/event-list.ts";
 import { ProtobufFieldReader } from "../../models/events/messages/field-reader.ts";
 import type { EncodedBatchReceipt } from "./encoded-events.ts";
 import type { AnyEventInput, BatchReceipt, PublishOptions } from "./events-api.ts";
@@ -13,6 +14,8 @@ import { decodePublishOptions, PUBLISH_OPTION_FIELD_NUMBER_MAX } from "./publish
 /** A part ends when it reaches either limit, which corresponds to about 20 ms of work. */
 const PART_EVENTS = 5000;
 const PART_BYTES = 2 * 1024 * 1024;
+const EVENT_TAG = 0x0a;
+const noOptions = new Uint8Array(0);
 
 export function checkBatchEventCount(events: number): void {
   if (events <= BATCH_EVENTS_MAX) return;
@@ -72,6 +75,29 @@ export function splitEncodedBatch(batch: Uint8Array, partEvents = PART_EVENTS): 
   }
   if (start < batch.length || start === 0) parts.push(batch.subarray(start));
   return { parts, options: decodePublishOptions(options) };
+}
+
+/** Encodes some events of a list as a PublishBatchRequest. `options` are its encoded options. */
+export function encodeEventBatch(
+  events: EventList,
+  positions: readonly number[],
+  options: Uint8Array = noOptions,
+): Buffer {
+  const { bytes, start, end } = events;
+  const sizeOf = (at: number): number => (end[at] as number) - (start[at] as number);
+  // Each event needs a tag byte and a length of up to five bytes.
+  const sizeMax = positions.reduce((sum, at) => sum + 6 + sizeOf(at), options.length);
+  const batch = Buffer.allocUnsafe(sizeMax);
+  batch.set(options);
+  let length = options.length;
+  for (const at of positions) {
+    batch[length++] = EVENT_TAG;
+    let rest = sizeOf(at);
+    for (; rest >= 0x80; rest >>>= 7) batch[length++] = rest | 0x80;
+    batch[length++] = rest;
+    length += bytes.copy(batch, length, start[at], end[at]);
+  }
+  return batch.subarray(0, length);
 }
 
 /**

@@ -267,13 +267,29 @@ export function publishInTransaction(
   return buildPublishReceipt(model.list, outcome, replaced);
 }
 
-/** Works like publishInTransaction() without options, and returns the outcome of each event. */
-export function publishPlainList(
+/**
+ * Works like publishInTransaction(), and returns the outcome of each event. `areReplaced` says that
+ * the operation has already cancelled the events that these replace.
+ */
+export function publishListInTransaction(
   tx: Transaction,
   model: EventsModel,
-  namespaceId: number,
+  how: {
+    readonly options: TracedPublishOptions;
+    readonly namespaceId: number;
+    readonly areReplaced: boolean;
+  },
 ): PublishOutcome {
-  return publishList(tx, model, { options: {}, namespaceId, unindexed: [] }).outcome;
+  const { options, namespaceId } = how;
+  checkPublishOptions({ ...options, allowDuplicate: false });
+  if (!how.areReplaced) return publishList(tx, model, { ...how, unindexed: [] }).outcome;
+  addTrace(model.list, options);
+  return model.publish(tx, model.list, { namespaceId, knownIds: "unchecked" });
+}
+
+function addTrace(list: EventList, options: TracedPublishOptions): void {
+  const trace = options.trace ?? activeTraceFields();
+  if (trace !== undefined) addTraceContext(list, trace);
 }
 
 function publishList(
@@ -282,8 +298,7 @@ function publishList(
   { options, namespaceId, unindexed }: Target & { readonly options: TracedPublishOptions },
 ): Published {
   const { list } = model;
-  const trace = options.trace ?? activeTraceFields();
-  if (trace !== undefined) addTraceContext(list, trace);
+  addTrace(list, options);
   if (hasReplaceOption(options.replace)) {
     return model.publishReplacing(tx, { list, namespaceId, unindexed, debounce: options });
   }

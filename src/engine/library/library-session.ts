@@ -198,11 +198,11 @@ export class LibrarySession {
   }
 
   #localEvents(): LocalEventChanges {
-    const { model, now, session } = this.#deps;
+    const { model, session } = this.#deps;
     const transaction = must(this.transaction);
     const changes =
       this.#eventChanges.get(transaction) ??
-      new LocalEventChanges({ model, now, clock: session.sliceClock }, transaction);
+      new LocalEventChanges({ model, clock: session.sliceClock }, transaction);
     this.#eventChanges.set(transaction, changes);
     return changes;
   }

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { ChangePreparer } from "../../models/events/changes/prepared-change.ts";
 import { collectItems } from "../../../test/support/library-database.ts";
 import { openLimitsTestEngine } from "../../../test/support/limited-engine.ts";
 
@@ -25,3 +26,49 @@ test("consecutive publishes of a transaction are stored together, and in order",
     ids,
   );
 });
+
+test("publishes to several topics and with options are stored together", async (t) => {
+  const { engine } = await openLimitsTestEngine();
+  t.after(() => engine.close({ timeoutMs: 0 }));
+  for (const topic of ["t", "u"]) await engine.events.configureTopic(topic, { partitions: 1 });
+  const published: number[] = [];
+  engine.shardParts.topics.model.onPublished = (_, events) => published.push(events);
+  await engine.transactAsync(async (tx) => {
+    for (let n = 0; n < 40; n++) {
+      await tx.events.publish(event(n % 20), { allowDuplicate: true });
+      await tx.events.publish({ ...event(n % 20), topic: "u" }, { replace: true, keepTime: true });
+    }
+  });
+  assert.deepEqual(published, [40, 20, 20]);
+  assert.equal((await engine.stats()).eventsPending, 60);
+});
+
+for (const isDisturbed of [false, true]) {
+  test(`a transaction drafts the replacement of many events, disturbed: ${isDisturbed}`, async (t) => {
+    const { engine } = await openLimitsTestEngine();
+    t.after(() => engine.close({ timeoutMs: 0 }));
+    const ids = Array.from({ length: 1600 }, (_, n) => n);
+    await engine.events.publishBatch(ids.slice(100).map(event));
+    await engine.events.publish({ ...event(0), in: 0 });
+    const { drafts } = engine.shardParts.shard;
+    const build = drafts.build.bind(drafts);
+    t.mock.method(drafts, "build", async (...args: Parameters<typeof build>) => {
+      const drafted = await build(...args);
+      await engine.events.publish(event(1));
+      if (isDisturbed) await engine.events.cancel({ topic: "t", ids: ["500"] });
+      return drafted;
+    });
+    const apply = t.mock.method(ChangePreparer.prototype, "apply");
+    await engine.transactAsync(async (tx) => {
+      for (const id of ids)
+        await tx.events.publish({ ...event(id), payload: "new" }, { replace: true });
+    });
+    assert.deepEqual(
+      apply.mock.calls.map(({ result }) => result),
+      [isDisturbed ? undefined : 1502],
+    );
+    assert.equal((await engine.stats()).eventsPending, ids.length);
+    assert.equal((await engine.events.publish(event(700))).duplicate, true);
+    assert.equal(await engine.events.cancel({ topic: "t", ids: ids.map(String) }), ids.length);
+  });
+}

@@ -1,43 +1,38 @@
 /** Queues the event operations of one interactive transaction for its commit on this shard. */
 import type { InteractiveTransaction } from "../../shard/interactive.ts";
 import { AtomicEventChange } from "../events/atomic-event-change.ts";
+import type { ReplacementDraftDependencies } from "../events/drafted-replacement.ts";
 import { createTransactionEventsApi } from "../events/events-scope.ts";
+import { mayJoinGroup } from "../events/publish-group.ts";
 import { applyDeferredEventOperation } from "./deferred-event-operation.ts";
 import type { DeferredEventOperation } from "./deferred-event-operation.ts";
-import { isPlainPublish, PublishGroup } from "./publish-group.ts";
-import type { PublishGroupDependencies } from "./publish-group.ts";
-
-const noWrite = (): void => {};
+import { LocalPublishes } from "./local-publishes.ts";
 
 export class LocalEventChanges {
-  readonly #deps: PublishGroupDependencies;
+  readonly #deps: ReplacementDraftDependencies;
   readonly #transaction: InteractiveTransaction;
-  /** The publishes that the next one may join. */
-  #group: PublishGroup | undefined;
-  /**
-   * A prepared event's delay starts just before the commit. So it must not follow an event that is
-   * not prepared, which would then be due after it.
-   */
-  #mayPrepareGroups = true;
+  readonly #publishes: LocalPublishes;
 
-  constructor(deps: PublishGroupDependencies, transaction: InteractiveTransaction) {
+  constructor(deps: ReplacementDraftDependencies, transaction: InteractiveTransaction) {
     this.#deps = deps;
     this.#transaction = transaction;
+    this.#publishes = new LocalPublishes(deps, transaction);
   }
 
   add(namespaceId: number, change: DeferredEventOperation, heldBytes: number): void {
-    const { model, now } = this.#deps;
+    const { model, clock } = this.#deps;
     const transaction = this.#transaction;
-    if (change.kind === "publish" && isPlainPublish(change.event, change.options))
-      return this.#groupFor(namespaceId, heldBytes).add(change.event, heldBytes);
+    if (change.kind === "publish" && mayJoinGroup(change.event)) {
+      const { event, options } = change;
+      return this.#publishes.add({ namespaceId, event, options, heldBytes });
+    }
+    this.#publishes.endGroups();
     if ("selector" in change) {
-      this.#endGroup();
-      const atomic = new AtomicEventChange(model, { ...change, namespaceId }, now);
+      const atomic = new AtomicEventChange(model, { ...change, namespaceId }, () => clock.now());
       transaction.atCommit((tx) => atomic.apply(tx), heldBytes);
       return transaction.prepareCommit(atomic);
     }
-    if (change.kind === "settle") this.#endGroup();
-    else this.beforeOtherPublish();
+    if (change.kind !== "settle") this.beforeOtherPublish();
     transaction.atCommit((tx) => {
       applyDeferredEventOperation(createTransactionEventsApi(model, tx, namespaceId), change);
     }, heldBytes);
@@ -45,26 +40,6 @@ export class LocalEventChanges {
 
   /** Keeps later publishes behind an operation that publishes events by itself. */
   beforeOtherPublish(): void {
-    this.#endGroup();
-    this.#mayPrepareGroups = false;
-  }
-
-  #groupFor(namespaceId: number, heldBytes: number): PublishGroup {
-    const transaction = this.#transaction;
-    if (this.#group?.accepts(namespaceId) === true) {
-      // The event still counts toward the transaction's size.
-      transaction.atCommit(noWrite, heldBytes);
-      return this.#group;
-    }
-    this.#endGroup();
-    const group = new PublishGroup(this.#deps, namespaceId);
-    transaction.atCommit((tx) => group.apply(tx), heldBytes);
-    if (this.#mayPrepareGroups) transaction.prepareCommit(group);
-    return (this.#group = group);
-  }
-
-  #endGroup(): void {
-    if (this.#group?.isNeeded === false) this.#mayPrepareGroups = false;
-    this.#group = undefined;
+    this.#publishes.beforeOtherPublish();
   }
 }

@@ -13,7 +13,7 @@ import type {
   AtomicEventChange,
   AtomicEventChangeRequest,
 } from "../../engine/events/atomic-event-change.ts";
-import type { QueuedPublish } from "../../engine/library/queued-publishes.ts";
+import type { QueuedPublish } from "../../engine/library/local-publishes.ts";
 import type { InteractiveTransaction } from "../../shard/interactive.ts";
 import type { EventsScope } from "../../engine/events/events-scope-api.ts";
 import type { EncodedEventsApi } from "../../engine/events/encoded-events.ts";

@@ -22,6 +22,30 @@ for (const isKilled of [false, true]) {
   });
 }
 
+test("a group that replaces more events than fit into one operation completes", async (t) => {
+  const world = await TopicShards.start(t);
+  await world.create("t", 1);
+  await world.create("u", 0);
+  // A cancel rewrites the block, and each has a large event too.
+  const ids = Array.from({ length: 40 }, (_, at) => `t-${at}`);
+  for (const id of ids) {
+    const large = { topic: "t", id: `${id}-large`, payload: Buffer.alloc(900_000), in: 1e7 };
+    const events = [{ ...large, id, payload: "x" }, large];
+    const meta = { partition_key: id };
+    await world.done(world.events.publishBatch(events.map((event) => ({ ...event, meta }))));
+  }
+  const changeOne = t.mock.method(world.model(1), "publishReplacing");
+  const committed = world.transact(async (events) => {
+    await events.publish({ topic: "u", id: "u", payload: "x" });
+    for (const id of ids) await events.publish({ topic: "t", id, payload: "x" }, { replace: true });
+  });
+  await world.done(committed);
+  assert.equal(await world.done(world.events.eventState("t", "t-39")), "ready");
+  assert.ok(changeOne.mock.callCount() > ids.length);
+  assert.equal((await world.done(world.all.engine(0).stats())).eventsPending, ids.length);
+  assert.equal(await world.done(world.events.cancel({ topic: "t", ids })), ids.length);
+});
+
 test("a prepared acknowledgement of several events counts after a restart", async (t) => {
   const world = await TopicShards.start(t);
   await world.create("t", 2);

@@ -19,7 +19,7 @@ import {
 import type { Transaction } from "../../shard/transaction.ts";
 import type { LocalShardServices } from "../links/local-shard.ts";
 import type { ApplyDraft, DraftedTopicChanges } from "./drafted-changes.ts";
-import { applyInGroups, publishGroup } from "./grouped-publishes.ts";
+import { singleChunksOf } from "./grouped-publishes.ts";
 import type { PreparedTopicChange, PreparedTopicChangeSet } from "./stored-changes.ts";
 import { applyTopicChange } from "./topic-change.ts";
 import type { TopicChangeResult } from "./topic-change.ts";
@@ -56,20 +56,18 @@ export class CommittedChangeApplier {
     if (this.#inSteps.has(id)) throw new CronosError("UNAVAILABLE", "Events are being changed");
     const hasSteps = tx.get(stepKey(id, 0)) !== undefined;
     try {
-      const results = applyInGroups(stored, {
-        applyOne: (change, at) => {
-          const done = hasSteps ? tx.get(stepKey(id, at)) : undefined;
-          return done === undefined
-            ? this.#apply(tx, change, () => drafts?.apply(tx, at))
-            : decodeJsonRowValue<TopicChangeResult>(done);
-        },
-        applyGroup: ({ namespaceId, topicId = 0 }, events) => {
-          const { model } = this.#deps;
-          if (hasSteps || !model.catalog.byId(topicId)) return false;
-          return this.#withoutQuota(() => publishGroup(tx, model, { namespaceId, events }));
-        },
+      if (!hasSteps)
+        return changes.map((change, at) => this.#apply(tx, change, () => drafts?.apply(tx, at)));
+      let at = 0;
+      const results = changes.map((change) => {
+        let result: TopicChangeResult = {};
+        for (const step of stepsOf(change)) {
+          const done = tx.get(stepKey(id, at++));
+          result = done === undefined ? this.#apply(tx, step) : decodeJsonRowValue(done);
+        }
+        return result;
       });
-      if (hasSteps) tx.deleteRange(stepKey(id, 0), stepKey(id, changes.length));
+      tx.deleteRange(stepKey(id, 0), stepKey(id, at));
       return results;
     } catch (error) {
       if (isCronosError(error, "TOO_LARGE")) {
@@ -83,7 +81,7 @@ export class CommittedChangeApplier {
 
   async #applyInSteps({ id, changes }: PreparedTopicChangeSet): Promise<void> {
     const { shard, model, host } = this.#deps;
-    for (const [at, change] of changes.entries()) {
+    for (const [at, change] of changes.flatMap(stepsOf).entries()) {
       if (shard.tip.get(stepKey(id, at)) !== undefined) continue;
       const selected = await this.#changeSelection(change);
       await (shard.backpressure() ?? model.reads.pause());
@@ -186,6 +184,12 @@ export class CommittedChangeApplier {
     if (change.kind === "message") outbox.send(tx, change.message);
     return change.tried ?? {};
   }
+}
+
+/** One event fits into an operation, but a group and the blocks that it rewrites may not. */
+function stepsOf(change: PreparedTopicChange): PreparedTopicChange[] {
+  if (change.kind !== "publishes") return [change];
+  return singleChunksOf(change).map((chunk) => ({ ...change, chunks: [chunk] }));
 }
 
 function stepKey(id: string, index: number): Key {

@@ -81,3 +81,21 @@ for (const [draft, when] of ["before", "after"].entries()) {
     assert.equal(status, when === "before" ? "rejected" : "fulfilled");
   });
 }
+
+for (const shard of [0, 1]) {
+  test(`a transaction drafts the replacement of many events on shard ${shard}`, async (t) => {
+    const { world, transact, pending, state } = await start(t, shard);
+    const apply = t.mock.method(ChangePreparer.prototype, "apply");
+    const committed = transact(async (events) => {
+      for (let at = 0; at < COUNT; at++)
+        await events.publish({ topic: "t", id: `t-${at}`, payload: "x" }, { replace: true });
+      await events.publish({ topic: "u", id: "last", payload: "x" });
+    });
+    await world.done(committed);
+    const counts = apply.mock.calls.map(({ result }) => result);
+    assert.deepEqual(counts, shard === 0 ? [COUNT] : [COUNT, COUNT]);
+    await world.all.restart(shard);
+    assert.deepEqual([await pending(), await state("t-5")], [0, "ready"]);
+    assert.equal(await world.done(world.events.cancel(selector)), COUNT + 1);
+  });
+}

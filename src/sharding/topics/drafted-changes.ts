@@ -1,31 +1,41 @@
 /**
- * Drafts the large cancels and reschedules among a transaction's changes on one shard, before an
- * operation runs them. See docs/design/scheduler.md.
+ * Drafts the large cancels, reschedules and replacements among a transaction's changes on one shard,
+ * before an operation runs them. See docs/design/scheduler.md.
  */
 import { AtomicEventChange } from "../../engine/events/atomic-event-change.ts";
+import { DraftedReplacement } from "../../engine/events/drafted-replacement.ts";
 import { topicRef } from "../../models/events/messages/topic-ref.ts";
 import type { TopicRef } from "../../models/events/messages/topic-ref.ts";
 import type { CommitPreparation } from "../../shard/commit-preparation.ts";
 import type { Transaction } from "../../shard/transaction.ts";
+import { eventCountOf, idsOfGroup, publishGroup } from "./grouped-publishes.ts";
+import type { GroupedPublishes } from "./grouped-publishes.ts";
+import { topicNameOfChange } from "./topic-change.ts";
 import type { TopicChange, TopicChangeResult } from "./topic-change.ts";
 import type { TopicRoutingDependencies } from "./topic-dependencies.ts";
 
-type Dependencies = Pick<TopicRoutingDependencies, "model" | "shard">;
+type Dependencies = Pick<TopicRoutingDependencies, "model" | "shard" | "clock">;
 
 /** Calls DraftedTopicChanges.apply() for one change. */
 export type ApplyDraft = () => TopicChangeResult | undefined;
 
-interface Selection {
+interface DraftableChange {
   readonly topic: TopicRef;
-  readonly atomic: AtomicEventChange;
+  /** Whether a later change may read the topic's events. */
+  readonly isReadLater: boolean;
+  isNeeded(): boolean;
+  prepare(): Promise<void>;
+  apply(tx: Transaction): TopicChangeResult | undefined;
+  release(): void;
 }
+
+type Draftable = Omit<DraftableChange, "isReadLater">;
 
 export class DraftedTopicChanges implements CommitPreparation {
   readonly mayHoldLocks = true;
   readonly #deps: Dependencies;
-  /** The cancels and reschedules, by their position among the changes. */
-  readonly #selections = new Map<number, Selection>();
-  readonly #last: number;
+  /** The changes that may have a draft, by their position. */
+  readonly #changes = new Map<number, DraftableChange>();
   readonly #onBusy: (isBusy: boolean) => void;
 
   /** `onBusy` is called when prepare() begins, and by release(). */
@@ -35,42 +45,83 @@ export class DraftedTopicChanges implements CommitPreparation {
     onBusy: (isBusy: boolean) => void,
   ) {
     this.#deps = deps;
-    this.#last = changes.length - 1;
     this.#onBusy = onBusy;
+    let lastByTopic: Map<string | undefined, number> | undefined;
     for (const [at, change] of changes.entries()) {
-      if (!("selector" in change)) continue;
-      const topic = topicRef(change.namespaceId, change.selector.topic);
-      const atomic = new AtomicEventChange(deps.model, change, () => deps.shard.now);
-      this.#selections.set(at, { topic, atomic });
+      const draftable = this.#draftableOf(change);
+      if (draftable === undefined) continue;
+      lastByTopic ??= new Map(changes.map((each, index) => [topicReadBy(each), index]));
+      const last = Math.max(
+        lastByTopic.get(topicReadBy(change)) ?? 0,
+        lastByTopic.get(undefined) ?? 0,
+      );
+      this.#changes.set(at, { ...draftable, isReadLater: last > at });
     }
   }
 
   get isNeeded(): boolean {
-    return [...this.#selections.values()].some(({ atomic }) => atomic.isNeeded);
+    return [...this.#changes.values()].some((change) => change.isNeeded());
   }
 
   async prepare(): Promise<void> {
     this.#onBusy(true);
-    for (const { topic, atomic } of this.#selections.values()) {
+    for (const change of this.#changes.values()) {
       // The draft would wait for a large batch to be published, which may wait for this commit.
-      const hasBatch = () => this.#deps.model.catalog.find(topic)?.backlog.length !== 0;
-      if (atomic.isNeeded && !hasBatch()) await atomic.prepare();
+      const hasBatch = () => this.#deps.model.catalog.find(change.topic)?.backlog.length !== 0;
+      if (change.isNeeded() && !hasBatch()) await change.prepare();
     }
   }
 
   /** Returns undefined, and changes nothing, if the change at this position has no valid draft. */
   apply(tx: Transaction, at: number): TopicChangeResult | undefined {
-    const selection = this.#selections.get(at);
-    // A dry run leaves out the drafted rows, which a later change could read.
-    if (selection === undefined || (tx.atFinish !== undefined && at !== this.#last))
-      return undefined;
-    this.#deps.model.catalog.findOpen(selection.topic);
-    const count = selection.atomic.applyPrepared(tx);
-    return count === undefined ? undefined : { count };
+    const change = this.#changes.get(at);
+    // A dry run leaves out the drafted rows.
+    if (change === undefined || (tx.atFinish !== undefined && change.isReadLater)) return undefined;
+    this.#deps.model.catalog.findOpen(change.topic);
+    return change.apply(tx);
   }
 
   release(): void {
-    for (const { atomic } of this.#selections.values()) atomic.release();
+    for (const change of this.#changes.values()) change.release();
     this.#onBusy(false);
   }
+
+  #draftableOf(change: TopicChange): Draftable | undefined {
+    if (change.kind === "publishes") return this.#replacementOf(change);
+    if (!("selector" in change)) return undefined;
+    const { model, shard } = this.#deps;
+    const atomic = new AtomicEventChange(model, change, () => shard.now);
+    return {
+      topic: topicRef(change.namespaceId, change.selector.topic),
+      isNeeded: () => atomic.isNeeded,
+      prepare: () => atomic.prepare(),
+      apply: (tx) => {
+        const count = atomic.applyPrepared(tx);
+        return count === undefined ? undefined : { count };
+      },
+      release: () => atomic.release(),
+    };
+  }
+
+  #replacementOf(change: GroupedPublishes): Draftable | undefined {
+    const replacement = new DraftedReplacement(this.#deps, change);
+    if (!replacement.isNeededFor(eventCountOf(change))) return undefined;
+    return {
+      topic: topicRef(change.namespaceId, change.topic),
+      isNeeded: () => true,
+      prepare: () => replacement.prepare(idsOfGroup(change)),
+      apply: (tx) => {
+        if (!replacement.apply(tx)) return undefined;
+        publishGroup(tx, this.#deps.model, { ...change, areReplaced: true });
+        return {};
+      },
+      release: () => replacement.release(),
+    };
+  }
+}
+
+/** Returns undefined if the change may read the events of any topic. */
+function topicReadBy(change: TopicChange): string | undefined {
+  const isOnOneTopic = change.kind === "publishes" || change.kind === "publish";
+  return isOnOneTopic || "selector" in change ? topicNameOfChange(change) : undefined;
 }

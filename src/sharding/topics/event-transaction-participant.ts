@@ -29,8 +29,6 @@ import type { PreparedTransactionStore } from "../transactions/prepared.ts";
 import { CommittedChangeApplier } from "./committed-changes.ts";
 import { DraftedTopicChanges } from "./drafted-changes.ts";
 import type { ApplyDraft } from "./drafted-changes.ts";
-import { applyInGroups, publishGroup } from "./grouped-publishes.ts";
-import type { ChangesToApply } from "./grouped-publishes.ts";
 import { eventLockName, offsetsLockName, topicLockRange } from "./topic-locks.ts";
 import { decodePreparedTopicChanges, encodePreparedTopicChanges } from "./stored-changes.ts";
 import type { PreparedTopicChange, PreparedTopicChangeSet } from "./stored-changes.ts";
@@ -148,7 +146,7 @@ export class EventTransactionParticipant {
     this.#trials.run(
       shard.now,
       shard.tip,
-      (tx) => (result = this.#try(tx, { changes: request.changes, replyTo: from }).at(-1)),
+      (tx) => (result = this.#try(tx, request.changes).at(-1)),
     );
     return { id, busy, result };
   }
@@ -192,9 +190,10 @@ export class EventTransactionParticipant {
   }
 
   #commit(tx: Transaction, all: PreparedTopicChangeSet, drafts: DraftedTopicChanges): void {
-    if (tx.atFinish === undefined) return this.#report(tx, all, this.#applyAll(tx, all, drafts));
+    if (tx.atFinish === undefined)
+      return this.#report(tx, all, this.#applyAll(tx, all.changes, drafts));
     const { open } = this.#deps.model.dispatcher;
-    const results = this.#try(tx, all, drafts);
+    const results = this.#try(tx, all.changes, drafts);
     const changes = all.changes.map((change, at): PreparedTopicChange => {
       const isBatchDelivery =
         change.kind === "settle" && open.decodeId(change.deliveryId) === undefined;
@@ -226,21 +225,21 @@ export class EventTransactionParticipant {
 
   #applyAll(
     tx: Transaction,
-    all: ChangesToApply,
+    changes: readonly ShardTopicChange[],
     drafts?: DraftedTopicChanges,
   ): TopicChangeResult[] {
-    return applyInGroups(all, {
-      applyOne: (change, at) => this.#apply(tx, change, () => drafts?.apply(tx, at)),
-      applyGroup: ({ namespaceId }, events) =>
-        publishGroup(tx, this.#deps.model, { namespaceId, events }),
-    });
+    return changes.map((change, at) => this.#apply(tx, change, () => drafts?.apply(tx, at)));
   }
 
-  #try(tx: Transaction, all: ChangesToApply, drafts?: DraftedTopicChanges): TopicChangeResult[] {
+  #try(
+    tx: Transaction,
+    changes: readonly ShardTopicChange[],
+    drafts?: DraftedTopicChanges,
+  ): TopicChangeResult[] {
     let results: TopicChangeResult[] = [];
     try {
       tx.savepoint(() => {
-        results = this.#applyAll(tx, all, drafts);
+        results = this.#applyAll(tx, changes, drafts);
         throw endOfTrial;
       });
     } catch (error) {

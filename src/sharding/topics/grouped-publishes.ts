@@ -1,99 +1,114 @@
 /**
- * Stores consecutive publishes of a cross-shard transaction together, as PublishGroup does on one
- * shard. That writes one block for each partition instead of one for each event.
+ * A PublishGroup as a change of a cross-shard transaction. The coordinator encodes it in time
+ * slices, so that sending, storing and applying it take little time for each event.
  */
-import { isBytes } from "../../base/any-realm.ts";
-import { isCronosError } from "../../base/errors.ts";
-import { publishInTransaction } from "../../engine/events/event-publishing.ts";
-import type { AnyEventInput } from "../../engine/events/events-api.ts";
-import {
-  GROUP_BYTES_MAX,
-  GROUP_EVENTS_MAX,
-  GROUP_EVENTS_MIN,
-  isPlainPublish,
-} from "../../engine/library/publish-group.ts";
+import { asBuffer } from "../../base/as-buffer.ts";
+import { pushToMapList } from "../../base/maps.ts";
+import type { Steps } from "../../base/steps.ts";
+import { encodeEventBatch } from "../../engine/events/batch-splitting.ts";
+import { encodePublishChunk, publishListedChunk } from "../../engine/events/publish-chunks.ts";
+import type { Predictions } from "../../engine/events/publish-chunks.ts";
+import type { PublishGroup, PublishGroupTarget } from "../../engine/events/publish-group.ts";
 import type { EventsModel } from "../../models/events/events-model.ts";
-import { eventErrorNumber } from "../../models/events/messages/event-error.ts";
+import { EventList } from "../../models/events/messages/event-list.ts";
+import { topicRef } from "../../models/events/messages/topic-ref.ts";
+import { listedEventId } from "../../models/events/topics/child-set.ts";
 import type { Transaction } from "../../shard/transaction.ts";
-import type { PreparedTopicChange, PreparedTopicChangeSet } from "./stored-changes.ts";
-import type { TopicChangeResult } from "./topic-change.ts";
 
-export type ChangesToApply = Pick<PreparedTopicChangeSet, "changes" | "replyTo">;
-type Publish = PreparedTopicChange & { readonly kind: "publish" };
+/** A PublishChunk in base64, as a prepared transaction stores it. */
+interface StoredChunk {
+  readonly events: string;
+  readonly count: number;
+  readonly expected: Predictions;
+}
 
-export interface GroupedChangeRunner {
-  applyOne(change: PreparedTopicChange, at: number): TopicChangeResult;
-  /** Publishes the events that follow `first`. If it returns false, they are applied one by one. */
-  applyGroup(first: Publish, events: readonly AnyEventInput[]): boolean;
+export interface GroupedPublishes extends PublishGroupTarget {
+  readonly kind: "publishes";
+  readonly chunks: readonly StoredChunk[];
+}
+
+const list = new EventList();
+
+/** The delays of the events start at `now`. */
+export function* encodeGroup(group: PublishGroup, now: number): Steps<GroupedPublishes> {
+  const { namespaceId, topic, options } = group;
+  const chunks: StoredChunk[] = [];
+  for (const publishes of group.chunks()) {
+    const { events, expected } = encodePublishChunk(list, publishes, now);
+    chunks.push({ events: asBuffer(events).toString("base64"), count: publishes.length, expected });
+    yield;
+  }
+  return { kind: "publishes", namespaceId, topic, options, chunks };
+}
+
+export function eventCountOf({ chunks }: GroupedPublishes): number {
+  return chunks.reduce((sum, { count }) => sum + count, 0);
+}
+
+/** Yields the ids of each chunk. */
+export function* idsOfGroup({ chunks }: GroupedPublishes): Generator<string[]> {
+  for (const chunk of chunks) {
+    scan(chunk, list);
+    yield Array.from({ length: list.count }, (_, at) => listedEventId(list, at));
+  }
 }
 
 /**
- * Applies the changes in order and returns their results. The first publish of a group is applied
- * alone, which checks its topic. The others have empty results, so nobody may be waiting for those.
+ * Splits the chunks by the shards of their events. Returns undefined if an event has a priority or
+ * a partition key, which a divided topic does not take.
  */
-export function applyInGroups(
-  { changes, replyTo }: ChangesToApply,
-  runner: GroupedChangeRunner,
-): TopicChangeResult[] {
-  const results: TopicChangeResult[] = [];
-  let groupEnd = 0;
-  for (let first = changes[0]; first !== undefined; first = changes[results.length]) {
-    const at = results.length;
-    results.push(runner.applyOne(first, at));
-    if (replyTo !== undefined || at < groupEnd || !mayJoinGroup(first)) continue;
-    const events = eventsAfter(first, changes, at + 1);
-    groupEnd = at + 1 + events.length;
-    if (events.length >= GROUP_EVENTS_MIN && runner.applyGroup(first, events))
-      while (results.length < groupEnd) results.push({});
+export function splitGroup(
+  { chunks }: GroupedPublishes,
+  shardOfPlacement: (placement: number) => number,
+): Map<number, StoredChunk[]> | undefined {
+  const parts = new Map<number, StoredChunk[]>();
+  for (const chunk of chunks) {
+    scan(chunk, list);
+    const byShard = new Map<number, number[]>();
+    for (let at = 0; at < list.count; at++) {
+      const placement = list.placement[at] as number;
+      if (list.priority[at] !== 0 || placement !== list.hash1[at]) return undefined;
+      pushToMapList(byShard, shardOfPlacement(placement), at);
+    }
+    for (const [shard, positions] of byShard) pushToMapList(parts, shard, part(chunk, positions));
   }
-  return results;
+  return parts;
 }
 
-/** Returns false, and publishes nothing, if one of the events is refused. */
+/** Returns one chunk for each event. */
+export function singleChunksOf({ chunks }: GroupedPublishes): StoredChunk[] {
+  return chunks.flatMap((chunk) => {
+    scan(chunk, list);
+    return Array.from({ length: list.count }, (_, at) => part(chunk, [at]));
+  });
+}
+
+/** A transaction that `isDecided` can no longer fail for a wrong prediction. */
 export function publishGroup(
   tx: Transaction,
   model: EventsModel,
-  {
-    namespaceId,
-    events,
-  }: { readonly namespaceId: number; readonly events: readonly AnyEventInput[] },
-): boolean {
-  const { list } = model;
-  list.encodeAll(events, tx.now);
-  if (events.some((_, at) => list.error[at] !== eventErrorNumber.none)) return false;
-  try {
-    tx.savepoint(() => publishInTransaction(tx, model, { options: {}, namespaceId }));
-    return true;
-  } catch (error) {
-    if (isCronosError(error, "INVALID_ARGUMENT") || isCronosError(error, "ALREADY_EXISTS"))
-      return false;
-    throw error;
-  }
+  change: GroupedPublishes & { readonly areReplaced?: boolean; readonly isDecided?: boolean },
+): void {
+  const { namespaceId, topic, options, areReplaced = false } = change;
+  model.catalog.findOpen(topicRef(namespaceId, topic));
+  tx.savepoint(() => {
+    for (const chunk of change.chunks) {
+      const expected = change.isDecided === true ? [] : chunk.expected;
+      scan(chunk, model.list);
+      publishListedChunk(tx, model, { namespaceId, topic, options, expected, areReplaced });
+    }
+  });
 }
 
-function mayJoinGroup(change: PreparedTopicChange): change is Publish {
-  if (change.kind !== "publish" || change.mayFail === true) return false;
-  if (change.expected !== undefined || change.foreseen !== undefined) return false;
-  return isPlainPublish(change.event, change.options);
+function scan({ events }: StoredChunk, into: EventList): void {
+  into.scanBatch(Buffer.from(events, "base64"));
 }
 
-function eventsAfter(
-  first: Publish,
-  changes: readonly PreparedTopicChange[],
-  start: number,
-): AnyEventInput[] {
-  const events: AnyEventInput[] = [];
-  for (let bytes = 0; events.length < GROUP_EVENTS_MAX && bytes < GROUP_BYTES_MAX;) {
-    const next = changes[start + events.length];
-    if (next === undefined || !mayJoinGroup(next) || !hasSameTopic(first, next)) break;
-    const { payload } = next.event;
-    bytes += typeof payload === "string" || isBytes(payload) ? payload.length : 0;
-    events.push(next.event);
-  }
-  return events;
-}
-
-function hasSameTopic(a: Publish, b: Publish): boolean {
-  if (a.namespaceId !== b.namespaceId || a.namespace !== b.namespace) return false;
-  return a.event.topic === b.event.topic && a.topicId === b.topicId;
+/** Returns some events of the chunk that was scanned last. */
+function part({ expected }: StoredChunk, positions: readonly number[]): StoredChunk {
+  return {
+    events: encodeEventBatch(list, positions).toString("base64"),
+    count: positions.length,
+    expected: expected.length === 0 ? expected : positions.map((at) => expected[at] ?? null),
+  };
 }

@@ -6,7 +6,11 @@ import { encodePublishOptions, hasReplaceOption } from "../../engine/events/publ
 import { EventList } from "../../models/events/messages/event-list.ts";
 import { ProtobufFieldReader } from "../../models/events/messages/field-reader.ts";
 import { withScheduleTime } from "../../models/events/messages/schedule-time.ts";
-import { splitEncodedBatch, mergeBatchReceipts } from "../../engine/events/batch-splitting.ts";
+import {
+  encodeEventBatch,
+  splitEncodedBatch,
+  mergeBatchReceipts,
+} from "../../engine/events/batch-splitting.ts";
 import type {
   BatchReceipt,
   PublishOptions,
@@ -16,7 +20,6 @@ import type { TopicCallArguments } from "./topic-calls.ts";
 
 const EVENTS = 1;
 const TOPIC = 4;
-const EVENT_TAG = 0x0a;
 
 type PublishName = "publish" | "publishEncoded" | "publishBatch" | "publishBatchEncoded";
 
@@ -119,29 +122,11 @@ function cut(request: PublishCall, events: EventList, positions: readonly number
   const { call, args } = request;
   if (call === "publishBatchEncoded") {
     const options = encodePublishOptions(splitEncodedBatch(args[0]).options);
-    return { call, args: [batchOf(events, positions, options), args[1]] };
+    return { call, args: [encodeEventBatch(events, positions, options), args[1]] };
   }
   if (call !== "publishBatch") return request;
   const some = positions.map((at) => args[0][at] as (typeof args)[0][number]);
   return { call, args: [some, args[1]] };
-}
-
-function batchOf(events: EventList, positions: readonly number[], options: Buffer): Buffer {
-  const { bytes, start, end } = events;
-  const sizeOf = (at: number): number => (end[at] as number) - (start[at] as number);
-  // Each event needs a tag byte and a length of up to five bytes.
-  const sizeMax = positions.reduce((sum, at) => sum + 6 + sizeOf(at), options.length);
-  const batch = Buffer.allocUnsafe(sizeMax);
-  batch.set(options);
-  let length = options.length;
-  for (const at of positions) {
-    batch[length++] = EVENT_TAG;
-    let rest = sizeOf(at);
-    for (; rest >= 0x80; rest >>>= 7) batch[length++] = rest | 0x80;
-    batch[length++] = rest;
-    length += bytes.copy(batch, length, start[at], end[at]);
-  }
-  return batch.subarray(0, length);
 }
 
 /** Waits for all parts of a split request, and merges their receipts. */

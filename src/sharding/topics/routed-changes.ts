@@ -11,17 +11,20 @@ import { isCronosError } from "../../base/errors.ts";
 import type { Key } from "../../base/key.ts";
 import { pushToMapList } from "../../base/maps.ts";
 import { unknownOutcomeError } from "../../base/outcome.ts";
+import { finishSteps } from "../../base/steps.ts";
 import { SHARD_RESTART_WAIT_MS_MAX } from "../../cluster/shard-link-manager.ts";
 import type { ShardRpcClient } from "../../cluster/shard-link-manager.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import { allSettledOrThrow } from "../../engine/common/all-settled-or-throw.ts";
 import { checkIdFormat } from "../../engine/events/batch-queries.ts";
+import { GROUP_EVENTS_MIN } from "../../engine/events/publish-group.ts";
 import type { AnyEventInput } from "../../engine/events/publish-api.ts";
 import type { BatchInput } from "../../engine/events/results-api.ts";
 import { decodeUnverifiedTopicPartition } from "../../models/events/groups/delivery-id.ts";
 import { topicRef } from "../../models/events/messages/topic-ref.ts";
 import type { TopicRef } from "../../models/events/messages/topic-ref.ts";
 import { batchRowKeys } from "../../models/events/results/batch-rows.ts";
+import { runInSlices } from "../../ports/run-slice.ts";
 import { awaitWithTimeout } from "../../ports/sleep.ts";
 import { activeTraceFields } from "../../ports/trace-context.ts";
 import { invalidWriteSizeError } from "../../shard/operation.ts";
@@ -38,10 +41,11 @@ import type { CommitResult } from "../transactions/branch-messages.ts";
 import type { CrossShardCoordinator } from "../transactions/coordinator.ts";
 import type { ChangesDeferredToCommit } from "../transactions/cross-shard-transaction.ts";
 import type { EventTransactionParticipant } from "./event-transaction-participant.ts";
+import { groupChanges } from "./group-changes.ts";
 import { isRemoteTopic } from "./topic-location-directory.ts";
 import type { TopicLocationDirectory } from "./topic-location-directory.ts";
 import { changesToCreateJobBatch, splitChangeByShard, topicNameOfChange } from "./topic-change.ts";
-import type { TopicChangeResult, ShardTopicChange, TopicChange } from "./topic-change.ts";
+import type { PendingTopicChange, ShardTopicChange, TopicChange } from "./topic-change.ts";
 import type { TopicRoutingDependencies } from "./topic-dependencies.ts";
 import { isUnassignedTopic, shardsOfTopic } from "./topic-location.ts";
 import type { TopicLocation } from "./topic-location.ts";
@@ -51,21 +55,13 @@ import type { ReservedBatch } from "../../models/events/results/batches.ts";
 
 /** The maximum size of the changes, which equals the write limit of any interactive transaction. */
 const BYTES_MAX = 64 * 1024 * 1024;
+const SLICED_CHANGES_MIN = 500;
 
 export interface TopicChangeRouterDependencies extends TopicRoutingDependencies {
   readonly routes: TopicCallGate;
   readonly places: TopicLocationDirectory;
   readonly preparedEvents: EventTransactionParticipant;
   readonly placement: ShardRpcClient<TopicPlacerCalls>;
-}
-
-export interface PendingTopicChange {
-  readonly change: TopicChange;
-  /** Whether the commit waits for this change's results. */
-  wantsResult?: boolean;
-  isForeseen?: boolean;
-  /** The result from each shard. */
-  readonly results: Map<number, TopicChangeResult>;
 }
 
 type Shares = Map<number, (readonly [PendingTopicChange, ShardTopicChange])[]>;
@@ -76,7 +72,7 @@ export class TransactionTopicChangeRouter implements ChangesDeferredToCommit {
   readonly #isLocked: boolean;
   readonly #isUpgrading: boolean;
   readonly #names: TopicLockRequest["names"];
-  readonly #added: PendingTopicChange[] = [];
+  #added: PendingTopicChange[] = [];
   /**
    * Changes that are not sent to any shard, but whose topics the commit also waits for, for example
    * while they move.
@@ -178,8 +174,10 @@ export class TransactionTopicChangeRouter implements ChangesDeferredToCommit {
 
   async committing(commit: () => Promise<CommitResult>): Promise<CommitResult> {
     const { preparedEvents, placement, shard } = this.#deps;
-    const created = this.#newTopics();
     try {
+      // An earlier release does not know groups.
+      if (this.#added.length >= GROUP_EVENTS_MIN && !this.#isUpgrading) await this.#group();
+      const created = this.#newTopics();
       const committed = await this.#route(commit);
       if (this.#awaited.length > 0) await this.#results();
       if (created.length > 0) await placement.call(META_SHARD, "settled", created).catch(() => {});
@@ -193,6 +191,15 @@ export class TransactionTopicChangeRouter implements ChangesDeferredToCommit {
     } finally {
       for (const { name } of this.#awaited) preparedEvents.listeners.delete(name);
     }
+  }
+
+  /** A transaction that holds key locks, or has few changes, does not pause. */
+  async #group(): Promise<void> {
+    const { clock } = this.#deps;
+    const steps = groupChanges(this.#added, clock.now());
+    const mayPause = !this.#isLocked && this.#added.length >= SLICED_CHANGES_MIN;
+    this.#added = mayPause ? await runInSlices(steps, clock) : finishSteps(steps);
+    this.#checkOpen();
   }
 
   async #route(commit: () => Promise<CommitResult>): Promise<CommitResult> {

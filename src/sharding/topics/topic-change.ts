@@ -24,6 +24,8 @@ import type {
 } from "../../models/events/results/batches.ts";
 import type { OutboxMessage } from "../../models/events/results/outbox.ts";
 import type { Transaction } from "../../shard/transaction.ts";
+import { idsOfGroup, publishGroup, splitGroup } from "./grouped-publishes.ts";
+import type { GroupedPublishes } from "./grouped-publishes.ts";
 import { parsePublishCallEvents } from "./publish-call.ts";
 import type { PublishCall } from "./publish-call.ts";
 import { partitionsOnShard, shardOfPartition, shardsOfTopic } from "./topic-location.ts";
@@ -53,7 +55,11 @@ export interface TopicChangeOptions {
   readonly actor?: AuditActor;
 }
 
-export type TopicChange = (Exclude<DeferredEventOperation, { kind: "batch" }> | JobBatchChange) &
+export type TopicChange = (
+  | Exclude<DeferredEventOperation, { kind: "batch" }>
+  | GroupedPublishes
+  | JobBatchChange
+) &
   TopicChangeOptions;
 
 /**
@@ -72,6 +78,16 @@ export interface TopicChangeResult {
   readonly count?: number;
   readonly reply?: RunReply;
   readonly error?: Pick<CronosError, "code" | "message">;
+}
+
+/** A change that its coordinator keeps until the commit. */
+export interface PendingTopicChange {
+  readonly change: TopicChange;
+  /** Whether the commit waits for this change's results. */
+  wantsResult?: boolean;
+  isForeseen?: boolean;
+  /** The result from each shard. */
+  readonly results: Map<number, TopicChangeResult>;
 }
 
 /** The part of a change that is sent to one shard. */
@@ -104,6 +120,9 @@ export function eventIdsAffectedBy(
 ): readonly string[] | undefined {
   if ("event" in change) return [change.event.id];
   if ("selector" in change) return change.selector.ids;
+  // Locking each of very many ids would hold the thread.
+  if (change.kind === "publishes")
+    return change.chunks.length > 1 ? undefined : [...idsOfGroup(change)].flat();
   if (change.kind === "children") return change.events.map(({ id }) => id);
   if (change.kind === "message") return "id" in change.message ? [change.message.id] : undefined;
   if (change.kind === "record") return [];
@@ -138,6 +157,7 @@ export function applyTopicChange(
   if (change.kind === "run") return { reply: events.changeRun(change.command) };
   if ("selector" in change) return { count: applyDeferredEventOperation(events, change) as number };
   if (change.kind === "settle") applyDeferredEventOperation(events, change);
+  else if (change.kind === "publishes") publishGroup(tx, model, change);
   else if (change.kind === "children") results.batches.addChildren(tx, change);
   else if (change.kind === "reserved") model.largeBatches.commit(tx, change);
   else if (change.kind === "join") results.batches.addJoin(tx, change);
@@ -163,6 +183,11 @@ export function splitChangeByShard(
     ];
   }
   if ("selector" in change) return shardsOfTopic(topic).map((shard) => on(shard));
+  if (change.kind === "publishes") {
+    const shardOf = (placement: number) => shardOfPartition(topic, placement % homes.length);
+    const parts = topic.isKeyless ? splitGroup(change, shardOf) : undefined;
+    return parts && Array.from(parts, ([shard, chunks]) => on(shard, { ...change, chunks }));
+  }
   const call = topic.isKeyless ? publishCallOf(change) : undefined;
   if (call === undefined) return undefined;
   const {

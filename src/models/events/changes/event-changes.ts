@@ -30,7 +30,7 @@ import type { EventLocation } from "../dedup/find-event.ts";
 import { FiredEventEditor } from "./fired-event-editor.ts";
 import type { FiredEventEditorHooks } from "./fired-event-editor.ts";
 import type { LongReadRunner, EventLoopYield } from "../topics/long-reads.ts";
-import { findStoredEvent } from "../topics/lookup.ts";
+import { findStoredEvent, RecentBlocks } from "../topics/lookup.ts";
 import { PendingEventEditor } from "./pending-event-editor.ts";
 import type { EventChange, PendingEventEditorHooks } from "./pending-event-editor.ts";
 import type { MatchingOffsets } from "./pending-scan.ts";
@@ -199,6 +199,12 @@ export class CancelRescheduleService {
     return findEventsById({ tip, view: tip }, this.#dedup, { topic, id }).places;
   }
 
+  /** Returns a faster locationsOf() for many ids, which is valid until a block is written. */
+  locator(tip: ReadView): (topic: Topic, id: string) => readonly EventLocation[] {
+    const views = { tip, view: tip, blocks: new RecentBlocks() };
+    return (topic, id) => findEventsById(views, this.#dedup, { topic, id }).places;
+  }
+
   /**
    * Keeps an id that is replaced repeatedly from piling up entries in the dedup index. Removes the
    * entries of its acknowledged events, but spares the last REPLACED_ENTRIES_PER_ID_MAX of
@@ -216,6 +222,18 @@ export class CancelRescheduleService {
         this.#dedup.remove(hash1, hash2, partition.number, offset);
       }
     });
+  }
+
+  /** Calls dropReplaced() in an operation of its own, ahead of a drafted replacement. */
+  dropAllReplaced(ref: TopicRef, ids: readonly string[]): void {
+    const topic = this.#catalog.find(ref);
+    if (topic === undefined) return;
+    const locate = this.locator(this.#shard.tip);
+    const crowded = ids
+      .map((id) => ({ id, places: locate(topic, id) }))
+      .filter(({ places }) => places.length > REPLACED_ENTRIES_PER_ID_MAX);
+    if (crowded.length === 0) return;
+    this.#shard.run((tx) => crowded.forEach((each) => this.dropReplaced(tx, topic, each)));
   }
 
   /** Returns whether an event with this id would be a duplicate. */

@@ -12,7 +12,6 @@ import { encodeVarintField } from "../../../base/protobuf.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import { isUnfinished } from "../changes/event-state.ts";
 import type { FiredEventStateReader } from "../changes/fired-states.ts";
-import { isPending } from "../changes/fired-states.ts";
 import type { EventLocation } from "../dedup/find-event.ts";
 import type { Delivery } from "../groups/group.ts";
 import { ProtobufFieldReader } from "../messages/field-reader.ts";
@@ -21,8 +20,9 @@ import {
   readScheduleTime,
   withScheduleTime,
 } from "../messages/schedule-time.ts";
-import type { StoredEventBytes } from "../topics/lookup.ts";
-import { findStoredEvent } from "../topics/lookup.ts";
+import { findDueSpan } from "../topics/due-index.ts";
+import type { RecentBlocks, StoredEventBytes } from "../topics/lookup.ts";
+import { storedEventIn } from "../topics/lookup.ts";
 
 const SINCE = 100;
 const INTENDED_AT = 101;
@@ -56,15 +56,17 @@ export function isDebounced({ replace, maxWaitMs, keepTime }: DebounceOptions): 
 }
 
 export function readUnfinishedSameIdEvents(
-  view: ReadView,
+  { view, blocks }: { readonly view: ReadView; readonly blocks: RecentBlocks },
   states: FiredEventStateReader,
   locations: readonly EventLocation[],
 ) {
   return locations.flatMap((location): UnfinishedSameIdEvent[] => {
-    const stored = findStoredEvent(view, location.partition, location.offset);
+    const { partition, offset } = location;
+    const stored = storedEventIn(blocks.find(view, partition, offset), offset);
     if (stored === undefined) return [];
     const times = timesOf(stored);
-    if (isPending(view, location)) return [{ ...location, ...times, holder: undefined }];
+    const isPending = findDueSpan(view, partition, { due: stored.due, offset }) !== undefined;
+    if (isPending) return [{ ...location, ...times, holder: undefined }];
     if (!isUnfinished(states.combinedState(states.find(location)))) return [];
     const groups = [...location.partition.positions].filter(({ ephemeral }) => !ephemeral);
     const [holder] = groups.flatMap((group) => states.holderOf(group, location.offset) ?? []);

@@ -8,6 +8,7 @@ import { encodeBytesField } from "../../../base/protobuf.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import { FiredEventStateReader } from "../changes/fired-states.ts";
 import type { Delivery } from "../groups/group.ts";
+import { RecentBlocks } from "../topics/lookup.ts";
 import type { TopicCatalog } from "../topics/catalog.ts";
 import type { CancelRescheduleService } from "../changes/event-changes.ts";
 import { eventErrorNumber } from "../messages/event-error.ts";
@@ -42,6 +43,11 @@ export interface ReplacementRequest {
   /** Additional events to replace, as returned by findUnindexedEventsToReplace(). */
   readonly unindexed: readonly EventLocation[];
   readonly debounce?: DebounceOptions;
+}
+
+interface LocatedReplacement extends ReplacementRequest {
+  /** For each index in the list, the stored events with the same id. */
+  readonly byItem: ReadonlyMap<number, readonly EventLocation[]>;
 }
 
 /** The topic and id of an event, and its index in the list. */
@@ -85,6 +91,8 @@ export function publishReplacingSameIds(
   const locations = [...unindexed];
   const last = new Map<string, ListedEvent>();
   const superseded: ListedEvent[] = [];
+  const locate = changes.locator(tx);
+  const byItem = new Map<number, readonly EventLocation[]>();
   for (const event of eventsOf(list, namespaceId)) {
     const name = JSON.stringify([event.topic, event.id]);
     const earlier = last.get(name);
@@ -92,11 +100,12 @@ export function publishReplacingSameIds(
     if (earlier !== undefined) superseded.push(earlier);
     const topic = catalog.find(event.topic);
     if (topic === undefined) continue;
-    const own = changes.locationsOf(topic, event.id, tx);
+    const own = locate(topic, event.id);
+    byItem.set(event.item, own);
     changes.dropReplaced(tx, topic, { id: event.id, places: own });
     locations.push(...own);
   }
-  const { stored, spared } = withDebounce(tx, deps, events);
+  const { stored, spared } = withDebounce(tx, deps, { ...events, byItem });
   const replaced = changes.cancel(
     tx,
     locations.filter((location) => !spared.has(locationKey(location))),
@@ -117,18 +126,19 @@ export function publishReplacingSameIds(
  * be cancelled. Also writes the debounced due times to `events.list`, so that the publish receipts
  * report them.
  */
-function withDebounce(tx: Transaction, deps: ReplacementDependencies, events: ReplacementRequest) {
+function withDebounce(tx: Transaction, deps: ReplacementDependencies, events: LocatedReplacement) {
   const { list, namespaceId, debounce = {} } = events;
   const spared = new Set<Key>();
   if (!isDebounced(debounce)) return { stored: list, spared };
   const states = new FiredEventStateReader(tx, deps.open);
+  const blocks = new RecentBlocks();
   const messages = Array.from({ length: list.count }, () => encodeBytesField(1, ""));
   for (const { topic: ref, id, item } of eventsOf(list, namespaceId)) {
     const topic = deps.catalog.ensure(tx, ref);
     const predecessors = readUnfinishedSameIdEvents(
-      tx,
+      { view: tx, blocks },
       states,
-      deps.changes.locationsOf(topic, id, tx),
+      events.byItem.get(item) ?? [],
     );
     const given = list.bytes.subarray(list.start[item], list.end[item]);
     const { bytes, at, isSuccessor } = applyDebounce(given, predecessors, {

@@ -16,7 +16,7 @@ import type { Delivery } from "../groups/group.ts";
 import type { Alarm, AlarmTarget } from "../timing/alarm.ts";
 import type { TopicCatalog } from "../topics/catalog.ts";
 import { dueSpanKey, decodeDueSpan } from "../topics/due-index.ts";
-import { findStoredEvent } from "../topics/lookup.ts";
+import { findStoredEvent, RecentBlocks } from "../topics/lookup.ts";
 import type { Topic } from "../topics/topic.ts";
 import { readUnfinishedSameIdEvents, WAITING_REPLACEMENT_DUE_TIME } from "./debounce.ts";
 
@@ -86,7 +86,7 @@ export class WaitingReplacementTracker implements AlarmTarget {
   #release(tx: Transaction, topic: Topic, id: string): void {
     const { changes, open } = this.#deps;
     const events = readUnfinishedSameIdEvents(
-      tx,
+      { view: tx, blocks: new RecentBlocks() },
       new FiredEventStateReader(tx, open),
       changes.locationsOf(topic, id),
     );

@@ -37,7 +37,7 @@ import { connectionClosedError } from "../../../engine/sessions/call-context.ts"
 import type { CommitPreparation } from "../../../shard/commit-preparation.ts";
 import { topicRef } from "../../../models/events/messages/topic-ref.ts";
 import type { CommandSpec, RespClient } from "../command.ts";
-import { isPlainPublish } from "../../../engine/library/publish-group.ts";
+import { mayJoinGroup } from "../../../engine/events/publish-group.ts";
 import { ReplyError, syntaxError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
 import { ArgumentReader } from "../argument-reader.ts";
@@ -104,9 +104,9 @@ function publish(client: RespClient, args: readonly Buffer[], reply: ReplyWriter
   const expected = expectedOf(client, { topic, id, namespaceId });
   const { transaction } = client.session;
   const heldBytes = estimateEventBytes(args);
-  if (transaction !== undefined && isPlainPublish(event, options)) {
-    engine.queuePublish(transaction, { namespaceId, event, expected, heldBytes });
-    return expected === "known" ? reply.simple("DUPLICATE") : reply.queued();
+  if (transaction !== undefined && mayJoinGroup(event)) {
+    engine.queuePublish(transaction, { namespaceId, event, options, expected, heldBytes });
+    return expected === "known" && !replace ? reply.simple("DUPLICATE") : reply.queued();
   }
   const receipt = client.session.writeAtCommit((tx) => {
     const published = engine.eventsIn(tx, namespaceId).publish(event, options);

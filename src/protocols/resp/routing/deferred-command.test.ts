@@ -141,3 +141,25 @@ test("EXEC changes a topic of shard 0 before it removes its namespace", async (t
   const sent = ["MULTI", "EVENT.CANCEL t 1", "NAMESPACE REMOVE n", "EXEC"];
   assert.equal(String((await world.done(client.pipeline(...sent))).at(-1)), "1,OK");
 });
+
+for (const homes of [[1], [1, 2]]) {
+  test(`COMMIT checks the replies to many publishes on shards ${homes}`, async (t) => {
+    const world = await TopicShards.start(t);
+    await (homes.length > 1 ? world.divide("t", homes) : world.create("t", 1));
+    const [client, other] = [world.all.connect(0), world.all.connect(0)];
+    await world.done(other.raw(publish("t", "e3")));
+    const publishes = Array.from({ length: 40 }, (_, at) => publish("t", `e${at}`));
+    const pending = async () => (await world.done(world.all.engine(0).stats())).eventsPending;
+    await world.done(client.raw(["BEGIN"], ...publishes));
+    await world.done(other.raw(publish("t", "e30")));
+    assert.match(
+      must((await world.done(client.raw(["COMMIT"])))[0]),
+      /^-NOT_COMMITTED .*event e30/,
+    );
+    assert.equal(await pending(), 2);
+    const replies = await world.done(client.raw(...transactionOf(publishes, 1)));
+    assert.equal(replies.filter((reply) => reply.includes("DUPLICATE")).length, 2);
+    assert.equal(await pending(), 40);
+    assert.ok(world.blockCounts().every((count) => count <= 20));
+  });
+}
