@@ -6,11 +6,12 @@ const MiB = 2 ** 20;
 
 /** Returns a gauge with a budget of 256 MiB, on a system with 1,024 MiB. */
 function simulatedGauge({ collects }: { readonly collects: boolean }) {
-  const memory = { heap: 50, buffers: 0, garbage: 0, collections: 0 };
+  const memory = { heap: 50, buffers: 0, garbage: 0, freed: 0, collections: 0 };
   let now = 0;
   const gauge = new MemoryGauge({
     monotonic: () => (now += 1_000),
     systemBytes: () => 1024 * MiB,
+    anonymousBytes: () => (40 + memory.heap + memory.buffers + memory.garbage + memory.freed) * MiB,
     read: () => ({
       heapBytes: memory.heap * MiB,
       bufferBytes: (memory.buffers + memory.garbage) * MiB,
@@ -70,4 +71,17 @@ test("MemoryGauge predicts exhaustion by an allocation, without counting garbage
   const { gauge, memory } = simulatedGauge({ collects: true });
   Object.assign(memory, { buffers: 600, garbage: 200 });
   assert.deepEqual([gauge.wouldExhaust(100 * MiB), gauge.wouldExhaust(300 * MiB)], [false, true]);
+});
+
+test("MemoryGauge counts freed memory and other processes toward the system's limit", () => {
+  const { gauge, memory } = simulatedGauge({ collects: true });
+  Object.assign(memory, { buffers: 600, freed: 100 });
+  assert.equal(gauge.isExhausted, false);
+  memory.freed = 300;
+  assert.equal(gauge.isExhausted, true);
+  memory.freed = 0;
+  gauge.shareSystemWith(() => 300 * MiB);
+  assert.equal(gauge.isExhausted, true);
+  Object.assign(memory, { buffers: 0, freed: 600 });
+  assert.deepEqual([gauge.isHigh, gauge.isExhausted], [false, false]);
 });

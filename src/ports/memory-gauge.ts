@@ -1,12 +1,15 @@
 /**
  * Measures the memory of the process against its budget (docs/design/memory.md).
  *
- * It measures the heap and the buffers, and not the resident memory. The allocator keeps freed
- * memory for reuse, so resident memory would report pressure long after that has ended.
+ * The budget is compared with the heap and the buffers, and not with the resident memory. The
+ * allocator keeps freed memory for reuse, so that would report pressure long after it has ended.
+ * The system's limit applies to the resident memory of all of the server's processes.
  */
 import { monotonicTime } from "./machine-time.ts";
-import { readManagedMemory, systemMemoryBytes } from "./system-memory.ts";
+import { readAnonymousBytes, readManagedMemory, systemMemoryBytes } from "./system-memory.ts";
 import type { ManagedMemory } from "./system-memory.ts";
+
+type AllocationPlace = "heapBytes" | "bufferBytes";
 
 /** The state of the memory, as the parts that can save some see it. */
 export interface MemoryPressure {
@@ -14,24 +17,30 @@ export interface MemoryPressure {
   readonly isHigh: boolean;
   /** Whether the system or V8 would end the process if it took much more. */
   readonly isExhausted: boolean;
-  /** Whether the memory would be exhausted after allocating `bytes` on the heap. */
-  wouldExhaust?(bytes: number): boolean;
+  /** Whether the memory would be exhausted after allocating `bytes`, by default on the heap. */
+  wouldExhaust?(bytes: number, place?: AllocationPlace): boolean;
 }
 
 export interface MemoryGaugeSources {
   readonly monotonic: () => number;
   readonly read: () => ManagedMemory;
   readonly systemBytes: () => number;
+  /** Returns the resident memory of the process without pages of files, if it is known. */
+  readonly anonymousBytes?: () => number | undefined;
 }
 
 const SAMPLE_INTERVAL_MS = 5;
+/** Reading the resident memory takes longer, and is needed only if much of it is in use. */
+const RESIDENT_INTERVAL_MS = 20;
+/** New allocations can reuse only some of the freed memory that the allocator keeps. */
+const UNUSABLE_FREED_PART = 0.75;
 /** The memory that is not measured: Node itself, thread stacks and LMDB's dirty pages. */
 const UNMEASURED_BYTES = 40 * 1024 * 1024;
 /** V8's heap limit includes the young generation, which lasting objects cannot use. */
 const YOUNG_BYTES = 48 * 1024 * 1024;
 /** Pressure begins at this part of a budget. The rest is for work in progress and fragmentation. */
 const PRESSURE_PART = 0.8;
-const EXHAUSTED_PART = 0.9;
+const EXHAUSTED_PART = 0.85;
 /** Under pressure, garbage is collected whenever memory has grown by this part of the budget. */
 const GARBAGE_PART = 1 / 12;
 
@@ -42,6 +51,9 @@ export class MemoryGauge implements MemoryPressure {
   #sampledAt = Number.NEGATIVE_INFINITY;
   /** The lowest use since the last forced collection. Buffers are freed a little after it. */
   #lowestBytes = 0;
+  #othersBytes: (() => number) | undefined;
+  /** The memory that counts toward the system's limit, and that `read` does not measure. */
+  #unmanaged = { bytes: 0, sampledAt: Number.NEGATIVE_INFINITY };
   #isHigh = false;
   #isExhausted = false;
 
@@ -66,10 +78,11 @@ export class MemoryGauge implements MemoryPressure {
     return this.#isExhausted;
   }
 
-  wouldExhaust(bytes: number): boolean {
+  wouldExhaust(bytes: number, place: AllocationPlace = "heapBytes"): boolean {
     const isTooMuch = (): boolean => {
       const now = this.#sources.read();
-      return this.#systemPart({ ...now, heapBytes: now.heapBytes + bytes }) > EXHAUSTED_PART;
+      this.#sampleUnmanaged(now);
+      return this.#systemPart({ ...now, [place]: now[place] + bytes }) > EXHAUSTED_PART;
     };
     if (this.#collect === undefined || !isTooMuch()) return false;
     this.#collectGarbage();
@@ -78,6 +91,11 @@ export class MemoryGauge implements MemoryPressure {
 
   limitTo(budgetBytes: number): void {
     this.#budgetBytes = budgetBytes;
+  }
+
+  /** Makes the memory of the server's other processes count toward the system's limit. */
+  shareSystemWith(othersBytes: () => number): void {
+    this.#othersBytes = othersBytes;
   }
 
   /** Lets the gauge force a full garbage collection. Only a server, which owns its process, does. */
@@ -99,6 +117,7 @@ export class MemoryGauge implements MemoryPressure {
   #collectGarbage(): void {
     if (this.#collect === undefined) return;
     this.#collect();
+    this.#unmanaged.sampledAt = Number.NEGATIVE_INFINITY;
     this.#lowestBytes = this.#judge(this.#sources.read());
   }
 
@@ -106,12 +125,28 @@ export class MemoryGauge implements MemoryPressure {
   #systemPart(memory: ManagedMemory): number {
     const { heapBytes, heapBytesMax } = memory;
     const heapPart = heapBytes / Math.max(heapBytesMax - YOUNG_BYTES, heapBytesMax / 2);
-    return Math.max(heapPart, usedBytesOf(memory) / this.#sources.systemBytes());
+    const bytes = usedBytesOf(memory) + this.#unmanaged.bytes;
+    return Math.max(heapPart, bytes / this.#sources.systemBytes());
+  }
+
+  #sampleUnmanaged(memory: ManagedMemory): void {
+    const { monotonic, anonymousBytes, systemBytes } = this.#sources;
+    const usedBytes = usedBytesOf(memory);
+    if (usedBytes < Math.min(this.budgetBytes, systemBytes() / 2) / 2) {
+      this.#unmanaged.bytes = 0;
+      return;
+    }
+    const sampledAt = monotonic();
+    if (sampledAt - this.#unmanaged.sampledAt < RESIDENT_INTERVAL_MS) return;
+    const freedBytes = Math.max(0, (anonymousBytes?.() ?? 0) - usedBytes);
+    const bytes = freedBytes * UNUSABLE_FREED_PART + (this.#othersBytes?.() ?? 0);
+    this.#unmanaged = { bytes, sampledAt };
   }
 
   /** Updates the state, and returns the memory in use. */
   #judge(memory: ManagedMemory): number {
     const usedBytes = usedBytesOf(memory);
+    this.#sampleUnmanaged(memory);
     const systemPart = this.#systemPart(memory);
     this.#isHigh = Math.max(systemPart, usedBytes / this.budgetBytes) > PRESSURE_PART;
     // Without forced collections the memory may be mostly garbage, which is no reason to refuse.
@@ -129,4 +164,5 @@ export const processMemory = new MemoryGauge({
   monotonic: monotonicTime,
   read: readManagedMemory,
   systemBytes: systemMemoryBytes,
+  anonymousBytes: readAnonymousBytes,
 });

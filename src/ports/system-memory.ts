@@ -32,8 +32,19 @@ export function readManagedMemory(): ManagedMemory {
 }
 
 /** Returns the resident memory without pages of files, or undefined if the system is not Linux. */
-export function readAnonymousBytes(): number | undefined {
-  const status = tryOrUndefined(() => readFileSync("/proc/self/status", "latin1")) ?? "";
-  const kilobytes = /^RssAnon:\s+(\d+) kB/m.exec(status)?.[1];
+export function readAnonymousBytes(pid: number | "self" = "self"): number | undefined {
+  const kilobytes = /^RssAnon:\s+(\d+) kB/m.exec(readProcFile(`${pid}/status`))?.[1];
   return kilobytes === undefined ? undefined : Number(kilobytes) * 1024;
+}
+
+/** Returns the anonymous memory of this process's parent and of its other children. */
+export function readSiblingBytes(): number {
+  const { pid, ppid } = process;
+  const children = readProcFile(`${ppid}/task/${ppid}/children`).match(/\d+/g) ?? [];
+  const others = [ppid, ...children.map(Number)].filter((each) => each !== pid);
+  return others.reduce((sum, each) => sum + (readAnonymousBytes(each) ?? 0), 0);
+}
+
+function readProcFile(path: string): string {
+  return tryOrUndefined(() => readFileSync(`/proc/${path}`, "latin1")) ?? "";
 }

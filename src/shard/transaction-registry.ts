@@ -26,6 +26,8 @@ const ADVANCE_AFTER_MS = 2000;
 
 /** Transactions that together hold less than this are not what has exhausted the memory. */
 const HARMLESS_BYTES = 32 * 1024 * 1024;
+/** A commit copies its writes, and then cannot fail. Backpressure limits how many do so at once. */
+const COMMIT_COPIES_BYTES_MAX = 64 * 1024 * 1024;
 
 export interface TransactionRegistryDependencies {
   readonly store: Store;
@@ -100,7 +102,10 @@ export class TransactionRegistry {
   readonly #isMemoryExhausted = (): boolean => {
     let bytes = 0;
     for (const transaction of this.#open) bytes += transaction.approximateSize;
-    return bytes > HARMLESS_BYTES && this.#host.pressure?.isExhausted === true;
+    const { pressure } = this.#host;
+    if (bytes <= HARMLESS_BYTES || pressure === undefined) return false;
+    const copied = Math.min(bytes, COMMIT_COPIES_BYTES_MAX);
+    return pressure.wouldExhaust?.(copied, "bufferBytes") ?? pressure.isExhausted;
   };
 
   /** Rolls back all open transactions with the given error. */

@@ -4,6 +4,7 @@ import type { ChildProcess, StdioOptions } from "node:child_process";
 import type { Socket } from "node:net";
 import { CronosError } from "../../base/errors.ts";
 import type { ErrorCode } from "../../base/errors.ts";
+import { memoryBudgetBytes } from "../../engine/common/memory-budget.ts";
 import { shardEnvironmentVariable } from "./messages.ts";
 import type { SupervisorCommand, ShardToSupervisorMessage, ShardStartMessage } from "./messages.ts";
 
@@ -12,6 +13,8 @@ type MessageOf<Wanted extends Kind> = Extract<ShardToSupervisorMessage, { readon
 
 /** The number of missed pings after which a process gets no new clients. */
 export const UNRESPONSIVE_AFTER_PINGS = 2;
+
+const SCARCE_MEMORY_BYTES = 320 * 1024 * 1024;
 
 export class ShardChildProcess {
   /** Resolves with the reason when the process has exited. */
@@ -29,7 +32,11 @@ export class ShardChildProcess {
     onMessage: (message: ShardToSupervisorMessage, socket?: Socket) => void,
   ) {
     const [, program = "", ...args] = process.argv;
-    const env = { ...process.env, [shardEnvironmentVariable]: String(start.place.shard) };
+    const env = {
+      ...allocatorSettings(start),
+      ...process.env,
+      [shardEnvironmentVariable]: String(start.place.shard),
+    };
     const stdio: StdioOptions = ["ignore", "ignore", "inherit", "ipc"];
     const child = fork(program, args, { env, stdio, serialization: "advanced" });
     // Ref the IPC channel again, because Node unrefs it once a socket has been sent. If the last
@@ -105,4 +112,13 @@ export class ShardChildProcess {
   kill(): void {
     this.#process.kill("SIGKILL");
   }
+}
+
+/**
+ * Makes glibc return large buffers to the system if memory is scarce. That costs page faults, but
+ * a process would otherwise keep about 70 MB more after large requests.
+ */
+function allocatorSettings({ values, place }: ShardStartMessage): NodeJS.ProcessEnv {
+  const budget = memoryBudgetBytes({ memoryBytes: values.memory }, place.processCount);
+  return budget < SCARCE_MEMORY_BYTES ? { MALLOC_MMAP_THRESHOLD_: String(512 * 1024) } : {};
 }

@@ -8,6 +8,7 @@ import { META_SHARD } from "../../cluster/slot-map.ts";
 import { memoryBudgetBytes } from "../../engine/common/memory-budget.ts";
 import { setLockOwnerPid } from "../../ports/lock-holder.ts";
 import { processMemory } from "../../ports/memory-gauge.ts";
+import { readSiblingBytes } from "../../ports/system-memory.ts";
 import { CertificateReloader } from "../certificate-reloader.ts";
 import type { SettingValues } from "../config/declaration.ts";
 import { settingsAfterDetach, buildServerConfig } from "../config/server-config.ts";
@@ -35,6 +36,7 @@ export async function runShardProcess({ parts, read, onStarted }: ShardOptions):
     processMemory.limitTo(memoryBudgetBytes({ memoryBytes: values.memory }, count));
   };
   shareMemory(processCount);
+  processMemory.shareSystemWith(readSiblingBytes);
   const log = createLogger(config.logLevel).child({ shard: place.shard });
   exitOnUncaught(log);
   redirectConsoleToLog(log);
