@@ -334,6 +334,8 @@ export interface MultiCommandQueue {
   take(request: CommandWithStats, reply: ReplyWriter): boolean;
   /** The queued commands. */
   readonly commands: readonly ParsedCommand[];
+  /** Estimates the memory of the queued commands. */
+  readonly memoryBytes: number;
   /** Whether any queued command writes or publishes. */
   readonly mayWrite: boolean;
   /** Records that a command was rejected before queueing, for example for wrong arity. */

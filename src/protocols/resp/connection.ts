@@ -295,7 +295,6 @@ export class RespServerConnection implements ClientConnection {
           ? defaultRequestLimits
           : unauthenticatedRequestLimits;
         if (this.#parser.next(ARGUMENTS_AT_ONCE_MAX)) {
-          this.#allowance.start();
           this.#startCommand();
         } else if (this.#parser.wantsPause) {
           // An exclusive transaction blocks all writes, so a pause would only delay them further.
@@ -316,7 +315,10 @@ export class RespServerConnection implements ClientConnection {
 
   #awaitInput(): void {
     // Other requests may be waiting for a transaction, which has memory limits of its own.
-    const bytes = this.client.session.transaction === undefined ? this.#parser.incompleteBytes : 0;
+    const { session, queue } = this.client;
+    const queuedBytes = queue?.memoryBytes ?? 0;
+    const bytes =
+      session.transaction === undefined ? queuedBytes + this.#parser.incompleteBytes : 0;
     if (!this.#allowance.receive(bytes)) this.#socket.pause();
   }
 
@@ -341,6 +343,8 @@ export class RespServerConnection implements ClientConnection {
       this.#lastSpec = this.#server.table.find(name);
     }
     const spec = this.#lastSpec;
+    // The commands from MULTI to EXEC count as one request.
+    if (this.client.queue === undefined || spec?.name === "EXEC") this.#allowance.start();
     if (spec === undefined && looksLikeHttp(name)) {
       this.#server.httpWarning.closed(this.client.remoteAddress);
       this.destroy();

@@ -17,6 +17,7 @@ import { escalateWorkflowError, isFatalToTransaction } from "./transaction-failu
 /** The maximum number of queued commands, and the maximum total size of their arguments. */
 const COMMANDS_MAX = 100_000;
 const BYTES_MAX = 64 * 1024 * 1024;
+const COMMAND_OVERHEAD_BYTES = 500;
 
 export class MultiQueue implements MultiCommandQueue {
   readonly #commands: CommandWithStats[] = [];
@@ -27,6 +28,10 @@ export class MultiQueue implements MultiCommandQueue {
   /** Whether a command could not be queued, so that EXEC must fail. */
   get isRefused(): boolean {
     return this.#isRefused;
+  }
+
+  get memoryBytes(): number {
+    return this.#bytes + this.#commands.length * COMMAND_OVERHEAD_BYTES;
   }
 
   get commands(): readonly CommandWithStats[] {
