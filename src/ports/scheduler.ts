@@ -78,6 +78,7 @@ export class Scheduler {
   #workedBefore = 0;
   /** When the first request of this turn began. */
   #requestsSince: number | undefined;
+  #areRequestsHeld = false;
   #isTurnPlanned = false;
   #freeTurns = 0;
   #freeUntil = 0;
@@ -104,7 +105,13 @@ export class Scheduler {
 
   /** Whether requests have used up this turn, so that a pipeline must be admitted again. */
   areRequestsOver(now: number): boolean {
-    return now - (this.#requestsSince ?? now) >= REQUESTS_MS;
+    return this.#areRequestsHeld || now - (this.#requestsSince ?? now) >= REQUESTS_MS;
+  }
+
+  /** While requests are held, none begins. Urgent work and running requests continue. */
+  holdRequests(isHeld: boolean): void {
+    if (this.#areRequestsHeld && !isHeld) this.#planTurn();
+    this.#areRequestsHeld = isHeld;
   }
 
   /** Records that urgent work begins, so that it is named if it holds the thread. */
@@ -185,7 +192,7 @@ export class Scheduler {
   readonly #turn = (): void => {
     this.#isTurnPlanned = false;
     this.#requestsSince = undefined;
-    if (this.#requests.size + this.#young.size + this.#long.size + this.#upkeep.size === 0) return;
+    if (!this.#hasWaiters) return;
     const now = this.#clock.monotonic();
     if (this.#freeTurns-- > 0 && now < this.#freeUntil) return this.#planTurn();
     this.#runRequests(now, this.#requests.size);
@@ -209,8 +216,12 @@ export class Scheduler {
     this.#freeTurns = isFull || this.areRequestsOver(since) ? FREE_TURNS.count : 0;
     this.#freeUntil = now + FREE_TURNS.ms;
     this.#requestsSince = undefined;
-    if (this.#requests.size + this.#young.size + this.#long.size + this.#upkeep.size > 0)
-      this.#planTurn();
+    if (this.#hasWaiters) this.#planTurn();
+  }
+
+  get #hasWaiters(): boolean {
+    const requests = this.#areRequestsHeld ? 0 : this.#requests.size;
+    return requests + this.#young.size + this.#long.size + this.#upkeep.size > 0;
   }
 
   #takeSlice(): Waiter | undefined {

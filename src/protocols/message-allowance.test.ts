@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { schedulerOf } from "../ports/scheduler.ts";
 import { SimulatedClock } from "../ports/simulated-clock.ts";
 import { ConnectionAllowance } from "./connection-allowance.ts";
 import { MessageAllowance } from "./message-allowance.ts";
@@ -89,4 +90,30 @@ test("ConnectionAllowance buffers fewer replies, unless the client is still send
   connection.receive(MiB);
   connection.close();
   assert.equal(allowance.bytes, 0);
+});
+
+test("MessageAllowance holds requests while unread replies may exhaust the memory", async () => {
+  const { clock, gauge, allowance, log, client } = smallAllowance();
+  Object.assign(gauge, { wouldExhaust: () => allowance.bytes >= 40 * MiB });
+  const request = (name: string) => {
+    const work = { client: name, describe: () => ({ operation: name }) };
+    void Promise.resolve(schedulerOf(clock).admit(work)).then(() => log.push(name));
+  };
+  const [reading, stalled] = [client("reading"), client("stalled")];
+  allowance.setUnread(reading, 20 * MiB);
+  request("first");
+  allowance.setUnread(stalled, 20 * MiB);
+  request("second");
+  await clock.advance(400);
+  assert.deepEqual(log, ["first"]);
+  allowance.setUnread(reading, 0);
+  await clock.advance(5000);
+  assert.deepEqual(log, ["first", "second"]);
+  allowance.setUnread(reading, 20 * MiB);
+  request("third");
+  await clock.advance(500);
+  assert.deepEqual(log.slice(2), ["disconnect stalled"]);
+  allowance.setUnread(stalled, 0);
+  await clock.advance(1);
+  assert.equal(log.at(-1), "third");
 });

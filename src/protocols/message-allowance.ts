@@ -13,18 +13,23 @@
  */
 import type { Clock, Timer } from "../ports/clock.ts";
 import type { MemoryPressure } from "../ports/memory-gauge.ts";
+import { schedulerOf } from "../ports/scheduler.ts";
 
 /** Requests and unread replies up to this size are not counted, and never wait. */
 export const SMALL_MESSAGE_BYTES = 256 * 1024;
 const ALLOWANCE_BYTES_MAX = 256 * 1024 * 1024;
 /** A request is copied several times before it is logged, so the fraction is small. */
 const PART_OF_BUDGET = 1 / 16;
+/** The memory that is kept free for the replies of commands that have already started. */
+const REPLY_BYTES = 48 * 1024 * 1024;
 const CHECK_MS = 500;
 const PASS_MS = 2_000;
 /** After this time, a running request is a stream or a blocked command, and is not counted. */
 const RUNNING_MS_MAX = 10_000;
 /** A client that has sent or read nothing for this long may be disconnected to save the process. */
 const STALLED_MS = 5_000;
+/** The same for a reader that all other requests are waiting for. */
+const SHORTAGE_STALLED_MS = 1_000;
 
 export interface AllowanceGauge extends MemoryPressure {
   readonly budgetBytes: number;
@@ -69,6 +74,8 @@ export class MessageAllowance {
   #bytes = 0;
   #pass: { readonly request: RequestUsage; readonly since: number } | undefined;
   #timer: Timer | undefined;
+  /** Whether unread replies have nearly exhausted the memory. */
+  #isShort = false;
 
   /** Without a gauge, the allowance has its full size. */
   constructor(clock: Clock, gauge?: AllowanceGauge) {
@@ -81,8 +88,7 @@ export class MessageAllowance {
   }
 
   get isUsedUp(): boolean {
-    const share = (this.#gauge?.budgetBytes ?? Infinity) * PART_OF_BUDGET;
-    return this.#bytes > Math.min(ALLOWANCE_BYTES_MAX, share);
+    return this.#bytes > this.#bytesMax;
   }
 
   begin(sender: RequestSender): LargeRequest {
@@ -110,8 +116,25 @@ export class MessageAllowance {
     const usage = this.#replies.get(reader) ?? { bytes: 0, changedAt: 0 };
     if (isLarge) this.#replies.set(reader, usage);
     else this.#replies.delete(reader);
+    const hasGrown = bytes > usage.bytes;
     this.#resize(usage, isLarge ? bytes : 0);
+    if (hasGrown || !isLarge) this.#updateShortage();
     this.#admit();
+  }
+
+  get #bytesMax(): number {
+    return Math.min(ALLOWANCE_BYTES_MAX, (this.#gauge?.budgetBytes ?? Infinity) * PART_OF_BUDGET);
+  }
+
+  /** The size of a reply is unknown until it exists, so no request may start during a shortage. */
+  #updateShortage(): void {
+    let unread = 0;
+    if (this.isUsedUp) for (const { bytes } of this.#replies.values()) unread += bytes;
+    // Node's copy of a text that is being sent is not measured.
+    const needed = REPLY_BYTES + unread / 2;
+    this.#isShort =
+      unread > this.#bytesMax && this.#gauge?.wouldExhaust?.(needed, "bufferBytes") === true;
+    schedulerOf(this.#clock).holdRequests(this.#isShort);
   }
 
   #receive(request: RequestUsage, bytes: number): boolean {
@@ -170,7 +193,8 @@ export class MessageAllowance {
       const isOld = request.state === "running" && now - request.changedAt >= RUNNING_MS_MAX;
       if (isOld) this.#release(request);
     }
-    const isExhausted = this.#gauge?.isExhausted === true;
+    this.#updateShortage();
+    const isExhausted = this.#isShort || this.#gauge?.isExhausted === true;
     if (isExhausted) this.#disconnectStalled(now);
     if (this.#pass !== undefined) {
       const { request, since } = this.#pass;
@@ -188,8 +212,9 @@ export class MessageAllowance {
       const isRead = state === "reading" || state === "passed";
       if (isRead && now - changedAt >= STALLED_MS) sender.disconnect();
     }
+    const unreadMsMax = this.#isShort ? SHORTAGE_STALLED_MS : STALLED_MS;
     for (const [reader, { changedAt }] of this.#replies) {
-      if (now - changedAt >= STALLED_MS) reader.disconnect();
+      if (now - changedAt >= unreadMsMax) reader.disconnect();
     }
   }
 }

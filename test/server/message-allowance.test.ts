@@ -49,6 +49,34 @@ test("a large RESP command waits for the allowance, except in a transaction", as
   for (const client of [small, large]) client.close();
 });
 
+test("the commands from MULTI to EXEC wait for the allowance as one request", async (t) => {
+  const options = await listenerOptions(t);
+  const listener = await listenResp({ ...options, table: commandTable, nodeName: "a" });
+  t.after(() => listener.close());
+  await assertLargeRequestWaits(options.clients.allowance, async (bytes) => {
+    const client = await RespConnection.open(listener.port);
+    const count = Math.ceil(bytes / 1000);
+    client.ask("MULTI", ...Array.from({ length: count }, () => `SET k ${"x".repeat(990)}`), "EXEC");
+    await client.expect(
+      `+OK\r\n${"+QUEUED\r\n".repeat(count)}*${count}\r\n${"+OK\r\n".repeat(count)}`,
+    );
+    client.close();
+  });
+});
+
+test("a large gRPC reply counts until it is sent", async (t) => {
+  const options = await listenerOptions(t);
+  const { allowance } = options.clients;
+  const listener = await listenGrpc({ ...options, address: "127.0.0.1:0" });
+  const db = await connect(listener.address);
+  t.after(() => db.close().then(() => listener.close()));
+  await db.keys.set("k", "x".repeat(LARGE_BYTES));
+  const setUnread = t.mock.method(allowance, "setUnread");
+  await db.keys.get("k");
+  assert.ok(setUnread.mock.calls.some(({ arguments: [, bytes] }) => bytes > LARGE_BYTES));
+  await until(() => allowance.bytes === 0);
+});
+
 test("a large MongoDB message waits for the allowance", async (t) => {
   const options = await listenerOptions(t);
   const listener = await listenMongo({ ...options, commands: mongoCommands });

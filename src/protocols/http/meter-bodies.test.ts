@@ -30,3 +30,20 @@ test("meterBodies() pauses a large body, unless it is urgent, and releases an ab
   socket.destroy();
   await until(() => allowance.bytes === 0);
 });
+
+test("meterBodies() counts a large response until its client has read it or has gone", async (t) => {
+  const server = fastify({ forceCloseConnections: true });
+  t.after(() => server.close());
+  const allowance = new MessageAllowance(new SimulatedClock());
+  meterBodies(server, allowance);
+  const body = Buffer.alloc(32 * LARGE_BYTES);
+  server.get("/", async () => body);
+  const url = await server.listen({ port: 0, host: "127.0.0.1" });
+  const socket = connect(Number(new URL(url).port), "127.0.0.1").pause();
+  socket.write("GET / HTTP/1.1\r\nhost: a\r\n\r\n");
+  await until(() => allowance.bytes === body.length);
+  socket.destroy();
+  await until(() => allowance.bytes === 0);
+  await (await fetch(url)).arrayBuffer();
+  await until(() => allowance.bytes === 0);
+});

@@ -1,6 +1,7 @@
-/** Counts large request bodies in the message allowance, and pauses them while it is used up. */
+/** Counts large bodies in the message allowance, and pauses requests while it is used up. */
 import type { IncomingMessage, ServerResponse } from "node:http";
 import type { FastifyInstance } from "fastify";
+import { isBytes } from "../../base/any-realm.ts";
 import { SMALL_MESSAGE_BYTES } from "../message-allowance.ts";
 import type { LargeRequest, MessageAllowance } from "../message-allowance.ts";
 import { isBodyStreamedToRoute } from "./read-body.ts";
@@ -17,6 +18,24 @@ export function meterBodies(server: FastifyInstance, allowance: MessageAllowance
     request.raw.once("resume", () => meter(request.raw, reply.raw, allowance));
     return done();
   });
+  server.addHook("onSend", (...[request, reply, payload, done]) => {
+    const bytes = typeof payload === "string" || isBytes(payload) ? payload.length : 0;
+    if (bytes > SMALL_MESSAGE_BYTES && !request.socket.destroyed)
+      countUnread(reply.raw, bytes, allowance);
+    done();
+  });
+}
+
+function countUnread(response: ServerResponse, bytes: number, allowance: MessageAllowance): void {
+  const { socket } = response.req;
+  const reader = { disconnect: () => socket.destroy() };
+  const release = (): void => {
+    socket.off("close", release);
+    allowance.setUnread(reader, 0);
+  };
+  socket.once("close", release);
+  response.once("close", release);
+  allowance.setUnread(reader, bytes);
 }
 
 function meter(body: IncomingMessage, response: ServerResponse, allowance: MessageAllowance): void {

@@ -346,8 +346,8 @@ export class ReplyWriter {
       if (from + bytes <= buffer.length) return;
     }
     const { length } = this;
-    const needed = length + bytes;
-    const buffer = Buffer.allocUnsafeSlow(Math.max(SLAB_BYTES, 2 * needed));
+    // One large value gets no spare room, which would count as used memory until it is sent.
+    const buffer = Buffer.allocUnsafeSlow(2 * length + bytes + SLAB_BYTES);
     this.#buffer.copy(buffer, 0, this.#start, this.#at);
     this.#buffer = buffer;
     this.#start = 0;

@@ -28,6 +28,7 @@ export class MessageMeter {
   #arrivedBytes = 0;
   /** The latest complete message, until it is taken, the next one is large, or the call ends. */
   #complete: LargeRequest | undefined;
+  #unreadBytes = 0;
   #watchesClose = false;
 
   constructor(call: object, allowance: MessageAllowance) {
@@ -42,6 +43,18 @@ export class MessageMeter {
     const complete = this.#complete;
     this.#complete = undefined;
     return complete;
+  }
+
+  /** Records how many bytes of replies the client has not received yet. */
+  setUnread(bytes: number): void {
+    if (Math.max(bytes, this.#unreadBytes) <= SMALL_MESSAGE_BYTES) return;
+    this.#unreadBytes = this.#call.stream.destroyed ? 0 : bytes;
+    this.#watchClose();
+    this.#allowance.setUnread(this, this.#unreadBytes);
+  }
+
+  disconnect(): void {
+    this.#call.stream.destroy();
   }
 
   #count(): void {
@@ -62,16 +75,20 @@ export class MessageMeter {
   #begin(): LargeRequest {
     const { stream } = this.#call;
     this.take()?.release();
-    if (!this.#watchesClose) {
-      this.#watchesClose = true;
-      stream.once("close", () => {
-        this.take()?.release();
-        this.#arriving?.release();
-      });
-    }
+    this.#watchClose();
     return this.#allowance.begin({
       resume: () => this.#arriving !== undefined && stream.resume(),
-      disconnect: () => stream.destroy(),
+      disconnect: () => this.disconnect(),
+    });
+  }
+
+  #watchClose(): void {
+    if (this.#watchesClose) return;
+    this.#watchesClose = true;
+    this.#call.stream.once("close", () => {
+      this.take()?.release();
+      this.#arriving?.release();
+      this.setUnread(0);
     });
   }
 }

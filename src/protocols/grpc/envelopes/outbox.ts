@@ -16,12 +16,15 @@ export interface EnvelopeOutboxOptions {
   write(message: Buffer, sent: () => void): void;
   /** Called when all queued envelopes have been sent. */
   onEmpty(): void;
+  /** Called with the size of the queued envelopes and of the message that is being sent. */
+  onUnsent?(bytes: number): void;
 }
 
 export class EnvelopeOutbox {
   readonly #options: EnvelopeOutboxOptions;
   readonly #waiting = new Fifo<Envelope>();
   #bytes = 0;
+  #sendingBytes = 0;
   #isBusy = false;
 
   constructor(options: EnvelopeOutboxOptions) {
@@ -40,6 +43,7 @@ export class EnvelopeOutbox {
   add(envelope: Envelope): void {
     this.#waiting.push(envelope);
     this.#bytes += envelopeSize(envelope);
+    this.#options.onUnsent?.(this.#bytes + this.#sendingBytes);
     if (this.#isBusy) return;
     this.#isBusy = true;
     runAfterMicrotasks(this.#send);
@@ -54,7 +58,9 @@ export class EnvelopeOutbox {
       envelopes.push(next);
       this.#waiting.shift();
     }
+    this.#options.onUnsent?.(this.#bytes);
     this.#bytes -= size;
+    this.#sendingBytes = size;
     this.#isBusy = size > 0;
     if (this.#isBusy) this.#options.write(encodeEnvelopes(envelopes), this.#send);
     else this.#options.onEmpty();

@@ -85,6 +85,7 @@ class MultiplexedStream implements ParentMultiplexedStream {
     this.outbox = new EnvelopeOutbox({
       write: (message, sent) => outer.sendMessage(message, sent),
       onEmpty: () => this.#endOrResume(),
+      onUnsent: (bytes) => options.meter?.setUnread(bytes),
     });
     this.#state = options.live.draining ? "closing" : "open";
     this.#forget = options.live.add(() => {
