@@ -136,6 +136,8 @@ export interface Transaction extends ConflictCheckedView {
    * conflict. `heldBytes` estimates the size of the write.
    */
   atCommit(run: (tx: Transaction) => void, heldBytes?: number): void;
+  /** The newest callback of atCommit() that has not run or been undone. */
+  readonly lastAtCommit?: object | undefined;
   /**
    * Stores a call that runs in the second phase of a cross-shard commit, when the prepared writes
    * are applied. It is for writes that depend on that later moment, such as sequence numbers. The

@@ -16,7 +16,12 @@ import type { Bucket, Index } from "../../models/documents/bucket.ts";
 import { BucketWriter, idFieldName } from "../../models/documents/bucket-writer.ts";
 import type { WrittenDocument } from "../../models/documents/bucket-writer.ts";
 import type { ChangeLog } from "../../models/documents/change-log.ts";
-import { estimateChangeBytes, trimChangeToWriteLimit } from "../../models/documents/changes.ts";
+import { packChanges } from "../../models/documents/change-chunks.ts";
+import {
+  estimateChangeBytes,
+  prepareChange,
+  trimChangeToWriteLimit,
+} from "../../models/documents/changes.ts";
 import type {
   DefinitionChangeKind,
   ChangedBucket,
@@ -297,14 +302,14 @@ export class BucketManager {
     const location = changeLocationOf(target);
     const remaining = this.uncommitted.add(tx, target.bucket, changed);
     const stored = changes.storesChangesOf(tx, location)
-      ? this.#storedChanges(location, changed)
+      ? this.#storedChanges(location, changed).map(trimChangeToWriteLimit)
       : [];
-    const bytes = stored.reduce(
-      (sum, change) => sum + estimateChangeBytes(trimChangeToWriteLimit(change)),
-      0,
-    );
+    const bytes = stored.reduce((sum, change) => sum + estimateChangeBytes(change), 0);
+    // Encode the changes now, because the commit cannot pause. Few of them move to another shard.
+    const rows = packChanges(stored.map(prepareChange));
     const add = (own: Transaction): void => {
       const left = remaining();
+      if (rows.length > 0 && left.length === changed.length) return changes.addPrepared(own, rows);
       if (changes.storesChangesOf(own, location))
         return changes.add(own, this.#storedChanges(location, left));
       const writes = new UnwatchedWriteCollector();

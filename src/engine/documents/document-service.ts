@@ -99,6 +99,8 @@ export interface DocumentServiceDependencies extends QueryResourceTrackerDepende
   readonly warn: (message: string) => void;
   /** Returns undefined if the namespace no longer exists. */
   readonly namespaceName: (id: number) => string | undefined;
+  /** Returns the name of a node of the cluster that runs an earlier release, if any. */
+  readonly olderNode?: (() => string | undefined) | undefined;
 }
 
 export class DocumentService extends BucketDefinitionService {
@@ -110,10 +112,11 @@ export class DocumentService extends BucketDefinitionService {
 
   constructor(given: DocumentServiceDependencies) {
     const signal = new ChangeFeedNotifier();
-    const changes = new ChangeLog(() => {
+    const onStored = (): void => {
       signal.wake();
       this.#maintenance.changesStored();
-    });
+    };
+    const changes = new ChangeLog(onStored, () => given.olderNode?.() === undefined);
     const images = new VectorIndexCache(given);
     const use = new QueryResourceTracker(given);
     const isDiskFull = (): boolean => given.shard.cause?.code === "DISK_FULL";

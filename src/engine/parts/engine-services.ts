@@ -119,6 +119,7 @@ export class EngineServices {
       memory: this.queryMemory,
       shard: this.keysShard,
       namespaceName: (id) => this.namespaces.pathOf(id),
+      olderNode: deps.leading?.olderNode,
     });
     this.zmapWatches = new ZMapWatchRegistry(this.keysShard);
     this.users = new UserStore(this.keysShard, deps.random, deps.queryClock ?? deps.clock);

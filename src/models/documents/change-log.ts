@@ -14,6 +14,8 @@ import { encodeDocument } from "../../bson/write.ts";
 import type { PreparedCommitHandlers } from "../../shard/cross-shard-hooks.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
+import { ChangePacker, changesInRow, unpackChanges } from "./change-chunks.ts";
+import type { PreparedChange } from "./change-chunks.ts";
 import {
   isScopeAffected,
   containsScope,
@@ -35,7 +37,7 @@ import {
   storedChangeTime,
   trimChangeToWriteLimit,
 } from "./changes.ts";
-import type { ChangedBucket, PreparedChange, StoredChange } from "./changes.ts";
+import type { ChangedBucket, StoredChange } from "./changes.ts";
 import { LastChangeTimes, fallbackLastChangeTime } from "./change-times.ts";
 import { decodeUnwatchedWrites, encodeUnwatchedWrites } from "./prepared-changes.ts";
 import { RecentChangeBuffer } from "./recent-changes.ts";
@@ -94,15 +96,20 @@ export class ChangeLog {
    */
   isSharded: (scope: WatchedScope) => boolean = () => false;
   readonly #onDurable: () => void;
+  readonly #mayStoreChunks: () => boolean;
   readonly #recent = new RecentChangeBuffer();
   #watched: WatchedScopes = new Map();
   /** The change times are loaded lazily, because a follower rebuilds often and never needs them. */
   #times: LastChangeTimes | undefined;
   #untracked = -1;
   #pending = new PendingTimes();
+  /** The changes that each callback of an interactive transaction's atCommit() belongs to. */
+  readonly #packers = new WeakMap<object, ChangePacker>();
 
-  constructor(onDurable: () => void) {
+  /** `mayStoreChunks` returns false while a node of an earlier release would have to read them. */
+  constructor(onDurable: () => void, mayStoreChunks = (): boolean => true) {
     this.#onDurable = onDurable;
+    this.#mayStoreChunks = mayStoreChunks;
   }
 
   /**
@@ -213,18 +220,26 @@ export class ChangeLog {
     const added = changed.map(trimChangeToWriteLimit);
     const bytes = added.reduce((sum, change) => sum + estimateChangeBytes(change), 0);
     // Encoding takes most of the time. It is done now, because a commit cannot pause for it.
-    this.addPrepared(tx, added.map(prepareChange), bytes);
+    const prepared = added.map(prepareChange);
+    if (tx.assume === undefined) return this.addPrepared(tx, prepared);
+    // Join the previous statement's changes, unless something else was deferred since then.
+    const last = tx.lastAtCommit && this.#packers.get(tx.lastAtCommit);
+    const packer = last ?? new ChangePacker();
+    const isFirst = last === undefined;
+    const run = (own: Transaction): void => void (isFirst && this.addPrepared(own, packer.rows));
+    tx.atCommit(run, bytes);
+    this.#packers.set(run, packer);
+    tx.onUndone(packer.add(prepared));
   }
 
-  /** Works like add() for encoded changes. `bytes` counts against an interactive transaction. */
-  addPrepared(tx: Transaction, prepared: readonly PreparedChange[], bytes = 0): void {
+  /** Works like add() for encoded changes or chunks. `tx` must not be an interactive transaction. */
+  addPrepared(tx: Transaction, prepared: readonly PreparedChange[]): void {
     if (prepared.length === 0) return;
-    tx.atCommit((own) => {
-      if (own.atFinish !== undefined) return postpone(own, "change", prepared);
-      appendPreparedChanges(own, prepared);
-      own.onDurable(this.#onDurable);
-      this.#pending.add(own);
-    }, bytes);
+    const rows = this.#mayStoreChunks() ? prepared : unpackChanges(prepared);
+    if (tx.atFinish !== undefined) return postpone(tx, "change", rows);
+    appendPreparedChanges(tx, rows);
+    tx.onDurable(this.#onDurable);
+    this.#pending.add(tx);
   }
 
   /** Records document writes to a bucket for which storesChangesOf() returned false. */
@@ -323,18 +338,20 @@ export class ChangeLog {
       const isKept = watched.size > 0 && number + RETAINED_CHANGES_MAX >= next;
       if (number >= readBefore && isKept && storedChangeTime(bytes) + CHANGE_RETENTION_MS > now)
         break;
-      for (const { namespace, bucket } of bucketsOfStoredChange(bytes)) {
+      const changes = changesInRow(bytes);
+      for (const { namespace, bucket } of changes.flatMap(bucketsOfStoredChange)) {
         prunedAt.set(encodeWatchedScope(namespace, bucket), storedChangeTime(bytes));
       }
       end = number + 1;
-      count++;
+      count += changes.length;
+      if (count >= PRUNED_MAX) break;
     }
     for (const [changed, time] of prunedAt) shorten(watched, changed, time);
     if (expired.length > 0 || end !== undefined) this.#save(tx, watched);
     if (end === undefined) return false;
     tx.deleteRange(changeLogRange.start, changeLogRowKey(end));
     tx.useReserve();
-    return count === PRUNED_MAX;
+    return count >= PRUNED_MAX;
   }
 
   /** Returns when prune() next has something to do, unless more changes are stored before. */

@@ -3,6 +3,7 @@
  * change-log.ts decides which changes are stored, and for how long.
  */
 import { asBuffer } from "../../base/as-buffer.ts";
+import type { Key } from "../../base/key.ts";
 import { ElementCursor, findElement, readDocument, readField } from "../../bson/read.ts";
 import { Binary, BsonDate, isDocument } from "../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../bson/types.ts";
@@ -13,6 +14,8 @@ import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import { decodeBucket, encodeBucket } from "./bucket.ts";
 import type { Bucket } from "./bucket.ts";
+import { changesInRow, countChangesInRow } from "./change-chunks.ts";
+import type { PreparedChange } from "./change-chunks.ts";
 import type { QualifiedBucketName } from "./change-scope.ts";
 import {
   changeLogRowKey,
@@ -87,12 +90,6 @@ export function estimateChangeBytes({ before, after, was, is }: StoredChange): n
   return CHANGE_BYTES + (before?.length ?? 0) + (after?.length ?? 0) + definitions;
 }
 
-/** The row of a change, whose time is set when it is appended. */
-export interface PreparedChange {
-  readonly row: Buffer;
-  readonly mayUseReserve: boolean;
-}
-
 export function prepareChange(change: StoredChange): PreparedChange {
   // Allow the change of a delete to use reserved disk space, so that a change feed does not block
   // deletes on a full disk.
@@ -123,7 +120,8 @@ export function appendPreparedChanges(tx: Transaction, added: readonly PreparedC
   let number = nextChangeNumber(tx);
   const { now } = tx;
   for (const { row, mayUseReserve } of added) {
-    const stored = tx.reserve(changeLogRowKey(number++), row.length);
+    number += countChangesInRow(row);
+    const stored = tx.reserve(changeLogRowKey(number - 1), row.length);
     stored.set(row);
     stored.writeUIntLE(now, TIME_AT, NUMBER_BYTES);
     if (mayUseReserve) tx.useReserve(row.length);
@@ -167,15 +165,33 @@ export function nextChangeNumber(view: ReadView): number {
 
 /** Yields the stored changes, starting at number `from`. */
 export function* readChangesFrom(view: ReadView, from: number): Iterable<NumberedChange> {
-  for (const [row, value] of view.range(changeLogRowKey(from), changeLogRange.end)) {
-    yield decodeChange(changeNumberOfRowKey(row), asBuffer(value));
+  for (const [key, value] of view.range(changeLogRowKey(from), changeLogRange.end)) {
+    const row = asBuffer(value);
+    const storedAt = storedChangeTime(row);
+    let number = firstChangeNumberInRow(key, row);
+    for (const change of changesInRow(row)) {
+      if (number >= from) yield decodeChange(number, change, storedAt);
+      number++;
+    }
   }
+}
+
+export function firstChangeNumberInRow(key: Key, row: Buffer): number {
+  return changeNumberOfRowKey(key) - countChangesInRow(row) + 1;
+}
+
+/** Returns a copy of each change in a stored row, as it would be stored in a row of its own. */
+export function copyChangesInRow(row: Buffer): Buffer[] {
+  const changes = changesInRow(Buffer.from(row));
+  for (const change of changes) change.writeUIntLE(storedChangeTime(row), TIME_AT, NUMBER_BYTES);
+  return changes;
 }
 
 /** Returns the number of the oldest stored change, or the next number if the log is empty. */
 export function oldestChangeNumber(view: ReadView): number {
   const [first] = view.range(changeLogRange.start, changeLogRange.end, { limit: 1 });
-  return first === undefined ? nextChangeNumber(view) : changeNumberOfRowKey(first[0]);
+  if (first === undefined) return nextChangeNumber(view);
+  return firstChangeNumberInRow(first[0], asBuffer(first[1]));
 }
 
 /** Returns the number of the first change that was stored at or after `time`. */
@@ -246,7 +262,11 @@ export function encodeChange(change: StoredChange, now: number): Buffer {
   return encodeDocument(fields);
 }
 
-export function decodeChange(number: number, bytes: Buffer): NumberedChange {
+export function decodeChange(
+  number: number,
+  bytes: Buffer,
+  storedAt = storedChangeTime(bytes),
+): NumberedChange {
   const fields = readDocument(bytes);
   const to = fields.get("r") as readonly [string, string] | undefined;
   const bytesOf = (name: string) => (fields.get(name) as Binary | undefined)?.bytes;
@@ -261,7 +281,7 @@ export function decodeChange(number: number, bytes: Buffer): NumberedChange {
   };
   return {
     number,
-    time: fields.has("h") ? (fields.get("h") as BsonDate).ms : storedChangeTime(bytes),
+    time: fields.has("h") ? (fields.get("h") as BsonDate).ms : storedAt,
     kind: fields.get("k") as StoredChange["kind"],
     namespace: fields.get("n") as string,
     bucket,

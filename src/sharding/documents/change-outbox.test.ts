@@ -60,3 +60,33 @@ test("a prepared transaction's changes reach the stream in the order of its stat
   const shown = events.map((each) => each["fullDocument"] ?? each["documentKey"]);
   assert.deepEqual(shown, [...keyedDocuments(3), { _id: 1 }]);
 });
+
+for (const key of ["_id", "k"]) {
+  test(`the changes of a large insert into a bucket divided by ${key} are sent in short batches`, async (t) => {
+    const db = await BucketShards.divided(t, 0, key);
+    const stream = await db.run({ aggregate: "b", pipeline: [{ $changeStream: {} }], cursor: {} });
+    const added = [0, 1, 2].map((shard) => {
+      return t.mock.method(db.all.engine(shard).documents.shardParts.parts.changes, "addPrepared");
+    });
+    const documents = keyedDocuments(9_000);
+    const insert = ["BUCKET.INSERT", "b", "DOCS", ...documents.map((it) => JSON.stringify(it))];
+    await db.all.until(db.all.connect(0).call(insert));
+    const more = { getMore: cursorIdOf(stream), collection: "b", batchSize: 10_000 };
+    const found: PlainDocument[] = [];
+    while (found.length < documents.length) {
+      const events = cursorBatchOf(await db.run(more));
+      assert.notEqual(events.length, 0);
+      found.push(...events.map((each) => each["fullDocument"] as PlainDocument));
+    }
+    assert.deepEqual(
+      found.sort((a, b) => Number(a["_id"]) - Number(b["_id"])),
+      documents,
+    );
+    const [onMeta = [], ...onOthers] = added.map(({ mock }) =>
+      mock.calls.map((call) => call.arguments[1].length),
+    );
+    assert.ok(Math.max(...onMeta) < 2_500, "Shard 0 must collect few changes at a time");
+    assert.ok(onOthers.flat().reduce((a, b) => a + b) < 2_000, "The commit must store chunks");
+    assert.deepEqual(db.stored(changeLogRowKey(0)).slice(1), [0, 0]);
+  });
+}

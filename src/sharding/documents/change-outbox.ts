@@ -5,28 +5,29 @@
  * The change log of any other shard is only an outbox. That shard acknowledges a write when the
  * meta shard has its changes, so the stream keeps the order of a client's writes to several shards.
  */
+import { asBuffer } from "../../base/as-buffer.ts";
 import { assert, must } from "../../base/assert.ts";
 import { keyFromBytes, keyToBytes, encodeKeyU48 } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
 import type { ShardRpcClient } from "../../cluster/shard-link-manager.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import {
+  copyChangesInRow,
+  firstChangeNumberInRow,
   nextChangeNumber,
   prepareForeignChange,
   storedChangeTime,
 } from "../../models/documents/changes.ts";
-import {
-  changeLogRowKey,
-  lastCollectedChangeKey,
-  changeNumberOfRowKey,
-} from "../../models/documents/rows.ts";
+import { changeLogRowKey, lastCollectedChangeKey } from "../../models/documents/rows.ts";
 import { awaitWithTimeout } from "../../ports/sleep.ts";
 import type { OperationTransaction } from "../../shard/operation.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { BucketTrafficTracker } from "./bucket-traffic.ts";
 import type { DocumentShardDependencies } from "./document-shard-dependencies.ts";
 
+/** The meta shard stores a batch in one operation. */
 const BATCH_BYTES = 1024 * 1024;
+const BATCH_CHANGES = 2_000;
 /**
  * The longest time that a write waits for the meta shard to store its change events. The write is
  * then acknowledged anyway, and its events are sent later.
@@ -129,17 +130,22 @@ export class ChangeStreamOutbox {
     const batch: Change[] = [];
     let bytes = 0;
     let end = this.#logged;
-    for (const [key, row] of shard.tip.range(changeLogRowKey(this.#sent), changeLogRowKey(end))) {
-      if ((bytes += row.length) > BATCH_BYTES && batch.length > 0) {
-        end = changeNumberOfRowKey(key);
+    const keys: Key[] = [];
+    for (const [key, value] of shard.tip.range(changeLogRowKey(this.#sent), changeLogRowKey(end))) {
+      const row = asBuffer(value);
+      let number = firstChangeNumberInRow(key, row);
+      bytes += row.length;
+      if (batch.length >= BATCH_CHANGES || (bytes > BATCH_BYTES && batch.length > 0)) {
+        end = number;
         break;
       }
-      batch.push([changeNumberOfRowKey(key), Buffer.from(row)]);
+      keys.push(key);
+      for (const change of copyChangesInRow(row)) batch.push([number++, change]);
     }
     if (batch.length > 0) {
       await this.#service.call(META_SHARD, "collect", batch);
       const remove = (tx: Transaction): void => {
-        for (const [number] of batch) tx.delete(changeLogRowKey(number));
+        for (const key of keys) tx.delete(key);
       };
       // Delete the changes that were sent. A failure is harmless: they are sent again after a
       // restart, and the meta shard ignores duplicates.
