@@ -42,6 +42,7 @@ import { TIME_SLICE_MS } from "../../ports/scheduler.ts";
 /** The limits on the number and size of the documents that one operation inserts. */
 const OPERATION_DOCUMENTS = 250;
 const OPERATION_BYTES = 1024 * 1024;
+const STEP_DOCUMENTS_MIN = 16;
 /** A transaction costs more than one operation, so it is used only where that would take long. */
 const FEW_DOCUMENTS_MAX = 10_000;
 /** With many index entries, a validator or a watch, fewer documents can take too long as well. */
@@ -217,9 +218,17 @@ class InsertExecution {
 
   /** Inserts all documents into the transaction. If a step throws, the caller undoes the others. */
   *allInSteps(): Steps<InsertResult> {
-    for (;;) {
-      const end = this.#endFrom(this.#at);
+    const { clock } = this.#deps;
+    // What a document costs depends on the indexes, and is many times more before V8 has optimized
+    // the code. So the steps start small, and grow while they are short.
+    for (let count = STEP_DOCUMENTS_MIN; ;) {
+      const end = Math.min(this.#endFrom(this.#at), this.#at + count);
+      const lateAt = clock.monotonic() + TIME_SLICE_MS;
       this.#write(this.#at, end);
+      count =
+        clock.monotonic() < lateAt
+          ? Math.min(2 * count, OPERATION_DOCUMENTS)
+          : Math.max(count >> 1, STEP_DOCUMENTS_MIN);
       this.#at = end;
       if (end === this.#request.documents.length) return this.result;
       yield;

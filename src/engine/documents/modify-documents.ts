@@ -7,6 +7,8 @@
 import { must } from "../../base/assert.ts";
 import type { Key } from "../../base/key.ts";
 import { isCronosError } from "../../base/errors.ts";
+import { mapInSteps, sortInSteps } from "../../base/steps.ts";
+import type { Steps } from "../../base/steps.ts";
 import { cpuWorkMeter } from "../../base/work-meter.ts";
 import { encodeOrderedKey } from "../../bson/ordered-key.ts";
 import type { BsonValue } from "../../bson/types.ts";
@@ -35,6 +37,7 @@ import {
 import type { MatchedDocument, CompiledUpdateOrDelete } from "./pausable-evaluator.ts";
 import { WriteThrottle } from "./write-throttle.ts";
 import { nothingApplied, withAppliedCounts, WriteProgress } from "./write-progress.ts";
+import { runInSlices } from "../../ports/run-slice.ts";
 import { nextSlice, TIME_SLICE_MS } from "../../ports/scheduler.ts";
 
 /** The limits on the number and size of the documents that one batch changes. */
@@ -55,6 +58,8 @@ export interface PreselectedIds {
 export interface UpdateOrDeleteTask {
   readonly keyChange?: ShardKeyChange | undefined;
   readonly listed?: PreselectedIds | undefined;
+  /** In a transaction, the ids of the only documents that may match. */
+  readonly among?: readonly BsonValue[] | undefined;
   readonly namespace: SessionNamespace;
   readonly bucket: string;
   readonly isMulti: boolean;
@@ -103,7 +108,13 @@ export function modifyDocuments(
   context: SessionCallContext,
   modification: UpdateOrDeleteTask,
 ): MaybePromise<number> {
-  const { listed } = modification;
+  const { listed, among } = modification;
+  if (among !== undefined) {
+    return context.interruptions.during((checkInterrupt) => {
+      const long = new TimeSlicedUpdateOrDelete(deps, context, { ...modification, checkInterrupt });
+      return long.amongIds(among);
+    });
+  }
   if (listed !== undefined) {
     return context.interruptions.during((checkInterrupt) => {
       const long = new TimeSlicedUpdateOrDelete(deps, context, { ...modification, checkInterrupt });
@@ -249,6 +260,15 @@ function change(
   return matches.length;
 }
 
+function idKeyOf(id: BsonValue): Key {
+  return truncateKeyWithHash(encodeOrderedKey(id), ID_KEY_BYTES_MAX);
+}
+
+function* sortedIdKeys(ids: readonly BsonValue[]): Steps<Key[]> {
+  const keys = new Set(yield* mapInSteps(ids, idKeyOf));
+  return yield* sortInSteps([...keys], (a, b) => (a < b ? -1 : 1));
+}
+
 type Interruptible = UpdateOrDeleteTask & { readonly checkInterrupt: () => void };
 
 /** Runs a modification that needs more than one time slice. */
@@ -288,7 +308,6 @@ class TimeSlicedUpdateOrDelete {
    * document again.
    */
   async inTransaction(): Promise<number> {
-    const { transaction } = this.#context;
     const reader = this.#reader();
     const keys: Key[] = [];
     try {
@@ -296,7 +315,18 @@ class TimeSlicedUpdateOrDelete {
     } finally {
       reader.close();
     }
-    const savepoint = must(transaction).longSavepoint();
+    return this.#writeInTransaction(keys);
+  }
+
+  /** Changes the matching documents among `ids`, in the order of their ids. */
+  async amongIds(ids: readonly BsonValue[]): Promise<number> {
+    const keys = await runInSlices(sortedIdKeys(ids), this.#deps.clock);
+    this.#context.throwIfEnded();
+    return this.#writeInTransaction(keys);
+  }
+
+  async #writeInTransaction(keys: readonly Key[]): Promise<number> {
+    const savepoint = must(this.#context.transaction).longSavepoint();
     let at = 0;
     try {
       while (at < keys.length) {
@@ -352,7 +382,7 @@ class TimeSlicedUpdateOrDelete {
   }
 
   async modifyListed({ ids, missingIds }: PreselectedIds): Promise<number> {
-    const keys = ids.map((id) => truncateKeyWithHash(encodeOrderedKey(id), ID_KEY_BYTES_MAX));
+    const keys = ids.map(idKeyOf);
     const missing = (this.#missing = new Set());
     const steps = this.#writeAll(keys, new WriteThrottle(this.#deps));
     await this.#finish(steps);

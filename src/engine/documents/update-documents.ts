@@ -43,6 +43,8 @@ export type UpdateDependencies = DocumentWriteDependencies & QueryDependencies;
  * The maximum number of attempts for an upsert that finds no match but then hits a duplicate key.
  */
 const UPSERT_TRIES = 5;
+/** Compiling and planning a filter with more ids, which cannot pause, would take too long. */
+const FILTERED_IDS_MAX = 1_000;
 
 export function updateDocuments(
   deps: UpdateDependencies,
@@ -206,6 +208,8 @@ class UpdateOrDeleteExecution {
   readonly #context: SessionCallContext;
   readonly #request: UpdateOrDeleteRequest;
   readonly #listed: PreselectedIds | undefined;
+  /** The request's ids, if they are looked up one by one instead of joining the filter. */
+  readonly #manyIds: readonly BsonValue[] | undefined;
   #prepared: { readonly bucket: Bucket | undefined; readonly compiled: Compiled } | undefined;
 
   constructor(
@@ -215,8 +219,12 @@ class UpdateOrDeleteExecution {
   ) {
     this.#deps = deps;
     this.#context = context;
-    this.#request = request;
-    this.#listed = request.isListed ? { ids: request.ids ?? [], missingIds: [] } : undefined;
+    const { ids = [], isListed, isMulti } = request;
+    const mayPause = context.transaction !== undefined && !context.isAtomic;
+    const hasManyIds = mayPause && isMulti && !isListed && ids.length > FILTERED_IDS_MAX;
+    this.#request = hasManyIds ? { ...request, ids: undefined } : request;
+    this.#manyIds = hasManyIds ? ids : undefined;
+    this.#listed = isListed ? { ids, missingIds: [] } : undefined;
   }
 
   get listedResult(): Pick<UpdateResult, "missingIds"> | undefined {
@@ -243,6 +251,7 @@ class UpdateOrDeleteExecution {
       mark: () => this.#mark(),
       changedCount: () => this.changedIds.length,
       listed: this.#listed,
+      among: this.#manyIds,
       isDeletion: this.#request.update === undefined,
       skipsValidator: this.#request.bypassValidation,
       prepare: (current): PreparedUpdateOrDelete => {

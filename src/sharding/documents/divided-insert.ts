@@ -11,6 +11,8 @@ import { keyToBytes } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
 import { pushToMapList } from "../../base/maps.ts";
 import { isPartlyApplied, partlyAppliedError } from "../../base/outcome.ts";
+import { finishSteps, mapInSteps, StepMeter } from "../../base/steps.ts";
+import type { Steps } from "../../base/steps.ts";
 import { findElement } from "../../bson/read.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import { lostResponseError } from "../../cluster/shard-link.ts";
@@ -32,6 +34,7 @@ import {
   shardOfSlot,
 } from "../../models/documents/placement.ts";
 import type { BucketShardLayout } from "../../models/documents/placement.ts";
+import { runInSlices, runSlice } from "../../ports/run-slice.ts";
 import type { BucketCallRouter, RoutedBucketContext } from "./bucket-call-router.ts";
 import { sumOf } from "./divided-bucket-reader.ts";
 import { transactWithRetries } from "./document-transactions.ts";
@@ -62,34 +65,60 @@ export function insertIntoDividedBucket(
   target: RoutedBucketContext,
   request: InsertRequest,
 ): MaybePromise<InsertResult> {
+  const { clock } = routes.host;
+  const steps = assignShards(routes, target, request);
+  const step =
+    request.mayPause === true && !target.context.isAtomic ? runSlice(steps, clock) : undefined;
+  const insert = ({ owners, repeats, only }: ShardAssignment): MaybePromise<InsertResult> => {
+    if (only !== undefined) return routes.runOn(target, only, { name: "insert", request });
+    return new DividedInsert(routes, target, { request, owners }).run(repeats);
+  };
+  if (step === undefined) return insert(finishSteps(steps));
+  return step.done === true ? insert(step.value) : runInSlices(steps, clock).then(insert);
+}
+
+interface ShardAssignment {
+  /** The shard of each document. */
+  readonly owners: readonly number[];
+  /** See repeatedIds(). */
+  readonly repeats: ReadonlyMap<number, number>;
+  /** The shard of all documents, if they have the same. */
+  readonly only?: number;
+}
+
+function* assignShards(
+  routes: BucketCallRouter,
+  target: RoutedBucketContext,
+  request: InsertRequest,
+): Steps<ShardAssignment> {
   const { once, documents } = request;
   const layout = placementOf(target.bucket);
   // For documents that can go to any shard, derive the shard from the retryable write's session and
   // number, so that a retry chooses the same one.
   const any = once ? crc16(keyToBytes(once.session)) + Number(once.number % 64n) : undefined;
   const free = shardOfSlot(layout, any ?? routes.host.parts.random.below(HASH_SLOT_COUNT));
-  const owners = documents.map((document) => shardOfNewDocument(layout, document) ?? free);
+  const owners = yield* mapInSteps(documents, (each) => shardOfNewDocument(layout, each) ?? free);
   const [first = free] = owners;
-  if (owners.every((owner) => owner === first)) {
-    return routes.runOn(target, first, { name: "insert", request });
-  }
-  const repeats = isDividedByNonIdKey(target.bucket) ? repeatedIds(documents) : new Map();
+  if (owners.every((owner) => owner === first)) return { owners, repeats: new Map(), only: first };
+  const repeats = isDividedByNonIdKey(target.bucket) ? yield* repeatedIds(documents) : new Map();
   if (request.isOrdered !== false || request.isAtomic === true) {
     // Send a document that repeats an _id to the shard of the earlier document with that _id. That
     // shard reports the duplicate, which stops an ordered or atomic insert.
     for (const [at, earlier] of repeats) owners[at] = must(owners[earlier]);
   }
-  return new DividedInsert(routes, target, { request, owners }).run(repeats);
+  return { owners, repeats };
 }
 
 /**
  * Maps the position of each document with a repeated _id to the position of the previous document
  * with that _id.
  */
-function repeatedIds(documents: readonly Buffer[]): Map<number, number> {
+function* repeatedIds(documents: readonly Buffer[]): Steps<Map<number, number>> {
+  const meter = new StepMeter();
   const last = new Map<Key, number>();
   const repeats = new Map<number, number>();
   for (const [at, document] of documents.entries()) {
+    if (meter.add(0)) yield;
     if (findElement(document, 0, idFieldName) === undefined) continue;
     const idKey = documentIdKey(document);
     const earlier = last.get(idKey);

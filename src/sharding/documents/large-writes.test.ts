@@ -2,8 +2,16 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
-import { BucketShards } from "../../../test/support/sharded-buckets.ts";
+import { encodeObject } from "../../../test/support/documents-fixture.ts";
+import {
+  BucketShards,
+  keyedDocuments,
+  updateCommand,
+} from "../../../test/support/sharded-buckets.ts";
 import { CallGate } from "../../engine/common/call-gate.ts";
+import { DocumentQueryExecutor } from "../../engine/documents/document-query-executor.ts";
+import { Scheduler } from "../../ports/scheduler.ts";
+import { CrossShardCoordinator } from "../transactions/coordinator.ts";
 
 const COUNT = 10_001;
 
@@ -90,3 +98,46 @@ for (const shard of [0, 1]) {
     assert.deepEqual([count, begun.mock.callCount()], [COUNT, 1]);
   });
 }
+
+test("a large batch of BUCKET.UPDATE or DELETE on shards plans no query for its ids", async (t) => {
+  const db = await BucketShards.divided(t, 2_400);
+  const client = db.all.connect(0);
+  const planned = t.mock.method(DocumentQueryExecutor.prototype, "documents").mock;
+  const change = async (...command: string[]) => {
+    planned.resetCalls();
+    const reply = await db.all.until(client.call([...command, "LIMIT", "10000"]));
+    assert.ok(planned.callCount() <= 3, "Each shard must only run the query that finds the batch");
+    return Array.isArray(reply) ? reply[1]?.length : reply;
+  };
+  assert.equal(
+    await change("BUCKET.UPDATE", "b", '{"k": {"$lt": 5}}', '{"$inc": {"n": 1}}'),
+    1_200,
+  );
+  await db.run(updateCommand({ _id: 2_399 }, { $set: { n: "text" } }));
+  assert.match(String(await change("BUCKET.UPDATE", "b", "{}", '{"$inc": {"n": 1}}')), /\$inc/);
+  assert.equal(await change("BUCKET.DELETE", "b", '{"n": 1}'), 1_200);
+  assert.equal((await db.find("b", { filter: { n: { $exists: false } } })).length, 1_199);
+});
+
+test("a large routed insert pauses while it assigns shards, and begins with few documents", async (t) => {
+  const db = await BucketShards.divided(t, 0);
+  const joined = t.mock.method(Scheduler.prototype, "join").mock;
+  let pausesBefore: number | undefined;
+  const { begin } = CrossShardCoordinator.prototype;
+  t.mock.method(
+    CrossShardCoordinator.prototype,
+    "begin",
+    function (this: CrossShardCoordinator, ...args: Parameters<typeof begin>) {
+      pausesBefore ??= joined.callCount();
+      return begin.apply(this, args);
+    },
+  );
+  const written = t.mock.method(db.all.engine(1).documents.shardParts.parts.buckets, "write").mock;
+  const { documents: service } = db.all.engine(0);
+  const documents = keyedDocuments(COUNT).map(encodeObject);
+  const request = { bucket: "b", documents, isAtomic: true, mayPause: true };
+  const inserted = service.insert(db.all.engine(0).openSession().context, request);
+  assert.equal((await db.all.until(Promise.resolve(inserted))).inserted, COUNT);
+  const first = written.calls.find((call) => Array.isArray(call.result))?.result as unknown[];
+  assert.deepEqual([pausesBefore, first.length], [1, 16]);
+});

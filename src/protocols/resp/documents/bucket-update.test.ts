@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { finishSteps } from "../../../base/steps.ts";
 import { parseExtendedDocument, printExtendedValue } from "../../../bson/extended-json.ts";
 import { encodeDocument } from "../../../bson/write.ts";
 import { parseBucketUpdate, toMongoUpdates } from "./bucket-update.ts";
@@ -10,11 +11,13 @@ function groups(update: string, filter: string, documents: readonly string[]): r
     return encodeDocument(new Map([["_id", _id], ...parseExtendedDocument(text)]));
   });
   const query = { filter: parseExtendedDocument(filter, { isQuery: true }) };
-  return toMongoUpdates(encoded, parseBucketUpdate(Buffer.from(update)), query).map((group) => {
-    const { ids, arrayFilters, update: own } = group;
-    const filters = arrayFilters === undefined ? "" : printExtendedValue(arrayFilters);
-    return `${ids.join()}: ${printExtendedValue(own)}${filters}`;
-  });
+  return finishSteps(toMongoUpdates(encoded, parseBucketUpdate(Buffer.from(update)), query)).map(
+    (group) => {
+      const { ids, arrayFilters, update: own } = group;
+      const filters = arrayFilters === undefined ? "" : printExtendedValue(arrayFilters);
+      return `${ids.join()}: ${printExtendedValue(own)}${filters}`;
+    },
+  );
 }
 
 test("toMongoUpdates() groups documents that need the same update", () => {
@@ -25,6 +28,13 @@ test("toMongoUpdates() groups documents that need the same update", () => {
     '0,4: {"$set":{"g.1":0}}',
     '1: {"$set":{"g.0":0}}',
   ]);
+});
+
+test("toMongoUpdates() takes several steps for many documents", () => {
+  const document = encodeDocument(parseExtendedDocument('{"_id": 1, "a": {"b": 1}}'));
+  const update = parseBucketUpdate(Buffer.from('{"$set": {"a.b": 2}}'));
+  const documents = Array.from({ length: 2_000 }, () => document);
+  assert.ok([...toMongoUpdates(documents, update, { filter: new Map() })].length > 10);
 });
 
 test("toMongoUpdates() skips paths that do not exist", () => {

@@ -12,6 +12,8 @@
  * documents with the same shape.
  */
 import { pushToMapList } from "../../../base/maps.ts";
+import { forEachInSteps, mapInSteps } from "../../../base/steps.ts";
+import type { Steps } from "../../../base/steps.ts";
 import { readDocument, readField } from "../../../bson/read.ts";
 import { BsonRegex, isArray, isDocument } from "../../../bson/types.ts";
 import type { BsonArray, BsonDocument, BsonValue } from "../../../bson/types.ts";
@@ -122,12 +124,12 @@ export interface UpdateQueryContext {
 /**
  * Translates an update for the matched documents, grouping those that need the same translation.
  */
-export function toMongoUpdates(
+export function* toMongoUpdates(
   documents: readonly Buffer[],
   { update, arrayFilters }: BucketUpdate,
   query: UpdateQueryContext,
-): readonly UpdateWithDocumentIds[] {
-  const ids = documents.map((document) => readField(document, "_id") ?? null);
+): Steps<readonly UpdateWithDocumentIds[]> {
+  const ids = yield* mapInSteps(documents, (document) => readField(document, "_id") ?? null);
   const hasPaths = isDocument(update) && pathsOf(update).some((path) => path.includes("."));
   if (!hasPaths) {
     const filters = arrayFilters.length === 0 ? undefined : arrayFilters;
@@ -135,10 +137,11 @@ export function toMongoUpdates(
   }
   const translator = new UpdatePathTranslator(update, arrayFilters, query);
   const groups = new Map<string, BsonValue[]>();
-  documents.forEach((document, at) => {
+  yield* forEachInSteps(documents.entries(), ([at, document]) => {
     const resolvedPaths = translator.resolvePaths(readDocument(document));
     const key = JSON.stringify(resolvedPaths);
     pushToMapList(groups, key, ids[at] as BsonValue);
+    return document.length;
   });
   return Array.from(groups, ([key, own]) => {
     return { ...translator.updateWith(JSON.parse(key) as readonly ResolvedPath[]), ids: own };

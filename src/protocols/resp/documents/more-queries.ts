@@ -1,4 +1,5 @@
 /** Implements BUCKET.COUNT, DISTINCT, AGGREGATE and FINDANDMODIFY. */
+import { finishSteps } from "../../../base/steps.ts";
 import { isArray, isDocument } from "../../../bson/types.ts";
 import type { BsonArray, BsonDocument } from "../../../bson/types.ts";
 import { firstDocument } from "../../../engine/documents/document-cursor.ts";
@@ -173,7 +174,7 @@ function modifyOne(
     const inserting = { ...request, update, arrayFilters: filters, isUpsert: true, returnsNew };
     return documents.findAndModify(context, inserting);
   }
-  const [group] = toMongoUpdates([found], given, { filter, collation });
+  const [group] = finishSteps(toMongoUpdates([found], given, { filter, collation }));
   // No part of the update applies to this document.
   if (group === undefined) return { document: found };
   const { ids, ...changes } = group;

@@ -1,4 +1,5 @@
 /** Implements BUCKET.QUERY, UPDATE and DELETE, and the commands that manage their cursors. */
+import { finishSteps } from "../../../base/steps.ts";
 import type { BsonValue } from "../../../bson/types.ts";
 import type { AtomicCallback } from "../../../engine/documents/document-calls.ts";
 import type { MaybePromise } from "../../../engine/documents/documents-api.ts";
@@ -7,6 +8,7 @@ import type { RespClient } from "../command.ts";
 import { argumentAt, upperCaseArgumentAt } from "../commands/arguments.ts";
 import { arityError, notAnIntegerError, ReplyError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
+import { computeInSlices } from "../sliced-commands.ts";
 import {
   BucketCursorRegistry,
   createExhaustedCursorStub,
@@ -19,7 +21,7 @@ import { BATCH_DOCUMENTS_MAX, parseBucketQueryOptions } from "./bucket-query-opt
 import type { BucketQueryOptions, BucketQueryOptionName } from "./bucket-query-options.ts";
 import { compileBucketProjection } from "./bucket-projection.ts";
 import { parseBucketUpdate, rejectMultiDocumentReplace, toMongoUpdates } from "./bucket-update.ts";
-import type { BucketUpdate } from "./bucket-update.ts";
+import type { BucketUpdate, UpdateWithDocumentIds } from "./bucket-update.ts";
 import { UpdateOrDeleteCursor, documentIds } from "./change-cursor.ts";
 import type { DocumentBatchMutator } from "./change-cursor.ts";
 import {
@@ -197,7 +199,7 @@ export function handleUpdateDocuments(
   const countMax = total === 1 ? 1 : batchMax;
   rejectMultiDocumentReplace(given, { filter: parsedFilter.filter, countMax });
   const isUpsert = given.isUpsert || options.isUpsert === true;
-  const updating = { bucket, asked: parsedFilter, options, given };
+  const updating = { client, bucket, asked: parsedFilter, options, given };
   return changeInBatches(
     client,
     {
@@ -213,23 +215,27 @@ export function handleUpdateDocuments(
 }
 
 interface Updating extends FindArguments {
+  readonly client: RespClient;
   readonly given: BucketUpdate;
 }
 
 function updateMatched(
   context: SessionCallContext,
-  { bucket, asked, options, given }: Updating,
+  { client, bucket, asked, options, given }: Updating,
   found: readonly Buffer[],
 ): MaybePromise<readonly BsonValue[]> {
   const { filter } = asked;
   const collation = effectiveCollation(bucket, options);
-  const results = mapInOrder(toMongoUpdates(found, given, { filter, collation }), (group) => {
+  const steps = toMongoUpdates(found, given, { filter, collation });
+  const groups = context.isAtomic ? finishSteps(steps) : computeInSlices(client, steps);
+  const update = (group: UpdateWithDocumentIds) => {
     const request = { bucket: bucket.name, filter, collation: options.collation, ...group };
     // Set `isMulti` only when needed, because the engine rejects it together with a replacement
     // document.
     const isMulti = group.ids.length > 1;
     return bucket.documents.update(context, { ...request, isMulti });
-  });
+  };
+  const results = andThen(groups, (all) => mapInOrder(all, update));
   return andThen(results, (all) => all.flatMap(({ changedIds }) => changedIds));
 }
 
