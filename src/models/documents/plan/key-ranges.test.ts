@@ -100,3 +100,11 @@ test("keyRangesOf() gives up on a $in whose keys take too long to encode", () =>
   };
   assert.deepEqual([rangesOfList(1_000), rangesOfList(1_100)], [1_000, undefined]);
 });
+
+test("the ranges of a large $in are computed once for each kind of index field", () => {
+  const numbers = Array.from({ length: 2_000 }, (_, n) => n);
+  const { node } = compileFilter(documentOf({ a: { $in: [...numbers, [-1]] } }), { now: 0 });
+  const scalar = keyRangesOf(node, { isScalar: true });
+  assert.equal(keyRangesOf(node, { isScalar: true }), scalar);
+  assert.deepEqual([scalar?.ranges.length, keyRangesOf(node)?.ranges.length], [2_001, 2_002]);
+});

@@ -4,6 +4,7 @@
  */
 import type { Key } from "../../../base/key.ts";
 import { compareKeys, keyAfterPrefix, encodeKeyBytes, encodeKeyU8 } from "../../../base/key.ts";
+import { getOrCreate } from "../../../base/maps.ts";
 import { countCpuWork } from "../../../base/work-meter.ts";
 import {
   typeSortRankOf,
@@ -46,11 +47,14 @@ export interface IndexFieldTraits {
   readonly isTopLevel?: boolean | undefined;
 }
 
+const traitNames = ["collation", "skipsText", "isScalar", "isTopLevel"] as const;
+
 /**
  * The maximum number of values of an $in or $or to sort. More would block too long, as the planner
  * cannot yield to the event loop.
  */
 const POINTS_MAX = 50_000;
+const REMEMBERED_POINTS_MIN = 1_000;
 /** The maximum total key length of collated strings, arrays and documents, which encode slowly. */
 const SLOW_KEYS_LENGTH_MAX = 1_048_576;
 /** The cost of creating and sorting one range, in `cpuWorkMeter` units. */
@@ -82,7 +86,7 @@ export function keyRangesOf(node: FilterNode, field: IndexFieldTraits = {}): Key
     case "in":
       if (node.values.length + node.regexes.length > POINTS_MAX) return undefined;
       return unionOf([
-        pointsOf(node.values, field),
+        rememberedPointsOf(node.values, field),
         ...node.regexes.map((regex) => regexRanges(regex, field)),
       ]);
     case "regex":
@@ -104,6 +108,25 @@ export function keyRangesOf(node: FilterNode, field: IndexFieldTraits = {}): Key
     default:
       return undefined;
   }
+}
+
+/** A long write plans its filter several times in a row, and planning cannot pause. */
+const knownPoints = new WeakMap<
+  readonly BsonValue[],
+  [IndexFieldTraits, KeyRanges | undefined][]
+>();
+
+function rememberedPointsOf(
+  values: readonly BsonValue[],
+  field: IndexFieldTraits,
+): KeyRanges | undefined {
+  if (values.length < REMEMBERED_POINTS_MIN) return pointsOf(values, field);
+  const known = getOrCreate(knownPoints, values, () => []);
+  const same = known.find(([other]) => traitNames.every((name) => other[name] === field[name]));
+  if (same !== undefined) return same[1];
+  const ranges = pointsOf(values, field);
+  known.push([field, ranges]);
+  return ranges;
 }
 
 function pointsOf(values: readonly BsonValue[], field: IndexFieldTraits): KeyRanges | undefined {
