@@ -23,6 +23,8 @@ import { isCronosError, toCronosError } from "../base/errors.ts";
 import type { CronosError } from "../base/errors.ts";
 import type { LogIndex, ShardTimeMs } from "../base/ids.ts";
 import type { Key } from "../base/key.ts";
+import { finishSteps } from "../base/steps.ts";
+import type { Steps } from "../base/steps.ts";
 import type { RangeScanOptions, ReadView, Row } from "../store/base-tree.ts";
 import type { PendingWrites } from "./batch.ts";
 import type { CommitPreparation } from "./commit-preparation.ts";
@@ -193,12 +195,12 @@ export class InteractiveTransaction implements Transaction {
 
   /**
    * Sends the read set to `reads`, and the writes to `writes`. Writes of atCommit() are not
-   * included.
+   * included. The report is incomplete if the transaction is used between two steps.
    */
-  reportRows(reads: WriteSink, writes: WriteSink): void {
+  *reportRows(reads: WriteSink, writes: WriteSink): Steps<void> {
     this.#use();
-    this.#reads.reportTo(reads);
-    this.#rows.reportWrites(writes);
+    yield* this.#reads.reportTo(reads);
+    yield* this.#rows.reportWrites(writes);
   }
 
   /** Returns whether the row is absent from the snapshot, without recording a read. */
@@ -487,7 +489,7 @@ export class InteractiveTransaction implements Transaction {
 
   #written(): KeyRangeSet {
     const writes = new KeyRangeSet();
-    this.#rows.reportWrites(writes);
+    finishSteps(this.#rows.reportWrites(writes));
     return writes;
   }
 

@@ -12,6 +12,8 @@
 import { CronosError, toCronosError } from "../base/errors.ts";
 import type { LogIndex } from "../base/ids.ts";
 import type { Key } from "../base/key.ts";
+import { StepMeter } from "../base/steps.ts";
+import type { Steps } from "../base/steps.ts";
 import type { Clock } from "../ports/clock.ts";
 import type { ReadView } from "../store/base-tree.ts";
 import type { PendingWrites } from "./batch.ts";
@@ -207,12 +209,13 @@ export class TransactionReadTracker implements ReadSet {
     const all = this.#assumptions;
     if (!this.#hasFullHistory || all.length <= FEW_ASSUMPTIONS) return all;
     const written = new Set<Key>();
-    this.#snapshot.conflict({ keys: all.map(([key]) => key), ranges: [] }, (key) => {
+    // Destructuring the entries would take several times as long, in code that rarely runs.
+    this.#snapshot.conflict({ keys: all.map((entry) => entry[0]), ranges: [] }, (key) => {
       written.add(key);
       return false;
     });
-    return all.filter(([key, { isCheckedIfUnchanged }]) => {
-      return isCheckedIfUnchanged === true || (written.size > 0 && written.has(key));
+    return all.filter((entry) => {
+      return entry[1].isCheckedIfUnchanged === true || (written.size > 0 && written.has(entry[0]));
     });
   }
 
@@ -242,9 +245,16 @@ export class TransactionReadTracker implements ReadSet {
   }
 
   /** Sends every key and range that the transaction depends on to `sink`, as deletions. */
-  reportTo(sink: WriteSink): void {
-    for (const key of this.#allKeys()) sink.delete(key);
-    for (const { start, end } of this.#allRanges) sink.deleteRange(start, end);
+  *reportTo(sink: WriteSink): Steps<void> {
+    const meter = new StepMeter();
+    for (const key of this.#allKeys()) {
+      sink.delete(key);
+      if (meter.add(key.length)) yield;
+    }
+    for (const { start, end } of this.#allRanges) {
+      sink.deleteRange(start, end);
+      if (meter.add(start.length)) yield;
+    }
   }
 
   /**

@@ -247,9 +247,13 @@ export class TransactionRowView {
    * Sends the writes to `sink`. A key with pending modify() calls, whose final value is not known
    * yet, is reported as a deletion.
    */
-  reportWrites(sink: WriteSink): void {
-    this.#overlay.replayInto(sink);
-    for (const key of this.#changes.keys()) sink.delete(key);
+  *reportWrites(sink: WriteSink): Steps<void> {
+    yield* this.#overlay.replayInSteps(sink);
+    const meter = new StepMeter();
+    for (const key of this.#changes.keys()) {
+      sink.delete(key);
+      if (meter.add(key.length)) yield;
+    }
   }
 
   /** Prepares applyTo(). The transaction must not write afterwards. */

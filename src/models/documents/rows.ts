@@ -163,6 +163,8 @@ export function idKeyOffsetInIndexEntry(row: Key, value: Uint8Array): number {
   return row.length - ((value[0] as number) | ((value[1] as number) << 8));
 }
 
+export const bucketTotalsPrefix: Key = totalsKind;
+
 export function bucketTotalsKey(bucketId: number): Key {
   return totalsKind + encodeKeyU32(bucketId);
 }

@@ -36,7 +36,7 @@ import type {
 import type { CommitDecisionStore } from "./decisions.ts";
 import { InDoubtReadDetector } from "./in-doubt-reads.ts";
 import type { QueuedRowLock } from "./row-locks.ts";
-import { allKeysLock, lockCovers } from "./key-locks.ts";
+import { allKeysLock, collectLockNames, lockCovers, lockCoversInSteps } from "./key-locks.ts";
 import type { KeyLock } from "./key-locks.ts";
 import { requiredKeyLocksInSteps, commitStampPriorities } from "./lock-names.ts";
 import type { RequiredKeyLocks } from "./lock-names.ts";
@@ -47,6 +47,8 @@ import {
   withoutQuotas,
 } from "../links/local-shard.ts";
 import type { PreparedTransactionStore } from "./prepared.ts";
+import { encodeLockNames } from "./prepared-writes.ts";
+import type { EncodedLockNames } from "./prepared-writes.ts";
 import { allDocumentRowsRange, DocumentReadWriteSet } from "./document-read-write-set.ts";
 
 /**
@@ -167,7 +169,10 @@ export class TransactionBranch {
     await routes.whenVersion(open.version);
     this.#stillOpen(open);
     const wanted = request.isExclusive === true ? allKeysLock : request.lock;
-    open.lock = wanted && locks.take(wanted);
+    const collected = wanted?.names && this.#inSlices(open, collectLockNames(wanted.names));
+    const nameSet = collected instanceof Promise ? await collected : collected;
+    this.#stillOpen(open);
+    open.lock = wanted && locks.take(wanted, nameSet);
     await open.lock?.granted;
     this.#stillOpen(open);
     // Lock the documents and events now, because locks must be taken from the highest shard down.
@@ -314,7 +319,7 @@ export class TransactionBranch {
       await blockingRetry.ended;
       this.#stillOpen(own);
     }
-    const found = this.#findLocks();
+    const found = this.#findLocks("prepare");
     const needed = found instanceof Promise ? await found : found;
     this.#stillOpen(own);
     const { place, claim } = await this.#end({}, needed, (operation, open, lock) => {
@@ -325,6 +330,7 @@ export class TransactionBranch {
         coordinator: this.#coordinator,
         lock,
         footprint,
+        encodedNames: needed.encodedNames,
         ...(open.isLong && { outcomeTimeoutMs: LONG_LOCK_MS_MAX }),
       };
       const durable = this.#host.prepared.add(promised, operation);
@@ -340,7 +346,7 @@ export class TransactionBranch {
     const { token, among } = request;
     const { shard, locks, held, links, decisions } = this.#host;
     const { open, transaction } = this.#ending();
-    const found = this.#findLocks();
+    const found = this.#findLocks("commit");
     const needed = found instanceof Promise ? await found : found;
     this.#stillOpen(open);
     const { results } = this;
@@ -389,7 +395,7 @@ export class TransactionBranch {
   /** Checks the transaction under its lock, and lets `store` run the operation that applies it. */
   async #end(
     { token, stamp: offered }: BranchCommitRequest,
-    needed: RequiredKeyLocks,
+    needed: FoundKeyLocks,
     store: (
       operation: (tx: Transaction) => void,
       open: OpenTransaction,
@@ -400,8 +406,9 @@ export class TransactionBranch {
     const { assumedPaths } = this.session;
     const { open, transaction } = this.#ending();
     try {
-      const lock = (open.lock ??= locks.take(needed));
-      if (!lockCovers(lock, needed))
+      const isCovered = open.lock === undefined || open.lock === needed.coveredBy;
+      const lock = (open.lock ??= locks.take(needed, needed.nameSet));
+      if (!isCovered && !lockCovers(lock, needed))
         throw transactionAbortedError("its namespace was changed meanwhile");
       await lock.granted;
       if (!open.rows.isEmpty) await this.#claim(open, open.rows);
@@ -434,32 +441,37 @@ export class TransactionBranch {
    * against prepared transactions. The meta shard needs no document rows: it always decides a
    * two-phase commit, so nothing is prepared there.
    */
-  #findLocks(): RequiredKeyLocks | Promise<RequiredKeyLocks> {
-    const { links, clock } = this.#host;
+  #findLocks(next: "prepare" | "commit"): FoundKeyLocks | Promise<FoundKeyLocks> {
+    const { links } = this.#host;
     const { open, transaction } = this.#ending();
     const rows = links.own === META_SHARD ? undefined : open.rows;
     if (open.claimsAll === true)
       rows?.reading.deleteRange(allDocumentRowsRange.start, allDocumentRowsRange.end);
-    const start = () => requiredKeyLocksInSteps(transaction, rows);
-    const steps = start();
-    if (transaction.holdsWrites) return finishSteps(steps);
-    const step = runSlice(steps, clock);
-    if (step.done === true) return step.value;
+    const start = () => findKeyLocks(transaction, { rows, held: open.lock, next });
+    if (transaction.holdsWrites) return finishSteps(start());
+    const found = this.#inSlices(open, start(), () => this.#ending());
+    if (!(found instanceof Promise)) return found;
     const size = transaction.approximateSize;
     // A call that the client did not await may use more rows during a pause.
-    return this.#finishInSlices(open, steps).then((needed) =>
+    return found.then((needed) =>
       transaction.approximateSize === size ? needed : finishSteps(start()),
     );
   }
 
-  async #finishInSlices<T>(open: OpenTransaction, steps: Steps<T>): Promise<T> {
+  /** Returns a promise only if the steps pause. `check` is called after each pause. */
+  #inSlices<T>(open: OpenTransaction, steps: Steps<T>, check?: () => void): T | Promise<T> {
+    const step = runSlice(steps, this.#host.clock);
+    return step.done === true ? step.value : this.#finishInSlices(open, steps, check);
+  }
+
+  async #finishInSlices<T>(open: OpenTransaction, steps: Steps<T>, check?: () => void): Promise<T> {
     const { clock, prolongEverywhere } = this.#host;
     const nextSlice = schedulerOf(clock).join();
     prolongEverywhere(open.id);
     for (;;) {
       await nextSlice();
       this.#stillOpen(open);
-      this.#ending();
+      check?.();
       const step = runSlice(steps, clock);
       if (step.done === true) return step.value;
     }
@@ -504,6 +516,35 @@ export class TransactionBranch {
     this.admission.setTransaction(undefined);
     this.results = [];
   }
+}
+
+interface FoundKeyLocks extends RequiredKeyLocks {
+  /** The lock that the transaction held, if it includes these names. */
+  readonly coveredBy: KeyLock | undefined;
+  /** The names of that lock, or else these names, for the prepared row. */
+  readonly encodedNames: EncodedLockNames | undefined;
+}
+
+/** Does the work for each name in advance, because taking the lock and preparing cannot pause. */
+function* findKeyLocks(
+  transaction: InteractiveTransaction,
+  {
+    rows,
+    held,
+    next,
+  }: {
+    readonly rows: DocumentReadWriteSet | undefined;
+    readonly held: KeyLock | undefined;
+    readonly next: "prepare" | "commit";
+  },
+): Steps<FoundKeyLocks> {
+  const needed = yield* requiredKeyLocksInSteps(transaction, rows);
+  const coveredBy =
+    held !== undefined && (yield* lockCoversInSteps(held, needed)) ? held : undefined;
+  const { nameSet } = coveredBy ?? needed;
+  const encodedNames =
+    next === "prepare" && nameSet !== undefined ? yield* encodeLockNames(nameSet) : undefined;
+  return { ...needed, coveredBy, encodedNames };
 }
 
 function ended(): Error {

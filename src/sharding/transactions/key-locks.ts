@@ -13,6 +13,8 @@
 import { assert } from "../../base/assert.ts";
 import type { Key } from "../../base/key.ts";
 import { pushToMapList } from "../../base/maps.ts";
+import { countInSteps, finishSteps, forEachInSteps } from "../../base/steps.ts";
+import type { Steps } from "../../base/steps.ts";
 import type { OperationTransaction } from "../../shard/operation.ts";
 import { RowsLockedError } from "../../shard/cross-shard-hooks.ts";
 import { LockNameCollector } from "./lock-names.ts";
@@ -93,9 +95,9 @@ export class KeyLockTable {
     return this.#entries.has(entry) && entry.before === 0;
   }
 
-  take(request: KeyLockRequest): KeyLock {
-    const { names, isWrite } = request;
-    return this.#enqueue(names && new Set(names), isWrite, this.#earlier(request));
+  /** `nameSet` has the request's names, if the caller has collected them. The lock takes it over. */
+  take(request: KeyLockRequest, nameSet = request.names && new Set(request.names)): KeyLock {
+    return this.#enqueue(nameSet, request.isWrite, this.#earlier(request));
   }
 
   /** Resolves when all locks that exist now are released. It does not delay later ones. */
@@ -240,11 +242,28 @@ function hasAny({ nameSet }: KeyLock, names: readonly Key[]): boolean {
 /** Returns whether `lock` includes all the requested names, in a sufficient mode. */
 export function lockCovers(
   lock: KeyLockRequest & Partial<KeyLock>,
-  { names, isWrite }: KeyLockRequest,
+  request: KeyLockRequest,
 ): boolean {
+  return finishSteps(lockCoversInSteps(lock, request));
+}
+
+export function* lockCoversInSteps(
+  lock: KeyLockRequest & Partial<KeyLock>,
+  { names, isWrite }: KeyLockRequest,
+): Steps<boolean> {
   if (names?.length === 0) return true;
   if (isWrite && !lock.isWrite) return false;
   if (lock.names === undefined || names === undefined) return lock.names === undefined;
   const held = lock.nameSet ?? new Set(lock.names);
-  return names.every((name) => held.has(name));
+  return (yield* countInSteps(names, (name) => held.has(name))) === names.length;
+}
+
+/** Returns the set for KeyLockTable.take(). */
+export function* collectLockNames(names: readonly Key[]): Steps<Set<Key>> {
+  const nameSet = new Set<Key>();
+  yield* forEachInSteps(names, (name) => {
+    nameSet.add(name);
+    return name.length;
+  });
+  return nameSet;
 }

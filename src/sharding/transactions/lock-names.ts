@@ -10,7 +10,7 @@ import type { Steps } from "../../base/steps.ts";
 import { AffectedKeyCollector } from "../../models/keys/affected-key-collector.ts";
 import { namespaceIdOfMapRow, ZMapKeyspace } from "../../models/zmap/rows.ts";
 import type { InteractiveTransaction } from "../../shard/interactive.ts";
-import { WriteOverlay } from "../../shard/write-overlay.ts";
+import type { WriteSink } from "../../shard/write-overlay.ts";
 import type { DocumentReadWriteSet } from "./document-read-write-set.ts";
 
 /**
@@ -81,6 +81,7 @@ export const commitStampPriorities = { none: 0, writesMap: 1, stampsMap: 2 } as 
 
 export interface RequiredKeyLocks {
   readonly names: readonly Key[] | undefined;
+  readonly nameSet: Set<Key> | undefined;
   readonly isWrite: boolean;
   readonly stampClaim: number;
 }
@@ -90,25 +91,20 @@ export function requiredKeyLocksOf(transaction: InteractiveTransaction): Require
 }
 
 /**
- * Also adds the transaction's document rows to `documents`. Only the first step uses the
- * transaction.
+ * Also adds the transaction's document rows to `documents`. The result is invalid if the
+ * transaction is used between two steps.
  */
 export function* requiredKeyLocksInSteps(
   transaction: InteractiveTransaction,
   documents?: DocumentReadWriteSet,
 ): Steps<RequiredKeyLocks> {
-  const reads = new WriteOverlay();
-  const writes = new WriteOverlay();
-  transaction.reportRows(reads, writes);
-  const { stampedRows } = transaction;
   const read = new LockNameCollector();
   const written = new LockNameCollector();
-  yield* reads.replayInSteps(read.reads);
-  yield* writes.replayInSteps(written);
-  if (documents !== undefined) {
-    yield* reads.replayInSteps(documents.reading);
-    yield* writes.replayInSteps(documents.writing);
-  }
+  yield* transaction.reportRows(
+    both(read.reads, documents?.reading),
+    both(written, documents?.writing),
+  );
+  const { stampedRows } = transaction;
   // Lock the whole ordered map if a commit stamp is written to it, so that a greater stamp cannot
   // become visible first.
   for (const id of new Set(
@@ -120,9 +116,28 @@ export function* requiredKeyLocksInSteps(
     read.names?.add(name);
     return name.length;
   });
-  const names = read.names && written.names && [...read.names];
+  const nameSet = written.names && read.names;
   const mapPriority =
     stampedRows === undefined ? commitStampPriorities.writesMap : commitStampPriorities.stampsMap;
   const stampPriority = written.hasEntries ? mapPriority : commitStampPriorities.none;
-  return { names, isWrite: written.names?.size !== 0, stampClaim: stampPriority };
+  const isWrite = written.names?.size !== 0;
+  return { names: nameSet && [...nameSet], nameSet, isWrite, stampClaim: stampPriority };
+}
+
+function both(first: WriteSink, second: WriteSink | undefined): WriteSink {
+  if (second === undefined) return first;
+  return {
+    put: (key, value) => {
+      first.put(key, value);
+      second.put(key, value);
+    },
+    delete: (key) => {
+      first.delete(key);
+      second.delete(key);
+    },
+    deleteRange: (start, end) => {
+      first.deleteRange(start, end);
+      second.deleteRange(start, end);
+    },
+  };
 }

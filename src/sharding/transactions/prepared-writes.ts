@@ -10,12 +10,16 @@ import { asBuffer } from "../../base/as-buffer.ts";
 import { must } from "../../base/assert.ts";
 import type { ShardTimeMs } from "../../base/ids.ts";
 import type { Key } from "../../base/key.ts";
-import { readKeyU32 } from "../../base/key.ts";
+import { keyAfterPrefix, readKeyU32 } from "../../base/key.ts";
 import type { Steps } from "../../base/steps.ts";
 import { MutationArena } from "../../log/mutation-arena.ts";
 import { decodeMutations, decodeMutationsInSteps } from "../../log/mutation-codec.ts";
 import { addToBucketTotals, readBucketTotals } from "../../models/documents/bucket-totals.ts";
-import { bucketIdOfTotalsKey, bucketTotalsKey } from "../../models/documents/rows.ts";
+import {
+  bucketIdOfTotalsKey,
+  bucketTotalsKey,
+  bucketTotalsPrefix,
+} from "../../models/documents/rows.ts";
 import { decodeJsonRowValue } from "../../models/events/topics/rows.ts";
 import { addToKeyCounts, decodeKeyCounts } from "../../models/keys/keys.ts";
 import type { KeyWatcher } from "../../models/keys/keys.ts";
@@ -32,10 +36,12 @@ import type { Transaction } from "../../shard/transaction.ts";
 import { WriteOverlay } from "../../shard/write-overlay.ts";
 import type { WriteSink } from "../../shard/write-overlay.ts";
 import type { ReadView } from "../../store/base-tree.ts";
-import type { KeyLockRequest } from "./key-locks.ts";
+import type { KeyLock, KeyLockRequest } from "./key-locks.ts";
 import type { DocumentReadWriteSet, StoredReadWriteSet } from "./document-read-write-set.ts";
 
 const LENGTH_BYTES = 4;
+const STEP_NAMES = 1_000;
+const NAMES_END = Buffer.from("]}}");
 
 type CountChange = readonly [namespaceId: number, keys: number, timed: number];
 type StatisticsChange = readonly [bucketId: number, documents: number, bytes: number];
@@ -86,16 +92,12 @@ class DryRunOperation extends OperationTransaction {
   override applyStaged(writes: StagedWrites): void {
     const offset = must(this.#arena).byteLength;
     super.applyStaged(writes);
-    let hasCounts = false;
-    let expiresAt = Number.POSITIVE_INFINITY;
-    const note = (row: Key): void => {
-      hasCounts ||= row.startsWith(keyCountPrefix) || bucketIdOfTotalsKey(row) !== undefined;
-    };
-    const put = (row: Key): void => {
-      if (row.startsWith(expiryPrefix)) expiresAt = Math.min(expiresAt, decodeExpiryRowKey(row).at);
-      else note(row);
-    };
-    writes.list.replayInto({ put, delete: note, deleteRange: () => {} });
+    const hasCounts = [keyCountPrefix, bucketTotalsPrefix].some(
+      (prefix) => firstRow(writes, prefix, "any") !== undefined,
+    );
+    const expiry = firstRow(writes, expiryPrefix, "put");
+    const expiresAt =
+      expiry === undefined ? Number.POSITIVE_INFINITY : decodeExpiryRowKey(expiry).at;
     const bytes = writes.arena.byteLength;
     this.reusable = hasCounts ? undefined : { writes, offset, bytes, expiresAt };
   }
@@ -114,6 +116,14 @@ class DryRunOperation extends OperationTransaction {
   prepareFinish(preparation: CommitPreparation): void {
     this.preparations.push(preparation);
   }
+}
+
+/** Returns the first row with the prefix that the staged writes put, or put or delete. */
+function firstRow({ index }: StagedWrites, prefix: Key, kind: "put" | "any"): Key | undefined {
+  const cursor = index.openCursor(false);
+  cursor.seek({ start: prefix, end: keyAfterPrefix(prefix) });
+  if (kind === "put") while (cursor.key !== undefined && cursor.value === null) cursor.advance();
+  return cursor.key;
 }
 
 /**
@@ -168,27 +178,70 @@ function noStamp(): never {
   throw new RangeError("Keys have no stamps");
 }
 
-type About = Pick<PreparedTransactionHeader, "decider" | "lock"> & {
-  readonly footprint?: DocumentReadWriteSet;
-};
+/** The elements of the JSON array of a lock's names, in parts. */
+export interface EncodedLockNames {
+  readonly nameSet: ReadonlySet<Key>;
+  /** A lock can gain names, but never loses any. */
+  readonly count: number;
+  readonly parts: readonly Buffer[];
+}
 
-export function encodePreparedWrites(about: About, trial: DryRunResult, tip: ReadView): Buffer {
-  const {
-    decider,
-    lock: { names, isWrite },
-  } = about;
+export function* encodeLockNames(nameSet: ReadonlySet<Key>): Steps<EncodedLockNames> {
+  const names = [...nameSet];
+  const parts: Buffer[] = [];
+  for (let at = 0; at < names.length; at += STEP_NAMES) {
+    if (at > 0) yield;
+    const elements = JSON.stringify(names.slice(at, at + STEP_NAMES)).slice(1, -1);
+    parts.push(Buffer.from(at === 0 ? elements : `,${elements}`));
+  }
+  return { nameSet, count: names.length, parts };
+}
+
+interface About extends Pick<PreparedTransactionHeader, "decider"> {
+  readonly lock: KeyLockRequest & Partial<Pick<KeyLock, "nameSet">>;
+  readonly footprint?: DocumentReadWriteSet;
+  /** It is used if it still has the names of the lock. */
+  readonly encodedNames?: EncodedLockNames | undefined;
+}
+
+/** What applying the writes needs from the header of their row. */
+export type PreparedEffects = Pick<PreparedTransactionHeader, "counts" | "figures" | "calls">;
+
+/** Returns the row in parts, so that the caller can copy them to their place at once. */
+export function encodePreparedWrites(
+  about: About,
+  trial: DryRunResult,
+  tip: ReadView,
+): { readonly parts: readonly Uint8Array[]; readonly effects: PreparedEffects } {
+  const { decider, lock } = about;
+  const { names, isWrite } = lock;
   const counts = names && countChanges(trial.operation, tip);
   const { calls } = trial.operation;
   const held = about.footprint?.isEmpty === false ? about.footprint : undefined;
-  const further = {
-    ...(held && { held, figures: statisticsChanges(trial.operation, tip) }),
-    ...(calls.length > 0 && { calls: calls.map(([kind, { length }]) => [kind, length]) }),
+  const effects: PreparedEffects = {
+    ...(counts && { counts }),
+    ...(held && { figures: statisticsChanges(trial.operation, tip) }),
+    ...(calls.length > 0 && { calls: calls.map(([kind, { length }]) => [kind, length] as const) }),
   };
-  const lock = { names, isWrite };
-  const head = Buffer.from(JSON.stringify({ decider, lock, counts, ...further }));
+  const encoded = about.encodedNames;
+  const isEncoded =
+    encoded !== undefined && encoded.nameSet === lock.nameSet && encoded.count === names?.length;
+  const json = JSON.stringify({
+    decider,
+    held,
+    ...effects,
+    lock: { isWrite, names: isEncoded ? [] : names },
+  });
+  // The names end the header, which lets the encoded ones be inserted before the last brackets.
+  const head = isEncoded
+    ? [Buffer.from(json.slice(0, -NAMES_END.length)), ...encoded.parts, NAMES_END]
+    : [Buffer.from(json)];
   const length = Buffer.allocUnsafe(LENGTH_BYTES);
-  length.writeUInt32LE(head.length);
-  return Buffer.concat([length, head, ...calls.map(([, bytes]) => bytes), ...trial.mutations]);
+  length.writeUInt32LE(head.reduce((sum, part) => sum + part.length, 0));
+  return {
+    parts: [length, ...head, ...calls.map(([, bytes]) => bytes), ...trial.mutations],
+    effects,
+  };
 }
 
 function statisticsChanges(operation: DryRunOperation, tip: ReadView): StatisticsChange[] {
@@ -241,7 +294,7 @@ export function* decodePreparedWrites(
 /** Leaves out the counts that are applied as differences, and reports when keys expire. */
 function sinkWithoutCounts(
   target: WriteSink,
-  { counts }: PreparedTransactionHeader,
+  { counts }: PreparedEffects,
   onExpiry: (at: number) => void,
 ): WriteSink {
   return {
@@ -262,10 +315,19 @@ function sinkWithoutCounts(
  */
 export function applyPreparedWrites(
   tx: Transaction,
-  { row, staged }: { readonly row: Uint8Array; readonly staged?: StagedPreparedWrites | undefined },
+  {
+    row,
+    staged,
+    effects,
+  }: {
+    readonly row: Uint8Array;
+    readonly staged?: StagedPreparedWrites | undefined;
+    /** Spares parsing the header, which takes long if it has many lock names. */
+    readonly effects?: PreparedEffects | undefined;
+  },
   watcher: KeyWatcher,
 ): CallGroup[] {
-  const header = readPreparedTransactionHeader(row);
+  const header = effects ?? readPreparedTransactionHeader(row);
   const { calls = [] } = header;
   const mutationsAt = mutationsStart(row, header);
   const sink = sinkWithoutCounts(tx, header, (at) => tx.onApplied(() => watcher.expiresAt(at)));
@@ -293,13 +355,13 @@ export function applyPreparedWrites(
 
 export function applyPreparedCounts(
   tx: Transaction,
-  { counts = [], figures = [] }: PreparedTransactionHeader,
+  { counts = [], figures = [] }: PreparedEffects,
 ): void {
   for (const [id, keys, timed] of counts) addToKeyCounts(tx, new Keyspace(id), { keys, timed });
   for (const [id, documents, bytes] of figures) addToBucketTotals(tx, id, { documents, bytes });
 }
 
-function mutationsStart(row: Uint8Array, { calls = [] }: PreparedTransactionHeader): number {
+function mutationsStart(row: Uint8Array, { calls = [] }: PreparedEffects): number {
   return calls.reduce((at, [, bytes]) => at + bytes, headEnd(row));
 }
 

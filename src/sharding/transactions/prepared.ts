@@ -30,7 +30,7 @@ import {
   readPreparedTransactionHeader,
   DryRunExecutor,
 } from "./prepared-writes.ts";
-import type { StagedPreparedWrites } from "./prepared-writes.ts";
+import type { EncodedLockNames, PreparedEffects, StagedPreparedWrites } from "./prepared-writes.ts";
 import { DocumentReadWriteSet } from "./document-read-write-set.ts";
 import { preparedTransactionPrefix, rowsWithPrefix } from "../../engine/layout/rows.ts";
 import type { WriteOutcomeListener } from "../../shard/shard.ts";
@@ -46,6 +46,7 @@ export interface PreparedTransaction {
   readonly coordinator: number | undefined;
   /** The granted key lock, which `PreparedTransactionStore` takes over and later releases. */
   readonly lock: KeyLock;
+  readonly encodedNames?: EncodedLockNames | undefined;
   /** The document rows to lock. No other transaction may have locked them. */
   readonly footprint: DocumentReadWriteSet;
   /** How long to wait for the outcome. Asking for it aborts a transaction that is undecided. */
@@ -79,6 +80,7 @@ interface Entry extends PreparedTransaction {
   onOutcome?: WriteOutcomeListener | undefined;
   /** The writes as the prepare has staged them. Only the first attempt to finish can use them. */
   staged?: StagedPreparedWrites | undefined;
+  effects?: PreparedEffects;
   /** See Transaction.prepareFinish(). */
   preparations?: readonly CommitPreparation[];
   isAsking: boolean;
@@ -145,12 +147,18 @@ export class PreparedTransactionStore {
     trial.operation.peekUnstaged(promised.footprint.writing);
     promised.footprint.reads.removeKeysOf(promised.footprint.writes);
     this.#own.held.require(promised.footprint);
-    const row = encodePreparedWrites(promised, trial, shard.tip);
+    const { parts, effects } = encodePreparedWrites(promised, trial, shard.tip);
     const onOutcome = shard.guard?.(trial.operation) ?? undefined;
     try {
       shard.run((tx) => {
         if (shard.cause !== undefined && trial.operation.freesSpace) tx.useReserve();
-        tx.put(preparedTransactionPrefix + promised.id, row);
+        const bytes = parts.reduce((sum, part) => sum + part.length, 0);
+        const row = tx.reserve(preparedTransactionPrefix + promised.id, bytes);
+        let at = 0;
+        for (const part of parts) {
+          row.set(part, at);
+          at += part.length;
+        }
       });
     } catch (error) {
       onOutcome?.(false);
@@ -158,6 +166,7 @@ export class PreparedTransactionStore {
     }
     const entry = this.#remember(promised, hooksOf(trial.operation));
     entry.onOutcome = onOutcome;
+    entry.effects = effects;
     entry.staged = trial.operation.reusable;
     entry.preparations = trial.operation.preparations;
     return shard.tipDurable().catch((error: unknown) => {
@@ -250,7 +259,7 @@ export class PreparedTransactionStore {
       const row = isCommitted ? must(tx.get(key)) : undefined;
       tx.delete(key);
       if (row === undefined) return;
-      const calls = applyPreparedWrites(tx, { row, staged }, keys);
+      const calls = applyPreparedWrites(tx, { row, staged, effects: entry.effects }, keys);
       for (const [kind, args] of calls) must(this.finishers[kind])(tx, args);
       for (const hook of entry.hooks) tx.onDurable(hook);
     };

@@ -12,7 +12,10 @@ import { Scheduler } from "../../../ports/scheduler.ts";
 import { sleep } from "../../../ports/sleep.ts";
 import { OperationTransaction } from "../../../shard/operation.ts";
 import { withMovedSlots } from "../../../sharding/placement/plan.ts";
+import { TransactionBranch } from "../../../sharding/transactions/branch.ts";
+import type { BranchBeginRequest } from "../../../sharding/transactions/branch-messages.ts";
 import { CrossShardCoordinator } from "../../../sharding/transactions/coordinator.ts";
+import { KeyLockTable } from "../../../sharding/transactions/key-locks.ts";
 import { PreparedTransactionStore } from "../../../sharding/transactions/prepared.ts";
 
 /** More items than one slice handles, and more writes than a commit applies one by one. */
@@ -302,4 +305,26 @@ test("a command that fails after a pause leaves its transaction without its writ
   const replies = client.pipeline("BEGIN", `SET ${c} old`, `SORT ${b} STORE ${c}`, `SET ${a} 1`);
   assert.match(String((await all.until(replies))[2]), /^-ERR One or more scores/);
   assert.deepEqual(await all.until(client.pipeline("COMMIT", `GET ${c}`)), ["OK", "old"]);
+});
+
+test("a shard collects, compares and encodes the names of a large lock before it needs them", async (t) => {
+  const { all, mset, client } = await start(t);
+  const taken = t.mock.method(KeyLockTable.prototype, "take").mock;
+  const prepared = t.mock.method(PreparedTransactionStore.prototype, "add").mock;
+  const { begin } = TransactionBranch.prototype;
+  let isBeginning = false;
+  let pauses = 0;
+  t.mock.method(
+    TransactionBranch.prototype,
+    "begin",
+    function (this: TransactionBranch, request: BranchBeginRequest) {
+      isBeginning = true;
+      return begin.call(this, request).finally(() => (isBeginning = false));
+    },
+  );
+  onPause(t, () => void (isBeginning && pauses++));
+  assert.equal(await all.until(client.call(mset)), "OK");
+  assert.ok(pauses > 0);
+  assert.ok(taken.calls.some((call) => call.arguments[1]?.size === COUNT));
+  assert.equal(prepared.calls[0]?.arguments[0]?.encodedNames?.count, COUNT);
 });
