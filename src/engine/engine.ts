@@ -417,12 +417,13 @@ export class Engine implements SliceableDatabase, StatsSource {
 
   #keysOf(namespace: string, gate?: CallGate): KeysApi {
     this.#transactor.checkOutside();
-    if (this.shards !== undefined) return this.shards.keysOf(namespace);
+    const findGate = gate && (() => (this.#mayHoldGate ? gate : undefined));
+    if (this.shards !== undefined) return this.shards.keysOf(namespace, findGate);
     const parts = this.#services.keyParts;
     return createNamespaceKeysApi({
       namespace,
       runner: this.#keyCallsIn(namespace),
-      gate: gate && (() => (this.#mayHoldGate ? gate : undefined)),
+      gate: findGate,
       waits: createLocalKeyWaitProvider(this.#shard, parts),
       ...parts,
     });

@@ -18,6 +18,7 @@ import { allKeysReadWriteSet } from "../shard/retry-priorities.ts";
 import { ShardedDocumentService } from "./documents/sharded-documents.ts";
 import { ShardedTopicService } from "./topics/sharded-topics.ts";
 import type { LocalEventDependencies } from "./topics/topic-dependencies.ts";
+import type { CallGate } from "../engine/common/call-gate.ts";
 import type { DocumentService } from "../engine/documents/document-service.ts";
 import { abortableWait } from "../engine/keys/key-waits.ts";
 import type { KeyWaitProvider } from "../engine/keys/key-waits.ts";
@@ -292,11 +293,9 @@ export class ShardingRuntime implements CrossShardServices {
   }
 
   /** Returns the library's key API for use outside of transactions. */
-  keysOf(namespace: string): KeysApi {
-    return createRoutedKeysApi(this.#withCoordinator, namespace, {
-      clock: this.#own.clock,
-      until: this.#waitForKey,
-    });
+  keysOf(namespace: string, gate?: () => CallGate | undefined): KeysApi {
+    const waits = { clock: this.#own.clock, until: this.#waitForKey };
+    return createRoutedKeysApi(this.#withCoordinator, namespace, { waits, gate });
   }
 
   readonly #waitForKey: KeyWaitProvider["until"] = async ({

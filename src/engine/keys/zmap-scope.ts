@@ -135,6 +135,8 @@ function rangeOf({ begin, end, limit, reverse }: ZMapRange): Parameters<typeof g
 
 /** Converts a user-supplied key to the binary string used in row keys. */
 export function toBinaryKey(bytes: Bytes): Key {
+  // ASCII text is its own encoding, and checking that is several times as fast as encoding it.
+  if (typeof bytes === "string" && Buffer.byteLength(bytes) === bytes.length) return bytes;
   return keyFromBytes(bytesOf(bytes));
 }
 

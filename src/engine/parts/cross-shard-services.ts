@@ -1,5 +1,6 @@
 /** The engine's interface to the other shards of its database, which sharding/ implements. */
 import type { TopicRef } from "../../models/events/messages/topic-ref.ts";
+import type { CallGate } from "../common/call-gate.ts";
 import type { CompactionRequest, CompactionStatus } from "../common/compaction.ts";
 import type { EventCounts } from "../events/event-counts.ts";
 import type { NamespaceEventsApi } from "../events/events-service.ts";
@@ -18,7 +19,8 @@ export interface CrossShardServices {
   readonly locator?: ShardLocator;
   readonly topics: CrossShardTopicsApi;
   /** Returns a namespace's keys API, which routes each call to the shards that own its keys. */
-  keysOf(namespace: string): KeysApi;
+  /** `gate` returns the gate at which the caller's later calls wait, if a call may hold it now. */
+  keysOf(namespace: string, gate?: () => CallGate | undefined): KeysApi;
   zmapOf(namespace: string): ZMapApi;
   /** Extends a meta shard session so that its library transactions can span shards. */
   spread(session: Session): CrossShardSession;

@@ -1,6 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SimulatedShards } from "../../../test/support/simulated-shards.ts";
+import { CallGate } from "../../engine/common/call-gate.ts";
+import { CrossShardCoordinator } from "../transactions/coordinator.ts";
 
 test("the library and RESP see the same keys, on every shard", async (t) => {
   const all = await SimulatedShards.start(t, { count: 3 });
@@ -40,4 +42,22 @@ test("a library transaction can use keys of all shards, and ordered maps", async
   await conversation.commit("second");
   const answers = await other.pipeline(`MGET ${b} ${c}`, "ZGET first", "ZGET second");
   assert.deepEqual(answers, [["-1", "6"], undefined, "1"]);
+});
+
+test("delete() and exists() of many keys on one shard use short calls, in the caller's order", async (t) => {
+  const all = await SimulatedShards.start(t, { count: 2 });
+  const gate = new CallGate(all.time);
+  const { keys } = all.engine(0).namespace("global", gate);
+  const tag = all.keyOn(1);
+  const many = Array.from({ length: 5_000 }, (_, n) => `{${tag}}${n}`);
+  await all.until(all.connect(0).call(["MSET", ...many.flatMap((key) => [key, "1"])]));
+  const operate = t.mock.method(CrossShardCoordinator.prototype, "operate").mock;
+  const calls = [
+    gate.pass(() => keys.exists(...many)),
+    gate.pass(() => keys.delete(...many)),
+    gate.pass(() => keys.increment(`{${tag}}0`)),
+  ];
+  assert.deepEqual(await all.until(Promise.all(calls)), [5_000, 5_000, 1n]);
+  assert.deepEqual(all.keyCounts(), [0, 1]);
+  assert.ok(operate.calls.every((call) => (call.arguments[0]?.keys?.length ?? 0) <= 2_000));
 });

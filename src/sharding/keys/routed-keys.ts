@@ -6,8 +6,9 @@ import { assert } from "../../base/assert.ts";
 import { globMatches, globPrefix } from "../../base/glob.ts";
 import { keyToBytes } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
+import type { CallGate } from "../../engine/common/call-gate.ts";
 import { withBlockingRetry } from "../../engine/keys/key-waits.ts";
-import type { KeyWaitProvider, BlockingCallContext } from "../../engine/keys/key-waits.ts";
+import type { BlockingCallContext } from "../../engine/keys/key-waits.ts";
 import type { KeyScanOptions, KeysApi } from "../../engine/keys/keys-api.ts";
 import { keyScanStartPosition } from "../../engine/keys/keys-scope.ts";
 import type { Bytes } from "../../engine/keys/zmap-api.ts";
@@ -16,6 +17,7 @@ import { keyOperations } from "../../engine/operations/key-operations.ts";
 import type { KeyOperation } from "../../engine/operations/key-operations.ts";
 import { createApiFromOperations } from "../../engine/operations/operation.ts";
 import type { OperationRunner } from "../../engine/operations/operation.ts";
+import { FEW_ITEMS_MAX } from "../../models/keys/bulk-adds.ts";
 import { CrossShardCoordinator } from "../transactions/coordinator.ts";
 import type { KeyListSlice } from "../transactions/key-operations.ts";
 import { deleteOrCountAcrossShards, listKeysAcrossShards, withKeysLocked } from "./several-keys.ts";
@@ -30,14 +32,16 @@ export type CoordinatorRunner = <T>(
 
 interface Target extends BlockingCallContext {
   readonly run: CoordinatorRunner;
+  /** Returns the gate at which the caller's later calls wait, if a call may hold it now. */
+  readonly gate?: (() => CallGate | undefined) | undefined;
 }
 
 export function createRoutedKeysApi(
   run: CoordinatorRunner,
   namespace: string,
-  waits?: KeyWaitProvider,
+  { waits, gate }: Pick<Target, "waits" | "gate"> = {},
 ): KeysApi {
-  return keysOf({ run, namespace, waits });
+  return keysOf({ run, namespace, waits, gate });
 }
 
 const keysOf = createApiFromOperations<KeysApi, Target, KeyOperation>(
@@ -65,9 +69,11 @@ const keysOf = createApiFromOperations<KeysApi, Target, KeyOperation>(
 
 function countKeys(name: "delete" | "exists"): OperationRunner<Target> {
   const isWrite = name === "delete";
-  return ({ run, namespace }, args) => {
-    return run((coordinator) => {
-      const keys = (args as readonly Bytes[]).map(toBinaryKey);
+  return ({ run, namespace, gate: findGate }, args) => {
+    const keys = (args as readonly Bytes[]).map(toBinaryKey);
+    // Under locks, many keys are sent in parts with pauses. Later calls must not overtake those.
+    const gate = keys.length > FEW_ITEMS_MAX ? findGate?.() : undefined;
+    const count = run((coordinator) => {
       const work = () => {
         // An interactive transaction may receive further calls, which must not overtake this one.
         const isOwn = coordinator instanceof CrossShardCoordinator && coordinator.isLocked;
@@ -75,9 +81,12 @@ function countKeys(name: "delete" | "exists"): OperationRunner<Target> {
         return deleteOrCountAcrossShards(coordinator, isWrite ? "delete" : "count", counted);
       };
       const first = coordinator.ownerOf(keys[0] ?? "");
-      if (keys.every((key) => coordinator.ownerOf(key) === first)) return work();
+      if (gate === undefined && keys.every((key) => coordinator.ownerOf(key) === first))
+        return work();
       return withKeysLocked(coordinator, { namespace, keys, isWrite }, work);
     });
+    gate?.hold(count);
+    return count;
   };
 }
 
