@@ -2,6 +2,7 @@
  * Implements lists, sets and sorted sets inside a transaction. Outside a transaction, key-waits.ts
  * adds blocking to take() and wait().
  */
+import { addListForm } from "../../base/argument-lists.ts";
 import type { KeyOperationContext } from "../../models/keys/keys.ts";
 import {
   getElement,
@@ -34,6 +35,7 @@ import { writeKeyAtomically, translateKeyErrors } from "./scope-errors.ts";
 import { finishKeyCall } from "./stepped-call.ts";
 import type { SteppedKeyCall } from "./stepped-call.ts";
 import {
+  callsWithMany,
   entryOf,
   listRangeCall,
   listRemoveCall,
@@ -76,6 +78,15 @@ class CollectionOperationsBase {
 }
 
 export class TransactionListOperations extends CollectionOperationsBase implements ListScope {
+  static {
+    addListForm(this.prototype.push, function (this: TransactionListOperations, args) {
+      return this.finish(callsWithMany["list.push"](args));
+    });
+    addListForm(this.prototype.unshift, function (this: TransactionListOperations, args) {
+      return this.finish(callsWithMany["list.unshift"](args));
+    });
+  }
+
   push(key: Bytes, ...given: Value[]): number {
     const values = given.map(valueToBytes);
     return this.write(key, pushElements, { key: toBinaryKey(key), end: "right", values });
@@ -132,6 +143,15 @@ export class TransactionListOperations extends CollectionOperationsBase implemen
 }
 
 export class TransactionSetOperations extends CollectionOperationsBase implements SetScope {
+  static {
+    addListForm(this.prototype.add, function (this: TransactionSetOperations, args) {
+      return this.finish(callsWithMany["sets.add"](args));
+    });
+    addListForm(this.prototype.delete, function (this: TransactionSetOperations, args) {
+      return this.finish(callsWithMany["sets.delete"](args));
+    });
+  }
+
   add(key: Bytes, ...members: Value[]): number {
     return this.write(key, addToSet, { key: toBinaryKey(key), members: members.map(memberOf) });
   }
@@ -160,6 +180,12 @@ export class TransactionSortedSetOperations
   extends CollectionOperationsBase
   implements SortedScope
 {
+  static {
+    addListForm(this.prototype.delete, function (this: TransactionSortedSetOperations, args) {
+      return this.finish(callsWithMany["sorted.delete"](args));
+    });
+  }
+
   add(key: Bytes, entry: SortedEntry<Value>, options?: SortedAddOptions): boolean {
     return this.addMany(key, [entry], options) > 0;
   }

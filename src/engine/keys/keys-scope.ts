@@ -1,4 +1,5 @@
 /** Redis keys inside a transaction: the operations of `tx.keys()` in db.transact(). */
+import { addListForm } from "../../base/argument-lists.ts";
 import { CronosError } from "../../base/errors.ts";
 import { globMatches, globPrefix } from "../../base/glob.ts";
 import type { Key } from "../../base/key.ts";
@@ -42,7 +43,7 @@ import type {
 } from "./keys-api.ts";
 import { writeKeyAtomically, translateKeyErrors } from "./scope-errors.ts";
 import { finishKeyCall } from "./stepped-call.ts";
-import { hashGetAllCall } from "./stepped-key-calls.ts";
+import { callsWithMany, hashGetAllCall } from "./stepped-key-calls.ts";
 import type { Bytes, Value } from "./zmap-api.ts";
 import { copyBytes, toBinaryKey, valueToBytes } from "./zmap-scope.ts";
 
@@ -99,6 +100,15 @@ class TransactionKeyOperations implements KeysScope {
   constructor(tx: Transaction, keys: KeyOperationContext) {
     this.#tx = tx;
     this.#keys = keys;
+  }
+
+  static {
+    addListForm(this.prototype.delete, function (this: TransactionKeyOperations, args) {
+      return finishKeyCall(this.#tx, this.#keys, callsWithMany.delete(args));
+    });
+    addListForm(this.prototype.exists, function (this: TransactionKeyOperations, args) {
+      return finishKeyCall(this.#tx, this.#keys, callsWithMany.exists(args));
+    });
   }
 
   get hash(): HashScope {
@@ -195,6 +205,12 @@ class TransactionHashOperations implements HashScope {
   constructor(tx: Transaction, keys: KeyOperationContext) {
     this.#tx = tx;
     this.#keys = keys;
+  }
+
+  static {
+    addListForm(this.prototype.delete, function (this: TransactionHashOperations, args) {
+      return finishKeyCall(this.#tx, this.#keys, callsWithMany["hash.delete"](args));
+    });
   }
 
   get(key: Bytes, field: Bytes): Buffer | undefined {

@@ -41,6 +41,8 @@ import { bytesOf, toBinaryKey, valueToBytes } from "./zmap-scope.ts";
 
 type CallBuilder = (...args: never[]) => SteppedKeyCall<unknown> | undefined;
 
+type CallWithMany = (args: Value[]) => SteppedKeyCall<number>;
+
 /** A function returns undefined if the call has too few items to need steps. */
 const calls: Readonly<Record<string, CallBuilder>> = {
   "hash.getAll": hashGetAllCall,
@@ -59,7 +61,7 @@ const calls: Readonly<Record<string, CallBuilder>> = {
  * The calls with a rest parameter, which get their arguments as an array. Each spread would copy
  * them to the stack again, which limits their number.
  */
-const callsWithMany: Readonly<Record<string, (args: Value[]) => SteppedKeyCall<unknown>>> = {
+export const callsWithMany = {
   delete: (keys) => deleteCall(keys as Bytes[]),
   exists: (keys) => existsCall(keys as Bytes[]),
   "hash.delete": membersCall((tx, keys, { key, members }) => {
@@ -70,7 +72,8 @@ const callsWithMany: Readonly<Record<string, (args: Value[]) => SteppedKeyCall<u
   "sets.add": membersCall(addManyToSet),
   "sets.delete": membersCall(removeManyFromSet),
   "sorted.delete": membersCall(removeManyFromSortedSet),
-};
+} satisfies Record<string, CallWithMany>;
+const callsWithManyByName: Readonly<Record<string, CallWithMany>> = callsWithMany;
 
 /** Returns the steps of an operation such as "hash.getAll", or undefined if it needs none. */
 export function findSteppedKeyCall(
@@ -78,7 +81,7 @@ export function findSteppedKeyCall(
   args: readonly unknown[],
 ): SteppedKeyCall<unknown> | undefined {
   // The casts are safe because the arguments were checked against the table of operations.
-  const withMany = args.length > FEW_ITEMS_MAX + 1 ? callsWithMany[name] : undefined;
+  const withMany = args.length > FEW_ITEMS_MAX + 1 ? callsWithManyByName[name] : undefined;
   if (withMany !== undefined) return withMany((args as Value[]).map(detached));
   return calls[name]?.(...(args as never[]));
 }

@@ -6,6 +6,7 @@
  * A call inside an async helper counts as awaited, even if the helper is not: the helper receives
  * the error, and there is no way to know whether it handles it.
  */
+import { callWithList, variadic } from "../../base/argument-lists.ts";
 import { CronosError } from "../../base/errors.ts";
 import { runAfterMicrotasks } from "../../ports/machine-time.ts";
 
@@ -108,9 +109,9 @@ export class TransactionCallTracker {
     name: string,
     call: (...args: unknown[]) => unknown,
   ): (...args: unknown[]) => unknown {
-    return (...args) => {
-      const answer = call(...args);
+    return variadic((args) => {
+      const answer = callWithList(call, undefined, args);
       return answer instanceof Promise ? this.watch(name, answer) : answer;
-    };
+    });
   }
 }

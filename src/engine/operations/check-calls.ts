@@ -9,6 +9,7 @@
  *
  * On invalid arguments, an async function rejects and a synchronous function throws.
  */
+import { callWithList, variadic } from "../../base/argument-lists.ts";
 import { assert } from "../../base/assert.ts";
 import type { CronosError } from "../../base/errors.ts";
 import { shapeError } from "../common/shape.ts";
@@ -148,12 +149,12 @@ function callOf(name: string, row: CallSignature, rejects: boolean): MemberWrapp
   const { checkResult = (result: unknown): unknown => result } = row;
   return (method, api, itemsMax) => {
     assert(typeof method === "function", "What takes arguments must be a function");
-    return (...args: unknown[]): unknown => {
+    return variadic((args): unknown => {
       const refusal = findArgumentError(row, args, { name, itemsMax });
-      if (refusal === undefined) return checkResult(Reflect.apply(method, api, args), itemsMax);
+      if (refusal === undefined) return checkResult(callWithList(method, api, args), itemsMax);
       if (rejects) return Promise.reject(refusal);
       throw refusal;
-    };
+    });
   };
 }
 

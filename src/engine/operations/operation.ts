@@ -3,6 +3,7 @@
  * entry, and is read by the library, all protocols, the remote client and sharding. See
  * docs/design/operations.md.
  */
+import { callWithList, variadic } from "../../base/argument-lists.ts";
 import type { AccessRequest, RequestedCommand } from "../auth/access-request.ts";
 import { toBinaryString } from "../auth/binary.ts";
 import type { AuditActor, AuditEntry } from "../auth/audit-log.ts";
@@ -110,16 +111,14 @@ export function createApiFromOperations<
 }
 
 function functionOf<Target>(run: OperationRunner<Target>): (target: Target) => unknown {
-  return (target) =>
-    (...args: OperationArguments) =>
-      run(target, args);
+  return (target) => variadic((args) => run(target, args));
 }
 
 /** Returns a function that calls the method with this dotted name on a given object. */
 export function createMethodInvoker(name: string): OperationRunner<object> {
   const [first = "", ...rest] = name.split(".");
   if (rest.length === 0) {
-    return (api, args) => Reflect.apply(Reflect.get(api, first) as () => unknown, api, args);
+    return (api, args) => callWithList(Reflect.get(api, first), api, args);
   }
   const inner = createMethodInvoker(rest.join("."));
   return (api, args) => inner(Reflect.get(api, first) as object, args);
