@@ -25,6 +25,8 @@ import type { RespVersion } from "./reply-writer.ts";
 import { resolveSubcommand } from "./subcommands.ts";
 
 const channel = "__redis__:invalidate";
+/** After more invalidations during a paused read, all keys of that read are invalidated again. */
+const EARLY_KEYS_MAX = 10_000;
 
 export class ClientTracking implements CachingClient, ClientTrackingState {
   readonly id: number;
@@ -34,6 +36,9 @@ export class ClientTracking implements CachingClient, ClientTrackingState {
   readonly #keys: ClientCacheTracker;
   #options: ClientTrackingOptions;
   #aheadCount = 0;
+  #running: ParsedCommand | undefined;
+  /** The keys that were invalidated since the running command's read has paused. */
+  #early: Set<Key> | "all" | undefined;
 
   /** Starts tracking. */
   constructor(client: RespClient, options: ClientTrackingOptions) {
@@ -69,9 +74,44 @@ export class ClientTracking implements CachingClient, ClientTrackingState {
     this.#keys.remove(this);
   }
 
+  beforeCommand(command: ParsedCommand): void {
+    this.#running = command;
+  }
+
+  /**
+   * An invalidation that arrives before the reply would let the client cache the outdated reply. A
+   * connection delays its own pushes, except during a blocking command. Any others are sent again.
+   */
+  readPaused(): void {
+    if (this.#running === undefined) return;
+    const { args } = this.#running;
+    const spec = resolveSubcommand(this.#running.spec, args);
+    const isBlocking = spec.flags.includes("blocking");
+    if (!isBlocking && this.#options.redirect === 0) return;
+    this.#early ??= new Set();
+    // The keys of other reads are recorded by willRun().
+    if (isBlocking && this.#countsReads) this.#remember(spec, args);
+  }
+
+  #noteEarly(early: Set<Key>, keys: readonly Key[] | undefined): void {
+    if (keys === undefined || early.size + keys.length > EARLY_KEYS_MAX) this.#early = "all";
+    else for (const key of keys) early.add(key);
+  }
+
+  #repeatAfterReply(spec: CommandSpec, args: readonly Buffer[]): void {
+    const early = this.#early;
+    this.#running = this.#early = undefined;
+    if (early === undefined || (early !== "all" && early.size === 0)) return;
+    const read = commandKeys(resolveSubcommand(spec, args), args).map(keyFromBytes);
+    const outdated = early === "all" ? read : read.filter((key) => early.has(key));
+    if (outdated.length > 0)
+      this.#client.connection.whenSent((isSent) => isSent && this.forget(outdated));
+  }
+
   /** Records the keys that a completed command has read. */
   afterCommand(spec: CommandSpec, args: readonly Buffer[]): void {
     const { session, queue } = this.#client;
+    this.#repeatAfterReply(spec, args);
     if (this.#aheadCount > 0) return;
     if (this.#countsReads) this.#remember(resolveSubcommand(spec, args), args);
     // CLIENT CACHING applies only to the next command or transaction.
@@ -107,6 +147,7 @@ export class ClientTracking implements CachingClient, ClientTrackingState {
     const { redirect } = this.#options;
     const client = this.#client;
     const { clients, routing } = client.server;
+    if (typeof this.#early === "object") this.#noteEarly(this.#early, keys);
     if (redirect !== 0 && routing?.isRemoteClient(redirect) === true) {
       return routing.invalidate(redirect, keys);
     }

@@ -366,6 +366,10 @@ export interface ClientTrackingState {
   isChosen: boolean;
   /** Whether the REDIRECT target has disconnected. */
   readonly isBroken: boolean;
+  /** Called before a command's handler. */
+  beforeCommand(command: ParsedCommand): void;
+  /** Called when the running command's read continues in later time slices, on a snapshot. */
+  readPaused(): void;
   /** Records the keys that a completed command has read. */
   afterCommand(spec: CommandSpec, args: readonly Buffer[]): void;
   /**

@@ -22,6 +22,7 @@ export function runCommand(
   if (scheduler.isUnnamed) scheduler.enter(new ClientWork(client));
   const notifiesMisses = client.server.engine.keyspaceEvents.publishesMisses && run === undefined;
   const missed = notifiesMisses ? findMissingKeys(client, spec, args) : undefined;
+  client.tracking?.beforeCommand(command);
   let done: void | Promise<void>;
   try {
     done = run === undefined ? spec.handler(client, args, reply) : run();

@@ -45,18 +45,10 @@ export function runSlicedRead<T>(client: RespClient, read: KeyRead<T>): T | Prom
   const { session, isInForwardedExec, runKeySteps } = client;
   if (runKeySteps !== undefined) return runKeySteps(read);
   // The reads of an EXEC would add up their pauses while it holds locks.
-  return !mayMissInvalidation(client) && isInForwardedExec !== true
-    ? readKeysInSlices(session, read)
-    : finishSteps(read(session.view(), session.keys()));
-}
-
-/**
- * Whether an invalidation could arrive before the reply to a paused read, so that the client would
- * cache the outdated reply. A connection delays only its own pushes, and not for a blocking command.
- */
-function mayMissInvalidation({ tracking, lastCommand }: RespClient): boolean {
-  if (tracking === undefined) return false;
-  return tracking.options.redirect !== 0 || lastCommand?.flags.includes("blocking") !== false;
+  if (isInForwardedExec === true) return finishSteps(read(session.view(), session.keys()));
+  const result = readKeysInSlices(session, read);
+  if (result instanceof Promise) client.tracking?.readPaused();
+  return result;
 }
 
 /** Runs a write whose reply can be long. */

@@ -5,7 +5,7 @@ import { respDatabase } from "../../../test/support/resp-database.ts";
 import { Scheduler } from "../../ports/scheduler.ts";
 
 /** These take more steps than one slice has. */
-const elements = Array.from({ length: 100 }, (_, at) => String(at).padEnd(64 * 1024));
+const elements = Array.from({ length: 50 }, (_, at) => String(at).padEnd(64 * 1024));
 
 for (const mode of ["ON", "ON BCAST", "ON OPTIN"]) {
   test(`with CLIENT TRACKING ${mode}, a write during a read invalidates after the reply`, async (t) => {
@@ -34,13 +34,42 @@ for (const mode of ["ON", "ON BCAST", "ON OPTIN"]) {
   });
 }
 
-test("a read does not pause if its invalidations go to another connection", async (t) => {
-  const database = await respDatabase();
-  t.after(() => database.close());
-  const [client, other] = [database.pipe(), database.pipe()];
-  await other.call(["RPUSH", "list", ...elements]);
-  await client.call(`CLIENT TRACKING ON REDIRECT ${String(await other.call("CLIENT ID"))}`);
-  const join = t.mock.method(Scheduler.prototype, "join").mock;
-  assert.equal((await client.call("LRANGE list 0 -1"))?.length, elements.length);
-  assert.equal(join.callCount(), 0);
-});
+for (const [mode, command] of [
+  ["REDIRECT", "LRANGE key 0 -1"],
+  ["BCAST REDIRECT", "LRANGE key 0 -1"],
+  ["REDIRECT", "XREAD STREAMS key 0"],
+  ["", "XREAD STREAMS key 0"],
+  ["BCAST", "XREAD BLOCK 0 STREAMS key 0"],
+] as const) {
+  test(`with CLIENT TRACKING ON ${mode}, ${command} pauses and invalidates after its reply`, async (t) => {
+    const database = await respDatabase();
+    t.after(() => database.close());
+    const [client, other, receiver] = [database.pipe(), database.pipe(), database.pipe()];
+    const add = command.startsWith("XREAD") ? ["XADD", "key", "*", "field"] : ["RPUSH", "key"];
+    await other.pipeline(...elements.map((element) => [...add, element]));
+    const [, id] = await receiver.pipeline("HELLO 3", "CLIENT ID");
+    const isRedirected = mode.endsWith("REDIRECT");
+    const { pushes } = isRedirected ? receiver : client;
+    await client.pipeline(
+      "HELLO 3",
+      `CLIENT TRACKING ON ${mode} ${isRedirected ? String(id) : ""}`.trim(),
+    );
+    const { join } = Scheduler.prototype;
+    let pushesBeforeReply: number | undefined;
+    t.mock.method(Scheduler.prototype, "join").mock.mockImplementationOnce(function (
+      this: Scheduler,
+    ) {
+      const resume = join.call(this);
+      return async () => {
+        if (pushesBeforeReply === undefined) await other.pipeline([...add, "new"], "PING");
+        await receiver.call("PING");
+        pushesBeforeReply = pushes.length;
+        await resume();
+      };
+    });
+    const read = [await client.call(command)].flat(5);
+    assert.deepEqual([read.at(-1) === elements.at(-1), pushesBeforeReply], [true, 1]);
+    for (const each of [client, receiver]) await each.call("PING");
+    assert.deepEqual(pushes.slice(1), [["invalidate", ["key"]]]);
+  });
+}
