@@ -86,3 +86,23 @@ test("a draft is invalid after a failed append, which may undo what it has read"
   await assert.rejects(shard.execute((tx) => tx.put(row("other"), value)));
   assert.equal(draft.isValid, false);
 });
+
+for (const count of [2, STAGED_WRITES_MIN]) {
+  test(`a write to a part of a draft of ${count} rows drops only that part`, async (t) => {
+    const shard = await openShard(t);
+    const [earlier, other] = [Buffer.from("earlier"), Buffer.from("other")];
+    const drafted = await shard.drafts.build(function* (draft) {
+      draft.put(row("shared"), earlier);
+      draft.beginPart();
+      for (const name of ["shared", "new", "written"]) draft.put(row(name), value);
+      draft.beginPart();
+      for (let n = 0; n < count; n++) draft.put(row(n), value);
+      yield;
+      return true;
+    });
+    await shard.execute((tx) => tx.put(row("written"), other));
+    assert.ok(await shard.execute((tx) => must(drafted).draft.applyTo(tx)));
+    const stored = ["shared", "new", "written", 1].map((name) => shard.tip.get(row(name)));
+    assert.deepEqual(stored, [earlier, undefined, other, value]);
+  });
+}

@@ -4,7 +4,8 @@
  * writes one of its rows, or when writes are lost. See docs/design/scheduler.md.
  *
  * Invariant: a valid draft's rows have not changed since it first wrote them. Rows that it only
- * reads are not checked, unless it reads them with getChecked().
+ * reads are not checked, unless it reads them with getChecked(). A write to a row of a DraftPart
+ * drops only that part.
  */
 import { isCronosError } from "../base/errors.ts";
 import type { Key } from "../base/key.ts";
@@ -46,12 +47,26 @@ export interface Drafted<T> {
   readonly result: T;
 }
 
+/** Rows that can be left out of a draft, because its other rows do not depend on them. */
+export interface DraftPart {
+  readonly isDropped: boolean;
+}
+
+interface Part {
+  isDropped: boolean;
+  /** The part's rows, each with what the draft had written there before, if anything. */
+  readonly writes: [key: Key, earlier: Uint8Array | null | undefined][];
+}
+
 export class WriteDraft implements ReadView {
   readonly #deps: DraftDependencies;
   /** The drafts that observe writes. A draft leaves the set when it becomes invalid. */
   readonly #valid: Set<WriteDraft>;
   readonly #overlay = new WriteOverlay();
-  readonly #keys = new Set<Key>();
+  /** The rows on which the draft depends, each with its part if nothing else depends on it. */
+  readonly #keys = new Map<Key, Part | undefined>();
+  readonly #dropped: Part[] = [];
+  #part: Part | undefined;
   /** The rows that were read with getChecked(). */
   readonly #checked = new WriteOverlay();
   #bytes = 0;
@@ -93,21 +108,37 @@ export class WriteDraft implements ReadView {
   reserve(key: Key, length: number): Buffer {
     checkRowKey(key);
     const bytes = Buffer.allocUnsafe(length).fill(0);
-    this.#overlay.put(key, bytes);
     this.#add(key, length);
+    this.#overlay.put(key, bytes);
     return bytes;
   }
 
   delete(key: Key): void {
-    this.#overlay.delete(key);
     this.#add(key, 0);
+    this.#overlay.delete(key);
   }
 
   /** Reads a row on which the draft depends, so that a later write to it makes the draft invalid. */
   getChecked(key: Key): Uint8Array | undefined {
-    this.#keys.add(key);
+    this.#dependOn(key);
     this.#checked.delete(key);
     return this.get(key);
+  }
+
+  /**
+   * All further writes and checked reads belong to a new part, until the next call. The draft must
+   * not write a part's rows again in another part.
+   */
+  beginPart(): DraftPart {
+    this.#part = { isDropped: false, writes: [] };
+    return this.#part;
+  }
+
+  /** Makes applyTo() leave out the part's writes. */
+  drop(dropped: DraftPart): void {
+    const part = dropped as Part;
+    if (!part.isDropped) this.#dropped.push(part);
+    part.isDropped = true;
   }
 
   /** Indexes the rows of the last slice, so that an operation never has to index many. */
@@ -131,17 +162,25 @@ export class WriteDraft implements ReadView {
     if (tx !== operation) return false;
     if (this.isValid) operation.peek(this.observer);
     if (!this.isValid) return false;
+    // Staged writes cannot be changed, so the rows of dropped parts are written back afterwards.
+    const kept = this.#dropped
+      .flatMap(({ writes }) => writes)
+      .map(([key, earlier]) => ({ key, value: earlier === undefined ? tx.get(key) : earlier }));
     if (this.#staged === undefined || operation.staged !== undefined) this.#overlay.replayInto(tx);
     else operation.applyStaged(this.#staged);
+    for (const { key, value } of kept.toReversed()) {
+      if (value === undefined || value === null) tx.delete(key);
+      else tx.put(key, value);
+    }
     this.release();
     tx.onUndone(() => this.#valid.add(this));
     return true;
   }
 
-  /** Returns whether applyTo() would succeed after the writes of a dry run. */
-  isValidAfter(dryRun: Transaction): boolean {
-    if (!(dryRun instanceof OperationTransaction)) return false;
-    if (this.isValid) dryRun.peek(this.observer);
+  /** Returns whether applyTo() would succeed after the writes of an operation or a dry run. */
+  isValidAfter(tx: Transaction): boolean {
+    if (!(tx instanceof OperationTransaction)) return false;
+    if (this.isValid) tx.peek(this.observer);
     return this.isValid;
   }
 
@@ -151,12 +190,21 @@ export class WriteDraft implements ReadView {
   }
 
   #add(key: Key, length: number): void {
-    this.#keys.add(key);
+    this.#part?.writes.push([key, this.#keys.has(key) ? this.#overlay.lookup(key) : undefined]);
+    this.#dependOn(key);
     this.#bytes += key.length + length;
   }
 
+  #dependOn(key: Key): void {
+    const isShared = this.#keys.has(key) && this.#keys.get(key) !== this.#part;
+    this.#keys.set(key, isShared ? undefined : this.#part);
+  }
+
   #written(key: Key): void {
-    if (this.#keys.has(key)) this.release();
+    if (!this.#keys.has(key)) return;
+    const part = this.#keys.get(key);
+    if (part === undefined) this.release();
+    else this.drop(part);
   }
 
   #rangeDeleted(start: Key, end: Key | undefined): void {
