@@ -231,10 +231,14 @@ export class OperationTransaction implements Transaction {
     this.#overlay.deleteRange(start, end);
   }
 
+  /** A memtable holds whole records, so a staged one cannot follow other operations in a record. */
+  checkMayStage(): void {
+    if (this.#startBytes > 0) throw new RecordNotEmptyError();
+  }
+
   applyStaged(writes: StagedWrites): void {
     assert(this.#staged === undefined, "An operation must apply staged writes at most once");
-    // A memtable holds whole records, so the staged one cannot follow other operations in a record.
-    if (this.#startBytes > 0) throw new RecordNotEmptyError();
+    this.checkMayStage();
     this.#writing(writes.arena.byteLength - MUTATION_OVERHEAD_BYTES_MAX).append(writes.arena);
     this.#staged = { earlier: this.#overlay, writes };
     this.#below = new LayeredView(writes.index, [], this.#overlay.over(this.#tip));

@@ -181,6 +181,8 @@ export class WriteDraft implements ReadView {
   isValidAfter(tx: Transaction): boolean {
     if (!(tx instanceof OperationTransaction)) return false;
     if (this.isValid) tx.peek(this.observer);
+    // If the operation must start again, that should happen before it has done much work.
+    if (this.isValid && this.#staged !== undefined && tx.staged === undefined) tx.checkMayStage();
     return this.isValid;
   }
 

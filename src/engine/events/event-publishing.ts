@@ -284,7 +284,7 @@ export function publishListInTransaction(
   checkPublishOptions({ ...options, allowDuplicate: false });
   if (!how.areReplaced) return publishList(tx, model, { ...how, unindexed: [] }).outcome;
   addTrace(model.list, options);
-  return model.publish(tx, model.list, { namespaceId, knownIds: "unchecked" });
+  return model.publish(tx, model.list, { namespaceId, knownIds: "moved" });
 }
 
 function addTrace(list: EventList, options: TracedPublishOptions): void {

@@ -9,7 +9,6 @@
  * topic-lifecycle.ts.
  */
 import { assert } from "../../base/assert.ts";
-import { encodeBytesField } from "../../base/protobuf.ts";
 import { SIP_KEY_BYTES } from "../../base/sip-hash.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { FileWriter } from "../../ports/disk.ts";
@@ -29,6 +28,7 @@ import type { DispatchListener } from "./deliveries/dispatcher.ts";
 import { DeliveryDispatcher } from "./deliveries/dispatcher.ts";
 import { CancelRescheduleService } from "./changes/event-changes.ts";
 import { EventList } from "./messages/event-list.ts";
+import type { ListedEvent } from "./messages/event-list.ts";
 import type { EventLocation } from "./dedup/find-event.ts";
 import { recoverDeliveriesAfterCrash } from "./deliveries/crash-recovery.ts";
 import type { FiredSpan } from "./topics/due-span.ts";
@@ -68,7 +68,6 @@ import { EventHistory } from "./history/event-history.ts";
 import { TopicLifecycle } from "./topic-lifecycle.ts";
 import { WorkflowRuns } from "./runs/workflow-runs.ts";
 import { NewRunWorkQuota } from "./runs/new-work-quota.ts";
-import { batchRowKeys } from "./results/batch-rows.ts";
 import { LargeBatches } from "./results/large-batches.ts";
 import { isRunStored } from "./runs/run-keys.ts";
 
@@ -273,7 +272,6 @@ export class EventsModel implements DerivedState {
       clock: this.#clock,
       reads: this.reads,
       results: () => this.results,
-      linkKey: batchRowKeys.link,
       wallNow: () => this.#clock.now(),
       catalog: this.catalog,
       dedup: this.dedup.index,
@@ -285,7 +283,7 @@ export class EventsModel implements DerivedState {
       revoke: (delivery) => this.dispatcher.cancelled(delivery, cancelledReason),
       onChanging: (...args) => this.results.changing(...args),
       publish: (tx, { topic, number: partition }, events) => {
-        return this.#publishAgain(tx, { topic: topic.ref, partition }, events);
+        return this.#publishAgain(tx, { topic: topic.ref, partition, knownIds: "moved" }, events);
       },
     });
   }
@@ -566,11 +564,11 @@ export class EventsModel implements DerivedState {
    */
   #publishAgain(
     tx: Transaction,
-    { topic, ...place }: { readonly topic: TopicRef; readonly partition?: number },
-    events: readonly Uint8Array[],
+    { topic, ...place }: { readonly topic: TopicRef } & Omit<PublisherOptions, "namespaceId">,
+    events: readonly (Uint8Array | ListedEvent)[],
   ): number[] {
     const list = new EventList();
-    list.scanBatch(Buffer.concat(events.map((event) => encodeBytesField(1, event))));
+    list.scanEach(events);
     // Ignore validation errors: the events were valid when first published, perhaps under older
     // rules.
     list.error.fill(0);

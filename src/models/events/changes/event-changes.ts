@@ -18,6 +18,7 @@ import { REPLACED_ENTRIES_PER_ID_MAX } from "../dedup/dedup.ts";
 import type { DedupIndex } from "../dedup/dedup.ts";
 import { primaryDedupHash, secondaryDedupHash } from "../dedup/dedup-hash.ts";
 import { primaryIdHash, secondaryIdHash } from "../messages/event-list.ts";
+import type { CheckedFiredEvents } from "./drafted-fired-events.ts";
 import { searchEvents, searchRepeatedIds } from "./event-search.ts";
 import type { EventSearchGenerator, EventSearchRequest } from "./event-search.ts";
 import { EventCountsByState, isUnfinished } from "./event-state.ts";
@@ -61,6 +62,8 @@ interface ChangeRun {
 
 export interface ChangedEvent extends EventLocation {
   readonly hasFired: boolean;
+  /** Whether a draft has dealt with the event's link to a batch. */
+  readonly isDrafted?: boolean | undefined;
 }
 
 interface StepHooks extends PendingEventEditorHooks, FiredEventEditorHooks {
@@ -85,7 +88,7 @@ interface ChildBacklog {
 }
 
 export interface CancelRescheduleOptions
-  extends Hooks, Pick<ChangePreparerDependencies, "clock" | "results" | "linkKey"> {
+  extends Hooks, Pick<ChangePreparerDependencies, "clock" | "results"> {
   readonly shard: Shard;
   readonly reads: LongReadRunner;
   readonly catalog: TopicCatalog;
@@ -114,7 +117,12 @@ export class CancelRescheduleService {
     this.preparer = new ChangePreparer({
       ...options,
       onCancelled,
-      changeAt: (...args) => this.changeAt(...args),
+      finish: (tx, { known, rest }, change) => {
+        const step = new ChangeStep(tx, change, this.#hooks);
+        step.addKnown(known);
+        step.addEach(rest);
+        return step.store().changed;
+      },
     });
   }
 
@@ -187,7 +195,7 @@ export class CancelRescheduleService {
     change: EventChange,
   ): EventCountsByState {
     const step = new ChangeStep(tx, change, this.#hooks);
-    for (const { partition, offset } of locations) step.add({ partition, offsets: [offset] });
+    step.addEach(locations);
     return step.store();
   }
 
@@ -428,7 +436,7 @@ class ChangeStep {
   readonly #counts = new EventCountsByState();
   readonly #tx: Transaction;
   readonly #hooks: StepHooks;
-  readonly #changed: ChangedEvent[] = [];
+  #changed: ChangedEvent[] = [];
   #events = 0;
 
   constructor(tx: Transaction, change: EventChange, hooks: StepHooks) {
@@ -457,6 +465,17 @@ class ChangeStep {
       this.#counts.add(state);
       if (isUnfinished(state)) this.#changed.push({ partition, offset, hasFired: true });
     }
+  }
+
+  addEach(locations: Iterable<EventLocation>): void {
+    for (const { partition, offset } of locations) this.add({ partition, offsets: [offset] });
+  }
+
+  /** Adds unfinished events, which all count as ready. It must come before add(). */
+  addKnown(known: CheckedFiredEvents["known"]): void {
+    this.#fired.setKnown(known);
+    this.#changed = this.#changed.concat(...known.values());
+    this.#counts.ready = this.#changed.length;
   }
 
   store(): EventCountsByState {

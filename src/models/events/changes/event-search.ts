@@ -23,7 +23,7 @@ import type { Topic } from "../topics/topic.ts";
 /** The number of ids that a search looks up before it lets the event loop run. */
 const IDS_PER_STEP = 256;
 /** The number of fired events that a search collects before it lets the event loop run. */
-const FIRED_PER_STEP = 100_000;
+const FIRED_PER_STEP = 2048;
 /** The number of retries that a search examines before it lets the event loop run. */
 const RETRIES_PER_STEP = 1024;
 
@@ -109,34 +109,37 @@ export function* lookUpIds(
 function* searchAll(view: ReadView, topic: Topic, matches: EventMatcher): EventSearchGenerator {
   for (const partition of topic.partitions) {
     yield* scanPendingEvents(view, partition, matches);
-    yield* scanFiredAndRetries(view, partition, matches);
+    yield* scanFired(view, unsettledRange(view, partition), matches);
+    yield* scanRetries(view, partition, matches);
   }
 }
 
-export function* scanFiredAndRetries(
-  view: ReadView,
-  partition: Partition,
-  matches: EventMatcher,
-): EventSearchGenerator {
-  yield* scanFired(view, partition, matches);
-  yield* scanRetries(view, partition, matches);
+/** The sequence numbers [from, to) in a partition's fired log. */
+export interface FiredRange {
+  readonly partition: Partition;
+  readonly from: number;
+  readonly to: number;
 }
 
 /**
- * Scans the fired events that some consumer group may not have finished. If the topic has no
- * permanent group, scans all fired events.
+ * Returns the fired events that some consumer group may not have finished. If the topic has no
+ * permanent group, these are all fired events.
  */
-function* scanFired(
-  view: ReadView,
-  partition: Partition,
-  matches: EventMatcher,
-): EventSearchGenerator {
+export function unsettledRange(view: ReadView, partition: Partition): FiredRange {
   let from = Number.POSITIVE_INFINITY;
   for (const { ephemeral, settledSequence } of partition.positions) {
     if (!ephemeral) from = Math.min(from, settledSequence);
   }
   if (from === Number.POSITIVE_INFINITY) from = firstFiredSequence(view, partition);
-  const to = partition.nextSequence;
+  return { partition, from, to: partition.nextSequence };
+}
+
+export function* scanFired(
+  view: ReadView,
+  { partition, from: first, to }: FiredRange,
+  matches: EventMatcher,
+): EventSearchGenerator {
+  let from = first;
   while (from < to) {
     const offsets = new OffsetSet();
     while (from < to && !offsets.isFull) {
@@ -150,7 +153,7 @@ function* scanFired(
   }
 }
 
-function* scanRetries(
+export function* scanRetries(
   view: ReadView,
   partition: Partition,
   matches: EventMatcher,

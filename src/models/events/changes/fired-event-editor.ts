@@ -22,6 +22,7 @@ import { findBlock } from "../topics/lookup.ts";
 import { putPartitionCheckpoint } from "../topics/partition-checkpoint.ts";
 import type { GroupPartitionState } from "../topics/group-partition-state.ts";
 import type { Partition } from "../topics/partition.ts";
+import type { ListedEvent } from "../messages/event-list.ts";
 import { readScheduleTime, withScheduleTime } from "../messages/schedule-time.ts";
 import type { HistoryRecorder } from "../topics/history-entry.ts";
 import { createCancelOrRescheduleEntry } from "../topics/history-entry.ts";
@@ -34,16 +35,24 @@ export interface FiredEventEditorHooks {
   /** Called when the cancellation is durable. `block` is the block from before the change. */
   onCancelled(location: EventLocation, block: EventBlock): void;
   /** Publishes encoded events without checking for duplicate ids, and returns their offsets. */
-  publish(tx: Transaction, partition: Partition, events: readonly Uint8Array[]): number[];
+  publish(
+    tx: Transaction,
+    partition: Partition,
+    events: readonly (Uint8Array | ListedEvent)[],
+  ): number[];
   readonly history: HistoryRecorder;
 }
 
-/** An event that is being rescheduled, and the groups that have already finished it. */
-interface Move {
-  readonly change: FiredEvent;
-  readonly event: Uint8Array;
-  readonly doneIn: readonly GroupPartitionState[];
+/** A fired event that a draft has looked up. See drafted-fired-events.ts. */
+export interface KnownFiredEvent extends FiredEvent {
+  /** Whether the draft has removed the event from its block, and dealt with its link to a batch. */
+  readonly isDrafted?: boolean;
+  /** The event with its new schedule time. */
+  readonly copy?: ListedEvent | undefined;
 }
+
+/** Unfinished events by partition, in offset order. */
+export type KnownFiredEvents = ReadonlyMap<Partition, readonly KnownFiredEvent[]>;
 
 export class FiredEventEditor {
   readonly #tx: Transaction;
@@ -51,6 +60,7 @@ export class FiredEventEditor {
   readonly #states: FiredEventStateReader;
   /** The events to change, keyed by partition and then by offset. */
   readonly #changes = new Map<Partition, Map<number, FiredEvent>>();
+  #known: KnownFiredEvents = new Map();
   #bytes = 0;
   #lastBlock: number | undefined;
 
@@ -82,42 +92,57 @@ export class FiredEventEditor {
     return state;
   }
 
+  /** Makes store() change these events too. It must come before add(). */
+  setKnown(events: KnownFiredEvents): void {
+    this.#known = events;
+  }
+
   /** Returns true if the event is known to have fired, without reading a row. */
   isKnownAsFired(location: EventLocation): boolean {
     return this.#states.hasJustFound(location);
   }
 
   has({ partition, offset }: EventLocation): boolean {
-    return this.#changes.get(partition)?.has(offset) === true;
+    if (this.#changes.get(partition)?.has(offset) === true) return true;
+    const known = this.#known.get(partition);
+    return known !== undefined && includesOffset(known, offset);
   }
 
   /** Cancels the added events, or reschedules them if `at` is given. */
   store(at?: number): void {
-    for (const [partition, changes] of this.#changes) {
-      const moves = at === undefined ? [] : this.#movesOf(changes.values());
-      for (const change of changes.values()) if (!this.#recordHistory(change, at)) break;
+    for (const partition of new Set([...this.#known.keys(), ...this.#changes.keys()])) {
+      const known = this.#known.get(partition) ?? [];
+      const added = [...(this.#changes.get(partition)?.values() ?? [])];
+      const changes =
+        added.length === 0 ? known : known.concat(added).sort((a, b) => a.offset - b.offset);
+      const publishCopies = at === undefined ? undefined : this.#copy(partition, changes, at);
+      for (const change of changes) if (!this.#recordHistory(change, at)) break;
       this.#cancel(partition, changes);
-      if (at === undefined || moves.length === 0) continue;
-      const events = moves.map(({ event }) => withScheduleTime(event, at));
-      const offsets = this.#hooks.publish(this.#tx, partition, events);
-      for (const [i, { change, doneIn }] of moves.entries()) {
-        for (const group of doneIn) group.leaveOut(this.#tx, change, offsets[i] as number);
-      }
+      publishCopies?.();
     }
   }
 
-  #movesOf(changes: Iterable<FiredEvent>): Move[] {
-    const moves: Move[] = [];
+  /** Reads the events while they exist, and returns a function that publishes them again. */
+  #copy(partition: Partition, changes: readonly KnownFiredEvent[], at: number): () => void {
+    const groups = [...partition.positions].filter((group) => !group.ephemeral);
+    const copies: (Uint8Array | ListedEvent)[] = [];
+    const finished: { group: GroupPartitionState; change: FiredEvent; index: number }[] = [];
     for (const change of changes) {
-      const event = this.#eventOf(change);
-      if (event === undefined) continue;
-      const groups = [...change.partition.positions].filter((group) => !group.ephemeral);
-      const doneIn = groups.filter(
-        (group) => !isUnfinished(this.#states.stateInGroup(group, change)),
-      );
-      moves.push({ change, event, doneIn });
+      const original = change.copy === undefined ? this.#eventOf(change) : undefined;
+      const copy = original === undefined ? change.copy : withScheduleTime(original, at);
+      if (copy === undefined) continue;
+      const index = copies.push(copy) - 1;
+      // The event is unfinished in at least one group.
+      if (groups.length === 1) continue;
+      for (const group of groups)
+        if (!this.#states.isUnfinishedIn(group, change)) finished.push({ group, change, index });
     }
-    return moves;
+    return () => {
+      if (copies.length === 0) return;
+      const offsets = this.#hooks.publish(this.#tx, partition, copies);
+      for (const { group, change, index } of finished)
+        group.leaveOut(this.#tx, change, offsets[index] as number);
+    };
   }
 
   #eventOf({ partition, offset, block }: FiredEvent): Uint8Array | undefined {
@@ -136,21 +161,22 @@ export class FiredEventEditor {
     return this.#hooks.history.note(this.#tx, { topic: change.partition.topic, event, note });
   }
 
-  #cancel(partition: Partition, changes: ReadonlyMap<number, FiredEvent>): void {
+  /** `changes` must be in offset order. */
+  #cancel(partition: Partition, changes: readonly KnownFiredEvent[]): void {
     const revoked: Delivery[] = [];
-    for (const change of changes.values()) {
-      for (const group of partition.positions) {
-        const holder = this.#states.holderOf(group, change.offset);
+    for (const group of partition.positions) {
+      for (const { offset } of changes) {
+        const holder = this.#states.holderOf(group, offset);
         // Revoke only single-event deliveries. A delivery of several events continues, and the
         // changed event is just not delivered again.
         if (holder?.events.length === 1 && !holder.isAcknowledged) revoked.push(holder);
-        group.cancel(this.#tx, change);
       }
+      group.cancel(this.#tx, changes);
     }
     this.#tx.onApplied(() => {
       for (const delivery of revoked) this.#hooks.revoke(delivery);
     });
-    const offsets = Float64Array.from(changes.keys()).sort();
+    const offsets = changes.filter(({ isDrafted }) => isDrafted !== true).map((it) => it.offset);
     for (let i = 0; i < offsets.length;) i = this.#emptyBlock(partition, offsets, i);
     putPartitionCheckpoint(this.#tx, partition);
   }
@@ -159,7 +185,7 @@ export class FiredEventEditor {
    * Removes the changed events from the block that contains `offsets[from]`. Returns the index of
    * the first offset beyond that block.
    */
-  #emptyBlock(partition: Partition, offsets: Float64Array, from: number): number {
+  #emptyBlock(partition: Partition, offsets: readonly number[], from: number): number {
     const first = offsets[from] as number;
     const block = findBlock(this.#tx, partition, first);
     if (block === undefined) return from + 1;
@@ -176,4 +202,14 @@ export class FiredEventEditor {
     });
     return end;
   }
+}
+
+function includesOffset(ascending: readonly FiredEvent[], offset: number): boolean {
+  let low = 0;
+  for (let high = ascending.length; low < high;) {
+    const middle = (low + high) >>> 1;
+    if ((ascending[middle] as FiredEvent).offset < offset) low = middle + 1;
+    else high = middle;
+  }
+  return ascending[low]?.offset === offset;
 }

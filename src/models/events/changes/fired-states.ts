@@ -3,7 +3,7 @@ import type { ReadView } from "../../../store/base-tree.ts";
 import type { EventBlock } from "../topics/block.ts";
 import { findDueSpan } from "../topics/due-index.ts";
 import type { EventState } from "./event-state.ts";
-import { combineGroupStates } from "./event-state.ts";
+import { combineGroupStates, isUnfinished } from "./event-state.ts";
 import type { EventLocation } from "../dedup/find-event.ts";
 import { findFiredSpan, findFiredSpanNear } from "../topics/fired-search.ts";
 import type { Delivery } from "../groups/group.ts";
@@ -16,6 +16,9 @@ export interface FiredEvent extends FiredEventLocation {
   /** The block that contains the event, or undefined if the event was removed from its block. */
   readonly block: EventBlock | undefined;
 }
+
+/** Rows decide only whether an event is dead or acknowledged, and whether it is ready or retrying. */
+const noRows: ReadView = { get: () => undefined, range: () => [] };
 
 /** Returns the state of an event. `open` lists the deliveries that consumers currently hold. */
 export function eventStateAt(
@@ -93,9 +96,24 @@ export class FiredEventStateReader {
     return combineGroupStates(states);
   }
 
+  /** Returns whether combinedState() is an unfinished state, without reading a row. */
+  isUnfinished(event: FiredEvent): boolean {
+    let hasGroup = false;
+    for (const group of event.partition.positions) {
+      if (group.ephemeral) continue;
+      if (this.isUnfinishedIn(group, event)) return true;
+      hasGroup = true;
+    }
+    return !hasGroup && event.block !== undefined;
+  }
+
+  isUnfinishedIn(group: GroupPartitionState, event: FiredEvent): boolean {
+    return isUnfinished(this.stateInGroup(group, event, noRows));
+  }
+
   /** Returns the event's state in one group. */
-  stateInGroup(group: GroupPartitionState, event: FiredEvent): EventState {
-    const state = group.whereIs(this.#view, event);
+  stateInGroup(group: GroupPartitionState, event: FiredEvent, view = this.#view): EventState {
+    const state = group.whereIs(view, event);
     if (state !== "out") return state;
     const holder = this.holderOf(group, event.offset);
     // The group counts the event as delivered. If no consumer has it any more, an acknowledgement

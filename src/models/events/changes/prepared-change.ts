@@ -1,16 +1,16 @@
 /**
  * Prepares an atomic cancel or reschedule of many events in time slices, so that the operation that
- * applies it is short. The rows of the pending events are rewritten in a draft (shard/write-draft.ts).
+ * applies it is short. The rows of the events are rewritten in a draft (shard/write-draft.ts): first
+ * for the pending events, then for those that have fired (drafted-fired-events.ts).
  *
  * The operation selects the same events as it would without preparation. It adds to the draft:
  *
- *   events that have fired, or fire soon   their state changes all the time
- *   children of batches and runs           their end changes other rows and topics too
+ *   events that fire soon, or have fired meanwhile
+ *   the events of workflow runs            their change also changes the run
  *   events that were published meanwhile   found in the blocks after the partition's former end
  */
 import { isCronosError } from "../../../base/errors.ts";
 import { encodeKeyU48 } from "../../../base/key.ts";
-import type { Key } from "../../../base/key.ts";
 import type { Steps } from "../../../base/steps.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import { runInSlices } from "../../../ports/run-slice.ts";
@@ -22,7 +22,8 @@ import type { DedupIndex } from "../dedup/dedup.ts";
 import type { EventLocation } from "../dedup/find-event.ts";
 import type { TopicRef, WithTopicRef } from "../messages/topic-ref.ts";
 import { WORKFLOW_TOPIC_PREFIX } from "../messages/run-event-tag.ts";
-import { RecentBlocks, storedEventIn } from "../topics/lookup.ts";
+import { eventIdOf } from "../messages/stored-event.ts";
+import type { Delivery } from "../groups/group.ts";
 import { EventBlock } from "../topics/block.ts";
 import type { TopicCatalog } from "../topics/catalog.ts";
 import { writeDueSpanRow } from "../topics/due-index.ts";
@@ -33,9 +34,16 @@ import { putPartitionCheckpoint } from "../topics/partition-checkpoint.ts";
 import type { Partition } from "../topics/partition.ts";
 import { firstOffsetFromBlockKey } from "../topics/rows.ts";
 import type { Topic } from "../topics/topic.ts";
-import { lookUpIds, scanFiredAndRetries, searchRepeatedIds } from "./event-search.ts";
-import type { EventSearchGenerator } from "./event-search.ts";
-import type { EventCountsByState } from "./event-state.ts";
+import { DraftedFiredEvents } from "./drafted-fired-events.ts";
+import type { CheckedFiredEvents, DraftedChild } from "./drafted-fired-events.ts";
+import {
+  lookUpIds,
+  scanFired,
+  scanRetries,
+  searchRepeatedIds,
+  unsettledRange,
+} from "./event-search.ts";
+import type { EventSearchGenerator, FiredRange } from "./event-search.ts";
 import {
   blockChangeOf,
   countCancelled,
@@ -63,17 +71,21 @@ export interface ChangePreparerDependencies extends PendingEventEditorHooks {
   readonly catalog: TopicCatalog;
   readonly dedup: DedupIndex;
   readonly backlog: { whenPublished(topic: TopicRef): Promise<void> | undefined };
+  readonly open: Iterable<Delivery>;
   results(): {
     readonly waiters: { has(partition: Partition): boolean; wakeAll(): void };
+    readonly batches: {
+      draftCancelled(draft: WriteDraft, topicId: number, id: string): DraftedChild | undefined;
+      countDrafted(tx: Transaction, topicId: number, children: Iterable<DraftedChild>): void;
+    };
     reportsEnds(topic: Topic): boolean;
   };
-  /** Returns the key of the row that links an event to the batch or run that waits for it. */
-  linkKey(topicId: number, id: string): Key;
-  changeAt(
+  /** Changes fired events and those that the draft leaves out, and returns their number. */
+  finish(
     tx: Transaction,
-    locations: Iterable<EventLocation>,
+    events: Pick<CheckedFiredEvents, "known" | "rest">,
     change: EventChange,
-  ): EventCountsByState;
+  ): number;
 }
 
 /** The pending events of one partition that one step has rewritten. */
@@ -95,8 +107,12 @@ interface ChangePlan {
   /** The `nextOffset` of each partition when the search began. */
   readonly ends: ReadonlyMap<Partition, number>;
   readonly drafted: DraftedEdits[];
-  /** The selected events that are not in the draft. */
-  readonly rest: EventLocation[];
+  /** The cancelled pending events that a batch or a run waits for. */
+  readonly children: DraftedChild[];
+  /** The other selected events. */
+  readonly fired: DraftedFiredEvents;
+  /** The parts of the fired logs that were searched for a prefix or tags. */
+  readonly scanned: Map<Partition, FiredRange>;
   /** The ids that the dedup index does not list completely. */
   readonly often: Set<string>;
 }
@@ -115,7 +131,12 @@ export class ChangePreparer {
     if (this.#isRefusing) return false;
     if (ids !== undefined) return ids.length >= PREPARED_EVENTS_MIN;
     const partitions = this.#deps.catalog.find(topic)?.partitions ?? [];
-    return partitions.reduce((sum, { pending }) => sum + pending, 0) >= PREPARED_EVENTS_MIN;
+    let count = 0;
+    for (const partition of partitions) {
+      const { from, to } = unsettledRange(this.#deps.shard.tip, partition);
+      count += partition.pending + to - from;
+    }
+    return count >= PREPARED_EVENTS_MIN;
   }
 
   /** The caller must release the result's draft. */
@@ -137,16 +158,22 @@ export class ChangePreparer {
    * drafted rows. It must be undone before anything reads the events.
    */
   apply(tx: Transaction, { draft, result: plan }: PreparedChange): number | undefined {
-    if (!draft.isValid || this.#isRefusing || !this.#isCurrent(plan)) return undefined;
+    if (this.#isRefusing || !this.#isCurrent(plan) || !draft.isValidAfter(tx)) return undefined;
+    const fired = plan.fired.check(tx);
     // Search first, so that events that the draft makes due are not found again.
-    const rest = findRest(tx, plan);
+    const rest = findRest(tx, plan, fired.rest);
     if (rest === undefined) return undefined;
     try {
       return tx.savepoint(() => {
         const isDryRun = tx.atFinish !== undefined;
-        if (!(isDryRun ? draft.isValidAfter(tx) : draft.applyTo(tx))) return undefined;
+        if (!isDryRun && !draft.applyTo(tx)) return undefined;
         const count = this.#applyDrafted(tx, plan);
-        return count + this.#deps.changeAt(tx, rest, plan.change).changed;
+        fired.onApplied();
+        const others = this.#deps.finish(tx, { known: fired.known, rest }, plan.change);
+        // The last child releases the join, so this must follow a change of the join itself.
+        const { batches } = this.#deps.results();
+        batches.countDrafted(tx, plan.topic.id, plan.children.concat(fired.children));
+        return count + others;
       });
     } catch (error) {
       // A draft may write a row twice, so the change may still fit without it.
@@ -174,7 +201,9 @@ export class ChangePreparer {
       reportsEnds: this.#reportsEnds(topic),
       ends: new Map(topic.partitions.map((partition) => [partition, partition.nextOffset])),
       drafted: [],
-      rest: [],
+      children: [],
+      fired: new DraftedFiredEvents(this.#deps, draft, change),
+      scanned: new Map(),
       often: new Set(),
     };
     for (const found of this.#search(plan)) {
@@ -190,19 +219,23 @@ export class ChangePreparer {
         yield;
       }
     }
+    if (!isOfRuns(plan)) yield* plan.fired.write((event) => this.#draftChild(draft, plan, event));
     return plan;
   }
 
-  *#search({ topic, selection, often, ends }: ChangePlan): EventSearchGenerator {
+  *#search({ topic, selection, often, ends, scanned }: ChangePlan): EventSearchGenerator {
     const { shard, dedup } = this.#deps;
     if (selection.kind === "ids") {
       const { ids } = selection;
       return yield* lookUpIds(shard.tip, dedup, { topic, ids, often, unknown: new Set() });
     }
     const view = shard.tipSnapshot();
+    for (const partition of ends.keys()) scanned.set(partition, unsettledRange(view, partition));
     try {
-      for (const partition of ends.keys())
-        yield* scanPendingEvents(view, partition, selection.matches);
+      for (const range of scanned.values()) {
+        yield* scanPendingEvents(view, range.partition, selection.matches);
+        yield* scanFired(view, range, selection.matches);
+      }
     } finally {
       view.release();
     }
@@ -211,12 +244,9 @@ export class ChangePreparer {
   #draft(draft: WriteDraft, plan: ChangePlan, { partition, offsets }: MatchingOffsets): void {
     const { change, isDue } = plan;
     const events = new PendingEventSet(draft, this.#deps.wallNow() + DUE_MARGIN_MS);
-    const blocks = new RecentBlocks();
     for (const offset of offsets) {
       const location = { partition, offset };
-      const isPlain =
-        mayDraft(plan) && !(plan.reportsEnds && this.#hasLink(draft, location, blocks));
-      if (!isPlain || !events.add(location)) plan.rest.push(location);
+      if (!mayDraft(plan) || !events.add(location)) plan.fired.add(location);
     }
     for (const edits of events.partitions()) {
       const changed = Float64Array.from(edits.offsets).sort();
@@ -226,8 +256,13 @@ export class ChangePreparer {
       }
       edits.spans.clear();
       let addedBytes = 0;
-      for (const edit of edits.blocks.values())
-        addedBytes += writeEditedBlock(draft, partition, { ...edit, change });
+      for (const { block, isChanged } of edits.blocks.values()) {
+        addedBytes += writeEditedBlock(draft, partition, { block, isChanged, change });
+        for (let k = isChanged.indexOf(1); k >= 0; k = isChanged.indexOf(1, k + 1)) {
+          const child = this.#draftChild(draft, plan, block.event(k));
+          if (child !== undefined) plan.children.push(child);
+        }
+      }
       const moved = change.kind === "cancel" ? [] : spansOfOffsets(changed, change.due);
       if (!isDue) for (const span of moved) writeDueSpanRow(draft, partition, span);
       plan.drafted.push({ edits, addedBytes, firing: isDue ? moved : undefined });
@@ -239,12 +274,10 @@ export class ChangePreparer {
     return this.#deps.shard.cause !== undefined;
   }
 
-  #hasLink(draft: WriteDraft, location: EventLocation, blocks: RecentBlocks): boolean {
-    const { partition, offset } = location;
-    const stored = storedEventIn(blocks.find(draft, partition, offset), offset);
-    const id = stored?.bytes.toString("utf8", stored.idStart, stored.idEnd);
-    if (id === undefined) return false;
-    return draft.getChecked(this.#deps.linkKey(partition.topic.id, id)) !== undefined;
+  /** A batch does not notice that a child is rescheduled. */
+  #draftChild(draft: WriteDraft, plan: ChangePlan, event: Uint8Array): DraftedChild | undefined {
+    if (!plan.reportsEnds || plan.change.kind !== "cancel") return undefined;
+    return this.#deps.results().batches.draftCancelled(draft, plan.topic.id, eventIdOf(event));
   }
 
   #reportsEnds(topic: Topic): boolean {
@@ -287,13 +320,14 @@ export class ChangePreparer {
   }
 }
 
-/**
- * A change of a run's event also changes the run. An ordered group needs all events that become due
- * together to have the same due time.
- */
-function mayDraft({ topic, isDue, reportsEnds }: ChangePlan): boolean {
-  if (reportsEnds && topic.name.startsWith(WORKFLOW_TOPIC_PREFIX)) return false;
-  return !(isDue && topic.hasOrderedGroup);
+/** A change of a run's event also changes the run. */
+function isOfRuns({ topic, reportsEnds }: ChangePlan): boolean {
+  return reportsEnds && topic.name.startsWith(WORKFLOW_TOPIC_PREFIX);
+}
+
+/** An ordered group needs all pending events that become due together to have the same due time. */
+function mayDraft(plan: ChangePlan): boolean {
+  return !isOfRuns(plan) && !(plan.isDue && plan.topic.hasOrderedGroup);
 }
 
 /** This may come late, because an entry of the dedup index is only a hint. */
@@ -304,11 +338,14 @@ function* forgetIds(drafted: readonly DraftedEdits[], hooks: PendingEventEditorH
   }
 }
 
-/** Returns the selected events that are not in the draft, or undefined if that needs a new search. */
-function findRest(view: ReadView, plan: ChangePlan): EventLocation[] | undefined {
-  const { topic, selection, ends } = plan;
+/** Adds the events that the draft has not seen. Returns undefined if that needs a new search. */
+function findRest(
+  view: ReadView,
+  plan: ChangePlan,
+  rest: EventLocation[],
+): EventLocation[] | undefined {
+  const { topic, selection, ends, scanned } = plan;
   const matches = selection.kind === "ids" ? idMatcher(selection.ids) : selection.matches;
-  const rest = [...plan.rest];
   const addAll = (search: EventSearchGenerator): void => {
     for (const found of search) {
       if (found === undefined) continue;
@@ -317,7 +354,14 @@ function findRest(view: ReadView, plan: ChangePlan): EventLocation[] | undefined
   };
   addAll(searchRepeatedIds(view, topic, plan.often));
   for (const partition of topic.partitions) {
-    if (selection.kind === "matching") addAll(scanFiredAndRetries(view, partition, matches));
+    if (selection.kind === "matching") {
+      const { from, to } = unsettledRange(view, partition);
+      const seen = scanned.get(partition) ?? { from, to: from };
+      // A seek or a new group may have made earlier events unfinished.
+      addAll(scanFired(view, { partition, from, to: seen.from }, matches));
+      addAll(scanFired(view, { partition, from: Math.max(from, seen.to), to }, matches));
+      addAll(scanRetries(view, partition, matches));
+    }
     let offset = ends.get(partition) ?? 0;
     const start = partition.blocksPrefix + encodeKeyU48(offset);
     for (const [key, row] of view.range(start, partition.blocksEnd)) {
@@ -333,6 +377,6 @@ function findRest(view: ReadView, plan: ChangePlan): EventLocation[] | undefined
     }
     if (offset !== partition.nextOffset) return undefined;
   }
-  // Rescheduled events that have fired are published again, and must keep their order.
+  // Neighbouring events share the reads of their block.
   return rest.sort((a, b) => a.partition.number - b.partition.number || a.offset - b.offset);
 }

@@ -276,15 +276,17 @@ export class GroupPartition implements AlarmTarget, GroupPartitionState, CachedB
     return view.get(letter) === undefined ? "acknowledged" : "dead";
   }
 
-  cancel(tx: Transaction, event: FiredEventLocation): void {
-    for (const owner of [this.retries, this.parked]) {
-      const row = owner.find(event.offset);
-      if (row === undefined) continue;
-      tx.delete(row);
-      tx.onApplied(() => owner.removed(row));
-      return;
+  cancel(tx: Transaction, events: readonly FiredEventLocation[]): void {
+    let queued = 0;
+    for (const event of events) {
+      const retry = this.retries.find(event.offset);
+      const row = retry ?? this.parked.find(event.offset);
+      if (row !== undefined) {
+        tx.delete(row);
+        tx.onApplied(() => (retry === undefined ? this.parked : this.retries).removed(row));
+      } else if (this.#spanState(event) === "queued") queued++;
     }
-    if (this.#spanState(event) === "queued") tx.onApplied(() => this.#cancelled++);
+    tx.onApplied(() => (this.#cancelled += queued));
   }
 
   leaveOut(tx: Transaction, event: FiredEventLocation, offset: number): void {

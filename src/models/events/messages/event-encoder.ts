@@ -39,7 +39,7 @@ const SHOWN_MAX = 200;
 const DELAY_MS_MAX = 2 ** 40;
 
 export class EventEncoder {
-  bytes = Buffer.alloc(START_BYTES);
+  bytes = Buffer.alloc(0);
   length = 0;
 
   /** Discards the encoded events and returns the buffer. */
@@ -160,7 +160,7 @@ export class EventEncoder {
   #reserve(more: number): void {
     const needed = this.length + more;
     if (needed <= this.bytes.length) return;
-    const grown = Buffer.allocUnsafe(Math.max(needed, this.bytes.length * 2));
+    const grown = Buffer.allocUnsafe(Math.max(needed, this.bytes.length * 2, START_BYTES));
     this.bytes.copy(grown, 0, 0, this.length);
     this.bytes = grown;
   }

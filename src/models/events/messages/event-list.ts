@@ -60,6 +60,12 @@ export function secondaryIdHash(bytes: Uint8Array, start: number, end: number): 
   return hash >>> 0;
 }
 
+/** An event of a list that is not refilled. */
+export interface ListedEvent {
+  readonly list: EventList;
+  readonly index: number;
+}
+
 export class EventList {
   bytes: Buffer = Buffer.alloc(0);
   count = 0;
@@ -113,6 +119,27 @@ export class EventList {
       else if (reader.field === 2 && reader.wireType === 0) {
         this.allowDuplicate = reader.varint !== 0;
       } else if (reader.field === 4 && reader.wireType === 0) this.replace = reader.varint !== 0;
+    }
+  }
+
+  /** Fills the list from separate Event messages, and from events that other lists have scanned. */
+  scanEach(events: readonly (Uint8Array | ListedEvent)[]): void {
+    this.#reset(Buffer.alloc(0), true);
+    const parts: Uint8Array[] = [];
+    const positions = new Map<Uint8Array, number>();
+    let length = 0;
+    for (const event of events) {
+      const bytes = "list" in event ? event.list.bytes : event;
+      if (bytes === parts.at(-1) || positions.has(bytes)) continue;
+      positions.set(bytes, length);
+      parts.push(bytes);
+      length += bytes.length;
+    }
+    this.bytes = Buffer.concat(parts, length);
+    for (const event of events) {
+      const at = positions.get("list" in event ? event.list.bytes : event) as number;
+      if ("list" in event) this.#addListed(event, at);
+      else this.#scanEvent(at, at + event.length);
     }
   }
 
@@ -183,6 +210,22 @@ export class EventList {
     if (!isCronosError(thrown, "INVALID_ARGUMENT")) throw thrown;
     this.error[i] = eventErrorNumber.malformed;
     this.#malformed.set(i, thrown);
+  }
+
+  /** The bytes of the event's list begin at `shift` in this list. */
+  #addListed({ list, index: k }: ListedEvent, shift: number): void {
+    const i = this.#add((list.start[k] as number) + shift, (list.end[k] as number) + shift);
+    this.idStart[i] = (list.idStart[k] as number) + shift;
+    this.idEnd[i] = (list.idEnd[k] as number) + shift;
+    this.topicStart[i] = (list.topicStart[k] as number) + shift;
+    this.topicEnd[i] = (list.topicEnd[k] as number) + shift;
+    this.at[i] = list.at[k] as number;
+    this.hash1[i] = list.hash1[k] as number;
+    this.hash2[i] = list.hash2[k] as number;
+    this.placement[i] = list.placement[k] as number;
+    this.hasPartitionKey[i] = list.hasPartitionKey[k] as number;
+    this.priority[i] = list.priority[k] as number;
+    this.error[i] = list.error[k] as number;
   }
 
   #scanEvent(start: number, end: number): void {

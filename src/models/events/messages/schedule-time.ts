@@ -9,6 +9,8 @@ import { ProtobufFieldReader } from "./field-reader.ts";
 const SCHEDULE_TS = 2;
 
 const reader = new ProtobufFieldReader();
+/** The last encoded field, because many events usually get the same time. */
+let appended = { at: 0, field: encodeVarintField(SCHEDULE_TS, 0) };
 
 /** Returns the schedule time of the event in bytes[start … end), in Unix ms. */
 export function readScheduleTime(bytes: Uint8Array, start: number, end: number): number {
@@ -34,7 +36,11 @@ export function withScheduleTime(event: Uint8Array, at: number): Buffer {
     if (reader.field === SCHEDULE_TS) times++;
   }
   const kept = lastField === SCHEDULE_TS && times > 1 ? lastStart : end;
-  return Buffer.concat([event.subarray(0, kept), encodeVarintField(SCHEDULE_TS, at)]);
+  if (appended.at !== at) appended = { at, field: encodeVarintField(SCHEDULE_TS, at) };
+  const copy = Buffer.allocUnsafe(kept + appended.field.length);
+  copy.set(kept === event.length ? event : event.subarray(0, kept));
+  copy.set(appended.field, kept);
+  return copy;
 }
 
 /**

@@ -52,9 +52,10 @@ export interface PublishHooks {
 /**
  * How to treat an event whose id is already known. "refuse" drops it as a duplicate. "allow" stores
  * it, but later duplicate checks still see only the original. "replace" stores it, and later
- * duplicate checks see this event too. "unchecked" does the same without looking the id up.
+ * duplicate checks see this event too. "moved" does the same without looking up the id, for an
+ * event whose original the operation has just removed.
  */
-export type DuplicateIdPolicy = "refuse" | "allow" | "replace" | "unchecked";
+export type DuplicateIdPolicy = "refuse" | "allow" | "replace" | "moved";
 
 export interface PublisherOptions {
   /** The namespace of the events' topics. */
@@ -241,7 +242,6 @@ export class Publisher {
     // A transaction that is only being prepared is a trial run. When it is undone, its ids must be
     // removed from the in-memory dedup index again.
     const isTrial = tx.atFinish !== undefined;
-    const isChecked = knownIds !== "unchecked";
     for (let i = 0; i < list.count; i++) {
       outcome.duplicate[i] = 0;
       if (list.error[i] !== eventErrorNumber.none) {
@@ -255,7 +255,10 @@ export class Publisher {
       }
       const hash1 = primaryDedupHash(topic.id, list.hash1[i] as number);
       const hash2 = secondaryDedupHash(topic.id, list.hash2[i] as number);
-      if (isChecked && this.#isDuplicate(tx, list, { i, topic, hash1, hash2, knownIds })) {
+      if (
+        knownIds !== "moved" &&
+        this.#isDuplicate(tx, list, { i, topic, hash1, hash2, knownIds })
+      ) {
         if (knownIds === "refuse") {
           outcome.duplicate[i] = 1;
           outcome.duplicates++;

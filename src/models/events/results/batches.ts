@@ -13,7 +13,9 @@ import { CronosError } from "../../../base/errors.ts";
 import { finishSteps } from "../../../base/steps.ts";
 import type { Steps } from "../../../base/steps.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
+import type { WriteDraft } from "../../../shard/write-draft.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
+import type { DraftedChild } from "../changes/drafted-fired-events.ts";
 import type { DelayedEventFields, EventFields } from "../messages/event-encoder.ts";
 import { withAbsoluteDueTime } from "../messages/event-encoder.ts";
 import { eventErrorNumber } from "../messages/event-error.ts";
@@ -22,7 +24,7 @@ import { INDEFINITE_DUE_TIME } from "../messages/schedule-time.ts";
 import { topicRef } from "../messages/topic-ref.ts";
 import type { PublisherOptions, PublishOutcome } from "../publish/publish.ts";
 import { findStoredEvent } from "../topics/lookup.ts";
-import { encodeJsonRowValue } from "../topics/rows.ts";
+import { decodeJsonRowValue, encodeJsonRowValue } from "../topics/rows.ts";
 import type { Topic } from "../topics/topic.ts";
 import { BatchMaintenanceRunner } from "./batch-maintenance.ts";
 import type { BatchMaintenanceDependencies } from "./batch-maintenance.ts";
@@ -46,6 +48,9 @@ import type { ReservedChildren } from "./large-batches.ts";
 
 type NewEvent = EventFields | DelayedEventFields;
 type Link = BatchNumberAndChildIndex | StepLink;
+
+const cancelled: BatchChildOutcome = { state: "cancelled" };
+const cancelledRow = encodeJsonRowValue(cancelled);
 
 export interface NewBatch {
   readonly namespaceId: number;
@@ -116,6 +121,7 @@ export function createBatchDefinition(
 export interface BatchCoordinatorDependencies extends BatchMaintenanceDependencies {
   publish(tx: Transaction, list: EventList, how: PublisherOptions): PublishOutcome;
   isRunStored(view: ReadView, topic: Topic, id: string): boolean;
+  readonly isMeta: () => boolean;
 }
 
 export class BatchCoordinator {
@@ -218,6 +224,42 @@ export class BatchCoordinator {
     const namespaceId = catalog.namespaceOf(event.topicId);
     const action = { kind: "childEnded", link, end, at: Math.min(clock.now(), tx.now) } as const;
     return outbox.send(tx, { kind: "run", namespaceId, topic: link.topic, id: link.id, action });
+  }
+
+  /**
+   * Writes the rows that count() writes for a cancelled event, except for the batch's own row, which
+   * other children keep changing. Returns undefined if nothing waits for the event.
+   */
+  draftCancelled(draft: WriteDraft, topicId: number, id: string): DraftedChild | undefined {
+    const key = batchRowKeys.link(topicId, id);
+    const stored = draft.getChecked(key);
+    // An event with the same id may have deleted the link in a part that is dropped later.
+    if (stored === undefined) return this.#deps.shard.tip.get(key) === undefined ? undefined : id;
+    const link = decodeJsonRowValue<Link>(stored);
+    // A message to a run or to another shard gets its number in the operation.
+    if ("step" in link || !this.#deps.isMeta()) return id;
+    const [number, index] = link;
+    const end = batchRowKeys.end(number, index);
+    if (draft.get(batchRowKeys.batch(number)) === undefined || draft.get(end) !== undefined)
+      return id;
+    draft.delete(key);
+    draft.put(end, cancelledRow);
+    return number;
+  }
+
+  /** Completes draftCancelled() in the operation that has applied the draft. */
+  countDrafted(tx: Transaction, topicId: number, children: Iterable<DraftedChild>): void {
+    const counts = new Map<number, number>();
+    for (const child of children) {
+      if (typeof child === "string") this.count(tx, { topicId, id: child }, cancelled);
+      else counts.set(child, (counts.get(child) ?? 0) + 1);
+    }
+    for (const [number, count] of counts) {
+      // Deleting the batch would have made the draft invalid.
+      const batch = must(readJsonRow<BatchRow>(tx, batchRowKeys.batch(number)));
+      tx.useReserve();
+      this.#store(tx, { ...batch, cancelled: batch.cancelled + count });
+    }
   }
 
   receive(tx: Transaction, message: Exclude<OutboxMessage, { kind: "copy" | "run" }>): void {

@@ -180,7 +180,11 @@ export class EventResultStore {
     );
     for (const event of events) this.waiters.changed(tx, event);
     const blocks = new RecentBlocks();
-    const children = events.flatMap((event) => this.#childAt(tx, event, blocks) ?? []);
+    const children: EndedEvent[] = [];
+    for (const event of events) {
+      const child = event.isDrafted === true ? undefined : this.#childAt(tx, event, blocks);
+      if (child !== undefined) children.push(child);
+    }
     return () => {
       for (const child of children) {
         if (change.kind === "cancel") this.#reportEnd(tx, child, { state: "cancelled" });

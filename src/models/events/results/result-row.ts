@@ -45,21 +45,21 @@ export function updateResultRow(tx: Transaction, location: EventLocation, change
   tx.put(keyAt(location), encodeJsonRowValue({ ...readResultRow(tx, location), ...change }));
 }
 
-export function deleteResultRow(tx: Transaction, location: EventLocation): void {
-  if (tx.get(keyAt(location)) !== undefined) tx.delete(keyAt(location));
-}
-
-/** Deletes the result rows of the events. Consecutive offsets take one read together. */
+/** Deletes the result rows of the events. Each read skips the events before the next row. */
 export function deleteResultRowsAt(tx: Transaction, events: readonly EventLocation[]): void {
   for (let from = 0, to = 1; from < events.length; from = to++) {
-    const first = events[from] as EventLocation;
-    const { partition } = first;
-    while (events[to]?.partition === partition && events[to]?.offset === first.offset + to - from)
-      to++;
-    if (to - from === 1) deleteResultRow(tx, first);
-    else {
-      const end = keyAt({ partition, offset: first.offset + to - from });
-      for (const key of Array.from(tx.range(keyAt(first), end), (row) => row[0])) tx.delete(key);
+    const { partition } = events[from] as EventLocation;
+    const offsetAt = (index: number): number => (events[index] as EventLocation).offset;
+    while (events[to]?.partition === partition && offsetAt(to) > offsetAt(to - 1)) to++;
+    const end = keyAt({ partition, offset: offsetAt(to - 1) + 1 });
+    for (let at = from; at < to;) {
+      const key = keyAt(events[at] as EventLocation);
+      const hasRow = tx.get(key) !== undefined;
+      if (hasRow) tx.delete(key);
+      if (++at === to || hasRow) continue;
+      const [row] = tx.range(key, end, { limit: 1 });
+      const next = row === undefined ? Number.POSITIVE_INFINITY : eventOffsetFromKeySuffix(row[0]);
+      while (at < to && offsetAt(at) < next) at++;
     }
   }
 }

@@ -59,15 +59,24 @@ export function writeBlock(into: Buffer, source: EventBlockInput, sameDue: boole
   let at = DUES_AT;
   for (let k = 0; k < dues; k++, at += 6) into.writeUIntLE(source.due(k), at, 6);
   let eventAt = at + 4 * count;
+  // Adjacent events are copied together.
+  let from = 0;
+  let to = 0;
   for (let k = 0; k < count; k++, at += 4) {
     const start = source.start(k);
     const end = source.end(k);
     const flag = source.removed?.(k) === true ? REMOVED : 0;
     into.writeUInt32LE(end - start + flag, at);
-    source.bytes.copy(into, eventAt, start, end);
-    eventAt += end - start;
+    if (start === end) continue;
+    if (start !== to) {
+      if (to > from) source.bytes.copy(into, eventAt, from, to);
+      eventAt += to - from;
+      from = start;
+    }
+    to = end;
   }
-  assert(eventAt === into.length, "A block must fill the bytes reserved for it");
+  source.bytes.copy(into, eventAt, from, to);
+  assert(eventAt + to - from === into.length, "A block must fill the bytes reserved for it");
 }
 
 /**

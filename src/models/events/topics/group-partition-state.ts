@@ -24,8 +24,8 @@ export interface GroupPartitionState {
   readonly ephemeral: boolean;
   /** Returns the state of a fired event in this group. */
   whereIs(view: ReadView, event: FiredEventLocation): GroupEventState;
-  /** Stops further deliveries of an event that `tx` cancels. */
-  cancel(tx: Transaction, event: FiredEventLocation): void;
+  /** Stops further deliveries of the events that `tx` cancels. */
+  cancel(tx: Transaction, events: readonly FiredEventLocation[]): void;
   /**
    * Rescheduling a fired event publishes it again, at `offset`. This makes a group that has
    * finished the original skip the new event, unless the original was before the group's start
