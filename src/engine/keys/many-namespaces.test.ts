@@ -37,3 +37,29 @@ test("namespaces.move() pauses before later calls, and notices a new deep namesp
   await refused;
   assert.equal(await ordered.exists("b.c.n1"), true);
 });
+
+test("namespaces.purge() deletes a limited number of topics in each operation", async (t) => {
+  const engine = await open(":memory:");
+  t.after(() => engine.close());
+  const { shard, topics } = engine.shardParts;
+  const events = Array.from({ length: 70 }, (_, n) => ({
+    topic: `t${n}`,
+    id: "e",
+    payload: "x",
+    in: 1e7,
+  }));
+  for (const path of ["a.b", "a.c"]) {
+    await engine.namespaces.create(path);
+    await engine.namespace(path).events.publishBatch(events);
+  }
+  const join = { topic: "join", id: "j", payload: "x", in: 0 };
+  const children = events.slice(0, 55).map((event) => ({ ...event, id: "child" }));
+  await engine.transactAsync((tx) => tx.eventsIn("a.c").startBatch({ id: "b", children, join }));
+  await engine.namespaces.remove("a");
+  const steps = new Map<number, number>();
+  topics.model.onTopicRemoved = () => steps.set(shard.written, (steps.get(shard.written) ?? 0) + 1);
+  await engine.namespaces.purge("a");
+  // The 56 topics of the batch are deleted together.
+  assert.deepEqual([...steps.values()], [50, 20 + 15 + 56]);
+  assert.deepEqual([...topics.model.catalog.topics()], []);
+});

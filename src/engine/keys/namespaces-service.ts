@@ -27,11 +27,7 @@ import {
   purgeNamespace,
   removeNamespace,
 } from "../../models/namespaces/namespaces.ts";
-import type {
-  NamespaceMove,
-  PurgeOptions,
-  NamespaceRowRanges,
-} from "../../models/namespaces/namespaces.ts";
+import type { NamespaceMove, NamespaceRowRanges } from "../../models/namespaces/namespaces.ts";
 import { ZMapKeyspace } from "../../models/zmap/rows.ts";
 import { runSlice } from "../../ports/run-slice.ts";
 import type { SchedulerClock } from "../../ports/scheduler.ts";
@@ -48,6 +44,8 @@ import type { CacheSettings, CacheStatus, NamespacesApi } from "./namespaces-api
 
 /** The number of namespaces deleted per purge step. Each has 16 numbered databases to clear. */
 const PURGE_STEP = 20;
+/** The number of topics deleted per purge step, in all its namespaces together. */
+const PURGE_STEP_TOPICS = 50;
 /** The maximum number of cached path lookups. */
 const KNOWN_MAX = 10_000;
 
@@ -56,9 +54,17 @@ const models: readonly NamespaceRowRanges[] = [
   (namespaceId) => [new ZMapKeyspace(namespaceId)],
 ];
 
+/** What the running step of a purge may still delete. */
+export interface PurgeBudget {
+  topics: number;
+}
+
+/** Returns false if it must be called again in another step. */
+type PurgeNamespace = (tx: Transaction, namespaceId: number, budget: PurgeBudget) => boolean;
+
 export interface NamespacesServiceOptions {
   readonly clock: SchedulerClock;
-  readonly onPurge?: PurgeOptions["onPurge"];
+  readonly onPurge?: PurgeNamespace;
   /** Called after a namespace has been moved or removed. */
   readonly onMoved?: () => void;
 }
@@ -83,14 +89,17 @@ export class NamespacesService {
   /** Maps ids to paths. It is built on first use. */
   #paths: ReadonlyMap<number, string> | undefined;
   /** Removes the data of a purged namespace that plain range deletions do not cover. */
-  readonly #onPurge: PurgeOptions["onPurge"];
+  readonly #onPurge: PurgeNamespace;
   readonly #onMoved: () => void;
   #version = 1;
   #assumed: ReadonlyMap<number, string> | undefined;
   /** The running transaction, if it has changed the namespace tree. */
   #changing: Transaction | undefined;
 
-  constructor(shard: Shard, { clock, onPurge, onMoved = () => {} }: NamespacesServiceOptions) {
+  constructor(
+    shard: Shard,
+    { clock, onPurge = () => true, onMoved = () => {} }: NamespacesServiceOptions,
+  ) {
     this.#clock = clock;
     this.#shard = shard;
     this.#onMoved = onMoved;
@@ -254,7 +263,9 @@ export class NamespacesService {
       isGone = await this.#shard.execute((tx) => {
         check(tx);
         this.#changes(tx);
-        return purgeNamespace(tx, path, { models, limit: PURGE_STEP, onPurge: this.#onPurge });
+        const budget = { topics: PURGE_STEP_TOPICS };
+        const onPurge = (_: Transaction, id: number): boolean => this.#onPurge(tx, id, budget);
+        return purgeNamespace(tx, path, { models, limit: PURGE_STEP, onPurge });
       });
     }
   }

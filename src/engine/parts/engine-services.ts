@@ -29,6 +29,7 @@ import { EventsService } from "../events/events-service.ts";
 import { SharedKeyspaceServices } from "../keys/shared-keyspace-services.ts";
 import { KeyspaceEventPublisher } from "../keys/keyspace-events.ts";
 import { NamespacesService } from "../keys/namespaces-service.ts";
+import type { PurgeBudget } from "../keys/namespaces-service.ts";
 import { PubSub } from "../keys/pubsub.ts";
 import { WarningThrottle } from "../common/warning-throttle.ts";
 import { LuaScriptService } from "../scripts/scripts.ts";
@@ -250,9 +251,9 @@ export class EngineServices {
   }
 
   #openNamespaces(): NamespacesService {
-    const purge = (tx: Transaction, id: number): boolean => {
+    const purge = (tx: Transaction, id: number, budget: PurgeBudget): boolean => {
       if (!this.documents.purgeNamespace(tx, id)) return false;
-      this.#model.catalog.removeNamespace(tx, id);
+      if (!this.#model.catalog.removeNamespace(tx, id, budget)) return false;
       this.limits.caches.purge(tx, id);
       return true;
     };
