@@ -125,7 +125,6 @@ export class Shard {
     this.drafts = new DraftRegistry({
       clock,
       tip: store.tip,
-      operation: this.#operation,
       bytesMax: this.#commits.operationBytesMax,
       stager: this.stager,
       longWrites: this.longWrites,

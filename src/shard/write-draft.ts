@@ -34,7 +34,6 @@ const BUILDING_MAX = 2;
 export interface DraftDependencies {
   readonly clock: Clock;
   readonly tip: ReadView;
-  readonly operation: OperationTransaction;
   /** The maximum number of bytes that one operation may write. */
   readonly bytesMax: number;
   readonly stager: CommitStager;
@@ -154,20 +153,17 @@ export class WriteDraft implements ReadView {
   }
 
   /**
-   * Adds the writes to the running operation. Returns false, and writes nothing, if the draft is
+   * Adds the writes to an operation or a dry run. Returns false, and writes nothing, if the draft is
    * invalid, also because of the operation's own earlier writes.
    */
   applyTo(tx: Transaction): boolean {
-    const { operation } = this.#deps;
-    if (tx !== operation) return false;
-    if (this.isValid) operation.peek(this.observer);
-    if (!this.isValid) return false;
+    if (!(tx instanceof OperationTransaction) || !this.isValidAfter(tx)) return false;
     // Staged writes cannot be changed, so the rows of dropped parts are written back afterwards.
     const kept = this.#dropped
       .flatMap(({ writes }) => writes)
       .map(([key, earlier]) => ({ key, value: earlier === undefined ? tx.get(key) : earlier }));
-    if (this.#staged === undefined || operation.staged !== undefined) this.#overlay.replayInto(tx);
-    else operation.applyStaged(this.#staged);
+    if (this.#staged === undefined || tx.staged !== undefined) this.#overlay.replayInto(tx);
+    else tx.applyStaged(this.#staged);
     for (const { key, value } of kept.toReversed()) {
       if (value === undefined || value === null) tx.delete(key);
       else tx.put(key, value);

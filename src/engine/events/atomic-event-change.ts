@@ -44,7 +44,9 @@ export class AtomicEventChange implements CommitPreparation {
 
   /** Changes the events in the running operation, and returns their number. */
   apply(tx: Transaction): number {
-    const count = tx.atFinish === undefined ? this.applyPrepared(tx) : undefined;
+    // This shard must refuse a divided topic, of which it has only some partitions.
+    const mayApply = tx.atFinish === undefined && this.#prepared?.result.topic.isWhole === true;
+    const count = mayApply ? this.applyPrepared(tx) : undefined;
     if (count !== undefined) return count;
     const { namespaceId, selector, at } = this.#request;
     const events = createTransactionEventsApi(this.#model, tx, namespaceId);
@@ -52,8 +54,8 @@ export class AtomicEventChange implements CommitPreparation {
   }
 
   /** Returns undefined, and changes nothing, if the change is not prepared or that is outdated. */
-  applyPrepared(tx: Transaction): number | undefined {
-    return this.#prepared && this.#model.changes.preparer.apply(tx, this.#prepared);
+  applyPrepared(tx: Transaction, omitsRows = false): number | undefined {
+    return this.#prepared && this.#model.changes.preparer.apply(tx, this.#prepared, omitsRows);
   }
 
   release(): void {

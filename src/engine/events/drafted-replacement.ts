@@ -45,10 +45,12 @@ export class DraftedReplacement {
   }
 
   /** Returns false, and changes nothing, if there is no valid draft. */
-  apply(tx: Transaction): boolean {
+  apply(tx: Transaction, omitsRows = false): boolean {
     const cancel = this.#cancel;
     if (cancel === undefined) return false;
-    return this.#deps.model.runs.whileReplacing(() => cancel.applyPrepared(tx)) !== undefined;
+    return (
+      this.#deps.model.runs.whileReplacing(() => cancel.applyPrepared(tx, omitsRows)) !== undefined
+    );
   }
 
   release(): void {

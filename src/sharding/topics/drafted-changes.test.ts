@@ -3,6 +3,7 @@ import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { TopicShards } from "../../../test/support/sharded-topics.ts";
 import { ChangePreparer } from "../../models/events/changes/prepared-change.ts";
+import { STAGED_WRITES_MIN } from "../../shard/staged-commits.ts";
 
 const COUNT = 1_600;
 const selector = { topic: "t", prefix: "t-" };
@@ -40,12 +41,46 @@ for (const shard of [0, 1]) {
 
 test("a publish after a drafted cancel may use the id of a cancelled event", async (t) => {
   const { world, transact, pending, state } = await start(t, 1);
+  const apply = t.mock.method(ChangePreparer.prototype, "apply");
   const committed = transact(async (events) => {
     await events.cancel(selector);
     await events.publish({ topic: "t", id: "t-5", payload: "x" });
   });
   await world.done(committed);
   assert.deepEqual([await pending(), await state("t-5")], [0, "ready"]);
+  assert.deepEqual(
+    apply.mock.calls.map(({ result }) => result),
+    [COUNT + 1, COUNT + 1],
+  );
+});
+
+test("a dry run forgets the staged rows of its draft", async (t) => {
+  const { world, transact, pending, state } = await start(t, 1);
+  // Each due time has a row of its own.
+  const events = Array.from({ length: STAGED_WRITES_MIN }, (_, n) => {
+    return { topic: "t", id: `t-x${n}`, payload: "x", in: 1e7 + n };
+  });
+  await world.done(world.events.publishBatch(events));
+  const committed = transact(async (tx) => {
+    await tx.reschedule(selector, world.all.time.now() + 1e8);
+    await tx.cancel({ topic: "t", ids: ["t-5"] });
+  });
+  await world.done(committed);
+  await world.all.restart(1);
+  assert.deepEqual([await pending(), await state("t-5")], [COUNT + events.length, undefined]);
+});
+
+test("each shard of a divided topic drafts the cancel of its fired events", async (t) => {
+  const world = await TopicShards.start(t);
+  await world.divide("t", [0, 1]);
+  await world.publish("t", 2 * COUNT);
+  const apply = t.mock.method(ChangePreparer.prototype, "apply");
+  await world.done(world.transact((events) => events.cancel(selector)));
+  assert.deepEqual(
+    apply.mock.calls.map(({ result = 0 }) => result > 1500),
+    [true, true, true],
+  );
+  assert.equal(await world.done(world.events.cancel(selector)), 0);
 });
 
 test("a drafted reschedule changes nothing if the deciding shard refuses", async (t) => {

@@ -25,7 +25,7 @@ interface DraftableChange {
   readonly isReadLater: boolean;
   isNeeded(): boolean;
   prepare(): Promise<void>;
-  apply(tx: Transaction): TopicChangeResult | undefined;
+  apply(tx: Transaction, omitsRows: boolean): TopicChangeResult | undefined;
   release(): void;
 }
 
@@ -75,10 +75,10 @@ export class DraftedTopicChanges implements CommitPreparation {
   /** Returns undefined, and changes nothing, if the change at this position has no valid draft. */
   apply(tx: Transaction, at: number): TopicChangeResult | undefined {
     const change = this.#changes.get(at);
-    // A dry run leaves out the drafted rows.
-    if (change === undefined || (tx.atFinish !== undefined && change.isReadLater)) return undefined;
+    if (change === undefined) return undefined;
     this.#deps.model.catalog.findOpen(change.topic);
-    return change.apply(tx);
+    // A dry run needs the drafted rows only if a later change could read them.
+    return change.apply(tx, tx.atFinish !== undefined && !change.isReadLater);
   }
 
   release(): void {
@@ -95,8 +95,8 @@ export class DraftedTopicChanges implements CommitPreparation {
       topic: topicRef(change.namespaceId, change.selector.topic),
       isNeeded: () => atomic.isNeeded,
       prepare: () => atomic.prepare(),
-      apply: (tx) => {
-        const count = atomic.applyPrepared(tx);
+      apply: (tx, omitsRows) => {
+        const count = atomic.applyPrepared(tx, omitsRows);
         return count === undefined ? undefined : { count };
       },
       release: () => atomic.release(),
@@ -110,8 +110,8 @@ export class DraftedTopicChanges implements CommitPreparation {
       topic: topicRef(change.namespaceId, change.topic),
       isNeeded: () => true,
       prepare: () => replacement.prepare(idsOfGroup(change)),
-      apply: (tx) => {
-        if (!replacement.apply(tx)) return undefined;
+      apply: (tx, omitsRows) => {
+        if (!replacement.apply(tx, omitsRows)) return undefined;
         publishGroup(tx, this.#deps.model, { ...change, areReplaced: true });
         return {};
       },

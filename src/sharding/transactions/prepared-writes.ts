@@ -100,6 +100,7 @@ class DryRunOperation extends OperationTransaction {
       expiry === undefined ? Number.POSITIVE_INFINITY : decodeExpiryRowKey(expiry).at;
     const bytes = writes.arena.byteLength;
     this.reusable = hasCounts ? undefined : { writes, offset, bytes, expiresAt };
+    this.onUndone(() => (this.reusable = undefined));
   }
 
   /** Works like peek(), but may leave out writes that are not counts. */

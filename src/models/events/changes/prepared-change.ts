@@ -154,10 +154,11 @@ export class ChangePreparer {
    * Applies the change in the running operation, and returns the number of changed events. Returns
    * undefined, and changes nothing, if the preparation is outdated.
    *
-   * The dry run of a cross-shard commit needs only the result or the error, so it leaves out the
-   * drafted rows. It must be undone before anything reads the events.
+   * A dry run that is undone before anything reads the events needs only the result or the error.
+   * With `omitsRows`, the drafted rows are left out.
    */
-  apply(tx: Transaction, { draft, result: plan }: PreparedChange): number | undefined {
+  apply(tx: Transaction, prepared: PreparedChange, omitsRows = false): number | undefined {
+    const { draft, result: plan } = prepared;
     if (this.#isRefusing || !this.#isCurrent(plan) || !draft.isValidAfter(tx)) return undefined;
     const fired = plan.fired.check(tx);
     // Search first, so that events that the draft makes due are not found again.
@@ -165,8 +166,7 @@ export class ChangePreparer {
     if (rest === undefined) return undefined;
     try {
       return tx.savepoint(() => {
-        const isDryRun = tx.atFinish !== undefined;
-        if (!isDryRun && !draft.applyTo(tx)) return undefined;
+        if (!omitsRows && !draft.applyTo(tx)) return undefined;
         const count = this.#applyDrafted(tx, plan);
         fired.onApplied();
         const others = this.#deps.finish(tx, { known: fired.known, rest }, plan.change);
@@ -190,7 +190,7 @@ export class ChangePreparer {
     const { shard, catalog } = this.#deps;
     const selection = compileEventSelector(selector);
     const topic = catalog.find(selector.topic);
-    if (topic?.isWhole !== true) return undefined;
+    if (topic === undefined || topic.away !== undefined) return undefined;
     const now = Math.min(this.#deps.wallNow(), shard.now);
     const isDue = change.kind === "reschedule" && change.at <= now;
     const plan: ChangePlan = {
@@ -286,7 +286,7 @@ export class ChangePreparer {
 
   #isCurrent(plan: ChangePlan): boolean {
     const { topic, ends, drafted, isDue, change } = plan;
-    if (this.#deps.catalog.find(topic.ref) !== topic || !topic.isWhole) return false;
+    if (this.#deps.catalog.find(topic.ref) !== topic || topic.away !== undefined) return false;
     if (topic.backlog.length > 0 || this.#reportsEnds(topic) !== plan.reportsEnds) return false;
     // The clock may have been set back.
     if (isDue && change.kind === "reschedule" && change.at > this.#deps.wallNow()) return false;
