@@ -175,6 +175,10 @@ export class ClusterNode {
     return this.#members.olderNode;
   }
 
+  get outdatedNode(): string | undefined {
+    return this.#members.outdatedNode;
+  }
+
   keepLogFor(holders: readonly string[]): void {
     this.#members.forgetSilent(holders);
   }

@@ -18,9 +18,9 @@ const KEPT_MS = 3_600_000;
 /**
  * Raise this level in a CronosDB release that writes rows or makes calls that older releases cannot
  * handle. Such features stay disabled while any node reports a lower level (see
- * ShardLinkManager.olderNode).
+ * outdatedNode). Release 0.1.0 has level 0, and 0.2.0 has level 1.
  */
-const FEATURE_LEVEL = 1;
+const FEATURE_LEVEL = 2;
 
 /** The heartbeat that a node periodically sends to the other nodes of its shard. */
 export interface Heartbeat {
@@ -110,13 +110,20 @@ export class ClusterMembers {
     });
   }
 
-  /**
-   * The name of a node that runs an older software version, if any. A stopped node counts for an
-   * hour, because it may return.
-   */
+  /** The name of a node that lacks the features of release 0.2.0, if any. */
   get olderNode(): string | undefined {
+    return this.#nodeBelow(1);
+  }
+
+  /** The name of a node that runs any earlier release, if there is one. */
+  get outdatedNode(): string | undefined {
+    return this.#nodeBelow(FEATURE_LEVEL);
+  }
+
+  /** A stopped node counts for an hour, because it may return. */
+  #nodeBelow(level: number): string | undefined {
     for (const { node, heardAt, featureLevel = 0 } of this.#members.values()) {
-      if (featureLevel < FEATURE_LEVEL && this.#clock.monotonic() - heardAt <= KEPT_MS) return node;
+      if (featureLevel < level && this.#clock.monotonic() - heardAt <= KEPT_MS) return node;
     }
     return undefined;
   }

@@ -21,6 +21,7 @@ function twoShards() {
     index: logIndex(9),
     holdsLease: false,
     olderNode: undefined,
+    outdatedNode: undefined,
     storage: { isWhole: true, isFull: false },
     keepLogFor: () => {},
     flush: async () => {},

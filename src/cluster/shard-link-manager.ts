@@ -40,6 +40,7 @@ export interface ShardLinkManagerDependencies {
   readonly time: CausalClock;
   readonly onFault: (error: unknown) => void;
   readonly olderNode?: () => string | undefined;
+  readonly outdatedNode?: () => string | undefined;
   /** Whether some shards may permanently have no process. */
   readonly mayBeAbsent?: boolean;
   /**
@@ -134,11 +135,16 @@ export class ShardLinkManager {
   }
 
   /**
-   * The name of a node that runs an older software version, during a rolling upgrade. That node may
+   * The name of a node that lacks the features of release 0.2.0, during a rolling upgrade. That node may
    * become the leader of any shard, so nothing may be stored that it would misread.
    */
   get olderNode(): string | undefined {
     return this.#deps.olderNode?.();
+  }
+
+  /** Works like `olderNode`, for features that are newer than release 0.2.0. */
+  get outdatedNode(): string | undefined {
+    return this.#deps.outdatedNode?.();
   }
 
   /** Throws during a rolling upgrade. `action` completes "Cannot …". */

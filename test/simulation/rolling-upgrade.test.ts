@@ -49,3 +49,21 @@ test("buckets and topics stay on shard 0 until the last node is upgraded", async
   for (const change of changes) await all.change(change);
   assert.deepEqual([documents.countOn(1), topics.countOn(1)], [2, 2]);
 });
+
+test("a node of 0.2.0 holds back only what is newer than that release", async (t) => {
+  const all = await ShardedCluster.start(t, { nodes: 2, shards: 2 });
+  const client = all.connect(META_SHARD);
+  const { engine } = must(all.leaderOf(META_SHARD)?.serving);
+  const follower = must(all.parts[META_SHARD]).peers.connect("n9", all.time);
+  const news = { node: "n9", index: 0, applied: 0, isJoining: true };
+  const call = async (command: string) => String(await all.until(client.call(command)));
+  follower.broadcast(encodeHeartbeat({ ...news, featureLevel: 1 }));
+  await all.time.advance(100);
+  assert.equal(await call("LPUSH a 1"), "1");
+  assert.match(await call("CONFIG SET maxmemory 100mb"), /node n9 runs an earlier release/);
+  assert.equal((engine.shards as ShardingRuntime).links.outdatedNode, "n9");
+
+  follower.broadcast(encodeHeartbeat(news));
+  await all.time.advance(100);
+  assert.equal(await call("CONFIG SET maxmemory 100mb"), "OK");
+});

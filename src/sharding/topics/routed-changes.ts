@@ -176,7 +176,8 @@ export class TransactionTopicChangeRouter implements ChangesDeferredToCommit {
     const { preparedEvents, placement, shard } = this.#deps;
     try {
       // An earlier release does not know groups.
-      if (this.#added.length >= GROUP_EVENTS_MIN && !this.#isUpgrading) await this.#group();
+      const mayGroup = this.#added.length >= GROUP_EVENTS_MIN && !this.#isUpgrading;
+      if (mayGroup && this.#deps.links.outdatedNode === undefined) await this.#group();
       const created = this.#newTopics();
       const committed = await this.#route(commit);
       if (this.#awaited.length > 0) await this.#results();
