@@ -54,11 +54,7 @@ export function withEventPermissionChecks<Events extends Partial<EventsApi & Enc
           return Promise.reject(error);
         }
         const answer: unknown = Reflect.apply(value, shown, args);
-        return redactPayloadsInResponse(
-          user.account.access,
-          { operation: String(name), args },
-          answer,
-        );
+        return redactPayloadsInResponse(user.account, { operation: String(name), args }, answer);
       };
     },
   });

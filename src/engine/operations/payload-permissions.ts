@@ -62,26 +62,30 @@ export function redactResultAndProgress<Item extends { result?: string; progress
   return { ...item, ...result, ...progress };
 }
 
-/** Applies redactPayload() to every item in the result of an EventsApi operation. */
+/**
+ * Applies redactPayload() to every item in the result of an EventsApi operation. It uses the
+ * permissions that the account has when the item is returned.
+ */
 export function redactPayloadsInResponse(
-  access: UserPermissions,
+  account: { readonly access: UserPermissions },
   { operation, args }: { readonly operation: string; readonly args: OperationArguments },
   answer: unknown,
 ): unknown {
-  const shown = (item: TopicAndPayload): TopicAndPayload => redactPayload(access, operation, item);
+  const shown = (item: TopicAndPayload): TopicAndPayload =>
+    redactPayload(account.access, operation, item);
   switch (operation) {
     case "get":
     case "pauseSchedule":
       return (answer as Promise<TopicAndPayload | undefined>).then((item) => item && shown(item));
     case "result":
       return (answer as Promise<EventResult | undefined>).then((item) => {
-        const isShown = maySeePayloads(access, operation, String(args[0]));
+        const isShown = maySeePayloads(account.access, operation, String(args[0]));
         return item === undefined || isShown ? item : redactResultAndProgress(item);
       });
     case "listBatchChildren":
       return (answer as Promise<Page<BatchChild>>).then((page) => {
         const items = page.items.map((child) => {
-          return maySeePayloads(access, operation, child.topic)
+          return maySeePayloads(account.access, operation, child.topic)
             ? child
             : redactResultAndProgress(child);
         });

@@ -2,12 +2,13 @@
  * Registers HTTP requests in progress as clients of the server, so that subscriptions, replays and
  * long queries can be listed, paused and killed like RESP connections.
  */
+import type { ServerResponse } from "node:http";
 import type { FastifyInstance, FastifyRequest } from "fastify";
 import { accountForHeader, userNameInHeader } from "../../engine/auth/request-auth.ts";
 import { documentOperations } from "../../engine/operations/document-operations.ts";
 import { eventOperations } from "../../engine/operations/event-operations.ts";
 import { consumerAccessRequests } from "../../engine/operations/guarded-events.ts";
-import { hasLostPermission } from "../../engine/auth/lost-permissions.ts";
+import { hasLostPermission, keepsAllPermissions } from "../../engine/auth/lost-permissions.ts";
 import { homeNamespace } from "../../engine/auth/namespace-access.ts";
 import { parseSeriesCredentials } from "../../engine/series/access/series-credentials.ts";
 import type { UserChange, UserStore } from "../../engine/auth/user-store.ts";
@@ -36,7 +37,7 @@ export function registerRequestsAsClients(
 ): void {
   const { clients } = options;
   server.addHook("onRequest", (request, reply, done) => {
-    const client = new OpenRequest(request, options);
+    const client = new OpenRequest(request, reply.raw, options);
     clients.add(client);
     listed.set(request, client);
     reply.raw.on("close", () => {
@@ -63,13 +64,15 @@ class OpenRequest implements Client {
   readonly isSubscribed = false;
   readonly transaction = undefined;
   readonly #request: FastifyRequest;
+  readonly #response: ServerResponse;
   readonly #options: OpenRequestsOptions;
   readonly #startedAt: number;
   #writes = false;
   #ending: Timer | undefined;
 
-  constructor(request: FastifyRequest, options: OpenRequestsOptions) {
+  constructor(request: FastifyRequest, response: ServerResponse, options: OpenRequestsOptions) {
     this.#request = request;
+    this.#response = response;
     this.#options = options;
     this.#startedAt = options.clock.monotonic();
     this.id = options.clients.nextId();
@@ -133,11 +136,20 @@ class OpenRequest implements Client {
     const { isOn } = change.account.access.state;
     const header = this.#request.headers.authorization;
     const isKnown = this.#isAboutEvents ? accountForHeader(users, header) === change.account : isOn;
-    if (!change.isDeleted && isKnown && !hasLostPermission(change, this.#needs)) return;
+    if (!change.isDeleted && isKnown && this.#mayContinue(change)) return;
     if (this.#isAboutEvents && !/^\/api\/v1\/(?:reload|command)$/.test(this.#path)) this.end();
     // Allow time for the response, because this very request may have dropped the user or changed
     // the password.
     else this.#ending ??= this.#options.clock.after(GRACE_MS, () => this.end());
+  }
+
+  /** A stream whose needs are not known here, such as an export, ends if any permission is lost. */
+  #mayContinue(change: UserChange): boolean {
+    const needs = this.#needs;
+    if (needs.length > 0) return !hasLostPermission(change, needs);
+    const isStreaming = this.#response.headersSent && !this.#response.writableEnded;
+    const checksItself = !this.#isAboutEvents || this.#path.endsWith("/output");
+    return checksItself || !isStreaming || keepsAllPermissions(change);
   }
 
   /** Called when the response is complete or the connection has closed. */
@@ -146,8 +158,8 @@ class OpenRequest implements Client {
   }
 
   /**
-   * The permissions that the request must keep until it ends. Time-series streams check theirs
-   * separately.
+   * The permissions that the request must keep until it ends. Streams of time series and of
+   * output check theirs separately.
    */
   get #needs(): ReturnType<typeof consumerAccessRequests> {
     const topic = this.#param("topic");

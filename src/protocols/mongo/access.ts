@@ -77,7 +77,7 @@ export function includesWrite(calls: readonly ScopedOperation[]): boolean {
 
 /** Throws Unauthorized unless the client may run all operations in `calls`. */
 export function checkAccess(
-  call: CommandCall,
+  call: Pick<CommandCall, "client" | "args">,
   name: string,
   calls: readonly ScopedOperation[],
 ): void {

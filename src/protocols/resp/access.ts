@@ -56,6 +56,11 @@ export function checkCommandAccess(
   if (denial !== undefined) denyAccess(client, denial);
 }
 
+/** Checks the running command again, because the user's permissions may have changed meanwhile. */
+export function checkAccessAfterWait(client: RespClient, args: readonly Buffer[]): void {
+  if (client.lastCommand !== undefined) checkCommandAccess(client, client.lastCommand, args);
+}
+
 /** Throws NOPERM if a request is denied. Handlers call this for arguments that only they parse. */
 export function checkPermissions(client: RespClient, requests: readonly AccessRequest[]): void {
   const denial = firstDenial(client.account, requests);

@@ -1,4 +1,5 @@
 /** The state of a connected client, as commands see it. */
+import { adminAccessRequest } from "../../engine/auth/admin-request.ts";
 import { toBinaryString } from "../../engine/auth/binary.ts";
 import { isPasswordless } from "../../engine/auth/user-store.ts";
 import type { Account, UserChange } from "../../engine/auth/user-store.ts";
@@ -175,6 +176,7 @@ export class ConnectedClient implements RespClient {
     const needs = [...this.consumes].flatMap(({ topic, namespace }) => {
       return consumerAccessRequests(topic, namespace);
     });
+    if (this.server.clients.monitors.has(this)) needs.push(adminAccessRequest("monitor"));
     if (change.isDeleted || !this.#keepsChannels() || hasLostPermission(change, needs)) {
       // Unregister the client now, so that other clients no longer see it, even if its last replies
       // are still in flight.

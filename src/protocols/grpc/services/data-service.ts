@@ -7,6 +7,7 @@ import type {
 } from "@grpc/grpc-js";
 import { CronosError } from "../../../base/errors.ts";
 import { invalidArgumentError } from "../../../base/invalid-argument.ts";
+import { onRevoked, permissionOfAccount } from "../../../engine/auth/while-allowed.ts";
 import { authorizeOperation } from "../../../engine/operations/authorize.ts";
 import { orderedMapOperations } from "../../../engine/operations/key-operations.ts";
 import { sameBytes } from "../../../shard/read-refresh.ts";
@@ -53,9 +54,13 @@ export function dataServiceHandlers(
     const signal = blocking?.signal;
     const gate = mayBlock ? undefined : gates.of(call);
     const caller = { database: data, account, namespace, itemsMax, clock, signal, gate };
+    const check = (): void => authorizeOperation(caller, operation.operation, values);
+    const forget =
+      blocking && onRevoked(permissionOfAccount(engine.users, account, check), blocking.abort);
     try {
       return encodeCallReply((await operation.run(caller, values)) as DataValue, clock);
     } finally {
+      forget?.();
       blocking?.end();
     }
   };
@@ -137,7 +142,7 @@ function blockingCall(call: NodeJS.EventEmitter, live: LongLivedCallRegistry) {
     controller.abort(callEnded);
   };
   call.once("cancelled", end);
-  return { signal: controller.signal, end };
+  return { signal: controller.signal, end, abort: (error: unknown) => controller.abort(error) };
 }
 
 const callEnded = new CronosError("CLOSED", "Call has ended or was cancelled");

@@ -58,12 +58,16 @@ async function* documentResponses(
     bucket: args.text(0),
     args: validateBsonArguments(args.bytes(1)),
   };
-  authorizeBucketQuery({ account, namespace }, cursorCall);
+  const check = (): void => authorizeBucketQuery({ account, namespace }, cursorCall);
+  check();
+  let checked = account?.access;
   const batches = engine.data.documentsIn(namespace, gate).read(cursorCall);
   try {
     for (;;) {
       const { done, value } = await batches.next();
       if (done === true) return undefined;
+      if (account?.access !== checked) check();
+      checked = account?.access;
       yield { documents: value.documents };
       if (value.isLast) return undefined;
     }

@@ -4,6 +4,7 @@ import { bsonDocumentFromFields, typeNameOfValue } from "../../../bson/types.ts"
 import type { BsonValue } from "../../../bson/types.ts";
 import type { MaybePromise } from "../../../engine/documents/documents-api.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
+import { checkAccess } from "../access.ts";
 import type { CommandCall, CommandDefinitions } from "../command.ts";
 import type { CursorBatch, CursorWaitOptions } from "../cursors/batch-source.ts";
 import { ChangeStream } from "../cursors/change-stream.ts";
@@ -40,6 +41,7 @@ function getMore(call: CommandCall): MaybePromise<CommandReply> {
   }
   let batch: MaybePromise<CursorBatch>;
   try {
+    checkAccess(call, "getMore", cursor.operations);
     if (cursor.collection !== undefined) {
       checkCollectionExists(client.server.documents, call.context, cursor.collection);
     }
@@ -50,7 +52,14 @@ function getMore(call: CommandCall): MaybePromise<CommandReply> {
   }
   if (!(batch instanceof Promise)) return finish(call, cursor, batch);
   return batch.then(
-    (found) => finish(call, cursor, found),
+    (found) => {
+      try {
+        checkAccess(call, "getMore", cursor.operations);
+      } catch (error) {
+        return fail(call, cursor, error);
+      }
+      return finish(call, cursor, found);
+    },
     (error: unknown) => fail(call, cursor, error),
   );
 }
@@ -102,7 +111,7 @@ function killCursors({ args, client }: CommandCall): CommandReply {
 export const cursorCommands: CommandDefinitions = {
   getMore: {
     takes: ["collection", "batchSize", "term", "lastKnownCommittedOpTime", "readConcern"],
-    // No permission check is needed, because only the user who opened a cursor can read it.
+    // It needs the permissions of the command that opened the cursor.
     operations: "user",
     inTransaction: true,
     run: getMore,

@@ -30,7 +30,13 @@ const codeOf = (run: () => unknown): number | undefined => {
 
 test("MongoCursorRegistry: one command at a time uses a cursor, and only its user", () => {
   const cursors = new MongoCursorRegistry(new SimulatedClock(), new SeededRandom(1));
-  const { id } = cursors.add({ ns: "d.c", source: source(() => {}), account: ann, lsid: "s" });
+  const { id } = cursors.add({
+    ns: "d.c",
+    source: source(() => {}),
+    account: ann,
+    operations: [],
+    lsid: "s",
+  });
   assert.ok(id > 0n && id < 2n ** 63n);
   assert.equal(
     codeOf(() => cursors.use(id, bob)),
@@ -57,7 +63,7 @@ test("MongoCursorRegistry closes idle cursors", async () => {
   const closed: string[] = [];
   const open = (name: string) => {
     const options = { ns: "d.c", source: source(() => closed.push(name)), account: ann };
-    return cursors.add({ ...options, lsid: undefined });
+    return cursors.add({ ...options, operations: [], lsid: undefined });
   };
   open("old");
   const busy = open("busy");

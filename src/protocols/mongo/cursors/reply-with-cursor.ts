@@ -1,7 +1,9 @@
 /** Replies with the first batch of a result, and opens a cursor if more documents remain. */
+import { must } from "../../../base/assert.ts";
 import type { BsonDocument } from "../../../bson/types.ts";
 import type { MaybePromise } from "../../../engine/documents/documents-api.ts";
 import { andThen } from "../../../engine/documents/maybe-promise.ts";
+import { resolveCommandOperations } from "../access.ts";
 import type { CommandCall } from "../command.ts";
 import { cursorReply } from "../request/reply.ts";
 import type { CommandReply } from "../request/reply.ts";
@@ -76,16 +78,19 @@ export function replyWithCursor(
 }
 
 function registerCursor(
-  { client, args, transaction, snapshotTime }: CommandCall,
+  call: CommandCall,
   request: CursorReplyOptions,
   collection: CollectionIdentity | undefined,
 ): bigint {
+  const { client, args, transaction, snapshotTime } = call;
   const { cursors } = client.server;
   const { ns, source, waitMs } = request;
   const lsid = sessionIdOf(client, args);
   const { account } = client;
   const isSnapshot = snapshotTime !== undefined;
-  const { id } = cursors.add({ ns, source, account, lsid, waitMs, collection, isSnapshot });
+  const operations = resolveCommandOperations(call, must(call.commands.find(args.name)));
+  const owner = { account, operations, lsid };
+  const { id } = cursors.add({ ...owner, ns, source, waitMs, collection, isSnapshot });
   transaction?.onEnd(() => void cursors.end(id));
   return id;
 }

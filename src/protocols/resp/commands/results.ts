@@ -10,6 +10,7 @@ import {
   redactResultAndProgress,
 } from "../../../engine/operations/payload-permissions.ts";
 import type { EventResult } from "../../../models/events/results/event-results.ts";
+import { checkAccessAfterWait } from "../access.ts";
 import type { RespClient } from "../command.ts";
 import { clientUnblockedError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
@@ -65,6 +66,7 @@ async function readResult(client: RespClient, args: readonly Buffer[], reply: Re
   } finally {
     client.cancelWait = undefined;
   }
+  checkAccessAfterWait(client, args);
   if (found === undefined) return reply.null();
   const isShown = maySeePayloads(client.account.access, "result", topic);
   const { state, result, progress, updates, error } = isShown

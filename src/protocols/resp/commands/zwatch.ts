@@ -1,7 +1,7 @@
 /** Implements ZWATCH, which blocks until another connection changes a key of the ordered map. */
 import type { Timer } from "../../../ports/clock.ts";
 import type { UnblockReason } from "../../clients.ts";
-import { checkCommandAccess } from "../access.ts";
+import { checkAccessAfterWait } from "../access.ts";
 import type { RespClient } from "../command.ts";
 import { notAnIntegerError, syntaxError, clientUnblockedError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
@@ -42,8 +42,7 @@ async function watch(
   try {
     const outcome = await Promise.race([changed, ended]);
     if (outcome === "error") throw clientUnblockedError();
-    // Check access again, because the user's permissions may have changed during the wait.
-    if (client.lastCommand !== undefined) checkCommandAccess(client, client.lastCommand, args);
+    checkAccessAfterWait(client, args);
     if (outcome === undefined) reply.ok();
     else reply.null();
   } finally {

@@ -11,7 +11,7 @@ import { readDocument } from "../../../bson/read.ts";
 import { encodeDocument } from "../../../bson/write.ts";
 import type { ChangeFeed, DocumentChange } from "../../../engine/documents/documents-api.ts";
 import type { UnblockReason } from "../../clients.ts";
-import { checkCommandAccess } from "../access.ts";
+import { checkAccessAfterWait } from "../access.ts";
 import type { RespClient } from "../command.ts";
 import { argumentAt } from "../commands/arguments.ts";
 import { clientUnblockedError } from "../reply-error.ts";
@@ -51,8 +51,7 @@ export async function handleWatchBucket(
   try {
     const changes = await changesOf(feed, { count, timeoutMs, isEnded: () => ended !== undefined });
     if (ended === "error") throw clientUnblockedError();
-    // Check access again, because the user's permissions may have changed during the wait.
-    if (client.lastCommand !== undefined) checkCommandAccess(client, client.lastCommand, args);
+    checkAccessAfterWait(client, args);
     writeChanges(client, { token: feed.token, changes }, reply);
   } finally {
     client.cancelWait = undefined;

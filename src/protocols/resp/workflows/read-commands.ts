@@ -3,6 +3,7 @@ import { checkRunRequest } from "../../../engine/events/run-request-shapes.ts";
 import type { RunsApi } from "../../../engine/events/runs-api.ts";
 import type { OutputPage } from "../../../models/events/runs/run-reader.ts";
 import type { RunAddress } from "../../../models/events/run-data/run-requests.ts";
+import { checkAccessAfterWait } from "../access.ts";
 import { ArgumentReader } from "../argument-reader.ts";
 import type { CommandHandler, RespClient } from "../command.ts";
 import { defineCommands } from "../commands/arguments.ts";
@@ -65,6 +66,7 @@ function withJsonReply(
   return async (client, args, reply) => {
     const runs = client.server.engine.eventsOf(client.session.namespace.name);
     const found = await read(runs, new ArgumentReader(args), client);
+    checkAccessAfterWait(client, args);
     if (found === undefined) reply.null();
     else reply.text(JSON.stringify(found));
   };
