@@ -8,6 +8,7 @@ import {
   topic,
 } from "../../../test/support/events-in-states.ts";
 import { hasCode } from "../../../test/support/test-shard.ts";
+import { open } from "../open/open.ts";
 
 test("publish with replace replaces an unfinished event", async (t) => {
   const { db, next, running } = await createEventInEachState(t);
@@ -54,4 +55,38 @@ test("allowDuplicate and replace exclude each other", async (t) => {
   await assert.rejects(db.events.publish(event, both), hasCode("INVALID_ARGUMENT"));
   await assert.rejects(db.events.publishBatch([event], both), hasCode("INVALID_ARGUMENT"));
   assert.equal(await db.events.get(topic, "a"), undefined);
+});
+
+test("concurrent publishes with replace each store their own event", async (t) => {
+  const db = await open(":memory:");
+  t.after(() => db.close());
+  const names = ["a", "b", "c"];
+  for (const name of names) await db.namespaces.create(name);
+  const eventOf = (name: string, id: string) => ({ topic: name, id, in: 1e6, payload: name + id });
+  await Promise.all(
+    names.flatMap((name) => {
+      const { events } = db.namespace(name);
+      return [
+        events.publish(eventOf(name, "1"), { replace: true }),
+        events.publish(eventOf(name, "2"), { replace: "unless-running" }),
+        events.publishBatch([eventOf(name, "3")], { replace: true }),
+      ];
+    }),
+  );
+  for (const name of names) {
+    const { items } = await db.namespace(name).events.listPending({ topic: name });
+    const payloads = items.map(({ payload }) => String(Buffer.from(payload)));
+    assert.deepEqual(payloads.toSorted(), [`${name}1`, `${name}2`, `${name}3`]);
+  }
+});
+
+test("a publish with replace is not overtaken by a later call", async (t) => {
+  const db = await open(":memory:");
+  t.after(() => db.close());
+  const event = { topic, id: "e", in: 1e6, payload: "x" };
+  const [, cancelled] = await Promise.all([
+    db.events.publish(event, { replace: true }),
+    db.events.cancel({ topic, ids: ["e"] }),
+  ]);
+  assert.equal(cancelled, 1);
 });

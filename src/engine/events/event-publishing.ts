@@ -192,7 +192,9 @@ export class EventPublishService {
       throw list.refusal(0, event);
     }
     let target: Target = { namespaceId, unindexed: [] };
-    if (hasReplaceOption(options.replace)) target = await this.#replacing(source, namespaceId);
+    const search =
+      hasReplaceOption(options.replace) && this.#model.findUnindexed(list, namespaceId);
+    if (search) target = this.#refill(source, await search);
     const published = this.#run((tx) => publishList(tx, this.#model, { options, ...target }));
     const receipt = buildPublishReceipt(list, published.outcome, published.replaced);
     await this.#shard.tipDurable();
@@ -210,7 +212,8 @@ export class EventPublishService {
     const wanted = options ?? { allowDuplicate: list.allowDuplicate, replace: list.replace };
     checkPublishOptions(wanted);
     let target: Target = { namespaceId, unindexed: [] };
-    if (hasReplaceOption(wanted.replace)) target = await this.#replacing(source, namespaceId);
+    const search = hasReplaceOption(wanted.replace) && this.#model.findUnindexed(list, namespaceId);
+    if (search) target = this.#refill(source, await search);
     const { outcome, replaced } = this.#run((tx) => {
       return publishList(tx, this.#model, { options: wanted, ...target });
     });
@@ -228,13 +231,11 @@ export class EventPublishService {
   }
 
   /**
-   * Finds the events to replace that are not in the deduplication index. Then refills the model's
-   * shared event list, which other requests may have used in the meantime.
+   * Refills the model's shared list, which other requests may have used during an await. The
+   * publish must follow without another await.
    */
-  async #replacing(source: Source, namespaceId: number): Promise<Target> {
-    const { list } = this.#model;
-    const unindexed = await this.#model.findUnindexed(list, namespaceId);
-    source.fill(list);
+  #refill(source: Source, unindexed: readonly EventLocation[]): Target {
+    source.fill(this.#model.list);
     return { namespaceId: source.namespaceId(), unindexed };
   }
 

@@ -477,9 +477,9 @@ export class EventsModel implements DerivedState {
 
   /**
    * Scans for events that `list` would replace but that the dedup index does not list, because
-   * their id was published too often.
+   * their id was published too often. Returns undefined if there is no such id.
    */
-  findUnindexed(list: EventList, namespaceId: number): Promise<EventLocation[]> {
+  findUnindexed(list: EventList, namespaceId: number): Promise<EventLocation[]> | undefined {
     return findUnindexedEventsToReplace(this.#replacement, list, namespaceId);
   }
 

@@ -287,14 +287,14 @@ export class CancelRescheduleService {
 
   /**
    * Scans for unfinished events whose id was published so often that the dedup index does not list
-   * all of its events (see `IdLookupResult`). Other ids are ignored.
+   * all of its events (see `IdLookupResult`). Returns undefined if there is no such id.
    */
-  async findRepeated(topic: Topic, ids: Iterable<string>): Promise<EventLocation[]> {
+  findRepeated(topic: Topic, ids: Iterable<string>): Promise<EventLocation[]> | undefined {
     const { tip } = this.#shard;
     const often = [...ids].filter((id) => {
       return findEventsById({ tip, view: tip }, this.#dedup, { topic, id }).hasMore;
     });
-    if (often.length === 0) return [];
+    if (often.length === 0) return undefined;
     return this.#reads.run(async (view, pause) => {
       const locations: EventLocation[] = [];
       for (const found of searchRepeatedIds(view, topic, new Set(often))) {

@@ -60,11 +60,11 @@ interface ListedEvent {
 /**
  * Scans for events to replace whose id was published too often for the dedup index to list them.
  */
-export async function findUnindexedEventsToReplace(
+export function findUnindexedEventsToReplace(
   { catalog, changes }: ReplacementDependencies,
   list: EventList,
   namespaceId: number,
-): Promise<EventLocation[]> {
+): Promise<EventLocation[]> | undefined {
   const ids = new Map<string, { readonly topic: TopicRef; readonly ids: string[] }>();
   for (const { topic, id } of eventsOf(list, namespaceId)) {
     const name = JSON.stringify(topic);
@@ -72,12 +72,11 @@ export async function findUnindexedEventsToReplace(
     if (entry === undefined) ids.set(name, { topic, ids: [id] });
     else entry.ids.push(id);
   }
-  const locations: EventLocation[] = [];
-  for (const entry of ids.values()) {
+  const searches = [...ids.values()].flatMap((entry) => {
     const topic = catalog.find(entry.topic);
-    if (topic !== undefined) locations.push(...(await changes.findRepeated(topic, entry.ids)));
-  }
-  return locations;
+    return (topic && changes.findRepeated(topic, entry.ids)) ?? [];
+  });
+  return searches.length === 0 ? undefined : Promise.all(searches).then((all) => all.flat());
 }
 
 /** Publishes the list, and cancels the unfinished events that have the same ids. */
