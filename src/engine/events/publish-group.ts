@@ -40,29 +40,33 @@ export class PublishGroup implements PublishGroupTarget {
   readonly topic: string;
   readonly options: TracedPublishOptions;
   readonly publishes: GroupedPublish[] = [];
-  /** An event that replaces one of the same group must see that one stored, so it starts a new group. */
-  readonly #replacedIds: Set<string> | undefined;
 
   constructor({ namespaceId, event, options }: GroupedPublish) {
     this.namespaceId = namespaceId;
     this.topic = event.topic;
     this.options = options;
-    this.#replacedIds = hasReplaceOption(options.replace) ? new Set() : undefined;
   }
 
-  accepts({ event, options }: GroupedPublish): boolean {
-    return areSameOptions(options, this.options) && this.#replacedIds?.has(event.id) !== true;
-  }
-
-  add(publish: GroupedPublish): void {
-    this.publishes.push(publish);
-    this.#replacedIds?.add(publish.event.id);
+  /** Returns the publishes without those that a later one of the group replaces. */
+  surviving(): readonly GroupedPublish[] {
+    const { publishes, options } = this;
+    if (!hasReplaceOption(options.replace)) return publishes;
+    const byId = new Map<string, GroupedPublish>();
+    for (const publish of publishes) {
+      const { id } = publish.event;
+      const earlier = byId.get(id);
+      byId.delete(id);
+      const keepsTime = earlier !== undefined && options.keepTime === true;
+      byId.set(id, keepsTime ? withTimeOf(earlier.event, publish) : publish);
+    }
+    return [...byId.values()];
   }
 
   /** Yields the publishes in the parts that are stored at a time. */
   *chunks(): Generator<readonly GroupedPublish[]> {
-    const { publishes } = this;
-    const eventsMax = publishes.length < GROUP_EVENTS_MIN ? 1 : CHUNK_EVENTS_MAX;
+    const isSmall = this.publishes.length < GROUP_EVENTS_MIN;
+    const publishes = isSmall ? this.publishes : this.surviving();
+    const eventsMax = isSmall ? 1 : CHUNK_EVENTS_MAX;
     let start = 0;
     let bytes = 0;
     for (const [at, { event }] of publishes.entries()) {
@@ -88,9 +92,9 @@ export class OpenPublishGroups {
   add(publish: GroupedPublish): PublishGroup {
     const name = `${publish.namespaceId} ${publish.event.topic}`;
     let group = this.#byTopic.get(name);
-    if (group?.accepts(publish) !== true)
+    if (group === undefined || !areSameOptions(group.options, publish.options))
       this.#byTopic.set(name, (group = new PublishGroup(publish)));
-    group.add(publish);
+    group.publishes.push(publish);
     return group;
   }
 
@@ -108,4 +112,9 @@ function areSameOptions(a: TracedPublishOptions, b: TracedPublishOptions): boole
     a.keepTime === b.keepTime &&
     (a.trace === b.trace || JSON.stringify(a.trace) === JSON.stringify(b.trace))
   );
+}
+
+function withTimeOf(earlier: AnyEventInput, publish: GroupedPublish): GroupedPublish {
+  const { payload, meta = {}, priority = 0 } = publish.event;
+  return { ...publish, event: { ...earlier, payload, meta, priority } };
 }

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { ChangePreparer } from "../../models/events/changes/prepared-change.ts";
+import { open } from "../open/open.ts";
 import { collectItems } from "../../../test/support/library-database.ts";
 import { openLimitsTestEngine } from "../../../test/support/limited-engine.ts";
 
@@ -39,7 +40,7 @@ test("publishes to several topics and with options are stored together", async (
       await tx.events.publish({ ...event(n % 20), topic: "u" }, { replace: true, keepTime: true });
     }
   });
-  assert.deepEqual(published, [40, 20, 20]);
+  assert.deepEqual(published, [40, 20]);
   assert.equal((await engine.stats()).eventsPending, 60);
 });
 
@@ -70,5 +71,30 @@ for (const isDisturbed of [false, true]) {
     assert.equal((await engine.stats()).eventsPending, ids.length);
     assert.equal((await engine.events.publish(event(700))).duplicate, true);
     assert.equal(await engine.events.cancel({ topic: "t", ids: ids.map(String) }), ids.length);
+  });
+}
+
+for (const options of [
+  { replace: true },
+  { replace: true, keepTime: true },
+  { replace: "unless-running", maxWaitMs: 70_000 },
+] as const) {
+  test(`repeated ids with ${JSON.stringify(options)} end as they do one by one`, async (t) => {
+    const db = await open(":memory:");
+    t.after(() => db.close());
+    const eventsOf = (topic: string) =>
+      Array.from({ length: 50 }, (_, n) => {
+        return { topic, id: String((n * n) % 13), payload: String(n), in: 60_000 + 500 * n };
+      });
+    for (const topic of ["t", "u"]) await db.events.publish({ ...event(1), topic });
+    await db.transactAsync(async (tx) => {
+      for (const each of eventsOf("t")) await tx.events.publish(each, options);
+    });
+    for (const each of eventsOf("u")) await db.events.publish(each, options);
+    const pendingOf = async (topic: string) => {
+      const { items } = await db.events.listPending({ topic });
+      return items.map(({ id, at, payload }) => `${id} ${at} ${Buffer.from(payload)}`).toSorted();
+    };
+    assert.deepEqual(await pendingOf("t"), await pendingOf("u"));
   });
 }

@@ -96,7 +96,7 @@ export class LocalPublishes implements CommitPreparation {
     const queued = (this.#prepared = [...this.#queued]);
     for (const { group, replacement } of queued) {
       if (!replacement.isNeededFor(group.publishes.length)) continue;
-      await replacement.prepare([group.publishes.map(({ event }) => event.id)]);
+      await replacement.prepare([group.surviving().map(({ event }) => event.id)]);
     }
     let events = PREPARED_EVENTS_MIN;
     for (const each of queued.filter(({ mayEncode }) => mayEncode)) {

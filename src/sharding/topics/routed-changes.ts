@@ -175,9 +175,7 @@ export class TransactionTopicChangeRouter implements ChangesDeferredToCommit {
   async committing(commit: () => Promise<CommitResult>): Promise<CommitResult> {
     const { preparedEvents, placement, shard } = this.#deps;
     try {
-      // An earlier release does not know groups.
-      const mayGroup = this.#added.length >= GROUP_EVENTS_MIN && !this.#isUpgrading;
-      if (mayGroup && this.#deps.links.outdatedNode === undefined) await this.#group();
+      if (this.#mayGroup) await this.#group();
       const created = this.#newTopics();
       const committed = await this.#route(commit);
       if (this.#awaited.length > 0) await this.#results();
@@ -192,6 +190,13 @@ export class TransactionTopicChangeRouter implements ChangesDeferredToCommit {
     } finally {
       for (const { name } of this.#awaited) preparedEvents.listeners.delete(name);
     }
+  }
+
+  /** An earlier release does not know groups, and a group could change a predicted offset. */
+  get #mayGroup(): boolean {
+    if (this.#added.length < GROUP_EVENTS_MIN || this.#isUpgrading) return false;
+    const hasPrediction = this.#added.some(({ isForeseen }) => isForeseen);
+    return !hasPrediction && this.#deps.links.outdatedNode === undefined;
   }
 
   /** A transaction that holds key locks, or has few changes, does not pause. */
