@@ -459,6 +459,8 @@ export class InteractiveTransaction implements Transaction {
     this.#ended = why;
     this.#release();
     this.#hooks.runUndone();
+    // The client's session may keep an ended transaction for long, and the hooks refer to its data.
+    this.#hooks.clear();
   }
 
   async #awaitDurable(pending: PendingWrites): Promise<void> {

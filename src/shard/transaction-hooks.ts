@@ -54,6 +54,11 @@ export class TransactionHooks {
     for (const run of this.durable) tx.onDurable(run);
   }
 
+  clear(): void {
+    const { preparations, checks, atCommit, applied, durable, undone } = this;
+    for (const list of [preparations, checks, atCommit, applied, durable, undone]) list.length = 0;
+  }
+
   runUndone(): void {
     for (const run of this.undone.toReversed()) run();
   }

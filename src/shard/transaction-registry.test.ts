@@ -200,3 +200,11 @@ test("a growing transaction is rolled back if transactions are exhausting the me
   await Promise.all([first.commit(), small.commit(), assert.rejects(second.commit())]);
   assert.equal([...shard.tip.range("", undefined)].length, 21);
 });
+
+test("a transaction that has been rolled back keeps no callbacks, which may refer to much data", async () => {
+  const { shard } = await openTestShard();
+  const transaction = shard.begin();
+  transaction.atCommit(() => {});
+  transaction.rollback();
+  assert.equal(transaction.lastAtCommit, undefined);
+});
