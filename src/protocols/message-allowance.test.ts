@@ -111,8 +111,12 @@ test("MessageAllowance holds requests while unread replies may exhaust the memor
   assert.deepEqual(log, ["first", "second"]);
   allowance.setUnread(reading, 20 * MiB);
   request("third");
+  allowance.onDisconnect = (message) => log.push(message);
   await clock.advance(500);
-  assert.deepEqual(log.slice(2), ["disconnect stalled"]);
+  assert.match(
+    log.slice(2).join(),
+    /^disconnect stalled,Memory is about to run out: disconnected 1 /,
+  );
   allowance.setUnread(stalled, 0);
   await clock.advance(1);
   assert.equal(log.at(-1), "third");

@@ -66,6 +66,8 @@ interface RequestUsage extends Usage {
 }
 
 export class MessageAllowance {
+  /** Called with a message for the log when clients are disconnected. */
+  onDisconnect: ((message: string) => void) | undefined;
   readonly #clock: Clock;
   readonly #gauge: AllowanceGauge | undefined;
   /** The requests, oldest first. */
@@ -208,13 +210,18 @@ export class MessageAllowance {
 
   /** Waiting does not free the memory of stalled clients, and the process is about to be killed. */
   #disconnectStalled(now: number): void {
+    const stalled: ReplyReader[] = [];
     for (const { state, changedAt, sender } of this.#requests) {
       const isRead = state === "reading" || state === "passed";
-      if (isRead && now - changedAt >= STALLED_MS) sender.disconnect();
+      if (isRead && now - changedAt >= STALLED_MS) stalled.push(sender);
     }
     const unreadMsMax = this.#isShort ? SHORTAGE_STALLED_MS : STALLED_MS;
     for (const [reader, { changedAt }] of this.#replies) {
-      if (now - changedAt >= unreadMsMax) reader.disconnect();
+      if (now - changedAt >= unreadMsMax) stalled.push(reader);
     }
+    for (const client of stalled) client.disconnect();
+    if (stalled.length === 0) return;
+    const clients = `${stalled.length} of the clients with a large request or reply`;
+    this.onDisconnect?.(`Memory is about to run out: disconnected ${clients}, which had stalled`);
   }
 }

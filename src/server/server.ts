@@ -337,6 +337,8 @@ export class Server {
     const cluster = this.#deps.node?.cluster;
     if (cluster !== undefined) this.#metrics.observeCluster(cluster);
     if (tls !== undefined) this.#metrics.observeCertificate(() => tls.validTo);
+    const clients = new ClientRegistry(clock, this.#engine.users, this.#engine.limits);
+    clients.allowance.onDisconnect = (message) => log.warn({}, message);
     const context: ListenerDependencies = {
       config,
       configNow: () => this.#config,
@@ -346,7 +348,7 @@ export class Server {
       metrics: this.#metrics,
       clock,
       log,
-      clients: new ClientRegistry(clock, this.#engine.users, this.#engine.limits),
+      clients,
       requests: new ClientRequestCounter(clock),
       stalls: this.#stalls,
       tls,

@@ -266,6 +266,7 @@ export class ShardProcess {
     const ignoreReloads = settings?.onChange((now) => engine.changeSettings(now.engine));
     engine.limits.start();
     const clients = new ClientRegistry(clock, engine.users, engine.limits);
+    clients.allowance.onDisconnect = (message) => log.warn({}, message);
     const context = { engine, clock, log, clients, config, configNow, tls };
     const resp = { ...respServerOptions(context), tls };
     const served = await this.#serve(engine, resp, node);
