@@ -40,6 +40,8 @@ const UNMEASURED_BYTES = 40 * 1024 * 1024;
 const YOUNG_BYTES = 48 * 1024 * 1024;
 /** Pressure begins at this part of a budget. The rest is for work in progress and fragmentation. */
 const PRESSURE_PART = 0.8;
+/** Above this part of the system's memory, the rest is kept for requests that have begun. */
+const SHORT_PART = 0.65;
 const EXHAUSTED_PART = 0.85;
 /** Under pressure, garbage is collected whenever memory has grown by this part of the budget. */
 const GARBAGE_PART = 1 / 12;
@@ -55,6 +57,7 @@ export class MemoryGauge implements MemoryPressure {
   /** The memory that counts toward the system's limit, and that `read` does not measure. */
   #unmanaged = { bytes: 0, sampledAt: Number.NEGATIVE_INFINITY };
   #isHigh = false;
+  #isShort = false;
   #isExhausted = false;
 
   constructor(sources: MemoryGaugeSources) {
@@ -69,6 +72,12 @@ export class MemoryGauge implements MemoryPressure {
   get isHigh(): boolean {
     this.sample();
     return this.#isHigh;
+  }
+
+  /** Whether a server should finish its long requests one at a time. See ports/scheduler.ts. */
+  get isShort(): boolean {
+    this.sample();
+    return this.#isShort;
   }
 
   get isExhausted(): boolean {
@@ -110,7 +119,7 @@ export class MemoryGauge implements MemoryPressure {
     const usedBytes = this.#judge(read());
     this.#lowestBytes = Math.min(this.#lowestBytes, usedBytes);
     const hasGrown = usedBytes - this.#lowestBytes > this.budgetBytes * GARBAGE_PART;
-    if (this.#isHigh && hasGrown) this.#collectGarbage();
+    if ((this.#isHigh || this.#isShort) && hasGrown) this.#collectGarbage();
     this.#sampledAt = monotonic();
   }
 
@@ -151,6 +160,7 @@ export class MemoryGauge implements MemoryPressure {
     this.#isHigh = Math.max(systemPart, usedBytes / this.budgetBytes) > PRESSURE_PART;
     // Without forced collections the memory may be mostly garbage, which is no reason to refuse.
     this.#isExhausted = this.#collect !== undefined && systemPart > EXHAUSTED_PART;
+    this.#isShort = this.#collect !== undefined && systemPart > SHORT_PART;
     return usedBytes;
   }
 }

@@ -116,3 +116,19 @@ test("a stall names the request or the background work that held the thread", as
     { operation: "expiry", ms: 200, processorMs: 200 },
   ]);
 });
+
+test("while memory is short, long requests run in the order of their start", async () => {
+  const { scheduler, log, request } = setUp();
+  const memory = { isShort: false };
+  scheduler.watchMemory(memory);
+  const long: Promise<void>[] = [];
+  for (const name of "abcd") {
+    long.push(request(workOf(name), 4));
+    await Promise.resolve();
+  }
+  while (log.length < 6) await nextTurn();
+  memory.isShort = true;
+  const late = Promise.resolve(scheduler.admit(workOf("late"))).then(() => log.push("-"));
+  await Promise.all([...long, late]);
+  assert.equal(log.join(""), "abcdabaabb-cccddd");
+});

@@ -8,8 +8,11 @@
  *   upkeep    slices of expiry, retention, flushes and index builds
  *
  * All slices of a turn together take about TIME_SLICE_MS. No class starves.
+ *
+ * While memory is short, long requests run one after another, because each holds a growing reply.
  */
 import { Fifo } from "../base/fifo.ts";
+import { OldestFirstQueue } from "../base/oldest-first-queue.ts";
 import { RotatingQueue } from "../base/rotating-queue.ts";
 import type { Clock } from "./clock.ts";
 import { ProcessorStopwatch } from "./processor-stopwatch.ts";
@@ -26,6 +29,8 @@ const YOUNG_SLICES = 20;
  * slice, a full turn is followed by some without slices, as long as these are short.
  */
 const FREE_TURNS = { count: 4, ms: 1 };
+/** While memory is short, no request begins if this many long ones are waiting. */
+const WAITING_IN_SHORTAGE_MAX = 3;
 
 /** What is running, for fairness and for reports. */
 export interface Work {
@@ -52,6 +57,8 @@ export type SchedulerClock = Pick<Clock, "monotonic" | "processorMs" | "soon" | 
 interface Task {
   readonly work: Work | undefined;
   slices: number;
+  /** Orders requests by their start. Work without one counts as the oldest. */
+  readonly number?: number | undefined;
 }
 
 interface Waiter {
@@ -65,6 +72,10 @@ export class Scheduler {
   readonly #young = new RotatingQueue<Waiter>();
   readonly #long = new RotatingQueue<Waiter>();
   readonly #upkeep = new RotatingQueue<Waiter>();
+  /** Takes the waiters of #young and #long while memory is short. */
+  readonly #serial = new OldestFirstQueue<Waiter>(({ task }) => task.number ?? 0);
+  #memory: { readonly isShort: boolean } | undefined;
+  #requestCount = 0;
   /** The order in which the queues get slices. An empty queue passes its slice to the next. */
   readonly #shares = [this.#young, this.#upkeep, this.#young, this.#long, this.#upkeep];
   #share = 0;
@@ -90,7 +101,7 @@ export class Scheduler {
 
   /** Returns a promise if a request must wait for a later turn, and otherwise begins it. */
   admit(work: Work, now = this.#clock.monotonic()): Promise<void> | undefined {
-    const task = { work, slices: 0 };
+    const task = { work, slices: 0, number: ++this.#requestCount };
     if (this.#requests.size > 0 || this.areRequestsOver(now)) {
       return new Promise((resume) => {
         this.#requests.push({ task, resume });
@@ -105,13 +116,17 @@ export class Scheduler {
 
   /** Whether requests have used up this turn, so that a pipeline must be admitted again. */
   areRequestsOver(now: number): boolean {
-    return this.#areRequestsHeld || now - (this.#requestsSince ?? now) >= REQUESTS_MS;
+    return this.#mustRequestsWait || now - (this.#requestsSince ?? now) >= REQUESTS_MS;
   }
 
   /** While requests are held, none begins. Urgent work and running requests continue. */
   holdRequests(isHeld: boolean): void {
     if (this.#areRequestsHeld && !isHeld) this.#planTurn();
     this.#areRequestsHeld = isHeld;
+  }
+
+  watchMemory(memory: { readonly isShort: boolean }): void {
+    this.#memory = memory;
   }
 
   /** Records that urgent work begins, so that it is named if it holds the thread. */
@@ -132,7 +147,7 @@ export class Scheduler {
 
   /** Returns nextSlice() for the running request, also for use after it has waited for I/O. */
   join(): () => Promise<void> {
-    const task = { work: this.#current?.work, slices: 0 };
+    const task = { work: this.#current?.work, slices: 0, number: this.#current?.number };
     return () => this.#nextSliceOf(task);
   }
 
@@ -207,9 +222,11 @@ export class Scheduler {
   }
 
   #runSlices(since: number, now: number): void {
+    const isFirst = this.#deferred === undefined;
+    if (isFirst) this.#sortWaiters();
     this.#deferred ??= [];
     const isFull = now - since >= TIME_SLICE_MS / 2;
-    const next = isFull ? undefined : this.#takeSlice();
+    const next = isFull ? undefined : this.#takeSlice(isFirst);
     if (next !== undefined) return this.#resume(next, now, (end) => this.#runSlices(since, end));
     for (const [queue, waiter] of this.#deferred) enqueue(queue, waiter);
     this.#deferred = undefined;
@@ -221,12 +238,35 @@ export class Scheduler {
 
   get #hasWaiters(): boolean {
     const requests = this.#areRequestsHeld ? 0 : this.#requests.size;
-    return requests + this.#young.size + this.#long.size + this.#upkeep.size > 0;
+    return requests + this.#longRequests + this.#upkeep.size > 0;
   }
 
-  #takeSlice(): Waiter | undefined {
+  get #longRequests(): number {
+    return this.#young.size + this.#long.size + this.#serial.size;
+  }
+
+  get #mustRequestsWait(): boolean {
+    if (this.#areRequestsHeld) return true;
+    return this.#longRequests >= WAITING_IN_SHORTAGE_MAX && this.#memory?.isShort === true;
+  }
+
+  /** Moves the waiting long requests to the queues that the state of the memory calls for. */
+  #sortWaiters(): void {
+    const isShort = this.#longRequests > 0 && this.#memory?.isShort === true;
+    for (const queue of isShort ? [this.#young, this.#long] : [this.#serial]) {
+      for (let waiter = queue.shift(); waiter !== undefined; waiter = queue.shift()) {
+        if (isShort) this.#serial.push(waiter);
+        else enqueue(this.#long, waiter);
+      }
+    }
+  }
+
+  /** A turn has one slice of a serial request at most, because the next would go to a newer one. */
+  #takeSlice(mayBeSerial: boolean): Waiter | undefined {
     for (let left = this.#shares.length; left > 0; left--) {
-      const waiter = this.#shares[this.#share]?.shift();
+      const queue = this.#shares[this.#share];
+      const isSerial = mayBeSerial && queue !== this.#upkeep && this.#serial.size > 0;
+      const waiter = isSerial ? this.#serial.shift() : queue?.shift();
       this.#share = (this.#share + 1) % this.#shares.length;
       if (waiter !== undefined) return waiter;
     }

@@ -12,6 +12,7 @@ import type { UserChange, UserStore } from "../engine/auth/user-store.ts";
 import type { LimitEnforcer } from "../engine/limits/limits.ts";
 import type { Clock } from "../ports/clock.ts";
 import { processMemory } from "../ports/memory-gauge.ts";
+import { schedulerOf } from "../ports/scheduler.ts";
 import type { InteractiveTransaction } from "../shard/interactive.ts";
 import { ClientPauseGate } from "./client-pause-gate.ts";
 import { MessageAllowance } from "./message-allowance.ts";
@@ -130,6 +131,7 @@ export class ClientRegistry {
   ) {
     this.pause = new ClientPauseGate(clock);
     this.allowance = new MessageAllowance(clock, processMemory);
+    schedulerOf(clock).watchMemory(processMemory);
     this.slowLog = new SlowLog(clock);
     this.monitors = new MonitorBroadcaster(clock);
     this.latency = new LatencyMonitor(clock);
