@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { Keyspace } from "../../models/keys/rows.ts";
 import { ScanCursorRegistry } from "./scan-cursor-registry.ts";
 
 test("ScanCursorRegistry: a cursor is reusable, but only for its own scan", () => {
@@ -19,4 +20,16 @@ test("ScanCursorRegistry: the oldest are forgotten first", () => {
   for (let more = 0; more < 16_383; more++) cursors.add("rows", "more");
   assert.equal(cursors.find(first, "rows"), "");
   assert.equal(cursors.find(second, "rows"), "second");
+});
+
+test("ScanCursorRegistry: inner scans do not end the scans around them", () => {
+  const cursors = new ScanCursorRegistry(0);
+  const space = new Keyspace(0);
+  const [outer, inner] = [space.hashFields("outer"), space.hashFields("inner")];
+  const overKeys = cursors.add(space.headers, "key");
+  const overFields = cursors.add(outer, "field");
+  for (let page = 0; page < 40_000; page++) cursors.find(cursors.add(inner, "next"), inner);
+  assert.equal(cursors.find(overFields, outer), "field");
+  for (let abandoned = 0; abandoned < 40_000; abandoned++) cursors.add(inner, "next");
+  assert.equal(cursors.find(overKeys, space.headers), "key");
 });

@@ -1,11 +1,16 @@
 /**
  * Maps the numeric cursors of SCAN and HSCAN to positions in the key order.
  *
- * A cursor may be used any number of times, from any connection. Only the newest CURSORS_MAX are
- * kept, and none survive a restart. A scan with an unknown cursor starts over. So a completed scan
- * returns every key that existed throughout, possibly twice, which is what Redis guarantees.
+ * A cursor may be used any number of times, from any connection. None survive a restart. A scan
+ * with an unknown cursor starts over. So a completed scan returns every key that existed
+ * throughout, possibly twice, which is what Redis guarantees.
+ *
+ * The newest CURSORS_MAX of each of three kinds are kept: unused cursors over keys, unused cursors
+ * over elements, and used cursors. A scan has one unused cursor however long it is, so the scans in
+ * the body of a loop do not make the loop start over.
  */
 import type { Key } from "../../base/key.ts";
+import { headerRowPrefix } from "../../models/keys/rows.ts";
 
 const CURSORS_MAX = 16_384;
 
@@ -15,8 +20,13 @@ interface ScanPosition {
   readonly from: Key;
 }
 
+type Positions = Map<number, ScanPosition>;
+
 export class ScanCursorRegistry {
-  readonly #positions = new Map<number, ScanPosition>();
+  readonly #overKeys: Positions = new Map();
+  readonly #overElements: Positions = new Map();
+  /** A client uses a cursor again if it has lost the reply. */
+  readonly #used: Positions = new Map();
   #last: number;
   #step = 1;
 
@@ -34,19 +44,26 @@ export class ScanCursorRegistry {
   /** Returns a new nonzero cursor that continues the scan of prefix `of` at `from`. */
   add(of: Key, from: Key): number {
     this.#last += this.#step;
-    this.#positions.set(this.#last, { of, from });
-    if (this.#positions.size > CURSORS_MAX) {
-      for (const oldest of this.#positions.keys()) {
-        this.#positions.delete(oldest);
-        break;
-      }
-    }
+    keep(this.#unusedOf(of), this.#last, { of, from });
     return this.#last;
   }
 
   /** Returns the cursor's position, or "" (the start) if the cursor is unknown. */
   find(cursor: number, of: Key): Key {
-    const position = this.#positions.get(cursor);
-    return position?.of === of ? position.from : "";
+    const unused = this.#unusedOf(of);
+    const position = unused.get(cursor) ?? this.#used.get(cursor);
+    if (position?.of !== of) return "";
+    if (unused.delete(cursor)) keep(this.#used, cursor, position);
+    return position.from;
   }
+
+  #unusedOf(of: Key): Positions {
+    return of.startsWith(headerRowPrefix) ? this.#overKeys : this.#overElements;
+  }
+}
+
+function keep(positions: Positions, cursor: number, position: ScanPosition): void {
+  positions.set(cursor, position);
+  const [oldest] = positions.size > CURSORS_MAX ? positions.keys() : [];
+  if (oldest !== undefined) positions.delete(oldest);
 }
