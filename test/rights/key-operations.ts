@@ -83,8 +83,9 @@ const scripts: readonly PermissionRow[] = [
   {
     does: "manage scripts",
     needs: "+@all",
-    resp: ["FLUSH", "LOAD return", `EXISTS ${sha}`, "KILL", "HELP"].map((rest) => `SCRIPT ${rest}`),
+    resp: ["LOAD return", `EXISTS ${sha}`, "KILL", "HELP"].map((rest) => `SCRIPT ${rest}`),
   },
+  { does: "remove all scripts", needs: "+@all, all namespaces", resp: ["SCRIPT FLUSH"] },
   {
     does: "look at functions",
     needs: "+@all",

@@ -83,6 +83,7 @@ const allNeeds = {
   "@write @dangerous, all namespaces": { categories: ["write", "dangerous"], namespace: "below" },
 
   // Scripts. The commands that a script calls are checked separately.
+  "+@all, all namespaces": { categories: [], namespace: "below" },
   "+@all, reads the key": { ...inside, categories: [], key: "read" },
   "+@all, reads and writes the key": { ...inside, categories: [], key: "read and write" },
 

@@ -65,7 +65,7 @@ export interface AccessRequest extends RequestedCommand {
   readonly listed?: string;
   /**
    * Set if the request affects all namespaces. The value names the equivalent command for a single
-   * namespace, which the error message suggests.
+   * namespace, which the error message suggests, or is empty.
    */
   readonly inOne?: string;
 }

@@ -205,6 +205,7 @@ export class UserPermissions {
   }: AccessRequest): AccessDenial | undefined {
     const denied = (object: string): AccessDenial => ({ reason: "namespace", object });
     if (inOne !== undefined && !this.state.namespaces.includes("*")) {
+      if (inOne === "") return denied("*");
       return { ...denied("*"), hint: `${inOne} applies to a single namespace` };
     }
     for (const name of namespaces) if (!this.mayUseNamespace(name)) return denied(name);

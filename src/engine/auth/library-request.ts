@@ -10,3 +10,12 @@ export function functionLibraryAccessRequest(command: string): AccessRequest {
   const allData = { ranges: [{}], reads: true, writes: true, inOne: "EVAL" };
   return { ...commandAccessRequest(command, ["admin", "dangerous"]), ...allData };
 }
+
+/** All namespaces share the stored scripts too, so a user of only some may not remove them. */
+export const scriptFlushAccessRequest: AccessRequest = {
+  ...commandAccessRequest("script|flush", ["slow", "scripting"]),
+  ranges: [{}],
+  reads: false,
+  writes: true,
+  inOne: "",
+};

@@ -8,7 +8,10 @@ import { permissionsImplyingConsume } from "../../engine/operations/event-operat
 import { beginExclusiveAccessRequest } from "../../engine/auth/exclusive-request.ts";
 import { keyAccessesOfCommand } from "../../engine/auth/key-use.ts";
 import type { CommandAccessTraits } from "../../engine/auth/key-use.ts";
-import { functionLibraryAccessRequest } from "../../engine/auth/library-request.ts";
+import {
+  functionLibraryAccessRequest,
+  scriptFlushAccessRequest,
+} from "../../engine/auth/library-request.ts";
 import { namespaceCommandPermissions } from "../../engine/auth/namespace-access.ts";
 import type { Account } from "../../engine/auth/user-store.ts";
 import type { EncodedEventsApi } from "../../engine/events/encoded-events.ts";
@@ -128,6 +131,8 @@ export function findAccountCommandDenial(
 /** Returns the additional permissions for command variants that affect all users. */
 function additionalPermissions({ spec, args }: CommandToAuthorize): readonly AccessRequest[] {
   if (spec.name === "BEGIN" && args.length > 0) return [beginExclusiveAccessRequest];
+  if (spec.name === "script" && args[0]?.toString().toLowerCase() === "flush")
+    return [scriptFlushAccessRequest];
   const changesLibraries = spec.name === "function" && spec.writes?.(args) === true;
   return changesLibraries ? [functionLibraryAccessRequest(resolveSubcommand(spec, args).name)] : [];
 }
