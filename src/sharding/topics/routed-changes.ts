@@ -23,7 +23,7 @@ import type { BatchInput } from "../../engine/events/results-api.ts";
 import { decodeUnverifiedTopicPartition } from "../../models/events/groups/delivery-id.ts";
 import { topicRef } from "../../models/events/messages/topic-ref.ts";
 import type { TopicRef } from "../../models/events/messages/topic-ref.ts";
-import { batchRowKeys } from "../../models/events/results/batch-rows.ts";
+import { batchRowKeys, isBatchStarted } from "../../models/events/results/batch-rows.ts";
 import { runInSlices } from "../../ports/run-slice.ts";
 import { awaitWithTimeout } from "../../ports/sleep.ts";
 import { activeTraceFields } from "../../ports/trace-context.ts";
@@ -118,11 +118,19 @@ export class TransactionTopicChangeRouter implements ChangesDeferredToCommit {
     } = this.#deps;
     checkIdFormat("Batch id", batch.id);
     const name = batchRowKeys.name(namespaceId, batch.id);
-    if (this.#batches.has(name) || tip.get(name) !== undefined) return;
+    if (this.#batches.has(name) || this.#isStarted(namespaceId, batch)) return;
     this.#batches.add(name);
     const number = model.results.batches.newNumber(tip);
     for (const change of changesToCreateJobBatch(batch, { namespaceId, number, now }))
       this.add(change);
+  }
+
+  #isStarted(namespaceId: number, batch: BatchInput | ReservedBatch): boolean {
+    try {
+      return isBatchStarted(this.#deps.shard.tip, { ...batch, namespaceId });
+    } catch (error) {
+      return this.#fail(error);
+    }
   }
 
   mention(change: TopicChange): void {

@@ -100,6 +100,28 @@ export function findBatch(view: ReadView, namespaceId: number, id: string): Batc
   return number === undefined ? undefined : readJsonRow(view, batchRowKeys.batch(number));
 }
 
+/**
+ * Returns whether the batch has been started already. Throws ALREADY_EXISTS if its id belongs to a
+ * batch whose join is in another topic, which may be another user's.
+ */
+export function isBatchStarted(
+  view: ReadView,
+  {
+    namespaceId,
+    id,
+    join,
+  }: {
+    readonly namespaceId: number;
+    readonly id: string;
+    readonly join: { readonly topic: string };
+  },
+): boolean {
+  if (view.get(batchRowKeys.name(namespaceId, id)) === undefined) return false;
+  if ((findBatch(view, namespaceId, id)?.join.topic ?? join.topic) === join.topic) return true;
+  const state = `it belongs to a batch whose join is not in topic ${join.topic}`;
+  throw new CronosError("ALREADY_EXISTS", `Batch id ${id} is in use: ${state}`);
+}
+
 /** Yields the batches of all namespaces whose numbers are below `before`, newest first. */
 export function* readBatchesBefore(view: ReadView, before: number): Iterable<BatchRow> {
   const start = batchRowKeys.batch(0);

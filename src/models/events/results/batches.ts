@@ -41,6 +41,7 @@ import {
   allChildrenEnded,
   childIdInUseError,
   readJsonRow,
+  isBatchStarted,
 } from "./batch-rows.ts";
 import type { OutboxMessage } from "./outbox.ts";
 import type { StepLink } from "../run-data/run-types.ts";
@@ -140,8 +141,8 @@ export class BatchCoordinator {
    * ALREADY_EXISTS if the id of one of its events is in use.
    */
   start(tx: Transaction, batch: NewBatch | EncodedBatch): boolean {
-    const { namespaceId, id, join } = batch;
-    if (tx.get(batchRowKeys.name(namespaceId, id)) !== undefined) return false;
+    const { namespaceId, join } = batch;
+    if (isBatchStarted(tx, batch)) return false;
     const number = this.newNumber(tx);
     if ("reserved" in batch) {
       for (const children of batch.reserved)
