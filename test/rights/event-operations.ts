@@ -327,7 +327,7 @@ const results: readonly PermissionRow[] = [
   {
     does: "set the failure policy",
     needs: "@event @write, writes the topic",
-    http: [["PUT /api/v1/topics/{topic}/failure-policy", { deadLetterTopic: "{prefix}failed" }]],
+    http: [["PUT /api/v1/topics/{topic}/failure-policy", { retry: { attempts: 2 } }]],
     grpc: [callRequest("events.setFailurePolicy", "{topic}", {})],
     events: ["setFailurePolicy"],
   },

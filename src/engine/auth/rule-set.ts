@@ -37,6 +37,17 @@ interface CommandDecision {
   readonly firstArguments: readonly string[];
 }
 
+/**
+ * A worker acknowledges and stores steps in transactions, which give no access by themselves. So
+ * its commands also allow those of transactions, unless a rule denies them.
+ */
+const transactionCommands: ReadonlySet<string> = new Set(["begin", "commit", "rollback"]);
+const workerCommands: readonly RequestedCommand[] = ["event.ack", "workflow.step"].map(
+  (command) => {
+    return { command, categories: ["write", "event", "slow"] };
+  },
+);
+
 export class CompiledAclRules {
   readonly #commands: readonly string[];
   readonly #channels: readonly string[];
@@ -158,6 +169,8 @@ export class CompiledAclRules {
   #isAllowed(request: RequestedCommand): boolean {
     const rule = this.#lastRule(request);
     if (rule !== undefined && rule !== "-@all") return rule.startsWith("+");
+    if (transactionCommands.has(request.command))
+      return workerCommands.some((each) => this.#isAllowed(each));
     const { amountsTo = [] } = request;
     return (
       amountsTo.length > 0 &&

@@ -168,6 +168,18 @@ const policyTopics: TopicExtractor = ([topic, policy]) => {
   );
 };
 
+/** Every worker of a job with a policy sets it, so the permission to acknowledge allows that. */
+const policyRule = {
+  ...writeRule("setfailurepolicy"),
+  rules: ["+@admin", "+@dangerous", "+event.ack"],
+};
+const setPolicy = defineEventOperation(policyRule, policyTopics, {
+  ...custom,
+  merge: "first",
+  takes: defineCallSignature({ topic: textShape, policy: shapes.failurePolicyShape }),
+  includes: (args) => (policyTopics(args).length > 1 ? [publish] : []),
+});
+
 const results = {
   result: defineEventOperation(
     parseCommandRule("event.result read event slow observe blocking"),
@@ -187,12 +199,15 @@ const results = {
     isUnlimited: false,
   },
   // This operation is not audited, because every worker sets the policy when it starts.
-  setFailurePolicy: defineEventOperation(maintenanceRule("setfailurepolicy"), policyTopics, {
-    ...custom,
-    merge: "first",
-    takes: defineCallSignature({ topic: textShape, policy: shapes.failurePolicyShape }),
-    includes: (args) => (policyTopics(args).length > 1 ? [publish] : []),
-  }),
+  setFailurePolicy: {
+    ...setPolicy,
+    // The dead letters reveal the topic's payloads to those who may read the other topic.
+    needs: (args, scope) => {
+      const copies = policyTopics(args).length > 1;
+      const consuming = copies ? events.subscribe.needs([{ topic: args[0] }], scope) : [];
+      return [...setPolicy.needs(args, scope), ...consuming];
+    },
+  } satisfies EventOperation,
   getBatch: defineEventOperation(readRule("getbatch"), extractNoTopics, {
     ...custom,
     takes: defineCallSignature({ id: textShape }),
