@@ -79,7 +79,7 @@ test("UserPermissions is unrestricted only if every permission is granted", () =
     return new UserPermissions({ ...stateOf(all), commands: commands.split(" ") }).isUnrestricted;
   };
   assert.equal(stored("+@all +get"), true);
-  assert.equal(stored("+@all -debug -@geo"), true);
+  assert.equal(stored("+@all -debug -hexpire"), true);
   const withoutScripts = { ...stateOf(all), commands: ["+@all", "-@scripting"] };
   const { isUnrestricted, isAdministrator } = new UserPermissions(withoutScripts);
   assert.deepEqual([isUnrestricted, isAdministrator], [false, true]);

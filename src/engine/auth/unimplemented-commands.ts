@@ -1,5 +1,5 @@
 /**
- * Lists the Redis commands and categories that CronosDB does not implement. ACL rules may name
+ * Lists the Redis commands that CronosDB does not implement. ACL rules may name
  * them, so that rules written for Redis are accepted, but such rules have no effect. When a command
  * is implemented, it moves to `laterCommands` and stored rules start to apply to it. A test
  * compares this list with the command table.
@@ -14,9 +14,7 @@ export const unimplementedCommands: ReadonlySet<string> = new Set(
   cluster|flushslots cluster|forget cluster|meet cluster|myshardid cluster|replicas
   cluster|replicate cluster|saveconfig cluster|set-config-epoch cluster|setslot cluster|slaves
   cluster|slot-stats debug failover
-  geoadd geodist
-  geohash geopos georadius georadius_ro georadiusbymember georadiusbymember_ro geosearch
-  geosearchstore hexpire hexpireat hexpiretime hgetdel hgetex hpersist hpexpire hpexpireat
+  hexpire hexpireat hexpiretime hgetdel hgetex hpersist hpexpire hpexpireat
   hpexpiretime hpttl hsetex httl
   lolwut memory|malloc-stats
   migrate module module|help module|list module|load module|loadex module|unload
@@ -32,6 +30,8 @@ const laterCommands: ReadonlySet<string> = new Set(
   `
   @hyperloglog pfadd pfcount pfmerge sort sort_ro swapdb
   dump restore
+  @geo geoadd geodist geohash geopos georadius georadius_ro georadiusbymember georadiusbymember_ro
+  geosearch geosearchstore
   acl|load acl|save command|getkeysandflags memory|stats
   @stream xack xadd xautoclaim xclaim xdel xgroup xgroup|create xgroup|createconsumer
   xgroup|delconsumer xgroup|destroy xgroup|help xgroup|setid xinfo xinfo|consumers xinfo|groups
@@ -53,15 +53,9 @@ const laterCommands: ReadonlySet<string> = new Set(
     .split(/\s+/),
 );
 
-/** Redis categories, without the "@", that contain no implemented command. */
-export const unimplementedCategories: ReadonlySet<string> = new Set(["geo"]);
-
-/**
- * Returns true if the rule names an unimplemented command or category, such as "-debug" or "+@geo".
- */
+/** Returns true if the rule names an unimplemented command, such as "-debug". */
 export function isNoOpRule(rule: string): boolean {
   const target = rule.slice(1);
-  if (target.startsWith("@")) return unimplementedCategories.has(target.slice(1));
   // Keep only the part before "|", since a rule can also name a first argument: "+debug|object".
   const [command = ""] = target.split("|");
   return unimplementedCommands.has(target) || unimplementedCommands.has(command);

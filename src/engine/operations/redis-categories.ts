@@ -48,6 +48,8 @@ const commandsByCategories: Readonly<Record<string, string>> = {
   "fast string write": "setnx getex getdel getset append incr decr incrby decrby incrbyfloat",
   "fast transaction": "multi discard watch unwatch",
   "hash read slow": "hgetall hkeys hvals hrandfield hscan",
+  "geo read slow": "geodist geohash geopos georadius_ro georadiusbymember_ro geosearch",
+  "geo slow write": "geoadd georadius georadiusbymember geosearchstore",
   "hyperloglog read slow": "pfcount",
   "hyperloglog slow write": "pfmerge",
   "keyspace read slow": `

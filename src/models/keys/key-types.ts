@@ -69,7 +69,7 @@ const table: { readonly [Name in KeyTypeName]: KeyTypeInfo & { readonly name: Na
     ...collection,
     elementRows: ["m", "s"],
     events: `zadd zincr zrem zremrangebyscore zremrangebyrank zremrangebylex zpopmin zpopmax
-      zinterstore zunionstore zdiffstore zrangestore`,
+      zinterstore zunionstore zdiffstore zrangestore geosearchstore georadiusstore`,
     encodings: ["listpack", "skiplist"],
   },
   stream: {

@@ -25,7 +25,7 @@ export const commandNamesByCost: Readonly<Record<CommandCost, readonly string[]>
     llen lindex lset blpop brpop lmove rpoplpush blmove brpoplpush
     hsetnx hget hlen hstrlen hexists hincrby hincrbyfloat
     scard sismember smove
-    zincrby zcard zscore zrank zrevrank zcount zlexcount bzpopmin bzpopmax
+    zincrby zcard zscore geodist zrank zrevrank zcount zlexcount bzpopmin bzpopmax
     zset zget zdel zdelrange zgetkey zgetrangesize zmutate zwatch
     zset.i64 zinc.i64 zget.i64 zset.f64 zinc.f64 zget.f64 zset.d128 zinc.d128 zget.d128
     begin commit rollback snapshotread getreadversion getapproximatesize multi discard watch unwatch
@@ -47,6 +47,8 @@ export const commandNamesByCost: Readonly<Record<CommandCost, readonly string[]>
     zadd zrem zmscore zrandmember zrange zrevrange zrangebyscore zrevrangebyscore zrangebylex
     zrevrangebylex zrangestore zremrangebyrank zremrangebyscore zremrangebylex zpopmin zpopmax zmpop
     bzmpop zunion zunionstore zinter zinterstore zdiff zdiffstore zintercard
+    geoadd geohash geopos geosearch geosearchstore georadius georadius_ro georadiusbymember
+    georadiusbymember_ro
     xadd xtrim xdel xread xreadgroup xpending xack xclaim xautoclaim xinfo xgroup|delconsumer
     del unlink mset msetnx dump restore sort swapdb memory|usage
     cluster|countkeysinslot cluster|getkeysinslot

@@ -136,6 +136,8 @@ export interface CommandSpec {
   readonly readsOtherKeys?: (args: readonly Buffer[]) => boolean;
   /** How COMMAND describes the keys of findKeys() that `keys` does not cover. */
   readonly keySearch?: KeySearchSpec;
+  /** A second way to name the keys of `keySearch`. */
+  readonly otherKeySearch?: KeySearchSpec;
   /** Returns the second numbered database that the command uses. Throws for invalid arguments. */
   readonly findDatabase?: (args: readonly Buffer[]) => number | undefined;
   /** Returns the range of keys that a range command may read or change. */

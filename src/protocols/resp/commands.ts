@@ -32,6 +32,8 @@ import { serverCommands } from "./commands/server.ts";
 import { sessionCommands } from "./commands/session.ts";
 import { setCommands } from "./commands/sets.ts";
 import { sortCommands } from "./commands/sort.ts";
+import { geoPositionCommands } from "./commands/geo/positions.ts";
+import { geoSearchCommands } from "./commands/geo/searches.ts";
 import { sortedSetCombineCommands } from "./commands/sorted/combine.ts";
 import { sortedSetMemberCommands } from "./commands/sorted/members.ts";
 import { sortedSetPopCommands } from "./commands/sorted/pops.ts";
@@ -102,6 +104,8 @@ export const commandTable = new CommandTable([
   sortedSetRangeCommands,
   sortedSetPopCommands,
   sortedSetCombineCommands,
+  geoPositionCommands,
+  geoSearchCommands,
   transactionCommands,
   scriptCommands,
   functionCommands,

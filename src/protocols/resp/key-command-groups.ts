@@ -6,6 +6,7 @@ const keyGroups = [
   "list",
   "set",
   "sorted-set",
+  "geo",
   "stream",
   "hyperloglog",
   "generic",

@@ -21,6 +21,7 @@ const writesByName: ReadonlyMap<string, Write> = new Map([
   ...writing("set setex psetex mset copy rename bitop sort restore", ["OW", "update"]),
   ...writing("sunionstore sdiffstore", ["OW", "update"]),
   ...writing("zinterstore zunionstore zdiffstore zrangestore", ["OW", "update"]),
+  ...writing("geosearchstore georadius georadiusbymember", ["OW", "update"]),
   ...writing("sadd smove", ["RW", "insert"]),
   ...writing("srem spop zrem zremrangebyrank zremrangebyscore zremrangebylex", takeFrom),
   ...writing("zpopmin zpopmax bzpopmin bzpopmax zmpop bzmpop", takeFrom),

@@ -1,9 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import {
-  unimplementedCategories,
-  unimplementedCommands,
-} from "../../engine/auth/unimplemented-commands.ts";
+import { unimplementedCommands } from "../../engine/auth/unimplemented-commands.ts";
 import { aclRuleCategoriesOf, commandsAndSubcommands } from "./categories.ts";
 import { commandTable } from "./commands.ts";
 import {
@@ -20,7 +17,7 @@ test("redisAclCategoriesByCommand uses only valid categories, and marks each com
   }
 });
 
-test("the commands and categories listed as absent are not implemented", () => {
+test("the commands listed as absent are not implemented, and every category has a command", () => {
   const all = commandsAndSubcommands(commandTable);
   assert.deepEqual(
     all.filter(({ name }) => unimplementedCommands.has(name.toLowerCase())),
@@ -28,7 +25,7 @@ test("the commands and categories listed as absent are not implemented", () => {
   );
   const used = new Set(all.flatMap(aclRuleCategoriesOf));
   assert.deepEqual(
-    [...unimplementedCategories],
     redisAclCategories.filter((name) => !used.has(name)),
+    [],
   );
 });

@@ -139,7 +139,12 @@ function keySpecifications(spec: CommandSpec, keys?: KeyPositions): readonly Key
   const search = searchAt(keys);
   if (keySearch !== undefined) {
     const patterns = name === "sort" ? [{ ...keySearch, flags }] : [];
-    return [{ ...search, flags }, ...patterns, { ...keySearch, flags: others }];
+    const further = [keySearch, spec.otherKeySearch ?? []].flat();
+    return [
+      { ...search, flags },
+      ...patterns,
+      ...further.map((each) => ({ ...each, flags: others })),
+    ];
   }
   // Shard channels are routed like keys.
   if (spec.group === "pubsub") return [{ ...search, flags: ["not_key"] }];

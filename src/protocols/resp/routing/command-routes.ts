@@ -27,6 +27,7 @@ const routesByGroup: Readonly<Record<CommandGroup, CommandRoute>> = {
   set: "keys",
   "sorted-set": "keys",
   stream: "keys",
+  geo: "keys",
   hyperloglog: "keys",
   generic: "keys",
   scripting: "keys",
