@@ -20,6 +20,7 @@ import {
 } from "../../models/documents/bucket.ts";
 import type { Bucket, Index } from "../../models/documents/bucket.ts";
 import { dropIndexEntries, allocateCatalogId } from "../../models/documents/catalog.ts";
+import { isCollectionExpiryIndex } from "../../models/documents/collection-expiry-index.ts";
 import {
   defaultIndexName,
   newIndexFromDefinition,
@@ -438,8 +439,10 @@ export function dropIndexes(
 }
 
 /** Returns the parts of the named search index, or the ordinary indexes if `name` is undefined. */
-function partsOf({ indexes }: Bucket, name: string | undefined): readonly Index[] {
-  return indexes.filter((index) => searchIndexNameOf(index) === name);
+function partsOf({ indexes, settings }: Bucket, name: string | undefined): readonly Index[] {
+  return indexes.filter((index) => {
+    return searchIndexNameOf(index) === name && !isCollectionExpiryIndex(settings, index);
+  });
 }
 
 /** Returns the index with this name or key. Throws IndexNotFound if there is none. */
@@ -447,11 +450,9 @@ export function requireIndex(bucket: Bucket, index: string | BsonDocument): Inde
   if (index === "_id_" || (isDocument(index) && isIdKeyPattern(index))) {
     throw mqlError("InvalidOptions", "cannot drop _id index");
   }
-  const found = bucket.indexes.filter((each) => {
-    return (
-      each.name === index || (areEqual(each.key, index) && searchIndexNameOf(each) === undefined)
-    );
-  });
+  const found = isDocument(index)
+    ? partsOf(bucket, undefined).filter(({ key }) => areEqual(key, index))
+    : bucket.indexes.filter(({ name }) => name === index);
   if (found.length > 1) {
     const text = "indexes found for key, identify by name instead";
     throw mqlError("AmbiguousIndexKeyPattern", `${found.length} ${text}`);

@@ -8,6 +8,7 @@ import { mqlError } from "../../mql/mql-error.ts";
 import type { MongoCodeName } from "../../mql/mql-error.ts";
 import { formatValueForError } from "../../mql/format-value-for-error.ts";
 import type { Bucket, Index } from "./bucket.ts";
+import { isCollectionExpiryIndex } from "./collection-expiry-index.ts";
 import { isTextKeyPattern } from "./text-definition.ts";
 
 type NewIndex = Omit<Index, "id">;
@@ -25,7 +26,7 @@ const SHOWN_MAX = 2_000;
  * Returns whether an identical index exists. Throws on a conflict, for example if a different index
  * has this name or an equivalent index has another name.
  */
-export function hasIdenticalIndex({ indexes }: Bucket, index: NewIndex): boolean {
+export function hasIdenticalIndex({ indexes, settings }: Bucket, index: NewIndex): boolean {
   const sameName = indexes.find(({ name }) => name === index.name);
   if (sameName !== undefined) {
     if (!isEquivalent(sameName, index)) {
@@ -39,7 +40,9 @@ export function hasIdenticalIndex({ indexes }: Bucket, index: NewIndex): boolean
     const text = "An equivalent index already exists with the same name but different options.";
     throw conflict("IndexOptionsConflict", `${text} ${formatBothIndexes(index, sameName)}`);
   }
-  const other = indexes.find((each) => isEquivalent(each, index));
+  const other = indexes.find((each) => {
+    return !isCollectionExpiryIndex(settings, each) && isEquivalent(each, index);
+  });
   if (other !== undefined) {
     if (hasSameOptions(other, index)) {
       const text = `Index already exists with a different name: ${other.name}`;

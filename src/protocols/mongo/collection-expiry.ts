@@ -4,15 +4,10 @@
  */
 import { bsonDocumentFromFields, isDocument } from "../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../bson/types.ts";
-import type {
-  BucketOptions,
-  IndexInfo,
-  IndexRequest,
-} from "../../engine/documents/documents-api.ts";
+import type { BucketOptions, IndexRequest } from "../../engine/documents/documents-api.ts";
+import { collectionExpiryName } from "../../models/documents/collection-expiry-index.ts";
 import { invalidEnumValueError, mqlError } from "../../mql/mql-error.ts";
 import { FieldReader } from "./request/fields.ts";
-
-const expiryName = "expireAfterSeconds";
 
 /** MongoDB's bucketMaxSpanSeconds for each time-series granularity. */
 const spans = { seconds: 3600, minutes: 86_400, hours: 2_592_000 } as const;
@@ -38,11 +33,10 @@ export function parseCollectionExpiry(args: FieldReader): CollectionExpiry {
     const text = "'expireAfterSeconds' is only supported on time-series collections";
     throw mqlError("InvalidOptions", `${text} ${others}`);
   }
-  // The key is descending, so that it does not collide with a client's usual ascending index on
-  // this field.
+  // The key is descending, because {_id: 1} would be taken for the implicit index on _id.
   const expiry = {
     key: bsonDocumentFromFields({ [timeField]: -1 }),
-    name: expiryName,
+    name: collectionExpiryName,
     expireAfterSeconds,
   };
   return {
@@ -65,9 +59,4 @@ function withSpan(fields: FieldReader, timeseries: BsonDocument): BsonDocument {
 
 export function isTimeseries({ others }: BucketOptions): boolean {
   return isDocument(others?.get("timeseries"));
-}
-
-/** Returns whether an index is the collection's hidden TTL index. */
-export function isHiddenTtlIndex({ others }: BucketOptions, { name }: IndexInfo): boolean {
-  return name === expiryName && others?.has(expiryName) === true;
 }

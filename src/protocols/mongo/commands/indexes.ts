@@ -8,6 +8,7 @@ import type {
   MaybePromise,
 } from "../../../engine/documents/documents-api.ts";
 import { documentOperations } from "../../../engine/operations/document-operations.ts";
+import { isCollectionExpiryIndex } from "../../../models/documents/collection-expiry-index.ts";
 import { searchIndexNameOf } from "../../../models/documents/vector/vector-index.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
 import type { MongoCodeName } from "../../../mql/mql-error.ts";
@@ -22,7 +23,7 @@ import { FieldReader } from "../request/fields.ts";
 import { describeIdIndex, describeIndex } from "../describe-definitions.ts";
 import { requireCollectionName } from "../request/names.ts";
 import { readMaxTimeMs } from "../request/query-options.ts";
-import { isHiddenTtlIndex, isTimeseries } from "../collection-expiry.ts";
+import { isTimeseries } from "../collection-expiry.ts";
 import { searchIndexCommands } from "./search-indexes.ts";
 
 /** Index options that are stored and returned, but have no effect. */
@@ -129,7 +130,9 @@ export function visibleIndexSpecs(
   // is listed.
   const others = all
     .filter(({ state }) => state !== "failed")
-    .filter((index) => !isHiddenTtlIndex(options, index) && searchIndexNameOf(index) === undefined)
+    .filter(
+      (index) => !isCollectionExpiryIndex(options, index) && searchIndexNameOf(index) === undefined,
+    )
     .map(describeIndex);
   return isTimeseries(options) ? others : [describeIdIndex(options), ...others];
 }
