@@ -18,6 +18,8 @@ export type ServerName =
   | "redis-server"
   | "redis-benchmark"
   | "redis-cli"
+  | "mongodump"
+  | "mongorestore"
   | "etcd"
   | "influx"
   | "influxd"
@@ -70,7 +72,7 @@ function required(t: TestContext, path: string | undefined, missing: string): st
 export function missingServerMessage(
   name: ServerName | "python3-redis" | "python3-influxdb",
 ): string {
-  const installer = name === "mongod" ? "install-current" : "install-servers";
+  const installer = name.startsWith("mongo") ? "install-current" : "install-servers";
   return `${name} is not installed (tools/${installer} installs it)`;
 }
 

@@ -66,7 +66,7 @@ export const resolveReplicaSetOperations: CommandOperationsResolver = (call) => 
 
 export function resolveCommandOperations(
   call: CommandCall,
-  { operations }: MongoCommand,
+  { operations }: Pick<MongoCommand, "operations">,
 ): readonly ScopedOperation[] {
   return typeof operations === "string" ? [] : operations(call);
 }

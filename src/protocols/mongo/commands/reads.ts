@@ -29,6 +29,7 @@ import {
   parseFindRequest,
   queryArgumentNames,
 } from "../request/find-request.ts";
+import { countBuckets, findBuckets, withTimeseriesBuckets } from "../timeseries/bucket-commands.ts";
 
 /** How long getMore on an awaitData cursor waits if the client sets no maxTimeMS. */
 const AWAIT_MS = 1000;
@@ -156,4 +157,8 @@ function runSteps<T>(steps: Generator<undefined, T>, clock: Clock): MaybePromise
   return forEachInTimeSlices(rest(), () => {}, clock).then(() => result);
 }
 
-export const readCommands: CommandDefinitions = { find, count, distinct };
+export const readCommands: CommandDefinitions = {
+  find: withTimeseriesBuckets(find, findBuckets),
+  count: withTimeseriesBuckets(count, countBuckets),
+  distinct,
+};

@@ -26,6 +26,7 @@ import {
   parseStatements,
   toWriteErrorOrRethrow,
 } from "../request/statements.ts";
+import { insertBuckets, withTimeseriesBuckets } from "../timeseries/bucket-commands.ts";
 
 const writeArguments = ["ordered", "bypassDocumentValidation", "stmtId", "stmtIds"] as const;
 /**
@@ -267,7 +268,7 @@ function withoutResultForW0(command: CommandDefinition): CommandDefinition {
 }
 
 export const writeCommands: CommandDefinitions = {
-  insert: withoutResultForW0(insert),
+  insert: withoutResultForW0(withTimeseriesBuckets(insert, insertBuckets)),
   update: withoutResultForW0(update),
   delete: withoutResultForW0(remove),
 };
