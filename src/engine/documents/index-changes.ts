@@ -7,7 +7,7 @@ import type { BsonDocument, BsonValue } from "../../bson/types.ts";
 import { encodeValue } from "../../bson/write.ts";
 import { withIndex } from "../../models/documents/bucket.ts";
 import type { Bucket, Index } from "../../models/documents/bucket.ts";
-import { checkUniqueOption } from "../../models/documents/define-index.ts";
+import { checkOptionsAreEnforced, checkUniqueOption } from "../../models/documents/define-index.ts";
 import { findDuplicates } from "../../models/documents/find-duplicates.ts";
 import type { DuplicateKeyDocument } from "../../models/documents/find-duplicates.ts";
 import { rebuildFoundDuplicateKeys } from "../../models/documents/rebuilt-index.ts";
@@ -125,6 +125,7 @@ export class IndexOptionUpdater {
 
 function checkPrepared({ key, name, state, preparesUnique }: Index): void {
   checkUniqueOption({ key });
+  checkOptionsAreEnforced({ key, isUnique: true });
   if (!preparesUnique) {
     const text = "Cannot make index unique with 'prepareUnique=false'.";
     throw mqlError("InvalidOptions", `${text} Run collMod to set it first.`);

@@ -56,7 +56,11 @@ export function newIndexFromDefinition(
   const { key, expireAfterSeconds: seconds } = definition;
   const name = definition.name ?? defaultIndexName(key);
   checkKey(key);
-  if (isIdKeyPattern(key)) return undefined;
+  if (isIdKeyPattern(key)) {
+    if (seconds === undefined) return undefined;
+    const text = "The field 'expireAfterSeconds' is not valid for an _id index specification";
+    throw mqlError("InvalidIndexSpecificationOption", text);
+  }
   if (name === "" || name === "*" || name === "_id_" || name.includes("\0")) {
     throw mqlError("CannotCreateIndex", `The index name '${name}' is not valid`);
   }
@@ -88,7 +92,23 @@ export function newIndexFromDefinition(
     error: undefined,
     hasLongKeys: false,
   };
-  return hasIdenticalIndex(bucket, index) ? undefined : index;
+  // An index of an earlier release is not checked, because applications create theirs at each start.
+  if (hasIdenticalIndex(bucket, index)) return undefined;
+  checkOptionsAreEnforced(definition);
+  return index;
+}
+
+/** Throws for an option that this type of index would store, but not enforce. */
+export function checkOptionsAreEnforced(definition: IndexDefinition): void {
+  const { key, isUnique, preparesUnique, expireAfterSeconds } = definition;
+  const isWildcard = [...key.keys()].some((path) => path.endsWith("$**"));
+  const special = [...key.values()].find((kind) => kind !== "hashed" && specialKinds.has(kind));
+  const type = special ?? (isWildcard ? "wildcard" : undefined);
+  const expires = type === "wildcard" && expireAfterSeconds !== undefined;
+  if (type === undefined || !(isUnique || preparesUnique || expires)) return;
+  const option = expires ? "expireAfterSeconds" : "unique";
+  const text = `Index type '${String(type)}' does not support the '${option}' option`;
+  throw mqlError("CannotCreateIndex", text);
 }
 
 /** Throws if the definition cannot be combined with the unique option. */

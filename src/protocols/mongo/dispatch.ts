@@ -17,6 +17,7 @@ import { andThen } from "../../engine/documents/maybe-promise.ts";
 import { popOldestMissedChangeTime } from "../../engine/documents/missed-remote-changes.ts";
 import { checkAccess, resolveCommandOperations, includesWrite } from "./access.ts";
 import { enforceCommandLimits } from "./enforce-command-limits.ts";
+import { checkInternalCollections } from "./internal-collections.ts";
 import type { MongoClient } from "./client.ts";
 import type { CommandCall, CommandLookup, MongoCommand } from "./command.ts";
 import type { InjectedFailure, RetryableWriteSummary } from "./fail-points.ts";
@@ -330,6 +331,7 @@ function perform(call: CommandCall, command: MongoCommand): MaybePromise<Command
   const writes = includesWrite(operations);
   checkAccess(call, command.name, operations);
   checkReadAndWriteConcerns(args);
+  checkInternalCollections(call, command.name, operations);
   const { name } = command;
   const database = args.database;
   const collection = targetCollectionName(args);

@@ -23,7 +23,7 @@ const square = (size: number) => {
 test("a point finds the larger shapes around it, in each geo field of an index", async () => {
   const { engine, documents, session, insert, find } = await documentsDatabase();
   const key = documentOf({ from: "2dsphere", to: "2dsphere" });
-  await documents.createIndexes(session.context, "b", [{ key, isUnique: true }]);
+  await documents.createIndexes(session.context, "b", [{ key }]);
   await insert({ _id: 1, from: square(40), to: [9, 9] }, { _id: 2, to: square(1e-6) });
   const at = (x: number) => {
     return { $geoIntersects: { $geometry: { type: "Point", coordinates: [x, x] } } };

@@ -93,7 +93,12 @@ function create({ args, client, context }: CommandCall): MaybePromise<CommandRep
     throw mqlError("CommandNotSupported", `Collections with '${kind}' are not supported`);
   }
   const view = parseViewOptions(args);
-  const others = new Map<string, BsonValue>(view ?? parseCappedOptions(args) ?? expiring);
+  const capped = parseCappedOptions(args);
+  if (expiring.has("timeseries") && (view ?? capped) !== undefined) {
+    const other = view === undefined ? "capped" : "viewOn";
+    throw mqlError("InvalidOptions", `'timeseries' is not allowed with '${other}'`);
+  }
+  const others = new Map<string, BsonValue>(view ?? [...(capped ?? []), ...expiring]);
   for (const name of storageOptions) {
     const value = args.value(name);
     if (value !== undefined) others.set(name, value);

@@ -1,4 +1,5 @@
 /** Implements find, count and distinct. */
+import { areEqual } from "../../../bson/compare.ts";
 import { bsonTypes, bsonDocumentFromFields } from "../../../bson/types.ts";
 import type { BsonArray, BsonValue } from "../../../bson/types.ts";
 import { BsonWriter } from "../../../bson/write.ts";
@@ -42,6 +43,11 @@ async function tail(
 ): Promise<CursorBatchSource> {
   const { clock, documents } = client.server;
   const { bucket, filter, projection, collation } = request;
+  if (
+    [...(request.sort ?? [])].some(([path, order]) => path !== "$natural" || !areEqual(order, 1))
+  ) {
+    throw mqlError("BadValue", "cannot use tailable option with a sort other than {$natural: 1}");
+  }
   const info = documents.findBucket(context, bucket);
   // As in MongoDB, a tailable cursor on an empty collection is exhausted immediately.
   if (info === undefined || (await documents.stats(context, bucket)).documents === 0) {

@@ -1,10 +1,12 @@
 /** Implements the commands that start and end sessions, and that commit and abort transactions. */
-import { Binary, bsonDocumentFromFields } from "../../../bson/types.ts";
-import type { BsonDocument } from "../../../bson/types.ts";
+import { Binary, bsonDocumentFromFields, isArray, isDocument } from "../../../bson/types.ts";
+import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
+import { toBinaryString } from "../../../engine/auth/binary.ts";
 import { receiptSessionKey } from "../../../models/documents/retryable-write-receipts.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
 import { declareAdminOperation } from "../access.ts";
 import type { CommandCall, CommandDefinitions } from "../command.ts";
+import { FieldReader } from "../request/fields.ts";
 import { addIsolationHintToError } from "../sessions/isolation.ts";
 import { parseSessionId, sessionIdPrefix, readTransactionNumber } from "../sessions/session-id.ts";
 import type { ClientSession } from "../sessions/client-session.ts";
@@ -43,6 +45,11 @@ function transactionOf({ args, transaction }: CommandCall): readonly [ClientSess
   throw mqlError("NoSuchTransaction", text);
 }
 
+function userNameIn(user: BsonValue): string {
+  const fields = FieldReader.of("killAllSessions", isDocument(user) ? user : new Map());
+  return toBinaryString(fields.text("user") ?? fields.missing("user"));
+}
+
 export const sessionCommands: CommandDefinitions = {
   startSession: { takes: [], operations: "user", run: startSession },
   // There is nothing to refresh, because a session id stays usable without being registered.
@@ -61,8 +68,13 @@ export const sessionCommands: CommandDefinitions = {
   killAllSessions: {
     takes: [],
     operations: declareAdminOperation("client|kill"),
-    run({ client }) {
-      client.server.sessions.endAll("");
+    run({ args, client }) {
+      const users = args.value(args.name);
+      const { sessions } = client.server;
+      if (!isArray(users) || users.length === 0) sessions.endAll("");
+      else
+        for (const name of users.map(userNameIn))
+          sessions.endAll(sessionIdPrefix({ account: { name } }));
       return done;
     },
   },

@@ -127,6 +127,9 @@ async function dbStats(call: CommandCall): Promise<BsonDocument> {
 async function dataSize(call: CommandCall): Promise<BsonDocument> {
   const { args, context, client } = call;
   const [database, collection] = splitNamespace(args.text(args.name) ?? "");
+  if (args.document("min")?.size || args.document("max")?.size) {
+    throw mqlError("CommandNotSupported", "Options 'min' and 'max' of dataSize are not supported");
+  }
   const inDatabase = { ...call, context: context.inNamespace(database) };
   const { documents, bytes } = await statsOf(inDatabase, collection);
   const millis = Math.max(0, client.server.clock.now() - client.server.time.now);

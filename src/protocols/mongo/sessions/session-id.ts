@@ -12,7 +12,11 @@ const UUID_SUBTYPE = 4;
 /**
  * Returns the prefix of a user's session ids, which keeps users from using each other's sessions.
  */
-export function sessionIdPrefix({ account }: MongoClient): string {
+export function sessionIdPrefix({
+  account,
+}: {
+  readonly account: { readonly name: string };
+}): string {
   return `${account.name}\0`;
 }
 
