@@ -15,8 +15,8 @@ test("a selective equality is read at once, and the other conditions are checked
   const projection = documentOf({ _id: 1 });
   const cases = [
     [{ odd: 1, pair: 3 }, {}, true, [7]],
-    [{ $and: [{ pair: 3 }, { name: { $ne: "x" } }] }, { maxTimeMs: 1_000 }, true, [6, 7]],
-    [{ pair: 3, name: { $ne: "x" } }, { limit: 1 }, true, [6]],
+    [{ $and: [{ pair: 3 }, { name: { $ne: "n7" } }] }, { maxTimeMs: 1_000 }, true, [6]],
+    [{ pair: 3, name: { $ne: "x" } }, { limit: 1 }, false, [6]],
     [{ _id: 7, odd: 0 }, {}, true, []],
     [{ pair: 3, name: { $ne: "x" } }, { skip: 1 }, false, [7]],
     [{ odd: 1, name: "n3" }, {}, false, [3]],

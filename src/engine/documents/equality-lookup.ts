@@ -26,9 +26,12 @@ export function tryEqualityLookup(
     const candidates = candidatesOf(view, bucket, plan);
     if (candidates === undefined) continue;
     if (candidates.some(({ length }) => length > DOCUMENT_BYTES_MAX)) return undefined;
+    const matches = candidates.filter(filter.matches);
+    // Only the planner knows the order of several documents, which a later page must continue.
+    if (matches.length > 1) return undefined;
     counts.keys += candidates.length;
     counts.documents += candidates.length;
-    return candidates.filter(filter.matches);
+    return matches;
   }
   return undefined;
 }

@@ -106,7 +106,7 @@ export class CompiledBucketRules {
   }
 
   /**
-   * Returns the index with the fewest fields that starts with `path` and has one entry per
+   * Returns the index with the fewest fields that starts with `path`, if it has one entry per
    * document, keyed by the unmodified value. The index may be sparse.
    */
   plainIndexOn(path: string): Index | undefined {
@@ -116,17 +116,21 @@ export class CompiledBucketRules {
 }
 
 function plainIndexes(rules: readonly CompiledIndexRules[]): ReadonlyMap<string, Index> {
-  const plain = new Map<string, Index>();
+  const shortest = new Map<string, Index>();
   for (const { index } of rules) {
-    const { fields, partialFilter, collation } = index;
-    const [first] = fields;
+    const [first] = index.fields;
     if (first === undefined || index.state !== "ready" || index.isHidden) continue;
-    if (partialFilter !== undefined || collation !== undefined || index.hasLongKeys) continue;
-    if (fields.some(({ isMultikey }) => isMultikey)) continue;
-    const other = plain.get(first.path);
-    if (other === undefined || fields.length < other.fields.length) plain.set(first.path, index);
+    const other = shortest.get(first.path);
+    const isShorter = other === undefined || index.fields.length < other.fields.length;
+    if (isShorter) shortest.set(first.path, index);
   }
-  return plain;
+  // The planner prefers the shortest index even if it is not plain, and another has another order.
+  return new Map([...shortest].filter(([, index]) => isPlainIndex(index)));
+}
+
+function isPlainIndex({ fields, partialFilter, collation, hasLongKeys }: Index): boolean {
+  if (partialFilter !== undefined || collation !== undefined || hasLongKeys) return false;
+  return !fields.some(({ isMultikey }) => isMultikey);
 }
 
 const rulesCache = new WeakMap<Bucket, CompiledBucketRules>();

@@ -104,7 +104,9 @@ export function indexAccessPaths(
   const { fields, isSparse } = rules.index;
   const { conditions, collation, isHinted = false } = wanted;
   const text = textRulesOf(rules.collation, collation);
-  const id = wanted.hasLongIds ? undefined : idBoundsOf(wanted);
+  // An index that has _id as a field must not count its conditions twice and outrank the primary.
+  const hasId = fields.some(({ path }) => path === "_id");
+  const id = wanted.hasLongIds || hasId ? undefined : idBoundsOf(wanted);
   return indexBoundsOf(fields, conditions.all, text)
     .filter((bounds) => isHinted || !isSparse || demandsValue(fields, bounds, conditions))
     .map((bounds) => pathWithin([...bounds, id], rules, wanted));

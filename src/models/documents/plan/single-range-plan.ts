@@ -3,7 +3,8 @@
  * unsorted or sorted by that field. No filter is compiled and no plans are compared. For any other
  * query, trySingleRangePlan() returns undefined and choose-plan.ts takes over.
  *
- * All documents in the range match, each has one entry there, and results are in index order.
+ * All documents in the range match, and each has one entry there. The index and the direction must
+ * be the planner's, ties included, because it serves the later pages of the same query.
  */
 import type { Key } from "../../../base/key.ts";
 import { encodeOrderedKey } from "../../../bson/ordered-key.ts";
@@ -63,7 +64,9 @@ export function trySingleRangePlan(
   const index = compiledRulesOfBucket(bucket).plainIndexOn(path);
   if (index === undefined || (hint !== undefined && hint !== index.name)) return undefined;
   const head = indexEntryPrefix(index.id);
-  const indexScan = { index, isReversed: isForward === (index.fields[0]?.isDescending ?? false) };
+  const isOrdered = sorted !== undefined && !isSingleValue(filterField?.[1]);
+  const isReversed = isOrdered && isForward === (index.fields[0]?.isDescending ?? false);
+  const indexScan = { index, isReversed };
   if (filterField === undefined) {
     return index.isSparse ? undefined : { ...indexScan, start: head, end: prefixEnd(head) };
   }
@@ -152,6 +155,11 @@ function rangeIn(condition: BsonValue, bytesMax: number): RowRange | undefined {
   const [range] = all?.ranges ?? [];
   if (range === undefined || all?.ranges.length !== 1) return undefined;
   return range.start.length > bytesMax || range.end.length > bytesMax ? undefined : range;
+}
+
+/** Returns whether the condition allows one value only, so that a sort by its field does nothing. */
+function isSingleValue(condition: BsonValue | undefined): boolean {
+  return isDocument(condition) ? condition.has("$eq") : condition !== undefined;
 }
 
 const operators: ReadonlyMap<string, CompareOperator> = new Map([
