@@ -7,7 +7,7 @@ import type { BsonDocument, BsonValue } from "../bson/types.ts";
 import { toDouble } from "../bson/arithmetic.ts";
 import { isTruthy } from "./filter/parse-conditions.ts";
 import { mqlError } from "./mql-error.ts";
-import { parseFieldPath } from "./pipeline/field-path.ts";
+import { isOperatorName, parseFieldPath } from "./pipeline/field-path.ts";
 import type { FieldPath } from "./pipeline/field-path.ts";
 import { formatFieldForError } from "./format-value-for-error.ts";
 
@@ -145,7 +145,7 @@ class ProjectionParser {
       const text = "An empty sub-projection is not a valid value. Found empty object at path";
       throw mqlError(51270, text);
     }
-    if (value.size > 1 || !operator.startsWith("$")) {
+    if (value.size > 1 || !isOperatorName(operator)) {
       for (const [name, each] of value) this.add(path, name, each);
       return;
     }

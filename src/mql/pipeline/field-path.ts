@@ -17,6 +17,8 @@ export type FieldPath = readonly string[];
 
 /** The maximum number of components in a path, as in MongoDB. */
 const PATH_DEPTH_MAX = 200;
+/** The fields of a DBRef are the only names in a path that may start with $. */
+const dbRefFields: ReadonlySet<string> = new Set(["$ref", "$id", "$db"]);
 
 /** Checks a path as MongoDB does, and splits it. */
 export function parseFieldPath(path: string): FieldPath {
@@ -30,9 +32,13 @@ export function parseFieldPath(path: string): FieldPath {
   return names;
 }
 
+export function isOperatorName(name: string): boolean {
+  return name.startsWith("$") && !dbRefFields.has(name);
+}
+
 export function checkFieldName(name: string): void {
   if (name === "") throw mqlError(15998, "FieldPath field names may not be empty strings.");
-  if (name.startsWith("$")) {
+  if (isOperatorName(name)) {
     const hint = "Consider using $getField or $setField.";
     throw mqlError(16410, `FieldPath field names may not start with '$'. ${hint}`);
   }

@@ -5,7 +5,7 @@ import { compileExpression } from "../../expression/compile-expression.ts";
 import type { Expression } from "../../expression/expression.ts";
 import { isTruthy } from "../../filter/parse-conditions.ts";
 import { mongoCodeOf, mqlError } from "../../mql-error.ts";
-import { parseFieldPath } from "../field-path.ts";
+import { isOperatorName, parseFieldPath } from "../field-path.ts";
 import type { FieldPath } from "../field-path.ts";
 import {
   getOrCreateChild,
@@ -136,7 +136,7 @@ class ProjectParser {
       const text = "An empty sub-projection is not a valid value. Found empty object at path";
       throw mqlError(51270, text);
     }
-    if (value.size === 1 && first.startsWith("$")) {
+    if (value.size === 1 && isOperatorName(first)) {
       const text = "Cannot use expression other than $meta in exclusion projection";
       this.#compute(reserveProjectionSlot(parent, parseFieldPath(name), name), value, {
         code: 31252,
