@@ -78,7 +78,7 @@ export type {
   Update,
   UpdateOperators,
 } from "./engine/documents/library/document-types.ts";
-export type { Projected } from "./engine/documents/library/projected.ts";
+export type { Projected, ProjectionResult } from "./engine/documents/library/projected.ts";
 export { Decimal128, ObjectId } from "./engine/documents/library/values.ts";
 export type {
   AnyEventInput,

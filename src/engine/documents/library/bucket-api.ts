@@ -14,7 +14,7 @@ import type {
   Stored,
   Update,
 } from "./document-types.ts";
-import type { Projected } from "./projected.ts";
+import type { ProjectionResult } from "./projected.ts";
 
 /** Options common to all queries. */
 export interface SearchOptions {
@@ -169,11 +169,11 @@ export interface BucketOperations<T extends object> {
   insertOne(document: NewDocument<T>): IdOf<T>;
   /** Inserts all documents atomically and returns their _ids. */
   insertMany(documents: readonly NewDocument<T>[]): IdOf<T>[];
-  /** With a projection, the result has only the projected fields. */
+  /** With a projection, the result has only the projected fields. Its type keeps the others. */
   findOne<const P extends Projection<T>>(
     filter: Filter<T> | undefined,
     options: FindOneOptions<T> & { readonly projection: P },
-  ): Projected<T, P> | undefined;
+  ): ProjectionResult<T, P> | undefined;
   /** Returns the first matching document, or undefined if none matches. */
   findOne(filter?: Filter<T>, options?: FindOneOptions<T>): Stored<T> | undefined;
   /** Returns the number of matching documents. */
@@ -194,12 +194,12 @@ export interface BucketOperations<T extends object> {
   deleteOne(filter: Filter<T>, options?: SearchOptions): number;
   /** Deletes all matching documents and returns the number deleted. */
   deleteMany(filter: Filter<T>, options?: SearchOptions): number;
-  /** With a projection, the result has only the projected fields. */
+  /** With a projection, the result has only the projected fields. Its type keeps the others. */
   findOneAndUpdate<const P extends Projection<T>>(
     filter: Filter<T>,
     update: Update<T>,
     options: FindOneAndUpdateOptions<T> & { readonly projection: P },
-  ): Projected<T, P> | undefined;
+  ): ProjectionResult<T, P> | undefined;
   /**
    * Updates the first matching document and returns it, by default as it was before the update.
    * Returns undefined if none matches.
@@ -209,31 +209,31 @@ export interface BucketOperations<T extends object> {
     update: Update<T>,
     options?: FindOneAndUpdateOptions<T>,
   ): Stored<T> | undefined;
-  /** With a projection, the result has only the projected fields. */
+  /** With a projection, the result has only the projected fields. Its type keeps the others. */
   findOneAndReplace<const P extends Projection<T>>(
     filter: Filter<T>,
     document: Replacement<T>,
     options: FindOneAndReplaceOptions<T> & { readonly projection: P },
-  ): Projected<T, P> | undefined;
+  ): ProjectionResult<T, P> | undefined;
   /** Like findOneAndUpdate(), but replaces the document. */
   findOneAndReplace(
     filter: Filter<T>,
     document: Replacement<T>,
     options?: FindOneAndReplaceOptions<T>,
   ): Stored<T> | undefined;
-  /** With a projection, the result has only the projected fields. */
+  /** With a projection, the result has only the projected fields. Its type keeps the others. */
   findOneAndDelete<const P extends Projection<T>>(
     filter: Filter<T>,
     options: FindOneAndDeleteOptions<T> & { readonly projection: P },
-  ): Projected<T, P> | undefined;
+  ): ProjectionResult<T, P> | undefined;
   /** Deletes the first matching document and returns it, or undefined if none matches. */
   findOneAndDelete(filter: Filter<T>, options?: FindOneAndDeleteOptions<T>): Stored<T> | undefined;
-  /** With a projection, the results have only the projected fields. */
+  /** With a projection, the result has only the projected fields. Its type keeps the others. */
   searchVectors<const P extends Projection<T>>(
     field: VectorField<T>,
     vector: readonly number[] | Float32Array,
     options: VectorSearchOptions<T> & { readonly projection: P },
-  ): ScoredDocument<Projected<T, P>>[];
+  ): ScoredDocument<ProjectionResult<T, P>>[];
   /**
    * Returns the documents whose vectors are most similar to this one, best first. Fails with
    * NOT_FOUND if the field has no vector index.
@@ -265,11 +265,11 @@ export interface BucketScope<
 > extends BucketOperations<T> {
   /** Returns the distinct values of a field. Each array element counts as a separate value. */
   distinct<Value = unknown>(field: string, filter?: Filter<T>, options?: SearchOptions): Value[];
-  /** With a projection, the result has only the projected fields. */
+  /** With a projection, the result has only the projected fields. Its type keeps the others. */
   find<const P extends Projection<T>>(
     filter: Filter<T> | undefined,
     options: FindOptions<T> & { readonly projection: P },
-  ): FoundInTransaction<Projected<T, P>>;
+  ): FoundInTransaction<ProjectionResult<T, P>>;
   /** Returns a cursor over the matching documents. */
   find(filter?: Filter<T>, options?: FindOptions<T>): FoundInTransaction<Stored<T>>;
   /** Runs a MongoDB aggregation pipeline. */
@@ -338,52 +338,52 @@ export interface BucketApi<T extends object = Record<string, unknown>> extends P
     filter?: Filter<T>,
     options?: SearchOptions,
   ): Promise<Value[]>;
-  /** With a projection, the result has only the projected fields. */
+  /** With a projection, the result has only the projected fields. Its type keeps the others. */
   findOne<const P extends Projection<T>>(
     filter: Filter<T> | undefined,
     options: FindOneOptions<T> & { readonly projection: P },
-  ): Promise<Projected<T, P> | undefined>;
+  ): Promise<ProjectionResult<T, P> | undefined>;
   /** Returns the first matching document, or undefined if none matches. */
   findOne(filter?: Filter<T>, options?: FindOneOptions<T>): Promise<Stored<T> | undefined>;
-  /** With a projection, the result has only the projected fields. */
+  /** With a projection, the result has only the projected fields. Its type keeps the others. */
   findOneAndUpdate<const P extends Projection<T>>(
     filter: Filter<T>,
     update: Update<T>,
     options: FindOneAndUpdateOptions<T> & { readonly projection: P },
-  ): Promise<Projected<T, P> | undefined>;
+  ): Promise<ProjectionResult<T, P> | undefined>;
   /** Updates the first matching document and returns it, by default as it was before. */
   findOneAndUpdate(
     filter: Filter<T>,
     update: Update<T>,
     options?: FindOneAndUpdateOptions<T>,
   ): Promise<Stored<T> | undefined>;
-  /** With a projection, the result has only the projected fields. */
+  /** With a projection, the result has only the projected fields. Its type keeps the others. */
   findOneAndReplace<const P extends Projection<T>>(
     filter: Filter<T>,
     document: Replacement<T>,
     options: FindOneAndReplaceOptions<T> & { readonly projection: P },
-  ): Promise<Projected<T, P> | undefined>;
+  ): Promise<ProjectionResult<T, P> | undefined>;
   /** Like findOneAndUpdate(), but replaces the document. */
   findOneAndReplace(
     filter: Filter<T>,
     document: Replacement<T>,
     options?: FindOneAndReplaceOptions<T>,
   ): Promise<Stored<T> | undefined>;
-  /** With a projection, the result has only the projected fields. */
+  /** With a projection, the result has only the projected fields. Its type keeps the others. */
   findOneAndDelete<const P extends Projection<T>>(
     filter: Filter<T>,
     options: FindOneAndDeleteOptions<T> & { readonly projection: P },
-  ): Promise<Projected<T, P> | undefined>;
+  ): Promise<ProjectionResult<T, P> | undefined>;
   /** Deletes the first matching document and returns it, or undefined if none matches. */
   findOneAndDelete(
     filter: Filter<T>,
     options?: FindOneAndDeleteOptions<T>,
   ): Promise<Stored<T> | undefined>;
-  /** With a projection, the result has only the projected fields. */
+  /** With a projection, the result has only the projected fields. Its type keeps the others. */
   find<const P extends Projection<T>>(
     filter: Filter<T> | undefined,
     options: FindOptions<T> & { readonly projection: P },
-  ): Found<Projected<T, P>>;
+  ): Found<ProjectionResult<T, P>>;
   /** Returns a cursor over the matching documents. It reads a snapshot of the bucket. */
   find(filter?: Filter<T>, options?: FindOptions<T>): Found<Stored<T>>;
   /** Runs a MongoDB aggregation pipeline. $out and $merge write only when the cursor is read. */
@@ -391,12 +391,12 @@ export interface BucketApi<T extends object = Record<string, unknown>> extends P
     pipeline: readonly object[],
     options?: SearchOptions,
   ): Found<Row>;
-  /** With a projection, the results have only the projected fields. */
+  /** With a projection, the result has only the projected fields. Its type keeps the others. */
   searchVectors<const P extends Projection<T>>(
     field: VectorField<T>,
     vector: readonly number[] | Float32Array,
     options: VectorSearchOptions<T> & { readonly projection: P },
-  ): Promise<ScoredDocument<Projected<T, P>>[]>;
+  ): Promise<ScoredDocument<ProjectionResult<T, P>>[]>;
   /**
    * Returns the documents whose vectors are most similar to this one, best first. Fails with
    * NOT_FOUND if the field has no vector index.

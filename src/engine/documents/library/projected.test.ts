@@ -4,6 +4,7 @@ import { test } from "node:test";
 import { openLibrary } from "../../../../test/support/library-database.ts";
 import type { BucketApi, FindOptions } from "./bucket-api.ts";
 import type { Projection, Stored } from "./document-types.ts";
+import type { Projected } from "./projected.ts";
 
 interface Shop {
   _id: number;
@@ -21,25 +22,41 @@ function same<A, B>(found: A | undefined, wanted: B & Same<A, B>): void {
 
 const shop: Shop = { _id: 1, name: "Blue bikes", place: [10, 59], items: [{ sku: "a", price: 2 }] };
 
-test("the result of a projection has the type of its fields", async (t) => {
+test("Projected has the fields of a projection, and accepts its result", async (t) => {
   const db = await openLibrary(t);
   const shops = db.bucket<Shop>("shops");
   await shops.insert(shop);
   const { _id, name, place, items } = shop;
-  same(await shops.findOne({}, { projection: { name: 1 } }), { _id, name });
-  same(await shops.findOne({}, { projection: { _id: true } }), { _id });
-  same(await shops.findOne({}, { projection: { _id: 0 } }), { name, place, items });
-  const [nested] = await shops.find({}, { projection: { _id: 0, "items.sku": 1 } }).toArray();
-  same(nested, { items: [{ sku: "a" }] });
-  const without = { place: 0, "items.sku": 0 } as const;
-  same(await shops.findOne({}, { projection: without }), { _id, name, items: [{ price: 2 }] });
-  const computed = await shops.findOne({}, { projection: { count: { $size: "$items" } } });
-  same(computed, { _id, count: 1 as unknown });
-  same(await shops.findOne({}, { projection: { items: { $slice: 1 } } }), shop);
-  const deleted = await db.transact((tx) => {
+  const find = <const P extends Projection<Shop>>(
+    projection: P,
+  ): Promise<Projected<Shop, P> | undefined> => shops.findOne({}, { projection });
+  same(await find({ name: 1 }), { _id, name });
+  same(await find({ _id: true }), { _id });
+  same(await find({ _id: 0 }), { name, place, items });
+  same(await find({ _id: 0, "items.sku": 1 }), { items: [{ sku: "a" }] });
+  same(await find({ place: 0, "items.sku": 0 }), { _id, name, items: [{ price: 2 }] });
+  same(await find({ count: { $size: "$items" } }), { _id, count: 1 as unknown });
+  same(await find({ items: { $slice: 1 } }), shop);
+  const deleted: Pick<Shop, "name"> | undefined = await db.transact((tx) => {
     return tx.bucket<Shop>("shops").findOneAndDelete({}, { projection: { name: 1, _id: 0 } });
   });
   same(deleted, { name });
+});
+
+test("the result of a projection can still be used as a whole document", async (t) => {
+  const shops = (await openLibrary(t)).bucket<Shop>("shops");
+  await shops.insert(shop);
+  let found = await shops.findOne({}, { projection: { name: 1 } });
+  assert.equal(found?.place?.length, undefined);
+  found = await shops.findOne({});
+  assert.deepEqual(found, shop);
+  const nested = await shops.find({}, { projection: { "items.sku": 1 } }).toArray();
+  const prices = (nested satisfies Shop[]).flatMap(({ items }) => items.map(({ price }) => price));
+  assert.deepEqual(prices, [undefined]);
+  const first = <T extends object>(from: BucketApi<T>): Promise<Stored<T> | undefined> => {
+    return from.findOne(undefined, { projection: { _id: 1 } });
+  };
+  assert.deepEqual(await first(shops), { _id: 1 });
 });
 
 test("a projection that is not known exactly gives the whole type", async (t) => {

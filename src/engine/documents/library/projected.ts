@@ -2,6 +2,12 @@
 import type { Stored } from "./document-types.ts";
 
 /**
+ * What a query with the projection `P` returns. Its type keeps all fields of `T`, so that it can be
+ * used as a whole document. Assign it to a `Projected` to allow only the fields that it really has.
+ */
+export type ProjectionResult<T, P> = Stored<T> & Projected<T, P>;
+
+/**
  * A document of type `T` after the projection `P`. Computed fields are `unknown`. It is the whole
  * document if the bucket has no type, or if `P` is not known exactly, as in `{ name: number }`.
  */
