@@ -205,6 +205,7 @@ class PipelineRun {
     }
     const { hint } = request;
     const selection = new DocumentQueryExecutor(this.#bucket, { ...start, hint }, environment);
+    if (start.groupEnds !== undefined) return selection.withGroupEnds(view, start.groupEnds);
     return isCountOnlyPipeline(pipeline) ? selection.matches(view) : selection.documents(view);
   }
 

@@ -32,6 +32,8 @@ import {
   planDistinctScan,
 } from "../../models/documents/plan/distinct-scan.ts";
 import type { DistinctPlan } from "../../models/documents/plan/distinct-scan.ts";
+import { planGroupEndsScan, scanGroupEnds } from "../../models/documents/plan/group-ends-scan.ts";
+import type { GroupEnds } from "../../mql/pipeline/group-ends.ts";
 import {
   narrowReadSetToMatches,
   executeReadPlan,
@@ -246,6 +248,15 @@ export class DocumentQueryExecutor {
     const plan = this.distinctPlan(path);
     if (plan === undefined || this.#bucket === undefined) return this.documents(view);
     return scanForDistinctValues(plan, narrowReadSetToMatches(this.#scan(view, this.#bucket)));
+  }
+
+  /** Returns a subset of documents() that has the first or the last document of each group. */
+  withGroupEnds(view: ReadView, ends: GroupEnds): PausableIterable<Buffer> {
+    const { skip, limit } = this.#request;
+    const chosen = skip || limit !== undefined ? undefined : this.plan();
+    const plan = chosen && planGroupEndsScan(chosen, ends);
+    if (plan === undefined || this.#bucket === undefined) return this.documents(view);
+    return scanGroupEnds(plan, narrowReadSetToMatches(this.#scan(view, this.#bucket)));
   }
 
   countPlan(): CountPlan {

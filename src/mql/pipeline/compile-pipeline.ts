@@ -11,6 +11,8 @@ import { extractPushedDownStages } from "./stage-pushdown.ts";
 import { setUpMetaOperator } from "./metadata.ts";
 import { moveMatchesEarlier } from "./move-matches.ts";
 import type { PlannedStage } from "./move-matches.ts";
+import { moveSortsBeforeLookups } from "./move-sorts.ts";
+import { groupEndsOf } from "./group-ends.ts";
 import { parseStages } from "./parse-stages.ts";
 import type { Pipeline, PipelineOutputSpec, PipelineInputSpec } from "./pipeline.ts";
 import type { SourceStage } from "./stage-table.ts";
@@ -93,7 +95,7 @@ function planned(
   opening: SourceStage | undefined,
   context: StageContext,
 ): { readonly start: PipelineInputSpec; readonly stages: readonly Stage[] } {
-  const moved = moveMatchesEarlier(stages);
+  const moved = moveSortsBeforeLookups(moveMatchesEarlier(stages));
   const taken = opening === undefined ? extractPushedDownStages(moved) : undefined;
   const rest = moved.slice(taken?.count ?? 0);
   const own = rest.map(({ name, argument, rule, stage }, at) => {
@@ -103,7 +105,11 @@ function planned(
     assert(rule.kind === "stage", () => `${name} has its place at an end`);
     return rule.compile(argument, context, rest.slice(at + 1));
   });
-  if (taken !== undefined) return { start: { ...taken.start, fields: fieldsOf(own) }, stages: own };
+  if (taken !== undefined) {
+    const groupEnds = taken.start.sort && groupEndsOf(rest[0]);
+    const start = { ...taken.start, fields: fieldsOf(own), ...(groupEnds && { groupEnds }) };
+    return { start, stages: own };
+  }
   const all = opening?.stage === undefined ? own : [opening.stage, ...own];
   return { start: opening?.start as PipelineInputSpec, stages: all };
 }

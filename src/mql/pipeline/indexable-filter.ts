@@ -7,10 +7,12 @@
  * is skipped if x is an array: a path through an array evaluates to an array, so the expression
  * could be true where the condition is false.
  */
+import { isCronosError } from "../../base/errors.ts";
 import { isArray, isDocument, undefinedValue } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import { compileExpression } from "../expression/compile-expression.ts";
 import type { FilterNode } from "../filter/filter-node.ts";
+import { runOutsideResumableCall, WORK_UNITS_PER_SLICE, workBudgetExceeded } from "../pauses.ts";
 import type { QueryContext } from "../query-context.ts";
 
 /** Returns the indexable part of a filter, or undefined if there is none. */
@@ -86,15 +88,31 @@ function pathOf(value: BsonValue): string | undefined {
 
 /**
  * Evaluates an expression that does not depend on the document, with missing converted to null.
- * Returns undefined for other expressions.
+ * Returns undefined for other expressions, and for a computation that fails or takes long: the
+ * filter repeats it, and reports the error only if a document reaches it.
  */
 function evaluateIfConstant(
   value: BsonValue,
   context: QueryContext,
 ): { readonly value: BsonValue } | undefined {
   const expression = compileExpression(value, context);
-  if (!expression.isConstant && !isLaterVariable(value, context)) return undefined;
-  return { value: expression.evaluate(new Map(), context.variables) ?? null };
+  const evaluate = () => ({ value: expression.evaluate(new Map(), context.variables) ?? null });
+  if (expression.isConstant || isLaterVariable(value, context)) return evaluate();
+  if (expression.fields?.size !== 0 || variesByDocument(value)) return undefined;
+  try {
+    const result = runOutsideResumableCall(evaluate, WORK_UNITS_PER_SLICE);
+    return result === workBudgetExceeded ? undefined : result;
+  } catch (error) {
+    if (isCronosError(error) && error.code !== "INTERNAL") return undefined;
+    throw error;
+  }
+}
+
+/** Returns whether an expression has an operator whose value varies although it reads no field. */
+function variesByDocument(value: BsonValue): boolean {
+  if (isArray(value)) return value.some(variesByDocument);
+  if (!isDocument(value)) return false;
+  return value.has("$rand") || value.has("$meta") || [...value.values()].some(variesByDocument);
 }
 
 function isLaterVariable(value: BsonValue, { laterVariables }: QueryContext): boolean {

@@ -3,6 +3,7 @@ import type { BsonDocument, BsonValue } from "../../bson/types.ts";
 import type { FilterNode } from "../filter/filter-node.ts";
 import type { MqlDocument } from "../mql-document.ts";
 import type { PausableIterable } from "../steps.ts";
+import type { GroupEnds } from "./group-ends.ts";
 
 /** A collection, in the database of the pipeline unless it names another one. */
 export interface CollectionName {
@@ -47,6 +48,8 @@ export type PipelineInputSpec =
       readonly limit?: number | undefined;
       /** The top-level fields that run() reads, or undefined if it may read any field. */
       readonly fields?: ReadonlySet<string> | undefined;
+      /** If set, run() has the same result without the other documents of each group. */
+      readonly groupEnds?: GroupEnds | undefined;
     }
   /** The input is the results of a vector search, each wrapped by wrapDocumentWithScore(). */
   | { readonly kind: "vectors"; readonly query: VectorQuery }

@@ -64,13 +64,22 @@ function hasValues(
 }
 
 /** Yields a subset of the matching documents that covers all distinct values of the field. */
-export function* scanForDistinctValues(
-  { path, at }: DistinctPlan,
+export function scanForDistinctValues(
+  plan: DistinctPlan,
   scan: ScanContext,
+): PausableIterable<Buffer> {
+  return scanWithSeeks(plan.path, scan, (row, document) => boundAfter(row, document, plan));
+}
+
+/** Yields the matches of an index. After each one, it seeks to the key that `boundOf` returns. */
+export function* scanWithSeeks(
+  path: AccessPath,
+  scan: ScanContext,
+  boundOf: (row: Key, document: Buffer) => Key | undefined,
 ): PausableIterable<Buffer> {
   const head = indexEntryPrefix(path.rules?.index.id ?? 0);
   let steps = 0;
-  for (const { start, end } of path.ranges) {
+  for (const { start, end } of path.order === "reverse" ? path.ranges.toReversed() : path.ranges) {
     if (++steps % ROWS_PER_YIELD === 0) yield undefined;
     const rows = rowsPassingEntryChecks(path, { start: head + start, end: head + end }, scan);
     try {
@@ -84,7 +93,7 @@ export function* scanForDistinctValues(
             : fetchIfMatching(row[0].slice(idKeyOffsetInIndexEntry(...row)), scan);
         for (const document of found) {
           yield document;
-          if (row && document) bound = boundAfter(row[0], document, { path, at });
+          if (row && document) bound = boundOf(row[0], document);
         }
         step = rows.next(bound);
       }
