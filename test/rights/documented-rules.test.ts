@@ -134,6 +134,7 @@ test("a batch cannot take the id of a batch whose join is in another topic", asy
   const { as } = await serve(t);
   const start = async (topic: string) => {
     const job = defineJob<number>(topic);
+    // oxlint-disable-next-line unicorn/no-thenable -- the name of the option
     return (await as(`~${topic} +@all`)).jobs.batch("b", [job.call(1)], { then: job.call(2) });
   };
   await start("ann");

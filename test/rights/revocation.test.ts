@@ -9,6 +9,7 @@ import type { TestContext } from "node:test";
 import { Redis } from "ioredis";
 import { MongoClient } from "mongodb";
 import { connect } from "../../src/client/connect.ts";
+import { collectItems } from "../support/library-database.ts";
 import { ServerProcess } from "../support/server-process.ts";
 import { until } from "../support/until.ts";
 
@@ -110,9 +111,7 @@ test("the library's waits and queries end when their permission is revoked", asy
   await documents.next();
   await user.loseAll();
   await Promise.all(waits);
-  await assert.rejects(async () => {
-    while ((await documents.next()).done !== true);
-  }, denied);
+  await assert.rejects(collectItems({ [Symbol.asyncIterator]: () => documents }), denied);
 });
 
 test("a waiting result is hidden once its user may no longer see payloads", async (t) => {

@@ -77,14 +77,19 @@ export function includesWrite(calls: readonly ScopedOperation[]): boolean {
 
 /** Throws Unauthorized unless the client may run all operations in `calls`. */
 export function checkAccess(
-  call: Pick<CommandCall, "client" | "args">,
+  call: CommandCall,
   name: string,
   calls: readonly ScopedOperation[],
 ): void {
-  const { client, args } = call;
-  const { account } = client;
-  if (account.access.isUnrestricted) return;
-  const denial = firstDenial(account, calls.flatMap(needsOf));
+  if (!call.client.account.access.isUnrestricted) checkNeeds(call, name, calls.flatMap(needsOf));
+}
+
+export function checkNeeds(
+  { client, args }: CommandCall,
+  name: string,
+  needs: readonly AccessRequest[],
+): void {
+  const denial = firstDenial(client.account, needs);
   if (denial === undefined) return;
   client.logDenial(denial);
   const text = `not authorized on ${args.database} to execute command ${name}`;
@@ -92,6 +97,6 @@ export function checkAccess(
   throw mqlError("Unauthorized", text, { kind: "PERMISSION_DENIED", details });
 }
 
-function needsOf(call: ScopedOperation): readonly AccessRequest[] {
+export function needsOf(call: ScopedOperation): readonly AccessRequest[] {
   return call.operation.needs(call.args ?? [], call);
 }

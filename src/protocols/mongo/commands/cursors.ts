@@ -4,7 +4,7 @@ import { bsonDocumentFromFields, typeNameOfValue } from "../../../bson/types.ts"
 import type { BsonValue } from "../../../bson/types.ts";
 import type { MaybePromise } from "../../../engine/documents/documents-api.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
-import { checkAccess } from "../access.ts";
+import { checkNeeds } from "../access.ts";
 import type { CommandCall, CommandDefinitions } from "../command.ts";
 import type { CursorBatch, CursorWaitOptions } from "../cursors/batch-source.ts";
 import { ChangeStream } from "../cursors/change-stream.ts";
@@ -41,7 +41,7 @@ function getMore(call: CommandCall): MaybePromise<CommandReply> {
   }
   let batch: MaybePromise<CursorBatch>;
   try {
-    checkAccess(call, "getMore", cursor.operations);
+    checkNeeds(call, "getMore", cursor.needs);
     if (cursor.collection !== undefined) {
       checkCollectionExists(client.server.documents, call.context, cursor.collection);
     }
@@ -54,7 +54,7 @@ function getMore(call: CommandCall): MaybePromise<CommandReply> {
   return batch.then(
     (found) => {
       try {
-        checkAccess(call, "getMore", cursor.operations);
+        checkNeeds(call, "getMore", cursor.needs);
       } catch (error) {
         return fail(call, cursor, error);
       }

@@ -34,7 +34,7 @@ test("MongoCursorRegistry: one command at a time uses a cursor, and only its use
     ns: "d.c",
     source: source(() => {}),
     account: ann,
-    operations: [],
+    needs: [],
     lsid: "s",
   });
   assert.ok(id > 0n && id < 2n ** 63n);
@@ -63,7 +63,7 @@ test("MongoCursorRegistry closes idle cursors", async () => {
   const closed: string[] = [];
   const open = (name: string) => {
     const options = { ns: "d.c", source: source(() => closed.push(name)), account: ann };
-    return cursors.add({ ...options, operations: [], lsid: undefined });
+    return cursors.add({ ...options, needs: [], lsid: undefined });
   };
   open("old");
   const busy = open("busy");

@@ -5,9 +5,9 @@
 import { mqlError } from "../../../mql/mql-error.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { Random } from "../../../ports/random.ts";
+import type { AccessRequest } from "../../../engine/auth/access-request.ts";
 import type { Account } from "../../../engine/auth/user-store.ts";
 import { CursorRegistry } from "../../cursors/cursor-registry.ts";
-import type { ScopedOperation } from "../command.ts";
 import type { CursorBatchSource } from "./batch-source.ts";
 import type { CollectionIdentity } from "./collection-identity.ts";
 
@@ -18,8 +18,8 @@ export interface CursorOptions {
   readonly ns: string;
   readonly source: CursorBatchSource;
   readonly account: Account;
-  /** The operations of the command that opened the cursor. The account must still be allowed them. */
-  readonly operations: readonly ScopedOperation[];
+  /** The permissions of the command that opened the cursor, which the account must keep. */
+  readonly needs: readonly AccessRequest[];
   /** The id of the client's logical session, if it has one. */
   readonly lsid: string | undefined;
   /** How long getMore waits for documents by default. If omitted, it does not wait. */

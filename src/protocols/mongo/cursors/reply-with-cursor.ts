@@ -3,7 +3,7 @@ import { must } from "../../../base/assert.ts";
 import type { BsonDocument } from "../../../bson/types.ts";
 import type { MaybePromise } from "../../../engine/documents/documents-api.ts";
 import { andThen } from "../../../engine/documents/maybe-promise.ts";
-import { resolveCommandOperations } from "../access.ts";
+import { needsOf, resolveCommandOperations } from "../access.ts";
 import type { CommandCall } from "../command.ts";
 import { cursorReply } from "../request/reply.ts";
 import type { CommandReply } from "../request/reply.ts";
@@ -89,7 +89,7 @@ function registerCursor(
   const { account } = client;
   const isSnapshot = snapshotTime !== undefined;
   const operations = resolveCommandOperations(call, must(call.commands.find(args.name)));
-  const owner = { account, operations, lsid };
+  const owner = { account, needs: operations.flatMap(needsOf), lsid };
   const { id } = cursors.add({ ...owner, ns, source, waitMs, collection, isSnapshot });
   transaction?.onEnd(() => void cursors.end(id));
   return id;
