@@ -141,6 +141,14 @@ export class DiskReserve {
     return this.#cause;
   }
 
+  /** Consumers may use half of the reserve (Transaction.consume()). The rest is for deleting. */
+  get consumerRoomBytes(): number {
+    const space = this.#measurement;
+    if (space === undefined) return 0;
+    const left = Math.min(space.freeBytes, space.rowBytes + space.reserveBytes);
+    return Math.max(0, left - this.#loggedBytes - space.reserveBytes / 2);
+  }
+
   /**
    * The maximum number of log bytes to keep for readers that lag behind while disk space is low. It
    * is undefined while space is ample.

@@ -6,6 +6,44 @@
 import type { Key } from "../base/key.ts";
 import type { ReadView } from "../store/base-tree.ts";
 import type { WriteSink } from "./write-overlay.ts";
+import { BOOKKEEPING_BYTES } from "./write-usage.ts";
+import type { DiskPart } from "./write-usage.ts";
+
+/** The rows of deleted ranges that netAddedBytes() reads. */
+const RANGE_ROWS_MAX = 10_000;
+
+/** Returns why a transaction must be rejected, unless its parts together consume or free space. */
+export function refusalOfDiskParts(parts: readonly DiskPart[]): string | undefined {
+  const added = parts.reduce((sum, { addedBytes }) => sum + addedBytes, 0);
+  const consumed = parts.flatMap(({ consumedBytes }) => consumedBytes ?? []);
+  const allowed = consumed.length === 0 ? 0 : Math.max(...consumed) + BOOKKEEPING_BYTES;
+  return added < allowed ? undefined : parts.find(({ refusal }) => refusal)?.refusal;
+}
+
+/** Returns an upper bound of the bytes that the writes add, less those that they remove. */
+export function netAddedBytes(writes: (sink: WriteSink) => void, before: ReadView): number {
+  const removed = new Map<Key, number>();
+  let added = 0;
+  let limit = RANGE_ROWS_MAX;
+  const remove = (key: Key, value = before.get(key)): void => {
+    if (value !== undefined) removed.set(key, key.length + value.length);
+  };
+  writes({
+    put: (key, value) => {
+      added += key.length + value.length;
+      remove(key);
+    },
+    delete: (key) => remove(key),
+    deleteRange: (start, end) => {
+      for (const [key, value] of before.range(start, end)) {
+        if (--limit < 0) return;
+        remove(key, value);
+      }
+    },
+  });
+  for (const bytes of removed.values()) added -= bytes;
+  return added;
+}
 
 /**
  * Returns whether the writes free space. `writes` sends the operation's writes to a sink, and

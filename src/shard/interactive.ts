@@ -94,6 +94,7 @@ export class InteractiveTransaction implements Transaction {
   readonly #idle: IdleTimer;
   #ended: CronosError | undefined;
   #failed: ReadWriteSet | undefined;
+  #consumed: { bytes: number } | undefined;
 
   constructor(host: InteractiveTransactionServices, options: InteractiveTransactionOptions = {}) {
     this.#host = host;
@@ -294,6 +295,17 @@ export class InteractiveTransaction implements Transaction {
 
   useReserve(bytes = Number.POSITIVE_INFINITY): void {
     this.atCommit((tx) => tx.useReserve(bytes), 0);
+  }
+
+  consume(bytes: number): void {
+    // One callback serves all calls, because a script may pop many thousands of elements.
+    if (this.#consumed === undefined) {
+      const consumed = { bytes: 0 };
+      this.atCommit((tx) => tx.consume(consumed.bytes), 0);
+      this.onUndone(() => (this.#consumed = undefined));
+      this.#consumed = consumed;
+    }
+    this.#consumed.bytes += bytes;
   }
 
   /**

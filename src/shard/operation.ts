@@ -16,11 +16,13 @@ import type { RangeScanOptions, ReadView, Row } from "../store/base-tree.ts";
 import { LayeredView } from "../store/layered-view.ts";
 import type { Memtable } from "../store/memtable.ts";
 import { checkRowKey } from "../store/store.ts";
-import { isSpaceFreedByWrites } from "./frees-space.ts";
+import { isSpaceFreedByWrites, netAddedBytes } from "./frees-space.ts";
 import { ObservedView } from "./observed-view.ts";
 import { addEarlierWrites } from "./staged-writes.ts";
 import type { StagedWrites } from "./staged-writes.ts";
 import type { OperationObserver, RowMergeFunction, Transaction } from "./transaction.ts";
+import { BOOKKEEPING_BYTES } from "./write-usage.ts";
+import type { UsageByShard } from "./write-usage.ts";
 import type { WriteSink } from "./write-overlay.ts";
 import { WriteOverlay } from "./write-overlay.ts";
 
@@ -31,6 +33,10 @@ const noHooks: Hooks = [];
 export class RecordNotEmptyError extends Error {}
 
 export class OperationTransaction implements Transaction {
+  /** The sum of the calls of consume(), or undefined if there was none. */
+  consumedBytes: number | undefined;
+  /** The parts that other shards have prepared, if the operation decides their transaction. */
+  preparedUsage: UsageByShard | undefined;
   /** The writes, or those that follow the staged ones. */
   #overlay = new WriteOverlay({ isBelowFixed: true });
   readonly #tip: ReadView;
@@ -76,6 +82,8 @@ export class OperationTransaction implements Transaction {
     this.#startBytes = arena.byteLength;
     this.#now = now;
     this.#reserveBytes = 0;
+    this.consumedBytes = undefined;
+    this.preparedUsage = undefined;
   }
 
   /** Makes the running operation fail at its end, unless it throws by itself. */
@@ -89,9 +97,19 @@ export class OperationTransaction implements Transaction {
     if (this.#failure !== undefined) throw this.#failure;
   }
 
-  /** Whether the running operation frees space, and is therefore allowed on a full disk. */
-  get freesSpace(): boolean {
-    return isSpaceFreedByWrites((sink) => this.peek(sink), this.#tip, this.#reserveBytes);
+  /**
+   * Whether the running operation frees space or consumes, and is therefore allowed on a full disk
+   * that has `consumerRoomBytes` left for consumers.
+   */
+  freesSpace(consumerRoomBytes: number): boolean {
+    const { consumedBytes } = this;
+    const consumed = consumedBytes === undefined ? 0 : consumedBytes + BOOKKEEPING_BYTES;
+    const allowed = this.#reserveBytes + Math.min(consumed, consumerRoomBytes);
+    return isSpaceFreedByWrites((sink) => this.peek(sink), this.#tip, allowed);
+  }
+
+  get netAddedBytes(): number {
+    return netAddedBytes((sink) => this.peek(sink), this.#tip);
   }
 
   get hasWrites(): boolean {
@@ -153,6 +171,7 @@ export class OperationTransaction implements Transaction {
     const writes = this.#overlay.mark();
     const mark = this.hasWrites ? arena.mark() : (this.#mark as ArenaSavepoint);
     const staged = this.#staged;
+    const { consumedBytes } = this;
     const applied = this.#applied?.length ?? 0;
     const durable = this.#durable?.length ?? 0;
     const undone = this.#undone?.length ?? 0;
@@ -161,6 +180,7 @@ export class OperationTransaction implements Transaction {
     } catch (error) {
       if (isInternalError(error)) this.fail(error);
       arena.rewind(mark);
+      this.consumedBytes = consumedBytes;
       if (this.#staged !== staged) this.#dropStaged();
       this.#overlay.truncate(writes);
       this.#applied?.splice(applied);
@@ -259,6 +279,10 @@ export class OperationTransaction implements Transaction {
 
   useReserve(bytes = Number.POSITIVE_INFINITY): void {
     this.#reserveBytes += bytes;
+  }
+
+  consume(bytes: number): void {
+    this.consumedBytes = (this.consumedBytes ?? 0) + bytes;
   }
 
   onApplied(run: () => void): void {

@@ -77,8 +77,7 @@ export class ShardStateMachine {
   }
 
   /** Throws the error that explains why the shard rejects an operation. */
-  refuse(): never {
-    const { cause } = this;
+  refuse(cause = this.cause): never {
     if (cause === undefined || this.#isClosingOrClosed) {
       throw closedError();
     }

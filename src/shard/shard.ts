@@ -15,7 +15,7 @@
  * space, and interactive.ts checks conflicts. The meaning of rows is defined in models/.
  */
 import { assert } from "../base/assert.ts";
-import type { CronosError } from "../base/errors.ts";
+import { CronosError } from "../base/errors.ts";
 import { shardTimeMs } from "../base/ids.ts";
 import type { LogIndex, ShardTimeMs } from "../base/ids.ts";
 import type { LogRecord } from "../log/log.ts";
@@ -28,6 +28,7 @@ import type { Store } from "../store/store.ts";
 import type { RequestTraceSpan } from "./batch-spans.ts";
 import type { PendingWrites, SealedBatchPosition } from "./batch.ts";
 import { hasDiskSpaceForRows } from "./disk-reserve.ts";
+import { refusalOfDiskParts } from "./frees-space.ts";
 import { GroupCommit } from "./group-commit.ts";
 import type { InteractiveTransactionOptions } from "./interactive-host.ts";
 import type { InteractiveTransaction } from "./interactive.ts";
@@ -50,12 +51,20 @@ import type { Transaction } from "./transaction.ts";
 import { RetryPriorityRegistry } from "./retry-priorities.ts";
 import { RowWatchRegistry } from "./row-watch-registry.ts";
 import { DraftRegistry } from "./write-draft.ts";
+import type { DiskPart, PreparedWrite, UsageByShard, WriteOutcomeListener } from "./write-usage.ts";
 
 const alreadyDurable: Promise<void> = Promise.resolve();
 
 const mustWrite = { mayRead: false };
 
-export type WriteOutcomeListener = (isApplied: boolean) => void;
+/**
+ * A guard may throw to undo the operation. If the writes are applied only later or never, the caller
+ * reports that to the returned function.
+ */
+type WriteGuard = (
+  operation: OperationTransaction,
+  prepared?: PreparedWrite,
+) => WriteOutcomeListener | void;
 
 export class Shard {
   /** Decides which of several conflicting transactions goes first. */
@@ -67,12 +76,10 @@ export class Shard {
   readonly watched = new RowWatchRegistry();
   /** The cleanups that writers of keys and documents must not outrun. See room(). */
   readonly backlogs: UpkeepBacklog[] = [];
-  /**
-   * A final check of each operation before its writes are applied. It may throw to undo the
-   * operation. If the writes are applied only later or never, the caller reports that to the
-   * returned function.
-   */
-  guard: ((operation: OperationTransaction) => WriteOutcomeListener | void) | undefined;
+  /** A final check of each operation before its writes are applied. */
+  guard: WriteGuard | undefined;
+  /** Replaces `guard` for writes that have already passed it, possibly on another shard. */
+  admittedGuard: WriteGuard | undefined;
   crossShard: CrossShardHooks | undefined;
   readonly #leadership: Leadership | undefined;
   readonly #clock: Clock;
@@ -264,7 +271,9 @@ export class Shard {
     try {
       result = operation(tx);
       tx.checkEnd();
-      if (isReadOnly ? tx.hasWrites : isFull && !tx.freesSpace) this.#status.refuse();
+      if (isReadOnly && tx.hasWrites) this.#status.refuse();
+      if (tx.preparedUsage !== undefined) this.#checkDisks(tx, tx.preparedUsage);
+      else if (isFull && !isReadOnly && !this.fitsFullDisk(tx)) this.#status.refuse();
       this.crossShard?.check(tx);
       this.guard?.(tx);
     } catch (error) {
@@ -291,6 +300,32 @@ export class Shard {
     for (const hook of applied) hook();
     if (!wrote) this.#whenTipDurable(durable);
     return result;
+  }
+
+  /** Whether a full disk accepts the operation's writes. */
+  fitsFullDisk(operation: OperationTransaction): boolean {
+    return operation.freesSpace(this.#storage.disk?.consumerRoomBytes ?? 0);
+  }
+
+  /**
+   * Describes this shard's part of a cross-shard transaction, whose other parts may free space.
+   * Throws DISK_FULL if the part does not fit even then.
+   */
+  diskPartOf(operation: OperationTransaction): DiskPart | undefined {
+    const { disk } = this.#storage;
+    const { consumedBytes } = operation;
+    if (disk?.cause === undefined)
+      return consumedBytes === undefined ? undefined : { addedBytes: 0, consumedBytes };
+    const addedBytes = operation.netAddedBytes;
+    if (this.fitsFullDisk(operation)) return { addedBytes, consumedBytes };
+    if (addedBytes >= disk.consumerRoomBytes) this.#status.refuse();
+    return { addedBytes, consumedBytes, refusal: disk.cause.message };
+  }
+
+  #checkDisks(operation: OperationTransaction, prepared: UsageByShard): void {
+    const parts = [this.diskPartOf(operation), ...prepared.map(([, { disk }]) => disk)];
+    const refusal = refusalOfDiskParts(parts.filter((part) => part !== undefined));
+    if (refusal !== undefined) this.#status.refuse(new CronosError("DISK_FULL", refusal));
   }
 
   readonly #stack = (memtable: Memtable): void => {

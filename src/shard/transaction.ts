@@ -159,6 +159,12 @@ export interface Transaction extends ConflictCheckedView {
    */
   useReserve(bytes?: number): void;
   /**
+   * Declares that the operation takes work from a queue, for which it adds up to `bytes`. It may
+   * then add those and BOOKKEEPING_BYTES more at a quota, in a full cache and on a full disk, each
+   * of which limits the total. See docs/design/limits.md.
+   */
+  consume(bytes: number): void;
+  /**
    * Registers a hook that runs after the operation has succeeded and its writes are applied in
    * memory.
    */

@@ -1,4 +1,7 @@
 /** Implements update, delete and findAndModify, including upserts and retried writes. */
+import { must } from "../../base/assert.ts";
+import { tryOrUndefined } from "../../base/or-undefined.ts";
+import { tryWithoutYielding } from "../../mql/pauses.ts";
 import { isCronosError } from "../../base/errors.ts";
 import { areEqual } from "../../bson/compare.ts";
 import type { BsonDocument, BsonValue } from "../../bson/types.ts";
@@ -140,6 +143,7 @@ export function findAndModify(
     if (isDeleted) writer.delete(document);
     else if (changed !== undefined) {
       writer.replace(document, changed.document, changed.description);
+      if (modify.isLimitedClaim(changed.document)) writer.consume();
     }
     return () => {
       const shown = returnsNew ? (changed?.document ?? document) : document;
@@ -264,6 +268,17 @@ class UpdateOrDeleteExecution {
     if (!isUpsert) return found;
     if (typeof found !== "number") return this.#upsertLater(found, change);
     return found === 0 ? this.#upsertOrWait(change) : found;
+  }
+
+  /**
+   * Whether the update takes the document out of the filter's results, as a worker does that claims
+   * a job. It is not evaluated unless a quota or a full disk could reject the write.
+   */
+  isLimitedClaim(after: Buffer): boolean {
+    const { shard } = this.#deps;
+    if (shard.guard === undefined && shard.cause === undefined) return false;
+    const { matches } = must(this.#prepared).compiled.selection.filter;
+    return tryOrUndefined(() => tryWithoutYielding(matches, after)) === false;
   }
 
   #mark(): () => void {

@@ -3,12 +3,13 @@
  * models/events/schedules/schedule-runner.ts.
  */
 import { isDeepStrictEqual } from "node:util";
+import type { Key } from "../../base/key.ts";
 import { previewCronInstants } from "../../models/events/schedules/cron.ts";
 import type { EventsModel } from "../../models/events/events-model.ts";
 import { readSchedule, readSchedules } from "../../models/events/schedules/schedules.ts";
 import { rejectTimeInSeconds } from "../../models/events/messages/time-in-seconds.ts";
 import type { TopicRef } from "../../models/events/messages/topic-ref.ts";
-import { scheduleKey } from "../../models/events/topics/rows.ts";
+import { prefixUpperBound, scheduleKey } from "../../models/events/topics/rows.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { EventsApi, RunReceipt, Schedule, ScheduleInput } from "./events-api.ts";
@@ -44,12 +45,14 @@ export class SchedulesService {
       const { id, namespaceId } = catalog.ensure(tx, topic);
       const key = scheduleKey(id, String(input.name));
       const before = readSchedule(tx, key);
+      const bytesBefore = bytesOfSchedule(tx, key);
       const schedule = schedules.put(tx, id, input);
       // Check the namespace's quota only if the schedule is new or changed, since its runs would be
       // rejected over the quota. A program that only declares its schedules again must still be
       // able to start.
       if (!isDeepStrictEqual(before, readSchedule(tx, key))) {
-        this.#model.onStored?.({ view: tx, namespaceId, pending: 0, bytes: 0 });
+        const runBytes = Math.max(0, bytesOfSchedule(tx, key) - bytesBefore);
+        this.#model.onStored?.({ view: tx, namespaceId, pending: 0, bytes: 0, runBytes });
       }
       return schedule;
     });
@@ -119,4 +122,9 @@ function* schedulesOfTopics(
     yield* readSchedules(view, id);
     yield undefined;
   }
+}
+
+function bytesOfSchedule(view: ReadView, key: Key): number {
+  const rows = [...view.range(key, prefixUpperBound(key))];
+  return rows.reduce((sum, [row, value]) => sum + row.length + value.length, 0);
 }

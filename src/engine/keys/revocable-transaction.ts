@@ -71,6 +71,10 @@ export class RevocableTransaction implements Transaction {
     this.#tx.useReserve(bytes);
   }
 
+  consume(bytes: number): void {
+    this.#tx.consume(bytes);
+  }
+
   onApplied(run: () => void): void {
     this.#tx.onApplied(run);
   }

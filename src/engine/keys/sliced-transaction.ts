@@ -107,6 +107,10 @@ export class SlicedTransaction extends ResumableView implements SteppedTransacti
     this.#tx.useReserve(bytes);
   }
 
+  consume(bytes: number): void {
+    this.#tx.consume(bytes);
+  }
+
   onApplied(run: () => void): void {
     this.#tx.onApplied(run);
   }

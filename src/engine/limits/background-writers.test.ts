@@ -39,13 +39,13 @@ async function withDatabases(t: TestContext) {
 
 test("a schedule's runs stop at the quota, are recorded, and continue later", async (t) => {
   const { engine, clock, limit, refusals, events } = await setUp(t);
-  await engine.limits.set(team, { storageBytes: 2_500 });
+  await engine.limits.set(team, { storageBytes: 4_000 });
   await events.schedule({ topic: "t", name: "s", cron: "* * * * * *", payload: kb });
   await clock.advance(5_000);
-  assert.deepEqual([limit().used <= 2_500, limit().refused], [true, 3]);
+  assert.deepEqual([limit().used <= 4_000, limit().refused], [true, 3]);
   assert.deepEqual(refusals(), [
     "Schedule s of t did not run: Limit of namespace team exceeded: " +
-      "at most 2500 bytes of storage; retry after 10000 ms",
+      "at most 4000 bytes of storage; retry after 10000 ms",
   ]);
   await engine.limits.remove(team);
   await clock.advance(1_000);
@@ -107,7 +107,7 @@ test("a binding that writes documents does not spin while its namespace is full"
   assert.equal(await engine.namespace("team").bucket("b").count(), 100);
 });
 
-test("a redrive adds nothing that a quota counts", async (t) => {
+test("a quota does not reject a redrive", async (t) => {
   const { engine, events } = await setUp(t);
   await events.configureTopic("t", { maxAttempts: 1 });
   await events.publish({ topic: "t", id: "a", in: 0, payload: kb });
@@ -116,7 +116,7 @@ test("a redrive adds nothing that a quota counts", async (t) => {
     break;
   }
   await engine.limits.set(team, { storageBytes: 1, pendingEvents: 1 });
-  const before = engine.limits.list();
   assert.equal(await events.redriveDeadLetters({ topic: "t" }), 1);
-  assert.deepEqual(engine.limits.list(), before);
+  const [pending, storage] = engine.limits.list();
+  assert.deepEqual([pending?.used, pending?.refused, storage?.refused], [0, 0, 0]);
 });

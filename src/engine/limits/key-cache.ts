@@ -19,6 +19,8 @@ import type { SharedKeyspaceServices } from "../keys/shared-keyspace-services.ts
 import { EvictionSweep } from "./eviction-sweep.ts";
 import type { SweptKey } from "./eviction-sweep.ts";
 import type { KeyRecency } from "./key-recency.ts";
+import { mayOverdraw, Overdraft } from "./overdraft.ts";
+import type { Growth } from "./overdraft.ts";
 import { RowStorageMeter } from "./row-bytes.ts";
 import type { StorageUsageDelta } from "./row-changes.ts";
 
@@ -39,6 +41,8 @@ export interface KeyCacheDependencies {
 export interface CacheUsage {
   readonly bytes: number;
   readonly evictedKeys: number;
+  /** Earlier releases do not report it. */
+  readonly overdraftBytes?: number;
 }
 
 interface Victim extends SweptKey {
@@ -50,6 +54,7 @@ export class KeyCache {
   readonly rows: RowStorageMeter;
   /** The last reported usage of the other shards, by shard. */
   readonly elsewhere = new Map<number, CacheUsage>();
+  readonly overdraft = new Overdraft();
   evictedKeys = 0;
   /** Whether eviction has failed, and has not succeeded since. */
   hasFailed = false;
@@ -94,6 +99,15 @@ export class KeyCache {
     return { bytes, evictedKeys };
   }
 
+  get isFull(): boolean {
+    return this.usage.bytes > this.#settings.maxBytes;
+  }
+
+  get ownOverdraftBytes(): number {
+    this.overdraft.note(0, this);
+    return this.overdraft.bytes;
+  }
+
   /**
    * The most that this shard may keep. No shard evicts below an equal share, because otherwise each
    * one would evict the whole excess before it heard from the others.
@@ -120,13 +134,20 @@ export class KeyCache {
     return true;
   }
 
-  /** Throws if a write must not add data. As in Redis, the write that fills the cache succeeds. */
-  checkRoom(): void {
+  /**
+   * Throws if a write must not add data. As in Redis, the write that fills the cache succeeds.
+   * `unreported` corrects the usage of the other shards.
+   */
+  checkRoom(growth: Growth, unreported: number): void {
     const { maxBytes: max, policy } = this.#settings;
-    if (this.usage.bytes <= max) return;
+    const usedBytes = this.usage.bytes + unreported;
+    if (usedBytes <= max) return;
     // An empty shard has nothing to evict, but the other shards make room.
     const othersEvict = policy === "allkeys-lru" && this.ownBytes <= this.ownBytesMax;
     if (othersEvict || (this.#hasEvictableKeys && !this.hasFailed)) return;
+    let overdraftBytes = this.overdraft.bytes;
+    for (const other of this.elsewhere.values()) overdraftBytes += other.overdraftBytes ?? 0;
+    if (mayOverdraw(growth, { max, usedBytes, overdraftBytes })) return;
     const text = `Cache is full: at most ${max} bytes of keys, and policy ${policy} can evict none`;
     const reply = "command not allowed when used memory > 'maxmemory'.";
     throw new CronosError("LIMIT_EXCEEDED", text, { details: { limit: "maxmemory", max, reply } });

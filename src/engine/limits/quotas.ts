@@ -4,22 +4,28 @@
  *
  *   keys, ordered maps, documents   every operation, by the rows that it writes (row-changes.ts)
  *   events                          every publish, schedule run and move (topic-usage-meter.ts)
- *   workflow runs and output        counted as rows, but checked only for new work
+ *   results, schedules, runs, …     counted as rows, but checked only for new work
  *   points                          before a write, by the last measurement (point-bytes.ts)
  *   series                          whenever a series is created
  *   caches (key-caches.ts)          like keys, but a full cache usually evicts instead
  *
- * Only writes that add data are rejected. Deletions, acknowledgements, retries and redrives add
- * nothing that is counted.
+ * Only new work is rejected. Consumers may exceed a limit (overdraft.ts). See docs/design/limits.md.
  */
 import { toCronosError } from "../../base/errors.ts";
+import { pushToMapList } from "../../base/maps.ts";
 import type { Steps } from "../../base/steps.ts";
 import type { EventsModel, PublishQuotaUsage } from "../../models/events/events-model.ts";
 import { namespacePathFromId } from "../../models/namespaces/databases.ts";
 import { namespacePathsById } from "../../models/namespaces/namespaces.ts";
 import type { Clock, Timer } from "../../ports/clock.ts";
 import type { OperationTransaction } from "../../shard/operation.ts";
-import type { Shard, WriteOutcomeListener } from "../../shard/shard.ts";
+import type { Shard } from "../../shard/shard.ts";
+import type {
+  PreparedWrite,
+  UsagePart,
+  UsageByShard,
+  WriteOutcomeListener,
+} from "../../shard/write-usage.ts";
 import type { StagedWrites } from "../../shard/staged-writes.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { NamespacesService } from "../keys/namespaces-service.ts";
@@ -29,10 +35,16 @@ import type { SeriesModels } from "../series/state/series-models.ts";
 import { KeyCache } from "./key-cache.ts";
 import type { KeyCaches } from "./key-caches.ts";
 import type { LimitName } from "./limit-names.ts";
+import { mayOverdraw, totalGrowth } from "./overdraft.ts";
+import type { Growth } from "./overdraft.ts";
 import { PointStorageMeter } from "./point-bytes.ts";
 import { RowStorageMeter } from "./row-bytes.ts";
-import { computeStorageUsageDeltas, measureStagedWrites } from "./row-changes.ts";
-import type { StagedUsage } from "./row-changes.ts";
+import {
+  computeAdmittedUsageDeltas,
+  computeStorageUsageDeltas,
+  measureStagedWrites,
+} from "./row-changes.ts";
+import type { StagedUsage, StorageUsageDelta } from "./row-changes.ts";
 import { QuotaOwnerCache } from "./row-owners.ts";
 import { RemotePointStorageMeter } from "./remote-point-bytes.ts";
 import type { LimitSubject } from "./subject.ts";
@@ -58,6 +70,8 @@ interface NamespaceUse {
 }
 
 type Owner = NamespaceUse | KeyCache;
+
+type PreparedPart = UsagePart & { readonly shard: number };
 
 interface StagedMeasurement {
   readonly owners: QuotaOwnerCache<Owner> | undefined;
@@ -140,7 +154,8 @@ export class QuotaEnforcer {
     const rows = owners.flatMap((owner) => owner.rows ?? []);
     this.#owners = owners.length === 0 ? undefined : this.#newOwners();
     // Install the write check even without storage quotas, because it also detects new namespaces.
-    shard.guard = owners.length === 0 ? undefined : (operation) => this.#checkRows(operation);
+    shard.guard = owners.length === 0 ? undefined : (...write) => this.#checkRows(...write);
+    shard.admittedGuard = this.#hasStorageQuotas ? (it) => this.#countAdmitted(it) : undefined;
     shard.stager.inspect = owners.length === 0 ? undefined : (it) => this.#measureStaged(it);
     model.onStored = namespaces.length === 0 ? undefined : (events) => this.#checkEvents(events);
     const databases = [...this.#limited("databases").values()];
@@ -175,6 +190,7 @@ export class QuotaEnforcer {
     this.#followNamespaces();
     if (use.topics.isStale) use.topics.count();
     measureRows(use);
+    subject.overdraft.note(0, { isFull: isOverQuota(use, 0) });
     return use.rows.bytes + use.topics.bytes;
   }
 
@@ -206,13 +222,19 @@ export class QuotaEnforcer {
     if (subject.max.storageBytes === undefined) return { subject, topics, rows: undefined };
     const rows = known?.rows ?? new RowStorageMeter(shard, subject.name);
     topics.count();
-    rows.setRunTopics(topics.runTopics);
+    rows.setTopics(topics.placement);
     return { subject, topics, rows };
   }
 
   #newOwners(): QuotaOwnerCache<Owner> {
     const { active } = this.#caches;
-    return new QuotaOwnerCache<Owner>(this.#deps, (path) => this.#usesAt(path), active);
+    const owners = new QuotaOwnerCache<Owner>(this.#deps, (path) => this.#usesAt(path), active);
+    owners.hasStorageQuotas = this.#hasStorageQuotas;
+    return owners;
+  }
+
+  get #hasStorageQuotas(): boolean {
+    return [...this.#uses.values()].some(({ rows }) => rows !== undefined);
   }
 
   #usesAt(path: string): NamespaceUse[] {
@@ -237,7 +259,10 @@ export class QuotaEnforcer {
     this.#staged.set(staged, { owners, usage });
   }
 
-  #checkRows(operation: OperationTransaction): WriteOutcomeListener | undefined {
+  #checkRows(
+    operation: OperationTransaction,
+    prepared?: PreparedWrite,
+  ): WriteOutcomeListener | undefined {
     this.#followNamespaces();
     if (this.#owners === undefined) return undefined;
     const measured = operation.staged && this.#staged.get(operation.staged);
@@ -245,20 +270,81 @@ export class QuotaEnforcer {
       measured?.owners === this.#owners
         ? measured.usage(operation)
         : computeStorageUsageDeltas(operation, this.#deps.shard.tip, this.#owners);
-    for (const [owner, { adds, bytes }] of changes) {
-      if (!adds) continue;
-      if (owner instanceof KeyCache) owner.checkRoom();
-      else this.#checkStorage(owner, bytes);
-    }
-    const listeners = Array.from(changes, ([owner, change]) => {
-      const listener = owner.rows?.add(change);
-      if (owner instanceof KeyCache && change.adds) {
-        owner.noteWrite(change);
-        this.#caches.grown(owner, change.bytes);
-      }
-      return listener;
+    const others = operation.preparedUsage && this.#partsByOwner(operation.preparedUsage);
+    const checked = Array.from(changes, ([owner, change]) => {
+      const growth = change.growth(operation.consumedBytes, prepared?.historyBytes);
+      if (prepared?.parts !== undefined && isCheckedInTotal(owner))
+        prepared.parts.push(usagePartOf(owner, growth));
+      else this.#check(owner, growth, others?.get(owner));
+      others?.delete(owner);
+      return { owner, change, growth };
     });
-    return (isApplied) => listeners.forEach((listener) => listener?.(isApplied));
+    for (const [owner, parts] of others ?? []) this.#check(owner, totalGrowth([]), parts);
+    const listeners = checked.map(({ owner, change, growth }) =>
+      this.#count(owner, change, growth),
+    );
+    return (isApplied) => listeners.forEach((listener) => listener(isApplied));
+  }
+
+  #countAdmitted(operation: OperationTransaction): void {
+    this.#followNamespaces();
+    if (this.#owners === undefined) return;
+    const changes = computeAdmittedUsageDeltas(operation, this.#deps.shard.tip, this.#owners);
+    for (const [owner, change] of changes) owner.rows?.add(change);
+  }
+
+  #partsByOwner(byShard: UsageByShard): Map<Owner, PreparedPart[]> {
+    const found = new Map<Owner, PreparedPart[]>();
+    for (const [shard, { parts }] of byShard) {
+      for (const part of parts) {
+        const { owner: id } = part;
+        const subject = typeof id === "string" ? this.#limited("namespaces").get(id) : undefined;
+        const owner =
+          typeof id === "number" ? this.#caches.active.get(id) : subject && this.#uses.get(subject);
+        if (owner !== undefined) pushToMapList(found, owner, { ...part, shard });
+      }
+    }
+    return found;
+  }
+
+  /** Throws if a write does not fit, together with the parts that other shards have prepared. */
+  #check(owner: Owner, own: Growth, parts: readonly PreparedPart[] = []): void {
+    const growth = parts.length === 0 ? own : totalGrowth([own, ...parts]);
+    if (!growth.defines && growth.ownBytes <= 0) return;
+    // The last report of such a shard may be old, or may already include its part.
+    let unreported = 0;
+    for (const { shard, storedBytes } of parts) {
+      const reported =
+        owner instanceof KeyCache
+          ? owner.elsewhere.get(shard)?.bytes
+          : owner.subject.storedByShard.get(shard);
+      unreported += storedBytes - (reported ?? 0);
+    }
+    if (owner instanceof KeyCache) return owner.checkRoom(growth, unreported);
+    if (this.#fits(owner, growth.bytes + unreported)) return;
+    const { subject } = owner;
+    const fullness = {
+      max: subject.max.storageBytes ?? Infinity,
+      usedBytes: storageOf(owner) + unreported,
+      overdraftBytes: subject.overdraft.bytes + subject.elsewhere.overdraftBytes,
+    };
+    if (!mayOverdraw(growth, fullness)) throw subject.refuse("storageBytes");
+  }
+
+  #count(owner: Owner, change: StorageUsageDelta, { ownBytes }: Growth): WriteOutcomeListener {
+    const isCache = owner instanceof KeyCache;
+    const { overdraft } = isCache ? owner : owner.subject;
+    const isFull = isCache ? owner.isFull : isOverQuota(owner, change.bytes);
+    overdraft.note(ownBytes, { isFull });
+    const listener = owner.rows?.add(change);
+    if (isCache && change.adds) {
+      owner.noteWrite(change);
+      this.#caches.grown(owner, change.bytes);
+    }
+    return (isApplied) => {
+      listener?.(isApplied);
+      if (!isApplied) overdraft.note(-ownBytes, { isFull });
+    };
   }
 
   #checkEvents(usage: PublishQuotaUsage): void {
@@ -277,17 +363,16 @@ export class QuotaEnforcer {
       const max = (subject.max.pendingEvents ?? Infinity) - subject.elsewhere.pendingEvents;
       if (pending > 0 && (topics.pending > max || topics.isStale || tree)) topics.count(tree);
       if (pending > 0 && topics.pending > max) throw subject.refuse("pendingEvents");
-      if (!isMoved) this.#checkStorage(use, runBytes, tree);
+      if (!isMoved && !this.#fits(use, runBytes, tree)) throw subject.refuse("storageBytes");
     }
   }
 
-  #checkStorage(use: NamespaceUse, rowBytes: number, tree?: ReadView): void {
-    const { subject, topics, rows } = use;
-    const max = subject.max.storageBytes ?? Infinity;
+  #fits(use: NamespaceUse, rowBytes: number, tree?: ReadView): boolean {
+    const { topics, rows } = use;
     rows?.begin();
-    if (topics.isStale || storageOf(use) + rowBytes > max) topics.count(tree);
+    if (topics.isStale || isOverQuota(use, rowBytes)) topics.count(tree);
     measureRows(use);
-    if (storageOf(use) + rowBytes > max) throw subject.refuse("storageBytes");
+    return !isOverQuota(use, rowBytes);
   }
 
   #usedOfDatabase(name: string, limit: LimitName): number {
@@ -328,10 +413,30 @@ export class QuotaEnforcer {
 }
 
 function measureRows({ rows, topics }: NamespaceUse): void {
-  rows?.setRunTopics(topics.runTopics);
+  rows?.setTopics(topics.placement);
   rows?.begin();
 }
 
 function storageOf({ subject, rows, topics }: NamespaceUse): number {
   return (rows?.bytes ?? 0) + topics.bytes + subject.elsewhere.storageBytes;
+}
+
+function isOverQuota(use: NamespaceUse, addedBytes: number): boolean {
+  return storageOf(use) + addedBytes > (use.subject.max.storageBytes ?? Infinity);
+}
+
+/** Whether a cache can evict depends on the shard, so each shard checks its own part. */
+function isCheckedInTotal(owner: Owner): boolean {
+  return owner instanceof KeyCache
+    ? owner.settings.policy === "noeviction"
+    : owner.rows !== undefined;
+}
+
+function usagePartOf(owner: Owner, growth: Growth): UsagePart {
+  if (owner instanceof KeyCache)
+    return { ...growth, owner: owner.space.namespaceId, storedBytes: owner.ownBytes };
+  const { subject, topics, rows } = owner;
+  if (topics.isStale || isOverQuota(owner, growth.bytes)) topics.count();
+  measureRows(owner);
+  return { ...growth, owner: subject.name, storedBytes: (rows?.bytes ?? 0) + topics.bytes };
 }

@@ -1,5 +1,5 @@
 /**
- * Measures the size of the keys, maps, documents and runs in a namespace and its descendants. The
+ * Measures the size of the counted rows (row-owners.ts) of a namespace and its descendants. The
  * rows are scanned once, in steps; after that, each operation reports its size change. They are
  * rescanned only after an operation whose change is unknown, such as deleting a large range.
  *
@@ -24,12 +24,16 @@ import { Keyspace } from "../../models/keys/rows.ts";
 import { namespaceAndDatabaseIdRanges } from "../../models/namespaces/databases.ts";
 import { subtreeNamespaceIds } from "../../models/namespaces/namespaces.ts";
 import { ZMapKeyspace } from "../../models/zmap/rows.ts";
-import type { Shard, WriteOutcomeListener } from "../../shard/shard.ts";
+import type { Shard } from "../../shard/shard.ts";
+import type { WriteOutcomeListener } from "../../shard/write-usage.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { StorageUsageDelta } from "./row-changes.ts";
 import { bucketAndIndexIds } from "./row-owners.ts";
 import { encodeKeyU32 } from "../../base/key.ts";
-import { workflowRowPrefix } from "../../models/events/topics/rows.ts";
+import { consumerRowPrefixes, meteredTopicRowPrefixes } from "../../models/events/topics/rows.ts";
+import { sharedRowRanges, sharesOfRow } from "./shared-rows.ts";
+import type { RowShare } from "./shared-rows.ts";
+import type { TopicPlacement } from "./topic-usage-meter.ts";
 
 /** The maximum rows and bytes that one scan step reads. Either takes about a millisecond. */
 const STEP_ROWS = 1_000;
@@ -42,6 +46,8 @@ interface MeteredRange {
   readonly end: Key;
   /** Set for a bucket's documents, whose size is read from the bucket's statistics instead. */
   readonly bucketId?: number;
+  /** Set for rows that namespaces share. */
+  readonly isOwn?: (share: RowShare) => boolean;
 }
 
 interface Reading {
@@ -59,7 +65,7 @@ export class RowStorageMeter {
   /** The path of a namespace with everything in it, or a keyspace alone. */
   readonly #scope: string | Keyspace;
   #isStale = true;
-  #runTopics: ReadonlySet<number> = new Set();
+  #topics: TopicPlacement = new Map();
   #reading: Reading | undefined;
   #steps = 0;
 
@@ -89,13 +95,13 @@ export class RowStorageMeter {
   }
 
   /**
-   * Sets the ids of this shard's topics that have run rows. A change causes a rescan, because a
+   * Sets the namespace's topics. A change causes a rescan, because a
    * topic is not in the catalog while its rows are deleted, or copied from another shard.
    */
-  setRunTopics(topics: ReadonlySet<number>): void {
-    if (topics === this.#runTopics) return;
-    this.#isStale ||= !isDeepStrictEqual(topics, this.#runTopics);
-    this.#runTopics = topics;
+  setTopics(topics: TopicPlacement): void {
+    if (topics === this.#topics) return;
+    this.#isStale ||= !isDeepStrictEqual(topics, this.#topics);
+    this.#topics = topics;
   }
 
   /** Runs the first step of a due scan immediately. A small namespace needs only that step. */
@@ -140,7 +146,7 @@ export class RowStorageMeter {
       const scope = this.#scope;
       const isPath = typeof scope === "string";
       const parts = isPath
-        ? meteredRangesOf(tip, scope, this.#runTopics)
+        ? meteredRangesOf(tip, scope, this.#topics.keys())
         : scope.ranges.toReversed();
       this.#reading = { parts, next: "", bytes: 0 };
       this.#isStale = false;
@@ -155,17 +161,14 @@ export class RowStorageMeter {
   }
 }
 
-function meteredRangesOf(
-  view: ReadView,
-  path: string,
-  runTopics: Iterable<number>,
-): MeteredRange[] {
-  const parts: MeteredRange[] = Array.from(runTopics, (id) =>
-    rowRangeOfPrefix(workflowRowPrefix + encodeKeyU32(id)),
-  );
-  for (const [first, last] of subtreeNamespaceIds(view, path).flatMap(
-    namespaceAndDatabaseIdRanges,
-  )) {
+function meteredRangesOf(view: ReadView, path: string, topics: Iterable<number>): MeteredRange[] {
+  const idRanges = subtreeNamespaceIds(view, path).flatMap(namespaceAndDatabaseIdRanges);
+  const isOwn = ([namespace]: RowShare): boolean =>
+    typeof namespace === "string"
+      ? namespace === path || namespace.startsWith(`${path}.`)
+      : idRanges.some(([first, last]) => first <= namespace && namespace <= last);
+  const parts = topicRanges(topics).concat(sharedRowRanges.map((range) => ({ ...range, isOwn })));
+  for (const [first, last] of idRanges) {
     const ends = dataRanges(last).map(({ end }) => end);
     parts.push(...dataRanges(first).map(({ start }, at) => ({ start, end: ends[at] as Key })));
     for (const [key, value] of view.range(
@@ -179,6 +182,22 @@ function meteredRangesOf(
     }
   }
   return parts.sort((a, b) => (a.start < b.start ? 1 : -1));
+}
+
+/** Topics with consecutive ids share their ranges. */
+function topicRanges(ids: Iterable<number>): MeteredRange[] {
+  const spans: { first: number; end: number }[] = [];
+  for (const id of [...ids].sort((a, b) => a - b)) {
+    const last = spans.at(-1);
+    if (last?.end === id) last.end++;
+    else spans.push({ first: id, end: id + 1 });
+  }
+  return [...consumerRowPrefixes, ...meteredTopicRowPrefixes].flatMap((prefix) =>
+    spans.map(({ first, end }) => ({
+      start: prefix + encodeKeyU32(first),
+      end: prefix + encodeKeyU32(end),
+    })),
+  );
 }
 
 function dataRanges(namespaceId: number): MeteredRange[] {
@@ -197,7 +216,10 @@ function readSome(view: ReadView, reading: Reading): boolean {
     } else {
       const start = reading.next > part.start ? reading.next : part.start;
       for (const [key, value] of view.range(start, part.end)) {
-        reading.bytes += key.length + value.length;
+        if (part.isOwn === undefined) reading.bytes += key.length + value.length;
+        else
+          for (const [, own] of sharesOfRow(view, [key, value]).filter(part.isOwn))
+            reading.bytes += own;
         reading.next = `${key}\0`;
         bytes += value.length;
         if (++rows >= STEP_ROWS || bytes >= STEP_BYTES) return false;

@@ -5,10 +5,11 @@
  */
 import { must } from "../../base/assert.ts";
 import { isCronosError } from "../../base/errors.ts";
-import { readKeyU32 } from "../../base/key.ts";
+import { keyAfterPrefix, readKeyU32 } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
 import { forEachInSteps } from "../../base/steps.ts";
 import type { Steps } from "../../base/steps.ts";
+import { eventsPrefix } from "../../models/events/topics/rows.ts";
 import {
   keyCountPrefix,
   keyCountPrefixEnd,
@@ -20,9 +21,18 @@ import type { StagedWrites } from "../../shard/staged-writes.ts";
 import type { WriteSink } from "../../shard/write-overlay.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import { LayeredView } from "../../store/layered-view.ts";
+import type { Growth } from "./overdraft.ts";
 import { bucketAndIndexIds, kindOfRow } from "./row-owners.ts";
 import type { QuotaRowKind, QuotaOwnerCache } from "./row-owners.ts";
+import { sharesOfRow } from "./shared-rows.ts";
 
+const eventAndHistoryKinds: ReadonlySet<QuotaRowKind> = new Set([
+  "consumer",
+  "work",
+  "batch",
+  "change",
+  "topic",
+]);
 /** The limits on the rows and bytes of deleted ranges that are read per operation. */
 const RANGE_ROWS_MAX = 1_000;
 const RANGE_BYTES_MAX = 1024 * 1024;
@@ -35,16 +45,40 @@ export class StorageUsageDelta {
   /** True if the operation changes more than `rows` lists. */
   isIncomplete = false;
   /**
-   * The size change excluding index entries and workflow runs, so that an index build or a run can
-   * always finish once started.
+   * The size change of keys, maps, documents and consumers. It excludes index entries and the rows
+   * of events and runs, so that work can always finish once it has started.
    */
   ownBytes = 0;
+  /** The part of `ownBytes` that defines groups and webhooks. */
+  consumerBytes = 0;
+  /** The part of `bytes` that is change history. */
+  historyBytes = 0;
+  /** True if the operation inserts or updates a document. */
+  putsDocuments = false;
   /** True if the operation creates a bucket or an index. */
   defines = false;
 
   /** True if the operation adds data, so that a quota may reject it. */
   get adds(): boolean {
     return this.defines || this.ownBytes > 0;
+  }
+
+  /**
+   * `declared` is what the operation has passed to Transaction.consume(). The history of inserts and
+   * updates is new data, even if no document grows. That of deletions alone is never rejected.
+   */
+  growth(declared: number | undefined, postponedHistoryBytes = 0): Growth {
+    const history = this.putsDocuments ? Math.max(0, this.historyBytes) + postponedHistoryBytes : 0;
+    const consumes =
+      declared !== undefined || this.consumerBytes > 0 || (history > 0 && this.ownBytes < 0);
+    return {
+      bytes: this.bytes + (this.putsDocuments ? postponedHistoryBytes : 0),
+      ownBytes: this.ownBytes + history,
+      consumedBytes: consumes
+        ? (declared ?? 0) + Math.max(0, this.consumerBytes) + history
+        : undefined,
+      defines: this.defines,
+    };
   }
 }
 
@@ -64,6 +98,24 @@ export function computeStorageUsageDeltas<Owner>(
   owners.forgetOld();
   const touched = new WrittenRowCollector(before, owners);
   operation.peek(touched);
+  for (const key of touched.rows.keys()) touched.measure(key, operation);
+  return touched.changes;
+}
+
+/**
+ * Works like computeStorageUsageDeltas() for an operation whose keys and documents are counted
+ * elsewhere. A prepared transaction writes its events and its history only when it finishes.
+ */
+export function computeAdmittedUsageDeltas<Owner>(
+  operation: Pick<OperationTransaction, "peek" | "peekUnstaged" | "get" | "staged">,
+  before: ReadView,
+  owners: QuotaOwnerCache<Owner>,
+): ReadonlyMap<Owner, StorageUsageDelta> {
+  const touched = new WrittenRowCollector(before, owners, (kind) => eventAndHistoryKinds.has(kind));
+  const cursor = operation.staged?.index.openCursor(false);
+  cursor?.seek({ start: eventsPrefix, end: keyAfterPrefix(eventsPrefix) });
+  if (cursor?.key === undefined) operation.peekUnstaged(touched);
+  else operation.peek(touched);
   for (const key of touched.rows.keys()) touched.measure(key, operation);
   return touched.changes;
 }
@@ -114,33 +166,43 @@ class WrittenRowCollector<Owner> implements WriteSink {
   readonly changes = new Map<Owner, StorageUsageDelta>();
   readonly #before: ReadView;
   readonly #owners: QuotaOwnerCache<Owner>;
+  readonly #isWanted: (kind: QuotaRowKind) => boolean;
   #rangeRows = 0;
   #rangeBytes = 0;
 
-  constructor(before: ReadView, owners: QuotaOwnerCache<Owner>) {
+  constructor(
+    before: ReadView,
+    owners: QuotaOwnerCache<Owner>,
+    isWanted = (kind: QuotaRowKind) => owners.hasStorageQuotas || !eventAndHistoryKinds.has(kind),
+  ) {
     this.#before = before;
     this.#owners = owners;
+    this.#isWanted = isWanted;
   }
 
   put(key: Key, value: Uint8Array): void {
-    const kind = kindOfRow(key);
+    const kind = this.#kindOf(key);
     if (kind === "namespace") this.#incomplete(this.#owners.noteNamespace(key, value));
     else if (kind === "bucket") this.#putBucket(key, value);
-    else if (kind !== undefined) this.#touch(key, kind);
+    else if (kind !== undefined && kind !== "topic") this.#touch(key, kind);
   }
 
   delete(key: Key): void {
-    const kind = kindOfRow(key);
-    if (kind === "bucket") this.#incomplete(this.#owners.ofRow(key, kind));
+    const kind = this.#kindOf(key);
+    if (kind === "bucket" || kind === "topic") this.#incomplete(this.#owners.ofRow(key, kind));
     else if (kind !== undefined && kind !== "namespace") this.#touch(key, kind);
   }
 
-  /** The start key identifies the owner, because only FLUSHALL deletes across namespaces. */
+  /** The start key identifies the owner, except for FLUSHALL and the pruning of the history. */
   deleteRange(start: Key, end: Key | undefined): void {
-    if (start === keysModelPrefix) return this.#deleteAllKeys();
-    const kind = kindOfRow(start);
-    if (kind === undefined || kind === "namespace") return;
-    const owners = this.#owners.ofRow(start, kind);
+    if (start === keysModelPrefix && this.#isWanted("data")) return this.#deleteAllKeys();
+    const kind = this.#kindOf(start);
+    if (kind === undefined || kind === "namespace" || kind === "topic") return;
+    if (kind === "change") return void this.#touchRange(start, end, kind);
+    const owners =
+      kind === "batch"
+        ? [...this.#sharesIn(this.#before, start).keys()]
+        : this.#owners.ofRow(start, kind);
     if (owners.length === 0) return;
     if (kind === "bucket" || !this.#touchRange(start, end, kind)) this.#incomplete(owners);
   }
@@ -148,13 +210,50 @@ class WrittenRowCollector<Owner> implements WriteSink {
   /** Adds the size change of a touched row, whose new value is in `after`. */
   measure(key: Key, after: Pick<ReadView, "get">): void {
     const { kind, owners } = must(this.rows.get(key));
-    const grown = this.#bytesIn(after, key) - this.#bytesIn(this.#before, key);
-    if (grown === 0) return;
+    if (isShared(kind)) return this.#measureShared(key, after, kind);
+    const bytes = this.#bytesIn(after, key);
+    const grown = bytes - this.#bytesIn(this.#before, key);
+    const isDocumentPut = kind === "document" && bytes > 0;
+    if (grown === 0 && !isDocumentPut) return;
     for (const change of this.#changesOf(owners)) {
+      change.putsDocuments ||= isDocumentPut;
       change.rows.push([key, grown]);
       change.bytes += grown;
-      if (kind !== "entry" && kind !== "run") change.ownBytes += grown;
+      if (kind !== "entry" && kind !== "work") change.ownBytes += grown;
+      if (kind === "consumer") change.consumerBytes += grown;
     }
+  }
+
+  #kindOf(key: Key): QuotaRowKind | undefined {
+    const kind = kindOfRow(key);
+    return kind !== undefined && this.#isWanted(kind) ? kind : undefined;
+  }
+
+  #measureShared(key: Key, after: Pick<ReadView, "get">, kind: QuotaRowKind): void {
+    const shares = this.#sharesIn(after, key);
+    for (const [owner, bytes] of this.#sharesIn(this.#before, key))
+      shares.set(owner, (shares.get(owner) ?? 0) - bytes);
+    for (const [owner, grown] of shares) {
+      const change = must(this.#changesOf([owner])[0]);
+      change.rows.push([key, grown]);
+      change.bytes += grown;
+      if (kind === "change") change.historyBytes += grown;
+    }
+  }
+
+  /** Returns each owner's bytes of a shared row. A damaged row has no owner. */
+  #sharesIn(view: Pick<ReadView, "get">, key: Key): Map<Owner, number> {
+    const shares = new Map<Owner, number>();
+    try {
+      const value = view.get(key);
+      for (const share of value === undefined ? [] : sharesOfRow(view, [key, value])) {
+        for (const owner of this.#owners.ofShare(share))
+          shares.set(owner, (shares.get(owner) ?? 0) + share[1]);
+      }
+    } catch (error) {
+      if (!isCronosError(error, "CORRUPTION")) throw error;
+    }
+    return shares;
   }
 
   #deleteAllKeys(): void {
@@ -189,8 +288,8 @@ class WrittenRowCollector<Owner> implements WriteSink {
   }
 
   #touch(key: Key, kind: QuotaRowKind): void {
-    const owners = this.#owners.ofRow(key, kind);
-    if (owners.length > 0) this.rows.set(key, { kind, owners });
+    const owners = isShared(kind) ? [] : this.#owners.ofRow(key, kind);
+    if (owners.length > 0 || isShared(kind)) this.rows.set(key, { kind, owners });
   }
 
   /**
@@ -200,6 +299,8 @@ class WrittenRowCollector<Owner> implements WriteSink {
     try {
       for (const [key, value] of this.#before.range(start, end)) {
         this.#touch(key, kind);
+        // The history is pruned in batches, and a rescan would be needed for every namespace.
+        if (kind === "change") continue;
         this.#rangeBytes += value.length;
         if (++this.#rangeRows > RANGE_ROWS_MAX || this.#rangeBytes > RANGE_BYTES_MAX) return false;
       }
@@ -226,4 +327,8 @@ class WrittenRowCollector<Owner> implements WriteSink {
     for (const change of changes) change.isIncomplete = true;
     return changes;
   }
+}
+
+function isShared(kind: QuotaRowKind): boolean {
+  return kind === "batch" || kind === "change";
 }

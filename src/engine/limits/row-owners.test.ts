@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { openTestShard } from "../../../test/support/test-shard.ts";
 import { BucketCatalog } from "../../models/documents/catalog.ts";
 import {
-  changeLogRowKey,
+  nextChangeNumberKey,
   documentRowPrefix,
   indexEntryPrefix,
 } from "../../models/documents/rows.ts";
@@ -33,7 +33,7 @@ test("QuotaOwnerCache finds the namespace of each kind of row, also of one that 
   assert.deepEqual(own.map(ownerOf), ["team", "team", "team", "team"]);
   const others = [
     keys.expiry("k", 1),
-    changeLogRowKey(1),
+    nextChangeNumberKey,
     indexEntryPrefix(99),
     new ZMapKeyspace(6).row("k"),
   ];

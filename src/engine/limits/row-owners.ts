@@ -8,6 +8,7 @@ import type { Key } from "../../base/key.ts";
 import { decodeBucket } from "../../models/documents/bucket.ts";
 import {
   bucketDefinitionRange,
+  changeLogRange,
   documentRowPrefix,
   indexEntryPrefix,
   parseBucketDefinitionKey,
@@ -27,29 +28,57 @@ import {
 import { ZMapKeyspace } from "../../models/zmap/rows.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { NamespacesService } from "../keys/namespaces-service.ts";
-import { workflowRowPrefix } from "../../models/events/topics/rows.ts";
+import {
+  consumerRowPrefixes,
+  decodeTopicRowKey,
+  globalTopicRowPrefix,
+  jobBatchRowPrefix,
+  meteredTopicRowPrefixes,
+  namespacedTopicPrefix,
+} from "../../models/events/topics/rows.ts";
+import { topicRefNamespaceId } from "../../models/events/messages/topic-ref.ts";
+import type { RowShare } from "./shared-rows.ts";
 import type { EventsModel } from "../../models/events/events-model.ts";
 
 /**
- * "data" rows hold keys and ordered maps, "entry" rows hold index entries, and "bucket" and
- * "namespace" rows are definitions. "run" rows hold workflow runs and output, under a topic id.
+ *   data                       keys and ordered maps
+ *   document, entry            documents and their index entries
+ *   consumer                   groups and webhooks, under a topic id
+ *   work                       results, retries, schedules, runs and the like, under a topic id
+ *   batch, change              see shared-rows.ts
+ *   bucket, topic, namespace   definitions, which are not counted but decide who owns other rows
  */
-export type QuotaRowKind = "data" | "document" | "entry" | "run" | "bucket" | "namespace";
+export type QuotaRowKind =
+  | "data"
+  | "document"
+  | "entry"
+  | "consumer"
+  | "work"
+  | "batch"
+  | "change"
+  | "bucket"
+  | "topic"
+  | "namespace";
 
 const ID_BYTES = 4;
 const withoutId = (head: Key): Key => head.slice(0, -ID_BYTES);
 const zmapPrefix = withoutId(new ZMapKeyspace(0).start);
-const kinds: ReadonlyMap<Key, QuotaRowKind> = new Map([
+const kinds: ReadonlyMap<Key, QuotaRowKind> = new Map<Key, QuotaRowKind>([
   [rowPrefixByKind.header, "data"],
   [rowPrefixByKind.field, "data"],
   [rowPrefixByKind.element, "data"],
   [withoutId(documentRowPrefix(0)), "document"],
   [withoutId(indexEntryPrefix(0)), "entry"],
   [withoutId(vectorRowPrefix(0)), "entry"],
-  [workflowRowPrefix, "run"],
+  ...consumerRowPrefixes.map((prefix) => [prefix, "consumer"] as const),
+  ...meteredTopicRowPrefixes.map((prefix) => [prefix, "work"] as const),
+  [jobBatchRowPrefix, "batch"],
+  [changeLogRange.start, "change"],
+  [globalTopicRowPrefix, "topic"],
+  [namespacedTopicPrefix, "topic"],
   [bucketDefinitionRange().start, "bucket"],
   [withoutId(childNamespacesRange(0).start), "namespace"],
-] as const);
+]);
 /** The cache of bucket and index ids is rebuilt once it has doubled and grown by this many more. */
 const SPARE_IDS = 1_000;
 
@@ -76,6 +105,8 @@ export interface QuotaOwnerCacheDependencies {
  * namespace is moved or removed, or when quotas change.
  */
 export class QuotaOwnerCache<Owner> {
+  /** False if the owners are only caches and quotas of pending events. */
+  hasStorageQuotas = true;
   readonly #deps: QuotaOwnerCacheDependencies;
   readonly #ownersAt: (path: string) => readonly Owner[];
   readonly #ownersOfKeys: ReadonlyMap<number, Owner> | undefined;
@@ -99,10 +130,15 @@ export class QuotaOwnerCache<Owner> {
     return this.#namespace(id).owners;
   }
 
-  /** Returns the namespaces whose quotas the row counts towards. `kind` must not be "namespace". */
+  ofShare([namespace]: RowShare): readonly Owner[] {
+    return typeof namespace === "number" ? this.ofNamespace(namespace) : this.#ownersAt(namespace);
+  }
+
+  /** Returns the namespaces whose quotas the row counts towards. The row must not be a shared one. */
   ofRow(key: Key, kind: QuotaRowKind): readonly Owner[] {
+    if (kind === "topic") return this.ofNamespace(topicRefNamespaceId(decodeTopicRowKey(key)));
     const id = readKeyU32(key, key.startsWith(zmapPrefix) ? zmapPrefix.length : 2);
-    if (kind === "run") {
+    if (kind === "work" || kind === "consumer") {
       const topic = this.#deps.model?.catalog.byId(id);
       return topic === undefined ? [] : this.ofNamespace(topic.namespaceId);
     }

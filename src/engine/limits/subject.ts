@@ -2,6 +2,7 @@
 import { CronosError } from "../../base/errors.ts";
 import { limitDefinitions, limitSubjectKinds } from "./limit-names.ts";
 import type { LimitName, LimitValues, LimitSubjectKind, LimitSubjectName } from "./limit-names.ts";
+import { Overdraft } from "./overdraft.ts";
 import { TokenBucketRateLimiter } from "./token-bucket-rate-limiter.ts";
 
 /** Maps each quantity of a request to the rate limit that it counts against. */
@@ -41,7 +42,10 @@ export class LimitSubject implements LimitSubjectName {
   readonly connections = new Map<unknown, number>();
   readonly refused = new Map<LimitName, number>();
   /** The subject's usage in other shards' processes. */
-  elsewhere = { connections: 0, storageBytes: 0, pendingEvents: 0 };
+  elsewhere = { connections: 0, storageBytes: 0, pendingEvents: 0, overdraftBytes: 0 };
+  /** The terms of `elsewhere.storageBytes`. */
+  readonly storedByShard = new Map<number, number>();
+  readonly overdraft = new Overdraft();
   readonly #onRefused: (limit: LimitName, count: number) => void;
 
   constructor(

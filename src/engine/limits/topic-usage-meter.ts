@@ -27,11 +27,13 @@ export interface TopicUsageMeterDependencies {
   readonly model: Pick<EventsModel, "catalog">;
 }
 
+/** Maps the id of each topic to a value that changes when its rows arrive on this shard or leave it. */
+export type TopicPlacement = ReadonlyMap<number, boolean>;
+
 export class TopicUsageMeter {
   pending = 0;
   bytes = 0;
-  /** The ids of the topics that have rows of runs or output on this shard. */
-  runTopics: ReadonlySet<number> = new Set();
+  placement: TopicPlacement = new Map();
   readonly #deps: TopicUsageMeterDependencies;
   readonly #path: string;
   #countedAt = -Infinity;
@@ -59,14 +61,14 @@ export class TopicUsageMeter {
     let pending = 0;
     let bytes = 0;
     let work = 0;
-    const runTopics = new Set<number>();
+    const placement = new Map<number, boolean>();
     for (const id of subtreeNamespaceIds(tree, this.#path)) {
       work += NAMESPACE_PARTITIONS;
       const topics = namespaceAndDatabaseIds(id).flatMap((each) => [
         ...model.catalog.topicsIn(each),
       ]);
-      for (const { id: topicId, jobs, away, partitions, backlog } of topics) {
-        if (jobs.hasRunRows === true && away === undefined) runTopics.add(topicId);
+      for (const { id: topicId, away, partitions, backlog } of topics) {
+        placement.set(topicId, away === undefined);
         work += partitions.length;
         for (const events of [...partitions, ...backlog]) {
           pending += events.pending;
@@ -76,7 +78,7 @@ export class TopicUsageMeter {
     }
     this.pending = pending;
     this.bytes = bytes;
-    this.runTopics = runTopics;
+    this.placement = placement;
     this.#countedAt = now;
     this.#cooldownMs = work <= FEW_PARTITIONS ? 0 : work / PARTITIONS_PER_MS;
   }

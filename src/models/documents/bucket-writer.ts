@@ -144,6 +144,11 @@ export class BucketWriter {
     }
   }
 
+  /** See Transaction.consume(). */
+  consume(): void {
+    this.#options.tx.consume(0);
+  }
+
   /** Replaces the document `before` with `after`, which has the same _id. */
   replace(before: Buffer, after: Buffer, description?: UpdateDescription): void {
     this.#check(after, before);

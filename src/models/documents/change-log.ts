@@ -457,6 +457,11 @@ function changedIn(scope: WatchedScope): WatchedScope {
   return scope === "" || scope.includes("\0") ? scope : encodeWatchedScope(scope, "");
 }
 
+/** Returns the size of the changes among the calls that a prepared transaction has postponed. */
+export function historyBytesOfCalls(calls: readonly (readonly [string, Uint8Array])[]): number {
+  return calls.reduce((sum, [kind, row]) => sum + (kind === "change" ? row.length : 0), 0);
+}
+
 function postpone(tx: Transaction, kind: string, changed: readonly PreparedChange[]): void {
   for (const { row } of changed) tx.atFinish?.(kind, row);
 }

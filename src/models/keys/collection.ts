@@ -145,6 +145,7 @@ export class CollectionKeyHandle {
     const { key, type, count, state } = this;
     const keys = this.#keys;
     const before = this.#header;
+    if (before !== undefined && count < elementCountFromHeader(before)) tx.consume(0);
     const stays = count > 0 || keyTypeInfo(type).mayBeEmpty === true;
     if (stays) {
       const bodyBytes = COLLECTION_HEADER_BYTES + state.length;

@@ -151,8 +151,9 @@ export function* renameKey(
   if (row === undefined) throw new KeyCommandError(noSuchKeyMessage);
   if (from === to) return !onlyIfAbsent;
   if (onlyIfAbsent && findHeaderForWrite(tx, keys, to) !== undefined) return false;
+  tx.consume(to.length + row.length);
   if (keyTypeInfoOfHeader(row).rowsBy === "name") {
-    yield* copyTo(tx, { keys, key: from, row }, { keys, key: to });
+    yield* copyTo(tx, { keys, key: from, row, isRenamed: true }, { keys, key: to });
     removeKey(tx, keys, { key: from, row });
   } else {
     copyHeader(tx, { row }, { keys, key: to });
@@ -436,15 +437,17 @@ interface KeyInNamespace {
 /** Replaces a key by a copy of another, expiry included. */
 function* copyTo(
   tx: SteppedTransaction,
-  from: KeyInNamespace & { readonly row: Uint8Array },
+  from: KeyInNamespace & { readonly row: Uint8Array; readonly isRenamed?: boolean },
   to: KeyInNamespace,
 ): Steps<void> {
-  const { row } = from;
+  const { row, isRenamed = false } = from;
   const source = elementsPrefix(from.keys.space, from.key, row);
   if (source === undefined) return void copyHeader(tx, { row }, to);
   const rows = () => tx.range(source, keyAfterPrefix(source));
   const copyRow = (target: Key, [element, value]: Row): number => {
-    tx.put(target + element.slice(source.length), value);
+    const copy = target + element.slice(source.length);
+    tx.put(copy, value);
+    if (isRenamed) tx.consume(copy.length + value.length);
     return element.length + value.length;
   };
   const { rowsBy, size } = keyTypeInfoOfHeader(row);

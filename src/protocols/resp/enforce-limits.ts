@@ -25,6 +25,7 @@ const freeNames: ReadonlySet<string> = new Set([
   // connection is ready.
   "info",
   // Acknowledgements are exempt from limits, because rejecting one would only cause a redelivery.
+  "xack",
   "EVENT.ACK",
   "EVENT.NACK",
   "EVENT.POSTPONE",

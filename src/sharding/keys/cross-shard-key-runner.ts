@@ -135,6 +135,8 @@ export class CrossShardKeyRunner {
    * rerun after a fetch. Otherwise each rerun would pick other members, and need another fetch.
    */
   #seed: number;
+  /** What the operations of `#writes` have declared with Transaction.consume(). */
+  #consumedBytes: number | undefined;
 
   constructor(coordinator: CrossShardCoordinator, session: Session, found: RuntimeDiscoveredLocks) {
     this.found = found;
@@ -223,6 +225,8 @@ export class CrossShardKeyRunner {
       tx.peek(this.isGuessing ? this.#guesses : this.#writes);
       if (this.isGuessing) return { value };
       this.#seed++;
+      if (tx.consumedBytes !== undefined)
+        this.#consumedBytes = (this.#consumedBytes ?? 0) + tx.consumedBytes;
       this.rows.count(mutations.reduce((sum, { length }) => sum + length, 0));
       for (const hook of tx.takeAppliedHooks()) this.#hooks.push(hook);
       for (const hook of tx.takeDurableHooks()) this.#hooks.push(hook);
@@ -277,6 +281,8 @@ export class CrossShardKeyRunner {
       this.#writes.replayInSteps({ put: add, delete: add, deleteRange: (a, b) => add(a, must(b)) }),
     );
     if (grouped !== undefined) await grouped;
+    const consumed = this.#consumedBytes;
+    this.#consumedBytes = undefined;
     this.#writes.clear();
     this.rows.clear();
     coordinator.afterCommit(this.#hooks.splice(0));
@@ -284,7 +290,8 @@ export class CrossShardKeyRunner {
       const use = { ...this.#use(shard), isWrite: true };
       for (let done = 0; done < writes.length; done += CALL_ITEMS_MAX) {
         if (done > 0) await coordinator.pause();
-        await coordinator.operate(use, "writeRows", writes.slice(done, done + CALL_ITEMS_MAX));
+        const part = writes.slice(done, done + CALL_ITEMS_MAX);
+        await coordinator.operate(use, "writeRows", part, done === 0 ? consumed : undefined);
       }
     });
     const usesOtherData = found.usesMeta || found.topics !== undefined || found.maps.size > 0;
@@ -382,6 +389,7 @@ export class CrossShardKeyRunner {
       const rows = yield* mapInSteps(tx.range(prefix, end), (row) => row);
       yield* forEachInSteps(rows, ([row, value]) => {
         tx.put(target + row.slice(prefix.length), value);
+        tx.consume(row.length + value.length);
         return value.length;
       });
       tx.deleteRange(prefix, end);

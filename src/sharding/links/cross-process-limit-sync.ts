@@ -98,7 +98,11 @@ export class CrossProcessLimitSync {
     // A process drops the reports on a cache whose setting it has not received yet.
     const repeats = ++this.#reports % REPEAT_REPORTS === 0;
     const uses = Array.from(this.#limits.caches.active).flatMap(([id, cache]) => {
-      const usage = { bytes: cache.ownBytes, evictedKeys: cache.evictedKeys };
+      const usage = {
+        bytes: cache.ownBytes,
+        evictedKeys: cache.evictedKeys,
+        overdraftBytes: cache.ownOverdraftBytes,
+      };
       if (!repeats && isDeepStrictEqual(this.#reported.get(cache), usage)) return [];
       this.#reported.set(cache, usage);
       return [[id, usage] as const];
@@ -113,7 +117,12 @@ export class CrossProcessLimitSync {
     for (const subject of this.#limits.subjects) {
       const storageBytes = this.#limits.storedHere(subject);
       const pendingEvents = this.#limits.pendingHere(subject);
-      const held = { connections: subject.connections.size, storageBytes, pendingEvents };
+      const held = {
+        connections: subject.connections.size,
+        storageBytes,
+        pendingEvents,
+        overdraftBytes: subject.overdraft.bytes,
+      };
       const taken = subject.rates.map(({ limit, rate }) => {
         const before = this.#taken.get(rate) ?? 0;
         this.#taken.set(rate, rate.total);
@@ -146,7 +155,9 @@ export class CrossProcessLimitSync {
         connections: sum("connections"),
         storageBytes: sum("storageBytes"),
         pendingEvents: sum("pendingEvents"),
+        overdraftBytes: sum("overdraftBytes"),
       };
+      subject.storedByShard.set(from, this.#held[from]?.get(name)?.storageBytes ?? 0);
       const { taken = [], refused = [] } = byName.get(name) ?? {};
       for (const [limit, amount] of taken) {
         const rate = subject.rates.find((each) => each.limit === limit)?.rate;

@@ -45,7 +45,7 @@ export interface LocalShardServices extends LocalShardDependencies {
  */
 export function withoutQuotas<T>(shard: Shard, run: () => T): T {
   const { guard } = shard;
-  shard.guard = undefined;
+  shard.guard = shard.admittedGuard;
   try {
     return run();
   } finally {

@@ -5,6 +5,7 @@
 import type { Key } from "../../base/key.ts";
 import type { CommitPosition } from "../../shard/interactive-host.ts";
 import type { StoredKeyRangeSet } from "../../shard/retry-priorities.ts";
+import type { PreparedUsage, UsageByShard } from "../../shard/write-usage.ts";
 import type { KeyLockRequest } from "./key-locks.ts";
 
 export interface BranchBeginRequest {
@@ -46,7 +47,17 @@ export interface BranchCommitRequest {
    * uses it if it outranks its own. See `commitStampPriorities`.
    */
   readonly stamp?: PrioritizedCommitStamp | undefined;
+  /** What the prepared shards add to quotas, caches and full disks. This shard checks the total. */
+  readonly usage?: UsageByShard | undefined;
 }
+
+/** The reply to a prepare that has asked for the usage, if the shard has any to report. */
+export interface StampAndUsage {
+  readonly stamp: PrioritizedCommitStamp | undefined;
+  readonly usage: PreparedUsage;
+}
+
+export type PrepareResult = PrioritizedCommitStamp | StampAndUsage | undefined;
 
 /** A transaction's commit stamp on one shard, with its priority. See `commitStampPriorities`. */
 export interface PrioritizedCommitStamp {

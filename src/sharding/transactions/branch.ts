@@ -18,13 +18,15 @@ import { runSlice } from "../../ports/run-slice.ts";
 import { schedulerOf } from "../../ports/scheduler.ts";
 import type { CommitPosition } from "../../shard/interactive-host.ts";
 import type { InteractiveTransaction } from "../../shard/interactive.ts";
+import { OperationTransaction } from "../../shard/operation.ts";
 import type { Transaction } from "../../shard/transaction.ts";
+import type { PreparedUsage } from "../../shard/write-usage.ts";
 import { allKeysReadWriteSet, RETRY_PRIORITY_WAITS_MAX } from "../../shard/retry-priorities.ts";
 import type { ReadWriteSet, StoredKeyRangeSet } from "../../shard/retry-priorities.ts";
 import type { Session } from "../../engine/sessions/session.ts";
 import type {
   BranchBeginRequest,
-  PrioritizedCommitStamp,
+  PrepareResult,
   BranchCommitRequest,
   CommitResult,
 } from "./branch-messages.ts";
@@ -298,20 +300,26 @@ export class TransactionBranch {
   /**
    * Prepares the transaction: this shard promises to commit if `commitPointShard` does. Rejects
    * with CONFLICT if validation fails. It lets retried transactions with priority go first only if
-   * it has no locks on any shard (`holdsNothing`), because they may need those locks.
+   * it has no locks on any shard (`holdsNothing`), because they may need those locks. With
+   * `reportsUsage`, it leaves the check of quotas and full disks to `commitPointShard`.
    */
   prepare(
     commitPointShard: number,
     holdsNothing = false,
-  ): Promise<PrioritizedCommitStamp | undefined> {
+    reportsUsage = false,
+  ): Promise<PrepareResult> {
     let report!: (holdsLocks: boolean) => void;
     this.holdsLocks = new Promise((resolve) => (report = resolve));
-    return this.#prepare(commitPointShard, holdsNothing, () => report(true)).finally(() =>
-      report(false),
-    );
+    return this.#prepare(commitPointShard, { holdsNothing, reportsUsage }, () =>
+      report(true),
+    ).finally(() => report(false));
   }
 
-  async #prepare(commitPointShard: number, holdsNothing: boolean, onLocked: () => void) {
+  async #prepare(
+    commitPointShard: number,
+    { holdsNothing, reportsUsage }: Readonly<Record<"holdsNothing" | "reportsUsage", boolean>>,
+    onLocked: () => void,
+  ): Promise<PrepareResult> {
     const { open: own, transaction } = this.#ending();
     for (let left = holdsNothing && !own.lock ? RETRY_PRIORITY_WAITS_MAX : 0; left > 0; left--) {
       const blockingRetry = transaction.blockingRetry;
@@ -322,6 +330,7 @@ export class TransactionBranch {
     const found = this.#findLocks("prepare");
     const needed = found instanceof Promise ? await found : found;
     this.#stillOpen(own);
+    const usage: PreparedUsage = { parts: [] };
     const { place, claim } = await this.#end({}, needed, (operation, open, lock) => {
       const { id, rows: footprint } = open;
       const promised = {
@@ -333,13 +342,19 @@ export class TransactionBranch {
         encodedNames: needed.encodedNames,
         ...(open.isLong && { outcomeTimeoutMs: LONG_LOCK_MS_MAX }),
       };
-      const durable = this.#host.prepared.add(promised, operation);
+      const durable = this.#host.prepared.add(
+        promised,
+        operation,
+        reportsUsage ? usage : undefined,
+      );
       open.lock = undefined;
       this.#unlock(open);
       onLocked();
       return durable;
     });
-    return place && claim > commitStampPriorities.none ? { bytes: place.stamp, claim } : undefined;
+    const stamp =
+      place && claim > commitStampPriorities.none ? { bytes: place.stamp, claim } : undefined;
+    return usage.parts.length === 0 && usage.disk === undefined ? stamp : { stamp, usage };
   }
 
   async commit(request: BranchCommitRequest): Promise<CommitResult> {
@@ -364,7 +379,12 @@ export class TransactionBranch {
       const committed = this.session.commit(transaction, token);
       return { place: await committed.finally(() => this.#close(open)), results };
     }
-    if (among === "writers") transaction.atCommit((tx) => decisions.commit(tx, open.id));
+    if (among === "writers") {
+      transaction.atCommit((tx) => {
+        decisions.commit(tx, open.id);
+        if (tx instanceof OperationTransaction) tx.preparedUsage = request.usage;
+      });
+    }
     const { hasWrites } = transaction;
     const { place } = await this.#end(request, needed, (operation, _open, lock) => {
       // Write no log record if the transaction only read on this shard, so that it succeeds even on

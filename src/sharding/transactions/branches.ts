@@ -15,7 +15,7 @@ import type { TransactionBranchDependencies } from "./branch.ts";
 import type { CommandKeyUsage } from "./command-admission.ts";
 import type {
   BranchBeginRequest,
-  PrioritizedCommitStamp,
+  PrepareResult,
   BranchCommitRequest,
   CommitResult,
 } from "./branch-messages.ts";
@@ -70,7 +70,8 @@ export interface TransactionBranchCalls {
     client: number,
     decider: number,
     holdsNothing?: boolean,
-  ): PrioritizedCommitStamp | undefined;
+    reportsUsage?: boolean,
+  ): PrepareResult;
   /** Waits until the preceding prepare() has its locks. See TransactionBranch.holdsLocks. */
   holdsLocks(client: number): boolean;
   commit(client: number, request: BranchCommitRequest): CommitResult;

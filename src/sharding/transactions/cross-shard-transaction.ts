@@ -21,9 +21,11 @@ import { shardDownError } from "../../cluster/shard-link-manager.ts";
 import type { ShardRpcClient } from "../../cluster/shard-link-manager.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import { isInternalError } from "../../shard/operation.ts";
+import type { UsageByShard } from "../../shard/write-usage.ts";
 import { allSettledOrThrow } from "../../engine/common/all-settled-or-throw.ts";
 import type {
   BranchBeginRequest,
+  BranchCommitRequest,
   PrioritizedCommitStamp,
   CommitResult,
 } from "./branch-messages.ts";
@@ -181,9 +183,9 @@ export class CrossShardTransaction {
     const commit = (
       shard: number,
       among?: "writers" | "readers",
-      stamp?: PrioritizedCommitStamp,
+      prepared?: Pick<BranchCommitRequest, "stamp" | "usage">,
     ) => {
-      const request = { token: shard === META_SHARD ? token : undefined, among, stamp };
+      const request = { token: shard === META_SHARD ? token : undefined, among, ...prepared };
       return this.#endBranch(shard, this.#service.call(shard, "commit", this.#client, request));
     };
     if (!this.hasWrites && this.isAligned) return this.#endReading(shards);
@@ -202,11 +204,11 @@ export class CrossShardTransaction {
       "A token must be stored with the decision",
     );
     const finish = (isCommitted: boolean | undefined) => this.#finish(shards, isCommitted);
-    const stamp = await this.#prepare(shards, commitPointShard).catch(async (error: unknown) => {
+    const prepared = await this.#prepare(shards, commitPointShard).catch(async (error: unknown) => {
       await finish(false);
       throw convertUnknownOutcomeToAbort(error);
     });
-    const committed = await commit(commitPointShard, "writers", stamp).catch(
+    const committed = await commit(commitPointShard, "writers", prepared).catch(
       async (error: unknown) => {
         await finish(undefined);
         throw error;
@@ -244,10 +246,13 @@ export class CrossShardTransaction {
 
   /**
    * Prepares the shards, in order if they still have to take their locks. Returns the commit stamp
-   * with the highest priority.
+   * with the highest priority, and what the shards add to quotas.
    */
   async #prepare(shards: readonly number[], commitPointShard: number) {
     const stamps: (PrioritizedCommitStamp | undefined)[] = [];
+    const usage: UsageByShard[number][] = [];
+    // A commit-point shard of an earlier release would ignore the usage.
+    const reportsUsage = this.#host.links.olderNode === undefined;
     let preparedCount = 0;
     const prepare = async (shard: number): Promise<void> => {
       // The shard whose commit decides the outcome locks last, so it must have the lowest number:
@@ -260,8 +265,12 @@ export class CrossShardTransaction {
         this.#client,
         commitPointShard,
         holdsNothing,
+        reportsUsage,
       );
-      stamps[shard] = await this.#endBranch(shard, call);
+      const result = await this.#endBranch(shard, call);
+      const hasUsage = result !== undefined && "usage" in result;
+      stamps[shard] = hasUsage ? result.stamp : result;
+      if (hasUsage) usage.push([shard, result.usage]);
       preparedCount++;
     };
     const prepares: Promise<void>[] = [];
@@ -276,7 +285,8 @@ export class CrossShardTransaction {
     if (!this.isIntact(commitPointShard))
       throw transactionAbortedError(`shard ${commitPointShard} was not running`);
     assert(preparedCount === shards.length, "All shards must be prepared before the decision");
-    return stamps.flatMap((each) => each ?? []).sort((a, b) => b.claim - a.claim)[0];
+    const [stamp] = stamps.flatMap((each) => each ?? []).sort((a, b) => b.claim - a.claim);
+    return usage.length === 0 ? { stamp } : { stamp, usage };
   }
 
   /**

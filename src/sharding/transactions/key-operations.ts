@@ -91,7 +91,8 @@ export const keyOperations = {
     // Check these reads at commit even with SNAPSHOTREAD, because writes may depend on them.
     return transaction.checked(read, how?.locksAllKeys !== true);
   },
-  writeRows(session: Session, writes: readonly RowWrite[]): void {
+  writeRows(session: Session, writes: readonly RowWrite[], consumedBytes?: number): void {
+    if (typeof consumedBytes === "number") transactionOf(session).consume(consumedBytes);
     applyRemoteRowWrites(transactionOf(session), writes, session.keys().watcher);
   },
   slice(session: Session, { prefix, from, limit }: KeyListSliceRequest): KeyListSlice {

@@ -33,7 +33,8 @@ import {
 import type { EncodedLockNames, PreparedEffects, StagedPreparedWrites } from "./prepared-writes.ts";
 import { DocumentReadWriteSet } from "./document-read-write-set.ts";
 import { preparedTransactionPrefix, rowsWithPrefix } from "../../engine/layout/rows.ts";
-import type { WriteOutcomeListener } from "../../shard/shard.ts";
+import type { PreparedUsage, WriteOutcomeListener } from "../../shard/write-usage.ts";
+import { historyBytesOfCalls } from "../../models/documents/change-log.ts";
 
 const OUTCOME_TIMEOUT_MS = 5_000;
 /** A smaller row has too few writes to be staged. */
@@ -137,9 +138,13 @@ export class PreparedTransactionStore {
   /**
    * Runs the commit operation without applying its writes, and stores them in a row for later. The
    * transaction is prepared when the result resolves. If this throws synchronously, the caller
-   * still owns the lock.
+   * still owns the lock. If `usage` is given, it is filled for the commit-point shard to check.
    */
-  add(promised: PreparedTransaction, operation: (tx: Transaction) => void): Promise<void> {
+  add(
+    promised: PreparedTransaction,
+    operation: (tx: Transaction) => void,
+    usage?: PreparedUsage,
+  ): Promise<void> {
     const { shard } = this.#own;
     assert(!this.#entries.has(promised.id), "A transaction must be prepared only once");
     const trial = this.#dryRuns.run(shard.now, shard.tip, operation);
@@ -148,10 +153,19 @@ export class PreparedTransactionStore {
     promised.footprint.reads.removeKeysOf(promised.footprint.writes);
     this.#own.held.require(promised.footprint);
     const { parts, effects } = encodePreparedWrites(promised, trial, shard.tip);
-    const onOutcome = shard.guard?.(trial.operation) ?? undefined;
+    if (usage !== undefined) usage.disk = shard.diskPartOf(trial.operation);
+    const onOutcome =
+      shard.guard?.(trial.operation, {
+        historyBytes: historyBytesOfCalls(trial.operation.calls),
+        parts: usage?.parts,
+      }) ?? undefined;
     try {
       shard.run((tx) => {
-        if (shard.cause !== undefined && trial.operation.freesSpace) tx.useReserve();
+        if (
+          shard.cause !== undefined &&
+          (usage !== undefined || shard.fitsFullDisk(trial.operation))
+        )
+          tx.useReserve();
         const bytes = parts.reduce((sum, part) => sum + part.length, 0);
         const row = tx.reserve(preparedTransactionPrefix + promised.id, bytes);
         let at = 0;

@@ -15,7 +15,13 @@
 import { must } from "../../../base/assert.ts";
 import { CronosError } from "../../../base/errors.ts";
 import type { Key } from "../../../base/key.ts";
-import { encodeKeyText, encodeKeyU32, encodeKeyU48, encodeKeyU8 } from "../../../base/key.ts";
+import {
+  encodeKeyText,
+  encodeKeyU32,
+  encodeKeyU48,
+  encodeKeyU8,
+  readKeyU32,
+} from "../../../base/key.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import {
   childBacklogRowPrefix,
@@ -93,6 +99,16 @@ export function childIdInUseError({ topic, id }: Record<"topic" | "id", string>)
 export function readJsonRow<T>(view: ReadView, key: Key): T | undefined {
   const value = view.get(key);
   return value && decodeJsonRowValue<T>(value);
+}
+
+/** Returns the namespace of a batch's row, or undefined for rows of maintenance. */
+export function namespaceIdOfBatchRow(view: Pick<ReadView, "get">, key: Key): number | undefined {
+  const first = batchRowKeys.batch(0);
+  const at = jobBatchRowPrefix.length + 1;
+  if (key.startsWith(jobBatchRowPrefix + encodeKeyU8(0))) return readKeyU32(key, at);
+  if (!key.startsWith(first.slice(0, at))) return undefined;
+  const batch = view.get(key.slice(0, first.length));
+  return batch && decodeJsonRowValue<BatchRow>(batch).namespaceId;
 }
 
 export function findBatch(view: ReadView, namespaceId: number, id: string): BatchRow | undefined {

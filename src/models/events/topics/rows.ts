@@ -151,6 +151,25 @@ export const perTopicPrefixes: readonly Key[] = [
   childBacklogRowPrefix,
 ];
 
+/** The per-topic rows that define consumers. They count towards storage quotas. */
+export const consumerRowPrefixes: readonly Key[] = [groupPrefix, webhookPrefix];
+
+/** The other per-topic rows that count towards storage quotas, in addition to the events. */
+export const meteredTopicRowPrefixes: readonly Key[] = [
+  retryPrefix,
+  deadLetterPrefix,
+  schedulePrefix,
+  parkedKind,
+  ratePrefix,
+  deadTimePrefix,
+  allHistoryNotesPrefix,
+  pastRunsKind,
+  resultsKind,
+  jobBatchChildRowPrefix,
+  postponedKeyKind,
+  workflowRowPrefix,
+];
+
 /**
  * Maps the key prefix of each kind of per-partition row to the byte position of the partition
  * number in its keys.

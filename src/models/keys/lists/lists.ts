@@ -179,6 +179,7 @@ export function moveElement(
   // Allow this on a full disk, because consumers of reliable queues move an element before deleting
   // it.
   tx.useReserve(key.length + NEW_HEADER_BYTES);
+  tx.consume(key.length + NEW_HEADER_BYTES + value.length);
   source.remove(tx, span);
   pushTo(tx, destination, { key, end: move.to, values: [value] });
   source.save(tx, popEvent(move.from));

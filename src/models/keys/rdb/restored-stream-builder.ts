@@ -27,6 +27,7 @@ export class RestoredStreamBuilder {
       stream.state.maxDeletedId = part.maxDeletedId;
       stream.state.entriesAdded = part.entriesAdded;
     } else if (part.kind === "group") {
+      stream.isRestored = true;
       this.#group?.save(tx);
       if (ConsumerGroup.find(stream, part.name) !== undefined) throw repeatedNameError();
       this.#group = ConsumerGroup.create(stream, part.name, part);

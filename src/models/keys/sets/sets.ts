@@ -125,6 +125,7 @@ export function moveBetweenSets(
   const target = openSet(tx, keys, to);
   if (!source.remove(tx, member)) return false;
   source.collection.save(tx, "srem");
+  tx.consume(to.length + member.length);
   if (target.add(tx, member)) target.collection.save(tx, "sadd");
   return true;
 }

@@ -161,6 +161,8 @@ export class ConsumerGroup {
     for (const [name, each] of this.#changed) tx.put(this.#consumerRow(name), encodeConsumer(each));
     tx.put(groupRow(this.stream, this.state.name), encodeGroup(this.state));
     if (this.#reserveBytes > 0) tx.useReserve(this.#reserveBytes);
+    if (!this.stream.isRestored)
+      tx.consume(this.#reserveBytes + DELIVERY_BYTES + 2 * this.state.name.length);
     this.#reserveBytes = 0;
     this.stream.save(tx, event);
   }

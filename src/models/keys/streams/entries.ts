@@ -88,6 +88,8 @@ export function* trimStream(
 ): Steps<number> {
   if (stream === undefined) return 0;
   const removed = yield* stream.trim(tx, trim);
+  // Even if nothing is removed: BullMQ's check for stalled jobs trims, and otherwise only adds.
+  tx.consume(0);
   if (removed > 0) stream.save(tx, "xtrim");
   return removed;
 }

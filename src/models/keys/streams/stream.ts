@@ -71,6 +71,8 @@ interface Block {
 }
 
 export class Stream {
+  /** Whether RESTORE is building the stream, so that its groups and deliveries are new data. */
+  isRestored = false;
   readonly view: ReadView;
   readonly state: StreamState;
   /** The wall-clock time of the command, in Unix ms. */

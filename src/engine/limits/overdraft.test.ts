@@ -1,0 +1,150 @@
+/** Consumers drain queues at a quota, in a full cache and on a full disk, within bounds. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import type { TestContext } from "node:test";
+import {
+  advanceAndSettle,
+  isDiskFullError,
+  KiB,
+  putSizedRow,
+  TestDisk,
+} from "../../../test/support/full-disk.ts";
+import { SimulatedShards } from "../../../test/support/simulated-shards.ts";
+import { CronosError } from "../../base/errors.ts";
+import { DiskReserve } from "../../shard/disk-reserve.ts";
+
+const namespace = { kind: "namespaces", name: "global" } as const;
+const text = (kb: number): string => "x".repeat(1_000 * kb);
+
+async function setUp(t: TestContext, count: number) {
+  const all = await SimulatedShards.start(t, { count, balancer: "off" });
+  const client = all.connect(count - 1);
+  /** In a command, @0 to @2 stand for key prefixes on the three shards. */
+  const expand = (line: string) =>
+    line.replaceAll(/@(\d)/g, (_, n) => `{${all.keyOn(Number(n) % count)}}`);
+  const call = async (line: string) => String(await all.until(client.call(expand(line))));
+  const multi = async (...lines: string[]) =>
+    String((await all.until(client.pipeline("MULTI", ...lines.map(expand), "EXEC"))).at(-1));
+  const { limits } = all.engine(0);
+  const quota = async (storageBytes: number) => {
+    await all.until(limits.set(namespace, { storageBytes }));
+    await all.time.advance(300);
+  };
+  const fill = {
+    quota: () => quota(1),
+    cache: async () => {
+      await call("CONFIG SET maxmemory 1 maxmemory-policy noeviction");
+      await all.time.advance(1_500);
+    },
+    disk: async () => {
+      const full = new CronosError("DISK_FULL", "Disk is full");
+      t.mock.getter(DiskReserve.prototype, "cause", () => full);
+      t.mock.getter(DiskReserve.prototype, "consumerRoomBytes", () => 1e6);
+    },
+  };
+  return { all, call, multi, limits, quota, fill };
+}
+
+for (const count of [1, 3]) {
+  for (const limit of ["quota", "cache", "disk"] as const) {
+    test(`consumers drain queues at a full ${limit}: ${count} shards`, async (t) => {
+      const { call, multi, fill } = await setUp(t, count);
+      await call(`RPUSH @0jobs ${text(30)} b c d e`);
+      await call(`SADD @1set ${text(30)} b`);
+      await call(`HSET @1hash a ${text(30)}`);
+      await call(`SET @2text ${text(30)}`);
+      for (const id of [1, 2, 3]) await call(`XADD @1stream ${id} f v`);
+      await fill[limit]();
+      for (const line of [
+        "XGROUP CREATE @1stream g 0",
+        "XGROUP CREATE @2new g 0 MKSTREAM",
+        "XGROUP CREATECONSUMER @1stream g first",
+        "XREADGROUP GROUP g second STREAMS @1stream >",
+        "XCLAIM @1stream g third-consumer 0 1",
+        "XAUTOCLAIM @1stream g fourth-consumer 0 0",
+        "XACK @1stream g 1 2 3",
+        "LMOVE @0jobs @1taken LEFT LEFT",
+        "BLMOVE @0jobs @2taken LEFT LEFT 0",
+        "RPOPLPUSH @0jobs @0taken",
+        `SMOVE @1set @2members ${text(30)}`,
+        "RENAME @1taken @2longer-name",
+        "RENAME @1hash @0longer-name",
+        "RENAME @2text @1longer-name",
+        "EVAL redis.call('SET',KEYS[2],redis.call('LPOP',KEYS[1])) 2 @0jobs @2lock",
+      ]) {
+        assert.doesNotMatch(await call(line), /^-/, line.slice(0, 50));
+      }
+      const refused = limit === "disk" ? /^-MISCONF/ : /^-OOM/;
+      assert.match(await call("SET @2other 1"), refused);
+      assert.match(await call("XADD @1stream * f v"), refused);
+      assert.match(await multi("LPOP @0jobs", `SET @1other ${text(20)}`), refused);
+      assert.equal(await multi("LPOP @0jobs", "SET @1other 1"), "d,OK");
+      assert.equal(await multi("DEL @1longer-name", `SET @2other ${text(25)}`), "1,OK");
+    });
+  }
+
+  test(`what consumers add at a quota is bounded: ${count} shards`, async (t) => {
+    const { all, call, multi, quota, limits } = await setUp(t, count);
+    await call("RPUSH @0jobs a b");
+    await quota(1);
+    let added = 0;
+    while (
+      !(
+        await multi("LMOVE @0jobs @0jobs LEFT RIGHT", `SET @${added % 3}k${added} ${text(10)}`)
+      ).startsWith("-OOM")
+    ) {
+      assert.ok(++added < 25);
+      await all.time.advance(200);
+    }
+    assert.ok(added > 10 && (limits.list()[0]?.used ?? 0) < 200_000);
+    // Writes that only consume still pass, up to a ceiling of their own.
+    assert.equal(await call("LMOVE @0jobs @1taken LEFT LEFT").then(({ length }) => length), 1);
+    for (added = 0; (await call(`XGROUP CREATE @1s ${added}${text(5)} 0 MKSTREAM`)) === "OK";)
+      assert.ok(++added < 20);
+  });
+}
+
+test("a quota applies to the sum of a transaction's parts on all shards", async (t) => {
+  const { call, quota } = await setUp(t, 3);
+  await quota(100_000);
+  const mset = (name: string, kb: number) =>
+    call(`MSET ${[0, 1, 2].map((n) => `@${n}${name} ${text(kb)}`).join(" ")}`);
+  assert.match(await mset("a", 80), /^-OOM/);
+  assert.equal(await mset("b", 30), "OK");
+  assert.match(await mset("c", 5), /^-OOM/);
+  assert.equal(await call("DBSIZE"), "3");
+});
+
+test("a rate limit does not reject XACK", async (t) => {
+  const { all, call, limits } = await setUp(t, 1);
+  await all.until(limits.set(namespace, { requestsPerSecond: 1 }));
+  await call("GET k");
+  await call("GET k");
+  assert.match(await call("GET k"), /^-BUSY/);
+  assert.equal(await call("XACK stream g 1"), "0");
+});
+
+test("on a full disk, consumers may use half of the reserve", async () => {
+  const disk = new TestDisk();
+  const opened = await disk.open();
+  const { shard } = opened;
+  disk.otherBytes = disk.totalBytes - 120 * KiB;
+  await putSizedRow(opened, "first", 1);
+  await advanceAndSettle(opened, 2_000);
+  await putSizedRow(opened, "second", 1).catch(() => {});
+  await advanceAndSettle(opened);
+  const consume = (key: string, size: number) =>
+    shard.execute((tx) => {
+      tx.consume(0);
+      tx.reserve(key, size).fill("v");
+    });
+  await assert.rejects(putSizedRow(opened, "new"), isDiskFullError);
+  await assert.rejects(consume("large", 20 * KiB), isDiskFullError);
+  let added = 0;
+  await assert.rejects(async () => {
+    for (; added < 30; added++) await consume(`k${added}`, 4 * KiB);
+  }, isDiskFullError);
+  assert.ok(added > 2 && (await disk.freeBytes()) > 32 * KiB, String(added));
+  await shard.execute((tx) => tx.delete("k0"));
+  await shard.close();
+});

@@ -1,0 +1,33 @@
+/** An unmodified BullMQ worker drains its queue in a full namespace. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { Queue, Worker } from "bullmq";
+import { respDatabase } from "../support/resp-database.ts";
+import { untilEqual } from "../support/until.ts";
+
+test("at a quota, BullMQ cannot add jobs, but finishes and retries those that it has", async () => {
+  const database = await respDatabase();
+  const options = { connection: { host: "127.0.0.1", port: database.port } };
+  const queue = new Queue("q", options);
+  const errors: unknown[] = [];
+  let worker: Worker | undefined;
+  try {
+    const jobs = Array.from({ length: 200 }, (_, n) => {
+      return { name: "job", data: n, opts: { attempts: 2, delay: n % 2, priority: n % 3 } };
+    });
+    await queue.addBulk(jobs);
+    const { limits } = database.engine;
+    await limits.set({ kind: "namespaces", name: "global" }, { storageBytes: 1_000 });
+    await assert.rejects(queue.add("more", {}), /OOM/);
+    worker = new Worker(
+      "q",
+      async ({ data, attemptsMade }) =>
+        data % 20 === 0 && attemptsMade === 0 ? assert.fail() : "done",
+      { ...options, concurrency: 10 },
+    ).on("error", (error) => errors.push(error));
+    await untilEqual(async () => [await queue.getCompletedCount(), errors], [200, []]);
+  } finally {
+    await Promise.all([worker?.close(true), queue.close()]);
+    await database.close();
+  }
+});
