@@ -1,4 +1,5 @@
 /** The kinds of interruption. A new kind needs only an entry here. */
+import assert from "node:assert/strict";
 import { must } from "../../src/base/assert.ts";
 import { CronosError, isCronosError } from "../../src/base/errors.ts";
 import type { Case, Layout } from "./case.ts";
@@ -53,6 +54,23 @@ async function disconnectAtLimit(moment: Moment): Promise<void> {
   await limits.remove(subject);
 }
 
+/** For a while, the user may not write, or may not use any key. */
+async function revoke({ world }: Moment): Promise<void> {
+  const rule = world.random.below(2) === 0 ? "-@write" : "resetkeys";
+  const admin = await connectResp(world, 0);
+  assert.equal(await admin.call(`ACL SETUSER default ${rule}`), "OK");
+  await world.stepper.sleep(LIMIT_MS);
+  assert.equal(await admin.call("ACL SETUSER default +@all allkeys"), "OK");
+}
+
+async function fillQuota({ world }: Moment): Promise<void> {
+  const { limits } = world.meta.engine;
+  const subject = { kind: "namespaces", name: "global" } as const;
+  await limits.set(subject, { storageBytes: 1, pendingEvents: 1 });
+  await world.stepper.sleep(LIMIT_MS);
+  await limits.remove(subject);
+}
+
 /** A hop between shards loses its connection. At any other step, the shard loses all of them. */
 function loseMessages({ world, step }: Moment): void {
   if (step.cut !== undefined) step.cut();
@@ -92,6 +110,8 @@ export const interruptions: readonly Interruption[] = [
     isDueAt: ({ kind, isLast }) => kind === "sync" || isLast,
     inject: disconnectAtLimit,
   },
+  { name: "revocation", appliesTo: overNetwork, inject: revoke },
+  { name: "full quota", appliesTo: overNetwork, inject: fillQuota },
   {
     name: "timeout",
     appliesTo: always,

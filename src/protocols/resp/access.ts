@@ -24,7 +24,7 @@ import { commandKeys } from "./command-keys.ts";
 import { isKeyword } from "./commands/arguments.ts";
 import { permissionsByCommand } from "./event-request.ts";
 import { redisAclCategoriesByCommand } from "../../engine/operations/redis-categories.ts";
-import { ReplyError } from "./reply-error.ts";
+import { ReplyError, TransactionAbortError } from "./reply-error.ts";
 import { resolveSubcommand } from "./subcommands.ts";
 
 /** The command groups that do not use the session's namespace. */
@@ -70,8 +70,25 @@ export function checkPermissions(client: RespClient, requests: readonly AccessRe
   if (denial !== undefined) denyAccess(client, denial);
 }
 
-/** Logs the denial and throws NOPERM. */
-export function denyAccess(client: RespClient, denial: AccessDenial, context?: "lua"): never {
+/** Works like checkCommandAccess() for a command of a running EXEC. */
+export function checkAccessInExec(
+  client: RespClient,
+  spec: CommandSpec,
+  args: readonly Buffer[],
+): void {
+  const denial = findClientCommandDenial(client, spec, args);
+  if (denial !== undefined) denyAccess(client, denial, "multi");
+}
+
+/**
+ * Logs the denial and throws NOPERM. If the permissions have changed while a script or an EXEC was
+ * running, which cannot happen in Redis, the error fails it as a whole.
+ */
+export function denyAccess(
+  client: RespClient,
+  denial: AccessDenial,
+  context?: "lua" | "multi",
+): never {
   const { account, server, queue, session } = client;
   server.accessLog.add({
     reason: denial.reason,
@@ -81,7 +98,9 @@ export function denyAccess(client: RespClient, denial: AccessDenial, context?: "
     client: formatClientInfo(client, server.clients.hasExclusiveTransaction),
     at: server.clock.now(),
   });
-  throw new ReplyError(`NOPERM ${denialMessage(denial)}`);
+  const text = `NOPERM ${denialMessage(denial)}`;
+  const isRevoked = context !== undefined && account.access !== client.accessAtStart;
+  throw isRevoked ? new TransactionAbortError(text) : new ReplyError(text);
 }
 
 /** Returns why the client's user may not run the command, or undefined if it is allowed. */

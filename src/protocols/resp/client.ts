@@ -59,6 +59,7 @@ export class ConnectedClient implements RespClient {
   /** The time of the last command, in milliseconds of the monotonic clock. */
   lastCommandAt: number;
   lastCommand: CommandSpec | undefined;
+  accessAtStart: Account["access"] | undefined;
   commands = 0;
   counts: PerCommandCounters;
   ran: PerCommandCounters | undefined;

@@ -443,6 +443,8 @@ export interface RespClient extends Client {
   /** The time of the last command, in milliseconds of the monotonic clock. */
   lastCommandAt: number;
   lastCommand: CommandSpec | undefined;
+  /** The user's permissions when the running request started. See denyAccess(). */
+  accessAtStart: Account["access"] | undefined;
   /** The number of commands that the client has run. */
   commands: number;
   /** The statistics counters of the last accepted command. */

@@ -141,6 +141,7 @@ function checkRequest(client: RespClient, { name, spec, args }: RespRequest): Co
   try {
     if (refusal !== undefined || spec === undefined) throw refusal ?? unknownCommand(name);
     if (spec.subcommands !== undefined) checkSubcommand(spec, args);
+    client.accessAtStart = client.account.access;
     checkCommandAccess(client, spec, args);
     checkAllowedInTransaction(client, spec, args);
     if (client.queue !== undefined) client.router?.checkQueued?.({ name, spec, args });

@@ -5,7 +5,7 @@
  * rejected while queueing makes EXEC fail. A failure that cannot occur in Redis undoes all
  * commands; see transaction-failure.ts.
  */
-import { checkCommandAccess } from "./access.ts";
+import { checkAccessInExec } from "./access.ts";
 import { mayWriteOrPublish } from "./command-writes.ts";
 import type { MultiCommandQueue, CommandWithStats, RespClient } from "./command.ts";
 import { commandBehaviorInTransaction } from "./in-transaction.ts";
@@ -88,7 +88,7 @@ export function runQueuedCommand(
   const { spec, args } = request;
   const before = reply.length;
   try {
-    checkCommandAccess(client, spec, args);
+    checkAccessInExec(client, spec, args);
     const done = runCommand(client, request, reply);
     if (done !== undefined) {
       // Nothing awaits this promise, so prevent an unhandled rejection.

@@ -54,10 +54,16 @@ export function command(words: string | readonly string[]): Form {
   return form(async (client) => outcomeOf(await client.call(words)));
 }
 
-/** None of the commands could fail in Redis, so an array from EXEC means that all have run. */
+/**
+ * An array from EXEC means that all commands have run. In Redis, they could only fail if their
+ * permissions were revoked before EXEC, and each revocation of this test then denies all of them.
+ */
 export function multi(commands: readonly string[]): Form {
   return form(async (client) => {
-    return outcomeOf((await client.pipeline("MULTI", ...commands, "EXEC")).at(-1));
+    const reply = (await client.pipeline("MULTI", ...commands, "EXEC")).at(-1);
+    const isDenied =
+      Array.isArray(reply) && reply.every((each) => String(each).startsWith("-NOPERM"));
+    return isDenied ? { kind: "failed", reply } : outcomeOf(reply);
   });
 }
 

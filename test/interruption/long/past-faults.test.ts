@@ -10,6 +10,7 @@ for (const selector of [
   "mongo retryable unordered upserts/divided by key/kill",
   "resp BEGIN on many documents/divided/disconnect",
   "resp MULTI*/*/size limit",
+  "resp * on documents/three shards/revocation",
   "http run a schedule/three shards/kill",
   "grpc bucket.updateMany/*/takeover",
   "grpc events.*Events/divided/takeover",

@@ -21,7 +21,8 @@ import {
   abortReasonAlreadyEnded,
 } from "../../../sharding/links/local-shard.ts";
 import { LockPlan } from "../../../sharding/keys/several-keys.ts";
-import { checkCommandAccess } from "../access.ts";
+import { TransactionAbortError } from "../reply-error.ts";
+import { checkAccessInExec, findClientCommandDenial } from "../access.ts";
 import type { CommandWithStats } from "../command.ts";
 import { extraDatabasesUsedByCommand, namespaceSelectedByCommand } from "../database-arguments.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
@@ -177,7 +178,9 @@ export class CrossShardMultiExecutor {
           continue;
         }
         const predicted = this.#predicted.get(at);
-        const isAtCommit = predicted !== undefined || (isOwn && this.#runsAtCommit(command));
+        const isAtCommit =
+          predicted !== undefined ||
+          (isOwn && this.#runsAtCommit(command) && this.#isAllowed(command));
         if (isAtCommit) atCommit.push(at);
         if (!this.#canPipeline(command)) await Promise.all(replies);
         const own = isAtCommit ? this.#defer(command) : this.#step(command);
@@ -218,9 +221,9 @@ export class CrossShardMultiExecutor {
     const shard = this.#shardOf(command);
     if (shard !== undefined && shard !== MULTIPLE_SHARDS_SENTINEL)
       coordinator.use(shard, isWriteCommand(command));
-    if (shard !== undefined && shard !== MULTIPLE_SHARDS_SENTINEL && shard !== links.own) {
-      return forwarder.askInExec(shard, command);
-    }
+    const isRemote =
+      shard !== undefined && shard !== MULTIPLE_SHARDS_SENTINEL && shard !== links.own;
+    if (isRemote && this.#isAllowed(command)) return this.#forward(shard, command);
     if (shard === undefined) forwarder.context++;
     const runSharded =
       route === "keys"
@@ -230,7 +233,7 @@ export class CrossShardMultiExecutor {
           : runOnAllShards;
     const isMultiShard = shard === MULTIPLE_SHARDS_SENTINEL || route === "all";
     try {
-      checkCommandAccess(client, command.spec, command.args);
+      checkAccessInExec(client, command.spec, command.args);
       return await captureReply(client, (reply) => {
         if (!isMultiShard)
           return runWhenKeysUnlocked(routingContext, command, () =>
@@ -246,6 +249,19 @@ export class CrossShardMultiExecutor {
       if (this.#failsExec(error)) throw error;
       return encodeErrorReply(error);
     }
+  }
+
+  #isAllowed({ spec, args }: CommandWithStats): boolean {
+    return findClientCommandDenial(this.#routingContext.client, spec, args) === undefined;
+  }
+
+  /** The other shard denies an allowed command only if it has seen a change of permissions first. */
+  async #forward(shard: number, command: CommandWithStats): Promise<Buffer> {
+    const answer = await this.#routingContext.forwarder.askInExec(shard, command);
+    const isDenied = answer.toString("latin1", 0, 7) === "-NOPERM";
+    if (isDenied && isWriteCommand(command) && command.spec.group !== "scripting")
+      throw new TransactionAbortError(answer.toString("utf8", 1, answer.length - 2));
+    return answer;
   }
 
   /** Whether an error aborts the EXEC. Commands that run after the commit cannot do so. */
@@ -267,7 +283,7 @@ export class CrossShardMultiExecutor {
       else await deferred.queue(reply);
     };
     try {
-      checkCommandAccess(client, command.spec, command.args);
+      checkAccessInExec(client, command.spec, command.args);
       await runCommand(client, { ...command, run }, reply);
       const queued = reply.take();
       return replyTo ?? (() => must(queued));

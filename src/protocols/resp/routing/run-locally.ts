@@ -224,10 +224,15 @@ export function deferCommandToCommit(
   must(session.transaction).atCommit((tx) => {
     const last = captureForwardedClientState(client);
     applyForwardedClientState(client, context);
+    // The coordinator defers only allowed commands, so a denial here must fail the commit. That does
+    // not hold for the commands of a script, which the coordinator has not seen.
+    const { accessAtStart } = client;
+    if (command.spec.group !== "scripting") client.accessAtStart = undefined;
     try {
       const run = (reply: ReplyWriter): void => runQueuedCommand(client, command, reply);
       branch.results.push(session.within(tx, () => captureReply(client, run) as Buffer));
     } finally {
+      client.accessAtStart = accessAtStart;
       applyForwardedClientState(client, last);
     }
   });
