@@ -3,6 +3,8 @@
  * `time` is stored under a name that Prometheus reserves.
  */
 
+export const nameLabel = "__name__";
+
 const timeTag = "__time__";
 
 export function labelNameToTagKey(name: string): string {

@@ -26,7 +26,10 @@ test("Prometheus samples are stored as in 1.x and can be read back", async () =>
   const sent = { "content-encoding": "snappy", "content-type": "application/x-protobuf" };
   assert.equal(await post(write, encodeSnappy(request), sent), "204 ");
   const rows = await post("/query?db=db&epoch=ms&q=SELECT%20*%20FROM%20up", "");
-  assert.match(rows, /"__name__","job","value"\],"values":\[\[1000,"up","a b",1\],\[3000,/);
+  assert.match(
+    rows,
+    /"__name__","job","value","value_nonfinite"\],"values":\[\[1000,"up","a b",1,null\],\[2000,"up","a b",null,"NaN"\],\[3000,/,
+  );
   assert.match(await post("/query?db=db&q=SHOW%20SERIES", ""), /\["prom_metric_not_specified"\]/);
 
   const matchers = [{ type: 0, name: "__name__", value: "up" }];
@@ -36,7 +39,7 @@ test("Prometheus samples are stored as in 1.x and can be read back", async () =>
     url: "/api/v1/prom/read?db=db",
     body: encodeSnappy(query),
   });
-  const timeseries = [{ labels: up, samples: samples.slice(0, 1) }];
+  const timeseries = [{ labels: up, samples: samples.slice(0, 2) }];
   const answer = readResponseCodec.decode(
     decompressSnappy(read.rawPayload, 1000) ?? Buffer.alloc(0),
   );
@@ -96,8 +99,7 @@ test("staleness markers are stored and read back unchanged", async () => {
   const query = readRequestCodec.encode({ queries: [{ from: 0, to: 9000, matchers }] });
   const url = "/api/v1/prom/read?db=db";
   const { rawPayload } = await server.inject({ method: "POST", url, body: encodeSnappy(query) });
-  const read = series(sample(1, 1000), encodeStaleMarker(2000), sample(2, 4000));
-  assert.deepEqual(decompressSnappy(rawPayload, 1000), encodeBytesField(1, read));
+  assert.deepEqual(decompressSnappy(rawPayload, 1000), encodeBytesField(1, written));
   await server.close();
 });
 
@@ -192,7 +194,6 @@ test("an invalid series does not affect the others, and every loss is reported",
   assert.deepEqual(Object.fromEntries(dropped.map(({ reason, count }) => [reason, count])), {
     invalid: 3,
     refused: 1,
-    not_finite: 1,
     exemplar: 1,
     native_histogram: 1,
     request: 1,

@@ -1,18 +1,16 @@
 /** Implements Prometheus remote write and remote read, at the same paths as InfluxDB 1.x. */
 import { CronosError } from "../../../../base/errors.ts";
-import { parseQuery } from "../../../../influxql/parse.ts";
 import type { InfluxResponse, InfluxBackend, InfluxRequest, InfluxRoute } from "../influx-route.ts";
 import { influxErrorResponse } from "../influx-route.ts";
 import { collectLines, forEachTimeSliced } from "../convert-lines.ts";
 import { DroppedSampleCounter } from "../dropped-samples.ts";
 import { storeLines } from "../store-lines.ts";
 import { responseForWriteError } from "../write-routes.ts";
-import { encodeReadResponse, translateReadRequest } from "./remote-read.ts";
-import type { TranslatedQuery } from "./remote-read.ts";
+import { readRequestCodec } from "./messages.ts";
+import { answerReadQuery } from "./remote-read.ts";
 import { samplesToLineProtocol, detectRemoteWriteV2 } from "./remote-write.ts";
 import { encodeSnappy, decompressSnappy } from "../../../../base/snappy.ts";
 
-const PIECE_ROWS = 1000;
 /** The maximum decompressed size of a write request. vmagent sends up to 8 MiB, Prometheus less. */
 const WRITE_REQUEST_BYTES_MAX = 10_000_000;
 /** The maximum decompressed size of a read request. */
@@ -39,8 +37,8 @@ const write: InfluxRoute = {
 };
 
 /**
- * The drop reasons that cause an error response, because the sender can avoid them. NaN values and
- * exemplars occur in normal requests, so they cause none.
+ * The drop reasons that cause an error response, because the sender can avoid them. Exemplars
+ * occur in normal requests, so they cause none.
  */
 const refusals = ["invalid", "refused", "native_histogram"] as const;
 
@@ -110,16 +108,15 @@ const read: InfluxRoute = {
   reads: true,
   counts: "queries",
   async handle(request, backend) {
-    if ((request.query.get("db") ?? "") === "")
-      return influxErrorResponse(400, "database is required");
-    const [select, ...others] = translateReadRequest(
-      decompress(request.body, READ_REQUEST_BYTES_MAX),
-    );
+    const database = request.query.get("db") ?? "";
+    if (database === "") return influxErrorResponse(400, "database is required");
+    const message = decompress(request.body, READ_REQUEST_BYTES_MAX);
+    const [select, ...others] = readRequestCodec.decode(message).queries;
     if (select === undefined || others.length > 0) {
       const limit = "currently only supports one query at a time";
       return influxErrorResponse(400, `Prometheus read endpoint ${limit}`);
     }
-    const body = encodeSnappy(await runSelect(select, request, backend));
+    const body = encodeSnappy(await answerReadQuery(select, { database, request, backend }));
     const headers = { "content-type": "application/x-protobuf", "content-encoding": "snappy" };
     return { status: 200, headers, body };
   },
@@ -133,18 +130,4 @@ function decompress(body: Buffer, bytesMax: number): Buffer {
   if (message !== undefined) return message;
   const text = `snappy: corrupt input, or more than ${bytesMax} bytes`;
   throw new CronosError("INVALID_ARGUMENT", text);
-}
-
-function runSelect(
-  { text, parameters }: TranslatedQuery,
-  { caller, client, query, signal }: InfluxRequest,
-  { access, queries }: InfluxBackend,
-): Promise<Buffer> {
-  const database = query.get("db") ?? "";
-  const statements = parseQuery(text, parameters);
-  access.authorizeQuery(caller, statements, { database, client });
-  const policy = query.get("rp") ?? "";
-  const queryOptions = { database, policy, isReadOnly: true, chunkRows: PIECE_ROWS, signal };
-  const queryCaller = access.queryCallerOf(caller, client);
-  return encodeReadResponse(queries.run({ ...queryOptions, statements, text, asker: queryCaller }));
 }

@@ -1,29 +1,77 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { readRequestCodec } from "./messages.ts";
-import { translateReadRequest } from "./remote-read.ts";
+import type { TestContext } from "node:test";
+import { influxServer } from "../../../../../test/support/influx-server.ts";
+import { decompressSnappy, encodeSnappy } from "../../../../base/snappy.ts";
+import { readRequestCodec, readResponseCodec, writeRequestCodec } from "./messages.ts";
 
-test("translateReadRequest() translates matchers to tag conditions", () => {
-  const first = [
-    { type: 0, name: "__name__", value: "node load" },
-    { type: 3, name: "path", value: "/a|b" },
-  ];
-  const second = [
-    { type: 2, name: "__name__", value: "up.*" },
-    { type: 1, name: "job", value: "it's" },
-  ];
-  const queries = [first, second].map((matchers) => ({ from: -5, to: 9, matchers }));
-  const texts = translateReadRequest(readRequestCodec.encode({ queries })).map(({ text }) => text);
-  assert.deepEqual(texts, [
-    'SELECT value, stale::boolean FROM "node load" WHERE time >= -5ms AND time <= 9ms AND ' +
-      "path::tag !~ /^(?s:\\/a|b)$/ GROUP BY *",
-    "SELECT value, stale::boolean FROM /.*/ WHERE time >= -5ms AND time <= 9ms AND " +
-      "__name__::tag =~ /^(?s:up.*)$/ AND job::tag != 'it\\'s' GROUP BY *",
+/** `read` takes matchers such as `job!=a`, and returns each series as its label values and samples. */
+async function reader(t: TestContext, lines: readonly string[]) {
+  const { server, post, access } = await influxServer();
+  t.after(() => server.close());
+  assert.equal(await post("/write?db=db&precision=ms", lines.join("\n")), "204 ");
+  const read = async (texts: readonly string[], headers = {}): Promise<string[] | number> => {
+    const matchers = texts.map((text) => {
+      const [name = "", operator = "", value = ""] = text.split(/(!=|=~|!~|=|<)/);
+      return { name, value, type: ["=", "!=", "=~", "!~", "<"].indexOf(operator) };
+    });
+    const body = encodeSnappy(
+      readRequestCodec.encode({ queries: [{ from: -5, to: 9, matchers }] }),
+    );
+    const url = "/api/v1/prom/read?db=db";
+    const { statusCode, rawPayload } = await server.inject({ method: "POST", url, body, headers });
+    if (statusCode !== 200) return statusCode;
+    const { results } = readResponseCodec.decode(decompressSnappy(rawPayload, 1e6) ?? rawPayload);
+    return (results[0]?.timeseries ?? []).map(({ labels, samples }) => {
+      return `${labels.map(({ value }) => value).join()} ${samples.map(({ value }) => value).join()}`;
+    });
+  };
+  return { read, post, access };
+}
+
+test("remote read names the fields of line protocol, and matches these names", async (t) => {
+  const { read } = await reader(t, [
+    "temp,path=/a value=1 1",
+    "temp,path=it's value=2 1",
+    'cpu idle=3i,note="x" 1',
+    "cpu idle=5i 3",
+    "cpu_idle value=4 2",
+    "rt count=2u,le_0.5=1u,le_inf=2u,quantile_0.9=7 1",
   ]);
+  assert.deepEqual(await read(["__name__=temp", "path!~/a|b"]), ["temp,it's 2"]);
+  assert.deepEqual(await read(["__name__=~te.*", "path!=it's"]), ["temp,/a 1"]);
+  assert.deepEqual(await read(["__name__!=temp", "__name__!~rt.*"]), ["cpu_idle 3,4,5"]);
+  assert.deepEqual(await read(["__name__=cpu_idle"]), ["cpu_idle 3,4,5"]);
+  assert.deepEqual(await read(["__name__=temp", "__name__=rt"]), []);
+  assert.deepEqual(await read(["__name__=~emp"]), []);
+  assert.deepEqual(await read(["__name__=rt_bucket", "le!=0.5"]), ["rt_bucket,+Inf 2"]);
+  assert.deepEqual(await read(["quantile=0.9"]), ["rt,0.9 7"]);
+  assert.equal(await read(["a<b"]), 400);
+  assert.equal(await read(["__name__=~("]), 400);
 });
 
-test("translateReadRequest() refuses a matcher it does not know", () => {
-  const matchers = [{ type: 4, name: "a", value: "b" }];
-  const strange = readRequestCodec.encode({ queries: [{ from: 0, to: 0, matchers }] });
-  assert.throws(() => translateReadRequest(strange), /Invalid matcher type 4/);
+test("NaN and infinities of remote write are read back", async (t) => {
+  const { read, post } = await reader(t, ["other value=1"]);
+  const samples = [NaN, Infinity, -Infinity].map((value, timestamp) => ({ value, timestamp }));
+  const timeseries = [{ labels: [{ name: "__name__", value: "m" }], samples }];
+  await post("/api/v1/prom/write?db=db", encodeSnappy(writeRequestCodec.encode({ timeseries })));
+  assert.deepEqual(await read(["__name__=m"]), ["m NaN,Infinity,-Infinity"]);
+});
+
+test("remote read applies the pattern of an API key to the measurements", async (t) => {
+  const { read, post, access } = await reader(t, [
+    "cpu idle=1 1",
+    "cpu_idle value=2 2",
+    "secret value=3 1",
+  ]);
+  const q = encodeURIComponent("CREATE API KEY k ON db FOR READ SERIES /^cpu$/");
+  const created = await post(`/query?q=${q}`, "");
+  await post("/query?q=CREATE+USER+a+WITH+PASSWORD+'p'+WITH+ALL+PRIVILEGES", "");
+  access.requireCredentials();
+  const key = {
+    authorization: `Bearer ${/"([\w-]{20,})"/.exec(created)?.[1] ?? assert.fail(created)}`,
+  };
+  assert.deepEqual(await read(["__name__=cpu_idle"], key), ["cpu_idle 1"]);
+  assert.equal(await read(["__name__=secret"], key), 403);
+  assert.equal(await read(["__name__=~.+"], key), 403);
 });

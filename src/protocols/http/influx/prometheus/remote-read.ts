@@ -1,141 +1,132 @@
-/** Translates a read request of Prometheus to a SELECT, and its result to the response. */
+/** Answers a query of Prometheus' remote read: finds the matching metrics, and selects each one. */
 import { CronosError } from "../../../../base/errors.ts";
-import { encodeBytesField } from "../../../../base/protobuf.ts";
-import type {
-  QueryResultItem,
-  ResultSeries,
-} from "../../../../engine/series/results/query-result.ts";
-import { quoteName, quoteString } from "../../../../influxql/quote.ts";
-import { MILLISECOND_NS } from "../../../../models/series/catalog/series-time.ts";
-import type { Label, LabelMatcher, RemoteReadQuery, Sample } from "./messages.ts";
-import { readRequestCodec, timeSeriesCodec } from "./messages.ts";
-import { encodeStaleMarker } from "./stale-marker.ts";
-import { tagKeyToLabelName, labelNameToTagKey } from "./label-tags.ts";
-import { compareNamesByUtf8 } from "../../../../engine/series/state/statement-context.ts";
+import { compileCachedRegex } from "../../../../influxql/select/plan/evaluate.ts";
+import {
+  measurementsOfMetric,
+  metricsOfMeasurement,
+  nonFiniteFieldOf,
+  staleField,
+} from "../../../../models/series/catalog/metric-mapping.ts";
+import type { StoredMetric } from "../../../../models/series/catalog/metric-mapping.ts";
+import { forEachTimeSliced } from "../convert-lines.ts";
+import { buildQuery, readSeries } from "../read-series.ts";
+import type { Literal, QueryTarget } from "../read-series.ts";
+import { labelNameToTagKey, nameLabel } from "./label-tags.ts";
+import type { LabelMatcher, RemoteReadQuery } from "./messages.ts";
+import { ReadResponseBuilder } from "./read-response.ts";
 
-/** The maximum size of a response before compression. */
-const RESPONSE_BYTES_MAX = 100_000_000;
+/** If more measurements than this could hold a metric, the fields of all of them are listed. */
+const CANDIDATES_MAX = 64;
 
-const nameLabel = "__name__";
 const operators = ["=", "!=", "=~", "!~"];
 
-export interface TranslatedQuery {
-  readonly text: string;
-  readonly parameters: Readonly<Record<string, unknown>>;
+interface SelectedMetric extends StoredMetric {
+  readonly measurement: string;
 }
 
-/** Returns a name, string or regular expression as it is written in the query. */
-type Literal = (kind: keyof typeof quoters, text: string) => string;
-
-const quoters = {
-  identifier: quoteName,
-  string: quoteString,
-  regex: (source: string): string => `/${source.replaceAll("/", "\\/")}/`,
-};
-
-/**
- * Translates the queries of a ReadRequest to InfluxQL. Throws INVALID_ARGUMENT if the request is
- * malformed.
- */
-export function translateReadRequest(request: Buffer): TranslatedQuery[] {
-  return readRequestCodec.decode(request).queries.map(selectOf);
-}
-
-function selectOf({ from, to, matchers }: RemoteReadQuery): TranslatedQuery {
-  const parameters: Record<string, unknown> = {};
-  const literal: Literal = (kind, text) => {
-    // InfluxQL cannot quote these characters in every kind of literal, so such values become bound
-    // parameters.
-    if (!/[\n\r\0]/.test(text)) return quoters[kind](text);
-    const name = `p${Object.keys(parameters).length}`;
-    parameters[name] = { [kind]: text };
-    return `$${name}`;
-  };
-  const conditions = [`time >= ${from}ms`, `time <= ${to}ms`];
-  let source = "/.*/";
-  for (const matcher of matchers) {
-    const isName = matcher.name === nameLabel && matcher.type === 0;
-    if (isName) source = literal("identifier", matcher.value);
-    else conditions.push(conditionOn(matcher, literal));
+/** Returns the encoded ReadResponse. Rejects with the query's error, or with TOO_LARGE. */
+export async function answerReadQuery(
+  query: RemoteReadQuery,
+  target: QueryTarget,
+): Promise<Buffer> {
+  const metrics = await findMetrics(query, target);
+  const select = buildQuery((literal) => metrics.map((each) => selectOf(each, query, literal)));
+  const { database, request, backend } = target;
+  backend.access.authorizeQuery(request.caller, select.statements, { ...request, database });
+  const response = new ReadResponseBuilder();
+  for await (const { statementId, series } of readSeries(select, target)) {
+    response.add(metrics[statementId] as SelectedMetric, series);
   }
-  const where = conditions.join(" AND ");
-  const text = `SELECT value, stale::boolean FROM ${source} WHERE ${where} GROUP BY *`;
-  return { text, parameters };
+  return response.finish();
 }
 
-/**
- * Translates a matcher to a tag condition. Prometheus anchors regular expressions at both ends, and
- * its dot matches a newline.
- */
+async function findMetrics(
+  { matchers }: RemoteReadQuery,
+  target: QueryTarget,
+): Promise<SelectedMetric[]> {
+  const { database, request, backend } = target;
+  const { caller, client, signal } = request;
+  const mayRead = (name: string): boolean => {
+    return caller !== "nobody" && (caller.pattern?.matches(name) ?? true);
+  };
+  const candidates = candidatesOf(matchers);
+  // This statement is never run. It checks the matchers and the permissions before any name is read.
+  const probe = buildQuery((literal) => {
+    const name = candidates?.find(mayRead) ?? candidates?.[0];
+    const source = name === undefined ? "/.*/" : literal("identifier", name);
+    const conditions = ["time >= 0", ...matchers.map((each) => conditionOn(each, literal))];
+    return [`SELECT value FROM ${source} WHERE ${conditions.join(" AND ")}`];
+  });
+  backend.access.authorizeQuery(caller, probe.statements, { database, client });
+  const show = buildQuery((literal) => {
+    const sources = candidates?.map((name) => literal("identifier", name)).join(", ") ?? "/.*/";
+    return [`SHOW FIELD KEYS FROM ${sources}`];
+  });
+  const fields = new Map<string, (readonly [string, string])[]>();
+  for await (const { series } of readSeries(show, target)) {
+    if (!mayRead(series.name)) continue;
+    const rows = series.rows.map(([name, type]) => [String(name), String(type)] as const);
+    fields.set(series.name, (fields.get(series.name) ?? []).concat(rows));
+  }
+  const found: SelectedMetric[] = [];
+  const add = ([measurement, own]: [string, (readonly [string, string])[]]): void => {
+    for (const metric of metricsOfMeasurement(measurement, own)) {
+      if (matchers.every((each) => allows(each, metric))) found.push({ ...metric, measurement });
+    }
+  };
+  await forEachTimeSliced(fields, add, signal);
+  return found;
+}
+
+/** Returns the measurements that can hold the metric, or undefined if any measurement can. */
+function candidatesOf(matchers: readonly LabelMatcher[]): string[] | undefined {
+  const exact = matchers.find(({ name, type }) => name === nameLabel && type === 0);
+  if (exact === undefined) return undefined;
+  const names: string[] = [];
+  for (const name of measurementsOfMetric(exact.value)) {
+    if (names.push(name) > CANDIDATES_MAX) return undefined;
+  }
+  return names;
+}
+
+/** Returns the value of a label that all series of the metric share, or undefined for a tag. */
+function fixedLabel({ name, label }: StoredMetric, wanted: string): string | undefined {
+  if (wanted === nameLabel) return name;
+  return wanted === label?.name ? label.value : undefined;
+}
+
+function allows({ type, name, value }: LabelMatcher, metric: StoredMetric): boolean {
+  const text = fixedLabel(metric, name);
+  if (text === undefined) return true;
+  const isMatch = type < 2 ? text === value : compileCachedRegex(anchored(value)).test(text);
+  return isMatch === (type % 2 === 0);
+}
+
+/** Returns a SELECT with the columns that ReadResponseBuilder expects. */
+function selectOf(metric: SelectedMetric, query: RemoteReadQuery, literal: Literal): string {
+  const columns = [
+    `${literal("identifier", metric.field)}::float`,
+    `${literal("identifier", nonFiniteFieldOf(metric.field))}::string`,
+    `${staleField}::boolean`,
+  ];
+  const conditions = query.matchers
+    .filter(({ name }) => fixedLabel(metric, name) === undefined)
+    .map((each) => conditionOn(each, literal));
+  const where = [`time >= ${query.from}ms`, `time <= ${query.to}ms`, ...conditions].join(" AND ");
+  const source = literal("identifier", metric.measurement);
+  return `SELECT ${columns.join(", ")} FROM ${source} WHERE ${where} GROUP BY *`;
+}
+
 function conditionOn({ type, name, value }: LabelMatcher, literal: Literal): string {
   const operator = operators[type];
   if (operator === undefined) {
     throw new CronosError("INVALID_ARGUMENT", `Invalid matcher type ${type}: expected 0 to 3`);
   }
-  const isExpression = operator.includes("~");
-  const operand = isExpression ? literal("regex", `^(?s:${value})$`) : literal("string", value);
+  const operand = type < 2 ? literal("string", value) : literal("regex", anchored(value));
   return `${literal("identifier", labelNameToTagKey(name))}::tag ${operator} ${operand}`;
 }
 
-/**
- * Encodes the result of one query as a ReadResponse. Rejects with INVALID_ARGUMENT if the query
- * failed, or with TOO_LARGE. A series is encoded chunk by chunk, which works because protobuf
- * merges concatenated messages.
- */
-export async function encodeReadResponse(events: AsyncIterable<QueryResultItem>): Promise<Buffer> {
-  const all: Buffer[] = [];
-  let pieces: Buffer[] = [];
-  let length = 0;
-  for await (const event of events) {
-    if (event.kind === "end") {
-      if (event.error !== undefined) throw new CronosError("INVALID_ARGUMENT", event.error);
-      continue;
-    }
-    const labels = pieces.length === 0 ? labelsOf(event.series) : [];
-    const piece = Buffer.concat([
-      timeSeriesCodec.encode({ labels, samples: [] }),
-      ...samplesOf(event.series),
-    ]);
-    length += piece.length;
-    if (length > RESPONSE_BYTES_MAX) {
-      const most = `expected at most ${RESPONSE_BYTES_MAX} bytes, query a shorter time range`;
-      throw new CronosError("TOO_LARGE", `Response is too large: ${most}`);
-    }
-    pieces.push(piece);
-    if (event.series.isPartial) continue;
-    all.push(encodeBytesField(1, Buffer.concat(pieces)));
-    pieces = [];
-  }
-  return encodeBytesField(1, Buffer.concat(all));
-}
-
-function labelsOf({ tags }: ResultSeries): Label[] {
-  return tags
-    .flatMap(([key, value]) => (value === "" ? [] : [{ name: tagKeyToLabelName(key), value }]))
-    .toSorted((a, b) => compareNamesByUtf8(a.name, b.name));
-}
-
-/**
- * Encodes the samples of a series in time order. Staleness markers are encoded separately, as raw
- * bytes.
- */
-function samplesOf({ rows }: ResultSeries): Buffer[] {
-  const pieces: Buffer[] = [];
-  let samples: Sample[] = [];
-  const flush = (): void => {
-    if (samples.length > 0) pieces.push(timeSeriesCodec.encode({ labels: [], samples }));
-    samples = [];
-  };
-  for (const [time, value, isStale] of rows) {
-    if (typeof time !== "bigint") continue;
-    const timestamp = Number(time / MILLISECOND_NS);
-    if (typeof value === "number" || typeof value === "bigint") {
-      samples.push({ value: Number(value), timestamp });
-    } else if (isStale === true) {
-      flush();
-      pieces.push(encodeStaleMarker(timestamp));
-    }
-  }
-  flush();
-  return pieces;
+/** Prometheus anchors regular expressions at both ends, and its dot matches a newline. */
+function anchored(source: string): string {
+  return `^(?s:${source})$`;
 }

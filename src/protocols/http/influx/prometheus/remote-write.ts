@@ -1,8 +1,8 @@
 /**
  * Converts a Prometheus write request to line protocol, with the mapping of InfluxDB 1.x: the
  * metric name is the measurement, all labels (including the name) are tags, and the sample is the
- * field `value`. A staleness marker becomes `stale=true`. Everything else is counted as dropped,
- * series by series.
+ * field `value`. metric-mapping.ts has the fields for NaN, infinities and staleness markers.
+ * Everything else is counted as dropped, series by series.
  *
  * In version 2 of the protocol, labels are indexes into the request's symbol table.
  */
@@ -15,20 +15,22 @@ import {
   WIRE_TYPE_FIXED64,
   WIRE_TYPE_VARINT,
 } from "../../../../base/protobuf.ts";
+import {
+  formatSampleField,
+  namelessMeasurement,
+  staleField,
+} from "../../../../models/series/catalog/metric-mapping.ts";
 import { SERIES_FIELD_KEY_BYTES_MAX } from "../../../../models/series/lines/line-scan.ts";
 import { formatSeriesKey } from "../../../../models/series/lines/series-key.ts";
 import type { LineGenerator } from "../convert-lines.ts";
 import type { DroppedSampleCounter } from "../dropped-samples.ts";
 import { isStaleMarker } from "./stale-marker.ts";
-import { labelNameToTagKey } from "./label-tags.ts";
+import { labelNameToTagKey, nameLabel } from "./label-tags.ts";
 
 /** The maximum size of the symbol table in a version 2 request. */
 const SYMBOLS_MAX = 1_000_000;
 /** The number of protobuf fields to read before the caller may yield to the event loop. */
 const STEP_FIELDS = 256;
-
-const nameLabel = "__name__";
-const namelessMeasurement = "prom_metric_not_specified";
 
 const bytesTag = (field: number): number => (field << 3) | WIRE_TYPE_BYTES;
 /** The protobuf tags that differ between the two protocol versions. */
@@ -115,19 +117,14 @@ function* linesOfSeries(bytes: Uint8Array, reading: DecodeContext): LineGenerato
   if (key === undefined) drops.add("invalid", `series ${name} ${labels.fault}`, counts.samples);
   else {
     for (const sample of fieldsOf(bytes, sampleTag)) {
-      const rest = sample && sampleText(sample, name, drops);
-      yield rest && `${key} ${rest}`;
+      yield sample && `${key} ${sampleText(sample)}`;
     }
   }
   yield;
 }
 
-/** Returns the field and timestamp of a sample's line, or undefined if the sample is dropped. */
-function sampleText(
-  sample: Uint8Array,
-  name: string,
-  drops: DroppedSampleCounter,
-): string | undefined {
+/** Returns the field and timestamp of a sample's line. */
+function sampleText(sample: Uint8Array): string {
   const reader = new ProtobufReader(sample);
   let value = 0;
   let time = 0;
@@ -137,10 +134,8 @@ function sampleText(
     if (tag === ((1 << 3) | WIRE_TYPE_FIXED64))
       value = asBuffer(sample).readDoubleLE(reader.at - 8);
   }
-  if (Number.isFinite(value)) return `value=${Object.is(value, -0) ? "-0" : value} ${time}`;
-  if (isStaleMarker(sample)) return `stale=true ${time}`;
-  drops.add("not_finite", `${name} has the value ${value}`);
-  return undefined;
+  const isStale = Number.isNaN(value) && isStaleMarker(sample);
+  return `${isStale ? `${staleField}=true` : formatSampleField("value", value)} ${time}`;
 }
 
 /** Collects the labels of one series, and records the first error in `fault`. */
