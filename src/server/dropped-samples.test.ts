@@ -11,12 +11,12 @@ test("createDroppedSamplesReporter() counts every loss, and logs the first of ea
     warn: (line) => lines.push(line),
     count: ({ count }) => (total += count),
   });
-  for (const reason of ["not_finite", "not_finite", "request"] as const) {
+  for (const reason of ["exemplar", "exemplar", "request"] as const) {
     report({ protocol: "otlp", database: "d", reason, count: 2, example: "why" });
   }
   assert.equal(total, 6);
   assert.deepEqual(lines, [
-    'OTLP to database "d": 2 dropped (not_finite): why',
+    'OTLP to database "d": 2 dropped (exemplar): why',
     'OTLP to database "d": request refused: why',
   ]);
 });

@@ -61,6 +61,8 @@ export interface LineWriteRequest {
   readonly isUnordered?: boolean;
   /** If true, nothing is stored if any line is rejected. */
   readonly isAllOrNothing?: boolean;
+  /** If true, a float for an integer field is stored, and sets the field's type to float. */
+  readonly widensIntegers?: boolean;
 }
 
 /**
@@ -294,6 +296,7 @@ export class SeriesWriteService {
     policy: policyName,
     precision: unit,
     lines,
+    widensIntegers = false,
   }: LineWriteRequest): LineIngestInput {
     const { catalog } = this.#models;
     const database = catalog.requireDatabase(name);
@@ -306,6 +309,7 @@ export class SeriesWriteService {
     return {
       bytes,
       isForeign: !isUtf8(bytes),
+      widensIntegers,
       database,
       policy,
       precision,

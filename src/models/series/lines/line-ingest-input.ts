@@ -10,6 +10,8 @@ export interface LineIngestInput {
   readonly bytes: Buffer;
   /** Whether the body contains invalid UTF-8. The affected lines are rejected. */
   readonly isForeign?: boolean;
+  /** Whether a float for an integer field sets the field's type to float. */
+  readonly widensIntegers?: boolean;
   readonly database: SeriesDatabase;
   readonly policy: RetentionPolicy;
   readonly precision: TimestampPrecision;

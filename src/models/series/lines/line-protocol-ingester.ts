@@ -222,6 +222,7 @@ export class LineProtocolIngester implements SeriesKeyResolver {
       return `too many fields: measurement "${fromBinaryString(name)}" can have at most ${MEASUREMENT_FIELDS_MAX}`;
     }
     for (const field of fields) {
+      if (source.widensIntegers === true) this.#widenToFloat(slice, { shape, group, field });
       const known = group.find(field.raw) ?? variantInGroup(shape, group, field.raw);
       if (!acceptsType(known, field))
         return this.#typeConflictMessage(slice, { shape, group, field }, known);
@@ -272,6 +273,26 @@ export class LineProtocolIngester implements SeriesKeyResolver {
       tx.onUndone(() => (this.#generation = ""));
     }
     return shape.current as ShardGroupFieldLayout;
+  }
+
+  /**
+   * Sets the type of an integer field to float if the line has a float for it, as SET TYPE does. A
+   * type that a user has set is kept, and so is a field whose other values are not all numbers.
+   */
+  #widenToFloat(slice: OpenSlice, { shape, group, field }: FieldInGroup): void {
+    if (field.type !== fieldTypeCodes.float) return;
+    const { measurement } = shape;
+    const known = group.find(field.raw) ?? variantInGroup(shape, group, field.raw);
+    if (acceptsType(known, field)) return;
+    const forms = measurement.variantsOf(fromBinaryString(unescapeName(field.raw)));
+    const [newest] = forms;
+    if (newest === undefined || !forms.every(({ type }) => isNumberType(type))) return;
+    const canWiden = newest.isSet !== true && measurement.fields.length < MEASUREMENT_FIELDS_MAX;
+    if (!canWiden && newest.type !== field.type) return;
+    this.#catalog.setFieldType(slice.tx, measurement, { field: newest, type: field.type });
+    // The caches are cleared only before the next slice, so replace the cached integer variant.
+    this.#addFieldToGroup(slice, { shape, group, field });
+    group.order.length = 0;
   }
 
   #typeConflictMessage(

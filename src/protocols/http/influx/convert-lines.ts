@@ -48,9 +48,7 @@ export async function collectLines(steps: LineGenerator, signal?: CancelSignal):
     pieces.push(piece);
     text = "";
     length = length + piece.length;
-    if (length <= LINE_PROTOCOL_BYTES_MAX) return;
-    const expected = `expected at most ${LINE_PROTOCOL_BYTES_MAX} bytes, send several requests`;
-    throw new CronosError("TOO_LARGE", `Points are too large as line protocol: ${expected}`);
+    if (length > LINE_PROTOCOL_BYTES_MAX) throw linesTooLargeError();
   };
   const take = (line: string): void => {
     text += `${line}\n`;
@@ -59,4 +57,9 @@ export async function collectLines(steps: LineGenerator, signal?: CancelSignal):
   await forEachTimeSliced(steps, take, signal);
   flush();
   return Buffer.concat(pieces);
+}
+
+export function linesTooLargeError(): CronosError {
+  const expected = `expected at most ${LINE_PROTOCOL_BYTES_MAX} bytes, send several requests`;
+  return new CronosError("TOO_LARGE", `Points are too large as line protocol: ${expected}`);
 }

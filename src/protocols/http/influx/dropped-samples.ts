@@ -5,13 +5,7 @@
 import { toCronosError } from "../../../base/errors.ts";
 import type { WriteOutcome } from "../../../models/series/lines/write-report.ts";
 
-export type DropReason =
-  | "invalid"
-  | "refused"
-  | "not_finite"
-  | "native_histogram"
-  | "exemplar"
-  | "request";
+export type DropReason = "invalid" | "refused" | "native_histogram" | "exemplar" | "request";
 
 export interface DroppedSamples {
   readonly protocol: "prometheus" | "otlp";

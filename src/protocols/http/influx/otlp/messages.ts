@@ -26,7 +26,7 @@ type Field = readonly [name: string, type: string, isList?: true];
 const attributes: Field = ["attributes", "KeyValue", true];
 const exemplars: Field = ["exemplars", "Skipped", true];
 const flags: Field = ["flags", "varint"];
-const time = { 3: ["timeUnixNano", "fixed64"] } as const;
+const time = { 2: ["startTimeUnixNano", "fixed64"], 3: ["timeUnixNano", "fixed64"] } as const;
 const totals = { ...time, 4: ["count", "fixed64"], 5: ["sum", "double"] } as const;
 const dataOf = (type: string) => {
   return { 1: ["dataPoints", type, true], 2: ["aggregationTemporality", "varint"] } as const;

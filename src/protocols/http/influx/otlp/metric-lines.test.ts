@@ -10,7 +10,9 @@ test("OtlpLineConverter drops only the points of an invalid resource or metric",
   const resources = [{ attributes: 5 }, null].map((resource) => ({ resource, scopeMetrics }));
   const body = Buffer.from(JSON.stringify({ resourceMetrics: resources }));
   const drops = new DroppedSampleCounter();
-  const lines = [...new OtlpLineConverter(jsonEncoding, drops).convert(body)].filter(Boolean);
+  const converter = new OtlpLineConverter(jsonEncoding, drops);
+  assert.deepEqual([...converter.convert(body)].filter(Boolean), []);
+  const lines = converter.deltas.map(({ key, fields, time }) => `${key} ${fields.join()} ${time}`);
   assert.deepEqual(lines, ["m,otel.temporality=delta value=2i 1"]);
   assert.equal(drops.countOf(["invalid"]), 3);
   assert.match(drops.examplesOf(["invalid"]), /resource: attributes is 5: expected an array/);

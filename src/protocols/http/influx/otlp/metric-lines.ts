@@ -3,10 +3,14 @@
  * scope, metric or data point drops only its own points; a malformed container refuses the request.
  */
 import { isCronosError } from "../../../../base/errors.ts";
+import { formatSampleField } from "../../../../models/series/catalog/metric-mapping.ts";
 import { SERIES_FIELD_KEY_BYTES_MAX } from "../../../../models/series/lines/line-scan.ts";
 import { formatSeriesKey } from "../../../../models/series/lines/series-key.ts";
+import { LINE_PROTOCOL_BYTES_MAX, linesTooLargeError } from "../convert-lines.ts";
 import type { LineGenerator } from "../convert-lines.ts";
 import type { DroppedSampleCounter } from "../dropped-samples.ts";
+import { sortTags, startTimeField } from "./delta-writer.ts";
+import type { Delta } from "./delta-writer.ts";
 import { invalidOtlpError } from "./messages.ts";
 import type { OtlpEncoding, EncodedField } from "./messages.ts";
 import { fieldsOfPoint } from "./point-fields.ts";
@@ -24,6 +28,7 @@ const deltaTemporalities: readonly unknown[] = [1, 1n, "1", "AGGREGATION_TEMPORA
 interface Context {
   readonly metric: string;
   readonly tags: ReadonlyMap<string, string>;
+  readonly isDelta?: boolean;
   /** If set, the reason why all points in the container are dropped. */
   readonly fault?: string;
 }
@@ -40,8 +45,11 @@ const headers: Readonly<Record<string, string>> = {
 };
 
 export class OtlpLineConverter {
-  /** The number of data points dropped because their only value is NaN or infinite. */
-  emptyPoints = 0;
+  /** The deltas of the request. convert() yields no lines for them: see delta-writer.ts. */
+  readonly deltas: Delta[] = [];
+  /** The fields of the other data points, by type, series and time. */
+  readonly #seen = new Map<string, string>();
+  #characters = 0;
   readonly #encoding: OtlpEncoding;
   readonly #drops: DroppedSampleCounter;
 
@@ -80,7 +88,7 @@ export class OtlpLineConverter {
       if (header.name === "name") return { ...outer, metric: asString(value, "name") };
       if (header.name === "aggregationTemporality") {
         const isDelta = deltaTemporalities.includes(value);
-        return isDelta ? withTags(outer, [["otel.temporality", "delta"]]) : outer;
+        return isDelta ? withTags({ ...outer, isDelta }, [["otel.temporality", "delta"]]) : outer;
       }
       const message = asMessage(value, header.name);
       const names = (header.name === "scope" ? ["name", "version"] : []).map((name) => {
@@ -113,20 +121,28 @@ export class OtlpLineConverter {
     const point = asMessage(this.#encoding.decode(part), "a data point");
     const time = asInteger(point.get("timeUnixNano"), "timeUnixNano", "unsigned");
     if (time === 0n) throw invalidOtlpError("a data point has no timeUnixNano");
-    const key = formatSeriesKey(context.metric, [
-      ...withTags(context, readOtlpAttributes(point)).tags,
-    ]);
-    const all = fieldsOfPoint(point, part.type);
+    const { metric, isDelta = false } = context;
+    const tags = sortTags(withTags(context, readOtlpAttributes(point)).tags);
+    const key = formatSeriesKey(metric, tags);
+    const fields = fieldsOfPoint(point, part.type).map(([field, value]) => {
+      return typeof value === "string" ? `${field}=${value}` : formatSampleField(field, value);
+    });
+    const start = isDelta
+      ? asInteger(point.get("startTimeUnixNano"), "startTimeUnixNano", "unsigned")
+      : 0n;
+    if (start !== 0n) fields.push(`${startTimeField}=${start}u`);
     const { length: exemplars } = readRepeatedField(point, "exemplars");
     this.#drops.add("exemplar", `exemplars of ${name} are not stored`, exemplars);
-    const fields = all.flatMap(([field, value]) => {
-      if (typeof value === "string" || Number.isFinite(value)) return `${field}=${value}`;
-      this.#drops.add("not_finite", `${field} of ${name} is ${value}`);
-      return [];
-    });
-    if (fields.length > 0) return `${key} ${fields.join(",")} ${time}`;
-    this.emptyPoints++;
-    return undefined;
+    const text = fields.join(",");
+    this.#characters += key.length + text.length;
+    if (this.#characters > LINE_PROTOCOL_BYTES_MAX) throw linesTooLargeError();
+    if (isDelta) return void this.deltas.push({ metric, tags, key, fields, time });
+    const identity = `${part.type} ${time} ${key}`;
+    if ((this.#seen.get(identity) ?? text) !== text) {
+      this.#drops.add("refused", `${name}: a data point with the same attributes and time follows`);
+    }
+    this.#seen.set(identity, text);
+    return `${key} ${text} ${time}`;
   }
 }
 

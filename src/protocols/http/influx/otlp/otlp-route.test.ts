@@ -45,7 +45,7 @@ test("/v1/metrics stores each kind of metric", async () => {
   assert.equal(await post("/v1/metrics", gzipSync(body), headers), "200 {}\n");
   const tags = "host,list,otel.scope.name,outer.host";
   assert.equal(await csv("gauge", "*"), `${tags},value\ntrue,"[1,""x""]",lib,a\\,1.5\n`);
-  assert.equal(await csv("sum"), "value\n9007199254740993\n");
+  assert.equal(await csv("sum"), "otel.exact_value,value\n9007199254740993,9007199254740993\n");
   assert.equal(await csv("histogram"), "count,le_0.5,le_inf,sum\n3,1,3,4\n");
   const some = "count,scale,positive_counts";
   assert.equal(await csv("exponentialHistogram", some), `${some}\n3,-1,"[1,2]"\n`);
@@ -57,17 +57,16 @@ test("/v1/metrics reports rejected points, and stores the others", async () => {
   const { server, post, csv, dropped } = await otlpServer();
   const named = { attributes: [attribute("time", { intValue: 1 })] };
   const body = request(
-    metric("gauge", { asDouble: "NaN" }, {}, { asDouble: 1, ...named }, { asDouble: 2 }),
+    metric("gauge", { asDouble: 3 }, {}, { asDouble: 1, ...named }, { asDouble: 2 }),
     metric("histogram", { bucketCounts: [1], explicitBounds: [1] }, { flags: 1, exemplars: [{}] }),
   );
   const answer = await post("/v1/metrics", body, json);
   assert.match(answer, /^200 \{"partialSuccess":\{"rejectedDataPoints":"4","errorMessage":"metric/);
   assert.deepEqual([await csv("gauge"), await csv("histogram")], ["value\n2\n", "stale\ntrue\n"]);
   assert.deepEqual(Object.fromEntries(dropped.map(({ reason, count }) => [reason, count])), {
-    not_finite: 1,
     invalid: 2,
     exemplar: 1,
-    refused: 1,
+    refused: 2,
   });
   assert.match(await post("/v1/metrics", "{", json), /^400 \{"code":3,"message":"Body must be/);
   assert.match(await post("/v1/metrics?db=none", "{}", json), /^404 \{"code":5/);
@@ -97,5 +96,42 @@ test("/v1/metrics accepts and returns protobuf", async () => {
   assert.equal(answer.headers["content-type"], protobuf["content-type"]);
   assert.equal(await csv("m", "*"), "otel.temporality,value\ndelta,-5\n");
   assert.equal((await server.inject({ ...sent, body: body.subarray(0, -1) })).statusCode, 400);
+  await server.close();
+});
+
+test("/v1/metrics stores a metric that sends integers, floats and NaN", async () => {
+  const { server, post } = await otlpServer();
+  const values = [{ asInt: 0 }, { asDouble: 0.25 }, { asInt: 2 }, { asDouble: "NaN" }];
+  const points = values.map((value, at) => ({ ...value, timeUnixNano: at + 1 }));
+  // The second week has its own shard group, in which the field also starts as an integer.
+  const later = points.map((point) => ({ ...point, timeUnixNano: point.timeUnixNano + 1e15 }));
+  const mixed = points.flatMap((point, at) => [point, later[at] ?? {}]);
+  for (const bodies of [[mixed], mixed.map((point) => [point])]) {
+    await post("/query?q=DROP+DATABASE+otel", "");
+    for (const body of bodies) {
+      assert.equal(await post("/v1/metrics", request(metric("gauge", ...body)), json), "200 {}\n");
+    }
+    const rows = await post("/query?db=otel&epoch=s&q=SELECT+*::field+FROM+gauge", "");
+    const week = (s: number) => `[${s},0,null],[${s},0.25,null],[${s},2,null],[${s},null,"NaN"]`;
+    assert.ok(rows.includes(`[${week(0)},${week(1e6)}]`), rows);
+  }
+  await server.close();
+});
+
+test("/v1/metrics keeps all deltas with one end time, and stores a retry once", async () => {
+  const { server, post } = await otlpServer();
+  const send = async (...points: readonly object[]): Promise<void> => {
+    const dataPoints = points.map((each) => ({ timeUnixNano, ...each }));
+    const body = request({ name: "d", sum: { aggregationTemporality: 1, dataPoints } });
+    assert.equal(await post("/v1/metrics", body, json), "200 {}\n");
+  };
+  for (let round = 0; round < 2; round++) {
+    await send({ asInt: 1 }, { asInt: 1 }, { asInt: 10, startTimeUnixNano: 5 });
+    await Promise.all([6, 7].map((startTimeUnixNano) => send({ asInt: 10, startTimeUnixNano })));
+    await send({ asDouble: 0.5 });
+    await send({ asInt: 1, timeUnixNano: String(BigInt(timeUnixNano) + 1n) });
+    const total = await post("/query?db=otel&q=SELECT+sum(value),count(value)+FROM+d", "");
+    assert.match(total, /Z",33.5,7\]\]/);
+  }
   await server.close();
 });

@@ -7,6 +7,7 @@ import { DroppedSampleCounter } from "../dropped-samples.ts";
 import type { InfluxResponse, InfluxBackend, InfluxRequest, InfluxRoute } from "../influx-route.ts";
 import { storeLinesCreatingDatabase, storeLines } from "../store-lines.ts";
 import { decompressBody } from "../write-routes.ts";
+import { DeltaWriter } from "./delta-writer.ts";
 import { jsonEncoding, protobufEncoding } from "./messages.ts";
 import { OtlpLineConverter } from "./metric-lines.ts";
 
@@ -24,6 +25,8 @@ const failures = [
   ["PERMISSION_DENIED", 403, 7],
   ["TOO_LARGE", 413, 8],
 ] as const;
+
+const deltaWriters = new WeakMap<InfluxBackend["writes"], DeltaWriter>();
 
 interface Export {
   readonly database: string;
@@ -71,12 +74,26 @@ async function exportMetrics(
     metrics.convert(isJson ? normalizeToUtf8(body) : body),
     request.signal,
   );
-  const wanted = { database, policy: request.query.get("rp") ?? "", lines, isUnordered: true };
+  const policy = request.query.get("rp") ?? "";
   const store = database === defaultDatabase ? storeLinesCreatingDatabase : storeLines;
-  drops.addOutcome(await store(wanted, request, backend));
-  const rejected = drops.countOf(["invalid", "refused"]) + metrics.emptyPoints;
+  const { caller, client, signal } = request;
+  const { deltas } = metrics;
+  // The stored deltas are read on behalf of any caller that may write them, and of no other.
+  const measurements = new Set(deltas.map(({ metric }) => metric));
+  if (deltas.length > 0)
+    backend.access.authorizeWrite(caller, { database, lines, client, measurements });
+  const writer = deltaWriters.get(backend.writes) ?? new DeltaWriter();
+  deltaWriters.set(backend.writes, writer);
+  const outcome = await writer.write(deltas, { database, request, backend }, async (placed) => {
+    const all =
+      deltas.length === 0 ? lines : Buffer.concat([lines, await collectLines(placed, signal)]);
+    const wanted = { database, policy, lines: all, isUnordered: true, widensIntegers: true };
+    return store(wanted, request, backend);
+  });
+  drops.addOutcome(outcome);
+  const rejected = drops.countOf(["invalid", "refused"]);
   // If no points were rejected, OTLP clients treat `errorMessage` as a warning.
-  const errorMessage = drops.examplesOf(["invalid", "refused", "not_finite", "exemplar"]);
+  const errorMessage = drops.examplesOf(["invalid", "refused", "exemplar"]);
   if (isJson) {
     const partialSuccess = { rejectedDataPoints: String(rejected), errorMessage };
     return { status: 200, body: errorMessage === "" ? {} : { partialSuccess } };

@@ -1,6 +1,7 @@
 /**
  * Maps each kind of OTLP data point to line protocol fields. docs/guides/metrics.md has the table.
  */
+import { otlpFieldPrefix, staleField } from "../../../../models/series/catalog/metric-mapping.ts";
 import { invalidOtlpError } from "./messages.ts";
 import { asDouble, asInteger, readRepeatedField, asMessage } from "./values.ts";
 import type { OtlpMessage } from "./values.ts";
@@ -20,8 +21,8 @@ export type LineFields = (readonly [name: string, value: number | string])[];
  */
 export function fieldsOfPoint(point: OtlpMessage, type: string): LineFields {
   const flags = asInteger(point.get("flags"), "flags", "unsigned");
-  if ((flags & NO_RECORDED_VALUE) !== 0n) return [["stale", "true"]];
-  if (type === "NumberPoint") return [["value", numberOf(point)]];
+  if ((flags & NO_RECORDED_VALUE) !== 0n) return [[staleField, "true"]];
+  if (type === "NumberPoint") return numberOf(point);
   const totals: LineFields = [["count", `${countOf(point.get("count"), "count")}u`]];
   for (const name of ["sum", "min", "max"]) {
     // Treat a summary's missing sum as 0, which protobuf omits. In other point types the sum is
@@ -33,9 +34,15 @@ export function fieldsOfPoint(point: OtlpMessage, type: string): LineFields {
   return totals.concat(type === "HistogramPoint" ? bucketsOf(point) : exponentialOf(point));
 }
 
-function numberOf(point: OtlpMessage): number | string {
-  if (point.has("asInt")) return `${asInteger(point.get("asInt"), "asInt", "signed")}i`;
-  if (point.has("asDouble")) return asDouble(point.get("asDouble"), "asDouble");
+function numberOf(point: OtlpMessage): LineFields {
+  if (point.has("asInt")) {
+    const value = asInteger(point.get("asInt"), "asInt", "signed");
+    const field = ["value", `${value}i`] as const;
+    // `value` can be a float field, now or later, and then rounds this integer.
+    const fitsFloat = BigInt(Number(value)) === value;
+    return fitsFloat ? [field] : [field, [`${otlpFieldPrefix}exact_value`, `${value}i`]];
+  }
+  if (point.has("asDouble")) return [["value", asDouble(point.get("asDouble"), "asDouble")]];
   throw invalidOtlpError("a data point has neither asDouble nor asInt");
 }
 
