@@ -18,15 +18,19 @@ export interface Instant {
   readonly ms: number;
   /** The nanoseconds within the millisecond. */
   readonly ns: number;
+  /** For a local time that occurs twice, the milliseconds from `ms` to the second occurrence. */
+  readonly repeatsAfterMs?: number | undefined;
 }
 
 /** A BSON date that also keeps nanoseconds, which time series store but documents do not. */
 export class NanosecondDate extends BsonDate {
   readonly ns: number;
+  declare readonly repeatsAfterMs?: number;
 
-  constructor({ ms, ns }: Instant) {
+  constructor({ ms, ns, repeatsAfterMs }: Instant) {
     super(ms);
     this.ns = ns;
+    if (repeatsAfterMs !== undefined) this.repeatsAfterMs = repeatsAfterMs;
   }
 }
 
@@ -197,5 +201,6 @@ export function wallTimeToInstant({ ms: wall, ns }: Instant, timeZone: TimeZone)
   if (ms + timeZone.offsetAt(ms) !== wall) return { ...date, conversions: ["skippedHour"] };
   const later = wall - timeZone.offsetAt(ms + DAY_MS);
   const isRepeated = later !== ms && later + timeZone.offsetAt(later) === wall;
-  return { ...date, conversions: isRepeated ? ["repeatedHour"] : [] };
+  if (!isRepeated) return { ...date, conversions: [] };
+  return { ...date, conversions: ["repeatedHour"], repeatsAfterMs: later - ms };
 }

@@ -33,7 +33,7 @@ interface Candidate {
   readonly options: ColumnInferenceOptions;
 }
 
-const identifierNames =
+export const identifierNames =
   /version|release|revision|section|chapter|firmware|(?:^|[\W_])(?:id|code|ver|rev|sku|fw)$/i;
 
 export function inferCsvColumns(

@@ -26,6 +26,8 @@ const conversionTexts = {
   noZone: "assumed to be in UTC; --tz sets the zone",
   offset: "converted to UTC",
   repeatedHour: "the time occurs twice in this zone, and the earlier one is assumed",
+  orderedHour:
+    "the time occurs twice in this zone; the order of the rows decides where it can, and otherwise the earlier one is assumed",
   skippedHour: "the time does not exist in this zone, and is moved forward",
   spreadsheetDay: "read as the day number of a spreadsheet",
   digits: "read as a date, YYYYMMDD[HH[MM[SS]]]; --types 'COLUMN=integer' reads Unix time",
@@ -33,6 +35,8 @@ const conversionTexts = {
   milliseconds: "read as Unix time in milliseconds",
   microseconds: "read as Unix time in microseconds",
   nanoseconds: "read as Unix time in nanoseconds",
+  unit: "stored as a number without the unit; --types 'COLUMN=text' keeps it",
+  word: "not a reading, and stored in the field COLUMN_text; --missing leaves such cells out",
   asText: "stored as text",
   asDecimal: "stored as a decimal, because a float would lose digits",
   timeField: "left out, because a field cannot be named time",

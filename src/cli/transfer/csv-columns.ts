@@ -55,6 +55,10 @@ export interface CsvColumn {
   readonly isMeasured?: boolean;
   /** True if the column stays text only because its decimal mark is unknown. */
   readonly isAmbiguous?: boolean;
+  /** The unit that is removed from the column's numbers. */
+  readonly unit?: string | undefined;
+  /** The string field that receives the words among the column's readings. */
+  readonly wordField?: string | undefined;
 }
 
 /**
@@ -141,7 +145,7 @@ function typedLiteral(value: BsonValue | undefined, type: ColumnType): BsonValue
 }
 
 /** The words that count as booleans only in a column that is declared boolean. */
-const booleanWords: ReadonlyMap<string, boolean> = new Map(
+export const booleanWords: ReadonlyMap<string, boolean> = new Map(
   Object.entries({ t: true, f: false, yes: true, no: false, 1: true, 0: false }),
 );
 

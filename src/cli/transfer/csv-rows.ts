@@ -13,6 +13,8 @@ export interface CsvRow {
   readonly cells: readonly string[];
   /** How each cell was written: true if it was quoted, or its original text if it was trimmed. */
   readonly written: readonly (true | string | undefined)[];
+  /** The reason why the row cannot be used, if that is already known. */
+  readonly fault?: string;
 }
 
 interface RowInProgress {

@@ -12,12 +12,15 @@ import type { ColumnInferenceOptions } from "./column-types.ts";
 import { formatCellForMessage } from "./conversions.ts";
 import type { CellConversionListener } from "./conversions.ts";
 import { pluralize } from "./pluralize.ts";
-import { convertCell, isSpreadsheetDayNumber } from "./csv-columns.ts";
+import { booleanWords, convertCell, isSpreadsheetDayNumber } from "./csv-columns.ts";
 import type { ColumnType, CsvColumn } from "./csv-columns.ts";
 import { detectCsvHeader, delimiterNames, parseSepDirective } from "./csv-header.ts";
 import type { CsvHeader, HeaderOptions } from "./csv-header.ts";
 import { CsvRowParser } from "./csv-rows.ts";
 import type { CsvRow } from "./csv-rows.ts";
+import { openInfluxTable } from "./influx-csv.ts";
+import { inferReadingColumns } from "./reading-columns.ts";
+import { isWord, parseQuantity, ReadingProfile } from "./reading-profile.ts";
 import { readTextSample } from "./source-rows.ts";
 import type { RefusedRow, RowSource, SourceRow } from "./source-rows.ts";
 
@@ -36,6 +39,8 @@ export interface CsvOptions extends HeaderOptions, ColumnInferenceOptions {
   readonly isAllText?: boolean | undefined;
   /** The cell contents that stand for a missing value. */
   readonly missing?: readonly string[] | undefined;
+  /** The measurement that receives the rows, if they become points. */
+  readonly measurement?: string | undefined;
   /** Receives lines for the summary. */
   readonly note: (text: string) => void;
 }
@@ -47,29 +52,49 @@ export async function openCsvSource(
   text: () => AsyncIterable<string>,
   given: CsvOptions,
 ): Promise<RowSource> {
-  const options = { ...given, isPlain: given.isPlain === true || given.isAllText === true };
   const sample = await readTextSample(text());
-  const header = detectCsvHeader(sample, options);
-  const isStated = (options.delimiter ?? parseSepDirective(sample)) !== undefined;
+  const { measurement, knownTypes } = given;
+  // A measurement with the tag `tags` keeps it, so that its series continue.
+  const mayBeInflux = given.columns === undefined && knownTypes?.get("tags") !== "tag";
+  const influx =
+    measurement !== undefined && mayBeInflux
+      ? await openInfluxTable(text, { sample, measurement })
+      : undefined;
+  const isPlain = given.isPlain === true || given.isAllText === true || influx?.version === 2;
+  const options = { ...given, isPlain };
+  if (influx !== undefined) {
+    options.note(`Format: CSV of InfluxDB ${influx.version}`);
+    options.decimal ??= ".";
+    options.knownTypes = new Map([...influx.types, ...(knownTypes ?? [])]);
+  }
+  const header =
+    influx === undefined
+      ? detectCsvHeader(sample, options)
+      : { delimiter: ",", line: 0, names: influx.names, titles: 0 };
+  const tableRows = () => influx?.rows() ?? rowsOf(text(), header);
+  const isStated = (influx ?? options.delimiter ?? parseSepDirective(sample)) !== undefined;
   const isGuessed = !isStated && header.names.length > 1;
   reportHeader(header, options);
   const names = header.names.map((name) => name ?? "");
   for (const name of options.named ?? []) names[columnOf(name, names)] = name;
   const types = typesOf(names, options);
-  const { profiles, first } = await profiled(rowsOf(text(), header), header, options);
-  const columns = inferCsvColumns(names, profiles, {
-    ...options,
-    delimiter: header.delimiter,
-    types,
-  });
+  const { profiles, readings, first } = await profiled(tableRows(), header, options);
+  const inference = { ...options, delimiter: header.delimiter, types };
+  const columns =
+    options.isSeries === true
+      ? inferReadingColumns(names, { profiles, readings }, inference)
+      : inferCsvColumns(names, profiles, inference);
   const named = columns.map((column, at) => (header.names[at] === undefined ? undefined : column));
   const cellsOf = (at: number): string[] => first.map((row) => row.cells[at] ?? "");
+  const stated = new Map(influx?.types);
+  for (const { wordField } of columns) if (wordField !== undefined) stated.set(wordField, "text");
   return {
     columns: new Map(named.flatMap((each) => (each === undefined ? [] : [[each.name, each]]))),
+    stated,
     hints: columns.flatMap((each, at) => (types.has(each.name) ? [] : hintsOf(each, cellsOf(at)))),
     guessedDelimiter: isGuessed ? delimiterNames.get(header.delimiter) : undefined,
     async *read(count) {
-      for await (const rows of rowsOf(text(), header)) {
+      for await (const rows of tableRows()) {
         yield rows.map((row) => sourceRow(row, { header, columns: named, options, count }));
       }
     },
@@ -118,9 +143,14 @@ async function* rowsOf(
 async function profiled(
   batches: AsyncIterable<readonly CsvRow[]>,
   header: CsvHeader,
-  { isPlain, missing = [] }: CsvOptions,
-): Promise<{ readonly profiles: ColumnProfile[]; readonly first: CsvRow[] }> {
+  { isPlain, isSeries, missing = [] }: CsvOptions,
+): Promise<{
+  readonly profiles: ColumnProfile[];
+  readonly readings: ReadingProfile[];
+  readonly first: CsvRow[];
+}> {
   const profiles = header.names.map(() => new ColumnProfile());
+  const readings = isSeries === true ? header.names.map(() => new ReadingProfile()) : [];
   const first: CsvRow[] = [];
   for await (const rows of batches) {
     for (const row of rows) {
@@ -132,13 +162,15 @@ async function profiled(
         if (isPlain !== true && (cell === NULL_CELL || unescapeSpreadsheetText(cell) !== undefined))
           continue;
         profiles[at]?.add(cell, row.line, row.written[at] === true);
+        readings[at]?.add(cell, row.line);
       }
     }
   }
-  return { profiles, first };
+  return { profiles, readings, first };
 }
 
-function shapeFault({ cells }: CsvRow, { names }: CsvHeader): string | undefined {
+function shapeFault({ cells, fault }: CsvRow, { names }: CsvHeader): string | undefined {
+  if (fault !== undefined) return fault;
   if (cells.length <= names.findLastIndex((name) => name !== undefined)) {
     return `it has ${pluralize(cells.length, "cells")}, and the header ${names.length}`;
   }
@@ -166,7 +198,11 @@ function sourceRow(row: CsvRow, reading: Reading): SourceRow | RefusedRow {
     for (const [at, column] of reading.columns.entries()) {
       if (column === undefined) continue;
       const value = valueAt({ row, at }, column, reading);
-      if (value !== undefined) document.set(column.name, value);
+      if (value === undefined) continue;
+      document.set(
+        typeof value === "string" ? (column.wordField ?? column.name) : column.name,
+        value,
+      );
     }
   } catch (error) {
     return { line, reason: toCronosError(error).message };
@@ -189,15 +225,32 @@ function valueAt(
   }
   // As in PostgreSQL, an empty cell is an empty string only if it is quoted.
   if (cell === "") return isText && written === true && !column.isSeries ? "" : undefined;
-  if (options.isPlain === true) return convertCell(cell, column, count);
+  if (options.isPlain === true) return convertReading(cell, column, count);
   if (cell === NULL_CELL) {
     count(name, column.isSeries ? "missing" : "null", cell);
     return null;
   }
   const unmarked = unescapeSpreadsheetText(cell);
-  if (unmarked === undefined) return convertCell(cell, column, count);
+  if (unmarked === undefined) return convertReading(cell, column, count);
   count(name, "apostrophe", cell);
   return unmarked;
+}
+
+/** Works like convertCell(), but first removes the column's unit, and returns a word unchanged. */
+function convertReading(
+  cell: string,
+  column: CsvColumn,
+  count: CellConversionListener,
+): BsonValue | undefined {
+  const { name, unit, wordField } = column;
+  const isBoolean = column.type === "boolean" && booleanWords.has(cell.toLowerCase());
+  if (wordField !== undefined && !isBoolean && isWord(cell)) {
+    count(name, "word", cell);
+    return cell;
+  }
+  const quantity = unit === undefined ? undefined : parseQuantity(cell);
+  if (quantity !== undefined) count(name, "unit", cell);
+  return convertCell(quantity?.number ?? cell, column, count);
 }
 
 const withUnit = /^(?:[$€£¥]|[A-Z]{3} )?\s?-?[\d.,]+\s?(?:[%€$£¥°℃]|[a-zA-Zµ]{1,4}[²³]?)?$/;

@@ -10,6 +10,7 @@ import { ShellTimeZone } from "../shell/zone.ts";
 import { parseUtcOffsetMs } from "./cell-dates.ts";
 import type { DayMonthOrder } from "./cell-dates.ts";
 import { CellConversionCounter } from "./conversions.ts";
+import type { CellConversionListener } from "./conversions.ts";
 import { pluralize } from "./pluralize.ts";
 import { columnTypes } from "./csv-columns.ts";
 import type { ColumnType } from "./csv-columns.ts";
@@ -110,7 +111,7 @@ async function importPoints(job: RowsImport, measurementRef: MeasurementRef): Pr
   const { given, types, zone, link, tally, conversions } = job;
   const { time, allText: isAllText, dryRun: isDryRun = false } = given;
   const stored = await fetchStoredColumnTypes(link, measurementRef);
-  const source = await sourceOf(job, stored);
+  const source = await sourceOf(job, stored, measurementRef.measurement);
   const target = { ...measurementRef, time, zone, types, stored, isAllText, isDryRun };
   const series = { link, source, target, tally };
   const layout = await inferRowToPointMapping(series);
@@ -128,9 +129,13 @@ async function importPoints(job: RowsImport, measurementRef: MeasurementRef): Pr
   );
   if (!planned.isComplete) tally.note(storedDataUnreadableWarning);
   const merged = await checkPointOverwrites(series, layout, rules);
-  const sink = new SeriesRowImporter({ ...series, layout, rules }, conversions.count);
+  const count: CellConversionListener = (column, kind, value) => {
+    const isOrdered = kind === "repeatedHour" && column === day && Boolean(layout.laterLines?.size);
+    conversions.count(column, isOrdered ? "orderedHour" : kind, value);
+  };
+  const sink = new SeriesRowImporter({ ...series, layout, rules }, count);
   await sink.begin();
-  await readRows(job, source, (row) => sink.add(row));
+  await readRows({ ...job, conversions: { count } }, source, (row) => sink.add(row));
   await sink.end();
   tally.wrote(-Math.min(merged, tally.written));
 }
@@ -142,6 +147,7 @@ async function importPoints(job: RowsImport, measurementRef: MeasurementRef): Pr
 async function sourceOf(
   { format, given, types, zone, tally, text }: RowsImport,
   stored?: ReadonlyMap<string, PointColumnType>,
+  measurement?: string,
 ): Promise<RowSource> {
   if (format === "ndjson") return openNdjsonSource(text, { isSeries: stored !== undefined });
   const known = Array.from(stored ?? [], ([name, type]) => {
@@ -150,6 +156,7 @@ async function sourceOf(
   return openCsvSource(text, {
     types,
     zone,
+    measurement,
     knownTypes: new Map(known),
     decimal: given.decimal,
     dates: given.dates,
@@ -182,7 +189,13 @@ function reportColumnHints(
 }
 
 async function readRows(
-  { format, tally, conversions }: RowsImport,
+  {
+    format,
+    tally,
+    conversions,
+  }: Pick<RowsImport, "format" | "tally"> & {
+    readonly conversions: Pick<CellConversionCounter, "count">;
+  },
   source: RowSource,
   add: (row: SourceRow) => Promise<void>,
 ): Promise<void> {

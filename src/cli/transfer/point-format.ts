@@ -13,7 +13,7 @@ import {
   quoteStringField,
   stringifyKeepingNegativeZero,
 } from "./line-protocol.ts";
-import { isIntegerValue, timeOfRow } from "./row-times.ts";
+import { isIntegerValue, timesOfRow } from "./row-times.ts";
 import type { TimeColumns } from "./row-times.ts";
 import type { FieldKind } from "./series-schema.ts";
 import type { PointField } from "./line-points.ts";
@@ -25,12 +25,22 @@ const numberTypes: readonly string[] = ["float", "integer", "unsigned"];
 export interface RowToPointMapping {
   readonly times: TimeColumns;
   readonly types: ReadonlyMap<string, PointColumnType>;
+  /** The lines whose local time occurs twice, and means the later time. */
+  readonly laterLines?: ReadonlySet<number>;
+  /** Whether a local time that occurs twice means the later time. See mappingForLine(). */
+  readonly prefersLater?: boolean;
+}
+
+export function mappingForLine(layout: RowToPointMapping, line: number): RowToPointMapping {
+  return layout.laterLines?.has(line) === true ? { ...layout, prefersLater: true } : layout;
 }
 
 export interface Point {
   readonly tags: readonly (readonly [string, string])[];
   readonly fields: readonly PointField[];
   readonly time: bigint;
+  /** Whether the row's local time occurs twice. */
+  readonly isRepeated: boolean;
   /** The point in line protocol, without the measurement. */
   readonly text: string;
 }
@@ -57,7 +67,8 @@ export function rowToPoint(
   count: CellConversionListener,
 ): Point {
   const { times, types } = layout;
-  const time = timeOfRow(row, times, count);
+  const { time: earlier, later } = timesOfRow(row, times, count);
+  const time = later !== undefined && layout.prefersLater === true ? later : earlier;
   const tags: [string, string][] = [];
   const fields: PointField[] = [];
   const pairs: string[] = [];
@@ -78,7 +89,13 @@ export function rowToPoint(
     if (type === "string" && typeof value !== "string") count(name, "asText", plainText(value));
   }
   if (fields.length === 0) throw refusal("it has no field besides time and tags");
-  return { tags, fields, time, text: `${formatLineProtocolTags(tags)} ${pairs.join(",")} ${time}` };
+  return {
+    tags,
+    fields,
+    time,
+    isRepeated: later !== undefined,
+    text: `${formatLineProtocolTags(tags)} ${pairs.join(",")} ${time}`,
+  };
 }
 
 /** Parses a line protocol number or boolean. */

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { parseExtendedDocument } from "../../bson/extended-json.ts";
-import { detectTimeColumns, timeOfRow } from "./row-times.ts";
+import { detectTimeColumns, timesOfRow } from "./row-times.ts";
 
 const rowOf = (row: object) => parseExtendedDocument(JSON.stringify(row));
 
@@ -27,6 +27,8 @@ const cases: readonly (readonly [readonly object[], string])[] = [
   [["n/a", "?", "10:30"].map((Time) => ({ Time, Date: "2024-01-31" })), "2024-01-31T10:30"],
   [["31.02.2024", "31.01.2024"].map((Date) => ({ Date, Time: "10:30" })), "2024-01-31T10:30"],
 ];
+
+const timeOfRow = (...args: Parameters<typeof timesOfRow>): bigint => timesOfRow(...args).time;
 
 test("timeOfRow() reads YYYYMMDD dates, and a date with a separate time of day", () => {
   for (const [rows, time] of cases) assert.equal(timeOf(rows).slice(0, 16), time);

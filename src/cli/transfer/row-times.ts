@@ -25,7 +25,7 @@ const TIME_MAX = 2n ** 63n - 2n;
 /** Unix times below this many seconds are from 1973 or earlier, which is suspicious. */
 const SECONDS_USUAL_MIN = 100_000_000;
 
-const timeNames = /^_?(?:time|timestamp|date|datetime|date_?time|ts)$/i;
+export const timeNames = /^_?(?:time|timestamp|date|datetime|date_?time|ts)$/i;
 const clockNames = /^(?:time|time[ _]?of[ _]?day|zeit|uhrzeit|heure|hora)$/i;
 
 /**
@@ -128,13 +128,14 @@ function timeColumn(names: readonly string[], [first]: readonly BsonDocument[]):
 }
 
 /**
- * Returns the row's time in Unix nanoseconds. Throws INVALID_ARGUMENT if it is missing or invalid.
+ * Returns the row's time in Unix nanoseconds, and the later time if the local time occurs twice.
+ * Throws INVALID_ARGUMENT if it is missing or invalid.
  */
-export function timeOfRow(
+export function timesOfRow(
   row: BsonDocument,
   columns: TimeColumns,
   count = noopConversionListener,
-): bigint {
+): { readonly time: bigint; readonly later: bigint | undefined } {
   const { time, clock, hasDigits, form = {} } = columns;
   const value = row.get(time);
   if (value === undefined || value === null) throw refusal(`it has no ${time}`);
@@ -153,7 +154,9 @@ export function timeOfRow(
   }
   for (const conversion of date?.conversions ?? []) count(time, conversion, valueForMessage(value));
   const result = date === undefined ? unixTime(time, value, count) : nanoseconds(date);
-  if (result >= -TIME_MAX && result <= TIME_MAX) return result;
+  const shift = date?.repeatsAfterMs;
+  const later = shift === undefined ? undefined : result + BigInt(shift) * 1_000_000n;
+  if (result >= -TIME_MAX && result <= TIME_MAX) return { time: result, later };
   throw refusal(`${time} is ${valueForMessage(value)}: expected a time from 1678 to 2261`);
 }
 
@@ -180,8 +183,9 @@ function dateOf(
   form: DateParseOptions,
 ): CellDate | undefined {
   if (value instanceof BsonDate) {
-    const ns = value instanceof NanosecondDate ? value.ns : 0;
-    return { ms: value.ms, ns, conversions: [], hasZone: true };
+    const { ns, repeatsAfterMs } =
+      value instanceof NanosecondDate ? value : { ns: 0, repeatsAfterMs: undefined };
+    return { ms: value.ms, ns, repeatsAfterMs, conversions: [], hasZone: true };
   }
   const written = typeof value === "string" ? parseCellDate(value.trim(), form) : undefined;
   if (written !== "order") return written ?? (hasDigits ? digitsDate(value, form) : undefined);

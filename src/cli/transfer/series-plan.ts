@@ -5,14 +5,16 @@
 import { CronosError } from "../../base/errors.ts";
 import type { TimeZone } from "../../base/time-zone.ts";
 import type { BsonDocument } from "../../bson/types.ts";
+import { tryOrUndefined } from "../../base/or-undefined.ts";
 import { toEpochSeconds } from "../../models/series/catalog/series-time.ts";
 import { ItemCountCheckpoint } from "./checkpoint.ts";
 import { noopConversionListener } from "./conversions.ts";
 import { pluralize } from "./pluralize.ts";
 import type { ColumnType } from "./csv-columns.ts";
-import { rowToPoint, widenColumnType } from "./point-format.ts";
+import { mappingForLine, rowToPoint, widenColumnType } from "./point-format.ts";
 import type { PointColumnType, Point, RowToPointMapping } from "./point-format.ts";
 import { PointOverwriteDetector } from "./point-overwrites.ts";
+import { RepeatedHourResolver } from "./repeated-hours.ts";
 import { isIntegerValue, detectTimeColumns } from "./row-times.ts";
 import type { MeasurementRef } from "./series-schema.ts";
 import type { TransferHttpClient } from "./transfer-http-client.ts";
@@ -94,9 +96,25 @@ export async function inferRowToPointMapping({
     if (column?.isAmbiguous === true) throw usageError(`Column ${name}: ${column.reason}`);
     const isField = column?.isMeasured === true || target.isAllText === true;
     const own = type === "unsigned" && negative.has(name) ? "float" : type;
-    types.set(name, fixed.get(name) ?? (isField ? "string" : own));
+    // A column has the type `tag` or `text` in `stated` if the file itself says so.
+    const stated = source.stated?.get(name);
+    const chosen = stated === "tag" ? stated : isField || stated === "text" ? "string" : own;
+    types.set(name, fixed.get(name) ?? chosen);
   }
-  return { times: { ...found, form }, types };
+  const layout = { times: { ...found, form }, types };
+  if (target.zone === undefined) return layout;
+  return { ...layout, laterLines: await findLaterLines(source, layout) };
+}
+
+async function findLaterLines(source: RowSource, layout: RowToPointMapping): Promise<Set<number>> {
+  const resolver = new RepeatedHourResolver();
+  for await (const rows of readable(source)) {
+    for (const { document, line } of rows) {
+      const point = tryOrUndefined(() => rowToPoint(document, layout, noopConversionListener));
+      if (point !== undefined) resolver.add(point, line, point.isRepeated);
+    }
+  }
+  return resolver.laterLines();
 }
 
 /**
@@ -112,7 +130,9 @@ export async function checkPointOverwrites(
   const { link, source, target, tally } = job;
   const isResumed = tally.checkpoint.markOf(ROW_IMPORT_CHECKPOINT_KEY) !== undefined;
   const candidates = [...layout.types]
-    .filter(([name, type]) => type !== "tag" && type !== "float" && !target.types.has(name))
+    .filter(([name, type]) => type !== "tag" && !target.types.has(name))
+    // A number with a unit can be a label, such as the band 2.4 GHz.
+    .filter(([name, type]) => type !== "float" || source.columns.get(name)?.unit !== undefined)
     .map(([name]) => name);
   const overwrites = new PointOverwriteDetector(isResumed ? [] : candidates);
   const measurementRef = { ...target, policy: rules.policy };
@@ -121,7 +141,7 @@ export async function checkPointOverwrites(
     const part = new ItemCountCheckpoint(tally.checkpoint, ROW_IMPORT_CHECKPOINT_KEY);
     for await (const rows of readable(source)) {
       for (const { document, line } of rows) {
-        const point = part.skips() ? undefined : pointIfValid(document, layout, rules);
+        const point = part.skips() ? undefined : pointIfValid({ document, line }, layout, rules);
         if (point === undefined) continue;
         const { tags, time, fields } = point;
         overwrites.add(
@@ -147,12 +167,12 @@ export async function checkPointOverwrites(
 
 /** Returns undefined for an invalid row, which is reported later when the points are written. */
 function pointIfValid(
-  document: BsonDocument,
+  { document, line }: SourceRow,
   layout: RowToPointMapping,
   rules: MeasurementWriteValidator,
 ): Point | undefined {
   try {
-    const point = rowToPoint(document, layout, noopConversionListener);
+    const point = rowToPoint(document, mappingForLine(layout, line), noopConversionListener);
     return rules.refusal(toEpochSeconds(point.time), point.fields) === undefined
       ? point
       : undefined;

@@ -107,3 +107,108 @@ test("a resumed import counts only the rows that the interrupted run has left", 
   const checkpoint = { markOf: () => "2", reach: () => {} };
   assert.match(await write(text, {}, checkpoint), /\n2 items written\n$/);
 });
+
+/** Imports a table into a new database, and returns its points as sorted lines of CSV. */
+async function imported(t: TestContext, text: string, given: RowImportFlags = {}) {
+  const { write, post } = await importer(t);
+  const summary = await write(text, { series: "new.m", ...given });
+  assert.doesNotMatch(summary, /refused/);
+  const q = encodeURIComponent("SELECT * FROM m GROUP BY *");
+  const csv = await post(`/query?db=new&epoch=s&q=${q}`, "", { accept: "text/csv" });
+  return { summary, write, rows: csv.replace("200 ", "").trim().split("\n") };
+}
+
+test("the order of the rows decides the times in the hour that occurs twice", async (t) => {
+  const midnight = Date.UTC(2024, 9, 27) / 1000;
+  const check = async (minutes: readonly number[], arrange: (rows: string[]) => string[]) => {
+    const rows = minutes.flatMap((minute) => {
+      const local = new Date((midnight + minute * 60 + (minute < 60 ? 7200 : 3600)) * 1000);
+      return ["a", "b"].map((room) => `${room},${local.toISOString().slice(0, 16)},${minute}`);
+    });
+    const text = ["room,time,v", ...arrange(rows)].join("\n");
+    const found = await imported(t, text, { tz: "Europe/Berlin" });
+    const expected = ["a", "b"].flatMap((room) => {
+      return minutes.map((minute) => `m,room=${room},${midnight + minute * 60},${minute}`);
+    });
+    assert.deepEqual(found.rows.slice(1), expected);
+    assert.match(found.summary, /the order of the rows decides/);
+  };
+  const grouped = (rows: string[]) =>
+    ["a", "b"].flatMap((room) => rows.filter(([first]) => first === room));
+  for (const minutes of [
+    [-30, 0, 30, 60, 90, 120],
+    [-60, 0, 60, 120],
+    [0, 30, 60, 90],
+  ]) {
+    await check(minutes, (rows) => rows);
+    await check(minutes, (rows) => rows.toReversed());
+    await check(minutes, grouped);
+  }
+});
+
+test("units and words do not turn readings into text", async (t) => {
+  const lines = [
+    "time;temp;hum;size;room",
+    "1700000000;21,5 °C;45%;900 MiB;12A",
+    "1700000001;unavailable;unknown;1,2 GiB;14A",
+  ];
+  const { rows, write, summary } = await imported(t, lines.join("\n"));
+  assert.deepEqual(rows, [
+    "name,tags,time,hum,hum_text,size,temp,temp_text",
+    "m,room=12A,1700000000,45,,900 MiB,21.5,",
+    'm,room=14A,1700000001,,unknown,"1,2 GiB",,unavailable',
+  ]);
+  assert.match(summary, /temp: 1 value, 21,5 °C: stored as a number without the unit/);
+  const again = await write("time,temp,hum\n1700000002,-3°C,ERR", { series: "new.m" });
+  assert.match(again, /\n1 item written\n/);
+  const scaled = await imported(t, "time,v,w\n1700000000,900,1.5\n1700000001,1.2k,1e3");
+  assert.deepEqual(scaled.rows.slice(1), ["m,,1700000000,900,1.5", "m,,1700000001,1.2k,1000"]);
+  const plain = await imported(t, "time,v\n1700000000,unavailable\n1700000001,1.5");
+  assert.deepEqual(plain.rows.slice(1), ["m,,1700000000,,unavailable", "m,,1700000001,1.5,"]);
+});
+
+test("the CSV of InfluxDB 1 is imported with its tags", async (t) => {
+  const lines = [
+    "name,tags,time,v",
+    String.raw`m,"host=a\ b,rack=1",1700000000000000000,1.5`,
+    "",
+    "name,tags,time,w",
+    'other,"host=,rack=2",1700000000000000000,2',
+  ];
+  assert.deepEqual((await imported(t, lines.join("\n"))).rows.slice(1), [
+    'm,"name=other,rack=2",1700000000,,2',
+    String.raw`m,"host=a\ b,rack=1",1700000000,1.5,`,
+  ]);
+  const foreign = await imported(t, 'name,tags,time,v\nm,"red,big",1700000000,1');
+  assert.match(foreign.summary, /name tag, tags tag/);
+});
+
+test("the annotated CSV of InfluxDB 2 is imported with its types", async (t) => {
+  const time = "2023-11-14T22:13:20Z";
+  const table = (type: string, field: string, value: string) => [
+    "#group,false,false,true,true,false,false,true,true,true",
+    `#datatype,string,long,dateTime:RFC3339,dateTime:RFC3339,dateTime:RFC3339,${type},string,string,string`,
+    "#default,_result,,,,,,,,",
+    ",result,table,_start,_stop,_time,_value,_field,_measurement,rack",
+    `,,0,${time},${time},${time},${value},${field},m,7`,
+    "",
+  ];
+  const lines = [table("double", "v", "1"), table("string", "s", "NA"), table("long", "n", "3")];
+  const { rows, summary, write } = await imported(t, lines.flat().join("\r\n"));
+  assert.deepEqual(rows, ["name,tags,time,n,s,v", "m,rack=7,1700000000,3,NA,1"]);
+  assert.match(summary, /v float, rack tag, s string, n integer/);
+  const bare = await imported(t, table("", "v", "1.5").slice(3).join("\n"));
+  assert.deepEqual(bare.rows.slice(1), ["m,rack=7,1700000000,1.5"]);
+  const written = await imported(
+    t,
+    `#datatype measurement,tag,double,dateTime\nm,id,v,time\nm,7,1,${time}`,
+  );
+  assert.deepEqual(written.rows.slice(1), ["m,id=7,1700000000,1"]);
+  const cut = [
+    ...table("double", "v", "1"),
+    "#datatype,string,string",
+    ",error,reference",
+    ",timeout,",
+  ];
+  assert.match(await write(cut.join("\n")).catch(String), /the export ends with an error: timeout/);
+});

@@ -8,7 +8,7 @@ import { ItemCountCheckpoint } from "./checkpoint.ts";
 import type { CellConversionListener } from "./conversions.ts";
 import { escapeMeasurementName } from "./line-protocol.ts";
 import { BackgroundBatchSender } from "./background-batch-sender.ts";
-import { rowToPoint } from "./point-format.ts";
+import { mappingForLine, rowToPoint } from "./point-format.ts";
 import type { PointColumnType, RowToPointMapping } from "./point-format.ts";
 import { PointBatchWriter } from "./point-batch-writer.ts";
 import { ROW_IMPORT_CHECKPOINT_KEY } from "./series-plan.ts";
@@ -69,7 +69,7 @@ export class SeriesRowImporter {
     const { target, tally, layout, rules } = this.#job;
     if (document.size > 0 && this.#checkpoint.skips()) return;
     try {
-      const point = rowToPoint(document, layout, this.#count);
+      const point = rowToPoint(document, mappingForLine(layout, line), this.#count);
       const { time, fields } = point;
       const reason = target.isDryRun ? rules.refusal(toEpochSeconds(time), fields) : undefined;
       if (reason !== undefined) return tally.refuse(`Line ${line}`, reason);

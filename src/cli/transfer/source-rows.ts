@@ -1,7 +1,7 @@
 /** Defines the interface that the CSV and NDJSON row sources share. */
 import type { BsonDocument } from "../../bson/types.ts";
 import type { CellConversionListener } from "./conversions.ts";
-import type { CsvColumn } from "./csv-columns.ts";
+import type { ColumnType, CsvColumn } from "./csv-columns.ts";
 
 export interface SourceRow {
   /** The 1-based line number in the file. */
@@ -18,6 +18,8 @@ export interface RefusedRow {
 export interface RowSource {
   /** The columns by name. The map is empty for JSON, whose values carry their own types. */
   readonly columns: ReadonlyMap<string, CsvColumn>;
+  /** The column types that the file itself states. */
+  readonly stated?: ReadonlyMap<string, ColumnType> | undefined;
   /** Lines for the summary about columns that may have been meant as another type. */
   readonly hints: readonly string[];
   /** The name of the delimiter, if neither a flag nor the file states it. */
