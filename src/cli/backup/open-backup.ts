@@ -19,6 +19,10 @@ export async function openBackup(path: string): Promise<NamedBackup> {
     const advice = "it is a directory: start a server on it, or on a copy of it";
     throw new CronosError("INVALID_ARGUMENT", `${path} is not a backup file: ${advice}`);
   }
-  const chunks = createReadStream(path, { highWaterMark: readBytes });
-  return { name: path, chunks: withProgress(chunks, shown) };
+  return { name: path, chunks: withProgress(readLazily(path), shown) };
+}
+
+/** Opens the file when it is first read, because a chain can have more files than may be open. */
+async function* readLazily(path: string): AsyncGenerator<Uint8Array, void> {
+  yield* createReadStream(path, { highWaterMark: readBytes });
 }
