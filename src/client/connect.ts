@@ -10,7 +10,7 @@ import {
   checkShape,
   objectWithFields,
   booleanOrNullShape,
-  numberShape,
+  comparableNumberShape,
   objectShape,
   optional,
   textShape,
@@ -87,8 +87,8 @@ export interface ConnectOptions extends Credentials {
 }
 
 const connectOptions = objectWithFields<ConnectOptions>({
-  timeoutMs: optional(numberShape),
-  retryMs: optional(numberShape),
+  timeoutMs: optional(comparableNumberShape),
+  retryMs: optional(comparableNumberShape),
   direct: optional(booleanOrNullShape),
   clock: optional(objectShape),
   tls: optional(tlsOptionShape),

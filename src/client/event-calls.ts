@@ -247,7 +247,11 @@ const rows: Rows = {
   runRetention: partitions(
     "RunRetention",
     ({ partition = -1, topic, maxAgeMs, maxBytes, minOffset } = {}) => {
-      const limits = { max_age_ms: maxAgeMs, max_size_bytes: maxBytes, min_offset: minOffset };
+      // On the wire 0 means "not set", so send the nearest value that has the same effect.
+      const [max_age_ms, max_size_bytes, min_offset] = [maxAgeMs, maxBytes, minOffset].map(
+        (limit) => (limit === 0 ? -1 : limit),
+      );
+      const limits = { max_age_ms, max_size_bytes, min_offset };
       return { partition_id: partition, topic, ...limits };
     },
     (answer: RetentionResponse) => {

@@ -23,6 +23,7 @@ const numbers = { get: noKey, set: number, increment: number };
 const nothing: Cases = [];
 
 const publish: Cases = [
+  [[{ id: "a", topic: "t", at: 1, payload: "x", meta: new Map([["a", "b"]]) }], "meta"],
   [[], "Event must be an object: got undefined"],
   [[{ id: "a", topic: "t", at: "soon", payload: "x" }], "Event at must be an integer"],
   [[{ id: "a", topic: "t", at: 1, payload: Number.NaN }], "a finite number: got NaN"],
@@ -125,7 +126,12 @@ const events: Readonly<Record<string, Cases>> = {
   ],
   listPartitions: [[[5], "topic 5: expected text"]],
   schedulerStatus: [[["1"], 'partition "1": expected an integer']],
-  runRetention: [[[{ maxAge: 5 }], "options.maxAge 5: expected one of topic, partition"]],
+  runRetention: [
+    [[{ maxAge: 5 }], "options.maxAge 5: expected one of topic, partition"],
+    [[{ maxAgeMs: Number.NaN }], "options.maxAgeMs NaN: expected a number other than NaN"],
+    [[{ maxBytes: Number.NaN }], "options.maxBytes NaN: expected a number other than NaN"],
+    [[{ minOffset: Number.NaN }], "options.minOffset NaN: expected a number other than NaN"],
+  ],
 };
 
 const keys = {
@@ -136,6 +142,7 @@ const keys = {
     [["a", {}], "value {}: expected text, bytes or a number"],
     [["a", "x", { EX: 60 }], "options.EX 60: expected one of ex, px, keepTtl, nx, xx, get; did"],
     [["a", "x", { ex: "60" }], 'options.ex "60": expected a number'],
+    [["a", "x", new Date(0)], "expected an object with ex"],
     [["a", "x", 60], "options 60: expected an object with ex"],
   ],
   delete: [[["a", ["b"]], 'keys[1] ["b"]: expected text or bytes']],
@@ -150,6 +157,7 @@ const keys = {
     get: [[["a"], "field undefined: expected text or bytes"]],
     set: [
       [["a", null], "fields null: expected an object"],
+      [["a", Promise.resolve({ b: 1 })], "expected an object"],
       [["a", { b: undefined }], "fields.b undefined: expected text, bytes or a number"],
     ],
     delete: [[["a", 5], "fields[0] 5: expected text or bytes"]],
@@ -204,7 +212,10 @@ const zmap = {
   get: noKey,
   set: [[["a", null], "value null: expected text, bytes or a number"]],
   delete: noKey,
-  deleteRange: [[[{ start: "a" }], 'bounds.start "a": expected one of begin, end']],
+  deleteRange: [
+    [[{ start: "a" }], 'bounds.start "a": expected one of begin, end'],
+    [[Promise.resolve({ begin: "a" })], "expected an object with begin, end"],
+  ],
   range: [[[], "range undefined: expected an object with begin, end, limit, reverse"]],
   key: [[["a", "next"], 'selector "next": expected one of first_greater_than']],
   mutate: [[["a", "ADD", 5], "param 5: expected text or bytes"]],
@@ -235,7 +246,10 @@ const bucket = {
   count: found,
   countDocuments: found,
   distinct: [[[], "field undefined: expected text"]],
-  searchVectors: [[["e", "1"], 'vector "1": expected a list of numbers, or a Float32Array']],
+  searchVectors: [
+    [["e", "1"], 'vector "1": expected a list of numbers, or a Float32Array'],
+    [["e", [1], { minScore: Number.NaN }], "options.minScore NaN: expected a number other"],
+  ],
   updateOne: change,
   updateMany: change,
   replaceOne: replacement,
@@ -246,6 +260,7 @@ const bucket = {
   findOneAndDelete: noFilter,
   createIndex: [
     [["a"], 'key "a": expected an object'],
+    [[{ a: "2d" }, { min: Number.NaN }], "options.min NaN: expected a number other than NaN"],
     [[{ a: 1 }, { uniqe: true }], "options.uniqe true: expected one of name, unique"],
   ],
   listIndexes: nothing,
@@ -268,6 +283,10 @@ const write: Cases = [
     [[point, { ...point, timestamp: 5 }]],
     "input[1].timestamp 5: expected one of measurement, tags, fields, time",
   ],
+  [[[{ ...point, tags: "abc" }]], 'input[0].tags "abc": expected an object'],
+  [[[{ ...point, tags: ["a"] }]], 'input[0].tags ["a"]: expected an object'],
+  [[[{ ...point, tags: new Map([["a", "b"]]) }]], "expected an object"],
+  [[[{ ...point, fields: [1] }]], "input[0].fields [1]: expected an object"],
   [[[null]], "input[0] null: expected an object with measurement"],
   [["m v=1", { database: "x" }], 'options.database "x": expected one of policy, precision'],
 ];
@@ -486,4 +505,44 @@ test("the database from connect() rejects the same arguments with the same messa
     remote.transact(async () => {}, { retries: 5 } as object),
     /Invalid transact\(\) options.retries 5: expected one of tries, exclusive, retryMs; did/,
   );
+});
+
+test("values that stand for no tags are accepted, and a field keeps the sign of zero", async (t) => {
+  const db = await open(":memory:");
+  t.after(() => db.close());
+  await db.series("x").createDatabase();
+  const points = [false, "", [], new Map()].map((tags, time) => ({
+    measurement: "m",
+    tags,
+    fields: { v: -0 },
+    time,
+  }));
+  await Reflect.apply(db.series("x").write, undefined, [points]);
+  const [result] = await db.series("x").query("SELECT v FROM m");
+  assert.deepEqual(
+    result?.rows.map(({ v }) => v),
+    [-0, -0, -0, -0],
+  );
+});
+
+test("an asynchronous transaction refuses meta that is not an object", async (t) => {
+  const db = await open(":memory:");
+  t.after(() => db.close());
+  const event = { topic: "t", id: "a", at: 1, payload: "x", meta: "abc" };
+  const published = db.transact(async (tx) => Reflect.apply(tx.events.publish, undefined, [event]));
+  await assert.rejects(published, /meta/);
+});
+
+test("limits of 0 in runRetention() have their effect over the network", async (t) => {
+  const { remote } = await serveDatabase(t);
+  for (const limit of [{ maxAgeMs: 0 }, { maxBytes: 0 }]) {
+    const topic = Object.keys(limit).join();
+    await remote.events.publish({ topic, id: "a", at: 1, payload: "x" });
+    const worker = await remote.events.work({ topic, storeResults: true }, () => {});
+    await remote.events.result(topic, "a", { waitMs: Infinity });
+    await worker.close();
+    const kept = await remote.events.runRetention({ topic, maxBytes: 1, minOffset: 0 });
+    assert.equal(kept.eventsRemoved, 0);
+    assert.equal((await remote.events.runRetention({ topic, ...limit })).eventsRemoved, 1);
+  }
 });

@@ -10,6 +10,7 @@
  * checked by the code that uses the value, so that they apply to all protocols.
  */
 import { isInt64 } from "../../base/bigints.ts";
+import { isRecord } from "../../base/is-record.ts";
 import type { CronosError } from "../../base/errors.ts";
 import { invalidArgumentError, describeValidNames } from "../../base/invalid-argument.ts";
 import { stringifyIfNumber } from "../../base/number-text.ts";
@@ -48,6 +49,10 @@ function predicateShape(expected: string, accepts: Shape["accepts"]): Shape {
 export const anyValueShape = predicateShape("a value", () => true);
 export const textShape = predicateShape("text", (value) => typeof value === "string");
 export const numberShape = predicateShape("a number", (value) => typeof value === "number");
+/** For numbers that are only compared, where NaN would silently mean "never" or "always". */
+export const comparableNumberShape = predicateShape("a number other than NaN", (value) => {
+  return typeof value === "number" && !Number.isNaN(value);
+});
 export const functionShape = predicateShape("a function", (value) => typeof value === "function");
 export const objectShape = predicateShape(
   "an object",
@@ -156,14 +161,14 @@ export function recordOf(item: Shape): Shape {
     expected: `an object, by name ${item.expected}`,
     accepts: (given) =>
       // For a large object, Object.values() takes several times as long as this.
-      isFields(given) && Object.keys(given).every((name) => item.accepts(given[name])),
+      isRecord(given) && Object.keys(given).every((name) => item.accepts(given[name])),
     toWire: (given) => {
       const { toWire } = item;
-      if (toWire === undefined || !isFields(given)) return given;
+      if (toWire === undefined || !isRecord(given)) return given;
       return Object.fromEntries(Object.entries(given).map(([name, each]) => [name, toWire(each)]));
     },
     refusal: (given, field) => {
-      if (!isFields(given)) return undefined;
+      if (!isRecord(given)) return undefined;
       const [name, part] = Object.entries(given).find(([, each]) => !item.accepts(each)) ?? [];
       return shapeError(item, part, `${field}.${name}`);
     },
@@ -194,13 +199,13 @@ export function objectWithFields<T extends object>(
   return {
     expected: `an object with ${names.join(", ")}`,
     accepts: (given) => {
-      if (!isFields(given)) return false;
+      if (!isRecord(given)) return false;
       for (const name in given) if (!isRight(given, name)) return false;
       for (const name of required) if (given[name] === undefined) return false;
       return true;
     },
     refusal: (given, field) => {
-      if (!isFields(given)) return undefined;
+      if (!isRecord(given)) return undefined;
       const wrong = [...Object.keys(given), ...required].find((name) => {
         return !isRight(given, name) || (required.includes(name) && given[name] === undefined);
       });
@@ -217,11 +222,6 @@ export function objectWithFields<T extends object>(
 }
 
 type Fields = Readonly<Record<string, unknown>>;
-
-function isFields(given: unknown): given is Fields {
-  // Iterables such as arrays, buffers and maps do not count as objects with fields.
-  return typeof given === "object" && given !== null && !(Symbol.iterator in given);
-}
 
 function isFiniteNumber(given: unknown): boolean {
   return typeof given === "bigint" || Number.isFinite(given);

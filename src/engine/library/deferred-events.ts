@@ -2,6 +2,7 @@
  * The operations on events in an interactive transaction. They are checked at once and applied at
  * commit, so their arguments are copied: the caller may reuse its objects meanwhile.
  */
+import { isRecordOrEmpty } from "../../base/is-record.ts";
 import { isBytes } from "../../base/any-realm.ts";
 import { stringifyIfNumber } from "../../base/number-text.ts";
 import type { DeliveryOutcome } from "../../models/events/deliveries/delivery-outcome-writer.ts";
@@ -40,7 +41,8 @@ export function createDeferredEventsApi(deps: DeferredEventsDependencies): Remot
   const checkedCopy = (event: AnyEventInput): AnyEventInput => {
     deps.checkEvent(event);
     const payload = isBytes(event.payload) ? Buffer.from(event.payload) : event.payload;
-    return { ...event, payload, meta: { ...event.meta } };
+    // A copy of invalid meta would be an object, and so pass the check of the event.
+    return { ...event, payload, ...(isRecordOrEmpty(event.meta) && { meta: { ...event.meta } }) };
   };
   return {
     publish: async (given, { ...options } = {}) => {

@@ -36,6 +36,7 @@ import {
   int32Shape,
   integerShape,
   listOf,
+  comparableNumberShape,
   numberShape,
   objectShape,
   oneOf,
@@ -245,9 +246,9 @@ export const replayOptionsShape = objectWithFields<ReplayOptions>({
 export const retentionOptionsShape = objectWithFields<RetentionOptions>({
   topic: optional(textShape),
   partition: optional(nonNegativeInt32Shape),
-  maxAgeMs: optional(numberShape),
-  maxBytes: optional(numberShape),
-  minOffset: optional(numberShape),
+  maxAgeMs: optional(comparableNumberShape),
+  maxBytes: optional(comparableNumberShape),
+  minOffset: optional(comparableNumberShape),
 });
 
 export const resultOptionsShape = objectWithFields<ResultOptions>({

@@ -2,6 +2,7 @@
  * The argument checks of time-series operations. Point values are validated when they are converted
  * to line protocol. Permissions come from grants rather than ACL rules; see series-access.ts.
  */
+import { isRecord, isRecordOrEmpty } from "../../base/is-record.ts";
 import { tryOrUndefined } from "../../base/or-undefined.ts";
 import type { Statement } from "../../influxql/ast.ts";
 import { isWriteStatement } from "../../influxql/is-write-statement.ts";
@@ -33,11 +34,15 @@ import {
 } from "../common/shape.ts";
 import type { FieldShapes, Shape } from "../common/shape.ts";
 
+const tagsShape: Shape = {
+  expected: "an object",
+  accepts: (given) => given !== null && isRecordOrEmpty(given),
+};
 /** The contents of `tags` and `fields` are validated when the point is converted to a line. */
 const pointFields: FieldShapes<Point> = {
   measurement: textShape,
-  tags: optional(objectShape),
-  fields: objectShape,
+  tags: tagsShape,
+  fields: { expected: "an object", accepts: isRecord },
   time: optional(anyValueShape),
 };
 const point = objectWithFields<Point>(pointFields);
@@ -50,7 +55,7 @@ function isPoint(given: unknown): boolean {
   if (typeof given !== "object" || given === null) return false;
   for (const name in given) if (!pointNames.has(name)) return point.accepts(given);
   const { tags, fields: values } = given as Partial<Point>;
-  return objectShape.accepts(values) && tags !== null;
+  return isRecord(values) && tagsShape.accepts(tags);
 }
 
 /** Accepts an array of points, or line protocol. */

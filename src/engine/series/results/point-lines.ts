@@ -83,7 +83,7 @@ export function formatPointValue(field: string, value: PointValue): string {
     case "object":
       return unsignedText(field, value?.unsigned);
     default:
-      if (Number.isFinite(value)) return String(value);
+      if (Number.isFinite(value)) return Object.is(value, -0) ? "-0" : String(value);
       throw refused(`field ${field}`, value, "a finite number");
   }
 }

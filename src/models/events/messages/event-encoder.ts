@@ -5,6 +5,7 @@
  */
 import { isBytes } from "../../../base/any-realm.ts";
 import { CronosError } from "../../../base/errors.ts";
+import { isRecordOrEmpty } from "../../../base/is-record.ts";
 import { formatPlainDecimal } from "../../../base/number-text.ts";
 import { checkWellFormedUnicode } from "../../../base/well-formed.ts";
 import { PRIORITY_MAX } from "./event-error.ts";
@@ -64,7 +65,12 @@ export class EventEncoder {
     else this.#text(0x1a, formatPlainDecimal(payload), "payload");
     if (event.topic !== "") this.#text(0x22, event.topic, "topic");
     if (event.meta !== undefined) {
-      if (typeof event.meta !== "object" || event.meta === null || Array.isArray(event.meta)) {
+      if (
+        typeof event.meta !== "object" ||
+        event.meta === null ||
+        Array.isArray(event.meta) ||
+        !isRecordOrEmpty(event.meta)
+      ) {
         refuse("meta", "an object of strings", event.meta);
       }
       for (const key of Object.keys(event.meta)) {
