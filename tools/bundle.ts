@@ -7,6 +7,7 @@
  *   dist/lib/lease-thread.cjs  a thread of the program
  *   dist/lib/index.js          the library
  *   dist/lib/*.js              its parts, some of which are loaded only when they are needed
+ *   dist/lib/index.cjs, …      a copy of both for loaders that cannot require() ES modules: Jest
  *   dist/lib/LICENSES.txt      the licenses of the bundled packages
  *
  * lmdb stays a package of its own: it is native.
@@ -14,7 +15,7 @@
 import { chmodSync, readFileSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { isBuiltin } from "node:module";
 import { join } from "node:path";
-import { build } from "esbuild";
+import { build, transform } from "esbuild";
 import type { BuildOptions, Plugin } from "esbuild";
 import { recordBundled } from "./bundled-packages.ts";
 import { consoleFolderModule, libraryServer } from "./library-server.ts";
@@ -25,7 +26,14 @@ const launcher = "dist/src/cli/main.js";
 const program = "dist/lib/cronosdb.cjs";
 const leaseThread = "dist/lib/lease-thread.cjs";
 const consoleFolder = "dist/lib/console-folder.cjs";
-export const bundleFiles = [launcher, program, leaseThread, consoleFolder, "dist/lib/index.js"];
+export const bundleFiles = [
+  launcher,
+  program,
+  leaseThread,
+  consoleFolder,
+  "dist/lib/index.js",
+  "dist/lib/index.cjs",
+];
 /** Every file in this folder that this build did not write is removed. */
 const libraryFolder = "dist/lib";
 
@@ -101,10 +109,16 @@ export async function bundle(root: string): Promise<void> {
     build({ ...common, entryPoints: ["src/server/lease-thread.ts"], outfile: leaseThread }),
   ]);
   const { outputs: library } = results[0].metafile;
-  for (const file of Object.keys(library).filter((each) => each.endsWith(".js"))) {
-    const text = readFileSync(join(root, file), "utf8");
-    writeFileSync(join(root, file), withoutNeedlessImports(file, text, library));
-  }
+  const modules = Object.keys(library).filter((each) => each.endsWith(".js"));
+  const copies = await Promise.all(
+    modules.map(async (file) => {
+      const text = withoutNeedlessImports(file, readFileSync(join(root, file), "utf8"), library);
+      const copy = file.replace(/js$/, "cjs");
+      writeFileSync(join(root, file), text);
+      writeFileSync(join(root, copy), await asCommonJs(text));
+      return copy;
+    }),
+  );
   writeFileSync(join(root, program), asAscii(readFileSync(join(root, program), "utf8")));
   writeFileSync(join(root, consoleFolder), consoleFolderModule);
   chmodSync(join(root, launcher), 0o755);
@@ -112,7 +126,17 @@ export async function bundle(root: string): Promise<void> {
   const outputs = results.flatMap(({ metafile }) => Object.keys(metafile.outputs));
   const licenses = `${libraryFolder}/LICENSES.txt`;
   writeFileSync(join(root, licenses), recordBundled(root, "lib", inputs));
-  removeOthers(root, new Set([...outputs, consoleFolder, licenses]));
+  removeOthers(root, new Set([...outputs, ...copies, consoleFolder, licenses]));
+}
+
+/** Converts a module of the library to CommonJS, which requires the copies of the other modules. */
+async function asCommonJs(text: string): Promise<string> {
+  const linked = text.replaceAll(/(from |import |import\()"(\.\/[\w-]+)\.js"/g, '$1"$2.cjs"');
+  const { platform, target } = commonOptions;
+  const compact = { minifyWhitespace: true, lineLimit: 200 };
+  const { code } = await transform(linked, { ...scriptOptions, ...compact, platform, target });
+  // ES modules are always in strict mode.
+  return `"use strict";\n${code}`;
 }
 
 /** Bundles a variant of the program for tests, into a .cjs file beside its compiled module. */

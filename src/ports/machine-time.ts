@@ -19,12 +19,12 @@ export interface SleepHandle {
 }
 
 type Run = () => void;
-type Scheduler = typeof promises.scheduler;
 
 const { setTimeout, clearTimeout, setImmediate } = timers;
 const { scheduler } = promises;
-const { wait, yield: yieldTurn } = Object.getPrototypeOf(scheduler) as Scheduler;
-const { now: performanceNow } = Object.getPrototypeOf(performance) as typeof performance;
+const wait = originalMethod(scheduler, "wait");
+const yieldTurn = originalMethod(scheduler, "yield");
+const performanceNow = originalMethod(performance, "now");
 const resolved = Promise.resolve();
 
 /**
@@ -39,8 +39,9 @@ const areTimersReal =
  * original.
  */
 const nextTick = realNextTick(process.nextTick);
-const isDateReal =
-  Function.prototype.toString.call(Date.now) === "function now() { [native code] }";
+const isDateReal = /^function now\(\) \{\s+\[native code\]\s+\}$/.test(
+  Function.prototype.toString.call(Date.now),
+);
 
 /** Wall-clock Unix ms. */
 export const wallTime: () => number = isDateReal
@@ -129,6 +130,11 @@ export async function withRealNextTick<T>(run: () => Promise<T>): Promise<T> {
     // Reinstall the fake, unless the program has replaced process.nextTick in the meantime.
     if (tickingCount === 0 && process.nextTick === standIn?.tick) process.nextTick = standIn.fake;
   }
+}
+
+/** Returns the prototype's method, which fakes do not patch. In Bun, only the object has it. */
+function originalMethod<T extends object, Name extends keyof T>(object: T, name: Name): T[Name] {
+  return (Object.getPrototypeOf(object) as Partial<T>)[name] ?? object[name];
 }
 
 function realNextTick(found: typeof process.nextTick): typeof process.nextTick | undefined {

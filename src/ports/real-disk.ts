@@ -93,11 +93,12 @@ export class RealDisk implements Disk {
 
   async syncDirectory(path: string): Promise<void> {
     if (!currentPlatform().canSyncDirectories) return;
-    const directory = await fs.promises.open(path, "r");
+    // Yarn's Plug'n'Play replaces FileHandle with a class that cannot sync.
+    const descriptor = await run<number>((done) => fs.open(path, "r", done));
     try {
-      await directory.sync();
+      await run<void>((done) => fs.fsync(descriptor, done));
     } finally {
-      await directory.close();
+      await run<void>((done) => fs.close(descriptor, done));
     }
   }
 

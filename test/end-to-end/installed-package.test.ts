@@ -58,9 +58,13 @@ const asCommonJs = `const { connect, open } = require("cronosdb");\n(async () =>
 const imported = `import { connect, open } from "cronosdb";\n(async () => {${body}})();`;
 
 /** Runs a program of the folder that opens a database and connects to the server. */
-function runsIn(file: string): void {
+function runsIn(file: string, flags: readonly string[] = []): void {
   const directory = mkdtempSync(join(folder, "data-"));
-  const output = run(process.execPath, [file, directory, server.ready.grpc ?? ""], folder);
+  const output = run(
+    process.execPath,
+    [...flags, file, directory, server.ready.grpc ?? ""],
+    folder,
+  );
   assert.equal(output, "done\ndone\n");
 }
 
@@ -69,6 +73,14 @@ test("the package can be loaded with import and with require", () => {
   runsIn("program.mjs");
   writeFileSync(join(folder, "program.cjs"), asCommonJs);
   runsIn("program.cjs");
+});
+
+test("require() shares the instance of import, and uses a copy where it cannot load that", () => {
+  const same =
+    'import("cronosdb").then(({ open }) => console.log(open === require("cronosdb").open))';
+  assert.equal(run(process.execPath, ["-e", same], folder), "true\n");
+  writeFileSync(join(folder, "copy.cjs"), asCommonJs);
+  runsIn("copy.cjs", ["--no-experimental-require-module"]);
 });
 
 test("the package serves the console, and the process ends after close()", () => {

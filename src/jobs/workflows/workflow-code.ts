@@ -7,7 +7,8 @@
  * macrotask of its own, and the promises that are created or settled there are marked as handled.
  * Awaiting them still throws.
  */
-import { promiseHooks } from "node:v8";
+// Deno does not export promiseHooks, so a named import would keep the package from loading.
+import * as v8 from "node:v8";
 import { runAfterMicrotasks, runOnNextLoopTick } from "../../ports/machine-time.ts";
 
 /** A long replay lets other work run after this many steps. */
@@ -37,7 +38,7 @@ function watchPromises(): () => void {
   const add = (promise: Promise<unknown>): void => void promises.add(promise);
   let stop: () => void;
   try {
-    stop = promiseHooks.createHook({ init: add, settled: add }) as () => void;
+    stop = v8.promiseHooks.createHook({ init: add, settled: add }) as () => void;
   } catch {
     // Bun and Deno have no promise hooks.
     return ignore;

@@ -38,7 +38,9 @@ export class OpenConnectionTracker {
     const awaited = this.#awaited.get(socket);
     if (awaited === undefined) return;
     this.#awaited.set(socket, awaited + by);
-    // destroySoon() flushes pending writes first.
-    if (this.#isClosing && awaited + by === 0) socket.destroySoon();
+    if (!this.#isClosing || awaited + by !== 0) return;
+    // destroySoon() flushes pending writes first. The HTTP sockets of Bun do not have it.
+    if (typeof socket.destroySoon === "function") socket.destroySoon();
+    else socket.end(() => socket.destroy());
   }
 }

@@ -14,6 +14,7 @@
  */
 import {
   closeSync,
+  fdatasync,
   existsSync,
   fstatSync,
   fsyncSync,
@@ -23,6 +24,7 @@ import {
   unlinkSync,
 } from "node:fs";
 import { open } from "node:fs/promises";
+import { promisify } from "node:util";
 import { CronosError } from "../../base/errors.ts";
 import { missingFileError } from "../../base/missing-file-error.ts";
 import { currentPlatform } from "../../ports/platform.ts";
@@ -88,8 +90,9 @@ export function syncDirectory(directory: string): void {
  */
 export async function syncLastCommit(file: string): Promise<void> {
   if (currentPlatform().hasDurableWrites) return;
+  // Yarn's Plug'n'Play replaces FileHandle with a class that cannot sync.
   const handle = await open(file, "r+");
-  await handle.datasync().finally(() => handle.close());
+  await promisify(fdatasync)(handle.fd).finally(() => handle.close());
 }
 
 /** Whether the newest commit uses pages that a file of `size` bytes does not have. */
