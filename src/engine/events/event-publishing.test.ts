@@ -90,3 +90,16 @@ test("a publish with replace is not overtaken by a later call", async (t) => {
   ]);
   assert.equal(cancelled, 1);
 });
+
+test("keepTime keeps the time of an earlier event of the same batch", async (t) => {
+  const db = await open(":memory:");
+  t.after(() => db.close());
+  const at = db.clock.now() + 1000;
+  const events = [at, at + 8000].map((time) => ({ topic, id: "e", at: time, payload: `${time}` }));
+  await db.events.publishBatch(events, { replace: true, keepTime: true });
+  const { items } = await db.events.listPending({ topic });
+  assert.deepEqual(
+    items.map((item) => [item.at, String(Buffer.from(item.payload))]),
+    [[at, `${at + 8000}`]],
+  );
+});

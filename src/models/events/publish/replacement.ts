@@ -18,6 +18,7 @@ import type { EventLocation } from "../dedup/find-event.ts";
 import type { DebounceOptions } from "./debounce.ts";
 import { applyDebounce, isDebounced, readUnfinishedSameIdEvents } from "./debounce.ts";
 import type { PublisherOptions, PublishOutcome } from "./publish.ts";
+import { withScheduleTime } from "../messages/schedule-time.ts";
 import { topicRef } from "../messages/topic-ref.ts";
 import type { TopicRef } from "../messages/topic-ref.ts";
 import type { WaitingReplacementTracker } from "./waiting-replacement-tracker.ts";
@@ -131,6 +132,8 @@ function withDebounce(tx: Transaction, deps: ReplacementDependencies, events: Lo
   if (!isDebounced(debounce)) return { stored: list, spared };
   const states = new FiredEventStateReader(tx, deps.open);
   const blocks = new RecentBlocks();
+  /** An event keeps the time of an earlier one of the list too. */
+  const keptTimes = debounce.keepTime === true ? new Map<string, number>() : undefined;
   const messages = Array.from({ length: list.count }, () => encodeBytesField(1, ""));
   for (const { topic: ref, id, item } of eventsOf(list, namespaceId)) {
     const topic = deps.catalog.ensure(tx, ref);
@@ -139,13 +142,16 @@ function withDebounce(tx: Transaction, deps: ReplacementDependencies, events: Lo
       states,
       events.byItem.get(item) ?? [],
     );
-    const given = list.bytes.subarray(list.start[item], list.end[item]);
+    const own = list.bytes.subarray(list.start[item], list.end[item]);
+    const keptAt = keptTimes?.get(`${topic.id} ${id}`);
+    const given = keptAt === undefined ? own : withScheduleTime(own, keptAt);
     const { bytes, at, isSuccessor } = applyDebounce(given, predecessors, {
       ...debounce,
       now: tx.now,
     });
     messages[item] = encodeBytesField(1, bytes);
     list.at[item] = at;
+    keptTimes?.set(`${topic.id} ${id}`, at);
     if (!isSuccessor) continue;
     for (const each of predecessors) if (each.holder !== undefined) spared.add(locationKey(each));
     tx.onApplied(() => deps.successors.check(topic, id));
