@@ -44,6 +44,7 @@ import {
 import { parseLongDouble, formatLongDoubleSum } from "./long-double.ts";
 import type { LongDouble } from "./long-double.ts";
 import { formatInt64Ascii, parseInt64 } from "./numbers.ts";
+import { ResultSizeLimiter } from "./result-limit.ts";
 import { needsNameShortening, shortenLongName } from "./rows.ts";
 import type { CollectionKeyHandle } from "./collection.ts";
 
@@ -82,8 +83,10 @@ export function* getHashFields(
   const header = hashHeader(view, keys, key);
   if (header === undefined) return names.map(() => undefined);
   const prefix = fieldsPrefix(keys, key, header);
+  const limit = new ResultSizeLimiter(Infinity);
   return yield* mapInSteps(names, (name) => {
     const row = view.get(prefix + shortenLongName(name));
+    limit.add(row?.length ?? 0);
     return row === undefined ? undefined : fieldValue(row);
   });
 }
@@ -118,7 +121,9 @@ export function* readHashFields(
   const prefix = fieldsPrefix(keys, key, header);
   const fields: HashField[] = [];
   const meter = new StepMeter();
+  const limit = new ResultSizeLimiter(Infinity);
   for (const [row, value] of view.range(prefix, keyAfterPrefix(prefix))) {
+    limit.add(value.length);
     fields.push([fieldName(row.slice(prefix.length), value), fieldValue(value)]);
     if (meter.add(value.length)) yield;
   }

@@ -39,6 +39,7 @@ import {
   requireKeyType,
 } from "./keys.ts";
 import { parseLongDouble, formatLongDoubleSum } from "./long-double.ts";
+import { ResultSizeLimiter } from "./result-limit.ts";
 import { formatInt64Ascii, parseInt64 } from "./numbers.ts";
 
 export interface SetStringOptions {
@@ -82,8 +83,10 @@ export function getStrings(
   keys: KeyOperationContext,
   names: readonly Key[],
 ): (Buffer | undefined)[] {
+  const limit = new ResultSizeLimiter(Infinity);
   return names.map((key) => {
     const row = readHeaderAndRecordHit(view, keys, key);
+    limit.add(row?.length ?? 0);
     return row === undefined || keyTypeFromHeader(row) !== keyTypeCodes.string
       ? undefined
       : stringValueFromHeader(row);

@@ -1,6 +1,7 @@
 /** Implements the string commands of Redis 7. The bitmap commands are in bits.ts. */
 import { KeyCommandError, decrementOverflowMessage } from "../../../models/keys/key-error.ts";
 import { headerBodyOffset } from "../../../models/keys/header.ts";
+import { ResultSizeLimiter } from "../../../models/keys/result-limit.ts";
 import {
   appendString,
   findStringHeaderRow,
@@ -313,11 +314,14 @@ function mget(
 ): void | Promise<void> {
   return readInSlices(client, reply, function* (view, keys) {
     const values: (Buffer | undefined)[] = [];
+    const limit = new ResultSizeLimiter(Infinity);
     for (let at = 0; at < args.length; at += MGET_STEP_KEYS) {
       if (at > 0) yield;
-      values.push(
-        ...getStrings(view, keys, keyArgumentsFrom(args.slice(at, at + MGET_STEP_KEYS), 0)),
-      );
+      const names = keyArgumentsFrom(args.slice(at, at + MGET_STEP_KEYS), 0);
+      for (const value of getStrings(view, keys, names)) {
+        limit.add(value?.length ?? 0);
+        values.push(value);
+      }
     }
     return bulksReply(values);
   });
