@@ -121,3 +121,14 @@ test("MessageAllowance holds requests while unread replies may exhaust the memor
   await clock.advance(1);
   assert.equal(log.at(-1), "third");
 });
+
+test("MessageAllowance disconnects waiting senders only if they still take memory", async () => {
+  const { clock, gauge, allowance, log, client, send } = smallAllowance();
+  send("first", 48);
+  for (const name of "abcd")
+    allowance.begin({ ...client(name), growsWhileWaiting: true }).receive(MiB);
+  send("paused", 1);
+  gauge.isExhausted = true;
+  await clock.advance(500);
+  assert.deepEqual(log, ["disconnect c", "disconnect d"]);
+});

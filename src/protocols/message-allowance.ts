@@ -33,9 +33,12 @@ const SHORTAGE_STALLED_MS = 1_000;
 
 export interface AllowanceGauge extends MemoryPressure {
   readonly budgetBytes: number;
+  readonly isShort?: boolean;
 }
 
 export interface RequestSender {
+  /** Whether the process still receives data while it does not read, as with HTTP/2's window. */
+  readonly growsWhileWaiting?: boolean;
   /** Continues to read after receive() has returned false. */
   resume(): void;
   disconnect(): void;
@@ -91,6 +94,11 @@ export class MessageAllowance {
 
   get isUsedUp(): boolean {
     return this.#bytes > this.#bytesMax;
+  }
+
+  /** Whether even the requests that jobs may be waiting for must wait. */
+  get isMemoryShort(): boolean {
+    return this.#gauge?.isShort === true;
   }
 
   begin(sender: RequestSender): LargeRequest {
@@ -219,9 +227,20 @@ export class MessageAllowance {
     for (const [reader, { changedAt }] of this.#replies) {
       if (now - changedAt >= unreadMsMax) stalled.push(reader);
     }
+    if (this.#gauge?.isExhausted === true) stalled.push(...this.#newestGrowing());
     for (const client of stalled) client.disconnect();
     if (stalled.length === 0) return;
     const clients = `${stalled.length} of the clients with a large request or reply`;
-    this.onDisconnect?.(`Memory is about to run out: disconnected ${clients}, which had stalled`);
+    this.onDisconnect?.(
+      `Memory is about to run out: disconnected ${clients}, which was not moving`,
+    );
+  }
+
+  /** Returns the newer half of the senders whose memory grows although they wait. */
+  #newestGrowing(): RequestSender[] {
+    const growing = [...this.#requests].filter(({ state, sender }) => {
+      return state === "waiting" && sender.growsWhileWaiting === true;
+    });
+    return growing.slice(Math.ceil(growing.length / 2)).map(({ sender }) => sender);
   }
 }

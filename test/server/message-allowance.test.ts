@@ -112,6 +112,19 @@ test("a large gRPC message waits for the allowance, in a call and in an exchange
   );
 });
 
+test("the large messages of a transaction wait while memory is short", async (t) => {
+  const options = await listenerOptions(t);
+  const { allowance } = options.clients;
+  t.mock.getter(allowance, "isMemoryShort", () => true);
+  const listener = await listenGrpc({ ...options, address: "127.0.0.1:0" });
+  const [small, large] = await Promise.all([connect(listener.address), connect(listener.address)]);
+  t.after(() => Promise.all([small.close(), large.close()]).then(() => listener.close()));
+  await assertLargeRequestWaits(allowance, (bytes) => {
+    const db = bytes === LARGE_BYTES ? large : small;
+    return db.transact((tx) => tx.keys().set(`k${bytes}`, "x".repeat(bytes)));
+  });
+});
+
 test("a client with a transaction or a worker never waits, and an answered step is released", async (t) => {
   const options = await listenerOptions(t);
   const { allowance } = options.clients;

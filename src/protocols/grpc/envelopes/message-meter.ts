@@ -20,7 +20,7 @@ interface LibraryCall {
 }
 
 export class MessageMeter {
-  /** While this is false, messages are counted, but the stream is never paused. */
+  /** While this is false, messages are counted, but the stream is paused only if memory is short. */
   mayPause = true;
   readonly #call: LibraryCall;
   readonly #allowance: MessageAllowance;
@@ -69,7 +69,7 @@ export class MessageMeter {
     this.#arrivedBytes = bytes;
     if (bytes <= SMALL_MESSAGE_BYTES || stream.destroyed) return;
     const mustWait = !(this.#arriving ??= this.#begin()).receive(bytes);
-    if (mustWait && this.mayPause) stream.pause();
+    if (mustWait && (this.mayPause || this.#allowance.isMemoryShort)) stream.pause();
   }
 
   #begin(): LargeRequest {
@@ -77,6 +77,7 @@ export class MessageMeter {
     this.take()?.release();
     this.#watchClose();
     return this.#allowance.begin({
+      growsWhileWaiting: true,
       resume: () => this.#arriving !== undefined && stream.resume(),
       disconnect: () => this.disconnect(),
     });
