@@ -14,6 +14,7 @@ import type { Session } from "../../src/engine/sessions/session.ts";
 import type { MemoryLog } from "../../src/log/memory/memory-log.ts";
 import { mongoCodeOf } from "../../src/mql/mql-error.ts";
 import type { Clock } from "../../src/ports/clock.ts";
+import type { Random } from "../../src/ports/random.ts";
 import { drainCursor, bson, documentOf, encodeObject } from "./documents-fixture.ts";
 import { memoryEngine } from "./memory-engine.ts";
 
@@ -36,8 +37,9 @@ export interface DocumentsDatabase {
 export async function documentsDatabase(
   clock?: Clock,
   metrics?: EngineMetrics,
+  random?: Random,
 ): Promise<DocumentsDatabase> {
-  const { engine, log } = await memoryEngine(clock, undefined, metrics);
+  const { engine, log } = await memoryEngine(clock, undefined, metrics, random);
   const { documents } = engine;
   const session = engine.openSession();
   const bucket = "b";

@@ -18,12 +18,13 @@ import type { Bucket } from "../../models/documents/bucket.ts";
 import { parseCappedLimits } from "../../models/documents/capped.ts";
 import { readBucketTotals } from "../../models/documents/bucket-totals.ts";
 import { choosePlan } from "../../models/documents/plan/choose-plan.ts";
-import { executeReadPlan } from "../../models/documents/plan/scan.ts";
+import { documentsByIdKeys, executeReadPlan } from "../../models/documents/plan/scan.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { SessionNamespace } from "../common/session-namespace.ts";
 import type { SessionCallContext } from "../sessions/call-context.ts";
 import type { ScanRequest } from "./document-calls.ts";
 import { TimeSlicedCursor } from "./document-cursor.ts";
+import type { DocumentSampler } from "./document-sampler.ts";
 import type { AggregateRequest, DocumentCursor, MaybePromise } from "./documents-api.ts";
 import { runVectorSearchStage } from "./find-vectors.ts";
 import type { VectorSearchDependencies } from "./find-vectors.ts";
@@ -164,13 +165,17 @@ interface RunOptions extends Omit<CompiledAggregate, "asked"> {
   readonly request: AggregateRequest;
 }
 
+type RunDependencies = VectorSearchDependencies & {
+  readonly sampler?: DocumentSampler | undefined;
+};
+
 class PipelineRun {
-  readonly #deps: VectorSearchDependencies;
+  readonly #deps: RunDependencies;
   readonly #context: SessionCallContext;
   readonly #options: RunOptions;
   #bucket: Bucket | undefined;
 
-  constructor(deps: VectorSearchDependencies, context: SessionCallContext, options: RunOptions) {
+  constructor(deps: RunDependencies, context: SessionCallContext, options: RunOptions) {
     this.#deps = deps;
     this.#context = context;
     this.#options = options;
@@ -206,7 +211,22 @@ class PipelineRun {
     const { hint } = request;
     const selection = new DocumentQueryExecutor(this.#bucket, { ...start, hint }, environment);
     if (start.groupEnds !== undefined) return selection.withGroupEnds(view, start.groupEnds);
+    if (start.sampleSize !== undefined && hint === undefined)
+      return this.#sampleInput(view, selection, start.sampleSize);
     return isCountOnlyPipeline(pipeline) ? selection.matches(view) : selection.documents(view);
+  }
+
+  /** Yields `size` random documents if they can be drawn directly, and otherwise all documents. */
+  *#sampleInput(
+    view: ReadView,
+    all: DocumentQueryExecutor,
+    size: number,
+  ): PausableIterable<Buffer> {
+    if (this.#bucket === undefined) return;
+    const { sampler } = this.#deps;
+    const scan = { view, bucketId: this.#bucket.id, filter: undefined, counts: all.counts };
+    const idKeys = sampler && (yield* sampler.draw(this.#context, scan, size));
+    yield* idKeys === undefined ? all.documents(view) : documentsByIdKeys(idKeys, scan);
   }
 
   /**

@@ -40,6 +40,7 @@ import { DocumentLocks } from "./document-locks.ts";
 import type { QueryResourceTracker } from "./query-resource-tracker.ts";
 import type { ShardKeyChange } from "./documents-api.ts";
 import { rowKeyOfChange, UncommittedChangeTracker } from "./uncommitted-change-tracker.ts";
+import type { DocumentSampler } from "./document-sampler.ts";
 import type { VectorIndexCache } from "./vector-index-cache.ts";
 import { notSupportedOnViewError, viewDefinitionOf } from "./view-definition.ts";
 
@@ -48,6 +49,7 @@ export interface BucketManagerDependencies {
   readonly random: Random;
   readonly changes: ChangeLog;
   readonly images: VectorIndexCache;
+  readonly sampler: DocumentSampler;
   readonly use: QueryResourceTracker;
   /** Called when a definition was created or changed. */
   readonly onChanged: (definitionKey: Key) => void;
@@ -267,6 +269,7 @@ export class BucketManager {
       tx.atCommit((own) => this.#addAtCommit(own, location, unwatched), 0);
     tx.onDurable(() => {
       if (!isMove) this.#count(writer.counts);
+      this.#deps.sampler.inserted(bucket.id, writer.insertedIdKeys);
       this.#deps.onWritten?.(bucket, writer.counts.inserted + writer.counts.updated);
     });
     if (vectors.length > 0) tx.onDurable(() => this.#deps.images.changed(vectors));

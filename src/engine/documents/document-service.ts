@@ -70,6 +70,7 @@ import type {
 } from "./documents-api.ts";
 import { QueryResourceTracker } from "./query-resource-tracker.ts";
 import { DocumentMaintenance } from "./document-maintenance.ts";
+import { DocumentSampler } from "./document-sampler.ts";
 import { IndexBuilder } from "./index-builder.ts";
 import type { CreateIndexesRequest, CreateIndexesResult } from "./index-definitions.ts";
 import { IndexRebuildScheduler } from "./index-rebuild-scheduler.ts";
@@ -118,12 +119,14 @@ export class DocumentService extends BucketDefinitionService {
     };
     const changes = new ChangeLog(onStored, () => given.olderNode?.() === undefined);
     const images = new VectorIndexCache(given);
+    const sampler = new DocumentSampler(given);
     const use = new QueryResourceTracker(given);
     const isDiskFull = (): boolean => given.shard.cause?.code === "DISK_FULL";
     const buckets = new BucketManager({
       ...given,
       changes,
       images,
+      sampler,
       use,
       isDiskFull,
       onChanged: (definitionKey) => this.#maintenance.defined(definitionKey),
@@ -132,7 +135,17 @@ export class DocumentService extends BucketDefinitionService {
     super(buckets, given);
     buckets.shard = readShardIdentity(given.shard.tip)?.shard ?? 0;
     const receipts = new RetryableWriteStore(given.shard, () => this.#maintenance.receiptStored());
-    const parts = { ...given, signal, changes, buckets, images, receipts, use, isDiskFull };
+    const parts = {
+      ...given,
+      signal,
+      changes,
+      buckets,
+      images,
+      sampler,
+      receipts,
+      use,
+      isDiskFull,
+    };
     const builder = new IndexBuilder(parts);
     this.#parts = { ...parts, builder };
     this.#rebuilds = new IndexRebuildScheduler(parts, builder);
@@ -142,6 +155,7 @@ export class DocumentService extends BucketDefinitionService {
       changes.rebuild(tip, given.log.headTime);
       receipts.rebuild(tip);
       images.clear();
+      sampler.clear();
       this.#maintenance.checkAll();
     };
     rebuild(given.shard.tip);
@@ -180,6 +194,7 @@ export class DocumentService extends BucketDefinitionService {
   /** Starts the background work. */
   start(): void {
     this.#parts.images.start();
+    this.#parts.sampler.start();
     dropUnfinishedOutBuckets(this.#parts);
     this.#rebuilds.start();
     this.#parts.builder.resume();
@@ -208,6 +223,7 @@ export class DocumentService extends BucketDefinitionService {
    */
   rowsChanged(): void {
     this.#parts.images.clear();
+    this.#parts.sampler.clear();
     this.#maintenance.checkAll();
   }
 

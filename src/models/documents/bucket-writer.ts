@@ -90,6 +90,7 @@ export class BucketWriter {
   readonly #rules: CompiledBucketRules;
   readonly #head: Key;
   readonly counts = { inserted: 0, updated: 0, deleted: 0 };
+  readonly insertedIdKeys: Key[] = [];
   readonly #order: CappedInsertionOrder | undefined;
   /** The bytes that the operation has inserted into a capped bucket and evicted from it. */
   movedBytes = 0;
@@ -126,6 +127,7 @@ export class BucketWriter {
     }
     tx.put(row, document);
     this.counts.inserted++;
+    this.insertedIdKeys.push(idKey);
     this.#bytes += document.length;
     this.#options.onWritten?.({ kind: "insert", before: undefined, after: document });
     if (this.#order !== undefined) this.#append(this.#order, idKey, document.length);

@@ -18,6 +18,7 @@ import type { Pipeline, PipelineOutputSpec, PipelineInputSpec } from "./pipeline
 import type { SourceStage } from "./stage-table.ts";
 import type { EnclosingStage, Stage, StageContext } from "./stage.ts";
 import { unionOfFields } from "./stage.ts";
+import { parseSampleSize } from "./stages/sample.ts";
 
 /**
  * The maximum size of a result: 16 MB, plus an allowance for the fields that commands wrap around a
@@ -108,7 +109,9 @@ function planned(
   if (taken !== undefined) {
     const groupEnds = taken.start.sort && groupEndsOf(rest[0]);
     const start = { ...taken.start, fields: fieldsOf(own), ...(groupEnds && { groupEnds }) };
-    return { start, stages: own };
+    const [first] = moved;
+    if (first?.name !== "$sample") return { start, stages: own };
+    return { start: { ...start, sampleSize: parseSampleSize(first.argument) }, stages: own };
   }
   const all = opening?.stage === undefined ? own : [opening.stage, ...own];
   return { start: opening?.start as PipelineInputSpec, stages: all };

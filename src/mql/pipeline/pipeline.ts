@@ -50,6 +50,11 @@ export type PipelineInputSpec =
       readonly fields?: ReadonlySet<string> | undefined;
       /** If set, run() has the same result without the other documents of each group. */
       readonly groupEnds?: GroupEnds | undefined;
+      /**
+       * Set if the first stage is $sample. The input may then be this many documents that were
+       * chosen at random, instead of all documents.
+       */
+      readonly sampleSize?: number | undefined;
     }
   /** The input is the results of a vector search, each wrapped by wrapDocumentWithScore(). */
   | { readonly kind: "vectors"; readonly query: VectorQuery }

@@ -8,7 +8,7 @@ import { must } from "../../base/assert.ts";
 import { HASH_SLOT_COUNT } from "../../base/crc16.ts";
 import { pushToMapList } from "../../base/maps.ts";
 import { readDocument } from "../../bson/read.ts";
-import { bsonDocumentFromFields } from "../../bson/types.ts";
+import { bsonDocumentFromFields, Double } from "../../bson/types.ts";
 import type { BsonArray, BsonDocument } from "../../bson/types.ts";
 import { lostResponseError } from "../../cluster/shard-link.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
@@ -36,6 +36,7 @@ import {
   shardOfSlot,
 } from "../../models/documents/placement.ts";
 import type { BucketShardLayout } from "../../models/documents/placement.ts";
+import { mergeSamples } from "../../mql/divided/merge-samples.ts";
 import { mergeShardResults } from "../../mql/divided/merge-shard-results.ts";
 import { planShardedPipeline } from "../../mql/divided/split-pipeline.ts";
 import { compileFilterNode } from "../../mql/filter/compile-filter.ts";
@@ -52,7 +53,7 @@ import type {
 import { filterDocuments } from "../../mql/pipeline/stages/match.ts";
 import { wrapDocumentWithScore } from "../../mql/pipeline/stages/vector-search.ts";
 import type { PausableIterable } from "../../mql/steps.ts";
-import type { BucketCallRouter } from "./bucket-call-router.ts";
+import type { BucketCallRouter, RoutedBucketContext } from "./bucket-call-router.ts";
 import { isRemoteBucket } from "./catalog-replicator.ts";
 import { shardOfNewDocument } from "./divided-insert.ts";
 import type { DividedBucketReader } from "./divided-bucket-reader.ts";
@@ -61,7 +62,7 @@ import type { DocumentShardDependencies } from "./document-shard-dependencies.ts
 import { currentBucketDefinition } from "./bucket-shard-server.ts";
 import type { BucketShardCall } from "./bucket-shard-call.ts";
 import { ShardPipelineInputs } from "./shard-inputs.ts";
-import { readShardsAtSnapshot } from "./snapshot-reads.ts";
+import { readShardsAtSnapshot, readShardsIndependently } from "./snapshot-reads.ts";
 
 /** The maximum number of documents in one write of $merge. */
 const MERGE_DOCUMENTS = 500;
@@ -78,6 +79,12 @@ export interface PipelineRoutingDependencies {
 
 /** `depth` is the number of views within which this pipeline is nested. */
 type Request = AggregateRequest & { readonly depth?: number };
+
+interface ShardSampleRequest {
+  readonly shards: readonly number[];
+  readonly options: Omit<AggregateRequest, "pipeline">;
+  readonly size: number;
+}
 
 export function routePipeline(
   host: PipelineRoutingDependencies,
@@ -224,12 +231,35 @@ class CrossShardPipeline implements ForeignCollectionReader {
     const { part = { pipeline: asked.pipeline.slice(0, 1) } } = split ?? {};
     const { pipeline: _, ...options } = { ...asked, bucket: target.bucket.name };
     const shards = reads.shardsOf(target, { ...options, ...(split && { node: split.filter }) });
+    const { start } = pipeline;
+    if (start.kind === "documents" && start.sampleSize !== undefined) {
+      const sample = await this.#sample(target, { shards, options, size: start.sampleSize });
+      return eachBytes(pipeline.run(sample, this));
+    }
     const name = "pipeline" in part ? "aggregate" : "find";
     const call = { name, request: { ...options, ...part } } as const;
     const parts = await this.#inputs.open(
       await readShardsAtSnapshot(routes, target, { shards, call }),
     );
     return split?.merge(parts, this) ?? eachBytes(pipeline.run(mergeShardResults(parts, {}), this));
+  }
+
+  /** Lets each shard take its own sample, and combines them according to the shards' sizes. */
+  async #sample(
+    target: RoutedBucketContext,
+    { shards, options, size }: ShardSampleRequest,
+  ): Promise<PausableIterable<Buffer>> {
+    const { routes } = this.#host;
+    const count = { name: "count", request: { bucket: options.bucket } } as const;
+    const counts = await readShardsIndependently(routes, target, { shards, call: count });
+    const $sample = bsonDocumentFromFields({ size: new Double(size) });
+    const pipeline = [bsonDocumentFromFields({ $sample })];
+    const call = { name: "aggregate", request: { ...options, pipeline } } as const;
+    const samples = await this.#inputs.open(
+      await readShardsAtSnapshot(routes, target, { shards, call }),
+    );
+    const parts = samples.map((sample, at) => ({ sample, documents: must(counts[at]) }));
+    return mergeSamples(parts, size, () => this.#parts.random.next());
   }
 
   async #mergeAll(results: DocumentCursor, end: PipelineOutputSpec): Promise<DocumentCursor> {

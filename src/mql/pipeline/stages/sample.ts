@@ -9,7 +9,7 @@ import type { Stage, StageContext } from "../stage.ts";
 import { noFields } from "../stage.ts";
 
 export function compileSample(argument: BsonValue, context: StageContext): Stage {
-  const size = sampleSize(argument);
+  const size = parseSampleSize(argument);
   const { random } = context;
   if (random === undefined) throw mqlError("IllegalOperation", "$sample is not allowed here");
   // Sorting by a random key gives each document the same chance, and lets a large sample spill to
@@ -25,7 +25,7 @@ export function compileSample(argument: BsonValue, context: StageContext): Stage
   };
 }
 
-function sampleSize(argument: BsonValue): number {
+export function parseSampleSize(argument: BsonValue): number {
   if (!isDocument(argument)) {
     throw mqlError(28745, "the $sample stage specification must be an object");
   }
