@@ -33,9 +33,10 @@ export function parseCollectionExpiry(args: FieldReader): CollectionExpiry {
     const text = "'expireAfterSeconds' is only supported on time-series collections";
     throw mqlError("InvalidOptions", `${text} ${others}`);
   }
-  // The key is descending, because {_id: 1} would be taken for the implicit index on _id.
+  // A query without a sort returns the order of this index, which must be the oldest first. Only
+  // the key on _id is descending, because {_id: 1} would be taken for the implicit index.
   const expiry = {
-    key: bsonDocumentFromFields({ [timeField]: -1 }),
+    key: bsonDocumentFromFields({ [timeField]: timeField === "_id" ? -1 : 1 }),
     name: collectionExpiryName,
     expireAfterSeconds,
   };
