@@ -65,13 +65,15 @@ export class IndexRebuildScheduler {
       }
     }
     const rebuilt = targets.map(({ index }) => index).filter((index) => index.isRebuilding);
-    const collated = rebuilt.filter(({ fields }) => fields.length > 0).length;
+    const ordinary = rebuilt.filter(({ fields }) => fields.length > 0);
+    const collated = ordinary.filter(({ collation }) => collation !== undefined).length;
     const report = (kind: string, count: number): void => {
       const reason = "another version of CronosDB or Node.js wrote them";
       if (count > 0) warn(`Rebuilding ${kind} in the background, because ${reason}: ${count}`);
     };
     report("indexes with a collation", collated);
-    report("text and geo indexes", rebuilt.length - collated);
+    report("sparse indexes", ordinary.length - collated);
+    report("text and geo indexes", rebuilt.length - ordinary.length);
     // The list is consumed from its end. Unique indexes are rebuilt first because writes wait for
     // them.
     targets.sort((a, b) => Number(a.index.isUnique) - Number(b.index.isUnique));

@@ -200,7 +200,7 @@ function encodeIndex(index: Index): BsonDocument {
     state: state === "ready" ? undefined : state,
     error: index.error,
     long: index.hasLongKeys || undefined,
-    entries: isStale ? undefined : searchIndexFormatVersion(index.key),
+    entries: isStale ? undefined : entriesVersionOf(index),
   });
 }
 
@@ -240,6 +240,7 @@ function decodeIndex(row: BsonDocument): Index {
       flags?.[at] === true ? depths?.[at] || Number.POSITIVE_INFINITY : 0,
     );
   });
+  const isSparse = row.get("sparse") === true;
   return {
     id: row.get("id") as number,
     name: row.get("name") as string,
@@ -247,16 +248,27 @@ function decodeIndex(row: BsonDocument): Index {
     fields,
     isUnique: row.get("unique") === true,
     preparesUnique: row.get("prepared") === true,
-    isSparse: row.get("sparse") === true,
+    isSparse,
     partialFilter: documentIn(row, "partial"),
     expireAfterSeconds: numberIn(row, "expire"),
     isHidden: row.get("hidden") === true,
     types: row.get("types") as readonly number[] | undefined,
     others,
-    ...decodeState(row, fields.length > 0, searchIndexFormatVersion(key)),
+    ...decodeState(row, fields.length > 0, entriesVersionOf({ key, fields, isSparse })),
     error: row.get("error") as string | undefined,
     hasLongKeys: row.get("long") === true,
   };
+}
+
+/** Returns the version of an index's entries, or undefined if all releases write the same ones. */
+function entriesVersionOf({
+  key,
+  fields,
+  isSparse,
+}: Pick<Index, "key" | "fields" | "isSparse">): string | undefined {
+  // Earlier releases gave {a: []} an entry in a sparse index on "a.b".
+  const hasNestedArray = fields.some(({ path, isMultikey }) => isMultikey && path.includes("."));
+  return isSparse && hasNestedArray ? "sparse 2" : searchIndexFormatVersion(key);
 }
 
 /** Decodes the index state. An index with stale entries is "building" even if stored as ready. */

@@ -70,6 +70,8 @@ test("sparse and partial indexes exclude documents, and array elements that lack
   assert.deepEqual(keysOf({ c: 1 }), []);
   assert.deepEqual(keysOf({ a: { b: null } }), [keyOf(null)]);
   assert.deepEqual(keysOf({ a: [{ c: 1 }] }), []);
+  assert.deepEqual(keysOf({ a: [] }), []);
+  assert.equal(keysOf({ a: [{ b: [] }] }).length, 1);
   assert.deepEqual(keysOf({ a: [{ b: 1 }, { c: 1 }] }), [keyOf(1)]);
   const partial = rulesOf({ a: 1 }, { partialFilter: documentOf({ a: { $gt: 5 } }) });
   assert.deepEqual(partial.keysOf(encodeObject({ a: 5 })).keys, []);

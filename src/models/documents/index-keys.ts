@@ -103,12 +103,17 @@ export class IndexKeyExtractor {
     const multikey = pathPositions.map(this.#depthInArray);
     this.#expand(pathPositions, multikey, (key, from) => {
       // Skip an array element that has none of the fields of a sparse index, as MongoDB does.
-      if (this.#index.isSparse && from.every(({ value }) => value === undefined)) return;
+      if (this.#index.isSparse && from.every(this.#isMissing)) return;
       hasLongKeys ||= key.length > INDEX_KEY_BYTES_MAX;
       found.add(truncateKeyWithHash(key, INDEX_KEY_BYTES_MAX));
     });
     return { keys: [...found], multikey, hasLongKeys, isMissing };
   }
+
+  /** Whether a fully expanded path has no value. An empty array before the path's end has none. */
+  readonly #isMissing = ({ value, isAtArray, depth }: PathPosition, at: number): boolean => {
+    return value === undefined || (isAtArray && depth !== this.#paths[at]?.names.length);
+  };
 
   readonly #depthInArray = (pathPosition: PathPosition, at: number): number => {
     return isInArray(pathPosition) ? (this.#paths[at] as Path).names.length : 0;

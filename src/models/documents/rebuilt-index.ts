@@ -1,7 +1,7 @@
 /**
  * An index is rebuilt if its entries were written with another version of the collation keys
- * (stored-collation.ts) or of the text and geo keys (search/index-format-version.ts). It passes
- * through the states below. Queries do not read its entries until it is ready.
+ * (stored-collation.ts) or of its other keys (entriesVersionOf() in bucket.ts). It passes through
+ * the states below. Queries do not read its entries until it is ready.
  *
  *   stale ──▶ rebuilding ──▶ ready
  *                        └─▶ ready, with duplicates: `error` names one. New ones are rejected.
