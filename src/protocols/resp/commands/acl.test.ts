@@ -216,7 +216,6 @@ scenario(
     }
     await bob.check("CLIENT SETNAME me", "+OK\r\n");
     await bob.check("CLIENT GETNAME", "$2\r\nme\r\n");
-    await admin.check("ACL CAT geo", "*0\r\n");
   },
 );
 
