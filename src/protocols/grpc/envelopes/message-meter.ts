@@ -53,8 +53,11 @@ export class MessageMeter {
     this.#allowance.setUnread(this, this.#unreadBytes);
   }
 
+  /** A client that is still sending does not notice a reset stream, so it loses its connection. */
   disconnect(): void {
-    this.#call.stream.destroy();
+    const { stream } = this.#call;
+    if (this.#arriving === undefined) stream.destroy(new Error("Memory is about to run out"));
+    else stream.session?.destroy();
   }
 
   #count(): void {
