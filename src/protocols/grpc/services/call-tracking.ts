@@ -111,6 +111,10 @@ class TrackedCall extends ServerInterceptingCall implements Client {
   #last: object | undefined;
   /** Whether a request is waiting for its response. */
   #awaitsResponse = false;
+  /** The number of requests of a stream that have not been answered. */
+  #unanswered = 0;
+  /** Whether the call ends with PERMISSION_DENIED when its requests have been answered. */
+  #isRevoked = false;
   #isOver = false;
 
   constructor(path: string, call: InnerCall, options: CallTrackingOptions) {
@@ -145,6 +149,7 @@ class TrackedCall extends ServerInterceptingCall implements Client {
   override sendMessage(message: unknown, callback: () => void): void {
     this.#awaitsResponse = false;
     if (!this.#isOver) super.sendMessage(message, callback);
+    if (--this.#unanswered === 0 && this.#isRevoked) this.#deny();
   }
 
   override sendStatus(sent: SentStatus): void {
@@ -207,7 +212,9 @@ class TrackedCall extends ServerInterceptingCall implements Client {
     if (change.isDeleted || accountForHeader(users, this.#authorization) !== change.account) {
       this.#endWith(status.UNAUTHENTICATED, "These credentials are no longer valid");
     } else if (hasLostPermission(change, this.#needs)) {
-      this.#endWith(status.PERMISSION_DENIED, "User no longer has permission for this call");
+      // The status says that unanswered acknowledgements have failed, so those that began must end first.
+      this.#isRevoked = true;
+      if (this.#method !== "Ack" || this.#unanswered <= 0) this.#deny();
     } else if (this.#mustRestart(change)) {
       this.#endWith(status.UNAVAILABLE, "Permissions of the user have changed: call again");
     } else {
@@ -256,7 +263,13 @@ class TrackedCall extends ServerInterceptingCall implements Client {
     return typeof value === "string" && value !== "" ? value : undefined;
   }
 
+  #deny(): void {
+    this.#endWith(status.PERMISSION_DENIED, "User no longer has permission for this call");
+  }
+
   #received(handler: Listener, message: unknown): void {
+    if (this.#isRevoked) return;
+    this.#unanswered++;
     // Remember only decoded requests. Undecoded ones contain events rather than parameters, and
     // would waste memory.
     const isDecoded = typeof message === "object" && message !== null && !isBytes(message);
