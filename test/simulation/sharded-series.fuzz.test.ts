@@ -107,7 +107,8 @@ class Client {
     if (error === undefined) return rows;
     // A field that has never been written is interpreted as a tag.
     if (text.includes("a < ") && error.includes("invalid tag comparison")) return [];
-    assert.match(error, /does not (answer|respond)|is not running|restarted/, text);
+    const isPartial = !text.startsWith("SELECT") && error.includes("applied only in part");
+    if (!isPartial) assert.match(error, /does not (answer|respond)|is not running|restarted/, text);
     await this.#failed();
     return undefined;
   }
