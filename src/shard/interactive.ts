@@ -145,6 +145,10 @@ export class InteractiveTransaction implements Transaction {
     return this.#size.bytes;
   }
 
+  get writtenBytes(): number {
+    return this.#size.writtenBytes;
+  }
+
   /**
    * The newest record that the snapshot fully includes. Reading this property keeps the transaction
    * from moving to a newer snapshot.
@@ -473,6 +477,8 @@ export class InteractiveTransaction implements Transaction {
     this.#hooks.runUndone();
     // The client's session may keep an ended transaction for long, and the hooks refer to its data.
     this.#hooks.clear();
+    // So do the functions in an error's stack trace, until it has been formatted.
+    void why.stack;
   }
 
   async #awaitDurable(pending: PendingWrites): Promise<void> {

@@ -30,6 +30,7 @@ import type { PendingWrites, SealedBatchPosition } from "./batch.ts";
 import { hasDiskSpaceForRows } from "./disk-reserve.ts";
 import { refusalOfDiskParts } from "./frees-space.ts";
 import { GroupCommit } from "./group-commit.ts";
+import { LARGE_COMMIT_BYTES, LargeCommitGate } from "./large-commit-gate.ts";
 import type { InteractiveTransactionOptions } from "./interactive-host.ts";
 import type { InteractiveTransaction } from "./interactive.ts";
 import { LongWriteTracker } from "./long-writes.ts";
@@ -85,6 +86,7 @@ export class Shard {
   readonly #clock: Clock;
   readonly #store: Store;
   readonly #commits: GroupCommit;
+  readonly #largeCommits = new LargeCommitGate(() => this.tipDurable());
   readonly #operation: OperationTransaction;
   readonly #transactions: TransactionRegistry;
   readonly #feed: DurableRecordFeed;
@@ -152,12 +154,12 @@ export class Shard {
       pressure,
       now: () => this.now,
       checkOpen: () => this.#status.checkOpen(),
-      execute: (operation, priority) => {
+      execute: (operation, priority, bytes) => {
         const isExclusive = priority !== undefined && priority === this.retryPriorities.exclusive;
-        return this.#executeAfter(
-          isExclusive ? this.#storageBackpressure() : this.room(),
-          operation,
-        );
+        if (isExclusive) return this.#executeAfter(this.#storageBackpressure(), operation);
+        if (bytes < LARGE_COMMIT_BYTES) return this.#executeAfter(this.room(), operation);
+        const execute = () => this.#executeAfter(undefined, operation);
+        return this.#largeCommits.run({ bytes, room: () => this.room(), execute });
       },
     });
   }

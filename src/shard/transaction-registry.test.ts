@@ -1,8 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { liveMemory } from "../../test/support/live-memory.ts";
 import { bytes, hasCode, openTestShard, text, nextTick } from "../../test/support/test-shard.ts";
 import type { TestShard } from "../../test/support/test-shard.ts";
-import type { CronosError } from "../base/errors.ts";
+import { CronosError } from "../base/errors.ts";
 import type { Key } from "../base/key.ts";
 import type { InteractiveTransaction } from "./interactive.ts";
 import type { ShardOptions } from "./shard-options.ts";
@@ -207,4 +208,19 @@ test("a transaction that has been rolled back keeps no callbacks, which may refe
   transaction.atCommit(() => {});
   transaction.rollback();
   assert.equal(transaction.lastAtCommit, undefined);
+});
+
+test("the error that ends a transaction does not keep the arguments of its call", async () => {
+  const { shard } = await open();
+  const transaction = shard.begin();
+  const fail = (): WeakRef<object> => {
+    const argument = { value: "large" };
+    const call = () => transaction.end(new CronosError("OVERLOADED", argument.value));
+    call();
+    return new WeakRef(argument);
+  };
+  const watched = fail();
+  await liveMemory();
+  assert.equal(watched.deref(), undefined);
+  assert.throws(() => transaction.get("a"), hasCode("OVERLOADED"));
 });

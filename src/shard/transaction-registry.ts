@@ -26,7 +26,7 @@ const ADVANCE_AFTER_MS = 2000;
 
 /** Transactions that together hold less than this are not what has exhausted the memory. */
 const HARMLESS_BYTES = 32 * 1024 * 1024;
-/** A commit copies its writes, and then cannot fail. Backpressure limits how many do so at once. */
+/** A commit copies its writes, and then cannot fail. LargeCommitGate limits how many do so at once. */
 const COMMIT_COPIES_BYTES_MAX = 64 * 1024 * 1024;
 
 export interface TransactionRegistryDependencies {
@@ -45,6 +45,7 @@ export interface TransactionRegistryDependencies {
   readonly execute: <T>(
     operation: (tx: Transaction) => T,
     turn: RetryPriority | undefined,
+    writtenBytes: number,
   ) => Promise<T>;
 }
 
@@ -89,7 +90,7 @@ export class TransactionRegistry {
         takeSnapshot: (onEnd) => this.#takeSnapshot(onEnd),
         writtenBytesMax: commits.operationBytesMax,
         commitPosition: () => ({ version: commits.nextIndex, stamp: this.#host.stamp() }),
-        execute: (operation) => execute(operation, options.turn),
+        execute: (operation) => execute(operation, options.turn, transaction.writtenBytes),
         checkOpen,
         ended: () => this.#open.delete(transaction),
       },
