@@ -132,3 +132,17 @@ test("MessageAllowance disconnects waiting senders only if they still take memor
   await clock.advance(500);
   assert.deepEqual(log, ["disconnect c", "disconnect d"]);
 });
+
+test("MessageAllowance gives the pass to the request with the oldest place", async () => {
+  const { clock, allowance, log, client, send } = smallAllowance();
+  const first = send("first", 1);
+  first.release();
+  const passed = send("passed", 20);
+  send("newer", 20);
+  assert.equal(allowance.mustUrgentWait, false);
+  allowance.begin(client("second of the first"), first.place).receive(20 * MiB);
+  assert.equal(allowance.mustUrgentWait, true);
+  passed.release();
+  await clock.advance(1);
+  assert.deepEqual(log, ["second of the first"]);
+});

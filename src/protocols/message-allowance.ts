@@ -10,6 +10,9 @@
  *
  * The pass moves on when its request is released, stalls or has had it for PASS_MS. That request
  * is still read to its end. So no wait depends on another client, and none lasts forever.
+ *
+ * The requests of a transaction share the *place* of its first one. Otherwise all transactions
+ * would grow at the same pace, and fill the memory before one of them ends.
  */
 import type { Clock, Timer } from "../ports/clock.ts";
 import type { MemoryPressure } from "../ports/memory-gauge.ts";
@@ -20,6 +23,8 @@ export const SMALL_MESSAGE_BYTES = 256 * 1024;
 const ALLOWANCE_BYTES_MAX = 256 * 1024 * 1024;
 /** A request is copied several times before it is logged, so the fraction is small. */
 const PART_OF_BUDGET = 1 / 16;
+/** Requests that jobs may be waiting for are read on until waiting ones hold this many allowances. */
+const URGENT_ALLOWANCES = 2;
 /** The memory that is kept free for the replies of commands that have already started. */
 const REPLY_BYTES = 48 * 1024 * 1024;
 const CHECK_MS = 500;
@@ -48,6 +53,8 @@ export type ReplyReader = Pick<RequestSender, "disconnect">;
 
 /** One large request, from its first counted bytes until it is answered. */
 export interface LargeRequest {
+  /** The pass goes to the waiting request with the lowest place. */
+  readonly place: number;
   readonly isWaiting: boolean;
   readonly isComplete: boolean;
   /** Records the bytes received so far. If it returns false, stop reading until resume(). */
@@ -65,6 +72,7 @@ interface Usage {
 
 interface RequestUsage extends Usage {
   readonly sender: RequestSender;
+  readonly place: number;
   state: "reading" | "waiting" | "passed" | "running" | "released";
 }
 
@@ -73,10 +81,10 @@ export class MessageAllowance {
   onDisconnect: ((message: string) => void) | undefined;
   readonly #clock: Clock;
   readonly #gauge: AllowanceGauge | undefined;
-  /** The requests, oldest first. */
   readonly #requests = new Set<RequestUsage>();
   readonly #replies = new Map<ReplyReader, Usage>();
   #bytes = 0;
+  #lastPlace = 0;
   #pass: { readonly request: RequestUsage; readonly since: number } | undefined;
   #timer: Timer | undefined;
   /** Whether unread replies have nearly exhausted the memory. */
@@ -97,14 +105,18 @@ export class MessageAllowance {
   }
 
   /** Whether even the requests that jobs may be waiting for must wait. */
-  get isMemoryShort(): boolean {
-    return this.#gauge?.isShort === true;
+  get mustUrgentWait(): boolean {
+    let waiting = 0;
+    for (const { state, bytes } of this.#requests) if (state === "waiting") waiting += bytes;
+    return waiting > URGENT_ALLOWANCES * this.#bytesMax || this.#gauge?.isShort === true;
   }
 
-  begin(sender: RequestSender): LargeRequest {
-    const request: RequestUsage = { sender, state: "reading", bytes: 0, changedAt: 0 };
+  /** Begins a request, by default at the end of the queue. */
+  begin(sender: RequestSender, place = ++this.#lastPlace): LargeRequest {
+    const request: RequestUsage = { sender, place, state: "reading", bytes: 0, changedAt: 0 };
     this.#requests.add(request);
     return {
+      place,
       get isWaiting() {
         return request.state === "waiting";
       },
@@ -181,14 +193,19 @@ export class MessageAllowance {
 
   #admit(): void {
     const { isUsedUp } = this;
-    for (const request of this.#requests) {
-      if (isUsedUp && this.#pass !== undefined) return;
-      if (request.state !== "waiting") continue;
+    if (this.#requests.size === 0 || (isUsedUp && this.#pass !== undefined)) return;
+    for (const request of this.#waiting().slice(0, isUsedUp ? 1 : undefined)) {
       if (isUsedUp) this.#givePass(request);
       else Object.assign(request, { state: "reading", changedAt: this.#clock.monotonic() });
       // The caller is in the middle of another connection's work.
       this.#clock.afterPromises(() => request.state !== "released" && request.sender.resume());
     }
+  }
+
+  /** Returns the waiting requests in the order of their places. */
+  #waiting(): RequestUsage[] {
+    const waiting = [...this.#requests].filter(({ state }) => state === "waiting");
+    return waiting.sort((one, other) => one.place - other.place);
   }
 
   #checkLater(): void {
@@ -238,9 +255,7 @@ export class MessageAllowance {
 
   /** Returns the newer half of the senders whose memory grows although they wait. */
   #newestGrowing(): RequestSender[] {
-    const growing = [...this.#requests].filter(({ state, sender }) => {
-      return state === "waiting" && sender.growsWhileWaiting === true;
-    });
+    const growing = this.#waiting().filter(({ sender }) => sender.growsWhileWaiting === true);
     return growing.slice(Math.ceil(growing.length / 2)).map(({ sender }) => sender);
   }
 }

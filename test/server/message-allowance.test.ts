@@ -4,6 +4,7 @@ import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { MongoClient } from "mongodb";
 import { GrpcCaller } from "../support/grpc-caller.ts";
+import { liveMemory } from "../support/live-memory.ts";
 import { memoryEngine } from "../support/memory-engine.ts";
 import { RespConnection } from "../support/resp-connection.ts";
 import { until } from "../support/until.ts";
@@ -115,7 +116,7 @@ test("a large gRPC message waits for the allowance, in a call and in an exchange
 test("the large messages of a transaction wait while memory is short", async (t) => {
   const options = await listenerOptions(t);
   const { allowance } = options.clients;
-  t.mock.getter(allowance, "isMemoryShort", () => true);
+  t.mock.getter(allowance, "mustUrgentWait", () => true);
   const listener = await listenGrpc({ ...options, address: "127.0.0.1:0" });
   const [small, large] = await Promise.all([connect(listener.address), connect(listener.address)]);
   t.after(() => Promise.all([small.close(), large.close()]).then(() => listener.close()));
@@ -144,4 +145,41 @@ test("a client with a transaction or a worker never waits, and an answered step 
   await db.events.publish({ topic: "t", id: "e", in: 0, payload: "x" });
   await until(() => handled.length > 0);
   await db.keys.set("b", large);
+});
+
+test("the large messages of a transaction share one place, until it ends", async (t) => {
+  const options = await listenerOptions(t);
+  const begin = t.mock.method(options.clients.allowance, "begin");
+  const listener = await listenGrpc({ ...options, address: "127.0.0.1:0" });
+  const db = await connect(listener.address);
+  t.after(() => db.close().then(() => listener.close()));
+  const write = (error?: Error) =>
+    db.transact(async (tx) => {
+      await tx.keys().set("a", "x".repeat(LARGE_BYTES));
+      await tx.keys().get("small");
+      await tx.keys().set("b", "x".repeat(LARGE_BYTES));
+      if (error !== undefined) throw error;
+    });
+  await write();
+  await assert.rejects(write(new Error("rolled back")), /rolled back/);
+  await write();
+  assert.deepEqual(
+    begin.mock.calls.map(({ result }) => result?.place),
+    [1, 1, 2, 2, 3, 3],
+  );
+});
+
+test("an open transaction does not keep the arguments of an answered request", async (t) => {
+  const options = await listenerOptions(t);
+  const listener = await listenGrpc({ ...options, address: "127.0.0.1:0" });
+  const db = await connect(listener.address);
+  t.after(() => db.close().then(() => listener.close()));
+  const bytes = 12 * LARGE_BYTES;
+  const value = Buffer.alloc(bytes, "x").toString();
+  await db.transact(async (tx) => {
+    const before = await liveMemory();
+    await tx.keys().set("a", value);
+    const grown = (await liveMemory()).heap - before.heap;
+    assert.ok(grown < bytes / 2, `the heap has grown by ${grown} bytes`);
+  });
 });

@@ -8,10 +8,15 @@
 import type { ServerHttp2Stream } from "node:http2";
 import { SMALL_MESSAGE_BYTES } from "../../message-allowance.ts";
 import type { LargeRequest, MessageAllowance } from "../../message-allowance.ts";
+import { TransactionPlaces } from "./transaction-places.ts";
 
 /** Jobs and other requests may be waiting for these rpcs, so their messages never wait. */
 export function isUrgentRpc(path: string): boolean {
-  return path.endsWith("/Ack") || path.endsWith("/Transact") || path.endsWith("/Subscribe");
+  return path.endsWith("/Ack") || isTransactRpc(path) || path.endsWith("/Subscribe");
+}
+
+export function isTransactRpc(path: string): boolean {
+  return path.endsWith("/Transact");
 }
 
 interface LibraryCall {
@@ -20,8 +25,9 @@ interface LibraryCall {
 }
 
 export class MessageMeter {
-  /** While this is false, messages are counted, but the stream is paused only if memory is short. */
+  /** While this is false, the stream is paused only if even urgent messages must wait. */
   mayPause = true;
+  readonly transactions = new TransactionPlaces();
   readonly #call: LibraryCall;
   readonly #allowance: MessageAllowance;
   #arriving: LargeRequest | undefined;
@@ -72,18 +78,19 @@ export class MessageMeter {
     this.#arrivedBytes = bytes;
     if (bytes <= SMALL_MESSAGE_BYTES || stream.destroyed) return;
     const mustWait = !(this.#arriving ??= this.#begin()).receive(bytes);
-    if (mustWait && (this.mayPause || this.#allowance.isMemoryShort)) stream.pause();
+    if (mustWait && (this.mayPause || this.#allowance.mustUrgentWait)) stream.pause();
   }
 
   #begin(): LargeRequest {
     const { stream } = this.#call;
     this.take()?.release();
     this.#watchClose();
-    return this.#allowance.begin({
+    const sender = {
       growsWhileWaiting: true,
       resume: () => this.#arriving !== undefined && stream.resume(),
       disconnect: () => this.disconnect(),
-    });
+    };
+    return this.#allowance.begin(sender, this.transactions.oldest);
   }
 
   #watchClose(): void {

@@ -16,7 +16,7 @@ import { toGrpcStatus } from "../messages/grpc-status.ts";
 import type { LongLivedCallRegistry } from "../services/long-lived-call-registry.ts";
 import { decodeMetadata, createEnvelope, EnvelopeReader, envelopeKinds } from "./envelope.ts";
 import type { Envelope } from "./envelope.ts";
-import { isUrgentRpc } from "./message-meter.ts";
+import { isTransactRpc, isUrgentRpc } from "./message-meter.ts";
 import type { MessageMeter } from "./message-meter.ts";
 import { EnvelopeOutbox } from "./outbox.ts";
 import { runHandler } from "./run-handler.ts";
@@ -126,6 +126,7 @@ class MultiplexedStream implements ParentMultiplexedStream {
   onEnded(call: number): void {
     this.onReplied(call);
     if (this.#urgent.delete(call)) this.#updateMeter();
+    this.#options.meter?.transactions.forget(call);
     this.#calls.delete(call);
     this.#endOrResume();
   }
@@ -159,6 +160,7 @@ class MultiplexedStream implements ParentMultiplexedStream {
         return this.outer.startRead();
       }
       if (next.bytes.length > SMALL_MESSAGE_BYTES) this.#keepLarge(next.call);
+      else this.#options.meter?.transactions.observe(next);
       // Envelopes of unknown calls are ignored: the call may have ended while they were in flight.
       if (next.kind !== envelopeKinds.open) this.#calls.get(next.call)?.receive(next);
       else if (!this.#openInTurn(next)) return;
@@ -172,8 +174,12 @@ class MultiplexedStream implements ParentMultiplexedStream {
   }
 
   #keepLarge(call: number): void {
-    const large = this.#calls.has(call) ? this.#options.meter?.take() : undefined;
+    const { meter } = this.#options;
+    const path = this.#calls.get(call)?.path;
+    if (meter === undefined || path === undefined) return;
+    const large = meter.take();
     if (large === undefined) return;
+    if (isTransactRpc(path)) meter.transactions.keep(call, large.place);
     this.#releaseLarge(call);
     this.#large.set(call, large);
   }

@@ -62,6 +62,10 @@ export class EnvelopedServerCall implements InterceptedCall {
     this.#flow = new CallFlowControl(id, carrier.outbox, this);
   }
 
+  get path(): string {
+    return this.#method.path;
+  }
+
   /**
    * Handles an envelope from the client. Unknown kinds, from a newer client version, are ignored.
    */

@@ -149,7 +149,10 @@ class TrackedCall extends ServerInterceptingCall implements Client {
   override sendMessage(message: unknown, callback: () => void): void {
     this.#awaitsResponse = false;
     if (!this.#isOver) super.sendMessage(message, callback);
-    if (--this.#unanswered === 0 && this.#isRevoked) this.#deny();
+    if (--this.#unanswered !== 0) return;
+    // The arguments of a transaction's request can have megabytes.
+    if (this.#method === "Transact") this.#last = { operation: this.operation };
+    if (this.#isRevoked) this.#deny();
   }
 
   override sendStatus(sent: SentStatus): void {
