@@ -18,6 +18,11 @@ const cases: readonly (readonly [Error, ErrorLabelContext, readonly string[] | u
   [ending, { isInTransaction: true }, ["TransientTransactionError"]],
   [ending, { isInTransaction: true, isEnd: true }, ["RetryableWriteError"]],
   [new CronosError("OVERLOADED", "busy"), {}, ["SystemOverloadedError", "RetryableError"]],
+  [
+    new CronosError("OVERLOADED", "busy"),
+    { isInTransaction: true },
+    ["SystemOverloadedError", "TransientTransactionError"],
+  ],
 ];
 
 for (const [error, place, labels] of cases) {

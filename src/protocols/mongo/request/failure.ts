@@ -147,16 +147,19 @@ function limitLabels(
   error: unknown,
   labelContext: ErrorLabelContext,
 ): readonly string[] | undefined {
+  const isOverload = toMongoErrorCode(error) === mongoErrorCodes.IngressRequestRateLimitExceeded;
   if (labelContext.isInTransaction !== true) {
-    const isOverload = toMongoErrorCode(error) === mongoErrorCodes.IngressRequestRateLimitExceeded;
     const wouldRepeat = isPartlyApplied(error) && labelContext.isRetryable !== true;
     return isOverload && wouldRepeat ? ["SystemOverloadedError"] : undefined;
   }
   // Never ask the driver to rerun the transaction after a rejected commit, because an earlier
   // attempt of that commit may have succeeded.
-  if (labelContext.isEnd === true || !isCronosError(error, "LIMIT_EXCEEDED")) return undefined;
-  // Exceeding a limit aborts the transaction. Let the driver rerun it, unless the limit is a quota.
-  return isQuotaRefusal(error) ? [] : ["SystemOverloadedError", "TransientTransactionError"];
+  const isLimit = isCronosError(error, "LIMIT_EXCEEDED");
+  if (labelContext.isEnd === true || !(isLimit || isOverload)) return undefined;
+  // A failed statement aborts the transaction. Let the driver rerun it, unless the limit is a quota.
+  return isLimit && isQuotaRefusal(error)
+    ? []
+    : ["SystemOverloadedError", "TransientTransactionError"];
 }
 
 /** Returns the error labels for the code of a command error or a write concern error. */
