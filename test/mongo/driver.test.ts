@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Long, MongoBulkWriteError } from "mongodb";
-import type { MongoServerError } from "mongodb";
+import type { Document, MongoServerError } from "mongodb";
 import { freshDatabase, MongoDatabase } from "../support/mongo-database.ts";
 import { until } from "../support/until.ts";
 
@@ -316,4 +316,12 @@ test("--mongo-replica-set is the name that clients and install scripts use", asy
   const admin = (await named.connect({ replicaSet: "shop-1" })).db("admin");
   assert.equal((await admin.command({ replSetInitiate: { _id: "shop-1" } }))["ok"], 1);
   await assert.rejects(admin.command({ replSetInitiate: { _id: "rs0" } }), /--mongo-replica-set/);
+});
+
+test("$pull removes DBRefs, by their id or as a whole", async () => {
+  const items = freshDatabase(client).collection<Document>("items");
+  const [one, two, three] = [1, 2, 3].map((id) => ({ $ref: "doors", $id: id }));
+  await items.insertOne({ doors: [one, two, three] });
+  for (const doors of [{ $id: 1 }, three]) await items.updateOne({}, { $pull: { doors } as never });
+  assert.deepEqual(await items.distinct("doors.$id"), [2]);
 });

@@ -17,6 +17,8 @@ import {
 /** The position of a filter. Some operators are allowed only on the top-level document. */
 export interface FilterNesting {
   readonly isTop: boolean;
+  /** Whether the document may be a DBRef even at the top, as an element that $pull tests. */
+  readonly isElement?: boolean;
 }
 
 /** Throws an mqlError for a filter that is not valid. */
@@ -89,7 +91,8 @@ function parseOperator(name: string, value: BsonValue, nesting: FilterNesting): 
       if (typeof value === "string") return { kind: "script", script: value };
       throw operatorError(name, "$where got bad type");
     default:
-      if (references.has(name) && !nesting.isTop) return createComparisonNode(name, "eq", value);
+      if (references.has(name) && (!nesting.isTop || nesting.isElement === true))
+        return createComparisonNode(name, "eq", value);
       throw operatorError(
         name,
         `unknown top level operator: ${name}. If you have a field name that starts with a '$' ` +

@@ -12,7 +12,8 @@ import {
 } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { encodeValue, buildBsonDocument } from "../../../bson/write.ts";
-import { compileFilter } from "../../filter/compile-filter.ts";
+import { compileFilter, compileFilterNode } from "../../filter/compile-filter.ts";
+import { parseFilter } from "../../filter/parse-filter.ts";
 import { compileMembershipTest } from "../../filter/in-test.ts";
 import { mqlError } from "../../mql-error.ts";
 import { encodeGroupKey } from "../../pipeline/group-key.ts";
@@ -149,7 +150,8 @@ const conditions = new Set(
 );
 
 function documentTest(filter: BsonDocument, context: QueryContext): ElementTest {
-  const compiled = compileFilter(filter, context);
+  const node = parseFilter(filter, { isTop: true, isElement: true });
+  const compiled = compileFilterNode(node, context);
   return ({ bytes, type, at, end }) => {
     return type === bsonTypes.document && compiled.matches(bytes.subarray(at, end));
   };
