@@ -5,14 +5,17 @@
  */
 import { isCronosError } from "../../base/errors.ts";
 import type { Key } from "../../base/key.ts";
+import { isDocument } from "../../bson/types.ts";
 import type { BsonDocument } from "../../bson/types.ts";
 import { CompiledIndexRules } from "../../models/documents/bucket-rules.ts";
 import { documentIdKey } from "../../models/documents/bucket-writer.ts";
 import { indexFieldsOf } from "../../models/documents/bucket.ts";
 import { duplicateKeyError } from "../../models/documents/duplicate-key.ts";
+import type { Collation } from "../../mql/collation.ts";
 import { compileFilter } from "../../mql/filter/compile-filter.ts";
 import type { Filter } from "../../mql/filter/filter.ts";
 import { explainMismatch } from "../../mql/filter/reasons/explain-mismatch.ts";
+import { makeCollation } from "../../mql/make-collation.ts";
 import { documentFrom, subdocumentOf } from "./document-fields.ts";
 
 const KEYS_MAX = 500_000;
@@ -38,6 +41,7 @@ interface UniqueIndex {
 
 export class DocumentConstraintChecker {
   readonly #given: DocumentConstraintOptions;
+  readonly #collation: Collation | undefined;
   readonly #validator: Filter | undefined;
   readonly #unique: readonly UniqueIndex[];
   readonly #ids = new Set<Key>();
@@ -53,8 +57,10 @@ export class DocumentConstraintChecker {
     const validator = subdocumentOf(options, "validator");
     const isOff = options.get("validationLevel") === "off" || validator.size === 0;
     const isEnforced = !isOff && options.get("validationAction") !== "warn";
-    this.#validator = isEnforced ? compileFilter(validator, { now: 0 }) : undefined;
     const collation = options.get("collation");
+    this.#collation = isDocument(collation) ? makeCollation(collation) : undefined;
+    const context = { now: 0, collation: this.#collation };
+    this.#validator = isEnforced ? compileFilter(validator, context) : undefined;
     const id = { key: documentFrom({ _id: 1 }), name: "_id_", unique: true };
     const collatedId = collation === undefined ? [] : [documentFrom({ ...id, collation })];
     const others = indexes.filter((index) => index.get("name") !== "_id_");
@@ -74,7 +80,8 @@ export class DocumentConstraintChecker {
    */
   validationError(document: Buffer): string | undefined {
     if (this.#validator?.matches(document) !== false) return undefined;
-    const { text } = explainMismatch(subdocumentOf(this.#given.options, "validator"), document);
+    const validator = subdocumentOf(this.#given.options, "validator");
+    const { text } = explainMismatch(validator, document, this.#collation);
     return `Document failed validation: ${text}`;
   }
 

@@ -38,6 +38,7 @@ import { spoolWhenIdle } from "./spooled-cursor.ts";
 import { TimeSlicedReader } from "./time-sliced-reader.ts";
 import type { UpdateDependencies } from "./update-documents.ts";
 import { resolveViews, viewDepthError, VIEW_DEPTH_MAX, expandView } from "./views.ts";
+import { explicitIndexesOf } from "../../models/documents/collated-id-index.ts";
 
 export function runAggregation(
   given: DocumentReadDependencies & UpdateDependencies,
@@ -321,7 +322,7 @@ function collectionStats(
   const { documents, bytes } = readBucketTotals(view, bucket.id);
   const spec = isDocument(argument) ? argument : new Map<string, BsonValue>();
   const stats = new Map<string, BsonValue>([["ns", fullName]]);
-  const names = ["_id_", ...bucket.indexes.map(({ name }) => name)];
+  const names = ["_id_", ...explicitIndexesOf(bucket).map(({ name }) => name)];
   if (spec.has("count")) stats.set("count", documents);
   if (spec.has("storageStats")) {
     stats.set(
@@ -333,7 +334,7 @@ function collectionStats(
         ["storageSize", bytes],
         ["freeStorageSize", 0],
         ["capped", parseCappedLimits(bucket.settings) !== undefined],
-        ["nindexes", bucket.indexes.length + 1],
+        ["nindexes", names.length],
         ["indexSizes", new Map(names.map((name) => [name, 0]))],
         ["totalIndexSize", 0],
         ["totalSize", bytes],
@@ -346,7 +347,7 @@ function collectionStats(
 
 function indexStats(bucket: Bucket): readonly BsonDocument[] {
   const idKey: BsonDocument = new Map([["_id", 1]]);
-  const indexes = bucket.indexes.filter(({ state }) => state !== "failed");
+  const indexes = explicitIndexesOf(bucket).filter(({ state }) => state !== "failed");
   return [{ name: "_id_", key: idKey }, ...indexes].map(({ name, key }) => {
     return new Map<string, BsonValue>([
       ["name", name],

@@ -53,6 +53,7 @@ import { withConflictChecks } from "./bucket-manager.ts";
 import type { IndexBuilder } from "./index-builder.ts";
 import { isPerDocumentError } from "./insert-documents.ts";
 import type { DocumentWriteDependencies } from "./insert-documents.ts";
+import { explicitIndexesOf } from "../../models/documents/collated-id-index.ts";
 
 export interface IndexDependencies extends DocumentWriteDependencies {
   readonly builder: IndexBuilder;
@@ -280,7 +281,7 @@ function readsDocuments(index: Index): boolean {
 function define(tx: Transaction, bucket: Bucket, request: IndexRequest): Index | undefined {
   const index = newIndexFromDefinition(bucket, request);
   if (index === undefined) return undefined;
-  if (bucket.indexes.length + 1 >= INDEXES_PER_BUCKET_MAX) {
+  if (explicitIndexesOf(bucket).length + 1 >= INDEXES_PER_BUCKET_MAX) {
     const text = `Add index fails, too many indexes for ${bucket.name}: ${INDEXES_PER_BUCKET_MAX} at most`;
     throw mqlError("CannotCreateIndex", text);
   }
@@ -348,7 +349,7 @@ export function listIndexes(
     const { shards } = placementOf(bucket);
     return Math.min(1, (indexBuildProgress(view, bucket, index) + elsewhere) / shards.length);
   };
-  const indexes = bucket.indexes.map((index) => ({
+  const indexes = explicitIndexesOf(bucket).map((index) => ({
     ...index,
     isMultikey: index.fields.some(({ isMultikey }) => isMultikey),
     progress: index.state === "ready" ? 1 : overallProgress(index),
@@ -439,9 +440,9 @@ export function dropIndexes(
 }
 
 /** Returns the parts of the named search index, or the ordinary indexes if `name` is undefined. */
-function partsOf({ indexes, settings }: Bucket, name: string | undefined): readonly Index[] {
-  return indexes.filter((index) => {
-    return searchIndexNameOf(index) === name && !isCollectionExpiryIndex(settings, index);
+function partsOf(bucket: Bucket, name: string | undefined): readonly Index[] {
+  return explicitIndexesOf(bucket).filter((index) => {
+    return searchIndexNameOf(index) === name && !isCollectionExpiryIndex(bucket.settings, index);
   });
 }
 

@@ -28,6 +28,7 @@ import {
 import { SlowExpressionCache } from "./slow-values.ts";
 import { deleteDocuments, findAndModify, updateDocuments } from "./update-documents.ts";
 import type { UpdateDependencies } from "./update-documents.ts";
+import { explicitIndexesOf } from "../../models/documents/collated-id-index.ts";
 
 /** The number of entries that are sampled to estimate the size of an index. */
 const SAMPLE_ENTRIES = 100;
@@ -110,7 +111,7 @@ function statsOf(
   const bucket = namespace && buckets.findAny(view, namespace, name);
   if (bucket === undefined) throw bucketNotFoundError(`${context.namespaceName}.${name}`);
   const { documents, bytes } = readBucketTotals(view, bucket.id);
-  const indexes = bucket.indexes.map((index) => ({
+  const indexes = explicitIndexesOf(bucket).map((index) => ({
     name: index.name,
     bytes: Math.round(documents * averageEntry(view, index.id)),
   }));

@@ -32,6 +32,7 @@ import {
   removedIndexEntryPrefix,
   vectorRowPrefix,
 } from "./rows.ts";
+import { collatedIdIndex } from "./collated-id-index.ts";
 
 const FIRST_ID = 1;
 const UUID_BYTES = 16;
@@ -101,8 +102,10 @@ export class BucketCatalog {
     settings: BucketSettings = defaultBucketSettings,
   ): Bucket {
     checkName(identity.name);
-    const state = { indexes: [], isRemoved: false, hasLongIds: false };
-    const bucket = { id: allocateCatalogId(tx), ...identity, settings, ...state };
+    const id = allocateCatalogId(tx);
+    const collation = settings.others?.has("viewOn") === true ? undefined : settings.collation;
+    const indexes = collation ? [collatedIdIndex(allocateCatalogId(tx), collation)] : [];
+    const bucket = { id, ...identity, settings, indexes, isRemoved: false, hasLongIds: false };
     this.save(tx, bucket);
     return bucket;
   }

@@ -4,6 +4,7 @@ import { formatValueForError } from "../../mql/format-value-for-error.ts";
 import type { Bucket } from "./bucket.ts";
 import { bucketMovedError, placementOf, shardKeyOf, shardOfSlot } from "./placement.ts";
 import type { BucketShardLayout } from "./placement.ts";
+import { explicitIndexesOf } from "./collated-id-index.ts";
 
 type Written = Readonly<Record<"before" | "after", Buffer | undefined>>;
 
@@ -17,7 +18,7 @@ export function canBucketChangeShards({ settings: { others } }: Bucket): boolean
 
 /** Throws unless the bucket can have this layout. */
 export function checkBucketShardLayout(bucket: Bucket, layout: BucketShardLayout): void {
-  const { name, indexes } = bucket;
+  const { name } = bucket;
   if (!canBucketChangeShards(bucket)) {
     const text = `Bucket '${name}' is a view or capped, so it must stay whole on shard 0`;
     throw mqlError("InvalidOptions", text);
@@ -28,7 +29,9 @@ export function checkBucketShardLayout(bucket: Bucket, layout: BucketShardLayout
     const text = `Invalid shard key ${formatValueForError(layout.key)}: _id must be its only field`;
     throw mqlError("BadValue", text);
   }
-  for (const index of indexes) if (index.isUnique || index.preparesUnique) key.checkUnique(index);
+  for (const index of explicitIndexesOf(bucket)) {
+    if (index.isUnique || index.preparesUnique) key.checkUnique(index);
+  }
 }
 
 /**

@@ -5,10 +5,12 @@
  */
 import { isError } from "../../base/any-realm.ts";
 import type { BsonDocument, BsonValue } from "../../bson/types.ts";
+import type { Collation } from "../../mql/collation.ts";
 import { compileFilter } from "../../mql/filter/compile-filter.ts";
 import type { Filter } from "../../mql/filter/filter.ts";
 import { explainMismatch } from "../../mql/filter/reasons/explain-mismatch.ts";
 import type { MismatchExplanation } from "../../mql/filter/reasons/explain-mismatch.ts";
+import { makeCollation } from "../../mql/make-collation.ts";
 import { topLevelValue } from "../../mql/mql-document.ts";
 import { mongoCodeOf, mqlError } from "../../mql/mql-error.ts";
 import type { Bucket } from "./bucket.ts";
@@ -18,6 +20,7 @@ type Outcome = MismatchExplanation | Error | null;
 
 export class DocumentValidator {
   readonly #spec: BsonDocument;
+  readonly #collation: Collation | undefined;
   readonly #filter: Filter;
   readonly #settings: Bucket["settings"];
   readonly #prepared = new WeakMap<Buffer, Outcome>();
@@ -30,7 +33,8 @@ export class DocumentValidator {
 
   private constructor(spec: BsonDocument, settings: Bucket["settings"]) {
     this.#spec = spec;
-    this.#filter = compileFilter(spec, { now: 0 });
+    this.#collation = settings.collation && makeCollation(settings.collation);
+    this.#filter = compileFilter(spec, { now: 0, collation: this.#collation });
     this.#settings = settings;
   }
 
@@ -67,7 +71,8 @@ export class DocumentValidator {
       // At the "moderate" validation level, accept an update of a document that was already
       // invalid.
       const isModerate = validationLevel === "moderate" && before !== undefined;
-      return isModerate && !this.matches(before) ? null : explainMismatch(this.#spec, document);
+      if (isModerate && !this.matches(before)) return null;
+      return explainMismatch(this.#spec, document, this.#collation);
     } catch (error) {
       if (isError(error) && mongoCodeOf(error) !== undefined) return error;
       throw error;

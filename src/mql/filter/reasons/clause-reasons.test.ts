@@ -4,7 +4,9 @@ import { documentOf, encodeObject, toPlain } from "../../../../test/support/docu
 import { compileExplainableClause } from "./clause-reasons.ts";
 
 test("a clause can also explain why it matches", () => {
-  const clause = compileExplainableClause(documentOf({ a: { $gt: 3, $not: { $in: [7] } } }));
+  const clause = compileExplainableClause(documentOf({ a: { $gt: 3, $not: { $in: [7] } } }), {
+    now: 0,
+  });
   const reason = (a: number) => {
     const document = encodeObject({ a });
     return toPlain(clause.reason(document, clause.matches(document)));

@@ -27,12 +27,12 @@ export interface ExplainableClause {
   reason(document: Buffer, isMatch: boolean): BsonDocument;
 }
 
-/** Validators have no time, variables or collation. */
-const context: QueryContext = { now: 0 };
-
 /** Compiles a whole filter to one clause. */
-export function compileExplainableClause(filter: BsonDocument): ExplainableClause {
-  return conjunction([...filter].flatMap(([name, value]) => clausesIn(name, value)));
+export function compileExplainableClause(
+  filter: BsonDocument,
+  context: QueryContext,
+): ExplainableClause {
+  return conjunction([...filter].flatMap(([name, value]) => clausesIn(name, value, context)));
 }
 
 function conjunction(clauses: readonly ExplainableClause[]): ExplainableClause {
@@ -40,39 +40,52 @@ function conjunction(clauses: readonly ExplainableClause[]): ExplainableClause {
   return clauses.length === 1 && first !== undefined ? first : list("$and", clauses);
 }
 
-function clausesIn(name: string, value: BsonValue): readonly ExplainableClause[] {
+function clausesIn(
+  name: string,
+  value: BsonValue,
+  context: QueryContext,
+): readonly ExplainableClause[] {
   const specifiedAs: BsonDocument = new Map([[name, value]]);
   if (isArray(value) && (name === "$and" || name === "$or" || name === "$nor")) {
-    return [list(name, value.filter(isDocument).map(compileExplainableClause))];
+    const parts = value.filter(isDocument).map((each) => compileExplainableClause(each, context));
+    return [list(name, parts)];
   }
   if (name === "$comment") return [];
-  if (name === "$jsonSchema" && isDocument(value)) return [schemaClause(value)];
-  if (name === "$expr") return [expressionClause(value)];
+  if (name === "$jsonSchema" && isDocument(value)) return [schemaClause(value, context)];
+  if (name === "$expr") return [expressionClause(value, context)];
   if (name.startsWith("$")) {
     return [
-      clause(specifiedAs, (_document, isMatch) => {
+      clause(specifiedAs, context, (_document, isMatch) => {
         const reason = `expression did ${isMatch ? "" : "not "}match`;
         return bsonDocumentFromFields({ operatorName: name, specifiedAs, reason });
       }),
     ];
   }
-  if (value instanceof BsonRegex) return [valueClause(name, "$regex", specifiedAs)];
+  if (value instanceof BsonRegex) return [valueClause("$regex", specifiedAs, context)];
   return isOperatorDocument(value)
-    ? fieldClauses(name, value)
-    : [valueClause(name, "$eq", specifiedAs)];
+    ? fieldClauses(name, value, context)
+    : [valueClause("$eq", specifiedAs, context)];
 }
 
-function fieldClauses(path: string, conditions: BsonDocument): readonly ExplainableClause[] {
+function fieldClauses(
+  path: string,
+  conditions: BsonDocument,
+  context: QueryContext,
+): readonly ExplainableClause[] {
   return [...conditions].flatMap(([operator, value]) => {
     if (operator === "$comment" || operator === "$options") return [];
-    if (operator === "$not") return [negation(path, value)];
+    if (operator === "$not") return [negation(path, value, context)];
     const options = operator === "$regex" ? conditions.get("$options") : undefined;
     const condition = bsonDocumentFromFields({ [operator]: value, $options: options });
-    return [valueClause(path, operator, new Map([[path, condition]]))];
+    return [valueClause(operator, new Map([[path, condition]]), context)];
   });
 }
 
-function clause(filter: BsonDocument, reason: ExplainableClause["reason"]): ExplainableClause {
+function clause(
+  filter: BsonDocument,
+  context: QueryContext,
+  reason: ExplainableClause["reason"],
+): ExplainableClause {
   const { matches } = compileFilter(filter, context);
   return { matches, reason };
 }
@@ -99,8 +112,8 @@ function list(
   };
 }
 
-function negation(path: string, value: BsonValue): ExplainableClause {
-  const inner = conjunction(clausesIn(path, value));
+function negation(path: string, value: BsonValue, context: QueryContext): ExplainableClause {
+  const inner = conjunction(clausesIn(path, value, context));
   return {
     matches: (document) => !inner.matches(document),
     reason: (document, isMatch) => {
@@ -112,9 +125,9 @@ function negation(path: string, value: BsonValue): ExplainableClause {
   };
 }
 
-function schemaClause(schema: BsonDocument): ExplainableClause {
+function schemaClause(schema: BsonDocument, context: QueryContext): ExplainableClause {
   const operatorName = "$jsonSchema";
-  return clause(new Map([[operatorName, schema]]), (document, isMatch) => {
+  return clause(new Map([[operatorName, schema]]), context, (document, isMatch) => {
     if (isMatch) return bsonDocumentFromFields({ operatorName, reason: "schema matched" });
     const schemaRulesNotSatisfied = schemaFailureReasons(schema, documentAsRawValue(document));
     return bsonDocumentFromFields({
@@ -125,10 +138,10 @@ function schemaClause(schema: BsonDocument): ExplainableClause {
   });
 }
 
-function expressionClause(value: BsonValue): ExplainableClause {
+function expressionClause(value: BsonValue, context: QueryContext): ExplainableClause {
   const specifiedAs: BsonDocument = new Map([["$expr", value]]);
   const expression = compileExpression(value, context);
-  return clause(specifiedAs, (document, isMatch) => {
+  return clause(specifiedAs, context, (document, isMatch) => {
     const reason = `expression did ${isMatch ? "" : "not "}match`;
     const expressionResult = expression.evaluate(document, undefined);
     return bsonDocumentFromFields({ operatorName: "$expr", specifiedAs, reason, expressionResult });
@@ -216,12 +229,13 @@ const operators: Readonly<Record<string, OperatorReasons>> = {
 
 /** Builds the clause for an operator on the values at a path. */
 function valueClause(
-  path: string,
   operatorName: string,
   specifiedAs: BsonDocument,
+  context: QueryContext,
 ): ExplainableClause {
+  const [path = ""] = specifiedAs.keys();
   const { texts, types, takesArrays = false } = operators[operatorName] ?? compared;
-  return clause(specifiedAs, (document, isMatch) => {
+  return clause(specifiedAs, context, (document, isMatch) => {
     const own = { operatorName, specifiedAs };
     const found = unexpandedValuesAtPath(document, path);
     if (operatorName === "$exists") {

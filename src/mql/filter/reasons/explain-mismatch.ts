@@ -8,6 +8,7 @@ import { encodeDocument } from "../../../bson/write.ts";
 import { formatValueForError } from "../../format-value-for-error.ts";
 import { compileExplainableClause } from "./clause-reasons.ts";
 import type { ExplainableClause } from "./clause-reasons.ts";
+import type { Collation } from "../../collation.ts";
 
 export interface MismatchExplanation {
   /** The structured explanation, in the format of MongoDB's `errInfo.details`. */
@@ -21,10 +22,15 @@ const REASON_BYTES_MAX = 1024 * 1024;
 
 const clauses = new WeakMap<BsonDocument, ExplainableClause>();
 
-/** The caller must already know that the document does not match. */
-export function explainMismatch(filter: BsonDocument, document: Buffer): MismatchExplanation {
-  let clause = clauses.get(filter);
-  if (clause === undefined) clauses.set(filter, (clause = compileExplainableClause(filter)));
+/** The caller must already know that the document does not match. A filter keeps its collation. */
+export function explainMismatch(
+  filter: BsonDocument,
+  document: Buffer,
+  collation?: Collation,
+): MismatchExplanation {
+  // Validators have no time or variables.
+  const clause = clauses.get(filter) ?? compileExplainableClause(filter, { now: 0, collation });
+  clauses.set(filter, clause);
   const details = clause.reason(document, false);
   const text = textOf(details, "");
   const isLong = encodeDocument(details).length > REASON_BYTES_MAX;

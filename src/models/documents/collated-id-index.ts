@@ -1,0 +1,40 @@
+/**
+ * The implicit index that makes the ids of a bucket unique under its collation. The keys of the
+ * documents cannot do that, because they are never folded. Queries do not use this index, and
+ * clients do not see it. Its name is one that no other index can have.
+ */
+import { bsonDocumentFromFields, bsonTypes } from "../../bson/types.ts";
+import type { BsonDocument } from "../../bson/types.ts";
+import { indexFieldsOf } from "./bucket.ts";
+import type { Bucket, Index } from "./bucket.ts";
+
+const NAME = "_id_";
+
+export function collatedIdIndex(id: number, collation: BsonDocument): Index {
+  const key = bsonDocumentFromFields({ _id: 1 });
+  // Only strings are folded, so other ids need no entry.
+  const types = bsonDocumentFromFields({ $type: bsonTypes.string });
+  return {
+    id,
+    name: NAME,
+    key,
+    fields: indexFieldsOf(key),
+    isUnique: true,
+    preparesUnique: false,
+    isSparse: false,
+    partialFilter: bsonDocumentFromFields({ _id: types }),
+    expireAfterSeconds: undefined,
+    collation,
+    isHidden: true,
+    types: undefined,
+    others: undefined,
+    state: "ready",
+    error: undefined,
+    hasLongKeys: false,
+  };
+}
+
+/** Returns the indexes of a bucket without the one on collated ids. */
+export function explicitIndexesOf({ indexes }: Bucket): readonly Index[] {
+  return indexes.filter(({ name }) => name !== NAME);
+}

@@ -1,0 +1,58 @@
+/** Tests what a collection's collation applies to besides queries. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import type { Document } from "mongodb";
+import { freshDatabase, MongoDatabase } from "../support/mongo-database.ts";
+
+interface User {
+  _id: string | number;
+  name?: string;
+}
+
+const collation = { locale: "en", strength: 2 };
+const database = await MongoDatabase.start();
+const client = await database.connect();
+
+test("ids are unique under the collation, also after $out and dropIndexes", async () => {
+  const db = freshDatabase(client);
+  const users = await db.createCollection<User>("users", { collation });
+  const duplicate = { code: 11000, message: /index: _id_ / };
+  await users.insertMany([{ _id: "ann" }, { _id: "bob" }, { _id: 1 }]);
+  await assert.rejects(users.insertOne({ _id: "ANN" }), duplicate);
+  await users.aggregate([{ $out: "users" }]).toArray();
+  await users.dropIndexes();
+  await assert.rejects(users.insertOne({ _id: "BOB" }), duplicate);
+  await users.deleteOne({ _id: "Ann" });
+  await users.insertOne({ _id: "ANN" });
+  assert.equal((await users.find({}, { hint: "_id_" }).toArray()).length, 3);
+  assert.deepEqual(
+    (await users.indexes()).map(({ name }) => name),
+    ["_id_"],
+  );
+  assert.equal((await db.command({ collStats: "users" }))["nindexes"], 1);
+  assert.equal((await db.command({ validate: "users" }))["valid"], true);
+});
+
+test("of two transactions that insert equal ids, one fails", async () => {
+  const users = await freshDatabase(client).createCollection<User>("users", { collation });
+  const insert = (_id: string) =>
+    client.withSession((session) =>
+      session.withTransaction(() => users.insertOne({ _id }, { session })),
+    );
+  const results = await Promise.allSettled([insert("ann"), insert("ANN")]);
+  assert.deepEqual(results.map(({ status }) => status).sort(), ["fulfilled", "rejected"]);
+});
+
+test("a validator compares under the collation, except in $jsonSchema", async () => {
+  const db = freshDatabase(client);
+  const validator = { name: { $ne: "admin" } };
+  const users = await db.createCollection<User>("users", { collation, validator });
+  await assert.rejects(users.insertOne({ _id: 1, name: "ADMIN" }), ({ errInfo }: Document) => {
+    return errInfo.details.reason === "comparison succeeded";
+  });
+  await db.command({ collMod: "users", validator: { name: "ann" } });
+  await users.insertOne({ _id: 1, name: "ANN" });
+  const $jsonSchema = { properties: { name: { enum: ["ann"] } } };
+  await db.command({ collMod: "users", validator: { $jsonSchema } });
+  await assert.rejects(users.insertOne({ _id: 2, name: "ANN" }), { code: 121 });
+});
