@@ -1,7 +1,8 @@
 /** Detects and explains failures that are caused by the limit on open file descriptors. */
-import { closeSync, openSync } from "node:fs";
+import { closeSync, openSync, readFileSync } from "node:fs";
 import { isError, systemErrorCode } from "../base/any-realm.ts";
 import { CronosError } from "../base/errors.ts";
+import { tryOrUndefined } from "../base/or-undefined.ts";
 
 const advice: Readonly<Record<string, string>> = {
   EMFILE:
@@ -9,6 +10,15 @@ const advice: Readonly<Record<string, string>> = {
     "systemd), or open fewer databases at once: each needs at least 7 files",
   ENFILE: "the system is at its limit of open files; raise the limit (sysctl fs.file-max)",
 };
+
+/** The limit that is assumed on systems that do not report it. */
+const USUAL_FILE_LIMIT = 1024;
+
+/** Returns the number of files that this process may have open. */
+export function readOpenFileLimit(): number {
+  const limits = tryOrUndefined(() => readFileSync("/proc/self/limits", "latin1")) ?? "";
+  return Number(/^Max open files +(\d+)/m.exec(limits)?.[1] ?? USUAL_FILE_LIMIT);
+}
 
 export function isOutOfDescriptors(thrown: unknown): boolean {
   return Object.hasOwn(advice, systemErrorCode(thrown) ?? "");

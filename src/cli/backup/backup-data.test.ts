@@ -11,6 +11,7 @@ import { RealDisk } from "../../ports/real-disk.ts";
 import { RealRandom } from "../../ports/real-random.ts";
 import { copyLmdbTree } from "../../store/lmdb/copy-lmdb-tree.ts";
 import { backupDataDirectory } from "./backup-data.ts";
+import { emptyDirectory } from "./empty-directory.ts";
 
 const parts = {
   disk: new RealDisk(),
@@ -77,4 +78,18 @@ test("backupDataDirectory() removes the files of a failed copy", async (t) => {
     hasCode("ALREADY_EXISTS"),
   );
   assert.deepEqual(await readdir(to), ["mine"]);
+});
+
+test("a failed copy removes its directory only if it has created it", async (t) => {
+  const parent = await directory(t);
+  await (await open(`${parent}/data`)).close();
+  await mkdir(`${parent}/mine`);
+  const copyTree = () => Promise.reject(new Error("broken"));
+  for (const name of ["mine", "new"]) {
+    const paths = { dataDir: `${parent}/data`, to: `${parent}/${name}` };
+    const copy = backupDataDirectory(paths, { ...parts, copyTree, empty: emptyDirectory });
+    await assert.rejects(copy, /broken/);
+  }
+  assert.deepEqual((await readdir(parent)).toSorted(), ["data", "mine"]);
+  assert.deepEqual(await readdir(`${parent}/mine`), []);
 });

@@ -51,7 +51,7 @@ export async function backupDataDirectory(
   if (directory === undefined && !(await disk.exists(`${dataDir}/node`))) {
     throw new CronosError("NOT_FOUND", `No database in ${dataDir}`, { details: { dataDir } });
   }
-  await beginDirectoryCopy(disk, to);
+  const target = await beginDirectoryCopy(disk, to);
   try {
     const copyRows = () => copyStore({ dataDir, to }, deps);
     const last = await (directory === undefined
@@ -62,7 +62,7 @@ export async function backupDataDirectory(
   } catch (error) {
     // Remove the partial backup; the target was empty before. Ignore a cleanup error, so that the
     // original error is reported.
-    await deps.empty?.(to).catch(() => {});
+    await deps.empty?.(to, target).catch(() => {});
     throw error;
   }
 }

@@ -62,8 +62,8 @@ export class LiveLogCopier {
   }
 
   async #copySegment(index: number, to: string): Promise<void> {
-    const file = this.#segments.file(index);
-    if (file !== undefined) await copyFile(this.#disk, file, `${to}/${segmentName(index)}`);
+    const file = await this.#segments.advanceTo(index);
+    await copyFile(this.#disk, file, `${to}/${segmentName(index)}`);
   }
 
   /** Verifies the copy and truncates a partly written record at the end of its newest segment. */

@@ -21,13 +21,14 @@ import { SequentialFileWriter } from "./sequential-file-writer.ts";
 import { readBackups } from "./read-backup.ts";
 import type { BackupReceiver, BackupSummary, NamedBackup } from "./read-backup.ts";
 import { beginDirectoryCopy, finishDirectoryCopy, unfinishedLogPath } from "./unfinished-copy.ts";
+import type { CopyTarget } from "./unfinished-copy.ts";
 import { shardDirectory } from "../layout/directories.ts";
 
 export interface RestoreDependencies {
   readonly disk: Disk;
   readonly random: Random;
   /** Cleans up after a failed restore. If omitted, the partial files remain. */
-  readonly empty?: (directory: string) => Promise<void>;
+  readonly empty?: (directory: string, target: CopyTarget) => Promise<void>;
 }
 
 export interface RestoreOptions {
@@ -47,7 +48,7 @@ export async function restoreBackup(
   deps: RestoreDependencies,
 ): Promise<BackupSummary> {
   const { disk } = deps;
-  await beginDirectoryCopy(disk, to);
+  const target = await beginDirectoryCopy(disk, to);
   const directory = new RestoreDirectoryWriter({ to, at }, deps);
   try {
     const summary = await readBackups(backups, directory);
@@ -58,7 +59,7 @@ export async function restoreBackup(
     await directory.close().catch(() => {});
     // Delete the partial restore, which is safe because the directory started empty. A cleanup
     // error is ignored, so that the original error is reported.
-    await deps.empty?.(to).catch(() => {});
+    await deps.empty?.(to, target).catch(() => {});
     throw error;
   }
 }

@@ -7,7 +7,7 @@
  */
 import { CronosError } from "../../base/errors.ts";
 import { missingFileError } from "../../base/missing-file-error.ts";
-import { PinnedSegments } from "../../log/segments/pinned-segments.ts";
+import { pinnedFilesMax, PinnedSegments } from "../../log/segments/pinned-segments.ts";
 import { findLogDirectory } from "../../log/segments/log-directory.ts";
 import { readLogEndIndex } from "../../log/segments/log-end.ts";
 import { listNonMetaShards, shardDirectory } from "../layout/directories.ts";
@@ -26,8 +26,9 @@ export function localShardBackupBlocks(
   backup: ShardedBackupOptions,
   deps: BackupDependencies,
 ): AsyncGenerator<BackupBlock, void> {
+  const parts = { ...deps, filesMax: pinnedFilesMax(backup.further.length + 1) };
   const logs: ShardLogSource<PinnedSegments> = {
-    hold: (shard) => holdSegments(shardDirectory(backup.dataDir, shard), deps),
+    hold: (shard) => holdSegments(shardDirectory(backup.dataDir, shard), parts),
     release: (segments) => segments.close(),
     cut: (all) => cutNow(all, deps),
     further: () => listNonMetaShards(deps.disk, backup.dataDir),
@@ -35,7 +36,10 @@ export function localShardBackupBlocks(
   return shardedBackupBlocks(backup, logs, deps.disk);
 }
 
-async function holdSegments(path: string, deps: BackupDependencies): Promise<PinnedSegments> {
+async function holdSegments(
+  path: string,
+  deps: BackupDependencies & { readonly filesMax: number },
+): Promise<PinnedSegments> {
   const directory = await findLogDirectory(deps.disk, path);
   if (directory === undefined) throw missingFileError(`Shard in ${path} has no log`, path);
   const segments = new PinnedSegments({ ...deps, directory });

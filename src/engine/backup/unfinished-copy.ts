@@ -16,8 +16,15 @@ export function unfinishedLogPath(path: string): string {
   return `${path}/restoring`;
 }
 
+export interface CopyTarget {
+  /** Whether the copy has created the directory, so that a failure must remove it again. */
+  readonly isNew: boolean;
+}
+
 /** Creates the directory if it is missing. Throws ALREADY_EXISTS unless it is empty. */
-export async function beginDirectoryCopy(disk: Disk, path: string): Promise<void> {
+export async function beginDirectoryCopy(disk: Disk, path: string): Promise<CopyTarget> {
+  // The creation below explains why a path cannot be examined.
+  const isNew = !(await disk.exists(path).catch(() => true));
   const made = disk.makeDirectory(path).catch((error: unknown) => {
     if (systemErrorCode(error) !== "EEXIST") throw error;
     const text = `${path} is a file: the last argument must be a new or empty directory`;
@@ -29,6 +36,7 @@ export async function beginDirectoryCopy(disk: Disk, path: string): Promise<void
     throw new CronosError("ALREADY_EXISTS", `Directory ${path} is not empty: name a new one`);
   }
   await disk.makeDirectory(unfinishedLogPath(path));
+  return { isNew };
 }
 
 /** Marks the copy as complete. The store and the log must already be on disk. */

@@ -105,3 +105,38 @@ test("RecordStreamDecoder refuses a record that does not follow", async () => {
   const stream = new RecordStreamDecoder({ index: 0, chain: 0 }, bodyBytesMax);
   assert.throws(() => [...stream.add(Buffer.alloc(40, 1))], hasCode("CORRUPTION"));
 });
+
+test("PinnedSegments keeps few files open, and reports a segment that it could not keep", async (t) => {
+  const random = new SeededRandom(1);
+  const parts = { disk: new SimulatedDisk(random), clock: new RealClock(), random };
+  const log = await openSegmentLog("log", parts, { segmentBytes: 2500 });
+  for (let index = 1; index <= 30; index++) {
+    const chunks = [Buffer.alloc(1000)];
+    await log.append({ index: logIndex(index), time: index, epoch: epoch(1), chunks });
+  }
+  const late = new PinnedSegments({ ...parts, directory: "log", filesMax: 2 });
+  await late.poll();
+  const files = { open: 0, most: 0 };
+  const open = parts.disk.open.bind(parts.disk);
+  t.mock.method(parts.disk, "open", async (...args: Parameters<typeof open>) => {
+    const file = await open(...args);
+    const close = file.close.bind(file);
+    files.most = Math.max(files.most, ++files.open);
+    return Object.assign(file, { close: () => close().then(() => void files.open--) });
+  });
+  const readAll = async (held: PinnedSegments): Promise<number> => {
+    const records = new PinnedLogReader(held, parts.clock, { after: 0, target: 0, untilTime: 99 });
+    let count = 0;
+    for await (const _ of records.bytes()) count++;
+    return count;
+  };
+  const held = new PinnedSegments({ ...parts, directory: "log", filesMax: 2 });
+  await held.poll();
+  assert.equal(await readAll(held), 30);
+  await held.close();
+  assert.deepEqual(files, { open: 0, most: 2 });
+  await log.trim(logIndex(20));
+  await assert.rejects(readAll(late), hasCode("OUT_OF_RANGE"));
+  await late.close();
+  await log.close();
+});

@@ -82,10 +82,10 @@ export class PinnedLogReader {
    * end.
    */
   async *#segment(firstIndex: number): AsyncGenerator<Uint8Array, number | undefined> {
-    const file = this.#segments.file(firstIndex);
-    const header = file && (await readSegmentHeader(file, firstIndex));
+    const file = await this.#segments.advanceTo(firstIndex);
+    const header = await readSegmentHeader(file, firstIndex);
     // The writer died while creating this segment, so the segment has no records.
-    if (file === undefined || header === undefined) return undefined;
+    if (header === undefined) return undefined;
     if (firstIndex <= this.#range.after + 1) this.#position = header.before;
     else this.#checkFollows(file, header);
     const { salt } = header;
@@ -105,7 +105,7 @@ export class PinnedLogReader {
       }
       await this.#segments.poll();
       const next = scanner.index + 1;
-      if (next > firstIndex && this.#segments.file(next) !== undefined) return next;
+      if (next > firstIndex && this.#segments.has(next)) return next;
       const reached = { offset: step.offset, index: scanner.index };
       const isAll = reached.index >= this.#range.target;
       if (isAll && (await isEnd(file, salt, reached))) return undefined;
