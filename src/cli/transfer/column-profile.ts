@@ -57,6 +57,7 @@ export type NumberFormatTrait =
   | "exponent"
   | "grouped"
   | "spaced"
+  | "spacedAmount"
   | "dotted"
   | "short"
   | "padded"
@@ -71,7 +72,7 @@ export type ExampleCellsByKind<Name extends string> = Partial<Record<Name, Examp
 /** Profiling stops once a column has this many more text cells than typed values. */
 const TEXTS_DECISIVE = 1000;
 
-const address = /^(?:(?:25[0-5]|2[0-4]\d|1\d\d)(?:\.|$)){4}$/;
+export const addressPattern = /^(?:(?:25[0-5]|2[0-4]\d|1\d\d)(?:\.|$)){4}$/;
 /** Matches date-like text that is more likely a version (2024.1.5) or a part number (4711-1-2). */
 const version = /^(?:\d{4}\.(?:\d\.\d\d?|\d\d\.\d)|(?!19|20)\d{4}[-/](?:\d\D\d\d?|\d\d\D\d))$/;
 
@@ -130,7 +131,7 @@ export class ColumnProfile {
     if (/^[-−]/.test(cell)) this.traits.negative ??= example;
     if (ambiguousNumberPattern.test(cell)) this.traits.ambiguousNumber ??= example;
     else if (/^\d+e\d+$/i.test(cell)) this.traits.codeWithE ??= example;
-    else if (address.test(cell)) this.traits.address ??= example;
+    else if (addressPattern.test(cell)) this.traits.address ??= example;
     return true;
   }
 
@@ -140,6 +141,8 @@ export class ColumnProfile {
     const { digits, separator, fraction } = number;
     if (separator !== "") found.grouped ??= example;
     if (separator === " ") found.spaced ??= example;
+    // Phone numbers are longer, and are typed with ordinary spaces.
+    if (separator === " " && !/ .* /.test(example.cell)) found.spacedAmount ??= example;
     if (separator === ".") {
       found[ambiguousNumberPattern.test(example.cell) ? "short" : "dotted"] ??= example;
     }

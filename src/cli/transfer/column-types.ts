@@ -154,7 +154,9 @@ function identifierObstacle({ name, profile, form, options }: Candidate): Obstac
   const float = typeFlag(name, "float");
   if (found.fraction === undefined) {
     const isDotted = options.decimal === undefined && found.short === undefined;
-    const grouped = traits.address ?? found.spaced ?? (isDotted ? found.dotted : undefined);
+    const isAmount = options.isSeries === true && found.spacedAmount && !identifierNames.test(name);
+    const spaced = isAmount ? undefined : found.spaced;
+    const grouped = traits.address ?? spaced ?? (isDotted ? found.dotted : undefined);
     const code = found.exponent === undefined ? traits.codeWithE : undefined;
     return obstacle(grouped ?? code, "may be an identifier", integer);
   }
@@ -171,10 +173,10 @@ function numberObstacle({ name, profile, form, options }: Candidate): Obstacle |
   const ambiguous = form.decimal === undefined ? traits.ambiguousNumber : undefined;
   const isExact = options.isSeries !== true && found.beyondDecimal === undefined;
   // Amounts have a fixed number of decimals. A trailing zero is significant if the column mixes 1.9
-  // and 1.10, or quotes "1.10".
+  // and 1.10, or quotes "1.10". Points are measurements, whose zeros are only formatting.
   const isQuantity = form.decimal === "," || (found.grouped ?? traits.negative) !== undefined;
-  const quoted = options.isSeries === true ? undefined : found.quotedPadded;
-  const label = isQuantity ? undefined : found.uneven === undefined ? quoted : found.padded;
+  const padded = found.uneven === undefined ? found.quotedPadded : found.padded;
+  const label = isQuantity || options.isSeries === true ? undefined : padded;
   return (
     obstacle(found.misfit, "has another decimal mark", float) ??
     obstacle(ambiguous, "can be read in two ways", "--decimal . or --decimal ,") ??

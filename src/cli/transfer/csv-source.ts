@@ -12,15 +12,15 @@ import type { ColumnInferenceOptions } from "./column-types.ts";
 import { formatCellForMessage } from "./conversions.ts";
 import type { CellConversionListener } from "./conversions.ts";
 import { pluralize } from "./pluralize.ts";
-import { booleanWords, convertCell, isSpreadsheetDayNumber } from "./csv-columns.ts";
+import { convertCell, isSpreadsheetDayNumber } from "./csv-columns.ts";
 import type { ColumnType, CsvColumn } from "./csv-columns.ts";
 import { detectCsvHeader, delimiterNames, parseSepDirective } from "./csv-header.ts";
 import type { CsvHeader, HeaderOptions } from "./csv-header.ts";
 import { CsvRowParser } from "./csv-rows.ts";
 import type { CsvRow } from "./csv-rows.ts";
 import { openInfluxTable } from "./influx-csv.ts";
-import { inferReadingColumns } from "./reading-columns.ts";
-import { isWord, parseQuantity, ReadingProfile } from "./reading-profile.ts";
+import { inferReadingColumns, isWordIn } from "./reading-columns.ts";
+import { parseQuantity, ReadingProfile } from "./reading-profile.ts";
 import { readTextSample } from "./source-rows.ts";
 import type { RefusedRow, RowSource, SourceRow } from "./source-rows.ts";
 
@@ -243,8 +243,7 @@ function convertReading(
   count: CellConversionListener,
 ): BsonValue | undefined {
   const { name, unit, wordField } = column;
-  const isBoolean = column.type === "boolean" && booleanWords.has(cell.toLowerCase());
-  if (wordField !== undefined && !isBoolean && isWord(cell)) {
+  if (wordField !== undefined && isWordIn(column, cell)) {
     count(name, "word", cell);
     return cell;
   }

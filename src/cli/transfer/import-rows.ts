@@ -121,6 +121,10 @@ async function importPoints(job: RowsImport, measurementRef: MeasurementRef): Pr
   tally.note(`Time: ${clock === undefined ? day : `${day} and ${clock}`}; columns: ${shown}`);
   if (doubt !== undefined) tally.note(doubt);
   reportColumnHints(source, [day], tally);
+  const last = [...layout.types.keys()].at(-1);
+  if (last !== undefined && [...layout.types.values()].every((type) => type === "tag")) {
+    tally.note(`A point needs a field: name the column of values, as in --types '${last}=text'`);
+  }
   const planned = new ImportSchemaPredictor(link);
   await planned.create(measurementRef.database);
   const rules = await planned.rulesFor(

@@ -154,7 +154,12 @@ export async function checkPointOverwrites(
     if (rules.isStored && span.rows > 0)
       await loadPointsForOverwriteCheck({ link, tally, place: measurementRef, span }, overwrites);
     const found = overwrites.examine("--types column=tag keeps such points apart");
-    if (found.tags.length > 0) throw missingTags(found.lost, found.tags, layout);
+    if (found.tags.length > 0) {
+      const columns = [...source.columns.values()];
+      const columnOf = (name: string) => columns.find((each) => each.wordField === name)?.name;
+      const tags = new Set(found.tags.map((name) => columnOf(name) ?? name));
+      throw missingTags(found.lost, [...tags], layout);
+    }
     const joined = found.merged - found.lost;
     const what = `${pluralize(joined, "rows")} ${joined === 1 ? "is" : "are"}`;
     if (joined > 0) tally.note(`${what} merged with rows of the same time and tags`);

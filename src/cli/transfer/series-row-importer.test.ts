@@ -212,3 +212,38 @@ test("the annotated CSV of InfluxDB 2 is imported with its types", async (t) => 
   ];
   assert.match(await write(cut.join("\n")).catch(String), /the export ends with an error: timeout/);
 });
+
+/** Returns a table with a time and the column `v`. */
+function columnOf(cells: readonly string[]): string {
+  return ["time;v", ...cells.map((cell, at) => `${1_700_000_000 + at};${cell}`)].join("\n");
+}
+
+test("cells among numbers that are no numbers go to a field of their own", async (t) => {
+  const odd = ["2024-02-01T07:00:00+01:00", "192.168.100.200", "<0.1", "#DIV/0!", "Inf", "(5)"];
+  odd.push("true", "5 min", "007", "[1]");
+  const numbers = ["21.5", "21.50", "22", "23"];
+  const { rows } = await imported(t, columnOf([...numbers, ...odd]));
+  assert.deepEqual(
+    rows.map((row) => row.replace(/^m,,\d+,/, "")),
+    ["name,tags,time,v,v_text", "21.5,", "21.5,", "22,", "23,", ...odd.map((cell) => `,${cell}`)],
+  );
+});
+
+test("a column of points is a field if it has amounts, and a tag if it has labels", async (t) => {
+  const { write } = await importer(t);
+  const cases = [
+    [["1\u00a0200", "950", "15\u00a0000"], "integer"],
+    [["1 200", "1 300"], "integer"],
+    [["1.9", "1.10"], "float"],
+    [["1", "2", "E-5"], "integer"],
+    [["612 345 678", "612 345 679"], "tag"],
+    [["01234", "12345", "54321"], "tag"],
+    [["a1", "b2", "7"], "tag"],
+    [["192.168.100.200", "192.168.100.201"], "tag"],
+  ] as const;
+  for (const [cells, type] of cases) {
+    const summary = await write(columnOf(cells), { series: "new.m", dryRun: true });
+    assert.match(summary, new RegExp(`columns: v ${type}`), cells.join());
+    assert.equal(summary.includes("as in --types 'v=text'"), type === "tag");
+  }
+});
