@@ -247,11 +247,14 @@ const rows: Rows = {
   runRetention: partitions(
     "RunRetention",
     ({ partition = -1, topic, maxAgeMs, maxBytes, minOffset } = {}) => {
-      // On the wire 0 means "not set", so send the nearest value that has the same effect.
-      const [max_age_ms, max_size_bytes, min_offset] = [maxAgeMs, maxBytes, minOffset].map(
-        (limit) => (limit === 0 ? -1 : limit),
-      );
-      const limits = { max_age_ms, max_size_bytes, min_offset };
+      const limits = {
+        max_age_ms: maxAgeMs,
+        max_size_bytes: maxBytes,
+        min_offset: minOffset,
+        has_max_age: maxAgeMs !== undefined,
+        has_max_size: maxBytes !== undefined,
+        has_min_offset: minOffset !== undefined,
+      };
       return { partition_id: partition, topic, ...limits };
     },
     (answer: RetentionResponse) => {

@@ -128,6 +128,10 @@ const events: Readonly<Record<string, Cases>> = {
   schedulerStatus: [[["1"], 'partition "1": expected an integer']],
   runRetention: [
     [[{ maxAge: 5 }], "options.maxAge 5: expected one of topic, partition"],
+    [[{ maxAgeMs: -1 }], "options.maxAgeMs -1: expected a number other than NaN, 0 or more"],
+    [[{ maxAgeMs: -Infinity }], "0 or more"],
+    [[{ maxBytes: -1 }], "0 or more"],
+    [[{ minOffset: -1 }], "0 or more"],
     [[{ maxAgeMs: Number.NaN }], "options.maxAgeMs NaN: expected a number other than NaN"],
     [[{ maxBytes: Number.NaN }], "options.maxBytes NaN: expected a number other than NaN"],
     [[{ minOffset: Number.NaN }], "options.minOffset NaN: expected a number other than NaN"],

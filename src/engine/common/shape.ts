@@ -53,6 +53,10 @@ export const numberShape = predicateShape("a number", (value) => typeof value ==
 export const comparableNumberShape = predicateShape("a number other than NaN", (value) => {
   return typeof value === "number" && !Number.isNaN(value);
 });
+/** For sizes and durations that no later code checks. Infinity is accepted. */
+export const amountShape = predicateShape("a number other than NaN, 0 or more", (value) => {
+  return typeof value === "number" && value >= 0;
+});
 export const functionShape = predicateShape("a function", (value) => typeof value === "function");
 export const objectShape = predicateShape(
   "an object",

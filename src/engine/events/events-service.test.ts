@@ -163,3 +163,10 @@ test("settleEncoded() settles by the delivery's id alone", async (t) => {
   await assert.rejects(db.events.settleEncoded(first ?? "", { ok: true }), hasCode("NOT_FOUND"));
   assert.equal(db.events.counts().eventsInFlight, 0);
 });
+
+test("runRetention() refuses negative limits, whichever protocol passes them", async (t) => {
+  const db = await EngineFixture.start(t);
+  for (const limit of [{ maxAgeMs: -1 }, { maxBytes: -1 }, { minOffset: -1 }]) {
+    await assert.rejects(db.events.runRetention(limit), hasCode("INVALID_ARGUMENT"));
+  }
+});

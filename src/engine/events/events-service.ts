@@ -2,6 +2,7 @@
  * Implements EventsApi for the library and EncodedEventsApi for protocols. It resolves topic names
  * within a namespace and delegates to the specialized services.
  */
+import { amountShape, checkShape, optional } from "../common/shape.ts";
 import { CronosError } from "../../base/errors.ts";
 import type { EventsModel } from "../../models/events/events-model.ts";
 import type { BatchChild } from "../../models/events/results/batch-rows.ts";
@@ -360,6 +361,9 @@ export class EventsService extends RunsService implements NamespaceEventsApi {
 
   async runRetention(options: RetentionOptions = {}): Promise<RetentionResult> {
     const { topic, ...rest } = options;
+    for (const name of ["maxAgeMs", "maxBytes", "minOffset"] as const) {
+      checkShape(optional(amountShape), options[name], `retention limit ${name}`);
+    }
     const namespaceId = this.#namespaceId();
     const within = topic === undefined ? {} : { topic: topicRef(namespaceId, topic) };
     return this.#model.retention.run({ ...rest, ...within, namespaceId });

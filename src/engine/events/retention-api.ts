@@ -4,8 +4,12 @@
 export interface RetentionOptions {
   readonly topic?: string;
   readonly partition?: number;
-  /** Override the topic's settings for this run. */
+  /**
+   * Overrides the topic's `retentionMs` for this run. Unlike in that setting, 0 removes every event
+   * that can be removed, and Infinity means no limit.
+   */
   readonly maxAgeMs?: number;
+  /** Overrides the topic's `retentionBytes`. 0 and Infinity work as in `maxAgeMs`. */
   readonly maxBytes?: number;
   /** Events at or above this offset are kept. */
   readonly minOffset?: number;

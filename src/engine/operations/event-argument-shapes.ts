@@ -36,7 +36,7 @@ import {
   int32Shape,
   integerShape,
   listOf,
-  comparableNumberShape,
+  amountShape,
   numberShape,
   objectShape,
   oneOf,
@@ -246,9 +246,9 @@ export const replayOptionsShape = objectWithFields<ReplayOptions>({
 export const retentionOptionsShape = objectWithFields<RetentionOptions>({
   topic: optional(textShape),
   partition: optional(nonNegativeInt32Shape),
-  maxAgeMs: optional(comparableNumberShape),
-  maxBytes: optional(comparableNumberShape),
-  minOffset: optional(comparableNumberShape),
+  maxAgeMs: optional(amountShape),
+  maxBytes: optional(amountShape),
+  minOffset: optional(amountShape),
 });
 
 export const resultOptionsShape = objectWithFields<ResultOptions>({

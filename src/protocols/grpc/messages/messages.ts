@@ -403,6 +403,9 @@ export interface RetentionRequest {
   readonly min_offset: number;
   readonly topic: string;
   readonly max_age_ms: number;
+  readonly has_max_age: boolean;
+  readonly has_max_size: boolean;
+  readonly has_min_offset: boolean;
 }
 
 export interface RetentionResponse {

@@ -172,6 +172,9 @@ async function runRetention(
   const result = await events.runRetention({
     ...(request.partition_id === -1 ? {} : { partition: request.partition_id }),
     ...fieldIfSet("topic", request.topic),
+    ...(request.has_max_age && { maxAgeMs: 0 }),
+    ...(request.has_max_size && { maxBytes: 0 }),
+    ...(request.has_min_offset && { minOffset: 0 }),
     ...fieldIfSet("maxAgeMs", maxAgeMs),
     ...fieldIfSet("maxBytes", request.max_size_bytes),
     ...fieldIfSet("minOffset", request.min_offset),
