@@ -202,7 +202,7 @@ function checkHeader({ line, cells }: CsvRow, above: readonly CsvRow[]): void {
  * Returns true if the cell could be a column name. Years qualify, but other numbers and email
  * addresses do not.
  */
-function isName(cell: string): boolean {
+export function isName(cell: string): boolean {
   if (/^[\w.+-]+@[\w-]+\.[\w.-]+$/.test(cell)) return false;
   if (/^(?:19|20)\d\d$/.test(cell)) return true;
   const reading = parseCellValue(cell);

@@ -145,3 +145,14 @@ test("openCsvSource() counts the date orders and decimal marks that it assumes",
   assert.match(await read("us,eu\n01/31/2024,01.02.2024\n"), /"eu":\{"\$date":"2024-02-01T/);
   assert.match(await read("us,eu\n01/31/2024,01-02-2024\n"), /^01-02-2024 .* in two ways/);
 });
+
+test("a second header never puts values under the wrong names", async () => {
+  const twice = await read("a,b\n1,2\na,b\n3,4");
+  assert.equal(twice, 'Left out: 1 row with the header\n{"a":1,"b":2}\n{"a":3,"b":4}');
+  for (const text of ["a,b\n1,2\nb,a\n3,4", "a,b\n1,2\na,c\n3,4", "a,b\nx,y\nb,a\nz,w"]) {
+    await assert.rejects(read(text), /Line 3 is the header of a table with other columns/);
+  }
+  const renamed = "time,x\n1700000000,1\nts,w\n1700000001,2";
+  await assert.rejects(read(renamed, { isSeries: true }), /Line 3 is the header/);
+  assert.match(await read("name,value\ncity,Rome\nname,Ann\nage,x"), /"name":"name"/);
+});

@@ -19,8 +19,10 @@ import type { CsvHeader, HeaderOptions } from "./csv-header.ts";
 import { CsvRowParser } from "./csv-rows.ts";
 import type { CsvRow } from "./csv-rows.ts";
 import { openInfluxTable } from "./influx-csv.ts";
+import type { InfluxTable } from "./influx-csv.ts";
 import { inferReadingColumns, isWordIn } from "./reading-columns.ts";
 import { parseQuantity, ReadingProfile } from "./reading-profile.ts";
+import { RepeatedHeaderFilter } from "./repeated-header.ts";
 import { readTextSample } from "./source-rows.ts";
 import type { RefusedRow, RowSource, SourceRow } from "./source-rows.ts";
 
@@ -53,13 +55,8 @@ export async function openCsvSource(
   given: CsvOptions,
 ): Promise<RowSource> {
   const sample = await readTextSample(text());
-  const { measurement, knownTypes } = given;
-  // A measurement with the tag `tags` keeps it, so that its series continue.
-  const mayBeInflux = given.columns === undefined && knownTypes?.get("tags") !== "tag";
-  const influx =
-    measurement !== undefined && mayBeInflux
-      ? await openInfluxTable(text, { sample, measurement })
-      : undefined;
+  const { knownTypes } = given;
+  const influx = await influxTableOf(text, sample, given);
   const isPlain = given.isPlain === true || given.isAllText === true || influx?.version === 2;
   const options = { ...given, isPlain };
   if (influx !== undefined) {
@@ -71,14 +68,16 @@ export async function openCsvSource(
     influx === undefined
       ? detectCsvHeader(sample, options)
       : { delimiter: ",", line: 0, names: influx.names, titles: 0 };
-  const tableRows = () => influx?.rows() ?? rowsOf(text(), header);
+  const tableRows = (note: CsvOptions["note"] = () => {}) => {
+    return influx?.rows() ?? rowsOf(text(), header, { ...options, note });
+  };
   const isStated = (influx ?? options.delimiter ?? parseSepDirective(sample)) !== undefined;
   const isGuessed = !isStated && header.names.length > 1;
   reportHeader(header, options);
   const names = header.names.map((name) => name ?? "");
   for (const name of options.named ?? []) names[columnOf(name, names)] = name;
   const types = typesOf(names, options);
-  const { profiles, readings, first } = await profiled(tableRows(), header, options);
+  const { profiles, readings, first } = await profiled(tableRows(options.note), header, options);
   const inference = { ...options, delimiter: header.delimiter, types };
   const columns =
     options.isSeries === true
@@ -87,7 +86,10 @@ export async function openCsvSource(
   const named = columns.map((column, at) => (header.names[at] === undefined ? undefined : column));
   const cellsOf = (at: number): string[] => first.map((row) => row.cells[at] ?? "");
   const stated = new Map(influx?.types);
-  for (const { wordField } of columns) if (wordField !== undefined) stated.set(wordField, "text");
+  for (const { name, type, wordField } of columns) {
+    if (wordField !== undefined) stated.set(wordField, "text");
+    if (influx?.listsTags === true && type === "text" && !stated.has(name)) stated.set(name, type);
+  }
   return {
     columns: new Map(named.flatMap((each) => (each === undefined ? [] : [[each.name, each]]))),
     stated,
@@ -99,6 +101,19 @@ export async function openCsvSource(
       }
     },
   };
+}
+
+async function influxTableOf(
+  text: () => AsyncIterable<string>,
+  sample: string,
+  { measurement, columns, knownTypes = new Map(), named = [] }: CsvOptions,
+): Promise<InfluxTable | undefined> {
+  // A measurement with the tag `tags` or `name` keeps it, so that its series continue.
+  if (measurement === undefined || columns !== undefined || knownTypes.get("tags") === "tag") {
+    return undefined;
+  }
+  const keepsName = knownTypes.has("name") || named.some((name) => name.toLowerCase() === "name");
+  return openInfluxTable(text, { sample, measurement, knownTypes, keepsName });
 }
 
 function reportHeader({ line, titles }: CsvHeader, { columns, note }: CsvOptions): void {
@@ -131,13 +146,21 @@ function columnOf(name: string, names: readonly string[]): number {
 async function* rowsOf(
   text: AsyncIterable<string>,
   header: CsvHeader,
+  { isSeries = false, note }: CsvOptions,
 ): AsyncGenerator<CsvRow[], void, undefined> {
   const rows = new CsvRowParser(header.delimiter);
-  const isData = ({ line, cells }: CsvRow): boolean => {
-    return line > header.line && cells.some((cell) => cell !== "");
+  let headers = new RepeatedHeaderFilter(
+    header.names.map((name) => name ?? ""),
+    isSeries,
+  );
+  const isData = (row: CsvRow): boolean => {
+    // Flags may have replaced the names that the file repeats.
+    if (row.line === header.line) headers = new RepeatedHeaderFilter(row.cells, isSeries);
+    return row.line > header.line && row.cells.some((cell) => cell !== "") && headers.isData(row);
   };
   for await (const part of text) yield [...rows.read(part)].filter(isData);
   yield [...rows.read("", true)].filter(isData);
+  if (headers.repeats > 0) note(`Left out: ${pluralize(headers.repeats, "rows")} with the header`);
 }
 
 async function profiled(

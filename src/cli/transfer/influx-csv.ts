@@ -3,12 +3,15 @@
  * A file may contain several tables with different headers.
  *
  *   InfluxDB 1   name,tags,time,temp               tags such as "host=a,room=b"
+ *                name,time,host,temp               the influx shell, without GROUP BY
  *   InfluxDB 2   ,result,table,_time,_value,_field,_measurement,host   usually below annotations
  */
 import { CronosError } from "../../base/errors.ts";
 import type { ColumnType } from "./csv-columns.ts";
 import { CsvRowParser } from "./csv-rows.ts";
 import type { CsvRow } from "./csv-rows.ts";
+import { InfluxColumns } from "./influx-columns.ts";
+import type { InfluxLayout } from "./influx-columns.ts";
 import { pluralize } from "./pluralize.ts";
 
 export interface InfluxTable {
@@ -16,7 +19,19 @@ export interface InfluxTable {
   readonly names: readonly string[];
   /** The column types that the file states. */
   readonly types: ReadonlyMap<string, ColumnType>;
+  /** Whether the file lists the tags separately, so that its other text columns are fields. */
+  readonly listsTags: boolean;
   rows(): AsyncGenerator<CsvRow[], void, undefined>;
+}
+
+interface InfluxTableOptions {
+  /** The beginning of the input. */
+  readonly sample: string;
+  readonly measurement: string;
+  /** The types that the measurement has already. */
+  readonly knownTypes: ReadonlyMap<string, ColumnType>;
+  /** Whether a file without the column `tags` keeps its column `name` in every row. */
+  readonly keepsName: boolean;
 }
 
 interface Cell {
@@ -34,7 +49,7 @@ interface Dialect {
   read(row: CsvRow): Cells | undefined;
 }
 
-const version1 = /^\s*name,tags,time,/;
+const version1 = /^\s*name,(?:tags,)?time,/;
 const version2 =
   /^\s*(?:#(?:group|datatype|default|constant)[, ]|,?result,table,.*\b_(?:time|value)\b)/;
 
@@ -54,34 +69,34 @@ const annotatedTypes: ReadonlyMap<string, ColumnType> = new Map([
  */
 export async function openInfluxTable(
   text: () => AsyncIterable<string>,
-  { sample, measurement }: { readonly sample: string; readonly measurement: string },
+  options: InfluxTableOptions,
 ): Promise<InfluxTable | undefined> {
+  const { sample, measurement, knownTypes } = options;
   if (!version1.test(sample) && !version2.test(sample)) return undefined;
   const version = version1.test(sample) ? 1 : 2;
-  const read = () => {
-    return readRows(text(), new (version === 1 ? TaggedCsv : AnnotatedCsv)(measurement));
-  };
-  const types = new Map<string, ColumnType>();
-  const places = new Map<string, number>();
-  for await (const batch of read()) {
+  const createDialect = () =>
+    version === 1 ? new TaggedCsv(options) : new AnnotatedCsv(measurement);
+  const dialect = createDialect();
+  const columns = new InfluxColumns();
+  for await (const batch of readRows(text(), dialect)) {
     for (const { cells, line } of batch) {
-      // Another program's table can have a column `tags` too.
-      if (cells === notTags) return undefined;
-      for (const cell of typeof cells === "string" ? [] : cells) {
-        if (!places.has(cell.name)) places.set(cell.name, places.size);
-        if (cell.type !== undefined) types.set(cell.name, widen(types.get(cell.name), cell, line));
-      }
+      if (cells === notInflux) return undefined;
+      for (const cell of typeof cells === "string" ? [] : cells) columns.add(cell, line);
     }
   }
+  const tagged = dialect instanceof TaggedCsv ? dialect : undefined;
+  if (tagged?.isExport === false) return undefined;
+  const layout = columns.layout(knownTypes);
   async function* rows(): AsyncGenerator<CsvRow[], void, undefined> {
-    for await (const batch of read()) {
+    for await (const batch of readRows(text(), createDialect())) {
       // The rows are as wide as all tables together, so only a few are built at a time.
       for (let at = 0; at < batch.length; at += 256) {
-        yield batch.slice(at, at + 256).map(({ line, cells }) => tableRow(line, cells, places));
+        yield batch.slice(at, at + 256).map(({ line, cells }) => tableRow(line, cells, layout));
       }
     }
   }
-  return { version, names: [...places.keys()], types, rows };
+  const { names, types } = layout;
+  return { version, names, types, listsTags: tagged?.listsTags === true, rows };
 }
 
 async function* readRows(text: AsyncIterable<string>, dialect: Dialect) {
@@ -94,31 +109,18 @@ async function* readRows(text: AsyncIterable<string>, dialect: Dialect) {
   yield [...parser.read("", true)].flatMap(convert);
 }
 
-function tableRow(line: number, given: Cells, places: ReadonlyMap<string, number>): CsvRow {
+function tableRow(line: number, given: Cells, layout: InfluxLayout): CsvRow {
   if (typeof given === "string") return { line, cells: [], written: [], fault: given };
-  const cells = Array.from(places, () => "");
+  const cells = layout.names.map(() => "");
   const written: CsvRow["written"][number][] = [];
   for (const cell of given) {
-    const at = places.get(cell.name) as number;
+    const at = layout.placeOf(cell);
     if (cell.text === "") continue;
-    if (cells[at] !== "") return tableRow(line, `it has two values for ${cell.name}`, places);
+    if (cells[at] !== "") return tableRow(line, `it has two values for ${cell.name}`, layout);
     cells[at] = cell.text;
     written[at] = cell.written;
   }
   return { line, cells, written };
-}
-
-/** Returns a type for a column whose tables state different types. */
-function widen(
-  known: ColumnType | undefined,
-  { name, type = "text" }: Cell,
-  line: number,
-): ColumnType {
-  if (known === undefined || known === type) return type;
-  if (known === "tag" || type === "tag") {
-    throw invalid(line, `${name} is both a tag and a field: rename one of them`);
-  }
-  return [known, type].some((each) => each === "text" || each === "boolean") ? "text" : "float";
 }
 
 function invalid(line: number, text: string): CronosError {
@@ -130,32 +132,56 @@ function widthFault({ cells }: CsvRow, header: readonly string[]): string | unde
   return `it has ${pluralize(cells.length, "cells")}, and the header ${header.length}`;
 }
 
-const notTags = "its tags are not of the form key=value";
+/** Another program's table can have the columns `name`, `tags` and `time` too. */
+const notInflux = "it is not a row of InfluxDB";
+/** The shell prints nanoseconds, or 0 for an aggregate. `-precision rfc3339` prints UTC. */
+const shellTime = /^(?:-?\d+|\d{4}-\d\d-\d\dT[\d:.]+Z)$/;
 
 class TaggedCsv implements Dialect {
-  readonly #measurement: string;
+  /** Whether a row has tags. Without GROUP BY, the tags are ordinary columns. */
+  listsTags = false;
+  readonly #options: InfluxTableOptions;
   #header: readonly string[] = [];
+  #hasTagsColumn = false;
+  #hasSeveralTables = false;
+  /** Whether all rows are of the measurement, with times in nanoseconds. */
+  #isOwnMeasurement = true;
 
-  constructor(measurement: string) {
-    this.#measurement = measurement;
+  constructor(options: InfluxTableOptions) {
+    this.#options = options;
+  }
+
+  /** Whether the rows that were read show an export, and not an ordinary table with a name. */
+  get isExport(): boolean {
+    return this.#hasTagsColumn || this.#hasSeveralTables || this.#isOwnMeasurement;
   }
 
   read(row: CsvRow): Cells | undefined {
-    const [name = "", tags = "", time] = row.cells;
-    if (name === "name" && tags === "tags" && time === "time")
+    const [name = "", second = ""] = row.cells;
+    if (name === "name" && row.cells[second === "tags" ? 2 : 1] === "time") {
+      this.#hasTagsColumn ||= second === "tags";
+      this.#hasSeveralTables ||=
+        this.#header.length > 0 && this.#header.join() !== row.cells.join();
       return void (this.#header = row.cells);
+    }
+    const timeAt = this.#header.indexOf("time");
+    if (timeAt === 1 && !shellTime.test(second)) return notInflux;
     const fault = widthFault(row, this.#header);
     if (fault !== undefined) return fault;
-    const cells: Cell[] =
-      name === this.#measurement ? [] : [{ name: "name", text: name, type: "tag" }];
+    const { measurement, keepsName } = this.#options;
+    const isOwn = name === measurement && (timeAt === 2 || !keepsName);
+    this.#isOwnMeasurement &&= isOwn && /^(?:0|-?\d{16,19})$/.test(second);
+    const cells: Cell[] = isOwn ? [] : [{ name: "name", text: name, type: "tag" }];
+    const tags = timeAt === 2 ? second : "";
+    this.listsTags ||= tags !== "";
     // The HTTP API escapes commas in tags, and the influx shell does not.
     for (const pair of tags === "" ? [] : tags.split(/(?<!\\),(?=(?:\\.|[^,=\\])+=)/)) {
       const [, key, value = ""] = /^((?:\\.|[^=\\])+)=(.*)$/s.exec(pair) ?? [];
-      if (key === undefined) return notTags;
+      if (key === undefined) return notInflux;
       cells.push({ name: unescaped(key), text: unescaped(value), type: "tag" });
     }
     for (const [at, column] of this.#header.entries()) {
-      if (at >= 2)
+      if (at >= timeAt)
         cells.push({ name: column, text: row.cells[at] ?? "", written: row.written[at] });
     }
     return cells;

@@ -95,9 +95,9 @@ export async function inferRowToPointMapping({
     const column = source.columns.get(name);
     if (column?.isAmbiguous === true) throw usageError(`Column ${name}: ${column.reason}`);
     const isField = column?.isMeasured === true || target.isAllText === true;
-    const own = type === "unsigned" && negative.has(name) ? "float" : type;
-    // A column has the type `tag` or `text` in `stated` if the file itself says so.
     const stated = source.stated?.get(name);
+    const isUnsigned = type === "unsigned" || (stated === "unsigned" && type === "integer");
+    const own = isUnsigned ? (negative.has(name) ? "float" : "unsigned") : type;
     const chosen = stated === "tag" ? stated : isField || stated === "text" ? "string" : own;
     types.set(name, fixed.get(name) ?? chosen);
   }

@@ -247,3 +247,42 @@ test("a column of points is a field if it has amounts, and a tag if it has label
     assert.equal(summary.includes("as in --types 'v=text'"), type === "tag");
   }
 });
+
+test("fields of InfluxDB 2 keep their types if measurements declare them differently", async (t) => {
+  const table = (type: string, row: string) => [
+    `#datatype,string,long,dateTime:RFC3339,${type},string,string`,
+    ",result,table,_time,_value,_field,_measurement",
+    `,,0,2023-11-14T22:13:20Z,${row}`,
+  ];
+  const lines = [
+    table("string", "on,v,door"),
+    table("double", "21.5,v,temp"),
+    table("boolean", "true,v,lock"),
+    table("unsignedLong", "5,n,m"),
+  ];
+  const { rows, summary } = await imported(t, lines.flat().join("\n"));
+  assert.match(summary, /v_text string, _measurement tag, v float, v_boolean boolean, n unsigned/);
+  assert.deepEqual(rows.slice(1).toSorted(), [
+    "m,,1700000000,5,,,",
+    "m,_measurement=door,1700000000,,,,on",
+    "m,_measurement=lock,1700000000,,,true,",
+    "m,_measurement=temp,1700000000,,21.5,,",
+  ]);
+});
+
+test("the CSV of InfluxDB 1 is told from an ordinary table, and its fields from its tags", async (t) => {
+  const { write } = await importer(t);
+  const ns = "1700000000000000000";
+  const cases = [
+    [`name,time,host,x\nm,${ns},a,1.5`, "host tag, x float"],
+    [`name,time,x\nm,${ns},1.5\nname,time,w\nm3,${ns},9.5`, "x float, name tag, w float"],
+    [`name,time,x\nm,${ns},1.5\nbath,${ns},2.5`, "name tag, x float"],
+    ["name,time,x\nm,2024-01-31T10:00:00Z,1.5", "name tag, x float"],
+    [`name,tags,time,s\nm,room=a,${ns},on`, "room tag, s string"],
+    [`name,tags,time,room,x\nm,,${ns},a,1.5`, "room tag, x float"],
+  ] as const;
+  for (const [text, columns] of cases) {
+    const summary = await write(text, { series: "new.m", dryRun: true });
+    assert.equal(/columns: (.*)/.exec(summary)?.[1], columns, text);
+  }
+});
