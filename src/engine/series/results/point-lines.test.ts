@@ -37,3 +37,8 @@ test("encodeLineProtocol() refuses all points when one of many cannot be written
   points.push({ ...cpu(1), fields: {} });
   await assert.rejects(encodeLineProtocol(points), hasCode("INVALID_ARGUMENT"));
 });
+
+test("pointsToLineProtocol() refuses a field named time, which would be dropped", () => {
+  const point = { measurement: "ping", fields: { time: 12.5, ttl: 64 } };
+  assert.throws(() => pointsToLineProtocol([point]), /Invalid field "time"/);
+});

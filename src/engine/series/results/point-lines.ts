@@ -66,6 +66,9 @@ function lineOf({ measurement, tags = {}, fields, time }: Point): string {
   });
   const key = formatSeriesKey(requireNonEmptyName("measurement", measurement), pairs);
   const texts = Object.entries(fields).map(([name, value]) => {
+    // Line protocol drops this field without an error, as InfluxDB does.
+    if (name === "time")
+      throw refused("field", name, "another name, because time is the timestamp");
     return `${checkAndEscapeFieldName(name)}=${formatPointValue(name, value)}`;
   });
   if (texts.length === 0) throw refused("fields", "", "at least one");
