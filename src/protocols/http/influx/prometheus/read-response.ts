@@ -9,9 +9,10 @@ import { compareNamesByUtf8 } from "../../../../engine/series/state/statement-co
 import { parseNonFinite } from "../../../../models/series/catalog/metric-mapping.ts";
 import type { StoredMetric } from "../../../../models/series/catalog/metric-mapping.ts";
 import { MILLISECOND_NS } from "../../../../models/series/catalog/series-time.ts";
-import { nameLabel, tagKeyToLabelName } from "./label-tags.ts";
+import { nameLabel } from "./label-tags.ts";
 import type { Label, Sample } from "./messages.ts";
 import { timeSeriesCodec } from "./messages.ts";
+import type { NameScheme } from "./name-scheme.ts";
 import { encodeStaleMarker } from "./stale-marker.ts";
 
 /** The maximum size of a response before compression. */
@@ -19,23 +20,22 @@ const RESPONSE_BYTES_MAX = 100_000_000;
 
 interface EncodedSeries {
   readonly samples: Buffer[];
-  /** Whether several stored series have these labels, so that the samples must be sorted. */
-  isMerged: boolean;
+  /** The timestamp of the sample that was added last. */
+  timestamp: number;
+  /** Whether a timestamp repeats or goes back, as when several stored series have these labels. */
+  isUnordered: boolean;
 }
 
 export class ReadResponseBuilder {
   /** The series, keyed by their encoded labels as a binary string. */
   readonly #series = new Map<string, EncodedSeries>();
-  /** The series that the next chunk continues. */
-  #open: EncodedSeries | undefined;
   #length = 0;
 
   /** Adds a chunk with the columns time, value, non-finite value and stale. Throws TOO_LARGE. */
-  add(metric: StoredMetric, chunk: ResultSeries): void {
-    const series = this.#open ?? this.#begin(labelsOf(metric, chunk));
-    const piece = Buffer.concat(samplesOf(chunk));
+  add(labels: readonly Label[], chunk: ResultSeries): void {
+    const series = this.#seriesOf(labels);
+    const piece = Buffer.concat(samplesOf(chunk, series));
     series.samples.push(piece);
-    this.#open = chunk.isPartial ? series : undefined;
     this.#length += piece.length;
     if (this.#length <= RESPONSE_BYTES_MAX) return;
     const most = `expected at most ${RESPONSE_BYTES_MAX} bytes, query a shorter time range`;
@@ -43,25 +43,36 @@ export class ReadResponseBuilder {
   }
 
   finish(): Buffer {
-    const all = Array.from(this.#series, ([labels, { samples, isMerged }]) => {
-      const ordered = isMerged ? sortSamples(Buffer.concat(samples)) : samples;
+    const all = Array.from(this.#series, ([labels, { samples, isUnordered }]) => {
+      const ordered = isUnordered ? sortSamples(Buffer.concat(samples)) : samples;
       return encodeBytesField(1, Buffer.concat([Buffer.from(labels, "latin1"), ...ordered]));
     });
     return encodeBytesField(1, Buffer.concat(all));
   }
 
-  #begin(labels: readonly Label[]): EncodedSeries {
+  #seriesOf(labels: readonly Label[]): EncodedSeries {
     const key = timeSeriesCodec.encode({ labels, samples: [] }).toString("latin1");
-    const series = this.#series.get(key) ?? { samples: [], isMerged: false };
-    series.isMerged = this.#series.has(key);
+    const known = this.#series.get(key);
+    if (known !== undefined) return known;
+    const series = { samples: [], timestamp: -Infinity, isUnordered: false };
     this.#series.set(key, series);
     this.#length += key.length;
     return series;
   }
 }
 
-function labelsOf({ name: metric, label }: StoredMetric, { tags }: ResultSeries): Label[] {
-  const labels = new Map(tags.map(([key, value]) => [tagKeyToLabelName(key), value]));
+/** Returns the labels of a series. As OpenTelemetry specifies, tags with one name share the label. */
+export function labelsOf(
+  { name: metric, label }: StoredMetric,
+  { tags }: ResultSeries,
+  scheme: NameScheme,
+): Label[] {
+  const labels = new Map<string, string>();
+  for (const [key, value] of tags) {
+    if (value === "") continue;
+    const name = scheme.labelName(key);
+    labels.set(name, labels.has(name) ? `${labels.get(name)};${value}` : value);
+  }
   labels.set(nameLabel, metric);
   if (label !== undefined) labels.set(label.name, label.value);
   return Array.from(labels, ([name, value]) => ({ name, value }))
@@ -70,7 +81,7 @@ function labelsOf({ name: metric, label }: StoredMetric, { tags }: ResultSeries)
 }
 
 /** Encodes the samples of a chunk. Staleness markers are encoded separately, as raw bytes. */
-function samplesOf({ rows }: ResultSeries): Buffer[] {
+function samplesOf({ rows }: ResultSeries, series: EncodedSeries): Buffer[] {
   const pieces: Buffer[] = [];
   let samples: Sample[] = [];
   const flush = (): void => {
@@ -80,6 +91,8 @@ function samplesOf({ rows }: ResultSeries): Buffer[] {
   for (const [time, finite, nonFinite, isStale] of rows) {
     if (typeof time !== "bigint") continue;
     const timestamp = Number(time / MILLISECOND_NS);
+    series.isUnordered ||= timestamp <= series.timestamp;
+    series.timestamp = timestamp;
     const value = typeof finite === "number" ? finite : parseNonFinite(nonFinite);
     if (value !== undefined) samples.push({ value, timestamp });
     else if (isStale === true) {
@@ -91,7 +104,10 @@ function samplesOf({ rows }: ResultSeries): Buffer[] {
   return pieces;
 }
 
-/** Sorts encoded samples by time. They are not encoded again, which could change a marker's bits. */
+/**
+ * Sorts encoded samples by time, and keeps the last one of each millisecond. They are not encoded
+ * again, which could change a marker's bits.
+ */
 function sortSamples(bytes: Buffer): Buffer[] {
   const { samples } = timeSeriesCodec.decode(bytes);
   const reader = new ProtobufReader(bytes);
@@ -100,5 +116,8 @@ function sortSamples(bytes: Buffer): Buffer[] {
     reader.skip(reader.tag());
     return { timestamp, field: bytes.subarray(start, reader.at) };
   });
-  return encoded.sort((a, b) => a.timestamp - b.timestamp).map(({ field }) => field);
+  return encoded
+    .toSorted((a, b) => a.timestamp - b.timestamp)
+    .filter(({ timestamp }, at, all) => timestamp !== all[at + 1]?.timestamp)
+    .map(({ field }) => field);
 }

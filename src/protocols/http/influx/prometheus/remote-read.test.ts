@@ -10,6 +10,7 @@ async function reader(t: TestContext, lines: readonly string[]) {
   const { server, post, access } = await influxServer();
   t.after(() => server.close());
   assert.equal(await post("/write?db=db&precision=ms", lines.join("\n")), "204 ");
+  const labelNames = new Set<string>();
   const read = async (texts: readonly string[], headers = {}): Promise<string[] | number> => {
     const matchers = texts.map((text) => {
       const [name = "", operator = "", value = ""] = text.split(/(!=|=~|!~|=|<)/);
@@ -23,10 +24,11 @@ async function reader(t: TestContext, lines: readonly string[]) {
     if (statusCode !== 200) return statusCode;
     const { results } = readResponseCodec.decode(decompressSnappy(rawPayload, 1e6) ?? rawPayload);
     return (results[0]?.timeseries ?? []).map(({ labels, samples }) => {
+      for (const { name } of labels) labelNames.add(name);
       return `${labels.map(({ value }) => value).join()} ${samples.map(({ value }) => value).join()}`;
     });
   };
-  return { read, post, access };
+  return { read, post, access, labelNames };
 }
 
 test("remote read names the fields of line protocol, and matches these names", async (t) => {
@@ -74,4 +76,30 @@ test("remote read applies the pattern of an API key to the measurements", async 
   assert.deepEqual(await read(["__name__=cpu_idle"], key), ["cpu_idle 1"]);
   assert.equal(await read(["__name__=secret"], key), 403);
   assert.equal(await read(["__name__=~.+"], key), 403);
+});
+
+test("Prometheus 2 gets and matches names with underscores, and other clients the stored names", async (t) => {
+  const { read, labelNames } = await reader(t, [
+    "http.time,otel.scope=a value=1,p-9=2 1",
+    "http.time,otel.scope=b value=3 1",
+    "5xx,a.b=1,a_b=2 value=4 1",
+    "5xx,a.b=1 value=5 1",
+  ]);
+  const old = (...texts: string[]) => read(texts, { "user-agent": "Prometheus/2.42.0" });
+  assert.deepEqual(await old("__name__=http_time", "otel_scope=b"), ["http_time,b 3"]);
+  assert.deepEqual(await old("__name__=http_time", "otel_scope!~b|"), ["http_time,a 1"]);
+  assert.deepEqual(await old("__name__=http_time_p_9", "otel_scope=a"), ["http_time_p_9,a 2"]);
+  assert.deepEqual(await old("__name__=_5xx", "a_b=1"), ["_5xx,1 5"]);
+  assert.deepEqual(await old("a_b=1;2"), ["_5xx,1;2 4"]);
+  assert.deepEqual([...labelNames], ["__name__", "otel_scope", "a_b"]);
+  const headers = { "user-agent": "Prometheus/3.1.0" };
+  assert.deepEqual(await read(["__name__=http.time", "otel.scope=b"], headers), ["http.time,b 3"]);
+});
+
+test("remote read has one sample per millisecond, and no label __time__", async (t) => {
+  const { read, post } = await reader(t, ["m,__time__=t value=1 1"]);
+  await post("/write?db=db", "m,__time__=t value=2 1000100\nm,__time__=t value=3 2000000");
+  assert.deepEqual(await read(["time=t"]), ["m,t 2,3"]);
+  assert.deepEqual(await read(["__time__=t"]), []);
+  assert.deepEqual(await read(["__time__!=t"]), ["m,t 2,3"]);
 });

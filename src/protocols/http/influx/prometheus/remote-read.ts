@@ -13,7 +13,9 @@ import { buildQuery, readSeries } from "../read-series.ts";
 import type { Literal, QueryTarget } from "../read-series.ts";
 import { labelNameToTagKey, nameLabel } from "./label-tags.ts";
 import type { LabelMatcher, RemoteReadQuery } from "./messages.ts";
-import { ReadResponseBuilder } from "./read-response.ts";
+import { nameSchemeOf, unescapedNamesPattern } from "./name-scheme.ts";
+import type { NameScheme } from "./name-scheme.ts";
+import { labelsOf, ReadResponseBuilder } from "./read-response.ts";
 
 /** If more measurements than this could hold a metric, the fields of all of them are listed. */
 const CANDIDATES_MAX = 64;
@@ -22,6 +24,12 @@ const operators = ["=", "!=", "=~", "!~"];
 
 interface SelectedMetric extends StoredMetric {
   readonly measurement: string;
+  /** The tag keys of the measurement, if the matchers may name them differently. */
+  readonly tagKeys: readonly string[];
+}
+
+interface Selection extends RemoteReadQuery {
+  readonly scheme: NameScheme;
 }
 
 /** Returns the encoded ReadResponse. Rejects with the query's error, or with TOO_LARGE. */
@@ -29,19 +37,25 @@ export async function answerReadQuery(
   query: RemoteReadQuery,
   target: QueryTarget,
 ): Promise<Buffer> {
-  const metrics = await findMetrics(query, target);
-  const select = buildQuery((literal) => metrics.map((each) => selectOf(each, query, literal)));
   const { database, request, backend } = target;
+  const scheme = nameSchemeOf(String(request.headers["user-agent"]));
+  const wanted = { ...query, scheme };
+  const metrics = await findMetrics(wanted, target);
+  const select = buildQuery((literal) => metrics.map((each) => selectOf(each, wanted, literal)));
   backend.access.authorizeQuery(request.caller, select.statements, { ...request, database });
   const response = new ReadResponseBuilder();
   for await (const { statementId, series } of readSeries(select, target)) {
-    response.add(metrics[statementId] as SelectedMetric, series);
+    const labels = labelsOf(metrics[statementId] as SelectedMetric, series, scheme);
+    const valueOf = (label: string) => labels.find(({ name }) => name === label)?.value ?? "";
+    // The SELECT has no condition for a label that is made of several tags.
+    const isMatch = query.matchers.every((each) => matches(each, valueOf(each.name)));
+    if (isMatch) response.add(labels, series);
   }
   return response.finish();
 }
 
 async function findMetrics(
-  { matchers }: RemoteReadQuery,
+  { matchers, scheme }: Selection,
   target: QueryTarget,
 ): Promise<SelectedMetric[]> {
   const { database, request, backend } = target;
@@ -58,24 +72,46 @@ async function findMetrics(
     return [`SELECT value FROM ${source} WHERE ${conditions.join(" AND ")}`];
   });
   backend.access.authorizeQuery(caller, probe.statements, { database, client });
-  const show = buildQuery((literal) => {
-    const sources = candidates?.map((name) => literal("identifier", name)).join(", ") ?? "/.*/";
-    return [`SHOW FIELD KEYS FROM ${sources}`];
-  });
-  const fields = new Map<string, (readonly [string, string])[]>();
-  for await (const { series } of readSeries(show, target)) {
-    if (!mayRead(series.name)) continue;
-    const rows = series.rows.map(([name, type]) => [String(name), String(type)] as const);
-    fields.set(series.name, (fields.get(series.name) ?? []).concat(rows));
-  }
+  const sources = (literal: Literal): string => {
+    if (candidates === undefined) return "/.*/";
+    if (scheme.isEscaped && candidates.some((name) => name.includes("_"))) {
+      return literal("regex", unescapedNamesPattern(candidates));
+    }
+    return candidates.map((name) => literal("identifier", name)).join(", ");
+  };
+  const fields = await listKeys((literal) => `SHOW FIELD KEYS FROM ${sources(literal)}`, target);
+  const mayBeEscaped = matchers.some(({ name }) => name !== nameLabel && name.includes("_"));
+  const tags =
+    scheme.isEscaped && mayBeEscaped
+      ? await listKeys((literal) => `SHOW TAG KEYS FROM ${sources(literal)}`, target)
+      : undefined;
   const found: SelectedMetric[] = [];
   const add = ([measurement, own]: [string, (readonly [string, string])[]]): void => {
-    for (const metric of metricsOfMeasurement(measurement, own)) {
-      if (matchers.every((each) => allows(each, metric))) found.push({ ...metric, measurement });
+    if (!mayRead(measurement)) return;
+    const tagKeys = tags?.get(measurement)?.map(([key]) => key) ?? [];
+    for (const stored of metricsOfMeasurement(measurement, own)) {
+      const metric = { ...stored, name: scheme.metricName(stored.name), measurement, tagKeys };
+      if (matchers.every((each) => allows(each, metric))) found.push(metric);
     }
   };
   await forEachTimeSliced(fields, add, signal);
   return found;
+}
+
+/** Runs a SHOW statement, and returns the keys of each measurement with their types. */
+async function listKeys(
+  statement: (literal: Literal) => string,
+  target: QueryTarget,
+): Promise<Map<string, (readonly [string, string])[]>> {
+  const keys = new Map<string, (readonly [string, string])[]>();
+  for await (const { series } of readSeries(
+    buildQuery((literal) => [statement(literal)]),
+    target,
+  )) {
+    const rows = series.rows.map(([name, type]) => [String(name), String(type)] as const);
+    keys.set(series.name, (keys.get(series.name) ?? []).concat(rows));
+  }
+  return keys;
 }
 
 /** Returns the measurements that can hold the metric, or undefined if any measurement can. */
@@ -95,15 +131,18 @@ function fixedLabel({ name, label }: StoredMetric, wanted: string): string | und
   return wanted === label?.name ? label.value : undefined;
 }
 
-function allows({ type, name, value }: LabelMatcher, metric: StoredMetric): boolean {
-  const text = fixedLabel(metric, name);
-  if (text === undefined) return true;
+function allows(matcher: LabelMatcher, metric: StoredMetric): boolean {
+  const text = fixedLabel(metric, matcher.name);
+  return text === undefined || matches(matcher, text);
+}
+
+function matches({ type, value }: LabelMatcher, text: string): boolean {
   const isMatch = type < 2 ? text === value : compileCachedRegex(anchored(value)).test(text);
   return isMatch === (type % 2 === 0);
 }
 
 /** Returns a SELECT with the columns that ReadResponseBuilder expects. */
-function selectOf(metric: SelectedMetric, query: RemoteReadQuery, literal: Literal): string {
+function selectOf(metric: SelectedMetric, query: Selection, literal: Literal): string {
   const columns = [
     `${literal("identifier", metric.field)}::float`,
     `${literal("identifier", nonFiniteFieldOf(metric.field))}::string`,
@@ -111,7 +150,14 @@ function selectOf(metric: SelectedMetric, query: RemoteReadQuery, literal: Liter
   ];
   const conditions = query.matchers
     .filter(({ name }) => fixedLabel(metric, name) === undefined)
-    .map((each) => conditionOn(each, literal));
+    .flatMap((each) => {
+      const keys = new Set([labelNameToTagKey(each.name), ...metric.tagKeys]);
+      const named = [...keys].filter((key) => query.scheme.labelName(key) === each.name);
+      const stored = named.length > 1 ? named.filter((key) => metric.tagKeys.includes(key)) : named;
+      return stored.length === 1
+        ? stored.map((name) => conditionOn({ ...each, name }, literal))
+        : [];
+    });
   const where = [`time >= ${query.from}ms`, `time <= ${query.to}ms`, ...conditions].join(" AND ");
   const source = literal("identifier", metric.measurement);
   return `SELECT ${columns.join(", ")} FROM ${source} WHERE ${where} GROUP BY *`;
