@@ -47,8 +47,11 @@ const headers: Readonly<Record<string, string>> = {
 export class OtlpLineConverter {
   /** The deltas of the request. convert() yields no lines for them: see delta-writer.ts. */
   readonly deltas: Delta[] = [];
-  /** The fields of the other data points, by type, series and time. */
-  readonly #seen = new Map<string, string>();
+  /**
+   * The lines of the other data points, by type, series and time. Only the last one is written,
+   * because the storage would merge their fields.
+   */
+  readonly #lines = new Map<string, string>();
   #characters = 0;
   readonly #encoding: OtlpEncoding;
   readonly #drops: DroppedSampleCounter;
@@ -59,12 +62,13 @@ export class OtlpLineConverter {
   }
 
   /** Yields the lines for an encoded request. Throws INVALID_ARGUMENT. */
-  convert(bytes: Buffer): LineGenerator {
+  *convert(bytes: Buffer): LineGenerator {
     const request = { name: "Body", type: "Request", bytes };
-    return this.#linesIn(request, { metric: "", tags: new Map() });
+    yield* this.#collect(request, { metric: "", tags: new Map() });
+    yield* this.#lines.values();
   }
 
-  *#linesIn(container: EncodedField, outer: Context): LineGenerator {
+  *#collect(container: EncodedField, outer: Context): LineGenerator {
     const headerName = headers[container.type];
     let header: EncodedField | undefined;
     // Find the header field in a first pass, because it may come after the contents that it applies
@@ -76,8 +80,8 @@ export class OtlpLineConverter {
     const context = header === undefined ? outer : this.#withHeader(outer, header);
     for (const part of this.#encoding.partsOf(container)) {
       if (part === undefined || part.name === headerName) yield;
-      else if (part.name === "dataPoints") yield this.#tryLine(part, context);
-      else yield* this.#linesIn(part, context);
+      else if (part.name === "dataPoints") yield void this.#tryAdd(part, context);
+      else yield* this.#collect(part, context);
     }
     yield;
   }
@@ -101,23 +105,23 @@ export class OtlpLineConverter {
     }
   }
 
-  #tryLine(part: EncodedField, context: Context): string | undefined {
+  #tryAdd(part: EncodedField, context: Context): void {
     const name = `metric ${JSON.stringify(context.metric.slice(0, 100))}`;
     let fault = context.fault ?? (context.metric === "" ? "it has no name" : undefined);
     try {
-      if (fault === undefined) return this.#line(part, context, name);
+      if (fault === undefined) return this.#add(part, context, name);
     } catch (error) {
       if (!isCronosError(error, "INVALID_ARGUMENT")) throw error;
       fault = error.message;
     }
     this.#drops.add("invalid", `${name}: ${fault}`);
-    if (this.#drops.countOf(["invalid"]) <= INVALID_POINTS_MAX) return undefined;
+    if (this.#drops.countOf(["invalid"]) <= INVALID_POINTS_MAX) return;
     throw invalidOtlpError(
       `More than ${INVALID_POINTS_MAX} data points are invalid: ${name}: ${fault}`,
     );
   }
 
-  #line(part: EncodedField, context: Context, name: string): string | undefined {
+  #add(part: EncodedField, context: Context, name: string): void {
     const point = asMessage(this.#encoding.decode(part), "a data point");
     const time = asInteger(point.get("timeUnixNano"), "timeUnixNano", "unsigned");
     if (time === 0n) throw invalidOtlpError("a data point has no timeUnixNano");
@@ -138,11 +142,11 @@ export class OtlpLineConverter {
     if (this.#characters > LINE_PROTOCOL_BYTES_MAX) throw linesTooLargeError();
     if (isDelta) return void this.deltas.push({ metric, tags, key, fields, time });
     const identity = `${part.type} ${time} ${key}`;
-    if ((this.#seen.get(identity) ?? text) !== text) {
+    const line = `${key} ${text} ${time}`;
+    if ((this.#lines.get(identity) ?? line) !== line) {
       this.#drops.add("refused", `${name}: a data point with the same attributes and time follows`);
     }
-    this.#seen.set(identity, text);
-    return `${key} ${text} ${time}`;
+    this.#lines.set(identity, line);
   }
 }
 

@@ -135,3 +135,20 @@ test("/v1/metrics keeps all deltas with one end time, and stores a retry once", 
   }
   await server.close();
 });
+
+test("a data point replaces an earlier one of its request as a whole", async () => {
+  const { server, post, csv } = await otlpServer();
+  const histogram = (bound: number) => ({
+    count: 1,
+    explicitBounds: [bound],
+    bucketCounts: [1, 0],
+  });
+  const body = request(
+    metric("gauge", { asDouble: 1.5 }, { asDouble: "NaN" }),
+    metric("histogram", histogram(1), histogram(2)),
+  );
+  assert.match(await post("/v1/metrics", body, json), /"rejectedDataPoints":"2"/);
+  assert.equal(await csv("gauge"), "value_nonfinite\nNaN\n");
+  assert.equal(await csv("histogram"), "count,le_2,le_inf\n1,1,1\n");
+  await server.close();
+});
