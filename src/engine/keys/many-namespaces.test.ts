@@ -59,7 +59,7 @@ test("namespaces.purge() deletes a limited number of topics in each operation", 
   const steps = new Map<number, number>();
   topics.model.onTopicRemoved = () => steps.set(shard.written, (steps.get(shard.written) ?? 0) + 1);
   await engine.namespaces.purge("a");
-  // The 56 topics of the batch are deleted together.
-  assert.deepEqual([...steps.values()], [50, 20 + 15 + 56]);
+  // Each of the 56 topics of the batch counts as three.
+  assert.deepEqual([...steps.values()], [50, 20 + 10, 17, 17, 11 + 15 + 1]);
   assert.deepEqual([...topics.model.catalog.topics()], []);
 });

@@ -30,6 +30,7 @@ import { SharedKeyspaceServices } from "../keys/shared-keyspace-services.ts";
 import { KeyspaceEventPublisher } from "../keys/keyspace-events.ts";
 import { NamespacesService } from "../keys/namespaces-service.ts";
 import type { PurgeBudget } from "../keys/namespaces-service.ts";
+import { purgeTopics } from "../../models/events/results/topic-purge.ts";
 import { PubSub } from "../keys/pubsub.ts";
 import { WarningThrottle } from "../common/warning-throttle.ts";
 import { LuaScriptService } from "../scripts/scripts.ts";
@@ -253,7 +254,9 @@ export class EngineServices {
   #openNamespaces(): NamespacesService {
     const purge = (tx: Transaction, id: number, budget: PurgeBudget): boolean => {
       if (!this.documents.purgeNamespace(tx, id)) return false;
-      if (!this.#model.catalog.removeNamespace(tx, id, budget)) return false;
+      // An earlier release would let joins run if it became the leader between two steps.
+      if (this.#deps.leading?.olderNode?.() !== undefined) budget.topics = Number.POSITIVE_INFINITY;
+      if (!purgeTopics(tx, this.#model.catalog, { namespaceId: id, budget })) return false;
       this.limits.caches.purge(tx, id);
       return true;
     };

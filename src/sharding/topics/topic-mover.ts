@@ -80,11 +80,13 @@ export class TopicMover {
   readonly #times = new Map<string, number>();
   /** Shards that have confirmed, over their present link, that they have all their topics. */
   readonly #complete = new Set<number>();
+  /** The removed topics of other shards for which #reportRemoved() has not begun. */
+  readonly #removedIds: number[] = [];
   /** The number of required moves that are queued or running. */
   #needed = 0;
 
   constructor(deps: TopicMoverDependencies) {
-    const { model, links, shard, routes, places } = deps;
+    const { model, links, routes, places } = deps;
     this.#deps = deps;
     for (const topic of Array.from(model.catalog.topics())) {
       if (isRemoteTopic(topic)) routes.remoteTopics.set(topic.id, copyTopicLocation(topic));
@@ -95,9 +97,8 @@ export class TopicMover {
     model.onTopicRemoved = ({ id }) => {
       places.changed(id);
       if (!routes.remoteTopics.has(id)) return;
-      void deps.tasks
-        .retryUntilDone("Removing a topic", () => shard.tipDurable())
-        .then(() => this.#removed(id));
+      // The topics of one operation are reported together, because a shard receives its whole list.
+      if (this.#removedIds.push(id) === 1) void Promise.resolve().then(() => this.#reportRemoved());
     };
   }
 
@@ -303,12 +304,18 @@ export class TopicMover {
     await tidied;
   }
 
-  #removed(topicId: number): void {
-    const { routes, model } = this.#deps;
-    const location = routes.remoteTopics.get(topicId);
-    if (location === undefined || model.catalog.byId(topicId) !== undefined) return;
-    routes.remoteTopics.delete(topicId);
-    for (const shard of shardsOfTopic(location)) void this.#sendTopics(shard);
+  async #reportRemoved(): Promise<void> {
+    const { routes, model, tasks, shard: meta } = this.#deps;
+    const topicIds = this.#removedIds.splice(0);
+    await tasks.retryUntilDone("Removing a topic", () => meta.tipDurable());
+    const shards = new Set<number>();
+    for (const topicId of topicIds) {
+      const location = routes.remoteTopics.get(topicId);
+      if (location === undefined || model.catalog.byId(topicId) !== undefined) continue;
+      routes.remoteTopics.delete(topicId);
+      for (const shard of shardsOfTopic(location)) shards.add(shard);
+    }
+    for (const shard of shards) void this.#sendTopics(shard);
   }
 
   /**

@@ -8,6 +8,7 @@
  *   1  number u48, 1, index u32        BatchChildOutcome
  *   2  time u48, number u48            a task of batch-maintenance.ts: the next chunk
  *   3  topic id u32                    the progress of link-recheck.ts
+ *   4  namespace u32                   true, while topic-purge.ts deletes its topics
  *
  * An unfinished child also has a link, [number, index], under its topic and id. The record that
  * counts the child deletes the link, so a child counts once however often it is delivered.
@@ -84,6 +85,8 @@ export const batchRowKeys = {
   task: (at: number, number: number): Key =>
     batchTasksPrefix + encodeKeyU48(at) + encodeKeyU48(number),
   recheck: (topicId: number): Key => linkRechecksPrefix + encodeKeyU32(topicId),
+  purge: (namespaceId: number): Key =>
+    jobBatchRowPrefix + encodeKeyU8(4) + encodeKeyU32(namespaceId),
   links: (topicId: number): Key => jobBatchChildRowPrefix + encodeKeyU32(topicId),
   link: (topicId: number, id: string): Key => batchRowKeys.links(topicId) + encodeKeyText(id),
   backlog: (topicId: number): Key => childBacklogRowPrefix + encodeKeyU32(topicId),

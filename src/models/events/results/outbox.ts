@@ -17,6 +17,7 @@ import {
 } from "../topics/rows.ts";
 import type { BatchRow, BatchChildOutcome } from "./batch-rows.ts";
 import type { RunMessage } from "./run-message.ts";
+import { areTopicsBeingPurged } from "./topic-purge.ts";
 
 /**
  * A message about the batch `number`, sent to the shard that stores all batches (the meta shard).
@@ -82,6 +83,9 @@ export class CrossShardOutbox {
 
   send(tx: Transaction, message: OutboxMessage): void {
     const { catalog, isMeta, receive } = this.#deps;
+    const startsWork =
+      message.kind === "release" || message.kind === "run" || message.kind === "copy";
+    if (startsWork && areTopicsBeingPurged(tx, message.namespaceId)) return;
     const ref = "topic" in message ? topicRef(message.namespaceId, message.topic) : undefined;
     const isHere = ref === undefined || catalog.find(ref)?.isWhole !== false;
     // Handle a local message immediately only on the meta shard. Other shards queue even messages

@@ -269,23 +269,6 @@ export class TopicCatalog {
     return topic;
   }
 
-  /** Removes as many topics of a namespace as the budget allows, and returns whether none is left. */
-  removeNamespace(tx: Transaction, namespaceId: number, budget: { topics: number }): boolean {
-    for (const { ref, jobs } of this.topicsIn(namespaceId)) {
-      if (jobs.hasBatches === true || jobs.hasRunRows === true) continue;
-      if (budget.topics <= 0) return false;
-      budget.topics--;
-      this.remove(tx, ref);
-    }
-    // The topics of batches and runs go together. Otherwise the end of the children would let a
-    // join or a parent run.
-    const linked = [...this.topicsIn(namespaceId)];
-    if (linked.length > 0 && budget.topics <= 0) return false;
-    budget.topics -= linked.length;
-    for (const { ref } of linked) this.remove(tx, ref);
-    return true;
-  }
-
   lastTopicId(view: ReadView): number {
     return readCounters(view).nextTopicId - 1;
   }
