@@ -1,18 +1,26 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
+import { must } from "../../base/assert.ts";
+import { CronosError } from "../../base/errors.ts";
+import { commandAccessRequest } from "../auth/access-request.ts";
+import { initialUserState, UserPermissions } from "../auth/access.ts";
+import { namespaceCommandPermissions } from "../auth/namespace-access.ts";
+import { CallGate } from "../common/call-gate.ts";
+import type { Engine } from "../engine.ts";
 import { open } from "../open/open.ts";
 import { withCallOrder } from "../library/ordered-database.ts";
+import type { TreeGuard } from "./tree-check.ts";
 
 /** More than one slice handles. */
 const COUNT = 9_000;
 
-async function openWithChildren(t: TestContext) {
+async function openWithChildren(t: TestContext, count = COUNT) {
   const engine = await open(":memory:");
   t.after(() => engine.close());
   const { shard, namespaces, clock } = engine.shardParts;
   await shard.execute((tx) => {
-    for (let at = 0; at < COUNT; at++) namespaces.create(tx, `a.n${at}`);
+    for (let at = 0; at < count; at++) namespaces.create(tx, `a.n${at}`);
   });
   const turn = () => new Promise((resolve) => clock.soon(() => resolve("turn")));
   return { engine, ordered: withCallOrder(engine).namespaces, turn };
@@ -62,4 +70,66 @@ test("namespaces.purge() deletes a limited number of topics in each operation", 
   // Each of the 56 topics of the batch counts as three.
   assert.deepEqual([...steps.values()], [50, 20 + 10, 17, 17, 11 + 15 + 1]);
   assert.deepEqual([...topics.model.catalog.topics()], []);
+});
+
+/** A user who may use the descendants of "a" and "b" whose paths end in a digit. */
+function restricted(engine: Engine, word: string, paths: readonly string[]) {
+  const rulesOf = (namespaces: readonly string[]) =>
+    new UserPermissions({ ...initialUserState, commands: ["+@all"], namespaces });
+  const user = {
+    access: rulesOf(["a", "b", "?.n*[0-9]"]),
+    revoke: () => void (user.access = rulesOf(["a", "b", "?.n*[1-9]"])),
+    /** The number of descendants in each call of the guard. */
+    parts: [] as number[],
+  };
+  const guard: TreeGuard = {
+    permissions: () => user.access,
+    check(namesBelow) {
+      const names = [...namesBelow(must(paths[0]))];
+      user.parts.push(names.length);
+      const needs = namespaceCommandPermissions(word, paths, () => names);
+      const denial = user.access.denial({ ...commandAccessRequest(word, []), ...needs });
+      if (denial !== undefined) throw new CronosError("PERMISSION_DENIED", denial.object);
+    },
+  };
+  return { user, api: engine.namespacesFor(guard, new CallGate(engine.shardParts.clock)) };
+}
+
+test("a restricted user's tree is checked in parts, and only once for a purge", async (t) => {
+  const { engine } = await openWithChildren(t, 600);
+  const moving = restricted(engine, "move", ["a", "b"]);
+  const moved = moving.api.move("a", "b");
+  await Promise.all([engine.namespaces.create("a.n1.n2.n3"), engine.namespaces.create("c"), moved]);
+  assert.deepEqual([Math.max(...moving.user.parts), moving.user.parts.at(-1)], [256, 3]);
+  await restricted(engine, "remove", ["b"]).api.remove("b");
+  const purging = restricted(engine, "purge", ["b"]);
+  await purging.api.purge("b");
+  assert.deepEqual(purging.user.parts.filter(Boolean), [256, 256, 90]);
+});
+
+test("a change during the check of a tree is not missed", async (t) => {
+  type Change = (engine: Engine, user: { revoke(): void }) => unknown;
+  const rows: readonly (readonly [denied: string, Change])[] = [
+    ["a.n1.secret", ({ namespaces }) => namespaces.create("a.n1.secret")],
+    ["a.n1.secret", ({ namespaces }) => namespaces.create("a.n1.secret.n2")],
+    ["a.n1.n2.secret", ({ namespaces }) => namespaces.move("c", "a.n1.n2")],
+    ["a.secret", ({ namespaces: it }) => Promise.all([it.move("a", "d"), it.move("c", "a")])],
+    ["a.n0", (_engine, user) => user.revoke()],
+    [
+      "a.secret",
+      ({ shardParts: { shard, namespaces } }) =>
+        shard.execute((tx) => {
+          namespaces.create(tx, "a.secret");
+          for (let at = 0; at < 2_000; at++) namespaces.create(tx, `c.n${at}`);
+        }),
+    ],
+  ];
+  for (const [message, change] of rows) {
+    const { engine } = await openWithChildren(t, 300);
+    await engine.namespaces.create("c.secret");
+    const { user, api } = restricted(engine, "remove", ["a"]);
+    const refused = assert.rejects(api.remove("a"), { code: "PERMISSION_DENIED", message });
+    await Promise.all([change(engine, user), refused]);
+    assert.equal(await engine.namespaces.exists("a"), true);
+  }
 });

@@ -14,7 +14,6 @@ import {
 } from "../../models/namespaces/databases.ts";
 import { noSuchNamespaceError } from "../../models/namespaces/namespace-error.ts";
 import {
-  applyNamespaceMove,
   createNamespace,
   fitsAfterMove,
   requireNamespaceId,
@@ -35,12 +34,13 @@ import type { Shard } from "../../shard/shard.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import { ResumableView } from "../../store/resumable-view.ts";
-import type { ListDescendantNamespaces } from "../auth/namespace-access.ts";
 import type { CallGate } from "../common/call-gate.ts";
 import { globalNamespace } from "../common/session-namespace.ts";
 import type { SessionNamespace } from "../common/session-namespace.ts";
 import { executeReadInSlices } from "./execute-read.ts";
 import type { CacheSettings, CacheStatus, NamespacesApi } from "./namespaces-api.ts";
+import { NamespaceAdditions, TreeCheck } from "./tree-check.ts";
+import type { TreeGuard } from "./tree-check.ts";
 
 /** The number of namespaces deleted per purge step. Each has 16 numbered databases to clear. */
 const PURGE_STEP = 20;
@@ -53,6 +53,18 @@ const models: readonly NamespaceRowRanges[] = [
   keyRanges,
   (namespaceId) => [new ZMapKeyspace(namespaceId)],
 ];
+
+const unrestricted: TreeGuard = { check: () => {}, permissions: () => undefined };
+
+/** A move, or without `to` a removal. */
+export interface TreeChange {
+  readonly from: string;
+  readonly to?: string | undefined;
+  readonly guard: TreeGuard;
+  readonly mayPause: boolean;
+}
+
+type Operation = (tx: Transaction) => void;
 
 /** What the running step of a purge may still delete. */
 export interface PurgeBudget {
@@ -79,11 +91,12 @@ export class NamespacesService {
   /** It is set later, because the caches depend on this service. */
   caches: NamespaceCaches | undefined;
   /** The library's interface, in which each call is a separate transaction. */
-  readonly api: NamespacesApi = this.apiFor(() => {});
+  readonly api: NamespacesApi = this.apiFor();
   readonly #shard: Shard;
   readonly #clock: SchedulerClock;
-  /** The moves that prepareMove() has begun to check, as long as their subtrees are unchanged. */
+  /** The moves that #prepareMove() has begun to check, as long as their subtrees are unchanged. */
   readonly #checkedMoves = new Set<NamespaceMove>();
+  readonly #additions = new NamespaceAdditions();
   /** Caches the namespace at each path, as of the shard's newest state. */
   readonly #known = new Map<string, SessionNamespace>();
   /** Maps ids to paths. It is built on first use. */
@@ -104,15 +117,21 @@ export class NamespacesService {
     this.#shard = shard;
     this.#onMoved = onMoved;
     this.#onPurge = onPurge;
-    shard.attach({ rebuild: () => this.#changed() });
+    shard.attach({ rebuild: () => this.#replaced() });
   }
 
   /**
-   * Like `api`, for a restricted user. `check` runs inside each transaction, so it sees the current
-   * tree, and throws if the operation is not allowed. A move pauses only if it can hold `gate`.
+   * Like `api`, for a restricted user. The guard runs inside each transaction, so it sees the current
+   * tree. A move or removal pauses only if it can hold `gate`.
    */
-  apiFor(check: (namesBelow: ListDescendantNamespaces) => void, gate?: CallGate): NamespacesApi {
-    const checkIn = (view: ReadView): void => check((path) => descendantNamespacePaths(view, path));
+  apiFor(guard = unrestricted, gate?: CallGate): NamespacesApi {
+    const checkIn = (view: ReadView): void =>
+      guard.check((path) => descendantNamespacePaths(view, path));
+    const change = (from: string, to?: string): Promise<void> => {
+      const operation = this.prepareChange({ from, to, guard, mayPause: gate !== undefined });
+      if (typeof operation === "function") return this.#shard.execute(operation);
+      return must(gate).after(operation, (prepared) => this.#shard.execute(prepared));
+    };
     const execute = <T>(operation: (tx: Transaction) => T): Promise<T> => {
       return this.#shard.execute((tx) => {
         checkIn(tx);
@@ -128,13 +147,9 @@ export class NamespacesService {
           return listNamespacesInSteps(view, path);
         });
       },
-      move: (from, to) => {
-        const prepared = gate && this.prepareMove(from, to);
-        if (gate !== undefined && prepared !== undefined) return gate.after(prepared, execute);
-        return execute((tx) => this.move(tx, from, to));
-      },
-      remove: (path) => execute((tx) => this.remove(tx, path)),
-      purge: (path) => this.purge(path, checkIn),
+      move: change,
+      remove: (path) => change(path),
+      purge: (path) => this.purge(path, guard),
       setCache: (path, { ...settings }) => {
         return execute((tx) => must(this.caches).set(tx, this.find(tx, path).id, settings));
       },
@@ -218,32 +233,57 @@ export class NamespacesService {
     createNamespace(tx, path);
     for (const move of this.#checkedMoves)
       if (path.startsWith(`${move.from}.`)) this.#checkedMoves.delete(move);
+    tx.onApplied(() => this.#additions.add({ path, isTree: false }));
     this.#markChanging(tx);
   }
 
-  move(tx: Transaction, from: string, to: string): void {
-    moveNamespace(tx, from, to);
+  /**
+   * Returns the operation that checks the permissions and makes the change. If that would take long,
+   * returns a promise, and first checks the tree in slices.
+   */
+  prepareChange({ from, to, guard, mayPause }: TreeChange): Operation | Promise<Operation> {
+    const check = this.#checkOf(from, guard);
+    const checked = (operation: Operation): Operation => {
+      return (tx) => {
+        check.finish(tx);
+        operation(tx);
+      };
+    };
+    const prepare = (): Operation | Promise<Operation> => {
+      if (to === undefined) return checked((tx) => this.remove(tx, from));
+      const prepared = mayPause ? this.#prepareMove({ from, to }) : undefined;
+      return prepared?.then(checked) ?? checked((tx) => this.#move(tx, { from, to }));
+    };
+    return (mayPause ? check.prepare() : undefined)?.then(prepare) ?? prepare();
+  }
+
+  #checkOf(path: string, guard: TreeGuard): TreeCheck {
+    const deps = { shard: this.#shard, clock: this.#clock, additions: this.#additions };
+    return new TreeCheck(deps, path, guard);
+  }
+
+  #move(tx: Transaction, move: NamespaceMove): void {
+    moveNamespace(tx, move);
+    tx.onApplied(() => this.#additions.add({ path: move.to, isTree: true }));
     this.#changes(tx);
   }
 
   /**
-   * Returns undefined if move() takes less than a time slice. Otherwise checks the depth of the
+   * Returns undefined if #move() takes less than a time slice. Otherwise checks the depth of the
    * subtree in slices, and resolves with an operation that repeats the check only if it has changed.
    */
-  prepareMove(from: string, to: string): Promise<(tx: Transaction) => void> | undefined {
-    const move = { from, to };
+  #prepareMove(move: NamespaceMove): Promise<Operation> | undefined {
     if (!this.#isLongMove(move)) return undefined;
     const checked = executeReadInSlices({ shard: this.#shard, clock: this.#clock }, (view) => {
       this.#checkedMoves.add(move);
       return fitsAfterMove(view, move);
     });
     return checked.then((fits) => (tx) => {
-      applyNamespaceMove(tx, this.#checkedMoves.delete(move) ? { ...move, fits } : move);
-      this.#changes(tx);
+      this.#move(tx, this.#checkedMoves.delete(move) ? { ...move, fits } : move);
     });
   }
 
-  /** An invalid move is not long: move() reports its error. */
+  /** An invalid move is not long: #move() reports its error. */
   #isLongMove(move: NamespaceMove): boolean {
     const view = new ResumableView(this.#shard.tip);
     const step = tryOrUndefined(() => runSlice(fitsAfterMove(view, move), this.#clock));
@@ -257,11 +297,14 @@ export class NamespacesService {
   }
 
   /** Deletes a removed namespace with its data and descendants. Resolves when that is durable. */
-  async purge(path: string, check: (tx: Transaction) => void = () => {}): Promise<void> {
+  async purge(path: string, guard = unrestricted): Promise<void> {
+    const check = this.#checkOf(path, guard);
     let isGone = false;
     while (!isGone) {
+      const checking = check.prepare();
+      if (checking !== undefined) await checking;
       isGone = await this.#shard.execute((tx) => {
-        check(tx);
+        check.finish(tx);
         this.#changes(tx);
         const budget = { topics: PURGE_STEP_TOPICS };
         const onPurge = (_: Transaction, id: number): boolean => this.#onPurge(tx, id, budget);
@@ -298,7 +341,7 @@ export class NamespacesService {
 
   /** Drops all caches after replicated rows have moved or removed namespaces. */
   reload(): void {
-    this.#changed();
+    this.#replaced();
     this.#onMoved();
   }
 
@@ -315,6 +358,11 @@ export class NamespacesService {
     this.#changing = tx;
     tx.onApplied(() => void (this.#changing = undefined));
     tx.onUndone(() => void (this.#changing = before));
+  }
+
+  #replaced(): void {
+    this.#additions.reset();
+    this.#changed();
   }
 
   #changed(): void {

@@ -108,7 +108,7 @@ const seriesCalls = {
 export function withCallOrder(db: SliceableDatabase): EmbeddedDatabase {
   const gate = db.createGate();
   const eventsOf = memoized((api) => orderedEvents({ gate, api }));
-  const treeOf = memoized(() => orderedTree({ gate, api: db.namespacesFor(() => {}, gate) }));
+  const treeOf = memoized(() => orderedTree({ gate, api: db.namespacesFor(undefined, gate) }));
   const keysOf = memoized(() => {
     return orderedKeys({ gate, api: db.namespace(globalNamespace.name, gate).keys });
   });

@@ -23,7 +23,7 @@ export const operationNamesByCost: Readonly<Record<OperationCost, readonly strin
     "keys.sorted": "add increment score rank size count popMin popMax take wait",
     zmap: `get set delete deleteRange key mutate watch i64.get i64.set i64.increment f64.get f64.set
       f64.increment d128.get d128.set d128.increment`,
-    namespaces: "create exists remove setCache getCache",
+    namespaces: "create exists setCache getCache",
     bucket: "insertOne listIndexes watch create describe put createView",
     events: `publish subscribe work result reportProgress setFailurePolicy getBatch listBatches
       listBatchChildren startRun signalRun retryRun importRun claimRun writeOutput getRun
@@ -39,7 +39,7 @@ export const operationNamesByCost: Readonly<Record<OperationCost, readonly strin
     "keys.sets": "add delete members",
     "keys.sorted": "addMany range delete deleteByScore deleteByRank",
     zmap: "range",
-    namespaces: "list move purge",
+    namespaces: "list move remove purge",
     bucket: `insert insertMany find findOne aggregate count countDocuments distinct updateOne updateMany
       replaceOne deleteOne deleteMany findOneAndUpdate findOneAndReplace findOneAndDelete
       searchVectors createIndex dropIndex drop remove purge divide explain rename list dropAll`,

@@ -106,31 +106,31 @@ const refusals: readonly (readonly [
   ],
   [
     "move of a missing one",
-    (tx) => moveNamespace(tx, "no", "x"),
+    (tx) => moveNamespace(tx, { from: "no", to: "x" }),
     "NOSUCHNAMESPACE",
     "No such namespace: 'no'",
   ],
   [
     "move of one being removed",
-    (tx) => moveNamespace(tx, "gone", "x"),
+    (tx) => moveNamespace(tx, { from: "gone", to: "x" }),
     "NAMESPACEBEINGREMOVED",
     "Namespace 'gone' is being removed",
   ],
   [
     "move to one that is there",
-    (tx) => moveNamespace(tx, "a.b", "c"),
+    (tx) => moveNamespace(tx, { from: "a.b", to: "c" }),
     "NAMESPACEALREADYEXISTS",
     "Namespace already exists: c",
   ],
   [
     "move into itself",
-    (tx) => moveNamespace(tx, "a", "a.x"),
+    (tx) => moveNamespace(tx, { from: "a", to: "a.x" }),
     undefined,
     "Cannot move namespace 'a' into itself: 'a.x'",
   ],
   [
     "move to a place that is too deep for what is below",
-    (tx) => moveNamespace(tx, "a", "c.b.c.d.e.f.g.h.i.j"),
+    (tx) => moveNamespace(tx, { from: "a", to: "c.b.c.d.e.f.g.h.i.j" }),
     undefined,
     "Namespace 'c.b.c.d.e.f.g.h.i.j' exceeds the maximum allowed depth of 10",
   ],
@@ -178,7 +178,7 @@ test("moveNamespace() moves all descendants and keeps their ids", () => {
   const store = storeWith("a.b.c");
   const b = requireNamespaceId(store, "a.b");
   const c = requireNamespaceId(store, "a.b.c");
-  store.run((tx) => moveNamespace(tx, "a.b", "new.place"));
+  store.run((tx) => moveNamespace(tx, { from: "a.b", to: "new.place" }));
   assert.equal(requireNamespaceId(store, "new.place"), b);
   assert.equal(requireNamespaceId(store, "new.place.c"), c);
   assert.equal(namespaceExistsInView(store, "a.b"), false);
@@ -190,7 +190,7 @@ test("moveNamespace() moves all descendants and keeps their ids", () => {
 
 test("moveNamespace() allows paths up to the maximum depth", () => {
   const store = storeWith("x.y");
-  store.run((tx) => moveNamespace(tx, "x", "a.b.c.d.e.f.g.h.i"));
+  store.run((tx) => moveNamespace(tx, { from: "x", to: "a.b.c.d.e.f.g.h.i" }));
   assert.equal(namespaceExistsInView(store, "a.b.c.d.e.f.g.h.i.y"), true);
 });
 

@@ -200,11 +200,7 @@ export function* fitsAfterMove(view: ReadView, { from, to }: NamespaceMove): Ste
 }
 
 /** Moves a namespace, with everything in and below it, to another path. */
-export function moveNamespace(tx: Transaction, from: string, to: string): void {
-  applyNamespaceMove(tx, { from, to });
-}
-
-export function applyNamespaceMove(tx: Transaction, move: NamespaceMove): void {
+export function moveNamespace(tx: Transaction, move: NamespaceMove): void {
   const { from, to } = move;
   const source = parseNamespacePath(from);
   const target = parseNamespacePath(to);

@@ -13,8 +13,11 @@ import {
   scriptFlushAccessRequest,
 } from "../../engine/auth/library-request.ts";
 import { namespaceCommandPermissions } from "../../engine/auth/namespace-access.ts";
+import type { ListDescendantNamespaces } from "../../engine/auth/namespace-access.ts";
 import type { Account } from "../../engine/auth/user-store.ts";
 import type { EncodedEventsApi } from "../../engine/events/encoded-events.ts";
+import { firstDescendants } from "../../engine/keys/tree-check.ts";
+import type { TreeGuard } from "../../engine/keys/tree-check.ts";
 import { firstDenial } from "../../engine/operations/authorize.ts";
 import type { Session } from "../../engine/sessions/session.ts";
 import { aclRuleCategoriesOf } from "./categories.ts";
@@ -111,7 +114,36 @@ export function findClientCommandDenial(
 ): AccessDenial | undefined {
   const { account, session, server } = client;
   if (account.access.isUnrestricted || spec.flags.includes("no-auth")) return undefined;
-  return findAccountCommandDenial(account, { spec, args, session, events: server.engine.encoded });
+  const attempt = { spec, args, session, events: server.engine.encoded };
+  if (spec.group !== "namespace" || client.queue !== undefined || !session.context.isAutocommit)
+    return findAccountCommandDenial(account, attempt);
+  // The handler checks the rest of a large tree in slices, with namespaceTreeGuard().
+  const namesBelow = (path: string) => firstDescendants(session.namespacesBelow(path));
+  return findAccountCommandDenial(account, withDescendants(attempt, namesBelow));
+}
+
+/** Returns the check that NAMESPACE MOVE, REMOVE and PURGE run in each of their operations. */
+export function namespaceTreeGuard(
+  client: RespClient,
+  spec: CommandSpec,
+  args: readonly Buffer[],
+): TreeGuard {
+  const { account, session, server } = client;
+  const attempt = { spec, args, session, events: server.engine.encoded };
+  return {
+    permissions: () => account.access,
+    check(namesBelow) {
+      const denial = findAccountCommandDenial(account, withDescendants(attempt, namesBelow));
+      if (denial !== undefined) denyAccess(client, denial);
+    },
+  };
+}
+
+function withDescendants(
+  attempt: CommandToAuthorize,
+  namespacesBelow: ListDescendantNamespaces,
+): CommandToAuthorize {
+  return { ...attempt, session: { namespaceName: attempt.session.namespaceName, namespacesBelow } };
 }
 
 /** Returns the error message of redis-server 7, followed by a hint about what is allowed. */

@@ -5,7 +5,7 @@ import { must } from "../../../base/assert.ts";
 import { CronosError } from "../../../base/errors.ts";
 import { keyFromBytes, keyToBytes } from "../../../base/key.ts";
 import { homeNamespace, permittedNamespaces } from "../../../engine/auth/namespace-access.ts";
-import type { ListDescendantNamespaces } from "../../../engine/auth/namespace-access.ts";
+import type { TreeGuard } from "../../../engine/keys/tree-check.ts";
 import type { Account, UserStore } from "../../../engine/auth/user-store.ts";
 import type { CallGate } from "../../../engine/common/call-gate.ts";
 import type { BucketCallExecutor } from "../../../engine/documents/library/bucket-call-executor.ts";
@@ -54,13 +54,10 @@ export interface DataServiceBackend {
   eventsOf?(namespace: string): EventsApi;
   readonly users?: Pick<UserStore, "changes">;
   /**
-   * Returns the namespaces API. `check` runs with the namespaces that exist when an operation
+   * Returns the namespaces API. The guard runs with the namespaces that exist when an operation
    * executes, and throws PERMISSION_DENIED.
    */
-  namespacesFor?(
-    check: (namesBelow: ListDescendantNamespaces) => void,
-    gate?: CallGate,
-  ): NamespacesApi;
+  namespacesFor?(guard: TreeGuard, gate?: CallGate): NamespacesApi;
 }
 
 export interface DataCallContext extends OperationCaller {
@@ -93,9 +90,11 @@ const treeOf = (
   operation: OperationDefinition,
   args: OperationArguments,
 ): NamespacesApi => {
-  const check = (namesBelow: ListDescendantNamespaces) =>
-    authorizeOperation({ ...caller, namesBelow }, operation, args);
-  const tree = caller.database.namespacesFor?.(check, caller.gate);
+  const guard: TreeGuard = {
+    check: (namesBelow) => authorizeOperation({ ...caller, namesBelow }, operation, args),
+    permissions: () => caller.account?.access,
+  };
+  const tree = caller.database.namespacesFor?.(guard, caller.gate);
   if (tree !== undefined) return tree;
   throw new CronosError("INVALID_ARGUMENT", "Namespaces cannot be used in a transaction");
 };

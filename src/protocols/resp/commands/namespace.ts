@@ -2,6 +2,7 @@
  * Implements NAMESPACE, which manages the namespace tree and selects the connection's namespace.
  * Changes take effect immediately, and are not part of an open transaction.
  */
+import { must } from "../../../base/assert.ts";
 import { permittedNamespaces } from "../../../engine/auth/namespace-access.ts";
 import { andThen } from "../../../engine/documents/maybe-promise.ts";
 import { connectionClosedError } from "../../../engine/sessions/call-context.ts";
@@ -12,6 +13,7 @@ import {
   listNamespacesInSteps,
 } from "../../../models/namespaces/namespaces.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
+import { namespaceTreeGuard } from "../access.ts";
 import { waitUntilWritesAllowed } from "../command-writes.ts";
 import type { RespClient } from "../command.ts";
 import { ReplyError } from "../reply-error.ts";
@@ -66,15 +68,12 @@ const subcommands: SubcommandDefinitions = {
   move: {
     arity: 4,
     summary: "Moves a namespace, with its data and children, to another path",
-    run: move,
+    run: (client, args, reply) => changeTree(client, [Buffer.from("move"), ...args], reply),
   },
   remove: {
     arity: 3,
     summary: "Removes a namespace and its children; NAMESPACE PURGE deletes the data",
-    run: ({ session }, [path], reply) => {
-      session.writeApart((tx) => session.namespaces.remove(tx, String(path)));
-      reply.ok();
-    },
+    run: (client, args, reply) => changeTree(client, [Buffer.from("remove"), ...args], reply),
   },
   purge: {
     arity: 3,
@@ -111,15 +110,17 @@ function list(client: RespClient, args: readonly Buffer[], reply: ReplyWriter) {
   return writeReply(session, reply, answer);
 }
 
-function move(client: RespClient, args: readonly Buffer[], reply: ReplyWriter) {
+/** Runs MOVE or REMOVE. `args` begins with the subcommand. */
+function changeTree(client: RespClient, args: readonly Buffer[], reply: ReplyWriter) {
   const { context, namespaces } = client.session;
-  const [from = "", to = ""] = args.map(String);
+  const [, from = "", to] = args.map(String);
   const apply = (operation: (tx: Transaction) => void): void => {
     context.writeApart(operation);
     reply.ok();
   };
-  const prepared = context.isAutocommit ? namespaces.prepareMove(from, to) : undefined;
-  if (prepared === undefined) return apply((tx) => namespaces.move(tx, from, to));
+  const guard = guardOf(client, args);
+  const prepared = namespaces.prepareChange({ from, to, guard, mayPause: context.isAutocommit });
+  if (typeof prepared === "function") return apply(prepared);
   return prepared.then(async (operation) => {
     await waitUntilWritesAllowed(client);
     if (context.isAbandoned) throw connectionClosedError();
@@ -128,10 +129,11 @@ function move(client: RespClient, args: readonly Buffer[], reply: ReplyWriter) {
 }
 
 /** A purge runs in many steps, so it cannot be part of a transaction. See in-transaction.ts. */
-function purge(
-  { session }: RespClient,
-  [path]: readonly Buffer[],
-  reply: ReplyWriter,
-): Promise<void> {
-  return session.namespaces.purge(String(path)).then(() => reply.ok());
+function purge(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): Promise<void> {
+  const guard = guardOf(client, [Buffer.from("purge"), ...args]);
+  return client.session.namespaces.purge(String(args[0]), guard).then(() => reply.ok());
+}
+
+function guardOf(client: RespClient, args: readonly Buffer[]) {
+  return namespaceTreeGuard(client, must(namespaceCommands[0]), args);
 }
