@@ -159,6 +159,7 @@ export class OutboxSender {
       limit: this.#limit,
     });
     let bytes = 0;
+    let count = 0;
     for (const [key, value] of rows) {
       const message = decodeJsonRowValue<OutboxMessage>(value);
       const namespaceId = "topic" in message ? message.namespaceId : GLOBAL_TOPIC_NAMESPACE_ID;
@@ -170,7 +171,8 @@ export class OutboxSender {
       if (!isOrphan && message.kind === "run") this.#notifyMovedParent(changes, message);
       tx.checkRow(key);
       tx.delete(key);
-      if ((bytes += value.length) >= ROUND.bytes) break;
+      count += message.kind === "cancelled" ? message.indexes.length : 1;
+      if ((bytes += value.length) >= ROUND.bytes || count >= ROUND.messages) break;
     }
   }
 

@@ -29,10 +29,11 @@ import { FiredEventStateReader } from "./fired-states.ts";
 import type { EventChange } from "./pending-event-editor.ts";
 
 /**
- * A cancelled event that something waits for: the number of the batch for which the draft has
- * recorded its end, or the event's id if the operation must report the end.
+ * A cancelled event that something waits for. It is the number of the batch for which the draft has
+ * recorded its end, or the link that the draft has deleted if the batch is on another shard, or the
+ * event's id if the operation must report the end.
  */
-export type DraftedChild = number | string;
+export type DraftedChild = number | readonly [number: number, index: number] | string;
 
 type DraftChild = (event: Uint8Array) => DraftedChild | undefined;
 type Dependencies = Pick<FiredEventEditorHooks, "open" | "onCancelled"> & { readonly clock: Clock };

@@ -10,6 +10,7 @@
  */
 import { must } from "../../../base/assert.ts";
 import { CronosError } from "../../../base/errors.ts";
+import { pushToMapList } from "../../../base/maps.ts";
 import { finishSteps } from "../../../base/steps.ts";
 import type { Steps } from "../../../base/steps.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
@@ -238,7 +239,11 @@ export class BatchCoordinator {
     if (stored === undefined) return this.#deps.shard.tip.get(key) === undefined ? undefined : id;
     const link = decodeJsonRowValue<Link>(stored);
     // A message to a run or to another shard gets its number in the operation.
-    if ("step" in link || !this.#deps.isMeta()) return id;
+    if ("step" in link) return id;
+    if (!this.#deps.isMeta()) {
+      draft.delete(key);
+      return link;
+    }
     const [number, index] = link;
     const end = batchRowKeys.end(number, index);
     if (draft.get(batchRowKeys.batch(number)) === undefined || draft.get(end) !== undefined)
@@ -251,15 +256,33 @@ export class BatchCoordinator {
   /** Completes draftCancelled() in the operation that has applied the draft. */
   countDrafted(tx: Transaction, topicId: number, children: Iterable<DraftedChild>): void {
     const counts = new Map<number, number>();
+    const remote = new Map<number, number[]>();
     for (const child of children) {
       if (typeof child === "string") this.count(tx, { topicId, id: child }, cancelled);
-      else counts.set(child, (counts.get(child) ?? 0) + 1);
+      else if (typeof child === "number") counts.set(child, (counts.get(child) ?? 0) + 1);
+      else pushToMapList(remote, child[0], child[1]);
     }
+    for (const [number, indexes] of remote) this.#sendCancelled(tx, number, indexes);
     for (const [number, count] of counts) {
       // Deleting the batch would have made the draft invalid.
       const batch = must(readJsonRow<BatchRow>(tx, batchRowKeys.batch(number)));
       tx.useReserve();
       this.#store(tx, { ...batch, cancelled: batch.cancelled + count });
+    }
+  }
+
+  #sendCancelled(tx: Transaction, number: number, indexes: readonly number[]): void {
+    const { outbox, olderNode } = this.#deps;
+    tx.useReserve();
+    // An earlier release knows only the message for a single child.
+    if (olderNode?.() !== undefined) {
+      for (const index of indexes)
+        outbox.send(tx, { kind: "ended", number, index, end: cancelled });
+      return;
+    }
+    for (let from = 0; from < indexes.length; from += BATCH_CHILDREN_PER_CHUNK) {
+      const chunk = indexes.slice(from, from + BATCH_CHILDREN_PER_CHUNK);
+      outbox.send(tx, { kind: "cancelled", number, indexes: chunk });
     }
   }
 
@@ -276,7 +299,9 @@ export class BatchCoordinator {
     }
     const batch = readJsonRow<BatchRow>(tx, batchRowKeys.batch(message.number));
     if (batch === undefined) return;
-    if (message.kind === "ended") this.#count(tx, batch, message);
+    if (message.kind === "ended")
+      this.#count(tx, batch, { indexes: [message.index], end: message.end });
+    else if (message.kind === "cancelled") this.#count(tx, batch, { ...message, end: cancelled });
     else if (message.kind === "probed") maintenance.probed(tx, batch, message.isKnown);
     else if (!allChildrenEnded(batch)) maintenance.planSweep(tx, batch.number);
   }
@@ -284,14 +309,21 @@ export class BatchCoordinator {
   #count(
     tx: Transaction,
     batch: BatchRow,
-    { index, end }: { index: number; end: BatchChildOutcome },
+    { indexes, end }: { indexes: readonly number[]; end: BatchChildOutcome },
   ): void {
     const { number } = batch;
-    // Do not count a child twice. Batch maintenance has already counted it if its topic was deleted
-    // while this message was in flight.
-    if (tx.get(batchRowKeys.end(number, index)) !== undefined) return;
-    tx.put(batchRowKeys.end(number, index), encodeJsonRowValue(end));
-    this.#store(tx, { ...batch, [end.state]: batch[end.state] + 1 });
+    const row = encodeJsonRowValue(end);
+    let count = 0;
+    for (const index of indexes) {
+      const key = batchRowKeys.end(number, index);
+      // Do not count a child twice. Batch maintenance has already counted it if its topic was deleted
+      // while this message was in flight.
+      if (tx.get(key) !== undefined) continue;
+      tx.put(key, row);
+      count++;
+    }
+    if (count === 0) return;
+    this.#store(tx, { ...batch, [end.state]: batch[end.state] + count });
     const isFirstFailure = end.state === "dead" && batch.dead === 0;
     if (isFirstFailure && batch.cancelsRest) this.maintenance.planSweep(tx, number);
   }

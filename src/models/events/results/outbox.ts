@@ -24,6 +24,8 @@ import { areTopicsBeingPurged } from "./topic-purge.ts";
  */
 export type BatchOutboxMessage = { readonly number: number } & (
   | { readonly kind: "ended"; readonly index: number; readonly end: BatchChildOutcome }
+  /** Stands for an "ended" message for each of these children. */
+  | { readonly kind: "cancelled"; readonly indexes: readonly number[] }
   /**
    * Requests a check of the batch's unfinished children, which may have ended without a delivery.
    */

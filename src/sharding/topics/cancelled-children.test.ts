@@ -1,0 +1,49 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import type { TestContext } from "node:test";
+import { LARGE_BATCH_CHILDREN as COUNT, largeBatch } from "../../../test/support/large-batch.ts";
+import { TopicShards } from "../../../test/support/sharded-topics.ts";
+import { must } from "../../base/assert.ts";
+import { ChangePreparer } from "../../models/events/changes/prepared-change.ts";
+
+/** The children are in topic "t". Topic "u" makes the meta shard decide. */
+async function start(t: TestContext, shard: number) {
+  const world = await TopicShards.start(t, { count: 2 });
+  await world.create("t", shard);
+  await world.create("u", 0);
+  const startBatch = () => world.done(world.transact((it) => it.startBatch(largeBatch("b"))));
+  const cancel = () =>
+    world.transact(async (events) => {
+      await events.publish({ topic: "u", id: "u", payload: "x" });
+      await events.cancel({ topic: "t", prefix: "b-" });
+    });
+  const outcome = async () => {
+    await world.rest(1_000);
+    const { cancelled } = must(await world.done(world.events.getBatch("b")));
+    return [cancelled, await world.done(world.events.eventState("joins", "b"))];
+  };
+  const apply = t.mock.method(ChangePreparer.prototype, "apply");
+  const drafted = () => apply.mock.calls.map(({ result }) => result);
+  return { world, startBatch, cancel, outcome, drafted };
+}
+
+for (const killed of [0, 1]) {
+  test(`children are reported in chunks, and count once if shard ${killed} is killed`, async (t) => {
+    const { world, startBatch, cancel, outcome } = await start(t, 1);
+    await startBatch();
+    const { batches } = world.model(0).results;
+    const receive = batches.receive.bind(batches);
+    const sizes: number[] = [];
+    t.mock.method(batches, "receive", (...[tx, message]: Parameters<typeof receive>) => {
+      const size = message.kind === "cancelled" ? message.indexes.length : 1;
+      if (sizes.push(size) === 1) queueMicrotask(() => world.all.kill(killed));
+      receive(tx, message);
+    });
+    void cancel().catch(() => {});
+    await world.rest(100);
+    // One transaction delivers the ends of at most a thousand children.
+    assert.deepEqual(sizes, [500, 500]);
+    await world.all.restart(killed);
+    assert.deepEqual(await outcome(), [COUNT, "ready"]);
+  });
+}
