@@ -47,3 +47,20 @@ for (const killed of [0, 1]) {
     assert.deepEqual(await outcome(), [COUNT, "ready"]);
   });
 }
+
+test("a shard that restarts before it finishes a cancel drafts it again", async (t) => {
+  const { world, startBatch, cancel, outcome, drafted } = await start(t, 1);
+  await startBatch();
+  const { drafts } = world.all.engine(1).shardParts.shard;
+  const build = drafts.build.bind(drafts);
+  let count = 0;
+  t.mock.method(drafts, "build", (...args: Parameters<typeof build>) => {
+    if (++count === 2) queueMicrotask(() => world.all.kill(1));
+    return build(...args);
+  });
+  await world.done(cancel());
+  assert.deepEqual(drafted(), [COUNT]);
+  await world.all.restart(1);
+  assert.deepEqual(await outcome(), [COUNT, "ready"]);
+  assert.deepEqual(drafted(), [COUNT, COUNT]);
+});

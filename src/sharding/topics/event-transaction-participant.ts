@@ -86,7 +86,7 @@ export interface EventChangeCalls {
 
 export interface EventParticipantDependencies extends TopicRoutingDependencies {
   readonly host: CoordinatorDependencies;
-  readonly prepared: Pick<PreparedTransactionStore, "finishers">;
+  readonly prepared: Pick<PreparedTransactionStore, "finishers" | "preparers">;
   readonly audit: Pick<AuditLog, "record">;
 }
 
@@ -106,6 +106,8 @@ export class EventTransactionParticipant {
       for (const stored of args.map(decodePreparedTopicChanges))
         this.#report(tx, stored, finisher.finish(tx, stored, this.#finishing.get(stored.id)));
     };
+    prepared.preparers[FINISHER] = (stored) =>
+      this.#draftsOfFinish(decodePreparedTopicChanges(stored));
     this.service = links.offer<EventChangeCalls>("event changes", {
       atCommit: (from, request) => this.#atCommit(from, request),
       foresee: (from, request) => this.#preview(from, request),
@@ -203,16 +205,16 @@ export class EventTransactionParticipant {
       const tried = change.mayFail === true ? results[at] : undefined;
       return { ...this.#toStore(change), topicId: this.#topicOf(change)?.id, singleIds, tried };
     });
-    const again: DraftedTopicChanges = new DraftedTopicChanges(
-      this.#deps,
-      all.changes,
-      (isBusy) => {
-        if (isBusy) this.#finishing.set(all.id, again);
-        else this.#finishing.delete(all.id);
-      },
-    );
-    tx.prepareFinish?.(again);
+    tx.prepareFinish?.(this.#draftsOfFinish(all));
     return tx.atFinish(FINISHER, encodePreparedTopicChanges({ ...all, changes }));
+  }
+
+  #draftsOfFinish({ id, changes }: PreparedTopicChangeSet): DraftedTopicChanges {
+    const drafts: DraftedTopicChanges = new DraftedTopicChanges(this.#deps, changes, (isBusy) => {
+      if (isBusy) this.#finishing.set(id, drafts);
+      else this.#finishing.delete(id);
+    });
+    return drafts;
   }
 
   /** Adds what the change needs to be applied after a restart. */

@@ -312,7 +312,7 @@ function sinkWithoutCounts(
 
 /**
  * Applies the writes that are stored in a prepared transaction's row. Returns the calls that it
- * deferred with Transaction.atFinish(), in their order, with consecutive calls of a kind together.
+ * deferred with Transaction.atFinish().
  */
 export function applyPreparedWrites(
   tx: Transaction,
@@ -329,7 +329,6 @@ export function applyPreparedWrites(
   watcher: KeyWatcher,
 ): CallGroup[] {
   const header = effects ?? readPreparedTransactionHeader(row);
-  const { calls = [] } = header;
   const mutationsAt = mutationsStart(row, header);
   const sink = sinkWithoutCounts(tx, header, (at) => tx.onApplied(() => watcher.expiresAt(at)));
   let restAt = mutationsAt;
@@ -342,7 +341,13 @@ export function applyPreparedWrites(
   }
   decodeMutations(row.subarray(restAt), sink);
   applyPreparedCounts(tx, header);
-  const copy = Buffer.from(row.subarray(headEnd(row), mutationsAt));
+  return readPreparedCalls(row, header);
+}
+
+/** Returns the deferred calls in their order, with consecutive calls of a kind together. */
+export function readPreparedCalls(row: Uint8Array, header: PreparedEffects): CallGroup[] {
+  const { calls = [] } = header;
+  const copy = Buffer.from(row.subarray(headEnd(row), mutationsStart(row, header)));
   const groups: CallGroup[] = [];
   let at = 0;
   for (const [kind, bytes] of calls) {

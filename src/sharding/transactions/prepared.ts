@@ -27,6 +27,7 @@ import {
   applyPreparedWrites,
   decodePreparedWrites,
   encodePreparedWrites,
+  readPreparedCalls,
   readPreparedTransactionHeader,
   DryRunExecutor,
 } from "./prepared-writes.ts";
@@ -82,7 +83,7 @@ interface Entry extends PreparedTransaction {
   /** The writes as the prepare has staged them. Only the first attempt to finish can use them. */
   staged?: StagedPreparedWrites | undefined;
   effects?: PreparedEffects;
-  /** See Transaction.prepareFinish(). */
+  /** See Transaction.prepareFinish(). It is undefined after a restart. */
   preparations?: readonly CommitPreparation[];
   isAsking: boolean;
   /**
@@ -97,6 +98,8 @@ export class PreparedTransactionStore {
   /** The number of transactions that this process has prepared or recovered. */
   count = 0;
   readonly finishers: PreparedCommitHandlers;
+  /** For each kind of call, replaces the Transaction.prepareFinish() that a restart has lost. */
+  readonly preparers: Record<string, (argument: Buffer) => CommitPreparation> = {};
   readonly #own: LocalShardServices;
   readonly #decisions: CommitDecisionStore;
   readonly #entries = new Map<string, Entry>();
@@ -250,13 +253,22 @@ export class PreparedTransactionStore {
   }
 
   async #prepareAndFinish(entry: Entry, isCommitted: boolean): Promise<void> {
-    const needed = isCommitted ? (entry.preparations ?? []).filter((it) => it.isNeeded) : [];
+    const needed = isCommitted ? this.#preparationsOf(entry).filter((it) => it.isNeeded) : [];
     try {
       for (const preparation of needed) await preparation.prepare();
       await this.#finish(entry, isCommitted);
     } finally {
       for (const preparation of needed) preparation.release();
     }
+  }
+
+  #preparationsOf({ id, preparations }: Entry): readonly CommitPreparation[] {
+    if (preparations !== undefined) return preparations;
+    const row = must(this.#own.shard.tip.get(preparedTransactionPrefix + id));
+    return readPreparedCalls(row, readPreparedTransactionHeader(row)).flatMap(([kind, args]) => {
+      const preparer = this.preparers[kind];
+      return preparer === undefined ? [] : args.map((argument) => preparer(argument));
+    });
   }
 
   async #finish(entry: Entry, isCommitted: boolean): Promise<void> {
