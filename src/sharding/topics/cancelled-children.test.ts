@@ -4,6 +4,7 @@ import type { TestContext } from "node:test";
 import { LARGE_BATCH_CHILDREN as COUNT, largeBatch } from "../../../test/support/large-batch.ts";
 import { TopicShards } from "../../../test/support/sharded-topics.ts";
 import { must } from "../../base/assert.ts";
+import { CronosError } from "../../base/errors.ts";
 import { ChangePreparer } from "../../models/events/changes/prepared-change.ts";
 
 /** The children are in topic "t". Topic "u" makes the meta shard decide. */
@@ -64,3 +65,34 @@ test("a shard that restarts before it finishes a cancel drafts it again", async 
   assert.deepEqual(await outcome(), [COUNT, "ready"]);
   assert.deepEqual(drafted(), [COUNT, COUNT]);
 });
+
+for (const [shard, isRefused] of [
+  [0, false],
+  [1, false],
+  [1, true],
+] as const) {
+  const name = isRefused ? "by its operation if a chunk is refused" : "before its draft";
+  test(`unpublished children on shard ${shard} are published for a cancel ${name}`, async (t) => {
+    const { world, startBatch, cancel, outcome, drafted } = await start(t, shard);
+    const model = world.model(shard);
+    const { backlog } = model.largeBatches;
+    t.mock.method(backlog, "wake", () => {});
+    const waiting = t.mock.method(backlog, "whenPublished", () => undefined);
+    await startBatch();
+    waiting.mock.restore();
+    assert.equal(model.catalog.get("t").backlog[0]?.next, 0);
+    const { preparer } = model.changes;
+    const isLarge = (id: string) => preparer.isLarge({ topic: "t", ids: [id] });
+    assert.deepEqual([isLarge("b-7"), isLarge("other")], [true, false]);
+    const { onPublishing } = model;
+    if (isRefused) {
+      model.onPublishing = () => {
+        model.onPublishing = onPublishing;
+        throw new CronosError("UNAVAILABLE", "The offsets are locked");
+      };
+    }
+    await world.done(cancel());
+    assert.deepEqual(await outcome(), [COUNT, "ready"]);
+    assert.deepEqual(drafted(), shard === 0 || isRefused ? [COUNT] : [COUNT, COUNT]);
+  });
+}

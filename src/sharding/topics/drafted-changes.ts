@@ -65,10 +65,13 @@ export class DraftedTopicChanges implements CommitPreparation {
 
   async prepare(): Promise<void> {
     this.#onBusy(true);
+    const { catalog, largeBatches } = this.#deps.model;
     for (const change of this.#changes.values()) {
-      // The draft would wait for a large batch to be published, which may wait for this commit.
-      const hasBatch = () => this.#deps.model.catalog.find(change.topic)?.backlog.length !== 0;
-      if (change.isNeeded() && !hasBatch()) await change.prepare();
+      if (!change.isNeeded()) continue;
+      await largeBatches.backlog.publishWithoutWaiting(change.topic);
+      // The draft would wait for the rest of a large batch, which may wait for this commit.
+      const isPublished = catalog.find(change.topic)?.backlog.length === 0;
+      if (isPublished && change.isNeeded()) await change.prepare();
     }
   }
 

@@ -129,8 +129,11 @@ export class ChangePreparer {
   /** Returns whether the selector, which need not be valid, may take long to apply. */
   isLarge({ topic, ids }: WithTopicRef<EventSelectorInput>): boolean {
     if (this.#isRefusing) return false;
-    if (ids !== undefined) return ids.length >= PREPARED_EVENTS_MIN;
-    const partitions = this.#deps.catalog.find(topic)?.partitions ?? [];
+    if (ids !== undefined && ids.length >= PREPARED_EVENTS_MIN) return true;
+    const { partitions = [], backlog = [] } = this.#deps.catalog.find(topic) ?? {};
+    // An unpublished child is published first, and so are all children before it.
+    if (backlog.some((set) => ids?.some((id) => set.has(id)) ?? true)) return true;
+    if (ids !== undefined) return false;
     let count = 0;
     for (const partition of partitions) {
       const { from, to } = unsettledRange(this.#deps.shard.tip, partition);

@@ -8,7 +8,7 @@
 import { must } from "../../../base/assert.ts";
 import { readKeyU32, readKeyU48 } from "../../../base/key.ts";
 import type { Clock } from "../../../ports/clock.ts";
-import { nextUpkeepSlice } from "../../../ports/scheduler.ts";
+import { nextUpkeepSlice, schedulerOf } from "../../../ports/scheduler.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
@@ -98,6 +98,30 @@ export class ChildBacklog {
     if (topic === undefined || topic.backlog.length === 0) return undefined;
     const numbers = new Set(topic.backlog.map(({ number }) => number));
     return this.#publishWhile(topic, () => topic.backlog.some(({ number }) => numbers.has(number)));
+  }
+
+  /**
+   * Works like whenPublished() for a caller that holds locks. It waits only for time slices, and
+   * stops at a chunk that is refused, for example because a transaction has locked the offsets.
+   */
+  async publishWithoutWaiting(ref: TopicRef): Promise<void> {
+    const { shard, clock, catalog } = this.#deps;
+    const topic = catalog.find(ref);
+    const last = topic?.backlog.at(-1);
+    if (topic === undefined || last === undefined) return;
+    const nextSlice = schedulerOf(clock).join();
+    for (
+      await nextSlice();
+      this.#isOpen(topic) && topic.backlog.includes(last);
+      await nextSlice()
+    ) {
+      try {
+        shard.run((tx) => this.#publishNext(tx, topic));
+      } catch {
+        // The caller's operation publishes the rest, or reports the error.
+        return;
+      }
+    }
   }
 
   wake(): void {
