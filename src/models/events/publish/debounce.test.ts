@@ -59,3 +59,26 @@ test("an event that becomes due during its operation is not mistaken for finishe
   await db.clock.advance(0);
   assert.equal(await db.events.cancel({ topic: "t", ids: ["new", "moved"] }), 2);
 });
+
+test("each event of a debounced list keeps the time of its own pending predecessor", async (t) => {
+  const { events, clock } = await openLibrary(t);
+  await events.configureTopic("t", { partitions: 1 });
+  const start = clock.now();
+  const publish = (delays: Readonly<Record<string, number>>) => {
+    const list = Object.entries(delays).map(([id, ms]) => ({
+      topic: "t",
+      id,
+      in: ms,
+      payload: id,
+    }));
+    return events.publishBatch(list, { replace: true, keepTime: true });
+  };
+  const runs: string[] = [];
+  events.work({ topic: "t" }, ({ id }) => runs.push(`${id} at ${clock.now() - start}`));
+  await publish({ a: 2000, b: 2000, done: 500, c: 2000, d: 3000 });
+  await clock.advance(1000);
+  await publish({ a: 9000, b: 9000, done: 9000, c: 9000, d: 9000 });
+  await clock.advance(dayMs);
+  const kept = ["a at 2000", "b at 2000", "c at 2000", "d at 3000"];
+  assert.deepEqual(runs, ["done at 500", ...kept, "done at 10000"]);
+});

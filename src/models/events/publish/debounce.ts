@@ -11,7 +11,7 @@
 import { encodeVarintField } from "../../../base/protobuf.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import { isUnfinished } from "../changes/event-state.ts";
-import type { FiredEventStateReader } from "../changes/fired-states.ts";
+import { FiredEventStateReader } from "../changes/fired-states.ts";
 import type { EventLocation } from "../dedup/find-event.ts";
 import type { Delivery } from "../groups/group.ts";
 import { ProtobufFieldReader } from "../messages/field-reader.ts";
@@ -21,11 +21,15 @@ import {
   withScheduleTime,
 } from "../messages/schedule-time.ts";
 import { findDueSpan } from "../topics/due-index.ts";
-import type { RecentBlocks, StoredEventBytes } from "../topics/lookup.ts";
-import { storedEventIn } from "../topics/lookup.ts";
+import type { DueSpan } from "../topics/due-span.ts";
+import type { StoredEventBytes } from "../topics/lookup.ts";
+import { RecentBlocks, storedEventIn } from "../topics/lookup.ts";
+import type { Partition } from "../topics/partition.ts";
 
 const SINCE = 100;
 const INTENDED_AT = 101;
+
+const fieldReader = new ProtobufFieldReader();
 
 /**
  * The placeholder due time of replacement events that wait for a running event with their id. No
@@ -55,23 +59,46 @@ export function isDebounced({ replace, maxWaitMs, keepTime }: DebounceOptions): 
   return replace === "unless-running" || maxWaitMs !== undefined || keepTime === true;
 }
 
-export function readUnfinishedSameIdEvents(
-  { view, blocks }: { readonly view: ReadView; readonly blocks: RecentBlocks },
-  states: FiredEventStateReader,
-  locations: readonly EventLocation[],
-) {
-  return locations.flatMap((location): UnfinishedSameIdEvent[] => {
-    const { partition, offset } = location;
-    const stored = storedEventIn(blocks.find(view, partition, offset), offset);
-    if (stored === undefined) return [];
-    const times = timesOf(stored);
-    const isPending = findDueSpan(view, partition, { due: stored.due, offset }) !== undefined;
-    if (isPending) return [{ ...location, ...times, holder: undefined }];
-    if (!isUnfinished(states.combinedState(states.find(location)))) return [];
-    const groups = [...location.partition.positions].filter(({ ephemeral }) => !ephemeral);
-    const [holder] = groups.flatMap((group) => states.holderOf(group, location.offset) ?? []);
-    return [{ ...location, ...times, holder }];
-  });
+/** Reads the events that a publish may replace. It is valid until an event is changed. */
+export class SameIdEventReader {
+  readonly #view: ReadView;
+  readonly #states: FiredEventStateReader;
+  readonly #blocks = new RecentBlocks();
+  /** Events that were published together usually share a span, which saves a search for each. */
+  readonly #lastSpans = new Map<Partition, DueSpan>();
+
+  constructor(view: ReadView, open: Iterable<Delivery>) {
+    this.#view = view;
+    this.#states = new FiredEventStateReader(view, open);
+  }
+
+  readUnfinished(locations: readonly EventLocation[]): UnfinishedSameIdEvent[] {
+    const states = this.#states;
+    const events: UnfinishedSameIdEvent[] = [];
+    for (const location of locations) {
+      const { partition, offset } = location;
+      const stored = storedEventIn(this.#blocks.find(this.#view, partition, offset), offset);
+      if (stored === undefined) continue;
+      let holder: Delivery | undefined;
+      if (!this.#isPending(location, stored.due)) {
+        if (!isUnfinished(states.combinedState(states.find(location)))) continue;
+        const groups = [...partition.positions].filter(({ ephemeral }) => !ephemeral);
+        [holder] = groups.flatMap((group) => states.holderOf(group, offset) ?? []);
+      }
+      const { since, at, isSuccessor } = timesOf(stored);
+      events.push({ partition, offset, since, at, isSuccessor, holder });
+    }
+    return events;
+  }
+
+  #isPending({ partition, offset }: EventLocation, due: number): boolean {
+    const last = this.#lastSpans.get(partition);
+    if (last?.due === due && offset >= last.offset && offset < last.offset + last.count)
+      return true;
+    const span = findDueSpan(this.#view, partition, { due, offset });
+    if (span !== undefined) this.#lastSpans.set(partition, span);
+    return span !== undefined;
+  }
 }
 
 /**
@@ -103,7 +130,7 @@ export function applyDebounce(
 
 function timesOf({ bytes, start, end, createdAt, due }: StoredEventBytes) {
   const times = { since: createdAt, at: due, isSuccessor: false };
-  const reader = new ProtobufFieldReader().over(bytes, start, end);
+  const reader = fieldReader.over(bytes, start, end);
   while (reader.next()) {
     // Ignore values that are not valid times. The debounce fields are internal, but a gRPC client
     // could send fields with the same numbers.

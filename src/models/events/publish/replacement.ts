@@ -6,9 +6,7 @@ import type { Key } from "../../../base/key.ts";
 import { encodeKeyU48 } from "../../../base/key.ts";
 import { encodeBytesField } from "../../../base/protobuf.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
-import { FiredEventStateReader } from "../changes/fired-states.ts";
 import type { Delivery } from "../groups/group.ts";
-import { RecentBlocks } from "../topics/lookup.ts";
 import type { TopicCatalog } from "../topics/catalog.ts";
 import type { CancelRescheduleService } from "../changes/event-changes.ts";
 import { eventErrorNumber } from "../messages/event-error.ts";
@@ -16,7 +14,7 @@ import { EventList } from "../messages/event-list.ts";
 import type { EventCountsByState } from "../changes/event-state.ts";
 import type { EventLocation } from "../dedup/find-event.ts";
 import type { DebounceOptions } from "./debounce.ts";
-import { applyDebounce, isDebounced, readUnfinishedSameIdEvents } from "./debounce.ts";
+import { applyDebounce, isDebounced, SameIdEventReader } from "./debounce.ts";
 import type { PublisherOptions, PublishOutcome } from "./publish.ts";
 import { withScheduleTime } from "../messages/schedule-time.ts";
 import { topicRef } from "../messages/topic-ref.ts";
@@ -47,6 +45,7 @@ export interface ReplacementRequest {
 }
 
 interface LocatedReplacement extends ReplacementRequest {
+  readonly listed: readonly ListedEvent[];
   /** For each index in the list, the stored events with the same id. */
   readonly byItem: ReadonlyMap<number, readonly EventLocation[]>;
 }
@@ -93,7 +92,8 @@ export function publishReplacingSameIds(
   const superseded: ListedEvent[] = [];
   const locate = changes.locator(tx);
   const byItem = new Map<number, readonly EventLocation[]>();
-  for (const event of eventsOf(list, namespaceId)) {
+  const listed = [...eventsOf(list, namespaceId)];
+  for (const event of listed) {
     const name = JSON.stringify([event.topic, event.id]);
     const earlier = last.get(name);
     last.set(name, event);
@@ -105,10 +105,10 @@ export function publishReplacingSameIds(
     changes.dropReplaced(tx, topic, { id: event.id, places: own });
     locations.push(...own);
   }
-  const { stored, spared } = withDebounce(tx, deps, { ...events, byItem });
+  const { stored, spared } = withDebounce(tx, deps, { ...events, listed, byItem });
   const replaced = changes.cancel(
     tx,
-    locations.filter((location) => !spared.has(locationKey(location))),
+    spared.size === 0 ? locations : locations.filter((it) => !spared.has(locationKey(it))),
   );
   const outcome = publish(tx, stored, { namespaceId, knownIds: "replace" });
   changes.cancel(
@@ -127,28 +127,21 @@ export function publishReplacingSameIds(
  * report them.
  */
 function withDebounce(tx: Transaction, deps: ReplacementDependencies, events: LocatedReplacement) {
-  const { list, namespaceId, debounce = {} } = events;
+  const { list, listed, debounce = {} } = events;
   const spared = new Set<Key>();
   if (!isDebounced(debounce)) return { stored: list, spared };
-  const states = new FiredEventStateReader(tx, deps.open);
-  const blocks = new RecentBlocks();
+  const reader = new SameIdEventReader(tx, deps.open);
+  const options = { ...debounce, now: tx.now };
   /** An event keeps the time of an earlier one of the list too. */
   const keptTimes = debounce.keepTime === true ? new Map<string, number>() : undefined;
-  const messages = Array.from({ length: list.count }, () => encodeBytesField(1, ""));
-  for (const { topic: ref, id, item } of eventsOf(list, namespaceId)) {
+  const messages = Array.from<Buffer>({ length: list.count }).fill(encodeBytesField(1, ""));
+  for (const { topic: ref, id, item } of listed) {
     const topic = deps.catalog.ensure(tx, ref);
-    const predecessors = readUnfinishedSameIdEvents(
-      { view: tx, blocks },
-      states,
-      events.byItem.get(item) ?? [],
-    );
+    const predecessors = reader.readUnfinished(events.byItem.get(item) ?? []);
     const own = list.bytes.subarray(list.start[item], list.end[item]);
     const keptAt = keptTimes?.get(`${topic.id} ${id}`);
     const given = keptAt === undefined ? own : withScheduleTime(own, keptAt);
-    const { bytes, at, isSuccessor } = applyDebounce(given, predecessors, {
-      ...debounce,
-      now: tx.now,
-    });
+    const { bytes, at, isSuccessor } = applyDebounce(given, predecessors, options);
     messages[item] = encodeBytesField(1, bytes);
     list.at[item] = at;
     keptTimes?.set(`${topic.id} ${id}`, at);
@@ -158,7 +151,7 @@ function withDebounce(tx: Transaction, deps: ReplacementDependencies, events: Lo
   }
   const stored = new EventList();
   stored.scanBatch(Buffer.concat(messages));
-  for (const { item } of eventsOf(list, namespaceId)) {
+  for (const { item } of listed) {
     if (stored.error[item] !== eventErrorNumber.none) throw stored.refusal(item);
   }
   return { stored, spared };

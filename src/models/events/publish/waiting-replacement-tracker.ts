@@ -11,14 +11,13 @@ import type { Shard } from "../../../shard/shard.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import type { CancelRescheduleService } from "../changes/event-changes.ts";
-import { FiredEventStateReader } from "../changes/fired-states.ts";
 import type { Delivery } from "../groups/group.ts";
 import type { Alarm, AlarmTarget } from "../timing/alarm.ts";
 import type { TopicCatalog } from "../topics/catalog.ts";
 import { dueSpanKey, decodeDueSpan } from "../topics/due-index.ts";
-import { findStoredEvent, RecentBlocks } from "../topics/lookup.ts";
+import { findStoredEvent } from "../topics/lookup.ts";
 import type { Topic } from "../topics/topic.ts";
-import { readUnfinishedSameIdEvents, WAITING_REPLACEMENT_DUE_TIME } from "./debounce.ts";
+import { SameIdEventReader, WAITING_REPLACEMENT_DUE_TIME } from "./debounce.ts";
 
 const WRITE_AGAIN_MS = 1000;
 
@@ -85,11 +84,7 @@ export class WaitingReplacementTracker implements AlarmTarget {
 
   #release(tx: Transaction, topic: Topic, id: string): void {
     const { changes, open } = this.#deps;
-    const events = readUnfinishedSameIdEvents(
-      { view: tx, blocks: new RecentBlocks() },
-      new FiredEventStateReader(tx, open),
-      changes.locationsOf(topic, id),
-    );
+    const events = new SameIdEventReader(tx, open).readUnfinished(changes.locationsOf(topic, id));
     const successor = events.find(({ isSuccessor }) => isSuccessor);
     if (successor === undefined) return;
     const [holder] = events.flatMap((event) => event.holder ?? []);
