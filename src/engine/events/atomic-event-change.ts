@@ -3,6 +3,7 @@ import { tryOrUndefined } from "../../base/or-undefined.ts";
 import type { PreparedChange } from "../../models/events/changes/prepared-change.ts";
 import type { EventsModel } from "../../models/events/events-model.ts";
 import { topicRef } from "../../models/events/messages/topic-ref.ts";
+import type { DraftedPredecessors } from "../../models/events/publish/debounce.ts";
 import type { CommitPreparation } from "../../shard/commit-preparation.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import { createRescheduleChange } from "./event-lookup-and-change.ts";
@@ -14,6 +15,8 @@ export interface AtomicEventChangeRequest {
   readonly selector: EventSelector;
   /** The new time of the events. If it is undefined, they are cancelled. */
   readonly at?: number | undefined;
+  /** Whether a debounced publish follows, so that only pending events are prepared. */
+  readonly isForDebounce?: boolean;
 }
 
 export class AtomicEventChange implements CommitPreparation {
@@ -33,13 +36,18 @@ export class AtomicEventChange implements CommitPreparation {
     return tryOrUndefined(() => this.#model.changes.preparer.isLarge(this.#selector)) === true;
   }
 
+  get predecessors(): DraftedPredecessors | undefined {
+    return this.#prepared?.result.predecessors;
+  }
+
   async prepare(): Promise<void> {
-    const { at } = this.#request;
+    const { at, isForDebounce } = this.#request;
     const change =
       at === undefined
         ? ({ kind: "cancel" } as const)
         : tryOrUndefined(() => createRescheduleChange(at, this.#now()));
-    this.#prepared = change && (await this.#model.changes.preparer.prepare(this.#selector, change));
+    this.#prepared =
+      change && (await this.#model.changes.preparer.prepare(this.#selector, change, isForDebounce));
   }
 
   /** Changes the events in the running operation, and returns their number. */

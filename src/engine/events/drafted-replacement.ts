@@ -3,11 +3,13 @@ import type { Steps } from "../../base/steps.ts";
 import type { EventsModel } from "../../models/events/events-model.ts";
 import { topicRef } from "../../models/events/messages/topic-ref.ts";
 import { isDebounced } from "../../models/events/publish/debounce.ts";
+import type { CancelledByDraft } from "../../models/events/publish/replacement.ts";
 import type { Clock } from "../../ports/clock.ts";
 import { runInSlices } from "../../ports/run-slice.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import { AtomicEventChange } from "./atomic-event-change.ts";
 import type { PublishGroupTarget } from "./publish-group.ts";
+import { hasReplaceOption } from "./publish-options.ts";
 
 /** Fewer events are replaced within about 20 ms. */
 const DRAFTED_EVENTS_MIN = 1500;
@@ -28,29 +30,30 @@ export class DraftedReplacement {
     this.#target = target;
   }
 
-  /** A debounced event is not drafted, because its time depends on the events that it replaces. */
   isNeededFor(events: number): boolean {
     const { options } = this.#target;
-    return events >= DRAFTED_EVENTS_MIN && options.replace === true && !isDebounced(options);
+    return events >= DRAFTED_EVENTS_MIN && hasReplaceOption(options.replace);
   }
 
   /** `chunks` yields the ids of the group's events. */
   async prepare(chunks: Iterable<readonly string[]>): Promise<void> {
     const { model, clock } = this.#deps;
-    const { namespaceId, topic } = this.#target;
+    const { namespaceId, topic, options } = this.#target;
     const ids = await runInSlices(this.#collect(chunks), clock);
-    const request = { namespaceId, selector: { topic, ids } };
+    const request = { namespaceId, selector: { topic, ids }, isForDebounce: isDebounced(options) };
     this.#cancel = new AtomicEventChange(model, request, () => clock.now());
     if (this.#cancel.isNeeded) await this.#cancel.prepare();
   }
 
-  /** Returns false, and changes nothing, if there is no valid draft. */
-  apply(tx: Transaction, omitsRows = false): boolean {
+  /** Returns undefined, and changes nothing, if there is no valid draft. */
+  apply(tx: Transaction, mayOmitRows = false): CancelledByDraft | undefined {
     const cancel = this.#cancel;
-    if (cancel === undefined) return false;
-    return (
-      this.#deps.model.runs.whileReplacing(() => cancel.applyPrepared(tx, omitsRows)) !== undefined
-    );
+    if (cancel === undefined) return undefined;
+    const { predecessors } = cancel;
+    // A debounced publish would find the drafted events again if their rows were left out.
+    const omitsRows = mayOmitRows && predecessors === undefined;
+    const count = this.#deps.model.runs.whileReplacing(() => cancel.applyPrepared(tx, omitsRows));
+    return count === undefined ? undefined : (predecessors ?? "all");
   }
 
   release(): void {

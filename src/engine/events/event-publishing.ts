@@ -15,6 +15,10 @@ import { addTraceContext } from "../../models/events/messages/trace-meta.ts";
 import type { Clock } from "../../ports/clock.ts";
 import { activeTraceFields } from "../../ports/trace-context.ts";
 import type { Shard } from "../../shard/shard.ts";
+import type {
+  CancelledByDraft,
+  ReplacementRequest,
+} from "../../models/events/publish/replacement.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import { checkDelay } from "./check-delay.ts";
 import type {
@@ -269,8 +273,8 @@ export function publishInTransaction(
 }
 
 /**
- * Works like publishInTransaction(), and returns the outcome of each event. `areReplaced` says that
- * the operation has already cancelled the events that these replace.
+ * Works like publishInTransaction(), and returns the outcome of each event. `drafted` says which of
+ * the events that the list replaces a draft has already cancelled.
  */
 export function publishListInTransaction(
   tx: Transaction,
@@ -278,12 +282,12 @@ export function publishListInTransaction(
   how: {
     readonly options: TracedPublishOptions;
     readonly namespaceId: number;
-    readonly areReplaced: boolean;
+    readonly drafted: CancelledByDraft | undefined;
   },
 ): PublishOutcome {
-  const { options, namespaceId } = how;
+  const { options, namespaceId, drafted } = how;
   checkPublishOptions({ ...options, allowDuplicate: false });
-  if (!how.areReplaced) return publishList(tx, model, { ...how, unindexed: [] }).outcome;
+  if (drafted !== "all") return publishList(tx, model, { ...how, drafted, unindexed: [] }).outcome;
   addTrace(model.list, options);
   return model.publish(tx, model.list, { namespaceId, knownIds: "moved" });
 }
@@ -296,12 +300,17 @@ function addTrace(list: EventList, options: TracedPublishOptions): void {
 function publishList(
   tx: Transaction,
   model: EventsModel,
-  { options, namespaceId, unindexed }: Target & { readonly options: TracedPublishOptions },
+  {
+    options,
+    namespaceId,
+    unindexed,
+    drafted,
+  }: Target & Pick<ReplacementRequest, "drafted"> & { readonly options: TracedPublishOptions },
 ): Published {
   const { list } = model;
   addTrace(list, options);
   if (hasReplaceOption(options.replace)) {
-    return model.publishReplacing(tx, { list, namespaceId, unindexed, debounce: options });
+    return model.publishReplacing(tx, { list, namespaceId, unindexed, drafted, debounce: options });
   }
   return { outcome: model.publish(tx, list, { namespaceId, knownIds: knownIdsOf(options) }) };
 }

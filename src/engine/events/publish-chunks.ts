@@ -2,6 +2,7 @@
 import { eventErrorNumber } from "../../models/events/messages/event-error.ts";
 import type { EventList } from "../../models/events/messages/event-list.ts";
 import type { EventsModel } from "../../models/events/events-model.ts";
+import type { CancelledByDraft } from "../../models/events/publish/replacement.ts";
 import { listedEventId } from "../../models/events/topics/child-set.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import { encodeEventBatch } from "./batch-splitting.ts";
@@ -45,17 +46,17 @@ export function encodePublishChunk(
 
 export interface ListedChunk {
   readonly expected: Predictions;
-  /** Whether a DraftedReplacement has already cancelled the events that the chunk replaces. */
-  readonly areReplaced: boolean;
+  /** The result of DraftedReplacement.apply(). */
+  readonly drafted: CancelledByDraft | undefined;
 }
 
 /** Publishes the events in the model's list. */
 export function publishListedChunk(
   tx: Transaction,
   model: EventsModel,
-  { namespaceId, topic, options, expected, areReplaced }: PublishGroupTarget & ListedChunk,
+  { namespaceId, topic, options, expected, drafted }: PublishGroupTarget & ListedChunk,
 ): void {
-  const { duplicate } = publishListInTransaction(tx, model, { namespaceId, options, areReplaced });
+  const { duplicate } = publishListInTransaction(tx, model, { namespaceId, options, drafted });
   if (hasReplaceOption(options.replace)) return;
   for (const [at, prediction] of expected.entries()) {
     if (prediction === null) continue;

@@ -124,9 +124,9 @@ export class LocalPublishes implements CommitPreparation {
     const { model } = this.#deps;
     const { namespaceId, topic, options } = group;
     model.catalog.findWhole(topicRef(namespaceId, topic));
-    const areReplaced = tx.atFinish === undefined && replacement.apply(tx);
+    const drafted = tx.atFinish === undefined ? replacement.apply(tx) : undefined;
     const publishList = (expected: Predictions): void =>
-      publishListedChunk(tx, model, { namespaceId, topic, options, expected, areReplaced });
+      publishListedChunk(tx, model, { namespaceId, topic, options, expected, drafted });
     if (chunks === undefined) {
       for (const some of group.chunks()) publishList(listPublishes(model.list, some, tx.now));
       return;

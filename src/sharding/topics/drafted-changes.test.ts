@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { TopicShards } from "../../../test/support/sharded-topics.ts";
+import { must } from "../../base/assert.ts";
 import { ChangePreparer } from "../../models/events/changes/prepared-change.ts";
 import { STAGED_WRITES_MIN } from "../../shard/staged-commits.ts";
 
@@ -134,3 +135,29 @@ for (const shard of [0, 1]) {
     assert.equal(await world.done(world.events.cancel(selector)), COUNT + 1);
   });
 }
+
+test("a drafted debounce keeps the times if its shard is killed after the decision", async (t) => {
+  const { world, transact, pending } = await start(t, 1);
+  const before = must(await world.done(world.events.get("t", "t-5")));
+  const { drafts } = world.all.engine(1).shardParts.shard;
+  const build = drafts.build.bind(drafts);
+  let count = 0;
+  t.mock.method(drafts, "build", (...args: Parameters<typeof build>) => {
+    if (++count === 2) queueMicrotask(() => void world.all.kill(1));
+    return build(...args);
+  });
+  const apply = t.mock.method(ChangePreparer.prototype, "apply");
+  const options = { replace: true, keepTime: true };
+  const committed = transact(async (events) => {
+    for (let at = 0; at < COUNT; at++)
+      await events.publish({ topic: "t", id: `t-${at}`, payload: "new" }, options);
+  });
+  await world.done(committed);
+  await world.all.restart(1);
+  const after = must(await world.done(world.events.get("t", "t-5")));
+  assert.deepEqual([after.at, String(after.payload), await pending()], [before.at, "new", COUNT]);
+  assert.deepEqual(
+    apply.mock.calls.map(({ result }) => result),
+    [COUNT, COUNT],
+  );
+});

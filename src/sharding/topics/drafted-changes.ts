@@ -114,8 +114,9 @@ export class DraftedTopicChanges implements CommitPreparation {
       isNeeded: () => true,
       prepare: () => replacement.prepare(idsOfGroup(change)),
       apply: (tx, omitsRows) => {
-        if (!replacement.apply(tx, omitsRows)) return undefined;
-        publishGroup(tx, this.#deps.model, { ...change, areReplaced: true });
+        const drafted = replacement.apply(tx, omitsRows);
+        if (drafted === undefined) return undefined;
+        publishGroup(tx, this.#deps.model, { ...change, drafted });
         return {};
       },
       release: () => replacement.release(),

@@ -13,6 +13,7 @@ import type { EventsModel } from "../../models/events/events-model.ts";
 import { EventList } from "../../models/events/messages/event-list.ts";
 import { topicRef } from "../../models/events/messages/topic-ref.ts";
 import { listedEventId } from "../../models/events/topics/child-set.ts";
+import type { CancelledByDraft } from "../../models/events/publish/replacement.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 
 /** A PublishChunk in base64, as a prepared transaction stores it. */
@@ -87,15 +88,15 @@ export function singleChunksOf({ chunks }: GroupedPublishes): StoredChunk[] {
 export function publishGroup(
   tx: Transaction,
   model: EventsModel,
-  change: GroupedPublishes & { readonly areReplaced?: boolean; readonly isDecided?: boolean },
+  change: GroupedPublishes & { readonly drafted?: CancelledByDraft; readonly isDecided?: boolean },
 ): void {
-  const { namespaceId, topic, options, areReplaced = false } = change;
+  const { namespaceId, topic, options, drafted } = change;
   model.catalog.findOpen(topicRef(namespaceId, topic));
   tx.savepoint(() => {
     for (const chunk of change.chunks) {
       const expected = change.isDecided === true ? [] : chunk.expected;
       scan(chunk, model.list);
-      publishListedChunk(tx, model, { namespaceId, topic, options, expected, areReplaced });
+      publishListedChunk(tx, model, { namespaceId, topic, options, expected, drafted });
     }
   });
 }

@@ -8,9 +8,14 @@
  *   events that fire soon, or have fired meanwhile
  *   the events of workflow runs            their change also changes the run
  *   events that were published meanwhile   found in the blocks after the partition's former end
+ *
+ * The draft for a debounced publish cancels only pending events, and keeps their times. The publish
+ * finds the other events itself, because it may have to spare them.
  */
 import { isCronosError } from "../../../base/errors.ts";
+import { must } from "../../../base/assert.ts";
 import { encodeKeyU48 } from "../../../base/key.ts";
+import { pushToMapList } from "../../../base/maps.ts";
 import type { Steps } from "../../../base/steps.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import { runInSlices } from "../../../ports/run-slice.ts";
@@ -23,6 +28,8 @@ import type { EventLocation } from "../dedup/find-event.ts";
 import type { TopicRef, WithTopicRef } from "../messages/topic-ref.ts";
 import { WORKFLOW_TOPIC_PREFIX } from "../messages/run-event-tag.ts";
 import { eventIdOf } from "../messages/stored-event.ts";
+import { storedEventIn } from "../topics/lookup.ts";
+import type { StoredEventBytes } from "../topics/lookup.ts";
 import type { Delivery } from "../groups/group.ts";
 import { EventBlock } from "../topics/block.ts";
 import type { TopicCatalog } from "../topics/catalog.ts";
@@ -96,6 +103,11 @@ interface DraftedEdits {
   readonly firing: readonly DueSpan[] | undefined;
 }
 
+/** A pending event as it was before the draft cancelled it. */
+export interface DraftedPredecessor extends EventLocation {
+  readonly stored: StoredEventBytes;
+}
+
 interface ChangePlan {
   readonly topic: Topic;
   readonly selection: EventSelection;
@@ -115,6 +127,14 @@ interface ChangePlan {
   readonly scanned: Map<Partition, FiredRange>;
   /** The ids that the dedup index does not list completely. */
   readonly often: Set<string>;
+  /** The drafted events by id, if the change is the cancel for a debounced publish. */
+  readonly predecessors: Map<string, DraftedPredecessor[]> | undefined;
+}
+
+interface ChangeToPrepare {
+  readonly selector: WithTopicRef<EventSelectorInput>;
+  readonly change: EventChange;
+  readonly isForDebounce: boolean;
 }
 
 export type PreparedChange = Drafted<ChangePlan>;
@@ -146,11 +166,12 @@ export class ChangePreparer {
   async prepare(
     selector: WithTopicRef<EventSelectorInput>,
     change: EventChange,
+    isForDebounce = false,
   ): Promise<PreparedChange | undefined> {
     const { shard, backlog } = this.#deps;
     // The operation reports the failure, if it lasts.
     await backlog.whenPublished(selector.topic)?.catch(() => {});
-    return shard.drafts.build((draft) => this.#plan(draft, selector, change));
+    return shard.drafts.build((draft) => this.#plan(draft, { selector, change, isForDebounce }));
   }
 
   /**
@@ -165,7 +186,7 @@ export class ChangePreparer {
     if (this.#isRefusing || !this.#isCurrent(plan) || !draft.isValidAfter(tx)) return undefined;
     const fired = plan.fired.check(tx);
     // Search first, so that events that the draft makes due are not found again.
-    const rest = findRest(tx, plan, fired.rest);
+    const rest = plan.predecessors === undefined ? findRest(tx, plan, fired.rest) : [];
     if (rest === undefined) return undefined;
     try {
       return tx.savepoint(() => {
@@ -187,8 +208,7 @@ export class ChangePreparer {
 
   *#plan(
     draft: WriteDraft,
-    selector: WithTopicRef<EventSelectorInput>,
-    change: EventChange,
+    { selector, change, isForDebounce }: ChangeToPrepare,
   ): Steps<ChangePlan | undefined> {
     const { shard, catalog } = this.#deps;
     const selection = compileEventSelector(selector);
@@ -208,6 +228,7 @@ export class ChangePreparer {
       fired: new DraftedFiredEvents(this.#deps, draft, change),
       scanned: new Map(),
       often: new Set(),
+      predecessors: isForDebounce ? new Map() : undefined,
     };
     for (const found of this.#search(plan)) {
       if (found === undefined) {
@@ -245,11 +266,12 @@ export class ChangePreparer {
   }
 
   #draft(draft: WriteDraft, plan: ChangePlan, { partition, offsets }: MatchingOffsets): void {
-    const { change, isDue } = plan;
+    const { change, isDue, predecessors } = plan;
     const events = new PendingEventSet(draft, this.#deps.wallNow() + DUE_MARGIN_MS);
     for (const offset of offsets) {
       const location = { partition, offset };
-      if (!mayDraft(plan) || !events.add(location)) plan.fired.add(location);
+      const isDrafted = mayDraft(plan) && events.add(location);
+      if (!isDrafted && predecessors === undefined) plan.fired.add(location);
     }
     for (const edits of events.partitions()) {
       const changed = Float64Array.from(edits.offsets).sort();
@@ -264,6 +286,10 @@ export class ChangePreparer {
         for (let k = isChanged.indexOf(1); k >= 0; k = isChanged.indexOf(1, k + 1)) {
           const child = this.#draftChild(draft, plan, block.event(k));
           if (child !== undefined) plan.children.push(child);
+          if (predecessors === undefined) continue;
+          const offset = block.firstOffset + k;
+          const event = { partition, offset, stored: must(storedEventIn(block, offset)) };
+          pushToMapList(predecessors, eventIdOf(block.event(k)), event);
         }
       }
       const moved = change.kind === "cancel" ? [] : spansOfOffsets(changed, change.due);

@@ -12,6 +12,7 @@ import { encodeVarintField } from "../../../base/protobuf.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import { isUnfinished } from "../changes/event-state.ts";
 import { FiredEventStateReader } from "../changes/fired-states.ts";
+import type { DraftedPredecessor } from "../changes/prepared-change.ts";
 import type { EventLocation } from "../dedup/find-event.ts";
 import type { Delivery } from "../groups/group.ts";
 import { ProtobufFieldReader } from "../messages/field-reader.ts";
@@ -55,6 +56,9 @@ export interface UnfinishedSameIdEvent extends EventLocation {
   readonly since: number;
 }
 
+/** The pending events that a draft has cancelled ahead of a debounced publish, by id. */
+export type DraftedPredecessors = ReadonlyMap<string, readonly DraftedPredecessor[]>;
+
 export function isDebounced({ replace, maxWaitMs, keepTime }: DebounceOptions): boolean {
   return replace === "unless-running" || maxWaitMs !== undefined || keepTime === true;
 }
@@ -85,8 +89,7 @@ export class SameIdEventReader {
         const groups = [...partition.positions].filter(({ ephemeral }) => !ephemeral);
         [holder] = groups.flatMap((group) => states.holderOf(group, offset) ?? []);
       }
-      const { since, at, isSuccessor } = timesOf(stored);
-      events.push({ partition, offset, since, at, isSuccessor, holder });
+      events.push(predecessorOf(location, stored, holder));
     }
     return events;
   }
@@ -99,6 +102,15 @@ export class SameIdEventReader {
     if (span !== undefined) this.#lastSpans.set(partition, span);
     return span !== undefined;
   }
+}
+
+export function predecessorOf(
+  { partition, offset }: EventLocation,
+  stored: StoredEventBytes,
+  holder?: Delivery,
+): UnfinishedSameIdEvent {
+  const { since, at, isSuccessor } = timesOf(stored);
+  return { partition, offset, since, at, isSuccessor, holder };
 }
 
 /**

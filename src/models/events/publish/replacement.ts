@@ -13,8 +13,8 @@ import { eventErrorNumber } from "../messages/event-error.ts";
 import { EventList } from "../messages/event-list.ts";
 import type { EventCountsByState } from "../changes/event-state.ts";
 import type { EventLocation } from "../dedup/find-event.ts";
-import type { DebounceOptions } from "./debounce.ts";
-import { applyDebounce, isDebounced, SameIdEventReader } from "./debounce.ts";
+import type { DebounceOptions, DraftedPredecessors } from "./debounce.ts";
+import { applyDebounce, isDebounced, predecessorOf, SameIdEventReader } from "./debounce.ts";
 import type { PublisherOptions, PublishOutcome } from "./publish.ts";
 import { withScheduleTime } from "../messages/schedule-time.ts";
 import { topicRef } from "../messages/topic-ref.ts";
@@ -35,6 +35,9 @@ export interface ReplacementResult {
   readonly replaced: EventCountsByState;
 }
 
+/** What a draft has cancelled of the events that a publish to one topic replaces. */
+export type CancelledByDraft = "all" | DraftedPredecessors;
+
 export interface ReplacementRequest {
   readonly list: EventList;
   /** The namespace of the events' topics. */
@@ -42,6 +45,7 @@ export interface ReplacementRequest {
   /** Additional events to replace, as returned by findUnindexedEventsToReplace(). */
   readonly unindexed: readonly EventLocation[];
   readonly debounce?: DebounceOptions;
+  readonly drafted?: DraftedPredecessors | undefined;
 }
 
 interface LocatedReplacement extends ReplacementRequest {
@@ -137,7 +141,9 @@ function withDebounce(tx: Transaction, deps: ReplacementDependencies, events: Lo
   const messages = Array.from<Buffer>({ length: list.count }).fill(encodeBytesField(1, ""));
   for (const { topic: ref, id, item } of listed) {
     const topic = deps.catalog.ensure(tx, ref);
-    const predecessors = reader.readUnfinished(events.byItem.get(item) ?? []);
+    const found = reader.readUnfinished(events.byItem.get(item) ?? []);
+    const drafted = events.drafted?.get(id)?.map((each) => predecessorOf(each, each.stored));
+    const predecessors = drafted?.concat(found) ?? found;
     const own = list.bytes.subarray(list.start[item], list.end[item]);
     const keptAt = keptTimes?.get(`${topic.id} ${id}`);
     const given = keptAt === undefined ? own : withScheduleTime(own, keptAt);
