@@ -133,7 +133,7 @@ const step = {
 };
 
 const childStart = consistentObject<NonNullable<writes.StepChange["start"]>>(
-  { ...start, topic: anyTopic, hasOwnId: optional(flag) },
+  { ...start, topic: anyTopic, hasOwnId: optional(flag), isNewOnly: optional(flag) },
   findDueTimeMismatch,
 );
 

@@ -35,7 +35,7 @@ test("runOperations: rules for the commands that 0.2.0 used keep their effect", 
 });
 
 test("runOperations: a step needs permission for the job that it starts", () => {
-  const steps = [{ kind: "job", start: { topic: "mail" } }];
+  const steps = [{ kind: "job", start: { topic: "mail", id: "w/run/step" } }];
   assert.ok(!allows("+@all", "saveRun", { steps }));
   assert.ok(!allows("+event.ack ~mail", "saveRun", { steps }));
   assert.ok(allows("+event.ack +event.publish %W~mail", "saveRun", { steps }));

@@ -5,6 +5,7 @@
  * also applies to the operation that has replaced it, so that existing users keep their access.
  */
 import type { RunWrites } from "../../models/events/run-data/run-requests.ts";
+import { isStepIdOfWorkflow } from "../../models/events/run-data/step-ids.ts";
 import type { RequestedCommand } from "../auth/access-request.ts";
 import { abortSignalShape, numberShape, objectWithFields, optional } from "../common/shape.ts";
 import { runRequestShapes } from "../events/run-request-shapes.ts";
@@ -57,12 +58,32 @@ const startRun = define("startRun", writeRule("start", publishing));
 const startJob = define("startRun", parseCommandRule("event.publish write event slow"));
 const saveSteps = defineUpdate("saveRun", writeRule("step", acknowledging));
 
+/** A step that takes over an existing job returns its result, and cancels it with the run. */
+const takeOverJob = [
+  parseCommandRule("event.result read event slow observe blocking"),
+  {
+    ...parseCommandRule("event.result read event slow blocking"),
+    rules: rulesNaming("@payloads"),
+  },
+  parseCommandRule("event.cancel write event slow"),
+].map((rule) => define("startRun", rule));
+
+/** Whether a job step may find a job that its workflow has not added. */
+function mayTakeOverJob(topic: unknown, start: unknown): boolean {
+  if (readUnvalidatedField(start, "isNewOnly") === true) return false;
+  const id = readUnvalidatedField(start, "id");
+  return typeof topic !== "string" || typeof id !== "string" || !isStepIdOfWorkflow(topic, id);
+}
+
 const needsOfSave: EventOperation["needs"] = (args, scope) => {
+  const topic = readUnvalidatedField(args[0], "topic");
   const steps = readUnvalidatedField(args[0], "steps");
   const starts = (Array.isArray(steps) ? steps : []).flatMap((step: unknown) => {
     const start = readUnvalidatedField(step, "start");
-    const operation = readUnvalidatedField(step, "kind") === "child" ? startRun : startJob;
-    return start === undefined ? [] : operation.needs([start], scope);
+    if (start === undefined) return [];
+    if (readUnvalidatedField(step, "kind") === "child") return startRun.needs([start], scope);
+    const operations = mayTakeOverJob(topic, start) ? [startJob, ...takeOverJob] : [startJob];
+    return operations.flatMap((operation) => operation.needs([start], scope));
   });
   return [...saveSteps.needs(args, scope), ...starts];
 };

@@ -8,6 +8,7 @@ import { EVENT_ID_CHARACTERS_MAX } from "../../models/events/messages/event-erro
 import { workflowOfTopic } from "../../models/events/runs/run-errors.ts";
 import type { RunAddress } from "../../models/events/run-data/run-requests.ts";
 import { WORKFLOW_TOPIC_PREFIX } from "../../models/events/run-data/run-types.ts";
+import { ID_HASH_CHARACTERS, ID_KEPT_CHARACTERS } from "../../models/events/run-data/step-ids.ts";
 
 const NAME_BYTES_MAX = 200;
 
@@ -56,6 +57,6 @@ export function undoStepName(step: string, round = 0): string {
 /** Shortens a long text with its hash. */
 export function fitIntoId(text: string): string {
   if (text.length <= EVENT_ID_CHARACTERS_MAX) return text;
-  const hash = createHash("sha256").update(text).digest("hex").slice(0, 32);
-  return `${text.slice(0, EVENT_ID_CHARACTERS_MAX - hash.length - 1).toWellFormed()}#${hash}`;
+  const hash = createHash("sha256").update(text).digest("hex").slice(0, ID_HASH_CHARACTERS);
+  return `${text.slice(0, ID_KEPT_CHARACTERS).toWellFormed()}#${hash}`;
 }

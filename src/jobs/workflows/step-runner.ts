@@ -222,13 +222,29 @@ export class StepRunner {
       if (characters > childrenPerRequest.characters) break;
     }
     try {
-      await this.#session.save({ steps });
+      await this.#saveStarts(steps);
     } catch (error) {
       const isRefused = error instanceof CronosError && error.kind === "request";
       if (!isRefused || error.code === "NOT_FOUND") throw error;
       // Start the children one by one, so that only the step of the refused child fails.
       this.#childrenMax = 1;
       if (steps.length === 1) this.#outcomes.push(...steps.map((step) => failedChild(step, error)));
+    }
+  }
+
+  /** A user who may not take over existing jobs can still add a job under an id that is new. */
+  async #saveStarts(steps: readonly StepChange[]): Promise<void> {
+    try {
+      await this.#session.save({ steps });
+    } catch (error) {
+      const [step, other] = steps;
+      const isDenied = other === undefined && isCronosError(error, "PERMISSION_DENIED");
+      if (!isDenied || step?.start?.hasOwnId !== true) throw error;
+      const start = { ...step.start, isNewOnly: true };
+      await this.#session.save({ steps: [{ ...step, start }] }).catch((second: unknown) => {
+        // A server of an earlier release does not know the field.
+        throw isCronosError(second, "INVALID_ARGUMENT") ? error : second;
+      });
     }
   }
 

@@ -139,7 +139,15 @@ export interface StepChange extends Pick<
   /** Whether `failure` is an outage or a limit, which does not count as an attempt. */
   readonly isPostponed?: boolean | undefined;
   /** The child run or job to start, or to retry if the step has started it before. */
-  readonly start?: (StartRunRequest & { readonly hasOwnId?: boolean | undefined }) | undefined;
+  readonly start?: StepStartRequest | undefined;
+}
+
+/** Starts the child run or the job of a step. */
+export interface StepStartRequest extends StartRunRequest {
+  /** If a job with this id exists, the step waits for that job instead of replacing it. */
+  readonly hasOwnId?: boolean | undefined;
+  /** If a job with this id exists, the step fails. The worker then needs no access to that job. */
+  readonly isNewOnly?: boolean | undefined;
 }
 
 /** Why a workflow's function has failed. */

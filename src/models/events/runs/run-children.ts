@@ -5,7 +5,6 @@ import type { Key } from "../../../base/key.ts";
 import { rowsUnder } from "./run-keys.ts";
 import type { EventFields } from "../messages/event-encoder.ts";
 import { decodeJsonRowValue, prefixUpperBound } from "../topics/rows.ts";
-import { emptyValue } from "./open-run.ts";
 import type { OpenRun } from "./open-run.ts";
 import type { ChildEnd } from "./run-inbox.ts";
 import type { RunAddress, StartRunRequest, StepChange } from "../run-data/run-requests.ts";
@@ -14,6 +13,11 @@ import { findStep, reopenStep, stepNamesIn } from "./run-steps.ts";
 import type { RunStop, StepLink, StepRow } from "../run-data/run-types.ts";
 
 const CANCELS_PER_OPERATION = 100;
+
+/** The child or job that a step has started last. */
+interface StartedChild extends RunAddress {
+  readonly isNewOnly?: boolean | undefined;
+}
 
 interface EarlierChild {
   readonly child: RunAddress;
@@ -32,14 +36,14 @@ export function startChild(run: OpenRun, change: StepChange, before: StepRow | u
   if (change.start === undefined || before?.state === "waiting") return;
   if (run.tx.get(keys.named("childEnd", change.name)) !== undefined) return;
   const isRetry = before?.child !== undefined;
-  const { topic, id } = change.start;
+  const { topic, id, isNewOnly } = change.start;
   const request = change.start;
   const link = linkTo(run, change.name);
   // The receiver of a message cannot refuse it.
   op.deps.events.check(eventOfRequest(request, op.now));
   run.row.hasChildren = true;
   if (isRetry) run.tx.delete(keys.named("deadChild", change.name));
-  run.write(keys.named("openChild", change.name), { topic, id });
+  run.write(keys.named("openChild", change.name), { topic, id, isNewOnly } satisfies StartedChild);
   const force = before?.isForced === true;
   const hasDied = before?.hasChildDied === true && !force;
   if (change.kind === "job")
@@ -51,10 +55,13 @@ export function startChild(run: OpenRun, change: StepChange, before: StepRow | u
 export function receiveChildEnd(run: OpenRun, link: StepLink, end: ChildEnd): void {
   const open = run.keys.named("openChild", link.step);
   if (link.historyId !== run.row.historyId) return run.tx.delete(earlierChildKey(run, link));
-  if (run.tx.get(open) === undefined) return;
+  const child = run.read<StartedChild>(open);
+  if (child === undefined) return;
   run.tx.delete(open);
   run.write(run.keys.named("childEnd", link.step), end);
-  if (end.state === "dead") run.tx.put(run.keys.named("deadChild", link.step), emptyValue);
+  // A step that needs a new id may have failed because the id belongs to another user's job.
+  if (end.state === "dead" && child.isNewOnly !== true)
+    run.write(run.keys.named("deadChild", link.step), child);
   if (run.row.stop === undefined) wakeRun(run);
 }
 
@@ -67,8 +74,7 @@ export function cancelChildren(run: OpenRun): void {
   const stop = { state: "cancelled", skipsUndo, isResumable } as const;
   if (row.cancelChildrenAfter === undefined) {
     for (const name of stepNamesIn(run, "deadChild")) {
-      const child = must(findStep(tx, keys, name)?.child);
-      op.send(child, { kind: "disownChild", link: linkTo(run, name), stop });
+      op.send(deadChildOf(run, name), { kind: "disownChild", link: linkTo(run, name), stop });
     }
   }
   const limit = CANCELS_PER_OPERATION;
@@ -79,6 +85,12 @@ export function cancelChildren(run: OpenRun): void {
   });
   const hasMore = (!isResumable && cancelEarlierChildren(run, stop)) || names.length === limit;
   row.cancelChildrenAfter = hasMore ? (names.at(-1) ?? row.cancelChildrenAfter ?? "") : undefined;
+}
+
+/** Earlier releases stored an empty row. The step has the address of its first start only. */
+function deadChildOf({ tx, keys }: OpenRun, step: string): RunAddress {
+  const value = must(tx.get(keys.named("deadChild", step)));
+  return value.length > 0 ? decodeJsonRowValue(value) : must(findStep(tx, keys, step)?.child);
 }
 
 /**

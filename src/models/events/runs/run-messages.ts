@@ -88,7 +88,7 @@ function startChildRun(op: RunOperation, { link, request, retentionMs }: Action<
 function retryChildRun(op: RunOperation, id: string, { link, force }: Action<"retryChild">): void {
   const run = op.find(id);
   // An expired child is not started again, or its steps would take effect twice.
-  if (run?.row.parent?.historyId !== link.historyId) {
+  if (run === undefined || !isChildOf(run, link)) {
     return reply(op, link, {
       state: "dead",
       error: "The history of the child run has expired, or was deleted",
@@ -117,6 +117,11 @@ function startJob(op: RunOperation, action: Action<"startJob">): void {
   const { tx, topic, deps } = op;
   const { id, hasOwnId = false } = request;
   const known = deps.events.find(tx, topic, id);
+  if (request.isNewOnly === true && (known ?? op.find(id)) !== undefined) {
+    const fact = `Its id is already in use in ${topic.name}`;
+    const error = `${fact}, and the worker's user may not read and cancel the jobs of that topic`;
+    return reply(op, link, { state: "dead", error });
+  }
   if (known === undefined && hasDied) {
     const fact =
       "The job is no longer a dead letter and its result has expired, so it may have succeeded";
@@ -155,7 +160,7 @@ function disownChild(op: RunOperation, id: string, { link, stop }: Action<"disow
     const job = deps.events.find(tx, topic, id);
     if (job?.end?.state === "dead") deps.events.purgeDeadLetter(tx, topic, job.position);
     else if (job !== undefined && job.end === undefined) deps.events.cancel(tx, topic, id);
-  } else if (run.row.parent?.historyId === link.historyId) {
+  } else if (isChildOf(run, link)) {
     if (run.row.state === "failed") {
       purgeDeadLetter(run);
       run.row.isDisowned = true;
@@ -168,6 +173,13 @@ function disownChild(op: RunOperation, id: string, { link, stop }: Action<"disow
 
 function linkOf({ tx, topic }: RunOperation, id: string): Partial<StepLink> | undefined {
   return readJsonRow(tx, batchRowKeys.link(topic.id, id));
+}
+
+/** A history id is unique only within its run. */
+function isChildOf({ row: { parent } }: OpenRun, link: StepLink): boolean {
+  return (
+    parent?.topic === link.topic && parent.id === link.id && parent.historyId === link.historyId
+  );
 }
 
 function isSameLink(a: Partial<StepLink> | undefined, b: StepLink): boolean {

@@ -110,6 +110,7 @@ const Child = objectSchema(
     topic: topicNameSchema,
     id: eventIdSchema,
     hasOwnId: flag("The application chose the id"),
+    isNewOnly: flag("The step fails if a job with this id exists"),
     ...input,
     ...settings,
     at: count("When it is due, Unix ms; default now"),
