@@ -86,6 +86,21 @@ test("a MongoDB cursor needs the permissions of every collection of its pipeline
   await assert.rejects(plain.next(), { code: 13 });
 });
 
+for (const rule of ["-@write", "resetkeys", "resetnamespaces", "+ping"]) {
+  test(`an open MongoDB transaction commits only if no permission is lost: ${rule}`, async (t) => {
+    const user = await createUser(t);
+    const db = user.mongo();
+    const session = db.client.startSession();
+    session.startTransaction();
+    await db.collection(user.name).insertOne({}, { session });
+    await user.change(rule);
+    const isKept = rule.startsWith("+");
+    if (isKept) await session.commitTransaction();
+    else await assert.rejects(session.commitTransaction(), { codeName: "NoSuchTransaction" });
+    assert.equal(await admin.bucket(user.name).count(), Number(isKept));
+  });
+}
+
 test("a waiting MongoDB change stream delivers nothing after a revocation", async (t) => {
   const user = await createUser(t);
   await admin.bucket(user.name).insert({ _id: 0 });

@@ -22,6 +22,7 @@ import { FailPointRegistry } from "./fail-points.ts";
 import type { CommandRelayChannel } from "./command-relay-channel.ts";
 import { ClientSessionRegistry } from "./sessions/client-session-registry.ts";
 import type { MongoIsolation } from "./sessions/isolation.ts";
+import { sessionIdPrefix } from "./sessions/session-id.ts";
 import { SnapshotRegistry } from "./sessions/snapshots.ts";
 import { TopologyTracker } from "./topology-tracker.ts";
 import { TrafficCounters } from "./traffic.ts";
@@ -105,6 +106,7 @@ export class MongoServer {
   /** Whether the listener is closing, in which case waiting commands reply immediately. */
   isClosing = false;
   readonly relayLink: CommandRelayChannel | undefined;
+  readonly #unwatchUsers: () => void;
 
   constructor(options: MongoServerOptions) {
     const { engine, clock, random = new RealRandom(), hasFailPoints = false } = options;
@@ -125,6 +127,10 @@ export class MongoServer {
     this.time = new ClusterTimeTracker(clock, engine.documents);
     this.cursors = new MongoCursorRegistry(clock, random, options.relayLink?.links.own);
     this.sessions = new ClientSessionRegistry(clock, () => engine.openSession());
+    // A transaction belongs to a session, which outlives the connections that the registry notifies.
+    this.#unwatchUsers = engine.users.onChange((change) => {
+      for (const session of this.sessions.all(sessionIdPrefix(change))) session.userChanged(change);
+    });
     this.snapshots = new SnapshotRegistry(this.time, () => engine.openSession());
     this.failPoints = hasFailPoints ? new FailPointRegistry(clock) : undefined;
     this.startedAt = clock.now();
@@ -157,6 +163,7 @@ export class MongoServer {
 
   /** Closes all cursors, sessions and snapshots. */
   close(): void {
+    this.#unwatchUsers();
     this.cursors.close();
     this.sessions.close();
     this.snapshots.close();

@@ -13,10 +13,12 @@ import { isCronosError } from "../../../base/errors.ts";
 import type { Key } from "../../../base/key.ts";
 import { keyFromBytes } from "../../../base/key.ts";
 import { sha256 } from "../../../base/sha256.ts";
+import type { UserChange } from "../../../engine/auth/user-store.ts";
 import type { DocumentService } from "../../../engine/documents/document-service.ts";
 import type { Session, TransactionControl } from "../../../engine/sessions/session.ts";
 import { receiptSessionKey } from "../../../models/documents/retryable-write-receipts.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
+import { abortIfPermissionsLost } from "../../clients.ts";
 
 const NO_NUMBER = -1n;
 
@@ -190,6 +192,12 @@ export class ClientSession {
   #rollback(): void {
     const transaction = this.#session?.transaction;
     if (transaction !== undefined) this.#transactions?.rollback(transaction);
+  }
+
+  /** Ends the open transaction if its user may no longer make its writes. */
+  userChanged(change: UserChange): void {
+    if (change.isDeleted) this.abort();
+    else abortIfPermissionsLost(this.#session?.transaction, change);
   }
 
   /** Aborts the transaction after its running command has finished. */

@@ -3,30 +3,29 @@ import { sha256 } from "../../../base/sha256.ts";
 import { Binary, bsonDocumentFromFields, isDocument } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
-import type { MongoClient } from "../client.ts";
 import type { FieldReader } from "../request/fields.ts";
 
 const UUID_BYTES = 16;
 const UUID_SUBTYPE = 4;
 
+interface SessionOwner {
+  readonly account: { readonly name: string };
+}
+
 /**
  * Returns the prefix of a user's session ids, which keeps users from using each other's sessions.
  */
-export function sessionIdPrefix({
-  account,
-}: {
-  readonly account: { readonly name: string };
-}): string {
+export function sessionIdPrefix({ account }: SessionOwner): string {
   return `${account.name}\0`;
 }
 
 /** Returns the command's session id, or undefined if it has no lsid. */
-export function sessionIdOf(client: MongoClient, args: FieldReader): string | undefined {
+export function sessionIdOf(client: SessionOwner, args: FieldReader): string | undefined {
   const lsid = args.document("lsid");
   return lsid && parseSessionId(client, lsid);
 }
 
-export function parseSessionId(client: MongoClient, lsid: BsonValue): string {
+export function parseSessionId(client: SessionOwner, lsid: BsonValue): string {
   const id = isDocument(lsid) ? lsid.get("id") : undefined;
   if (!(id instanceof Binary) || id.bytes.length !== UUID_BYTES) {
     throw mqlError("TypeMismatch", "Session must be {id: a UUID}");
