@@ -37,3 +37,13 @@ export class CancellationSource implements CancelSignal {
     this.#listeners?.delete(listener);
   }
 }
+
+/** Rejects as soon as the signal is aborted, without waiting for work that ignores the signal. */
+export function rejectOnAbort<T>(work: Promise<T>, signal: CancelSignal): Promise<T> {
+  return new Promise((resolve, reject) => {
+    const abort = (): void => reject(signal.reason);
+    if (signal.aborted) abort();
+    signal.addEventListener("abort", abort);
+    work.then(resolve, reject).finally(() => signal.removeEventListener("abort", abort));
+  });
+}

@@ -1,4 +1,5 @@
 /** The wait loop of result() and readOutput(), for local and remote shards and the client. */
+import { rejectOnAbort } from "../../base/cancellation.ts";
 import { isUnfinished } from "../../models/events/changes/event-state.ts";
 import type { EventResult } from "../../models/events/results/event-results.ts";
 import type { Clock } from "../../ports/clock.ts";
@@ -40,7 +41,8 @@ export function awaitOutput(
 
 /**
  * Calls `poll` with the remaining time until its result ends the wait or the time is up. `poll` may
- * return early.
+ * return early. It may also ignore the signal, as a wait on another shard does, so an abort does not
+ * wait for it: a caller whose permission was revoked must not receive its result.
  */
 async function pollUntil<Value>(
   clock: Clock,
@@ -52,7 +54,8 @@ async function pollUntil<Value>(
   const end = clock.monotonic() + waitMs;
   for (let leftMs = waitMs; ;) {
     signal?.throwIfAborted();
-    const value = await poll(leftMs);
+    const polled = poll(leftMs);
+    const value = await (signal === undefined ? polled : rejectOnAbort(polled, signal));
     leftMs = Math.ceil(end - clock.monotonic());
     if (leftMs <= 0 || options.endsWait(value)) return value;
   }

@@ -125,3 +125,21 @@ test("a retry policy leaves its topic where it is", async (t) => {
   const attempts = [1, 2].map((at) => world.model(at).catalog.get("t").attemptsFor(undefined));
   assert.deepEqual(attempts, [7, 7]);
 });
+
+test("an abort ends a wait for a result or output on another shard at once", async (t) => {
+  const world = await TopicShards.start(t);
+  await world.create("a", 1);
+  await world.done(world.events.publish({ topic: "a", id: "e", payload: "x" }));
+  const aborter = new AbortController();
+  const options = { waitMs: 60_000, signal: aborter.signal };
+  const reasons: unknown[] = [];
+  for (const wait of [
+    world.events.result("a", "e", options),
+    world.events.readOutput({ topic: "a", id: "e" }, options),
+  ])
+    wait.catch((reason: unknown) => reasons.push(reason));
+  await world.all.time.advance(50);
+  aborter.abort("revoked");
+  await world.all.time.advance(1);
+  assert.deepEqual(reasons, ["revoked", "revoked"]);
+});

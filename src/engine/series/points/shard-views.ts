@@ -50,13 +50,3 @@ export async function openShardPointSnapshots(
     release,
   };
 }
-
-/** Rejects as soon as the signal is aborted, so that a killed query does not wait for a shard. */
-export function rejectOnAbort<T>(work: Promise<T>, signal: CancelSignal): Promise<T> {
-  return new Promise((resolve, reject) => {
-    const abort = (): void => reject(signal.reason);
-    if (signal.aborted) abort();
-    signal.addEventListener("abort", abort);
-    work.then(resolve, reject).finally(() => signal.removeEventListener("abort", abort));
-  });
-}

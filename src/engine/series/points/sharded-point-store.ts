@@ -4,6 +4,7 @@
  * (point-mover.ts). While a slot moves, its points are written to both the source and the new
  * owner, and are read from the source.
  */
+import { rejectOnAbort } from "../../../base/cancellation.ts";
 import { CronosError } from "../../../base/errors.ts";
 import type { Key } from "../../../base/key.ts";
 import { awaitAllWrites } from "../../../base/outcome.ts";
@@ -32,7 +33,7 @@ import { splitDeleteByShard, splitOutboxByShard, batchPointRemovals } from "./di
 import { PointOutbox } from "./outbox.ts";
 import { shardToReadSeries } from "./point-calls.ts";
 import type { KeyedOutboxEntry, PointShardRpcMethods, PointShardRpcLinks } from "./point-calls.ts";
-import { openShardPointSnapshots, rejectOnAbort } from "./shard-views.ts";
+import { openShardPointSnapshots } from "./shard-views.ts";
 
 /** The interval at which a shard that refuses points is polled. */
 const REFUSAL_POLL_MS = 1_000;

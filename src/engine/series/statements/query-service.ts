@@ -7,6 +7,7 @@
  *
  * A statement that fails returns its error, and the statements after it are not executed.
  */
+import { rejectOnAbort } from "../../../base/cancellation.ts";
 import { toCronosError } from "../../../base/errors.ts";
 import type { ErrorCode } from "../../../base/errors.ts";
 import type { Statement, StatementOf } from "../../../influxql/ast.ts";
@@ -40,7 +41,6 @@ import type { ShardPointSnapshots } from "../points/point-views.ts";
 import type { PausableSteps } from "../state/steps.ts";
 import { GeneratorPromiseAwaiter } from "../state/steps.ts";
 import { finishMeasurementRewrite } from "./measurement-rewrites.ts";
-import { rejectOnAbort } from "../points/shard-views.ts";
 import { SelectStatementRunner } from "./select-statements.ts";
 import type { SelectStatementDependencies } from "./select-statements.ts";
 import { spoolResultsWhenIdle } from "./spooled-results.ts";
