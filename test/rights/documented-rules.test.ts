@@ -90,6 +90,24 @@ for (const [title, rulesOf] of Object.entries<(action: keyof typeof byAction) =>
   });
 }
 
+test("the rules of a worker are enough for limits by key, but not for other groups", async (t) => {
+  const { as, remote } = await serve(t);
+  const keyed = defineWorkflow("trial", async (_flow, input: string) => input, {
+    key: (input) => input,
+    perKey: { concurrency: 1, runs: 1 },
+  });
+  const { workflows, events } = await as(`${byOlderCommand.work} ~mail`);
+  const worker = workflows.work(keyed);
+  const handle = await remote.workflows.start(keyed, "a", "a");
+  assert.equal(await Promise.race([handle.result(), worker.done]), "a");
+  const [group] = await remote.events.listGroups("workflow.trial");
+  assert.equal(group?.limits?.perKey?.concurrency, 1);
+  await assert.rejects(events.limitGroup("other", "workflow.trial", { concurrency: 1 }), denied);
+  await assert.rejects(events.limitGroup("workers", "mail", { concurrency: 1 }), denied);
+  await assert.rejects(events.listGroups("mail"), denied);
+  await worker.close();
+});
+
 const mail = defineJob<string, string>("mail", { retry: { attempts: 2, backoffMs: 0 } });
 
 for (const rules of ["+@read +@write", "+@event", "+event.subscribe +event.ack"]) {

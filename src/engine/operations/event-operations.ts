@@ -42,7 +42,8 @@ import type {
 } from "./define-event-operation.ts";
 import { readUnvalidatedField, parseCommandRule } from "./operation.ts";
 import type { OperationArguments } from "./operation.ts";
-import { runOperations } from "./run-operations.ts";
+import { allowedToWorkflowWorkers, isWorkflowTopic, runOperations } from "./run-operations.ts";
+import { WORKER_GROUP_NAME_DEFAULT } from "../../models/events/results/event-results.ts";
 import { runCommandShape } from "../events/run-request-shapes.ts";
 
 const readRule = (command: string) => parseCommandRule(`${command} read event slow observe`);
@@ -363,10 +364,13 @@ const groups = {
     ...custom,
     takes: defineCallSignature({ group: textShape }),
   }),
-  listGroups: defineEventOperation(readRule("listgroups"), topicExtractorForArgument(0), {
-    ...custom,
-    takes: ofSomeTopic,
-  }),
+  listGroups: allowedToWorkflowWorkers(
+    ([topic]) => isWorkflowTopic(topic),
+    defineEventOperation(readRule("listgroups"), topicExtractorForArgument(0), {
+      ...custom,
+      takes: ofSomeTopic,
+    }),
+  ),
   deleteGroup: defineEventOperation(maintenanceRule("deletegroup"), topicExtractorForArgument(1), {
     ...atTopic,
     takes: defineCallSignature(ofGroup),
@@ -382,14 +386,17 @@ const groups = {
       return { operation: `${verb(isPaused)} the group`, topic, group };
     }),
   }),
-  limitGroup: defineEventOperation(maintenanceRule("limitgroup"), topicExtractorForArgument(1), {
-    takes: defineCallSignature({ ...ofGroup, limits: shapes.groupLimitsShape }),
-    at: "custom",
-    merge: "group",
-    audit: defineAuditCallback<"limitGroup">(([group, topic, limits]) => {
-      return { operation: "limited the group", topic, group, detail: formatAuditFields(limits) };
+  limitGroup: allowedToWorkflowWorkers(
+    ([group, topic]) => group === WORKER_GROUP_NAME_DEFAULT && isWorkflowTopic(topic),
+    defineEventOperation(maintenanceRule("limitgroup"), topicExtractorForArgument(1), {
+      takes: defineCallSignature({ ...ofGroup, limits: shapes.groupLimitsShape }),
+      at: "custom",
+      merge: "group",
+      audit: defineAuditCallback<"limitGroup">(([group, topic, limits]) => {
+        return { operation: "limited the group", topic, group, detail: formatAuditFields(limits) };
+      }),
     }),
-  }),
+  ),
   listBlockedKeys: defineEventOperation(readRule("listblockedkeys"), extractRequestTopic, {
     ...atTopic,
     takes: defineCallSignature({ query: shapes.blockedKeysQueryShape }),

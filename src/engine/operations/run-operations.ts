@@ -5,6 +5,7 @@
  * also applies to the operation that has replaced it, so that existing users keep their access.
  */
 import type { RunWrites } from "../../models/events/run-data/run-requests.ts";
+import { WORKFLOW_TOPIC_PREFIX } from "../../models/events/run-data/run-types.ts";
 import { isStepIdOfWorkflow } from "../../models/events/run-data/step-ids.ts";
 import type { RequestedCommand } from "../auth/access-request.ts";
 import { abortSignalShape, numberShape, objectWithFields, optional } from "../common/shape.ts";
@@ -14,6 +15,7 @@ import { defineCallSignature } from "./check-calls.ts";
 import { defineEventOperation, extractRequestTopic } from "./define-event-operation.ts";
 import type { EventOperation, EventOperationSpec } from "./define-event-operation.ts";
 import { parseCommandRule, readUnvalidatedField } from "./operation.ts";
+import type { OperationArguments } from "./operation.ts";
 
 const rulesNaming = (target: string) => [`+${target}`, `-${target}`];
 const publishing = rulesNaming("event.publish");
@@ -45,6 +47,26 @@ function withTopicAccess(
 ): EventOperation {
   const needs: EventOperation["needs"] = (args, scope) => {
     return operation.needs(args, scope).map((request) => ({ ...request, ...access }));
+  };
+  return { ...operation, needs };
+}
+
+export function isWorkflowTopic(topic: unknown): boolean {
+  return typeof topic === "string" && topic.startsWith(WORKFLOW_TOPIC_PREFIX);
+}
+
+/**
+ * Lets the rules of a worker allow the calls that `isOfWorker` selects. Every worker of a workflow
+ * with a key reads the limits of its group, and sets them to the workflow's `perKey`.
+ */
+export function allowedToWorkflowWorkers(
+  isOfWorker: (args: OperationArguments) => boolean,
+  operation: EventOperation,
+): EventOperation {
+  const needs: EventOperation["needs"] = (args, scope) => {
+    const requests = operation.needs(args, scope);
+    if (!isOfWorker(args)) return requests;
+    return requests.map((each) => ({ ...each, rules: [...(each.rules ?? []), ...working] }));
   };
   return { ...operation, needs };
 }
