@@ -21,11 +21,17 @@ test("at a quota, BullMQ cannot add jobs, but finishes and retries those that it
     await assert.rejects(queue.add("more", {}), /OOM/);
     worker = new Worker(
       "q",
-      async ({ data, attemptsMade }) =>
-        data % 20 === 0 && attemptsMade === 0 ? assert.fail() : "done",
+      async (job) => {
+        if (job.data % 20 === 0 && job.attemptsMade === 0) assert.fail();
+        if (job.data % 50 !== 0) return "done";
+        await job.updateProgress(50);
+        await job.log("half");
+        return job.data === 100 ? "x".repeat(20_000) : "done";
+      },
       { ...options, concurrency: 10 },
     ).on("error", (error) => errors.push(error));
     await untilEqual(async () => [await queue.getCompletedCount(), errors], [200, []]);
+    await assert.rejects(queue.add("more", {}), /OOM/);
   } finally {
     await Promise.all([worker?.close(true), queue.close()]);
     await database.close();

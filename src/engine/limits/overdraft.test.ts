@@ -83,6 +83,32 @@ for (const count of [1, 3]) {
     });
   }
 
+  test(`a worker's scripts store progress and results, within bounds: ${count} shards`, async (t) => {
+    const { all, call, quota, limits } = await setUp(t, count);
+    const add = (key: string, kb: number) =>
+      call(`EVAL return(redis.call('APPEND',KEYS[1],ARGV[1])) 1 ${key} ${text(kb)}`);
+    const take = () =>
+      call("EVAL return(redis.call('RPOPLPUSH',KEYS[1],KEYS[2])) 2 @1wait @1active");
+    const finish = (id: string) =>
+      call(
+        `EVAL redis.call('LREM',KEYS[1],1,'${id}');return(redis.call('SET',KEYS[2],ARGV[1])) ` +
+          `2 @1active @0result${id} ${text(20)}`,
+      );
+    await call("RPUSH @1wait b a");
+    await quota(1);
+    assert.match(await add("@0log", 1), /^-OOM/);
+    assert.equal(await take(), "a");
+    for (const key of ["@0log", "@1log", "@2log"]) assert.doesNotMatch(await add(key, 1), /^-/);
+    assert.equal(await finish("a"), "OK");
+    assert.match(await call("SET @0other 1"), /^-OOM/);
+    const producer = all.connect(0).call("EVAL return(redis.call('SET',KEYS[1],1)) 1 other");
+    assert.match(String(await all.until(producer)), /^-OOM/);
+    for (let added = 0; !(await add("@2log", 10)).startsWith("-OOM"); await all.time.advance(200))
+      assert.ok(++added < 20);
+    assert.ok((limits.list()[0]?.used ?? 0) < 200_000);
+    assert.deepEqual([await take(), await finish("b")], ["b", "OK"]);
+  });
+
   test(`what consumers add at a quota is bounded: ${count} shards`, async (t) => {
     const { all, call, multi, quota, limits } = await setUp(t, count);
     await call("RPUSH @0jobs a b");

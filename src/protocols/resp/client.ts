@@ -79,6 +79,7 @@ export class ConnectedClient implements RespClient {
   queue: MultiCommandQueue | undefined;
   hasFailedBegin = false;
   isInForwardedExec = false;
+  workerNamespace: string | undefined;
   runKeySteps: RespClient["runKeySteps"];
   readonly attributes: SessionAttributes;
   readonly slot = new ConnectionLimitSlot();
@@ -243,6 +244,7 @@ export class ConnectedClient implements RespClient {
     this.tracking = undefined;
     for (const hook of this.#resetHooks.splice(0)) hook();
     this.consumes.clear();
+    this.workerNamespace = undefined;
     delete this.attributes.routing;
     Object.assign(this.attributes, defaultSessionAttributes(this.server.documentForm?.()));
     this.name = "";

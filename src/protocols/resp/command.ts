@@ -178,6 +178,8 @@ export interface SingleShardScript {
 
 /** Runs a client's commands on the shards that own their data. See routing/. */
 export interface CommandRouter {
+  /** Makes the next forwarded command carry the client's state. */
+  clientStateChanged?(): void;
   /**
    * Runs a command like a CommandHandler, but may defer the reply with ClientConnection.expect().
    */
@@ -402,6 +404,8 @@ export interface ClientConnection {
    * Returns false if the message cannot be relayed.
    */
   relayMessage?(message: OutgoingPubSubMessage): boolean;
+  /** Notifies the client's own process of a new RespClient.workerNamespace. */
+  becameWorker?(namespace: string): void;
   /** Sends a push message, after all replies that are already queued. */
   push(bytes: Buffer): void;
   /**
@@ -466,6 +470,8 @@ export interface RespClient extends Client {
    * shard relative to it, so that the client's first cursor has the id 1.
    */
   cursorHome: number | undefined;
+  /** The namespace in which a script of the client has taken from a queue. See worker-scripts.ts. */
+  workerNamespace: string | undefined;
   /** The client's user; before it has authenticated, the default user. */
   readonly account: Account;
   readonly slot: ConnectionLimitSlot;

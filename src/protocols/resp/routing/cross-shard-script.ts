@@ -41,6 +41,7 @@ import { runCommand } from "../run-command.ts";
 import { writeScriptResult } from "../scripts/evaluation.ts";
 import { replyToLua } from "../scripts/reply-to-lua.ts";
 import { ScriptCommandRunner } from "../scripts/script-commands.ts";
+import { declareWorkerCommand } from "../scripts/worker-scripts.ts";
 import { parseErrorReply, isFatalToTransaction } from "../transaction-failure.ts";
 import { DeferredEventCommand } from "./deferred-command.ts";
 import { runOnAllShards } from "./fan-out.ts";
@@ -236,6 +237,8 @@ class CrossShardScriptRunner implements ScriptCommandExecutor {
         this.#work.expectFields(keyArgumentAt(args, 0), keyArgumentsFrom(args, 1));
     }
     return this.#work.attempt(() => {
+      // A guessed command may not be part of the script's real run.
+      if (!this.#work.isGuessing) declareWorkerCommand(client, spec);
       const handle = (reply: ReplyWriter) => spec.handler(client, args, reply);
       const reply = captureReply({ server: client.server, version }, handle);
       if (!(reply instanceof Promise)) return reply;

@@ -70,6 +70,8 @@ export interface ProxiedClientIdentity {
   readonly localAddress: string;
   /** Whether the client's process accepts relayed pub/sub messages. CronosDB 0.2.0 does not. */
   readonly relaysMessages?: boolean;
+  /** Whether the client's process accepts becameWorker(). Earlier releases do not. */
+  readonly tracksWorkers?: boolean;
 }
 
 /**
@@ -93,6 +95,7 @@ export interface ProxiedSessionOutput {
   push(bytes: Buffer): void;
   publish(message: OutgoingPubSubMessage): void;
   consumes(all: readonly NamespacedConsumedTopic[]): void;
+  becameWorker(namespace: string): void;
   /** Closes the client's connection: the outcome of a write is unknown. */
   abort(): void;
 }
@@ -114,6 +117,7 @@ export class ProxiedSession implements ClientConnection, LocalShardSession {
   version = 0;
   readonly #dependencies: ProxiedSessionDependencies;
   readonly #relaysMessages: boolean;
+  readonly #tracksWorkers: boolean;
   readonly #batches = new Fifo<ForwardedCommandBatch>();
   readonly #parser = new RequestParser(batchLimits);
   readonly #reply: ReplyWriter;
@@ -154,6 +158,7 @@ export class ProxiedSession implements ClientConnection, LocalShardSession {
     const { server, branch, output } = deps;
     this.#dependencies = deps;
     this.#relaysMessages = identity.relaysMessages === true;
+    this.#tracksWorkers = identity.tracksWorkers === true;
     this.branch = branch;
     this.#reply = new ReplyWriter(deps.slab);
     this.#reply.onError = server.clients.stats.error;
@@ -188,6 +193,12 @@ export class ProxiedSession implements ClientConnection, LocalShardSession {
     if (this.#transaction === undefined || commandBehaviorInTransaction(spec.name) !== "part")
       return;
     this.branch.checkTransaction(this.#transaction);
+  }
+
+  becameWorker(namespace: string): void {
+    // The caller may be the client of cross-shard scripts, which has the same connection.
+    this.client.workerNamespace = namespace;
+    if (this.#tracksWorkers) this.#dependencies.output.becameWorker(namespace);
   }
 
   take(batch: ForwardedCommandBatch): void {

@@ -112,6 +112,11 @@ export class ShardCommandRouter implements CommandRouter {
     }
   }
 
+  clientStateChanged(): void {
+    const { existingState } = this.#executor;
+    if (existingState !== undefined) existingState.parts.forwarder.context++;
+  }
+
   /** Checks a command as MULTI queues it, so that redirects are sent immediately, as in Redis. */
   checkQueued(command: ParsedCommand): void {
     checkAllNodesSupportCommand(this.#dependencies.shards.links, command);

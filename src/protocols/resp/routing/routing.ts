@@ -40,6 +40,7 @@ interface Calls {
   publish(client: number, message: OutgoingPubSubMessage): void;
   push(client: number, bytes: Buffer): void;
   consumes(client: number, all: readonly NamespacedConsumedTopic[]): void;
+  becameWorker(client: number, namespace: string): void;
 }
 
 export class RespShardRoutingService
@@ -83,6 +84,8 @@ export class RespShardRoutingService
       },
       push: (from, client, bytes) => this.#proxies[from]?.get(client)?.push(bytes),
       consumes: (from, client, all) => this.#proxies[from]?.get(client)?.consumes(all),
+      becameWorker: (from, client, namespace) =>
+        this.#proxies[from]?.get(client)?.becameWorker(namespace),
     });
     links.describe = toSerializableError;
     links.onDown((shard) => {
@@ -157,6 +160,8 @@ export class RespShardRoutingService
       consumes: (all: readonly NamespacedConsumedTopic[]): void => {
         if (isThere()) service.notify(from, "consumes", client, all);
       },
+      becameWorker: (namespace: string): void =>
+        void (isThere() && service.notify(from, "becameWorker", client, namespace)),
     };
     const dependencies = {
       server: this.#server,

@@ -42,13 +42,23 @@ export interface ForwardedClientState {
   readonly version: RespVersion;
   readonly attributes: SessionAttributes;
   readonly cursorHome?: number | undefined;
+  readonly workerNamespace?: string | undefined;
 }
 
 export function captureForwardedClientState(client: RespClient): ForwardedClientState {
-  const { account, name, session, version, cursorHome } = client;
+  const { account, name, session, version, cursorHome, workerNamespace } = client;
   const attributes = { ...client.attributes };
   const { namespaceName: namespace, assumed } = session;
-  return { user: account.name, name, namespace, assumed, version, attributes, cursorHome };
+  return {
+    user: account.name,
+    name,
+    namespace,
+    assumed,
+    version,
+    attributes,
+    cursorHome,
+    workerNamespace,
+  };
 }
 
 export function applyForwardedClientState(client: RespClient, context: ForwardedClientState): void {
@@ -58,6 +68,8 @@ export function applyForwardedClientState(client: RespClient, context: Forwarded
   if (account !== undefined) client.switchUser(account);
   client.name = context.name;
   client.cursorHome = context.cursorHome;
+  // The client's process may not have heard yet of a job that a script on this shard has taken.
+  client.workerNamespace = context.workerNamespace ?? client.workerNamespace;
   client.version = context.version;
   Object.assign(client.attributes, context.attributes);
   const { session } = client;

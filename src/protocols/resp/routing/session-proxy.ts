@@ -17,6 +17,7 @@ import type {
 import { sendPubSubMessageNow } from "../messages.ts";
 import { ReplyWriter } from "../reply-writer.ts";
 import type { SharedReplyBuffer } from "../reply-writer.ts";
+import { becomeWorker } from "../scripts/worker-scripts.ts";
 import type {
   ForwardedCommandBatch,
   ForwardedBatchKind,
@@ -166,6 +167,10 @@ export class SessionProxy implements ProxiedSessionOutput {
     for (const each of all) consumes.add(each);
   }
 
+  becameWorker(namespace: string): void {
+    becomeWorker(this.#client, namespace);
+  }
+
   abort(): void {
     this.#client.connection.destroy();
     this.end();
@@ -195,7 +200,7 @@ export class SessionProxy implements ProxiedSessionOutput {
   #describe(): ForwardedCommandBatch[3] {
     const { id, remoteAddress, localAddress, tracking } = this.#client;
     const isTracking = tracking !== undefined;
-    const identity = { id, remoteAddress, localAddress, relaysMessages: true };
+    const identity = { id, remoteAddress, localAddress, relaysMessages: true, tracksWorkers: true };
     return { ...captureForwardedClientState(this.#client), ...identity, isTracking };
   }
 

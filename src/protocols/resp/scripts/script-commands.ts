@@ -23,6 +23,7 @@ import { runCommand } from "../run-command.ts";
 import { resolveSubcommand } from "../subcommands.ts";
 import { isFatalToTransaction } from "../transaction-failure.ts";
 import { replyToLua } from "./reply-to-lua.ts";
+import { declareWorkerCommand } from "./worker-scripts.ts";
 
 /** Up to this length, a copy loop is faster than a native call. */
 const SHORT_BYTES_MAX = 48;
@@ -87,6 +88,7 @@ export class ScriptCommandRunner implements ScriptCommandExecutor {
 
   #execute(command: CommandWithStats, reply: ReplyWriter): void {
     checkScriptCommandIsLocal(this.#client, command, this.#declared);
+    declareWorkerCommand(this.#client, command.spec);
     const done = runCommand(this.#client, command, reply);
     if (done === undefined) return;
     // The command is asynchronous, which scripts do not support. Replace the shared writer, so that
