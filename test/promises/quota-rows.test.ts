@@ -77,6 +77,34 @@ test("the rows of a batch count for its namespace only", async (t) => {
 });
 
 for (const count of [1, 3]) {
+  test(`views, validators and bindings count once: ${count} shards`, async (t) => {
+    const { all, engine, team, used } = await setUp(t, count);
+    const session = engine.openSession();
+    session.useNamespace("team");
+    const { documents, documentBindings } = engine;
+    const sized = (kb: number) => new Map([["a", text(kb)]]);
+    const run = (call: () => unknown) => all.until(Promise.resolve().then(call));
+    const view = (bucket: string, kb: number) =>
+      run(() => documents.createBucket(session.context, bucket, { others: sized(kb) }));
+    const validate = (kb: number) =>
+      run(() => documents.changeBucket(session.context, "b", { validator: sized(kb) }));
+    const bind = (name: string, kb: number) =>
+      run(() => {
+        const change = { filter: new Map(), update: new Map([["$set", sized(kb)]]) };
+        documentBindings.put(session.context, { name, topic: "t", bucket: "b", ...change });
+      });
+    await all.until(team.bucket("b").insert({ _id: 1 }));
+    for (const define of [() => view("v", 30), () => validate(30), () => bind("a", 30)])
+      await define();
+    assert.equal(Math.round((await used()) / 10_000), 9);
+    for (const define of [() => view("w", 20), () => validate(50), () => bind("b", 20)])
+      await assert.rejects(define(), refused);
+    await validate(0);
+    await all.until(team.bucket("v").drop());
+    documentBindings.delete(session.context, "a");
+    assert.ok((await used()) < 1_000);
+  });
+
   test(`change history counts, but never prevents deleting: ${count} shards`, async (t) => {
     const { all, engine, team, used } = await setUp(t, count);
     const [bucket, foreign] = [team.bucket("b"), engine.namespace("global").bucket("b")];

@@ -93,12 +93,12 @@ test("a binding that writes points waits for quota, and loses no event", async (
 test("a binding that writes documents does not spin while its namespace is full", async (t) => {
   const { engine, clock, limit, refusals, events } = await setUp(t);
   await events.configureTopic("t", { maxAttempts: 1 });
-  const event = (n: number) => ({ topic: "t", id: `e${n}`, in: 0, payload: `{"_id":${n}}` });
-  await events.publishBatch(Array.from({ length: 100 }, (_, n) => event(n)));
-  await engine.limits.set(team, { storageBytes: 1 });
+  const event = (n: number) => ({ topic: "t", id: `e${n}`, in: 1, payload: `{"_id":${n}}` });
   const session = engine.openSession();
   session.useNamespace("team");
   engine.documentBindings.put(session.context, { name: "b", bucket: "b", topic: "t" });
+  await events.publishBatch(Array.from({ length: 100 }, (_, n) => event(n)));
+  await engine.limits.set(team, { storageBytes: 1 });
   await clock.advance(3_000);
   assert.ok(limit().refused > 0 && limit().refused <= 31, String(limit().refused));
   assert.equal(refusals().length, 1);

@@ -37,7 +37,7 @@ test("a storage quota rejects additions to any model, but never deletions", asyn
   const schedule = { topic: "t", name: "s", cron: "0 0 1 1 *", payload: "x" };
   await team.events.schedule(schedule);
   await limit({ storageBytes: 1 });
-  assert.ok(used() > 6_000 && used() < 6_400, String(used()));
+  assert.ok(used() > 6_200 && used() < 6_600, String(used()));
   const adding = [
     () => team.keys.set("k", `${kb}x`),
     () => below.keys.hash.set("h", { c: "1" }),

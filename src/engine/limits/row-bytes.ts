@@ -14,6 +14,7 @@ import { isCronosError } from "../../base/errors.ts";
 import type { Key } from "../../base/key.ts";
 import { readBucketTotals } from "../../models/documents/bucket-totals.ts";
 import {
+  bindingRowPrefix,
   bucketDefinitionRange,
   documentRowPrefix,
   indexEntryPrefix,
@@ -28,7 +29,7 @@ import type { Shard } from "../../shard/shard.ts";
 import type { WriteOutcomeListener } from "../../shard/write-usage.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { StorageUsageDelta } from "./row-changes.ts";
-import { bucketAndIndexIds } from "./row-owners.ts";
+import { bucketAndIndexIds, countsBucketDefinitions } from "./row-owners.ts";
 import { encodeKeyU32 } from "../../base/key.ts";
 import { consumerRowPrefixes, meteredTopicRowPrefixes } from "../../models/events/topics/rows.ts";
 import { sharedRowRanges, sharesOfRow } from "./shared-rows.ts";
@@ -171,10 +172,12 @@ function meteredRangesOf(view: ReadView, path: string, topics: Iterable<number>)
   for (const [first, last] of idRanges) {
     const ends = dataRanges(last).map(({ end }) => end);
     parts.push(...dataRanges(first).map(({ start }, at) => ({ start, end: ends[at] as Key })));
-    for (const [key, value] of view.range(
-      bucketDefinitionRange(first).start,
-      bucketDefinitionRange(last).end,
-    )) {
+    const buckets = {
+      start: bucketDefinitionRange(first).start,
+      end: bucketDefinitionRange(last).end,
+    };
+    if (countsBucketDefinitions(view)) parts.push(buckets);
+    for (const [key, value] of view.range(buckets.start, buckets.end)) {
       const [bucketId = 0, ...indexIds] = bucketAndIndexIds(key, value);
       parts.push({ ...rowRangeOfPrefix(documentRowPrefix(bucketId)), bucketId });
       const heads = indexIds.flatMap((each) => [indexEntryPrefix(each), vectorRowPrefix(each)]);
@@ -201,7 +204,8 @@ function topicRanges(ids: Iterable<number>): MeteredRange[] {
 }
 
 function dataRanges(namespaceId: number): MeteredRange[] {
-  return [...new Keyspace(namespaceId).ranges, new ZMapKeyspace(namespaceId)];
+  const bindings = rowRangeOfPrefix(bindingRowPrefix + encodeKeyU32(namespaceId));
+  return [...new Keyspace(namespaceId).ranges, new ZMapKeyspace(namespaceId), bindings];
 }
 
 /** Scans rows for one step. Returns true once the scan is complete. */

@@ -22,7 +22,12 @@ import type { WriteSink } from "../../shard/write-overlay.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import { LayeredView } from "../../store/layered-view.ts";
 import type { Growth } from "./overdraft.ts";
-import { bucketAndIndexIds, kindOfRow } from "./row-owners.ts";
+import {
+  bucketAndIndexIds,
+  bucketSettingsBytes,
+  countsBucketDefinitions,
+  kindOfRow,
+} from "./row-owners.ts";
 import type { QuotaRowKind, QuotaOwnerCache } from "./row-owners.ts";
 import { sharesOfRow } from "./shared-rows.ts";
 
@@ -55,7 +60,7 @@ export class StorageUsageDelta {
   historyBytes = 0;
   /** True if the operation inserts or updates a document. */
   putsDocuments = false;
-  /** True if the operation creates a bucket or an index. */
+  /** True if the operation creates a bucket or an index, or enlarges a bucket's settings. */
   defines = false;
 
   /** True if the operation adds data, so that a quota may reject it. */
@@ -189,6 +194,7 @@ class WrittenRowCollector<Owner> implements WriteSink {
 
   delete(key: Key): void {
     const kind = this.#kindOf(key);
+    if (kind === "bucket") this.#touchBucket(key);
     if (kind === "bucket" || kind === "topic") this.#incomplete(this.#owners.ofRow(key, kind));
     else if (kind !== undefined && kind !== "namespace") this.#touch(key, kind);
   }
@@ -219,7 +225,7 @@ class WrittenRowCollector<Owner> implements WriteSink {
       change.putsDocuments ||= isDocumentPut;
       change.rows.push([key, grown]);
       change.bytes += grown;
-      if (kind !== "entry" && kind !== "work") change.ownBytes += grown;
+      if (kind !== "entry" && kind !== "work" && kind !== "bucket") change.ownBytes += grown;
       if (kind === "consumer") change.consumerBytes += grown;
     }
   }
@@ -311,10 +317,18 @@ class WrittenRowCollector<Owner> implements WriteSink {
     }
   }
 
+  #touchBucket(key: Key): void {
+    if (countsBucketDefinitions(this.#before)) this.#touch(key, "bucket");
+  }
+
   #putBucket(key: Key, value: Uint8Array): void {
     const ids = bucketAndIndexIds(key, value);
     this.#owners.noteBucket(key, ids);
+    this.#touchBucket(key);
     const old = this.#before.get(key);
+    if (old !== undefined && bucketSettingsBytes(key, value) > bucketSettingsBytes(key, old))
+      for (const change of this.#changesOf(this.#owners.ofRow(key, "bucket")))
+        change.defines = true;
     const known = old === undefined ? [] : bucketAndIndexIds(key, old);
     if (ids.every((id) => known.includes(id))) return;
     // Mark the size change as incomplete, because the bucket may have been moved here from another

@@ -10,7 +10,7 @@ const exempt: Readonly<Record<string, string>> = {
   "the server's own rows, which belong to no namespace": "A L O P X D0 D6 D7 D16 E0 E15 E28",
   "counted by the quota of a time series database": "S",
   "counted in the statistics of the topic (topic-usage-meter.ts)": "E3 E38",
-  "a definition, or a small row for each definition": "N D1 D4 D10 E1 E2 E6 E12 E14 E26 K0",
+  "a small definition, or a small row for each definition": "N D4 E1 E2 E6 E12 E14 E26 K0",
   "a small row for a counted key, document or event, deleted with it":
     "K3 D12 D13 E4 E10 E11 E13 E16 E17 E25 E27 E32",
   "exists only while a write, an index build or a task runs": "K5 D8 D14 D15 E22 E34 E35 E36",
@@ -32,7 +32,7 @@ function captures(file: string, pattern: RegExp): string[] {
 
 function isCounted(name: string): boolean {
   const kind = kindOfRow(name.slice(0, 1) + encodeKeyU8(Number(name.slice(1))));
-  return kind !== undefined && !["bucket", "topic", "namespace"].includes(kind);
+  return kind !== undefined && !["topic", "namespace"].includes(kind);
 }
 
 test("every kind of row is counted, or is exempt for a stated reason", () => {

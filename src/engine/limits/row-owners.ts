@@ -5,8 +5,10 @@
 import { asBuffer } from "../../base/as-buffer.ts";
 import { readKeyU32 } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
-import { decodeBucket } from "../../models/documents/bucket.ts";
+import { META_SHARD } from "../../cluster/slot-map.ts";
+import { decodeBucket, encodeBucket } from "../../models/documents/bucket.ts";
 import {
+  bindingRowPrefix,
   bucketDefinitionRange,
   changeLogRange,
   documentRowPrefix,
@@ -27,6 +29,8 @@ import {
 } from "../../models/namespaces/rows.ts";
 import { ZMapKeyspace } from "../../models/zmap/rows.ts";
 import type { Shard } from "../../shard/shard.ts";
+import type { ReadView } from "../../store/base-tree.ts";
+import { readShardIdentity } from "../layout/rows.ts";
 import type { NamespacesService } from "../keys/namespaces-service.ts";
 import {
   consumerRowPrefixes,
@@ -41,12 +45,13 @@ import type { RowShare } from "./shared-rows.ts";
 import type { EventsModel } from "../../models/events/events-model.ts";
 
 /**
- *   data                       keys and ordered maps
+ *   data                       keys, ordered maps and bindings
  *   document, entry            documents and their index entries
  *   consumer                   groups and webhooks, under a topic id
  *   work                       results, retries, schedules, runs and the like, under a topic id
  *   batch, change              see shared-rows.ts
- *   bucket, topic, namespace   definitions, which are not counted but decide who owns other rows
+ *   bucket                     definitions, with validators and the pipelines of views
+ *   topic, namespace           small definitions, which are not counted but decide who owns other rows
  */
 export type QuotaRowKind =
   | "data"
@@ -67,6 +72,7 @@ const kinds: ReadonlyMap<Key, QuotaRowKind> = new Map<Key, QuotaRowKind>([
   [rowPrefixByKind.header, "data"],
   [rowPrefixByKind.field, "data"],
   [rowPrefixByKind.element, "data"],
+  [bindingRowPrefix, "data"],
   [withoutId(documentRowPrefix(0)), "document"],
   [withoutId(indexEntryPrefix(0)), "entry"],
   [withoutId(vectorRowPrefix(0)), "entry"],
@@ -92,6 +98,19 @@ export function bucketAndIndexIds(key: Key, value: Uint8Array): readonly number[
   const { namespaceId, name } = parseBucketDefinitionKey(key);
   const { id, indexes } = decodeBucket(asBuffer(value), namespaceId, name);
   return [id, ...indexes.map((index) => index.id)];
+}
+
+/** The size of a bucket's definition without the indexes and the state that the server maintains. */
+export function bucketSettingsBytes(key: Key, value: Uint8Array): number {
+  const { namespaceId, name } = parseBucketDefinitionKey(key);
+  const bucket = decodeBucket(asBuffer(value), namespaceId, name);
+  const state = { indexes: [], isRemoved: false, hasLongIds: false, placement: undefined };
+  return encodeBucket({ ...bucket, ...state }).length;
+}
+
+/** Every shard has the definitions of all buckets, so only those of the meta shard count. */
+export function countsBucketDefinitions(view: ReadView): boolean {
+  return (readShardIdentity(view)?.shard ?? META_SHARD) === META_SHARD;
 }
 
 export interface QuotaOwnerCacheDependencies {
