@@ -51,6 +51,7 @@ export class OutputWriter {
   #queued = 0;
   #refusedAt: number | undefined;
   #refusedMs = 0;
+  #hasWarned = false;
   #open: Batch | undefined;
   /** Settles when all chunks so far are stored. After a failure, later chunks fail too. */
   #stored = Promise.resolve();
@@ -109,7 +110,12 @@ export class OutputWriter {
     const request = { topic, id, deliveryId, stream, chunks, ...writer };
     signal.throwIfAborted();
     const write = () => this.#store.data().events.writeOutput(request);
-    const onRefused = (): true => {
+    const onRefused = (error: CronosError): true => {
+      // The wait may end in the handler's timeout, whose error does not name the cause.
+      if (error.code === "LIMIT_EXCEEDED" && !this.#hasWarned) {
+        this.#hasWarned = true;
+        process.emitWarning(`Output of ${topic}/${id} is waiting: ${error.message}`, "CronosDB");
+      }
       this.#refusedAt ??= this.#store.clock.now();
       return true;
     };

@@ -5,6 +5,7 @@ import type { TestContext } from "node:test";
 import { startLimitsTestServer } from "../support/limited-server.ts";
 import { until } from "../support/until.ts";
 import { connect } from "../../src/client/connect.ts";
+import { defineJob } from "../../src/index.ts";
 import { createLibraryDatabase } from "../../src/jobs/with-jobs.ts";
 import { defineWorkflow } from "../../src/jobs/workflows/define-workflow.ts";
 
@@ -103,12 +104,35 @@ test("a step's transaction commits although it uses up the request rate", async 
   assert.equal(await ended("a"), "1");
 });
 
-test("output waits for a quota, without a timeout of its step", async (t) => {
+test("a job writes output in a full namespace, up to a ceiling", async (t) => {
+  const { db, limit, report } = await start(t, true);
+  const job = defineJob<number, void>("j");
+  const [short] = [await db.jobs.add(job, 3, { priority: 1 }), await db.jobs.add(job, 10_000)];
+  await limit(space, { storageBytes: 1 });
+  const worker = db.jobs.work(job, { onFailure() {} }, async (chunks, run) => {
+    await Promise.all(Array.from({ length: Math.min(chunks, 3) }, () => run.write(1)));
+    for (let at = 3; at < chunks; at += 100)
+      await Promise.all(Array.from({ length: 100 }, () => run.write(1)));
+  });
+  await short.result();
+  await until(() => report("storageBytes").refused > 0);
+  assert.ok(report("storageBytes").used < 140_000);
+  await assert.rejects(db.jobs.add(job, 1), refused);
+  await limit(space, { storageBytes: 1e8 });
+  await worker.close();
+});
+
+test("output beyond the ceiling waits for a quota, without a timeout of its step", async (t) => {
   const { db, limit, report, ended } = await start(t, true);
   const workflow = defineWorkflow("w", (flow) => {
-    return flow.step("charge", (run) => run.write(large).then(() => run.attempt), {
-      timeoutMs: 400,
-    });
+    return flow.step(
+      "charge",
+      async (run) => {
+        for (let chunks = 0; chunks < 4; chunks++) await run.write(large);
+        return run.attempt;
+      },
+      { timeoutMs: 400 },
+    );
   });
   await limit(space, { storageBytes: 10_000 });
   await db.workflows.start(workflow, "a", undefined);

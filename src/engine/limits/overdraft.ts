@@ -8,9 +8,10 @@ import type { UsagePart } from "../../shard/write-usage.ts";
 
 /**
  * A pending entry or a finished job can be larger than the queued item. Writes that only consume
- * have the higher ceiling, so they continue when bookkeeping has reached its own.
+ * have the highest ceiling, so they continue when bookkeeping has reached its own. The output of jobs
+ * has the lowest, because a single job can write any amount.
  */
-const CEILING_FACTORS = { bookkeeping: 3, declared: 4 };
+const CEILING_FACTORS = { output: 2, bookkeeping: 3, declared: 4 };
 /** Leaves room for a few jobs under a tiny limit. */
 const CEILING_EXTRA_BYTES = 4 * BOOKKEEPING_BYTES;
 
@@ -33,13 +34,20 @@ export class Overdraft {
 }
 
 /** Whether a write that does not fit is accepted, because it consumes. */
-export function mayOverdraw(growth: Growth, { max, usedBytes, overdraftBytes }: Fullness): boolean {
+export function mayOverdraw(growth: Growth, fullness: Fullness): boolean {
   const { bytes, ownBytes, consumedBytes, defines } = growth;
   if (defines || consumedBytes === undefined) return false;
   if (ownBytes > consumedBytes + BOOKKEEPING_BYTES) return false;
-  const factor = CEILING_FACTORS[ownBytes > consumedBytes ? "bookkeeping" : "declared"];
+  return isBelowCeiling(ownBytes > consumedBytes ? "bookkeeping" : "declared", bytes, fullness);
+}
+
+export function isBelowCeiling(
+  kind: keyof typeof CEILING_FACTORS,
+  bytes: number,
+  { max, usedBytes, overdraftBytes }: Fullness,
+): boolean {
   const base = Math.max(max, usedBytes - overdraftBytes) + CEILING_EXTRA_BYTES;
-  return usedBytes + bytes <= factor * base;
+  return usedBytes + bytes <= CEILING_FACTORS[kind] * base;
 }
 
 /** Adds up the parts of a cross-shard transaction. */

@@ -35,8 +35,8 @@ import type { SeriesModels } from "../series/state/series-models.ts";
 import { KeyCache } from "./key-cache.ts";
 import type { KeyCaches } from "./key-caches.ts";
 import type { LimitName } from "./limit-names.ts";
-import { mayOverdraw, totalGrowth } from "./overdraft.ts";
-import type { Growth } from "./overdraft.ts";
+import { isBelowCeiling, mayOverdraw, totalGrowth } from "./overdraft.ts";
+import type { Fullness, Growth } from "./overdraft.ts";
 import { PointStorageMeter } from "./point-bytes.ts";
 import { RowStorageMeter } from "./row-bytes.ts";
 import {
@@ -322,13 +322,8 @@ export class QuotaEnforcer {
     }
     if (owner instanceof KeyCache) return owner.checkRoom(growth, unreported);
     if (this.#fits(owner, growth.bytes + unreported)) return;
-    const { subject } = owner;
-    const fullness = {
-      max: subject.max.storageBytes ?? Infinity,
-      usedBytes: storageOf(owner) + unreported,
-      overdraftBytes: subject.overdraft.bytes + subject.elsewhere.overdraftBytes,
-    };
-    if (!mayOverdraw(growth, fullness)) throw subject.refuse("storageBytes");
+    if (!mayOverdraw(growth, fullnessOf(owner, unreported)))
+      throw owner.subject.refuse("storageBytes");
   }
 
   #count(owner: Owner, change: StorageUsageDelta, { ownBytes }: Growth): WriteOutcomeListener {
@@ -348,7 +343,15 @@ export class QuotaEnforcer {
   }
 
   #checkEvents(usage: PublishQuotaUsage): void {
-    const { view, namespaceId, pending, bytes, isMoved = false, runBytes = 0 } = usage;
+    const {
+      view,
+      namespaceId,
+      pending,
+      bytes,
+      isMoved = false,
+      runBytes = 0,
+      outputBytes = 0,
+    } = usage;
     this.#followNamespaces();
     // If the running operation has created or moved a namespace, resolve the path in its view
     // instead of the cache.
@@ -358,13 +361,18 @@ export class QuotaEnforcer {
       this.#owners?.ofNamespace(namespaceId).filter((owner) => "subject" in owner) ?? [];
     const uses = path === undefined ? known() : this.#usesAt(path);
     for (const { topics } of uses) topics.add(pending, bytes);
+    const overdrawn: NamespaceUse[] = [];
     for (const use of uses) {
       const { subject, topics } = use;
       const max = (subject.max.pendingEvents ?? Infinity) - subject.elsewhere.pendingEvents;
       if (pending > 0 && (topics.pending > max || topics.isStale || tree)) topics.count(tree);
       if (pending > 0 && topics.pending > max) throw subject.refuse("pendingEvents");
-      if (!isMoved && !this.#fits(use, runBytes, tree)) throw subject.refuse("storageBytes");
+      if (isMoved || this.#fits(use, runBytes, tree)) continue;
+      if (outputBytes === 0 || !isBelowCeiling("output", runBytes, fullnessOf(use)))
+        throw subject.refuse("storageBytes");
+      overdrawn.push(use);
     }
+    for (const { subject } of overdrawn) subject.overdraft.note(outputBytes, { isFull: true });
   }
 
   #fits(use: NamespaceUse, rowBytes: number, tree?: ReadView): boolean {
@@ -419,6 +427,15 @@ function measureRows({ rows, topics }: NamespaceUse): void {
 
 function storageOf({ subject, rows, topics }: NamespaceUse): number {
   return (rows?.bytes ?? 0) + topics.bytes + subject.elsewhere.storageBytes;
+}
+
+function fullnessOf(use: NamespaceUse, unreportedBytes = 0): Fullness {
+  const { max, overdraft, elsewhere } = use.subject;
+  return {
+    max: max.storageBytes ?? Infinity,
+    usedBytes: storageOf(use) + unreportedBytes,
+    overdraftBytes: overdraft.bytes + elsewhere.overdraftBytes,
+  };
 }
 
 function isOverQuota(use: NamespaceUse, addedBytes: number): boolean {

@@ -118,6 +118,8 @@ export interface PublishQuotaUsage {
   readonly isMoved?: boolean;
   /** The payloads that the running operation has added to workflow runs as new work. */
   readonly runBytes?: number;
+  /** The part of `runBytes` that the running command adds as the output of a job or step. */
+  readonly outputBytes?: number;
 }
 
 export class EventsModel implements DerivedState {
