@@ -56,3 +56,33 @@ test("a validator compares under the collation, except in $jsonSchema", async ()
   await db.command({ collMod: "users", validator: { $jsonSchema } });
   await assert.rejects(users.insertOne({ _id: 2, name: "ANN" }), { code: 121 });
 });
+
+test("a query by a collated id reads one document", async () => {
+  const users = await freshDatabase(client).createCollection<User>("users", { collation });
+  await users.insertMany([{ _id: "ann" }, { _id: "Bob" }, { _id: "cy" }, { _id: 1 }]);
+  const { executionStats } = await users.find({ _id: "BOB" }).explain("executionStats");
+  assert.deepEqual([executionStats.nReturned, executionStats.totalDocsExamined], [1, 1]);
+  const ids = (filter: Document) =>
+    users
+      .find(filter)
+      .sort({ _id: 1 })
+      .map(({ _id }) => _id)
+      .toArray();
+  assert.deepEqual(await ids({}), [1, "ann", "Bob", "cy"]);
+  assert.deepEqual(await ids({ _id: { $in: ["ANN", 1] } }), [1, "ann"]);
+  assert.deepEqual(await ids({ _id: { $gt: "ANN" } }), ["Bob", "cy"]);
+});
+
+test("$merge matches under the collation of the target", async () => {
+  const db = freshDatabase(client);
+  const collated = await db.createCollection<User>("collated", { collation });
+  const plain = db.collection<User>("plain");
+  const whenMatched = [{ $set: { name: "$$new.name" } }];
+  await collated.insertOne({ _id: "ANN", name: "first" });
+  await plain.insertOne({ _id: "ann", name: "second" });
+  await collated.aggregate([{ $merge: { into: "plain", whenMatched } }]).toArray();
+  assert.deepEqual(await plain.distinct("name"), ["first", "second"]);
+  const merge = { $merge: { into: "collated", whenMatched } };
+  await plain.aggregate([{ $match: { _id: "ann" } }, merge]).toArray();
+  assert.deepEqual(await collated.find().toArray(), [{ _id: "ANN", name: "second" }]);
+});

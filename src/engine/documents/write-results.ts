@@ -30,7 +30,7 @@ import type { SessionNamespace } from "../common/session-namespace.ts";
 import type { SessionCallContext } from "../sessions/call-context.ts";
 import { awaitMultiCommitWrite } from "./multi-commit-write.ts";
 import type { DocumentCursor, IdUniquenessCheck } from "./documents-api.ts";
-import { DocumentQueryExecutor } from "./document-query-executor.ts";
+import { collationOf, DocumentQueryExecutor } from "./document-query-executor.ts";
 import { runSyncOrInTimeSlices } from "./slow-values.ts";
 import type { TimeSlicedReader } from "./time-sliced-reader.ts";
 import type { UpdateDependencies } from "./update-documents.ts";
@@ -260,19 +260,27 @@ class MergeWriter implements ResultWriter {
   readonly #name: string;
   readonly #argument: BsonDocument;
   readonly #on: readonly string[];
+  /** Documents are matched under the collation of the unique index, not that of the pipeline. */
+  #matching: QueryContext;
 
   constructor(target: Target, { into, argument }: PipelineOutputSpec) {
     this.#target = target;
     this.#name = into.collection;
     this.#argument = argument;
+    this.#matching = target.environment;
     const on = argument.get("on") ?? "_id";
     this.#on = isArray(on) ? (on as readonly string[]) : [on as string];
   }
 
   begin(): void {
-    const { parts, context, namespace } = this.#target;
+    const { parts, context, namespace, environment } = this.#target;
     const bucket = parts.buckets.findIn(context.view(), namespace, this.#name);
-    if (this.#on.length === 1 && this.#on[0] === "_id") return;
+    const spec = this.#collationOfUniqueIndex(bucket);
+    this.#matching = { ...environment, collation: spec && collationOf(spec) };
+  }
+
+  #collationOfUniqueIndex(bucket: Bucket | undefined): BsonDocument | undefined {
+    if (this.#on.length === 1 && this.#on[0] === "_id") return bucket?.settings.collation;
     const index = bucket?.indexes.find((each) => {
       const { isUnique, fields, partialFilter, state, isRebuilding } = each;
       if (!isUnique || partialFilter !== undefined) return false;
@@ -280,7 +288,7 @@ class MergeWriter implements ResultWriter {
       const paths = fields.map(({ path }) => path);
       return paths.length === this.#on.length && this.#on.every((on) => paths.includes(on));
     });
-    if (index !== undefined) return;
+    if (index !== undefined) return index.collation;
     const text = "Cannot find index to verify that join fields will be unique";
     throw mqlError(51183, text);
   }
@@ -336,9 +344,9 @@ class MergeWriter implements ResultWriter {
 
   /** Merges one document. Returns false if a slow expression must be evaluated first. */
   #merge(tx: Transaction, source: Source, { bucket, writer }: Destination): boolean {
-    const { environment, skipsValidator } = this.#target;
+    const { skipsValidator } = this.#target;
     const filter = this.#filterFor(source.document);
-    const selection = new DocumentQueryExecutor(bucket, { filter, limit: 1 }, environment);
+    const selection = new DocumentQueryExecutor(bucket, { filter, limit: 1 }, this.#matching);
     let old: Buffer | undefined;
     for (const each of selection.documents(tx)) if (each !== undefined) old = each;
     // whenMatched: "fail" is implemented as an insert, which fails with a duplicate key.

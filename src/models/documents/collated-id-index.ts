@@ -1,7 +1,7 @@
 /**
  * The implicit index that makes the ids of a bucket unique under its collation. The keys of the
- * documents cannot do that, because they are never folded. Queries do not use this index, and
- * clients do not see it. Its name is one that no other index can have.
+ * documents cannot do that, because they are never folded. Clients do not see this index.
+ * Its name is one that no other index can have.
  */
 import { bsonDocumentFromFields, bsonTypes } from "../../bson/types.ts";
 import type { BsonDocument } from "../../bson/types.ts";
@@ -12,8 +12,8 @@ const NAME = "_id_";
 
 export function collatedIdIndex(id: number, collation: BsonDocument): Index {
   const key = bsonDocumentFromFields({ _id: 1 });
-  // Only strings are folded, so other ids need no entry.
-  const types = bsonDocumentFromFields({ $type: bsonTypes.string });
+  // Other ids need no entry. A query for a string also matches symbols, so the planner needs those.
+  const types = bsonDocumentFromFields({ $type: [bsonTypes.string, bsonTypes.symbol] });
   return {
     id,
     name: NAME,
@@ -25,7 +25,7 @@ export function collatedIdIndex(id: number, collation: BsonDocument): Index {
     partialFilter: bsonDocumentFromFields({ _id: types }),
     expireAfterSeconds: undefined,
     collation,
-    isHidden: true,
+    isHidden: false,
     types: undefined,
     others: undefined,
     state: "ready",

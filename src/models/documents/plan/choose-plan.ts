@@ -124,7 +124,9 @@ function hintedPlan(request: PlanRequest, wanted: QueryRequirements): ChosenQuer
       isSorted: false,
     };
   }
-  const rules = compiledRulesOfBucket(bucket).indexes.find(({ index }) => index.name === hint);
+  // The index of collated ids has this name too, but it lacks the ids that are not strings.
+  const named = hint === "_id_" ? [] : compiledRulesOfBucket(bucket).indexes;
+  const rules = named.find(({ index }) => index.name === hint);
   const searches = compiledRulesOfBucket(bucket).searches.filter(
     ({ index }) => index.name === hint,
   );
