@@ -152,3 +152,14 @@ test("a stalled time-series query releases its snapshot, and returns the same ro
   assert.equal(JSON.stringify(read), JSON.stringify(expected));
   assert.equal(spooler.spools.size, 0);
 });
+
+test("cursors without a file hold a bounded amount of memory, and lose no result", async (t) => {
+  const { find, change, spooler } = await start(t, { files: 0, memoryBytes: 1 });
+  const cursors = await Promise.all(Array.from({ length: 3 }, () => find({ filter })));
+  await change();
+  await until(() => spooler.memoryBytes > 0);
+  for (let count = 0; count < 2 * cursors.length; count++) await spooler.nextSlice();
+  assert.equal([...spooler.spools].filter(({ hasBlocks }) => hasBlocks).length, 1);
+  for (const cursor of cursors) assert.deepEqual(await drainCursor(cursor), documents.slice(10));
+  assert.equal(spooler.memoryBytes, 0);
+});

@@ -33,6 +33,8 @@ export const defaultSpoolLimits = {
   totalBytes: 1024 * MB,
   /** The number of temporary files, each of which needs a file descriptor. */
   files: 256,
+  /** The size of all blocks in memory, above which a read needs a file to be spooled. */
+  memoryBytes: 8 * MB,
   /**
    * A read that cannot be spooled is aborted when it exceeds both of these limits since its client
    * last used it. Small writes at full speed need about that time for that size.
@@ -70,12 +72,20 @@ export class ReadSpooler {
   /** The open spools. They and the totals of their files are maintained by `Spool`. */
   readonly spools = new Set<Spool>();
   readonly files = { count: 0, bytes: 0 };
+  memoryBytes = 0;
+  #lastSlice = Promise.resolve();
 
   constructor(deps: ReadSpoolerDependencies) {
     this.deps = deps;
     deps.shard.onSnapshotCost((grownBytes) => {
       for (const spool of this.spools) spool.review(grownBytes);
     });
+  }
+
+  /** All spools share one place in the scheduler, or a thousand would starve the flush. */
+  nextSlice(): Promise<void> {
+    const slice = () => nextUpkeepSlice(this.deps.clock, "spooling of idle cursors");
+    return (this.#lastSlice = this.#lastSlice.then(slice));
   }
 
   /** Called when the snapshots that this shard's reads hold on another shard have become costlier. */
@@ -101,6 +111,7 @@ export class Spool {
   #blocks = new Fifo<StoredBlock | Buffer>();
   #file: SpillFile | undefined;
   #fileBytes = 0;
+  #memoryBytes = 0;
   #state: "direct" | "filling" | "detached" | "blocked" | "complete" = "direct";
   #isClientReading = false;
   #pinnedBytes = 0;
@@ -147,6 +158,7 @@ export class Spool {
     const block = this.#blocks.shift();
     if (block === undefined && this.#failure !== undefined) throw this.#failure;
     if (block === undefined) return undefined;
+    if (!("position" in block)) this.#countMemory(-block.length);
     try {
       return "position" in block ? this.#file?.read(block.position, block.length) : block;
     } catch (error) {
@@ -200,13 +212,14 @@ export class Spool {
   close(): void {
     this.#state = "complete";
     this.#blocks = new Fifo();
+    this.#countMemory(-this.#memoryBytes);
     this.#removeFile();
     this.#spooler.spools.delete(this);
   }
 
   async #fill(): Promise<void> {
     while (this.#state === "filling") {
-      await nextUpkeepSlice(this.#spooler.deps.clock, "spooling of idle cursors");
+      await this.#spooler.nextSlice();
       if (this.#state !== "filling") return;
       // The next flush starts again, if the snapshot is still there.
       if (this.#isClientReading || !this.#spooler.deps.shard.isReadable) this.#state = "direct";
@@ -217,9 +230,19 @@ export class Spool {
 
   #hasSpace(): boolean {
     const { limits, files } = this.#spooler;
-    if (this.#file === undefined && this.hasBlocks && files.count >= limits.files) return false;
+    if (this.#file === undefined && !this.#mayUseMemory && files.count >= limits.files)
+      return false;
     if (this.#fileBytes < limits.ownBytes) return true;
     return !this.#detach() && files.bytes < limits.totalBytes;
+  }
+
+  get #mayUseMemory(): boolean {
+    return !this.hasBlocks && this.#spooler.memoryBytes < this.#spooler.limits.memoryBytes;
+  }
+
+  #countMemory(bytes: number): void {
+    this.#memoryBytes += bytes;
+    this.#spooler.memoryBytes += bytes;
   }
 
   #detach(): boolean {
@@ -250,10 +273,12 @@ export class Spool {
       this.#state = "complete";
       return this.#source.close();
     }
-    if (!this.hasBlocks && block.length <= MEMORY_BLOCK_BYTES_MAX) return this.#blocks.push(block);
-    const position = this.#append(block);
-    this.#blocks.push(position === undefined ? block : { position, length: block.length });
-    if (position === undefined) this.#stop();
+    const isSmall = this.#mayUseMemory && block.length <= MEMORY_BLOCK_BYTES_MAX;
+    const position = isSmall ? undefined : this.#append(block);
+    if (position !== undefined) return this.#blocks.push({ position, length: block.length });
+    this.#blocks.push(block);
+    this.#countMemory(block.length);
+    if (!isSmall) this.#stop();
   }
 
   /** Returns the block's position in the file, or undefined if it cannot be written. */
