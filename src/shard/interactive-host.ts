@@ -41,7 +41,7 @@ export interface InteractiveTransactionServices extends ReadTrackerDependencies 
   readonly now: ShardTimeMs;
   /** The maximum number of bytes that one operation, such as a commit, may write. */
   readonly writtenBytesMax: number;
-  readonly isMemoryExhausted: () => boolean;
+  readonly isMemoryExhausted: (grownBytes: number) => boolean;
   readonly execute: CommitRunner;
   /** Returns the position in the log that the running operation's writes will have. */
   commitPosition(): CommitPosition;

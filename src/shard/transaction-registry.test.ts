@@ -224,3 +224,23 @@ test("the error that ends a transaction does not keep the arguments of its call"
   assert.equal(watched.deref(), undefined);
   assert.throws(() => transaction.get("a"), hasCode("OVERLOADED"));
 });
+
+test("when memory is exhausted, the newest large transactions make room for older ones", async () => {
+  const pressure = { isHigh: false, isExhausted: false };
+  const { shard } = await openTestShard({ pressure, memtableBytesMax: 2 ** 26 });
+  const value = new Uint8Array(12 * 2 ** 20);
+  const [oldest, middle, newest, small] = [
+    shard.begin(),
+    shard.begin(),
+    shard.begin(),
+    shard.begin(),
+  ];
+  for (const [at, each] of [oldest, middle, newest].entries()) each.put(`k${at}`, value);
+  small.put("small", bytes("1"));
+  pressure.isExhausted = true;
+  oldest.put("more", value.subarray(2 ** 20));
+  assert.throws(() => newest.get("a"), hasCode("OVERLOADED"));
+  assert.throws(() => middle.put("last", value), hasCode("OVERLOADED"));
+  await Promise.all([oldest.commit(), small.commit()]);
+  await shard.close();
+});

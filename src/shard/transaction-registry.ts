@@ -18,6 +18,7 @@ import type { TransactionSnapshot } from "./transaction-reads.ts";
 import type { Transaction } from "./transaction.ts";
 import type { RetryPriority, RetryPriorityRegistry } from "./retry-priorities.ts";
 import type { CommitStager } from "./staged-commits.ts";
+import { MEMORY_CHECK_BYTES, memoryExhaustedError } from "./transaction-size.ts";
 
 /** The maximum number of interactive transactions that are open at once. */
 const OPEN_MAX = 1024;
@@ -84,7 +85,8 @@ export class TransactionRegistry {
         clock,
         turns,
         stager,
-        isMemoryExhausted: this.#isMemoryExhausted,
+        isMemoryExhausted: (bytes) =>
+          this.#isMemoryExhausted() && !this.#makeRoom(transaction, bytes),
         now: now(),
         tip: store.tip,
         takeSnapshot: (onEnd) => this.#takeSnapshot(onEnd),
@@ -100,14 +102,30 @@ export class TransactionRegistry {
     return transaction;
   }
 
-  readonly #isMemoryExhausted = (): boolean => {
+  #isMemoryExhausted(): boolean {
     let bytes = 0;
     for (const transaction of this.#open) bytes += transaction.approximateSize;
     const { pressure } = this.#host;
     if (bytes <= HARMLESS_BYTES || pressure === undefined) return false;
     const copied = Math.min(bytes, COMMIT_COPIES_BYTES_MAX);
     return pressure.wouldExhaust?.(copied, "bufferBytes") ?? pressure.isExhausted;
-  };
+  }
+
+  /**
+   * Frees `bytes` by rolling back the newest large transactions, and returns false if those newer
+   * than `growing` hold less. The oldest thus always ends, even if clients retry the others at once.
+   */
+  #makeRoom(growing: InteractiveTransaction, bytes: number): boolean {
+    const all = [...this.#open];
+    let missing = bytes;
+    for (const newer of all.slice(all.indexOf(growing) + 1).reverse()) {
+      const { approximateSize: size } = newer;
+      if (size < MEMORY_CHECK_BYTES || newer.endedBy !== undefined || newer.holdsWrites) continue;
+      newer.end(memoryExhaustedError(size));
+      if ((missing -= size) <= 0) return true;
+    }
+    return false;
+  }
 
   /** Rolls back all open transactions with the given error. */
   end(why: CronosError): void {

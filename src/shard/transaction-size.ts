@@ -10,15 +10,15 @@ export const READ_OVERHEAD_BYTES = 64;
 export const QUERY_OVERHEAD_BYTES = 512;
 
 /** A transaction looks at the memory of the process whenever it has grown by this much. */
-const MEMORY_CHECK_BYTES = 256 * 1024;
+export const MEMORY_CHECK_BYTES = 256 * 1024;
 
 export interface TransactionSizeLimits {
   /** The memory limit for the buffered writes and the read set together. */
   readonly bytesMax: number;
   /** The limit on the encoded size of the commit's writes. */
   readonly writtenBytesMax: number;
-  /** Whether the process would be killed if transactions kept growing. */
-  readonly isMemoryExhausted: () => boolean;
+  /** Whether this transaction must end for lack of memory, after it has grown by `bytes`. */
+  readonly isMemoryExhausted: (bytes: number) => boolean;
   /** Called before the error for too much memory is thrown. */
   readonly onTooLarge: (error: CronosError) => void;
 }
@@ -66,11 +66,9 @@ export class TransactionSizeTracker {
       this.#fail(new CronosError("TOO_LARGE", text, { details: { bytes: this.#bytes, bytesMax } }));
     }
     if (this.#bytes < this.#memoryCheckAt) return;
+    const grownBytes = this.#bytes - this.#memoryCheckAt + MEMORY_CHECK_BYTES;
     this.#memoryCheckAt = this.#bytes + MEMORY_CHECK_BYTES;
-    if (!isMemoryExhausted()) return;
-    const state = `it has ${this.#bytes} bytes, and the server is about to run out of memory`;
-    const advice = "run fewer large transactions at a time";
-    this.#fail(new CronosError("OVERLOADED", `Transaction was rolled back: ${state}; ${advice}`));
+    if (isMemoryExhausted(grownBytes)) this.#fail(memoryExhaustedError(this.#bytes));
   }
 
   #fail(error: CronosError): never {
@@ -88,4 +86,10 @@ export class TransactionSizeTracker {
       this.#writtenBytes = writtenBytes;
     };
   }
+}
+
+export function memoryExhaustedError(bytes: number): CronosError {
+  const state = `it has ${bytes} bytes, and the server is about to run out of memory`;
+  const advice = "run fewer large transactions at a time";
+  return new CronosError("OVERLOADED", `Transaction was rolled back: ${state}; ${advice}`);
 }
