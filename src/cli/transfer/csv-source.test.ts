@@ -156,3 +156,31 @@ test("a second header never puts values under the wrong names", async () => {
   await assert.rejects(read(renamed, { isSeries: true }), /Line 3 is the header/);
   assert.match(await read("name,value\ncity,Rome\nname,Ann\nage,x"), /"name":"name"/);
 });
+
+test("a second header is recognized in another letter case, and by a time column", async () => {
+  const twice = await read("a,b\n1,2\nA,B\n3,4");
+  assert.equal(twice, 'Left out: 1 row with the header\n{"a":1,"b":2}\n{"a":3,"b":4}');
+  for (const text of [
+    "name,city\nAnn,Rome\nCity,Name\nParis,Cy",
+    "id,name\n1,Ann\nID,Town\n2,Rome",
+    "t,T\n1,2\nT,t\n3,4",
+    "time,hum,temp\n2024-01-01,50,1\nTime,Temp,Hum\n2024-01-02,3,52",
+    "time,hum,temp\n2024-01-01,50,1\ntimestamp,temperature,humidity\n2024-01-02,3,52",
+  ]) {
+    await assert.rejects(read(text), /Line 3 is the header of a table with other columns/, text);
+  }
+});
+
+test("a row of words is a document, with a warning if it may be a header", async () => {
+  for (const [text, warns] of [
+    ["who,math,art\nAnn,1,2\nBob,absent,sick\nCy,3,4", true],
+    ["who,math,art\nAnn,1,2\nBob,absent,absent\nCy,3,4", false],
+    ["who,math,art\nAnn,1,2\nBob,NA,-\nCy,3,4", false],
+    ["who,math,art\nAnn,1,2\nCy,3,4\nBob,absent,sick", false],
+    ["metric,count\nSum,1\nCount,unknown\nMean,3", false],
+  ] as const) {
+    const found = await read(text);
+    assert.equal(found.match(/^\{/gm)?.length, 3, text);
+    assert.equal(/^Warning: Line 3 /m.test(found), warns, text);
+  }
+});

@@ -161,6 +161,10 @@ async function* rowsOf(
   for await (const part of text) yield [...rows.read(part)].filter(isData);
   yield [...rows.read("", true)].filter(isData);
   if (headers.repeats > 0) note(`Left out: ${pluralize(headers.repeats, "rows")} with the header`);
+  if (headers.ambiguousLine !== undefined) {
+    const state = `Line ${headers.ambiguousLine} has only words, and is imported as data`;
+    note(`Warning: ${state}. If it is a header, import each table from a file of its own`);
+  }
 }
 
 async function profiled(

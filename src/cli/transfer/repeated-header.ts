@@ -3,20 +3,29 @@ import { CronosError } from "../../base/errors.ts";
 import { parseCellValue } from "./cell-values.ts";
 import { isName } from "./csv-header.ts";
 import type { CsvRow } from "./csv-rows.ts";
+import { timeNames } from "./row-times.ts";
+
+type RowKind = "data" | "header" | "ambiguous";
 
 export class RepeatedHeaderFilter {
   /** The number of rows that repeat the header. */
   repeats = 0;
+  /** The line of the first row that was kept as data, although it may be a header. */
+  ambiguousLine: number | undefined;
   readonly #names: readonly string[];
+  /** The number of columns that have a name. */
+  readonly #width: number;
+  /** The names in lower case. */
   readonly #known: ReadonlySet<string>;
   readonly #isSeries: boolean;
   #previous: readonly string[] = [];
-  /** The line of the last row, if that is the header of another table. */
-  #otherHeader: number | undefined;
+  /** A header matters only if a row follows it, so the next row acts on the kind of the last. */
+  #last: { readonly line: number; readonly kind: RowKind } | undefined;
 
   constructor(names: readonly string[], isSeries: boolean) {
     this.#names = names;
-    this.#known = new Set(names.filter((name) => name !== ""));
+    this.#width = names.filter((name) => name !== "").length;
+    this.#known = new Set(names.filter((name) => name !== "").map((name) => name.toLowerCase()));
     this.#isSeries = isSeries;
   }
 
@@ -25,36 +34,47 @@ export class RepeatedHeaderFilter {
    * different header, because its values would be stored under the wrong names.
    */
   isData({ line, cells }: CsvRow): boolean {
-    if (this.#known.size < 2) return true;
-    if (
-      this.#names.every((name, at) => name === cells[at]) &&
-      cells.length === this.#names.length
-    ) {
+    if (this.#width < 2) return true;
+    if (this.#isRepeat(cells)) {
       this.repeats++;
-      this.#otherHeader = undefined;
+      this.#last = undefined;
       return false;
     }
-    if (this.#otherHeader !== undefined) {
-      const state = `Line ${this.#otherHeader} is the header of a table with other columns`;
+    if (this.#last?.kind === "ambiguous") this.ambiguousLine ??= this.#last.line;
+    if (this.#last?.kind === "header") {
+      const state = `Line ${this.#last.line} is the header of a table with other columns`;
       const text = `${state}: import each table from a file of its own`;
       throw new CronosError("INVALID_ARGUMENT", text);
     }
-    if (this.#isHeader(cells)) this.#otherHeader = line;
+    this.#last = { line, kind: this.#kindOf(cells) };
     this.#previous = cells;
     return true;
   }
 
-  #isHeader(cells: readonly string[]): boolean {
-    const shared = cells.filter((cell) => this.#known.has(cell));
-    const mayBeRenamed = this.#isSeries && cells.length === this.#names.length;
-    if (shared.length === 0 && !mayBeRenamed) return false;
-    if (!cells.every(isName) || new Set(cells).size < cells.length) return false;
-    if (shared.length >= 2 && 2 * shared.length > cells.length) return true;
-    // Otherwise the row could be text, unless it names a column that has had values.
+  #isRepeat(cells: readonly string[]): boolean {
+    if (cells.length !== this.#names.length) return false;
+    // Letter case is significant if it is all that distinguishes two columns, such as t and T.
+    const ignoresCase = this.#known.size === this.#width;
+    return this.#names.every((name, at) => {
+      return name === cells[at] || (ignoresCase && name.toLowerCase() === cells[at]?.toLowerCase());
+    });
+  }
+
+  #kindOf(cells: readonly string[]): RowKind {
+    const isKnown = (cell: string): boolean => this.#known.has(cell.toLowerCase());
     const hadValue = (at: number): boolean => !isName(this.#previous[at] ?? "");
-    if (shared.some((name) => hadValue(this.#names.indexOf(name)))) return true;
-    // A row of points has a time, so one that consists of names is a header.
-    const areNames = cells.every((cell) => parseCellValue(cell) === undefined);
-    return mayBeRenamed && areNames && cells.filter((_, at) => hadValue(at)).length >= 2;
+    if (!cells.every(isName) || new Set(cells).size < cells.length) return "data";
+    const shared = cells.filter(isKnown);
+    if (shared.length >= 2 && 2 * shared.length > cells.length) return "header";
+    // Otherwise the row could be text, unless it names a column that has had values.
+    if (shared.some((name) => hadValue(this.#names.indexOf(name)))) return "header";
+    const belowValues = cells.filter((_, at) => hadValue(at));
+    if (belowValues.some(isKnown)) return "header";
+    if (belowValues.length < 2 || cells.length !== this.#names.length) return "data";
+    if (cells.some((cell) => parseCellValue(cell) !== undefined)) return "data";
+    // A row of points has a time, so one that consists of names is a header. A document may have
+    // words such as "absent" in place of all its values.
+    const namesTime = belowValues.some((cell) => timeNames.test(cell));
+    return this.#isSeries || namesTime ? "header" : "ambiguous";
   }
 }
