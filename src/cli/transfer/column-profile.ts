@@ -72,6 +72,9 @@ export type ExampleCellsByKind<Name extends string> = Partial<Record<Name, Examp
 /** Profiling stops once a column has this many more text cells than typed values. */
 const TEXTS_DECISIVE = 1000;
 
+/** A column with more different fractions than this holds measurements, not labels. */
+const LABELS_MAX = 500;
+
 export const addressPattern = /^(?:(?:25[0-5]|2[0-4]\d|1\d\d)(?:\.|$)){4}$/;
 /** Matches date-like text that is more likely a version (2024.1.5) or a part number (4711-1-2). */
 const version = /^(?:\d{4}\.(?:\d\.\d\d?|\d\d\.\d)|(?!19|20)\d{4}[-/](?:\d\D\d\d?|\d\d\D\d))$/;
@@ -88,7 +91,15 @@ export class ColumnProfile {
   /** The number of text cells that are integers which fit only an unsigned 64-bit field. */
   unsigned = 0;
   values = 0;
+  /** The first spelling of each number with a fraction, until there are more than LABELS_MAX. */
+  #spellings: Map<number, string> | undefined = new Map();
+  #collision: ExampleCell | undefined;
   readonly #decimalPlaces = { ".": 0, ",": 0 };
+
+  /** The first cell that differs from an earlier one only in trailing zeros: 1.10 after 1.1. */
+  get collision(): ExampleCell | undefined {
+    return this.#spellings === undefined ? undefined : this.#collision;
+  }
 
   /** Adds a cell, which must not be empty. */
   add(cell: string, line: number, isQuoted = false): void {
@@ -155,6 +166,18 @@ export class ColumnProfile {
     if (hasTrailingZeros(number)) found.padded ??= example;
     this.#decimalPlaces[mark] ||= fraction.length;
     if (this.#decimalPlaces[mark] !== fraction.length) found.uneven ??= example;
+    if (mark === "." && !number.hasExponent) this.#addSpelling(digits, example);
+  }
+
+  #addSpelling(digits: string, example: ExampleCell): void {
+    if (this.#spellings === undefined) return;
+    const value = Number(digits);
+    // 2.0 and 2.00 mean the same even as labels.
+    if (Number.isInteger(value)) return;
+    const first = this.#spellings.get(value);
+    if (first === undefined) this.#spellings.set(value, digits);
+    else if (first !== digits) this.#collision ??= example;
+    if (this.#spellings.size > LABELS_MAX) this.#spellings = undefined;
   }
 
   #addDate(example: ExampleCell): boolean {

@@ -5,6 +5,7 @@
 import type { TimeZone } from "../../base/time-zone.ts";
 import type { DayMonthOrder } from "./cell-dates.ts";
 import type { CellParseOptions } from "./cell-values.ts";
+import { identifierNames, isLabelName, readingNames } from "./column-names.ts";
 import type { ColumnProfile, ExampleCell } from "./column-profile.ts";
 import { formatCellForMessage } from "./conversions.ts";
 import type { ColumnType, CsvColumn } from "./csv-columns.ts";
@@ -32,9 +33,6 @@ interface Candidate {
   readonly form: CellParseOptions;
   readonly options: ColumnInferenceOptions;
 }
-
-export const identifierNames =
-  /version|release|revision|section|chapter|firmware|(?:^|[\W_])(?:id|code|ver|rev|sku|fw)$/i;
 
 export function inferCsvColumns(
   names: readonly string[],
@@ -162,7 +160,9 @@ function identifierObstacle({ name, profile, form, options }: Candidate): Obstac
   }
   const isQuantity = form.decimal === "," || (found.grouped ?? traits.negative) !== undefined;
   if (isQuantity) return undefined;
-  const label = identifierNames.test(name) ? found.padded : undefined;
+  // A document has decimals to keep the zeros, so fewer names need to make its column text.
+  const isLabel = options.isSeries === true ? isLabelName(name) : identifierNames.test(name);
+  const label = isLabel ? found.padded : undefined;
   return obstacle(label, "would lose its last zero", float);
 }
 
@@ -173,15 +173,20 @@ function numberObstacle({ name, profile, form, options }: Candidate): Obstacle |
   const ambiguous = form.decimal === undefined ? traits.ambiguousNumber : undefined;
   const isExact = options.isSeries !== true && found.beyondDecimal === undefined;
   // Amounts have a fixed number of decimals. A trailing zero is significant if the column mixes 1.9
-  // and 1.10, or quotes "1.10". Points are measurements, whose zeros are only formatting.
+  // and 1.10, or quotes "1.10". Points are usually measurements, whose zeros are only formatting,
+  // so their column stays text only if different cells would become equal.
   const isQuantity = form.decimal === "," || (found.grouped ?? traits.negative) !== undefined;
   const padded = found.uneven === undefined ? found.quotedPadded : found.padded;
-  const label = isQuantity || options.isSeries === true ? undefined : padded;
+  const isSeries = options.isSeries === true;
+  const label = isQuantity || isSeries ? undefined : padded;
+  const mayBeLabels = isSeries && !isQuantity && !readingNames.test(name);
+  const collision = mayBeLabels ? profile.collision : undefined;
   return (
     obstacle(found.misfit, "has another decimal mark", float) ??
     obstacle(ambiguous, "can be read in two ways", "--decimal . or --decimal ,") ??
     obstacle(isExact ? undefined : found.beyondFloat, "has more digits than a float", float) ??
-    obstacle(label, "would lose its last zero", float)
+    obstacle(label, "would lose its last zero", float) ??
+    obstacle(collision, "differs from another cell only in trailing zeros", float)
   );
 }
 

@@ -1,6 +1,7 @@
 /** Chooses the column types of a table whose rows become points; see reading-profile.ts. */
+import { identifierNames, isLabelName } from "./column-names.ts";
 import type { ColumnProfile } from "./column-profile.ts";
-import { identifierNames, inferCsvColumns } from "./column-types.ts";
+import { inferCsvColumns } from "./column-types.ts";
 import { booleanWords } from "./csv-columns.ts";
 import type { CsvColumn } from "./csv-columns.ts";
 import { kindOfReading } from "./reading-profile.ts";
@@ -34,6 +35,8 @@ export function inferReadingColumns(
     // Without a free name for the other cells, the column must hold them itself.
     if (others > 0 && names.includes(`${name}_text`)) return undefined;
     if (!hasReadings || identifierNames.test(name)) return undefined;
+    // The letters in 1234 AB and 12 Broadway are not units.
+    if (isLabelName(name) && !reading.hasKnownUnits) return undefined;
     // The next file may have fractions, which an integer field would refuse.
     if (units.length === 1) types.set(name, "float");
     return reading;

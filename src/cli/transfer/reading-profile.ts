@@ -101,6 +101,11 @@ export class ReadingProfile {
       : this.#units;
   }
 
+  /** Whether the values have units, and all of them are common ones such as °C or kWh. */
+  get hasKnownUnits(): boolean {
+    return this.kind === "quantity" && this.#units.every((unit) => knownUnit.test(unit));
+  }
+
   get #values(): number {
     return this.#counts[this.kind] + (this.kind === "quantity" ? this.#counts.number : 0);
   }

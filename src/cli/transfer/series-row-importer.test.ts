@@ -286,3 +286,33 @@ test("the CSV of InfluxDB 1 is told from an ordinary table, and its fields from 
     assert.equal(/columns: (.*)/.exec(summary)?.[1], columns, text);
   }
 });
+
+test("labels that look like readings stay text in points", async (t) => {
+  const { write } = await importer(t);
+  const many = Array.from({ length: 501 }, (_, at) => `${at}.5`).join("|");
+  const cases = [
+    ["zip", "1234 AB|5678 AB", "tag"],
+    ["street", "12 Broadway|14 Broadway", "tag"],
+    ["address1", "12 A|14 A", "tag"],
+    ["week", "2024.9|2024.10", "tag"],
+    ["app", "1.9|1.10|1.11|1.1", "tag"],
+    ["tel", "555.1234|555.1230", "tag"],
+    ["clause", "4.1|4.10|4.2", "string"],
+    ["clause", "4.10|4.1|unknown", "string"],
+    ["week", "1|2", "integer"],
+    ["app", "45%|50%", "float"],
+    ["sales_per_week", "12.50|3.99", "float"],
+    ["microphone", "45.20|45.3", "float"],
+    ["state", "21.5|21.50|unavailable", "float"],
+    ["x", "21.5 °C|21.50 °C", "float"],
+    ["x", "21.5|21.50|-3", "float"],
+    ["x", "2.0|2.00|2.5", "float"],
+    ["x", `1.50|${many}`, "float"],
+    ["x", "12 bales|14 bales", "float"],
+  ] as const;
+  for (const [name, cells, type] of cases) {
+    const rows = cells.split("|").map((cell, at) => `${1_700_000_000 + at},${cell},1`);
+    const summary = await write([`time,${name},n`, ...rows].join("\n"), { dryRun: true });
+    assert.match(summary, new RegExp(`columns: ${name} ${type}`), cells);
+  }
+});
