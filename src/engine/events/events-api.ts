@@ -117,7 +117,11 @@ export interface BatchError {
 export interface BatchReceipt {
   readonly published: number;
   readonly duplicates: number;
-  /** The number of replaced events. Omitted unless `replace` was set. */
+  /**
+   * The number of stored events that were replaced. An event that a later one of the batch replaces
+   * counts only if the batch is stored in parts, and they are in different parts. Omitted unless
+   * `replace` was set.
+   */
   readonly replaced?: number;
   readonly errors: readonly BatchError[];
   /** Smallest and largest offset assigned, over all partitions; -1 when nothing was stored. */
