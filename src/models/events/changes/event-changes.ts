@@ -291,8 +291,9 @@ export class CancelRescheduleService {
    */
   findRepeated(topic: Topic, ids: Iterable<string>): Promise<EventLocation[]> | undefined {
     const { tip } = this.#shard;
-    const often = [...ids].filter((id) => {
-      return findEventsById({ tip, view: tip }, this.#dedup, { topic, id }).hasMore;
+    const views = { tip, view: tip, blocks: new RecentBlocks() };
+    const often = [...new Set(ids)].filter((id) => {
+      return findEventsById(views, this.#dedup, { topic, id }).hasMore;
     });
     if (often.length === 0) return undefined;
     return this.#reads.run(async (view, pause) => {

@@ -46,16 +46,18 @@ export class FiredEventStateReader {
   readonly #view: ReadView;
   readonly #open: Iterable<Delivery>;
   /**
-   * The delivery in progress for each event, by group and offset. The first holderOf() call scans
-   * the deliveries instead, and the second builds this map.
+   * The delivery in progress for each event, by group and offset. For the first event, holderOf()
+   * scans the deliveries instead, and for the second it builds this map.
    */
   #holders: Map<GroupPartitionState, Map<number, Delivery>> | undefined;
-  #holderRequests = 0;
+  #scanned:
+    | { group: GroupPartitionState; offset: number; holder: Delivery | undefined }
+    | undefined;
   /**
-   * The block and the entry in the log of fired events that the previous find() read. Lookups often
-   * come in offset order, so the next one can reuse them.
+   * The block and the entry in the log of fired events that the previous find() in each partition
+   * read. Lookups often come in offset order, so the next one can reuse them.
    */
-  #last: Omit<FiredEvent, "offset"> | undefined;
+  readonly #last = new Map<Partition, Pick<FiredEvent, "block" | "span">>();
 
   /** `open` lists the deliveries that consumers currently hold. */
   constructor(view: ReadView, open: Iterable<Delivery>) {
@@ -66,23 +68,23 @@ export class FiredEventStateReader {
   /** Reads the event's block and its entry in the log of fired events, if they still exist. */
   find({ partition, offset }: EventLocation): FiredEvent {
     const view = this.#view;
-    const last = this.#last?.partition === partition ? this.#last : undefined;
+    const last = this.#last.get(partition);
     const block = isIn(last?.block, offset) ? last?.block : findBlock(view, partition, offset);
     const position = offset - (block?.firstOffset ?? 0);
     if (block === undefined || block.isGone(position)) {
-      this.#last = { partition, block, span: last?.span };
+      this.#last.set(partition, { block, span: last?.span });
       return { partition, offset, block: undefined, span: undefined };
     }
     const span =
       (last?.span && findFiredSpanNear(view, partition, { near: last.span, offset })) ??
       findFiredSpan(view, partition, { due: block.due(position), offset });
-    this.#last = { partition, block, span };
+    this.#last.set(partition, { block, span });
     return { partition, offset, block, span };
   }
 
   /** Returns true if the previous find() has shown that this event has fired too. */
   hasJustFound({ partition, offset }: EventLocation): boolean {
-    const span = this.#last?.partition === partition ? this.#last.span : undefined;
+    const span = this.#last.get(partition)?.span;
     return span !== undefined && offset >= span.offset && offset < span.offset + span.count;
   }
 
@@ -125,7 +127,9 @@ export class FiredEventStateReader {
 
   /** Returns the group's delivery in progress that contains the event, if there is one. */
   holderOf(group: GroupPartitionState, offset: number): Delivery | undefined {
-    if (this.#holderRequests++ === 0) return findHolder(this.#open, group, offset);
+    this.#scanned ??= { group, offset, holder: findHolder(this.#open, group, offset) };
+    if (this.#scanned.group === group && this.#scanned.offset === offset)
+      return this.#scanned.holder;
     this.#holders ??= holdersOf(this.#open);
     return this.#holders.get(group)?.get(offset);
   }

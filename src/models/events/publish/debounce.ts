@@ -94,7 +94,9 @@ export class SameIdEventReader {
     return events;
   }
 
-  #isPending({ partition, offset }: EventLocation, due: number): boolean {
+  #isPending(location: EventLocation, due: number): boolean {
+    if (this.#states.hasJustFound(location)) return false;
+    const { partition, offset } = location;
     const last = this.#lastSpans.get(partition);
     if (last?.due === due && offset >= last.offset && offset < last.offset + last.count)
       return true;

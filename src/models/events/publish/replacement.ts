@@ -49,16 +49,16 @@ export interface ReplacementRequest {
 }
 
 interface LocatedReplacement extends ReplacementRequest {
-  readonly listed: readonly ListedEvent[];
-  /** For each index in the list, the stored events with the same id. */
-  readonly byItem: ReadonlyMap<number, readonly EventLocation[]>;
+  readonly listed: readonly ListedId[];
+  /** The stored events with each id. */
+  readonly found: ReadonlyMap<ListedId, readonly EventLocation[]>;
 }
 
-/** The topic and id of an event, and its index in the list. */
-interface ListedEvent {
+/** An id in a topic, and the indexes of its events in the list. Each id is looked up only once. */
+interface ListedId {
   readonly topic: TopicRef;
   readonly id: string;
-  readonly item: number;
+  readonly items: number[];
 }
 
 /**
@@ -69,16 +69,9 @@ export function findUnindexedEventsToReplace(
   list: EventList,
   namespaceId: number,
 ): Promise<EventLocation[]> | undefined {
-  const ids = new Map<string, { readonly topic: TopicRef; readonly ids: string[] }>();
-  for (const { topic, id } of eventsOf(list, namespaceId)) {
-    const name = JSON.stringify(topic);
-    const entry = ids.get(name);
-    if (entry === undefined) ids.set(name, { topic, ids: [id] });
-    else entry.ids.push(id);
-  }
-  const searches = [...ids.values()].flatMap((entry) => {
-    const topic = catalog.find(entry.topic);
-    return (topic && changes.findRepeated(topic, entry.ids)) ?? [];
+  const searches = [...idsByTopic(list, namespaceId).values()].flatMap(({ ref, ids }) => {
+    const topic = catalog.find(ref);
+    return (topic && changes.findRepeated(topic, ids.keys())) ?? [];
   });
   return searches.length === 0 ? undefined : Promise.all(searches).then((all) => all.flat());
 }
@@ -92,36 +85,36 @@ export function publishReplacingSameIds(
   const { catalog, changes, publish } = deps;
   const { list, namespaceId, unindexed } = events;
   const locations = [...unindexed];
-  const last = new Map<string, ListedEvent>();
-  const superseded: ListedEvent[] = [];
   const locate = changes.locator(tx);
-  const byItem = new Map<number, readonly EventLocation[]>();
-  const listed = [...eventsOf(list, namespaceId)];
-  for (const event of listed) {
-    const name = JSON.stringify([event.topic, event.id]);
-    const earlier = last.get(name);
-    last.set(name, event);
-    if (earlier !== undefined) superseded.push(earlier);
-    const topic = catalog.find(event.topic);
+  const found = new Map<ListedId, readonly EventLocation[]>();
+  const listed = [...idsByTopic(list, namespaceId).values()].flatMap(({ ids }) => [
+    ...ids.values(),
+  ]);
+  for (const each of listed) {
+    const topic = catalog.find(each.topic);
     if (topic === undefined) continue;
-    const own = locate(topic, event.id);
-    byItem.set(event.item, own);
-    changes.dropReplaced(tx, topic, { id: event.id, places: own });
+    const own = locate(topic, each.id);
+    found.set(each, own);
+    changes.dropReplaced(tx, topic, { id: each.id, places: own });
     locations.push(...own);
   }
-  const { stored, spared } = withDebounce(tx, deps, { ...events, listed, byItem });
+  const { stored, spared } = withDebounce(tx, deps, { ...events, listed, found });
   const replaced = changes.cancel(
     tx,
     spared.size === 0 ? locations : locations.filter((it) => !spared.has(locationKey(it))),
   );
   const outcome = publish(tx, stored, { namespaceId, knownIds: "replace" });
-  changes.cancel(
-    tx,
-    superseded.map(({ topic, item }) => ({
-      partition: catalog.get(topic).partition(outcome.partition[item] as number),
+  const superseded = listed.flatMap(({ topic: ref, items }) => {
+    if (items.length === 1) return [];
+    const topic = catalog.get(ref);
+    return items.slice(0, -1).map((item) => ({
+      partition: topic.partition(outcome.partition[item] as number),
       offset: outcome.offset[item] as number,
-    })),
-  );
+    }));
+  });
+  // In offset order, each lookup can reuse the block and the span of the previous one.
+  superseded.sort((a, b) => a.offset - b.offset);
+  changes.cancel(tx, superseded);
   return { outcome, replaced };
 }
 
@@ -136,28 +129,32 @@ function withDebounce(tx: Transaction, deps: ReplacementDependencies, events: Lo
   if (!isDebounced(debounce)) return { stored: list, spared };
   const reader = new SameIdEventReader(tx, deps.open);
   const options = { ...debounce, now: tx.now };
-  /** An event keeps the time of an earlier one of the list too. */
-  const keptTimes = debounce.keepTime === true ? new Map<string, number>() : undefined;
   const messages = Array.from<Buffer>({ length: list.count }).fill(encodeBytesField(1, ""));
-  for (const { topic: ref, id, item } of listed) {
+  for (const listedId of listed) {
+    const { topic: ref, id, items } = listedId;
     const topic = deps.catalog.ensure(tx, ref);
-    const found = reader.readUnfinished(events.byItem.get(item) ?? []);
+    const found = reader.readUnfinished(events.found.get(listedId) ?? []);
     const drafted = events.drafted?.get(id)?.map((each) => predecessorOf(each, each.stored));
     const predecessors = drafted?.concat(found) ?? found;
-    const own = list.bytes.subarray(list.start[item], list.end[item]);
-    const keptAt = keptTimes?.get(`${topic.id} ${id}`);
-    const given = keptAt === undefined ? own : withScheduleTime(own, keptAt);
-    const { bytes, at, isSuccessor } = applyDebounce(given, predecessors, options);
-    messages[item] = encodeBytesField(1, bytes);
-    list.at[item] = at;
-    keptTimes?.set(`${topic.id} ${id}`, at);
-    if (!isSuccessor) continue;
+    // An event keeps the time of an earlier one of the list too.
+    let keptAt: number | undefined;
+    let mustWait = false;
+    for (const item of items) {
+      const own = list.bytes.subarray(list.start[item], list.end[item]);
+      const given = keptAt === undefined ? own : withScheduleTime(own, keptAt);
+      const { bytes, at, isSuccessor } = applyDebounce(given, predecessors, options);
+      messages[item] = encodeBytesField(1, bytes);
+      list.at[item] = at;
+      if (debounce.keepTime === true) keptAt = at;
+      mustWait = isSuccessor;
+    }
+    if (!mustWait) continue;
     for (const each of predecessors) if (each.holder !== undefined) spared.add(locationKey(each));
     tx.onApplied(() => deps.successors.check(topic, id));
   }
   const stored = new EventList();
   stored.scanBatch(Buffer.concat(messages));
-  for (const { item } of listed) {
+  for (const item of listed.flatMap(({ items }) => items)) {
     if (stored.error[item] !== eventErrorNumber.none) throw stored.refusal(item);
   }
   return { stored, spared };
@@ -167,12 +164,19 @@ function locationKey({ partition, offset }: EventLocation): Key {
   return partition.blocksPrefix + encodeKeyU48(offset);
 }
 
-/** Yields the valid events of the list. */
-function* eventsOf(list: EventList, namespaceId: number): Generator<ListedEvent> {
+/** Groups the valid events of the list by the name of their topic, and then by id. */
+function idsByTopic(list: EventList, namespaceId: number) {
+  const topics = new Map<string, { readonly ref: TopicRef; readonly ids: Map<string, ListedId> }>();
   for (let i = 0; i < list.count; i++) {
     if (list.error[i] !== eventErrorNumber.none) continue;
     const name = list.bytes.toString("utf8", list.topicStart[i], list.topicEnd[i]);
     const id = list.bytes.toString("utf8", list.idStart[i], list.idEnd[i]);
-    yield { topic: topicRef(namespaceId, name), id, item: i };
+    let topic = topics.get(name);
+    if (topic === undefined)
+      topics.set(name, (topic = { ref: topicRef(namespaceId, name), ids: new Map() }));
+    const known = topic.ids.get(id);
+    if (known === undefined) topic.ids.set(id, { topic: topic.ref, id, items: [i] });
+    else known.items.push(i);
   }
+  return topics;
 }

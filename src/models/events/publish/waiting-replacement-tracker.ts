@@ -7,6 +7,8 @@
  * move.
  */
 import { must } from "../../../base/assert.ts";
+import type { Clock } from "../../../ports/clock.ts";
+import { nextUpkeepSlice } from "../../../ports/scheduler.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
@@ -17,12 +19,16 @@ import type { TopicCatalog } from "../topics/catalog.ts";
 import { dueSpanKey, decodeDueSpan } from "../topics/due-index.ts";
 import { findStoredEvent } from "../topics/lookup.ts";
 import type { Topic } from "../topics/topic.ts";
+import type { UnfinishedSameIdEvent } from "./debounce.ts";
 import { SameIdEventReader, WAITING_REPLACEMENT_DUE_TIME } from "./debounce.ts";
 
 const WRITE_AGAIN_MS = 1000;
+/** Releasing a successor may rewrite its block, so a slice checks few ids. */
+const SLICE_IDS_MAX = 100;
 
 export interface ReplacementTrackerDependencies {
   readonly shard: Shard;
+  readonly clock: Clock;
   readonly alarm: Alarm;
   readonly catalog: TopicCatalog;
   readonly changes: CancelRescheduleService;
@@ -32,7 +38,7 @@ export interface ReplacementTrackerDependencies {
 export class WaitingReplacementTracker implements AlarmTarget {
   readonly #deps: ReplacementTrackerDependencies;
   readonly #waitingFor = new Map<Delivery, Set<string>>();
-  #unchecked: { readonly topic: Topic; readonly id: string }[] = [];
+  readonly #unchecked = new Map<Topic, Set<string>>();
 
   constructor(deps: ReplacementTrackerDependencies) {
     this.#deps = deps;
@@ -60,7 +66,8 @@ export class WaitingReplacementTracker implements AlarmTarget {
    * data.
    */
   check(topic: Topic, id: string): void {
-    if (this.#unchecked.push({ topic, id }) === 1) this.#deps.alarm.setAfter(this, 0);
+    if (this.#unchecked.size === 0) this.#deps.alarm.setAfter(this, 0);
+    this.#unchecked.set(topic, (this.#unchecked.get(topic) ?? new Set<string>()).add(id));
   }
 
   deliveryEnded(delivery: Delivery): void {
@@ -70,33 +77,64 @@ export class WaitingReplacementTracker implements AlarmTarget {
   }
 
   wake(): void {
-    const { shard, catalog, alarm } = this.#deps;
-    for (const { topic, id } of this.#unchecked.splice(0)) {
+    const { shard, catalog, alarm, clock } = this.#deps;
+    let hasFailed = false;
+    for (const [topic, ids] of this.#takeSlice()) {
       try {
-        if (catalog.byId(topic.id) === topic) shard.run((tx) => this.#release(tx, topic, id));
+        if (catalog.byId(topic.id) === topic) shard.run((tx) => this.#release(tx, topic, ids));
       } catch {
         // The shard is rejecting writes and reports that itself, so just retry later.
-        this.#unchecked.push({ topic, id });
-        alarm.setAfter(this, WRITE_AGAIN_MS);
+        for (const id of ids) this.check(topic, id);
+        hasFailed = true;
       }
     }
+    if (hasFailed) alarm.setAfter(this, WRITE_AGAIN_MS);
+    else if (this.#unchecked.size > 0)
+      void nextUpkeepSlice(clock, "Release of replacements").then(() => alarm.setAfter(this, 0));
   }
 
-  #release(tx: Transaction, topic: Topic, id: string): void {
-    const { changes, open } = this.#deps;
-    const events = new SameIdEventReader(tx, open).readUnfinished(changes.locationsOf(topic, id));
-    const successor = events.find(({ isSuccessor }) => isSuccessor);
-    if (successor === undefined) return;
-    const [holder] = events.flatMap((event) => event.holder ?? []);
-    if (holder !== undefined) {
-      this.#waitingFor.set(holder, (this.#waitingFor.get(holder) ?? new Set<string>()).add(id));
-      return;
+  /** Removes the next ids from the queue. Topics take turns, so that a large one delays no other. */
+  #takeSlice(): Map<Topic, string[]> {
+    const slice = new Map<Topic, string[]>();
+    let left = SLICE_IDS_MAX;
+    for (const [topic, queued] of this.#unchecked) {
+      const ids: string[] = [];
+      for (const id of queued) {
+        ids.push(id);
+        queued.delete(id);
+        if (--left === 0) break;
+      }
+      slice.set(topic, ids);
+      this.#unchecked.delete(topic);
+      if (queued.size > 0) this.#unchecked.set(topic, queued);
+      if (left === 0) break;
     }
+    return slice;
+  }
+
+  /** Reads all ids before it writes, so that they share the blocks and the search for holders. */
+  #release(tx: Transaction, topic: Topic, ids: readonly string[]): void {
+    const { changes, open } = this.#deps;
+    const locate = changes.locator(tx);
+    const reader = new SameIdEventReader(tx, open);
+    const replaced: UnfinishedSameIdEvent[] = [];
+    const releasedByTime = new Map<number, UnfinishedSameIdEvent[]>();
+    for (const id of ids) {
+      const events = reader.readUnfinished(locate(topic, id));
+      const successor = events.find(({ isSuccessor }) => isSuccessor);
+      if (successor === undefined) continue;
+      const [holder] = events.flatMap((event) => event.holder ?? []);
+      if (holder !== undefined) {
+        this.#waitingFor.set(holder, (this.#waitingFor.get(holder) ?? new Set<string>()).add(id));
+        continue;
+      }
+      replaced.push(...events.filter((event) => event !== successor));
+      releasedByTime.set(successor.at, [...(releasedByTime.get(successor.at) ?? []), successor]);
+    }
+    if (releasedByTime.size === 0) return;
     tx.useReserve();
-    changes.cancel(
-      tx,
-      events.filter((event) => event !== successor),
-    );
-    changes.changeAt(tx, [successor], { kind: "reschedule", at: successor.at });
+    changes.cancel(tx, replaced);
+    for (const [at, successors] of releasedByTime)
+      changes.changeAt(tx, successors, { kind: "reschedule", at });
   }
 }

@@ -26,13 +26,15 @@ export function findBlock(
 
 /** Reading this much takes a few milliseconds, if the blocks are on disk. */
 const SLICE_BLOCK_BYTES = 2 * 1024 * 1024;
+/** The events of one id are often in several blocks, such as a running event and its successor. */
+const RECENT_BLOCKS_MAX = 4;
 
 /**
- * Remembers the last block of each partition. Reading a block costs as much as its size, and many
+ * Remembers the last blocks of each partition. Reading a block costs as much as its size, and many
  * ids are usually in the same one. It may be used only while the view does not change.
  */
 export class RecentBlocks {
-  readonly #blocks = new Map<Partition, EventBlock>();
+  readonly #blocks = new Map<Partition, EventBlock[]>();
   #bytesRead = 0;
 
   /** Whether so many blocks were read that the caller should pause. */
@@ -41,10 +43,13 @@ export class RecentBlocks {
   }
 
   find(view: ReadView, partition: Partition, offset: number): EventBlock | undefined {
-    const last = this.#blocks.get(partition);
-    if (last !== undefined && offset >= last.firstOffset && offset < last.endOffset) return last;
+    let recent = this.#blocks.get(partition);
+    if (recent === undefined) this.#blocks.set(partition, (recent = []));
+    for (const block of recent) {
+      if (offset >= block.firstOffset && offset < block.endOffset) return block;
+    }
     const block = findBlock(view, partition, offset);
-    if (block !== undefined) this.#blocks.set(partition, block);
+    if (block !== undefined && recent.unshift(block) > RECENT_BLOCKS_MAX) recent.pop();
     this.#bytesRead += block?.bytes.length ?? 0;
     return block;
   }
