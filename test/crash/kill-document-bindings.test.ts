@@ -50,6 +50,8 @@ class Hunt {
     try {
       if (this.#next === 0) await this.#bind(server);
       const publishing = this.#publish(server);
+      // On a slow machine, every kill could otherwise come before the first event is stored.
+      await Promise.race([publishing, until(() => this.#acknowledged.size > 0)]);
       await scenarioPause(100 + this.#random.below(lifeMsMax));
       server.signal("SIGKILL");
       await publishing;
