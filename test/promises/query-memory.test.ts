@@ -10,6 +10,8 @@ import { ServerProcess } from "../support/server-process.ts";
 const SERIES = 20_000;
 /** The heap limit. Opening all series at once, with their batches and tags, would need 100 MB. */
 const HEAP_MB = 80;
+/** If the young generation does not fit into the rest of the heap, every collection is a full one. */
+const SEMI_SPACE_MB = 4;
 
 /** Starts a server with a limited heap and many series of one point each. */
 async function startServer(
@@ -18,7 +20,8 @@ async function startServer(
   flags: readonly string[] = [],
 ): Promise<ServerProcess> {
   const directory = await mkdtemp(join(tmpdir(), "cronosdb-query-memory-"));
-  const launcher = ["env", `NODE_OPTIONS=--max-old-space-size=${HEAP_MB}`];
+  const heap = `--max-old-space-size=${HEAP_MB} --max-semi-space-size=${SEMI_SPACE_MB}`;
+  const launcher = ["env", `NODE_OPTIONS=${heap}`];
   const server = await ServerProcess.start(directory, flags, { launcher });
   t.after(async () => {
     await server.stop("SIGKILL");
