@@ -163,3 +163,12 @@ test("cursors without a file hold a bounded amount of memory, and lose no result
   for (const cursor of cursors) assert.deepEqual(await drainCursor(cursor), documents.slice(10));
   assert.equal(spooler.memoryBytes, 0);
 });
+
+test("above the total size of spools, a cursor that may resume is not spooled", async (t) => {
+  const { find, change, released, files } = await start(t, { totalBytes: 0 });
+  const cursor = await find({ filter, mayResume: true });
+  await change();
+  await released();
+  assert.equal(files(), 0);
+  assert.deepEqual(await drainCursor(cursor), documents.slice(10, -100));
+});

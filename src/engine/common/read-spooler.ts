@@ -29,7 +29,7 @@ export const defaultSpoolLimits = {
   idleMs: 1_000,
   /** Each read may spool this much. Beyond it, a read that may resume does so. */
   ownBytes: 32 * MB,
-  /** The size of all spools, above which none grows beyond `ownBytes`. */
+  /** The size of all spools, above which reads resume if they may, and none exceeds `ownBytes`. */
   totalBytes: 1024 * MB,
   /** The number of temporary files, each of which needs a file descriptor. */
   files: 256,
@@ -232,8 +232,10 @@ export class Spool {
     const { limits, files } = this.#spooler;
     if (this.#file === undefined && !this.#mayUseMemory && files.count >= limits.files)
       return false;
-    if (this.#fileBytes < limits.ownBytes) return true;
-    return !this.#detach() && files.bytes < limits.totalBytes;
+    const isWithinOwn = this.#fileBytes < limits.ownBytes;
+    const isWithinTotal = files.bytes < limits.totalBytes;
+    if (isWithinOwn && isWithinTotal) return true;
+    return !this.#detach() && (isWithinOwn || isWithinTotal);
   }
 
   get #mayUseMemory(): boolean {
