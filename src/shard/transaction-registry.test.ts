@@ -240,7 +240,8 @@ test("when memory is exhausted, the newest large transactions make room for olde
   pressure.isExhausted = true;
   oldest.put("more", value.subarray(2 ** 20));
   assert.throws(() => newest.get("a"), hasCode("OVERLOADED"));
-  assert.throws(() => middle.put("last", value), hasCode("OVERLOADED"));
+  assert.throws(() => middle.get("a"), hasCode("OVERLOADED"));
+  assert.throws(() => shard.begin().put("last", value), hasCode("OVERLOADED"));
   await Promise.all([oldest.commit(), small.commit()]);
   await shard.close();
 });

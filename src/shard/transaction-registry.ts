@@ -112,19 +112,24 @@ export class TransactionRegistry {
   }
 
   /**
-   * Frees `bytes` by rolling back the newest large transactions, and returns false if those newer
-   * than `growing` hold less. The oldest thus always ends, even if clients retry the others at once.
+   * Rolls back the newest large transactions, until half of the memory of all is free. The oldest thus
+   * end even if clients retry the others at once, and the costly check of the memory is rare.
+   * Returns false if `growing`, which has just taken `bytes`, must end too.
    */
   #makeRoom(growing: InteractiveTransaction, bytes: number): boolean {
-    const all = [...this.#open];
-    let missing = bytes;
-    for (const newer of all.slice(all.indexOf(growing) + 1).reverse()) {
-      const { approximateSize: size } = newer;
-      if (size < MEMORY_CHECK_BYTES || newer.endedBy !== undefined || newer.holdsWrites) continue;
-      newer.end(memoryExhaustedError(size));
-      if ((missing -= size) <= 0) return true;
+    const large = [...this.#open].filter(({ approximateSize, endedBy, holdsWrites }) => {
+      return approximateSize >= MEMORY_CHECK_BYTES && endedBy === undefined && !holdsWrites;
+    });
+    const total = large.reduce((sum, { approximateSize }) => sum + approximateSize, 0);
+    let freed = 0;
+    let isSpared = true;
+    for (const newer of large.slice(1).reverse()) {
+      if (freed >= Math.max(bytes, total / 2)) break;
+      freed += newer.approximateSize;
+      if (newer === growing) isSpared = false;
+      else newer.end(memoryExhaustedError(newer.approximateSize));
     }
-    return false;
+    return isSpared && freed >= bytes;
   }
 
   /** Rolls back all open transactions with the given error. */
