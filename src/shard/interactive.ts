@@ -450,6 +450,7 @@ export class InteractiveTransaction implements Transaction {
       this.#release();
       for (const preparation of this.#hooks.preparations) preparation.release();
       if (!isApplied) this.#hooks.runUndone();
+      this.#hooks.clear();
     }
   }
 

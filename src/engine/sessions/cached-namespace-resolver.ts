@@ -14,8 +14,11 @@ export class CachedNamespaceResolver {
   #namespace: SessionNamespace;
   /** The version of the namespace tree in which `#namespace` was found. */
   #version = 0;
-  /** The transaction whose commit already checks that the namespace still exists. */
-  #checkingTransaction: InteractiveTransaction | undefined;
+  /**
+   * The transactions whose commits already check that the namespace still exists. The set is weak,
+   * or an idle session would keep the data of its last transaction.
+   */
+  #checking: WeakSet<InteractiveTransaction> | undefined;
 
   /** The namespace need not exist yet. */
   constructor(state: SessionState, name: string) {
@@ -44,7 +47,7 @@ export class CachedNamespaceResolver {
       return live;
     }
     if (state.namespaces.version !== this.#version) this.#refresh();
-    if (transaction !== undefined && transaction !== this.#checkingTransaction)
+    if (transaction !== undefined && this.#checking?.has(transaction) !== true)
       this.#checkExistsAtCommit(transaction);
     return this.#namespace;
   }
@@ -67,6 +70,6 @@ export class CachedNamespaceResolver {
     const { id, name } = this.#namespace;
     namespaceNames.set(id, name);
     transaction.checkAtCommit((view) => namespaces.check(view, { id, name }));
-    this.#checkingTransaction = transaction;
+    (this.#checking ??= new WeakSet()).add(transaction);
   }
 }
