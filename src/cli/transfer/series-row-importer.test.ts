@@ -270,7 +270,7 @@ test("fields of InfluxDB 2 keep their types if measurements declare them differe
   ]);
 });
 
-test("the CSV of InfluxDB 1 is told from an ordinary table, and its fields from its tags", async (t) => {
+test("the CSV of InfluxDB 1 is distinguished from an ordinary table, and its fields from its tags", async (t) => {
   const { write } = await importer(t);
   const ns = "1700000000000000000";
   const cases = [
