@@ -495,6 +495,11 @@ export class Shard {
     return this.#transactions.begin(options);
   }
 
+  /** Resolves when a transaction that was rolled back for lack of memory may begin again. */
+  memoryRetryTurn(): Promise<void> {
+    return this.#transactions.memoryRetries.turn();
+  }
+
   /**
    * Yields the durable records in order, starting at `from`, and waits for new ones. Throws
    * OUT_OF_RANGE if they were trimmed. The iteration ends on `break`, on return(), or when the

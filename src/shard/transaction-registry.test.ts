@@ -245,3 +245,21 @@ test("when memory is exhausted, the newest large transactions make room for olde
   await Promise.all([oldest.commit(), small.commit()]);
   await shard.close();
 });
+
+test("retries after a lack of memory begin as large transactions end, or with time", async () => {
+  const { shard, clock } = await open();
+  const [ending, staying] = [shard.begin(), shard.begin()];
+  for (const each of [ending, staying]) each.put("large", new Uint8Array(2 ** 19));
+  let begun = 0;
+  for (let count = 0; count < 8; count++) void shard.memoryRetryTurn().then(() => begun++);
+  const begunAfter = (ms: number) => clock.advance(ms).then(() => begun);
+  shard.begin().rollback();
+  assert.equal(await begunAfter(1), 0);
+  ending.rollback();
+  assert.equal(await begunAfter(1), 1);
+  assert.equal(await begunAfter(1_000), 2);
+  staying.rollback();
+  assert.equal(await begunAfter(1_000), 6);
+  await shard.close();
+  assert.equal(begun, 8);
+});

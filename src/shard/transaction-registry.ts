@@ -18,7 +18,12 @@ import type { TransactionSnapshot } from "./transaction-reads.ts";
 import type { Transaction } from "./transaction.ts";
 import type { RetryPriority, RetryPriorityRegistry } from "./retry-priorities.ts";
 import type { CommitStager } from "./staged-commits.ts";
-import { MEMORY_CHECK_BYTES, memoryExhaustedError } from "./transaction-size.ts";
+import { MemoryRetryQueue } from "./memory-retry-queue.ts";
+import {
+  isMemoryExhaustedError,
+  MEMORY_CHECK_BYTES,
+  memoryExhaustedError,
+} from "./transaction-size.ts";
 
 /** The maximum number of interactive transactions that are open at once. */
 const OPEN_MAX = 1024;
@@ -53,6 +58,7 @@ export interface TransactionRegistryDependencies {
 export class TransactionRegistry {
   /** The keys that are written while any transaction is open. */
   readonly history = new CommitHistory();
+  readonly memoryRetries: MemoryRetryQueue;
   readonly #host: TransactionRegistryDependencies;
   /** The open transactions, oldest first. */
   readonly #open = new Set<InteractiveTransaction>();
@@ -60,6 +66,7 @@ export class TransactionRegistry {
 
   constructor(host: TransactionRegistryDependencies) {
     this.#host = host;
+    this.memoryRetries = new MemoryRetryQueue(host.clock, () => [...this.#open].some(isLarge));
   }
 
   get count(): number {
@@ -94,12 +101,17 @@ export class TransactionRegistry {
         commitPosition: () => ({ version: commits.nextIndex, stamp: this.#host.stamp() }),
         execute: (operation) => execute(operation, options.turn, transaction.writtenBytes),
         checkOpen,
-        ended: () => this.#open.delete(transaction),
+        ended: () => this.#ended(transaction),
       },
       options,
     );
     this.#open.add(transaction);
     return transaction;
+  }
+
+  #ended(transaction: InteractiveTransaction): void {
+    if (!this.#open.delete(transaction) || !isLarge(transaction)) return;
+    if (!isMemoryExhaustedError(transaction.endedBy)) this.memoryRetries.admit();
   }
 
   #isMemoryExhausted(): boolean {
@@ -117,13 +129,13 @@ export class TransactionRegistry {
    * Returns false if `growing`, which has just taken `bytes`, must end too.
    */
   #makeRoom(growing: InteractiveTransaction, bytes: number): boolean {
-    const large = [...this.#open].filter(({ approximateSize, endedBy, holdsWrites }) => {
-      return approximateSize >= MEMORY_CHECK_BYTES && endedBy === undefined && !holdsWrites;
+    const large = [...this.#open].filter((each) => {
+      return isLarge(each) && each.endedBy === undefined && !each.holdsWrites;
     });
     const total = large.reduce((sum, { approximateSize }) => sum + approximateSize, 0);
     let freed = 0;
     let isSpared = true;
-    for (const newer of large.slice(1).reverse()) {
+    for (const newer of large.slice(1).toReversed()) {
       if (freed >= Math.max(bytes, total / 2)) break;
       freed += newer.approximateSize;
       if (newer === growing) isSpared = false;
@@ -135,6 +147,7 @@ export class TransactionRegistry {
   /** Rolls back all open transactions with the given error. */
   end(why: CronosError): void {
     for (const transaction of this.#open) transaction.end(why);
+    this.memoryRetries.admit(Infinity);
   }
 
   /** Rolls back the transactions whose snapshots include writes that a failed append has lost. */
@@ -183,4 +196,8 @@ export class TransactionRegistry {
       },
     };
   }
+}
+
+function isLarge({ approximateSize }: InteractiveTransaction): boolean {
+  return approximateSize >= MEMORY_CHECK_BYTES;
 }

@@ -91,5 +91,12 @@ export class TransactionSizeTracker {
 export function memoryExhaustedError(bytes: number): CronosError {
   const state = `it has ${bytes} bytes, and the server is about to run out of memory`;
   const advice = "run fewer large transactions at a time";
-  return new CronosError("OVERLOADED", `Transaction was rolled back: ${state}; ${advice}`);
+  const details = { reason: "memory" };
+  return new CronosError("OVERLOADED", `Transaction was rolled back: ${state}; ${advice}`, {
+    details,
+  });
+}
+
+export function isMemoryExhaustedError(error: CronosError | undefined): boolean {
+  return error?.code === "OVERLOADED" && error.details["reason"] === "memory";
 }

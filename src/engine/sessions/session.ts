@@ -316,6 +316,11 @@ export class Session {
     return this.#transactions.begin(isExclusive);
   }
 
+  /** See Shard.memoryRetryTurn(). */
+  memoryRetryTurn(): Promise<void> {
+    return this.#shard.memoryRetryTurn();
+  }
+
   commit(
     transaction: InteractiveTransaction,
     token?: Key,

@@ -18,6 +18,7 @@ import type { DocumentService } from "../../../engine/documents/document-service
 import type { Session, TransactionControl } from "../../../engine/sessions/session.ts";
 import { receiptSessionKey } from "../../../models/documents/retryable-write-receipts.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
+import { isMemoryExhaustedError } from "../../../shard/transaction-size.ts";
 import { abortIfPermissionsLost } from "../../clients.ts";
 
 const NO_NUMBER = -1n;
@@ -39,6 +40,8 @@ export class ClientSession {
   readonly #cursorsEnd: Set<() => void> = new Set();
   #number = NO_NUMBER;
   #state: State = "none";
+  /** Whether the last transaction lacked memory. Drivers retry such a one almost at once. */
+  #lackedMemory = false;
   #session: Session | undefined;
   #transactions: TransactionControl | undefined;
   /** Resolves when the transaction's running command, if any, has finished. */
@@ -102,6 +105,10 @@ export class ClientSession {
     documents?: Pick<DocumentService, "transactionsOf">,
   ): Promise<void> | undefined {
     if (!this.#isOpenAs(number)) return undefined;
+    if (this.#lackedMemory) {
+      this.#lackedMemory = false;
+      return this.session.memoryRetryTurn().then(() => this.#begin(number, documents));
+    }
     this.#transactions = documents?.transactionsOf(this.session) ?? this.session;
     return this.#transactions.begin()?.then(
       () => {
@@ -191,7 +198,9 @@ export class ClientSession {
 
   #rollback(): void {
     const transaction = this.#session?.transaction;
-    if (transaction !== undefined) this.#transactions?.rollback(transaction);
+    if (transaction === undefined) return;
+    this.#lackedMemory = isMemoryExhaustedError(transaction.endedBy);
+    this.#transactions?.rollback(transaction);
   }
 
   /** Ends the open transaction if its user may no longer make its writes. */
