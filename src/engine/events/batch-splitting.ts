@@ -9,11 +9,17 @@ import type { EventList } from "../../models/events/messages/event-list.ts";
 import { ProtobufFieldReader } from "../../models/events/messages/field-reader.ts";
 import type { EncodedBatchReceipt } from "./encoded-events.ts";
 import type { AnyEventInput, BatchReceipt, PublishOptions } from "./events-api.ts";
-import { decodePublishOptions, PUBLISH_OPTION_FIELD_NUMBER_MAX } from "./publish-options.ts";
+import {
+  decodePublishOptions,
+  hasReplaceOption,
+  PUBLISH_OPTION_FIELD_NUMBER_MAX,
+} from "./publish-options.ts";
 
 /** A part ends when it reaches either limit, which corresponds to about 20 ms of work. */
 const PART_EVENTS = 5000;
 const PART_BYTES = 2 * 1024 * 1024;
+/** Replacing an event takes about ten times as long as publishing one. */
+const REPLACING_PART_EVENTS = 500;
 const EVENT_TAG = 0x0a;
 const noOptions = new Uint8Array(0);
 
@@ -22,9 +28,21 @@ export function checkBatchEventCount(events: number): void {
   throw new CronosError("TOO_LARGE", `Batch must have at most ${BATCH_EVENTS_MAX} events`);
 }
 
+/**
+ * Returns whether a batch with these parts must be split again, and into parts of how many events.
+ * A batch that fits into one part stays whole, because it is promised to be atomic.
+ */
+export function smallerPartEvents(
+  parts: readonly unknown[],
+  options: PublishOptions | undefined,
+): number | undefined {
+  return parts.length > 1 && hasReplaceOption(options?.replace) ? REPLACING_PART_EVENTS : undefined;
+}
+
 /** Splits events into one or more parts. Throws TOO_LARGE if the batch has too many events. */
 export function splitEventBatch(
   events: readonly AnyEventInput[],
+  partEvents = PART_EVENTS,
 ): readonly (readonly AnyEventInput[])[] {
   checkBatchEventCount(events.length);
   const parts: (readonly AnyEventInput[])[] = [];
@@ -34,7 +52,7 @@ export function splitEventBatch(
     // Tolerate invalid items here, because publishing validates and rejects them later.
     const payload = events[at]?.payload;
     if (typeof payload === "string" || isBytes(payload)) bytes += payload.length;
-    if (bytes < PART_BYTES && at - start < PART_EVENTS - 1) continue;
+    if (bytes < PART_BYTES && at - start < partEvents - 1) continue;
     parts.push(events.slice(start, at + 1));
     start = at + 1;
     bytes = 0;

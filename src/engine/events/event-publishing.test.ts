@@ -103,3 +103,23 @@ test("keepTime keeps the time of an earlier event of the same batch", async (t) 
     [[at, `${at + 8000}`]],
   );
 });
+
+test("a replacing batch is one operation up to 5,000 events, and has small parts beyond", async (t) => {
+  const db = await open(":memory:");
+  t.after(() => db.close());
+  const publish = t.mock.method(db.shardParts.topics.model, "publishReplacing");
+  const at = db.clock.now() + 1e6;
+  const batchOf = (length: number) =>
+    Array.from({ length }, (_, n) => ({ topic, id: `${n % 3}`, at: at + n, payload: `${n}` }));
+  await db.events.publishBatch(batchOf(5000), { replace: true });
+  assert.equal(publish.mock.callCount(), 1);
+  const events = batchOf(5001).with(4321, { topic, id: "", at, payload: "x" });
+  const { published, errors } = await db.events.publishBatch(events, { replace: true });
+  assert.equal(publish.mock.callCount(), 1 + 11);
+  assert.deepEqual([published, errors.map(({ index }) => index)], [5000, [4321]]);
+  const { items } = await db.events.listPending({ topic });
+  assert.deepEqual(
+    items.map(({ payload }) => String(Buffer.from(payload))),
+    ["4998", "4999", "5000"],
+  );
+});

@@ -27,7 +27,12 @@ import type {
   EncodedPublishOptions,
   TracedPublishOptions,
 } from "./encoded-events.ts";
-import { splitEncodedBatch, splitEventBatch, mergeBatchReceipts } from "./batch-splitting.ts";
+import {
+  splitEncodedBatch,
+  splitEventBatch,
+  mergeBatchReceipts,
+  smallerPartEvents,
+} from "./batch-splitting.ts";
 import type {
   AnyEventInput,
   BatchError,
@@ -47,6 +52,11 @@ interface Published {
   readonly outcome: PublishOutcome;
   /** The previous states of the replaced events. It is set only with the `replace` option. */
   readonly replaced?: EventCountsByState;
+}
+
+/** A part of a batch that has taken effect. */
+interface AppliedPart {
+  readonly durable: Promise<EncodedBatchReceipt>;
 }
 
 export interface EventPublishServiceOptions {
@@ -119,7 +129,8 @@ export class EventPublishService {
     namespaceId: () => number,
   ): Promise<BatchReceipt> {
     const parts = Array.isArray(events) ? splitEventBatch(events) : [events];
-    return this.#inParts(parts, (part) => {
+    const smaller = smallerPartEvents(parts, options);
+    return this.#inParts(smaller ? splitEventBatch(events, smaller) : parts, (part) => {
       const fill = (list: EventList): void => list.encodeAll(part, this.#clock.now());
       return this.#publishList({ fill, namespaceId }, options, part);
     });
@@ -131,7 +142,8 @@ export class EventPublishService {
     how?: EncodedBatchOptions,
   ): Promise<EncodedBatchReceipt> {
     const { parts, options } = splitEncodedBatch(batch);
-    return this.#inParts(parts, (part) => {
+    const smaller = smallerPartEvents(parts, options);
+    return this.#inParts(smaller ? splitEncodedBatch(batch, smaller).parts : parts, (part) => {
       const fill = (list: EventList): void => list.scanBatch(part);
       return this.#publishList({ fill, namespaceId }, { ...how, ...options });
     });
@@ -145,7 +157,7 @@ export class EventPublishService {
 
   #inParts<Part>(
     parts: readonly Part[],
-    publish: (part: Part) => Promise<BatchReceipt>,
+    publish: (part: Part) => Promise<AppliedPart>,
   ): Promise<BatchReceipt> {
     if (parts.length === 1) return this.#publishParts(parts, publish);
     return this.#shard.longWrites.run(() => this.#publishParts(parts, publish));
@@ -154,7 +166,7 @@ export class EventPublishService {
   /** Publishes the parts of a batch in order, yielding to the event loop between them. */
   async #publishParts<Part>(
     parts: readonly Part[],
-    publish: (part: Part) => Promise<BatchReceipt>,
+    publish: (part: Part) => Promise<AppliedPart>,
   ): Promise<BatchReceipt> {
     const receipts: Promise<BatchReceipt>[] = [];
     const starts = [0];
@@ -164,12 +176,15 @@ export class EventPublishService {
       const backpressure = this.#room();
       if (backpressure !== undefined) await backpressure;
       if (hasFailed) break;
-      const receipt = publish(part);
+      const applying = publish(part);
+      const receipt = applying.then(({ durable }) => durable);
       // Only note the failure here, so that no more parts start. The error is thrown below, after
       // all started parts have finished.
       receipt.catch(() => (hasFailed = true));
       receipts.push(receipt);
       starts.push((starts.at(-1) ?? 0) + this.#model.list.count);
+      // A part may first search for events to replace, and the next one must not overtake it.
+      if (parts.length > 1) await applying.catch(() => (hasFailed = true));
     }
     const [only] = receipts;
     if (only !== undefined && receipts.length === 1) return only;
@@ -209,7 +224,7 @@ export class EventPublishService {
     source: Source,
     options?: TracedPublishOptions & EncodedBatchOptions,
     events: readonly AnyEventInput[] = [],
-  ): Promise<EncodedBatchReceipt> {
+  ): Promise<AppliedPart> {
     const { list } = this.#model;
     source.fill(list);
     const namespaceId = source.namespaceId();
@@ -230,8 +245,7 @@ export class EventPublishService {
       ...(replaced === undefined ? {} : { replaced: replaced.changed }),
       ...(options?.withReceipts === true ? { receipts: buildIndexedReceipts(list, outcome) } : {}),
     };
-    await this.#shard.tipDurable();
-    return receipt;
+    return { durable: this.#shard.tipDurable().then(() => receipt) };
   }
 
   /**

@@ -6,7 +6,7 @@ import type { Key } from "../../../base/key.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import type { EventLocation } from "../dedup/find-event.ts";
 import type { EventBlock } from "../topics/block.ts";
-import { dueSpanKey, findDueSpan } from "../topics/due-index.ts";
+import { dueSpanKey, findDueSpan, findDueSpanStartingAt } from "../topics/due-index.ts";
 import type { DueSpan } from "../topics/due-span.ts";
 import { findBlock } from "../topics/lookup.ts";
 import type { Partition } from "../topics/partition.ts";
@@ -104,7 +104,11 @@ export class PendingEventSet {
     const last = edits.lastSpan;
     const skipped = offset - (last?.offset ?? 0);
     if (last?.due === due && skipped >= 0 && skipped < last.count) return true;
-    const span = findDueSpan(this.#view, edits.partition, event);
+    const { partition } = edits;
+    // After an event with a due time of its own, the next probably has one too. That saves a search.
+    const span =
+      (last?.count === 1 ? findDueSpanStartingAt(this.#view, partition, event) : undefined) ??
+      findDueSpan(this.#view, partition, event);
     if (span === undefined) return false;
     edits.lastSpan = span;
     edits.spans.set(dueSpanKey(edits.partition, span.due, span.offset), span);

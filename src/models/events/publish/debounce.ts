@@ -21,7 +21,7 @@ import {
   readScheduleTime,
   withScheduleTime,
 } from "../messages/schedule-time.ts";
-import { findDueSpan } from "../topics/due-index.ts";
+import { findDueSpan, findDueSpanStartingAt } from "../topics/due-index.ts";
 import type { DueSpan } from "../topics/due-span.ts";
 import type { StoredEventBytes } from "../topics/lookup.ts";
 import { RecentBlocks, storedEventIn } from "../topics/lookup.ts";
@@ -100,7 +100,10 @@ export class SameIdEventReader {
     const last = this.#lastSpans.get(partition);
     if (last?.due === due && offset >= last.offset && offset < last.offset + last.count)
       return true;
-    const span = findDueSpan(this.#view, partition, { due, offset });
+    const event = { due, offset };
+    const span =
+      (last?.count === 1 ? findDueSpanStartingAt(this.#view, partition, event) : undefined) ??
+      findDueSpan(this.#view, partition, event);
     if (span !== undefined) this.#lastSpans.set(partition, span);
     return span !== undefined;
   }

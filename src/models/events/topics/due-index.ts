@@ -83,3 +83,14 @@ export function findDueSpan(
   }
   return undefined;
 }
+
+/** Works like findDueSpan() with a single read, but finds only the first event of an entry. */
+export function findDueSpanStartingAt(
+  view: ReadView,
+  partition: Partition,
+  { due, offset }: { readonly due: number; readonly offset: number },
+): DueSpan | undefined {
+  const key = dueSpanKey(partition, due, offset);
+  const value = view.get(key);
+  return value && decodeDueSpan([key, value]);
+}
