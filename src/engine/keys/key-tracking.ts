@@ -8,9 +8,10 @@
  * The table is bounded by `keysMax` and KEPT_BYTES_MAX. Beyond that, the oldest keys are evicted
  * and their readers get an invalidation.
  */
-import { joinKey, encodeKeyU32 } from "../../base/key.ts";
+import { joinKey, encodeKeyU32, keyFromBytes } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
 import { getOrCreate } from "../../base/maps.ts";
+import type { Steps } from "../../base/steps.ts";
 import type { KeyspaceNotificationKey } from "./pubsub.ts";
 
 const KEPT_BYTES_MAX = 128 * 1024 * 1024;
@@ -21,6 +22,7 @@ const READER_BYTES = 40;
 const KEYS_MAX = 1_000_000;
 /** If more keys than this must be evicted at once, all clients flush their caches instead. */
 const DROPPED_SINGLY_MAX = 10_000;
+const STEP_KEYS = 256;
 
 /** A client that caches keys. */
 export interface CachingClient {
@@ -28,7 +30,7 @@ export interface CachingClient {
   readonly id: number;
   /** The client's own operation context, if it does not want invalidations for its own writes. */
   readonly ignored: object | undefined;
-  /** Returns true if the client may learn the key's name. This is checked only in prefix mode. */
+  /** Returns true if the client may learn the key's name. Recorded keys are not checked. */
   mayKnow(about: KeyspaceNotificationKey): boolean;
   /** Invalidates these keys in the client's cache, or all keys if `keys` is undefined. */
   forget(keys: readonly Key[] | undefined): void;
@@ -38,6 +40,11 @@ export interface ChangedKey extends KeyspaceNotificationKey {
   readonly namespaceId: number;
   /** The context of the operation that changed the key. */
   readonly by: object;
+}
+
+interface Recording {
+  readonly tracker: CachingClient;
+  readonly namespaceId: number;
 }
 
 /** Forwards changes to the trackers in other shards' processes. */
@@ -60,6 +67,8 @@ export class ClientCacheTracker {
   #keysMax = KEYS_MAX;
   #lastId = 0;
   readonly #prefixes = new Map<Key, Set<CachingClient>>();
+  /** The large reads whose keys are not all recorded yet. */
+  readonly #recording = new Set<Recording>();
   /** Changes waiting to be sent to the prefix trackers as one batch. */
   #changes: ChangedKey[] = [];
 
@@ -111,6 +120,7 @@ export class ClientCacheTracker {
   /** Unregisters a tracker. The entries for its keys are cleaned up lazily. */
   remove(tracker: CachingClient): void {
     if (!this.#trackers.delete(tracker.id)) return;
+    for (const each of this.#recording) if (each.tracker === tracker) this.#recording.delete(each);
     for (const [prefix, trackers] of this.#prefixes) {
       if (trackers.delete(tracker) && trackers.size === 0) this.#prefixes.delete(prefix);
     }
@@ -138,8 +148,28 @@ export class ClientCacheTracker {
     this.#evict();
   }
 
-  /** Whether the tracker has read the key since its last invalidation. */
+  /**
+   * Works like remember() for very many keys. Until the steps end, the tracker is notified of every
+   * change in the namespace, because the key may be among those that are not recorded yet.
+   */
+  *rememberInSteps(
+    tracker: CachingClient,
+    namespaceId: number,
+    keys: readonly Uint8Array[],
+  ): Steps<void> {
+    const recording = { tracker, namespaceId };
+    this.#recording.add(recording);
+    for (let at = 0; at < keys.length && this.#recording.has(recording); at += STEP_KEYS) {
+      this.remember(tracker, namespaceId, keys.slice(at, at + STEP_KEYS).map(keyFromBytes));
+      yield;
+    }
+    this.#recording.delete(recording);
+  }
+
+  /** Whether the tracker may have read the key since its last invalidation. */
   isReadBy({ id }: CachingClient, namespaceId: number, key: Key): boolean {
+    for (const each of this.#recording)
+      if (each.tracker.id === id && each.namespaceId === namespaceId) return true;
     const readers = this.#readers.get(joinKey(encodeKeyU32(namespaceId), key));
     return typeof readers === "object" ? readers.has(id) : readers === id;
   }
@@ -154,6 +184,10 @@ export class ClientCacheTracker {
   notifyLocal(change: ChangedKey): void {
     const { namespaceId, key, by } = change;
     this.#invalidate(joinKey(encodeKeyU32(namespaceId), key), by);
+    for (const { tracker, namespaceId: read } of this.#recording) {
+      if (read === namespaceId && tracker.ignored !== by && tracker.mayKnow(change))
+        tracker.forget([key]);
+    }
     if (this.#prefixes.size === 0) return;
     if (this.#changes.push(change) === 1)
       void Promise.resolve().then(() => this.#notifyPrefixTrackers());

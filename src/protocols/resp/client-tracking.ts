@@ -10,6 +10,7 @@ import type { Key } from "../../base/key.ts";
 import type { UserPermissions } from "../../engine/auth/access.ts";
 import type { CachingClient, ClientCacheTracker } from "../../engine/keys/key-tracking.ts";
 import type { KeyspaceNotificationKey } from "../../engine/keys/pubsub.ts";
+import { runInSlices } from "../../ports/run-slice.ts";
 import type { Client } from "../clients.ts";
 import { commandKeys } from "./command-keys.ts";
 import { isKeyCommandGroup } from "./key-command-groups.ts";
@@ -27,6 +28,8 @@ import { resolveSubcommand } from "./subcommands.ts";
 const channel = "__redis__:invalidate";
 /** After more invalidations during a paused read, all keys of that read are invalidated again. */
 const EARLY_KEYS_MAX = 10_000;
+/** The keys of a larger read are recorded in time slices. */
+const RECORDED_AT_ONCE_MAX = 20_000;
 
 export class ClientTracking implements CachingClient, ClientTrackingState {
   readonly id: number;
@@ -167,13 +170,17 @@ export class ClientTracking implements CachingClient, ClientTrackingState {
     // With several shards, also track a script's declared keys, because its commands may run in
     // another process.
     if (!isRead && (command.group !== "scripting" || this.#client.router === undefined)) return;
-    const keys = commandKeys(command, args).map(keyFromBytes);
+    const keys = commandKeys(command, args);
     if (keys.length === 0) return;
-    const { session } = this.#client;
+    const { session, server } = this.#client;
+    const isLarge = keys.length > RECORDED_AT_ONCE_MAX;
     // In an interactive transaction, invalidate the keys immediately: it reads a snapshot, so the
     // values may already be stale.
-    if (session.transaction !== undefined) this.forget(keys);
-    else this.#keys.remember(this, namespaceId ?? session.namespace.id, keys);
+    if (session.transaction !== undefined)
+      return this.forget(isLarge ? undefined : keys.map(keyFromBytes));
+    const namespace = namespaceId ?? session.namespace.id;
+    if (isLarge) void runInSlices(this.#keys.rememberInSteps(this, namespace, keys), server.clock);
+    else this.#keys.remember(this, namespace, keys.map(keyFromBytes));
   }
 }
 

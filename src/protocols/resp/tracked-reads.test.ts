@@ -1,7 +1,10 @@
 /** Tests the reads of a client with CLIENT TRACKING that take several time slices. */
 import assert from "node:assert/strict";
+import { EventEmitter, once } from "node:events";
 import { test } from "node:test";
 import { respDatabase } from "../../../test/support/resp-database.ts";
+import { until } from "../../../test/support/until.ts";
+import { ClientCacheTracker } from "../../engine/keys/key-tracking.ts";
 import { Scheduler } from "../../ports/scheduler.ts";
 
 /** These take more steps than one slice has. */
@@ -73,3 +76,39 @@ for (const [mode, command] of [
     assert.deepEqual(pushes.slice(1), [["invalidate", ["key"]]]);
   });
 }
+
+test("the keys of a very large read are recorded in slices, and no change is missed", async (t) => {
+  const database = await respDatabase();
+  t.after(() => database.close());
+  const [client, other] = [database.pipe(), database.pipe()];
+  const keys = Array.from({ length: 30_000 }, (_, at) => `k${at}`);
+  await client.pipeline("HELLO 3", "CLIENT TRACKING ON");
+  const tracked = async () =>
+    Number(/total_keys:(\d+)/.exec(String(await other.call("INFO")))?.[1]);
+  const { join } = Scheduler.prototype;
+  const signals = new EventEmitter();
+  const [isPaused, isChanged] = [once(signals, "paused"), once(signals, "changed")];
+  const steps = t.mock.method(ClientCacheTracker.prototype, "rememberInSteps");
+  t.mock.method(Scheduler.prototype, "join", function (this: Scheduler) {
+    const resume = join.call(this);
+    if (steps.mock.callCount() === 0) return resume;
+    steps.mock.resetCalls();
+    return () => {
+      signals.emit("paused");
+      return isChanged.then(resume);
+    };
+  });
+  const read = client.call(["MGET", ...keys]);
+  await isPaused;
+  assert.ok((await tracked()) < keys.length);
+  await other.call("SET k29999 new");
+  signals.emit("changed");
+  await read;
+  await until(async () => (await tracked()) === keys.length);
+  await other.pipeline("SET unread new", "SET k29998 new");
+  await client.call("PING");
+  assert.deepEqual(client.pushes, [
+    ["invalidate", ["k29999"]],
+    ["invalidate", ["k29998"]],
+  ]);
+});
