@@ -257,6 +257,13 @@ export class NamespacesService {
     return (mayPause ? check.prepare() : undefined)?.then(prepare) ?? prepare();
   }
 
+  /** Checks the permissions on a tree like prepareChange(), but changes nothing. */
+  async checkTree(path: string, guard: TreeGuard): Promise<void> {
+    const check = this.#checkOf(path, guard);
+    await check.prepare();
+    check.finish(this.#shard.tip);
+  }
+
   #checkOf(path: string, guard: TreeGuard): TreeCheck {
     const deps = { shard: this.#shard, clock: this.#clock, additions: this.#additions };
     return new TreeCheck(deps, path, guard);

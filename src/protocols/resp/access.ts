@@ -115,7 +115,7 @@ export function findClientCommandDenial(
   const { account, session, server } = client;
   if (account.access.isUnrestricted || spec.flags.includes("no-auth")) return undefined;
   const attempt = { spec, args, session, events: server.engine.encoded };
-  if (spec.group !== "namespace" || client.queue !== undefined || !session.context.isAutocommit)
+  if (spec.group !== "namespace" || client.queue !== undefined || !session.context.mayPauseApart)
     return findAccountCommandDenial(account, attempt);
   // The handler checks the rest of a large tree in slices, with namespaceTreeGuard().
   const namesBelow = (path: string) => firstDescendants(session.namespacesBelow(path));
@@ -137,6 +137,26 @@ export function namespaceTreeGuard(
       if (denial !== undefined) denyAccess(client, denial);
     },
   };
+}
+
+/** Works like findAccountCommandDenial() for NAMESPACE, and checks a large tree in time slices. */
+export async function findTreeDenial(
+  { session }: RespClient,
+  account: Account,
+  attempt: CommandToAuthorize,
+): Promise<AccessDenial | undefined> {
+  let denial: AccessDenial | undefined;
+  const checked = session.namespaces.checkTree(String(attempt.args[1] ?? ""), {
+    permissions: () => account.access,
+    check(namesBelow) {
+      denial = findAccountCommandDenial(account, withDescendants(attempt, namesBelow));
+      if (denial !== undefined) throw new ReplyError("NOPERM");
+    },
+  });
+  await checked.catch((error: unknown) => {
+    if (denial === undefined) throw error;
+  });
+  return denial;
 }
 
 function withDescendants(

@@ -53,6 +53,7 @@ export const commandNamesByCost: Readonly<Record<CommandCost, readonly string[]>
     del unlink mset msetnx dump restore sort swapdb memory|usage
     cluster|countkeysinslot cluster|getkeysinslot
     zgetrange namespace|list namespace|move namespace|remove namespace|purge event.batch bucket.list
+    acl|dryrun
     event.cancel event.reschedule workflow.save
     bucket.insert bucket.divide bucket.query bucket.update bucket.delete bucket.advance
     bucket.count bucket.distinct bucket.aggregate bucket.findandmodify bucket.explain bucket.vector

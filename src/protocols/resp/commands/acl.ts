@@ -2,6 +2,7 @@
  * Implements ACL, which manages users and their permissions. The rules are evaluated in
  * engine/auth/access.ts.
  */
+import { andThen } from "../../../engine/documents/maybe-promise.ts";
 import { keyFromBytes, keyToBytes } from "../../../base/key.ts";
 import { isNoOpRule } from "../../../engine/auth/unimplemented-commands.ts";
 import type { AccessDenial } from "../../../engine/auth/access-request.ts";
@@ -17,7 +18,11 @@ import {
 import type { AclCommandCatalog } from "../../../engine/auth/rules.ts";
 import type { Account } from "../../../engine/auth/user-store.ts";
 import { topicAccessRequests } from "../../../engine/operations/guarded-events.ts";
-import { findAccountCommandDenial, supportsFirstArgumentAclRules } from "../access.ts";
+import {
+  findAccountCommandDenial,
+  findTreeDenial,
+  supportsFirstArgumentAclRules,
+} from "../access.ts";
 import {
   allAclCategories,
   aclCategoriesOf,
@@ -260,21 +265,23 @@ function genPass({ server }: RespClient, args: readonly Buffer[], reply: ReplyWr
   reply.text(server.engine.users.makePassword(Math.ceil(bits / 4)));
 }
 
-function dryRun(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
+function dryRun(client: RespClient, args: readonly Buffer[], reply: ReplyWriter) {
   const name = keyArgumentAt(args, 0);
   const account = client.server.engine.users.find(name);
   if (account === undefined) throw new ReplyError(`ERR User '${name}' not found`);
-  const denial = dryDenial(client, account, args.slice(1));
-  if (denial === undefined) reply.ok();
-  else reply.binary(dryRefusal(denial));
+  return andThen(dryDenial(client, account, args.slice(1)), (denial) => {
+    if (denial === undefined) reply.ok();
+    else reply.binary(dryRefusal(denial));
+  });
 }
 
 /** Returns why the account would be denied a command, or an operation that has no RESP command. */
 function dryDenial(
-  { server, session }: RespClient,
+  client: RespClient,
   account: Account,
   words: readonly Buffer[],
-): AccessDenial | undefined {
+): AccessDenial | undefined | Promise<AccessDenial | undefined> {
+  const { server, session } = client;
   const name = keyArgumentAt(words, 0);
   const args = words.slice(1);
   const operation = eventOperationsByAclName.get(name.toLowerCase());
@@ -288,7 +295,10 @@ function dryDenial(
   if (arity >= 0 ? words.length !== arity : words.length < -arity) throw arityError(spec.name);
   checkSubcommand(spec, args);
   if (spec.flags.includes("no-auth")) return undefined;
-  return findAccountCommandDenial(account, { spec, args, session, events: server.engine.encoded });
+  const attempt = { spec, args, session, events: server.engine.encoded };
+  return spec.group === "namespace" && session.context.mayPauseApart
+    ? findTreeDenial(client, account, attempt)
+    : findAccountCommandDenial(account, attempt);
 }
 
 function dryRefusal({ reason, object }: AccessDenial): string {

@@ -13,6 +13,7 @@ import {
   listNamespacesInSteps,
 } from "../../../models/namespaces/namespaces.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
+import type { Session } from "../../../engine/sessions/session.ts";
 import { namespaceTreeGuard } from "../access.ts";
 import { waitUntilWritesAllowed } from "../command-writes.ts";
 import type { RespClient } from "../command.ts";
@@ -100,14 +101,22 @@ function list(client: RespClient, args: readonly Buffer[], reply: ReplyWriter) {
   }
   const { session, account } = client;
   const path = args[0] === undefined ? undefined : String(args[0]);
-  // An open transaction has a snapshot of its own, whereas NAMESPACE uses the newest state.
-  const names = session.context.isAutocommit
-    ? readInSlices(session.context, session.sliceClock, (view) => listNamespacesInSteps(view, path))
-    : session.readApart((view) => listNamespaces(view, path));
-  const answer = andThen(names, (all) =>
+  const answer = andThen(childrenOf(session, path), (all) =>
     valueReply(permittedNamespaces(all, path, account.access)),
   );
   return writeReply(session, reply, answer);
+}
+
+function childrenOf(
+  session: Session,
+  path: string | undefined,
+): readonly string[] | Promise<readonly string[]> {
+  const { context, namespaces, sliceClock } = session;
+  if (context.isAutocommit)
+    return readInSlices(context, sliceClock, (view) => listNamespacesInSteps(view, path));
+  // An open transaction has a snapshot of its own, whereas NAMESPACE uses the newest state.
+  if (context.mayPauseApart) return namespaces.api.list(path);
+  return session.readApart((view) => listNamespaces(view, path));
 }
 
 /** Runs MOVE or REMOVE. `args` begins with the subcommand. */
@@ -119,7 +128,7 @@ function changeTree(client: RespClient, args: readonly Buffer[], reply: ReplyWri
     reply.ok();
   };
   const guard = guardOf(client, args);
-  const prepared = namespaces.prepareChange({ from, to, guard, mayPause: context.isAutocommit });
+  const prepared = namespaces.prepareChange({ from, to, guard, mayPause: context.mayPauseApart });
   if (typeof prepared === "function") return apply(prepared);
   return prepared.then(async (operation) => {
     await waitUntilWritesAllowed(client);

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SimulatedShards } from "../../../../test/support/simulated-shards.ts";
+import { TreeCheck } from "../../../engine/keys/tree-check.ts";
 
 for (const shard of [0, 1]) {
   test(`NAMESPACE checks all of a large tree, for a client of shard ${shard}`, async (t) => {
@@ -16,12 +17,29 @@ for (const shard of [0, 1]) {
       String(await all.until(client.call(command)));
     await reply("ACL SETUSER u on nopass +@all ~* ns:a ns:b ns:?.n*", admin);
     await reply("AUTH u any");
+    const slicedChecks = t.mock.method(TreeCheck.prototype, "prepare");
     for (const command of ["NAMESPACE MOVE a b", "NAMESPACE REMOVE a"]) {
       assert.match(await reply(command), /NOPERM/);
       await reply("MULTI");
       assert.match(await reply(command), /NOPERM/);
       await reply("DISCARD");
+      for (const [begin, pauses] of [
+        ["BEGIN", 1],
+        ["BEGIN EXCLUSIVE", 0],
+      ] as const) {
+        assert.equal(await reply(begin), "OK");
+        slicedChecks.mock.resetCalls();
+        assert.match(await reply(command), /NOPERM/);
+        assert.equal(slicedChecks.mock.callCount(), pauses);
+        assert.equal(await reply("NAMESPACE LIST"), "a,global");
+        await reply("ROLLBACK");
+      }
+      slicedChecks.mock.resetCalls();
+      assert.match(await reply(`ACL DRYRUN u ${command}`, admin), /no permissions/);
+      assert.equal(slicedChecks.mock.callCount(), 1);
     }
+    assert.equal(await reply("ACL DRYRUN u NAMESPACE REMOVE a.n1", admin), "OK");
+    assert.equal(await reply("ACL DRYRUN u NAMESPACE LIST", admin), "OK");
     await reply("NAMESPACE REMOVE a", admin);
     assert.match(await reply("NAMESPACE PURGE a"), /NOPERM/);
     await reply("NAMESPACE PURGE a.secret", admin);
