@@ -63,6 +63,11 @@ export interface LineWriteRequest {
   readonly isAllOrNothing?: boolean;
   /** If true, a float for an integer field is stored, and sets the field's type to float. */
   readonly widensIntegers?: boolean;
+  /**
+   * If true, each point replaces all fields of a stored point with the same series and time. By
+   * default their fields are merged, as in InfluxDB.
+   */
+  readonly replacesPoints?: boolean;
 }
 
 /**
@@ -297,6 +302,7 @@ export class SeriesWriteService {
     precision: unit,
     lines,
     widensIntegers = false,
+    replacesPoints = false,
   }: LineWriteRequest): LineIngestInput {
     const { catalog } = this.#models;
     const database = catalog.requireDatabase(name);
@@ -310,6 +316,7 @@ export class SeriesWriteService {
       bytes,
       isForeign: !isUtf8(bytes),
       widensIntegers,
+      replacesPoints,
       database,
       policy,
       precision,

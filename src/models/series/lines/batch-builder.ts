@@ -4,6 +4,7 @@
  */
 import type { FieldType } from "../columns/field-type.ts";
 import { fieldTypeCodes } from "../columns/field-type.ts";
+import { REPLACEMENT_MARKER_ID } from "./replacement-marker.ts";
 import type { WriteBatch } from "./write-batch.ts";
 
 /** The initial capacities. The arrays double when they are full. */
@@ -36,9 +37,17 @@ export class WriteBatchBuilder implements WriteBatch {
   readonly bigs = new Map<number, bigint>();
   /** The capacity of the field arrays. */
   #fieldsMax = INITIAL_FIELDS;
+  #replacesPoints = false;
 
-  /** Empties the batch and assigns it to a retention policy. */
-  begin(policy: { readonly id: number; readonly windowHours: number }): void {
+  /**
+   * Empties the batch and assigns it to a retention policy. With `replacesPoints`, each row gets the
+   * replacement marker.
+   */
+  begin(
+    policy: { readonly id: number; readonly windowHours: number },
+    replacesPoints = false,
+  ): void {
+    this.#replacesPoints = replacesPoints;
     this.policyId = policy.id;
     this.windowHours = policy.windowHours;
     this.rows = 0;
@@ -80,6 +89,7 @@ export class WriteBatchBuilder implements WriteBatch {
   addRow(measurementId: number, seriesId: number): void {
     const start = this.fieldStart[this.rows] as number;
     if (hasRepeat(this.fieldIds, start, this.fields)) this.#keepLast(start);
+    if (this.#replacesPoints) this.addNumber(REPLACEMENT_MARKER_ID, fieldTypeCodes.float, 1);
     const row = this.rows++;
     if (row === this.seconds.length) this.#growRows();
     this.measurementIds[row] = measurementId;

@@ -118,7 +118,7 @@ export class CachedLineParser {
     batch: WriteBatchBuilder,
     part: { from: number; lines: number },
   ): number {
-    batch.begin(source.policy);
+    batch.begin(source.policy, source.replacesPoints);
     this.#fast.begin(source, batch);
     let at = part.from;
     for (let lines = 0; at >= 0 && at < source.bytes.length && lines < part.lines; lines++) {

@@ -12,6 +12,8 @@ export interface LineIngestInput {
   readonly isForeign?: boolean;
   /** Whether a float for an integer field sets the field's type to float. */
   readonly widensIntegers?: boolean;
+  /** Whether each point replaces all fields of a stored point with the same series and time. */
+  readonly replacesPoints?: boolean;
   readonly database: SeriesDatabase;
   readonly policy: RetentionPolicy;
   readonly precision: TimestampPrecision;

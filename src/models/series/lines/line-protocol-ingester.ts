@@ -119,7 +119,7 @@ export class LineProtocolIngester implements SeriesKeyResolver {
     this.#clearStaleCaches();
     const { source, batch, tx } = slice;
     const { bytes, report } = source;
-    batch.begin(source.policy);
+    batch.begin(source.policy, source.replacesPoints);
     this.#fast.begin(source, batch);
     this.#slice = slice;
     this.#newGroups = new Set();

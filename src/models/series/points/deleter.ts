@@ -13,6 +13,7 @@ import { WindowBlockEditor, readOverlappingBlocks } from "./block-rows.ts";
 import type { StoredBlock } from "./block-rows.ts";
 import { lowerBound, upperBound } from "./bounds.ts";
 import { FilteredPointSource } from "./filtered-source.ts";
+import { REPLACEMENT_MARKER_ID } from "../lines/replacement-marker.ts";
 import { MergedPointSource } from "./merged-source.ts";
 import type { PointSource } from "./point-source.ts";
 import { allBlockDurationsMask } from "../catalog/rows.ts";
@@ -166,7 +167,7 @@ export class PointDeleter {
 
 /** Removes fields from a source. Returns undefined if the source has none of them. */
 function withoutFields(source: PointSource, fieldIds: readonly number[]) {
-  const all = source.fieldIds();
+  const all = source.fieldIds().filter((id) => id !== REPLACEMENT_MARKER_ID);
   const others = all.filter((id) => !fieldIds.includes(id));
   if (others.length === all.length) return undefined;
   const isEmpty = new Uint8Array(source.count).fill(1);

@@ -1,13 +1,15 @@
 /**
  * Merges several sources of one series and window into one source with ascending, unique times. For
  * points with the same time, the source with the higher sequence number wins, field by field.
- * Within a source, the later point wins.
+ * Within a source, the later point wins. A point with the replacement marker hides all fields of
+ * the points that it wins against.
  *
  *   entries   the source and row of every point, by time; for equal times, the winner comes first
  *   starts    the index of the first entry of each time
  */
 import type { Column } from "../columns/column.ts";
 import { MutableColumn } from "../columns/mutable-column.ts";
+import { REPLACEMENT_MARKER_ID } from "../lines/replacement-marker.ts";
 import type { PointSource } from "./point-source.ts";
 
 /** The read position in one source during a merge. */
@@ -41,6 +43,7 @@ export class MergedPointSource implements PointSource {
     this.#entryRows = entries.rows;
     this.#offsets = offsets.subarray(0, count);
     this.#starts = starts.subarray(0, count + 1);
+    if (count < total) this.#dropReplacedEntries();
   }
 
   get count(): number {
@@ -74,6 +77,30 @@ export class MergedPointSource implements PointSource {
   summary(fieldId: number): "absent" | undefined {
     const isAbsent = this.#sources.every((source) => source.summary(fieldId) === "absent");
     return isAbsent ? "absent" : undefined;
+  }
+
+  /**
+   * Removes the entries that follow a marked entry of the same time. The marked entry stays, so the
+   * merged point still hides the points of older sources that are not part of this merge.
+   */
+  #dropReplacedEntries(): void {
+    const markers = this.#sources.map((source) => source.column(REPLACEMENT_MARKER_ID));
+    if (markers.every((marker) => marker === undefined)) return;
+    let kept = 0;
+    let start = 0;
+    for (let i = 1; i <= this.count; i++) {
+      const end = this.#starts[i] as number;
+      for (let entry = start; entry < end; entry++) {
+        const source = this.#entrySources[entry] as number;
+        const row = this.#entryRows[entry] as number;
+        this.#entrySources[kept] = source;
+        this.#entryRows[kept++] = row;
+        const marker = markers[source];
+        if (marker !== undefined && marker.present?.[row] !== 0) break;
+      }
+      this.#starts[i] = kept;
+      start = end;
+    }
   }
 
   #merge(fieldId: number): Column | undefined {
