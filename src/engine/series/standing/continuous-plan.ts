@@ -20,6 +20,7 @@ import {
 import type { GroupByInterval } from "../../../influxql/select/compile/windows.ts";
 import type { Catalog } from "../../../models/series/catalog/catalog.ts";
 import { DAY_NS, POINT_TIME_NS_MIN } from "../../../models/series/catalog/series-time.ts";
+import { REPLACEMENT_MARKER_ID } from "../../../models/series/lines/replacement-marker.ts";
 import type { PointRemoval } from "../../../models/series/points/point-removal-log.ts";
 import type { ContinuousQueryIntervals, TimeSpan } from "./continuous-schedule.ts";
 import { readsOwnResults } from "./query-cycles.ts";
@@ -68,6 +69,8 @@ export interface ContinuousRunState {
   readonly known: bigint;
   /** The source points that upstream continuous queries have deleted as outdated. */
   readonly removals: readonly PointRemoval[];
+  /** Whether source points may have lost fields, because later points replaced them. */
+  readonly readsReplacements?: boolean;
 }
 
 /** Plans a stored CREATE CONTINUOUS QUERY statement. Throws if the query cannot currently run. */
@@ -92,7 +95,10 @@ export function planContinuousQuery(
     });
     return minBigInt(firstCompleteWindowStart(select, interval, kept), known);
   };
-  const run: ContinuousQueryPlan["run"] = async (wanted, { known, removals }) => {
+  const run: ContinuousQueryPlan["run"] = async (
+    wanted,
+    { known, removals, readsReplacements = false },
+  ) => {
     const span = alignToQueryWindows(interval, wanted, deps.now());
     if (span === undefined) return undefined;
     const first = firstWhole(known);
@@ -107,7 +113,7 @@ export function planContinuousQuery(
           known: POINT_TIME_NS_MIN,
           removals,
         }
-      : { span, open, known, removals };
+      : { span, open, known, removals, readsReplacements };
     const message = await computeContinuousWindows(select, request, {
       place: defaults,
       interval,
@@ -168,7 +174,9 @@ function createPointPredicate(
     // field.
     if (start === end) return true;
     for (let at = start; at < end; at++) {
-      if (names.has(fields[batch.fieldIds[at] as number]?.name ?? "")) return true;
+      const id = batch.fieldIds[at] as number;
+      // The point that a row replaces may also have had any field.
+      if (id === REPLACEMENT_MARKER_ID || names.has(fields[id]?.name ?? "")) return true;
     }
     return false;
   };

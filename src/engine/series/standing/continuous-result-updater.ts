@@ -9,6 +9,7 @@
 import { maxBigInt, minBigInt } from "../../../base/bigints.ts";
 import { CronosError } from "../../../base/errors.ts";
 import type { LogIndex } from "../../../base/ids.ts";
+import { hasReplacementMarker } from "../../../models/series/lines/replacement-marker.ts";
 import type { WriteBatch } from "../../../models/series/lines/write-batch.ts";
 import { pointRemovalToWriteBatch } from "../../../models/series/points/point-removal-log.ts";
 import type { PointRemoval } from "../../../models/series/points/point-removal-log.ts";
@@ -62,6 +63,8 @@ export class ContinuousResultUpdater {
   readonly #queries: ContinuousQueryRegistry;
   readonly #late = new LateWindowTracker();
   readonly #removals = new PointRetractionQueue();
+  /** The queries whose computed windows have received a point with the replacement marker. */
+  readonly #readsReplacements = new Set<string>();
   readonly #watch: LatePointWatcher;
   readonly #rejected = new RejectedWindowRetryQueue();
   #lateTimer: Timer | undefined;
@@ -85,7 +88,9 @@ export class ContinuousResultUpdater {
       },
     });
     for (const query of this.#queries.list()) {
-      this.#late.add(continuousQueryKey(query), parseStoredTimeSpans(query.content.late));
+      const key = continuousQueryKey(query);
+      this.#late.add(key, parseStoredTimeSpans(query.content.late));
+      if (query.content.readsReplacements === true) this.#readsReplacements.add(key);
     }
   }
 
@@ -94,6 +99,9 @@ export class ContinuousResultUpdater {
     this.#late.keepOnly(keys);
     this.#removals.keepOnly(keys);
     this.#rejected.keepOnly(keys);
+    for (const key of this.#readsReplacements) {
+      if (!keys.has(key)) this.#readsReplacements.delete(key);
+    }
     if (keys.size > 0) this.#watch.start();
     else this.#watch.stop();
     if (!this.#late.isEmpty) this.#armLate();
@@ -159,7 +167,12 @@ export class ContinuousResultUpdater {
         mergeTimeSpans([...this.#late.of(key), ...this.#rejected.of(key)]),
       );
       const seen = this.#removals.settledUpTo(key, this.#watch.seen);
-      definitions.put(tx, { ...query, content: { ...content, ...change, seen, late } });
+      const progress = {
+        seen,
+        late,
+        readsReplacements: this.#readsReplacements.has(key) || undefined,
+      };
+      definitions.put(tx, { ...query, content: { ...content, ...change, ...progress } });
     });
     this.#queries.clearBackgroundError();
   }
@@ -186,6 +199,10 @@ export class ContinuousResultUpdater {
       if (upTo === undefined || first >= upTo) continue;
       try {
         const plan = this.#queries.plan(query, query.content);
+        const isFirstReplacement = !this.#readsReplacements.has(key) && hasReplacementMarker(batch);
+        if (isFirstReplacement && findLateWindows(batch, plan, upTo).length > 0) {
+          this.#readsReplacements.add(key);
+        }
         const at = inProgress?.ran ?? (ran === "" ? undefined : BigInt(ran));
         // Find the time before which points are late. A backfill has no last run time yet and
         // continues after the computed windows, so use their end.
@@ -318,7 +335,11 @@ export class ContinuousResultUpdater {
 
   #runState(query: ContinuousQueryId, known: bigint): ContinuousRunState {
     const { done = "" } = this.#options.definitions.get(query.databaseId, query.name) ?? {};
-    const removals = this.#removals.of(continuousQueryKey(query));
-    return { known: done === "" ? known : maxBigInt(known, BigInt(done)), removals };
+    const key = continuousQueryKey(query);
+    return {
+      known: done === "" ? known : maxBigInt(known, BigInt(done)),
+      removals: this.#removals.of(key),
+      readsReplacements: this.#readsReplacements.has(key),
+    };
   }
 }

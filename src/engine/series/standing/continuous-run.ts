@@ -41,6 +41,8 @@ export interface ContinuousRunRequest {
   readonly known: bigint;
   /** The source points that upstream continuous queries have deleted as outdated. */
   readonly removals: readonly PointRemoval[];
+  /** Whether source points may have lost fields, because later points replaced them. */
+  readonly readsReplacements?: boolean;
 }
 
 /**
@@ -61,7 +63,7 @@ export async function computeContinuousWindows(
   const changedIn = (part: TimeSpan): Promise<GroupNameAndTags[]> => {
     return changedGroups(groups, { span: part, removals }, { place, parts });
   };
-  const mayLose = canLose || removals.length > 0;
+  const mayLose = canLose || removals.length > 0 || request.readsReplacements === true;
   const own = { from: maxBigInt(span.from, open.from), to: span.to };
   const seams = crossWindowDependenceOf(select);
   if (seams === undefined) {

@@ -4,6 +4,7 @@ import type { SelectStatement } from "../../../influxql/ast.ts";
 import { QueryError } from "../../../influxql/select/compile/query-error.ts";
 import { parseQuery } from "../../../influxql/parse.ts";
 import { POINT_TIME_NS_MAX } from "../../../models/series/catalog/series-time.ts";
+import { hasReplacementMarker } from "../../../models/series/lines/replacement-marker.ts";
 import type { PointCopyQueryPlan } from "./point-copy-query-runner.ts";
 import { oldestSourceTime } from "./continuous-plan.ts";
 import type { ContinuousQueryDependencies } from "./continuous-dependencies.ts";
@@ -78,13 +79,14 @@ async function copyWrites(
     sourceFieldPredicate(select, { place, parts }),
   );
   const candidates = new StaleCopiedPointCollector(must(select.into));
-  if (canLose) {
-    for await (const chunk of runner.batches(points, place, batches)) {
-      candidates.add(
-        chunk,
-        chunk.rows.map(([time]) => time as bigint),
-      );
-    }
+  if (canLose) await candidates.addRows(runner.batches(points, place, batches));
+  // The copy of a replaced point may have columns that the new row lacks. Look for such copies
+  // before the rows are written, because afterwards every point has a copy.
+  const replaced = new StaleCopiedPointCollector(must(select.into));
+  const replacing = batches.filter(hasReplacementMarker);
+  if (replacing.length > 0) {
+    await replaced.addRows(runner.batches(points, place, replacing));
+    await replaced.keepStored(parts);
   }
   const rows = candidates.excludeCopied(runner.batches(select, place, batches));
   const { message } = await writeSelectInto(rows, select, parts.write);
@@ -93,7 +95,8 @@ async function copyWrites(
     for (const group of groups) candidates.add(group, [removal.time]);
   }
   const settled = await candidates.reconcile(select, { place, parts });
-  return message ?? settled;
+  const updated = await replaced.reconcile(select, { place, parts });
+  return message ?? settled ?? updated;
 }
 
 /** Yields consecutive spans from `first` to the maximum timestamp. */

@@ -47,3 +47,22 @@ test("values that other series or queries copy to the same point are kept", asyn
   assert.deepEqual(await measurementRows(db, "alarms"), ["1 200", "2 -1", "3 300"]);
   await db.engine.close();
 });
+
+test("copies and aggregates lose the values of a point that is replaced", async () => {
+  const db = await copying(
+    "SELECT * INTO whole FROM cpu GROUP BY *",
+    "SELECT v INTO part FROM cpu GROUP BY *",
+    "SELECT mean(v) INTO means FROM cpu GROUP BY time(1m), *",
+  );
+  const replace = async (point: string): Promise<string[][]> => {
+    const lines = Buffer.from(`${point} ${db.at(1)}`);
+    await db.engine.seriesWrites.write({ database: "db", lines, replacesPoints: true });
+    for (const ms of [0, 60_000, 1000, 0]) await db.pass(ms);
+    return Promise.all(["whole", "part", "means"].map((name) => measurementRows(db, name)));
+  };
+  assert.deepEqual(await replace("cpu v=7"), [["1 7"], ["1 7"], ["0 7"]]);
+  assert.deepEqual(await replace("cpu w=8"), [["1  8"], [], []]);
+  assert.deepEqual(await replace("cpu v=9"), [["1 9 "], ["1 9"], ["0 9"]]);
+  assert.deepEqual(db.warnings, []);
+  await db.engine.close();
+});

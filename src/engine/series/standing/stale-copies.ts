@@ -1,6 +1,6 @@
 /**
  * Retracts (deletes) points that a continuous query copied to its target, when their source points
- * no longer match its condition or were retracted by another query.
+ * no longer match its condition, were replaced, or were retracted by another query.
  *
  *   written points that yield no row ─┐
  *   retracted points ─────────────────┴─▶ does a copy exist? ─▶ SELECT over the stored points
@@ -51,6 +51,16 @@ export class StaleCopiedPointCollector {
     this.#series.set(key, series);
   }
 
+  /** Adds the target points that correspond to the rows of a SELECT over source points. */
+  async addRows(chunks: AsyncIterable<SeriesChunk>): Promise<void> {
+    for await (const chunk of chunks) {
+      this.add(
+        chunk,
+        chunk.rows.map(([time]) => time as bigint),
+      );
+    }
+  }
+
   /** Passes on the rows that are being copied, and removes them from the candidates. */
   async *excludeCopied(chunks: AsyncIterable<SeriesChunk>): AsyncGenerator<SeriesChunk> {
     for await (const chunk of chunks) {
@@ -71,7 +81,7 @@ export class StaleCopiedPointCollector {
       parts,
     }: { readonly place: DefaultDatabaseAndPolicy; readonly parts: ContinuousQueryDependencies },
   ): Promise<string | undefined> {
-    await this.#keepStored(parts);
+    await this.keepStored(parts);
     if (this.#series.size === 0) return undefined;
     const owners = [...this.#series.values()];
     const span = enclosingTimeSpan(owners.flatMap(({ times }) => [...times]));
@@ -89,7 +99,8 @@ export class StaleCopiedPointCollector {
     return message;
   }
 
-  async #keepStored({ find }: ContinuousQueryDependencies): Promise<void> {
+  /** Removes the candidates that the target does not contain now. */
+  async keepStored({ find }: ContinuousQueryDependencies): Promise<void> {
     const byName = new Map<string, CandidateSeries[]>();
     for (const series of this.#series.values()) {
       if (series.times.size === 0) continue;

@@ -15,6 +15,8 @@ export interface StoredContinuousQuery {
   readonly seen: number;
   /** The time spans that received late points and have not been recomputed yet. */
   readonly late?: readonly StoredTimeSpan[] | undefined;
+  /** Whether points in computed windows may have been replaced, which can remove results. */
+  readonly readsReplacements?: true | undefined;
   /**
    * Whether the query has no GROUP BY time. point-copy-query-runner.ts then runs it, starting after
    * record `seen`.
