@@ -33,6 +33,17 @@ interface Context {
   readonly fault?: string;
 }
 
+/**
+ * The fields of one series and time, in line protocol. A gauge or sum can share its point with a
+ * histogram or summary of the same name, because their fields have different names.
+ */
+interface PendingPoint {
+  readonly key: string;
+  readonly time: bigint;
+  number: string;
+  distribution: string;
+}
+
 /** Maps each container type to its header: the field that applies to all of its contents. */
 const headers: Readonly<Record<string, string>> = {
   ResourceMetrics: "resource",
@@ -48,10 +59,10 @@ export class OtlpLineConverter {
   /** The deltas of the request. convert() yields no lines for them: see delta-writer.ts. */
   readonly deltas: Delta[] = [];
   /**
-   * The lines of the other data points, by type, series and time. Only the last one is written,
-   * because the storage would merge their fields.
+   * The other data points, by series and time. They are written as one line, because a second line
+   * would replace the first.
    */
-  readonly #lines = new Map<string, string>();
+  readonly #points = new Map<string, PendingPoint>();
   #characters = 0;
   readonly #encoding: OtlpEncoding;
   readonly #drops: DroppedSampleCounter;
@@ -65,7 +76,10 @@ export class OtlpLineConverter {
   *convert(bytes: Buffer): LineGenerator {
     const request = { name: "Body", type: "Request", bytes };
     yield* this.#collect(request, { metric: "", tags: new Map() });
-    yield* this.#lines.values();
+    for (const { key, number, distribution, time } of this.#points.values()) {
+      const fields = number && distribution ? `${number},${distribution}` : number || distribution;
+      yield `${key} ${fields} ${time}`;
+    }
   }
 
   *#collect(container: EncodedField, outer: Context): LineGenerator {
@@ -141,12 +155,14 @@ export class OtlpLineConverter {
     this.#characters += key.length + text.length;
     if (this.#characters > LINE_PROTOCOL_BYTES_MAX) throw linesTooLargeError();
     if (isDelta) return void this.deltas.push({ metric, tags, key, fields, time });
-    const identity = `${part.type} ${time} ${key}`;
-    const line = `${key} ${text} ${time}`;
-    if ((this.#lines.get(identity) ?? line) !== line) {
+    const identity = `${time} ${key}`;
+    const pending = this.#points.get(identity) ?? { key, time, number: "", distribution: "" };
+    const kind = part.type === "NumberPoint" ? "number" : "distribution";
+    if (pending[kind] !== "" && pending[kind] !== text) {
       this.#drops.add("refused", `${name}: a data point with the same attributes and time follows`);
     }
-    this.#lines.set(identity, line);
+    pending[kind] = text;
+    this.#points.set(identity, pending);
   }
 }
 

@@ -152,3 +152,29 @@ test("a data point replaces an earlier one of its request as a whole", async () 
   assert.equal(await csv("histogram"), "count,le_2,le_inf\n1,1,1\n");
   await server.close();
 });
+
+test("a data point replaces the point of an earlier request as a whole", async () => {
+  const { server, post, csv } = await otlpServer();
+  const send = async (gauge: object, bound: number): Promise<string[]> => {
+    const histogram = { count: 1, explicitBounds: [bound], bucketCounts: [1, 0] };
+    const body = request(metric("gauge", gauge), metric("histogram", histogram));
+    assert.equal(await post("/v1/metrics", body, json), "200 {}\n");
+    const tables = [await csv("gauge"), await csv("histogram")];
+    return tables.map((table) => table.split("\n")[1] ?? "");
+  };
+  await send({ asDouble: 1.5 }, 1);
+  assert.deepEqual(await send({ asDouble: "NaN" }, 2), [",NaN", "1,,1,1"]);
+  assert.deepEqual(await send({ asDouble: "NaN" }, 2), [",NaN", "1,,1,1"]);
+  assert.deepEqual(await send({ flags: 1 }, 1), ["true,,", "1,1,,1"]);
+  assert.deepEqual(await send({ asDouble: 2 }, 1), [",2,", "1,1,,1"]);
+  await server.close();
+});
+
+test("a gauge and a histogram with one name in one request share their point", async () => {
+  const { server, post, csv } = await otlpServer();
+  const histogram = { ...metric("histogram", { count: 2 }), name: "gauge" };
+  const body = request(metric("gauge", { asDouble: 1.5 }), histogram);
+  assert.equal(await post("/v1/metrics", body, json), "200 {}\n");
+  assert.equal(await csv("gauge"), "count,value\n2,1.5\n");
+  await server.close();
+});

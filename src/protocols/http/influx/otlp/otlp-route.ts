@@ -87,8 +87,8 @@ async function exportMetrics(
   const outcome = await writer.write(deltas, { database, request, backend }, async (placed) => {
     const all =
       deltas.length === 0 ? lines : Buffer.concat([lines, await collectLines(placed, signal)]);
-    const wanted = { database, policy, lines: all, isUnordered: true, widensIntegers: true };
-    return store(wanted, request, backend);
+    const options = { isUnordered: true, widensIntegers: true, replacesPoints: true };
+    return store({ database, policy, lines: all, ...options }, request, backend);
   });
   drops.addOutcome(outcome);
   const rejected = drops.countOf(["invalid", "refused"]);

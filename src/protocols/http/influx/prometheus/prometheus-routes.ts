@@ -66,7 +66,8 @@ async function writeSamples(
   if (marks.length > 0) return influxErrorResponse(415, unnamedVersion2);
   const lines = await collectLines(samplesToLineProtocol(message, version, drops), signal);
   const target = { database, policy: query.get("rp") ?? "", precision: "ms", lines };
-  const outcome = await storeLines({ ...target, isUnordered: true }, request, backend);
+  const wanted = { ...target, isUnordered: true, replacesPoints: true };
+  const outcome = await storeLines(wanted, request, backend);
   drops.addOutcome(outcome);
   const written = { headers: writtenHeaders(outcome.stored ?? 0) };
   const dropped = drops.countOf(refusals);

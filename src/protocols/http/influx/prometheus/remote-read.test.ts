@@ -103,3 +103,16 @@ test("remote read has one sample per millisecond, and no label __time__", async 
   assert.deepEqual(await read(["__time__=t"]), []);
   assert.deepEqual(await read(["__time__!=t"]), ["m,t 2,3"]);
 });
+
+test("a sample of remote write replaces the one with the same time", async (t) => {
+  const { read, post } = await reader(t, ["other value=1"]);
+  for (const value of [1, 2, NaN, NaN, 3, Infinity]) {
+    const labels = [{ name: "__name__", value: "m" }];
+    const timeseries = [{ labels, samples: [{ value, timestamp: 1 }] }];
+    const body = encodeSnappy(writeRequestCodec.encode({ timeseries }));
+    assert.equal(await post("/api/v1/prom/write?db=db", body), "204 ");
+    assert.deepEqual(await read(["__name__=m"]), [`m ${value}`]);
+    const rows = await post("/query?db=db&epoch=ms&q=SELECT+value,value_nonfinite+FROM+m", "");
+    assert.match(rows, Number.isFinite(value) ? /\[\[1,\d,null\]\]/ : /\[\[1,null,"/);
+  }
+});
