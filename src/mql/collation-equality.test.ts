@@ -86,6 +86,6 @@ test("folded strings match the index keys of the current FOLD_ALGORITHM_VERSION"
     [numbers, "v012", "V\x0112\x02"],
     [{ locale: "cs", strength: 1 }, "chata", "\x01CH\x02ATA"],
   ];
-  assert.equal(FOLD_ALGORITHM_VERSION, 2);
+  assert.equal(FOLD_ALGORITHM_VERSION, 3);
   for (const [spec, text, folded] of stored) assert.equal(collationOf(spec).foldText(text), folded);
 });

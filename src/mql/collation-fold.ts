@@ -23,9 +23,10 @@ import { codeUnitsOf, TextBuilder } from "./text-builder.ts";
 
 /**
  * The version of the folding algorithm. Indexes with another version are rebuilt. Indexes of
- * version 1 have no stored version number.
+ * version 1 have no stored version number. Version 2 did not fold the strings inside a key that is
+ * a document or an array.
  */
-export const FOLD_ALGORITHM_VERSION = 2;
+export const FOLD_ALGORITHM_VERSION = 3;
 
 export interface CollationKeyBuilderOptions {
   readonly compare: StringComparator;

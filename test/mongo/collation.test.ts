@@ -33,6 +33,26 @@ test("ids are unique under the collation, also after $out and dropIndexes", asyn
   assert.equal((await db.command({ validate: "users" }))["valid"], true);
 });
 
+test("a unique index applies its collation inside documents and arrays, but not to field names", async () => {
+  const users = await freshDatabase(client).createCollection<{ _id: Document; v?: unknown }>(
+    "users",
+    { collation },
+  );
+  await users.createIndex({ v: -1 }, { unique: true, sparse: true });
+  let n = 0;
+  for (const shape of [
+    (a: string) => ({ a }),
+    (a: string) => [[a]],
+    (a: string) => [{ b: [{ a }] }],
+  ]) {
+    await users.insertOne({ _id: { n: n++ }, v: shape("ann") });
+    await assert.rejects(users.insertOne({ _id: { n: n++ }, v: shape("ANN") }), { code: 11000 });
+    assert.equal(await users.countDocuments({ v: shape("Ann") }, { hint: "v_-1" }), 1);
+  }
+  await users.insertOne({ _id: { name: "ann" }, v: { A: "ann" } });
+  await assert.rejects(users.insertOne({ _id: { name: "ANN" } }), { message: /index: _id_ / });
+});
+
 test("of two transactions that insert equal ids, one fails", async () => {
   const users = await freshDatabase(client).createCollection<User>("users", { collation });
   const insert = (_id: string) =>

@@ -13,7 +13,9 @@ const NAME = "_id_";
 export function collatedIdIndex(id: number, collation: BsonDocument): Index {
   const key = bsonDocumentFromFields({ _id: 1 });
   // Other ids need no entry. A query for a string also matches symbols, so the planner needs those.
-  const types = bsonDocumentFromFields({ $type: [bsonTypes.string, bsonTypes.symbol] });
+  const types = bsonDocumentFromFields({
+    $type: [bsonTypes.string, bsonTypes.symbol, bsonTypes.document],
+  });
   return {
     id,
     name: NAME,

@@ -6,6 +6,7 @@
  * the end of a path is indexed as undefined, and a missing value as null.
  */
 import type { Key } from "../../base/key.ts";
+import { mapStrings } from "../../bson/map-strings.ts";
 import {
   toDescendingKey,
   missingValueKey,
@@ -181,11 +182,8 @@ export class IndexKeyExtractor {
     // of the path, and counts as missing elsewhere.
     if (isAtArray) return depth === this.#paths[at]?.names.length ? emptyArrayKey : missingValueKey;
     if (this.#index.types !== undefined) this.#checkType(value, at);
-    if (this.#foldText !== undefined && value.type === bsonTypes.string) {
-      const text = value.bytes.toString("utf8", value.at + 4, value.end - 1);
-      return encodeOrderedKey(this.#foldText(text));
-    }
-    return orderedKeyOfRaw(value);
+    if (this.#foldText === undefined) return orderedKeyOfRaw(value);
+    return encodeOrderedKey(mapStrings(readValue(value), this.#foldText));
   }
 
   #checkType({ type }: RawValue, at: number): void {

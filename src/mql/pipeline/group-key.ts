@@ -1,12 +1,12 @@
 /** Keys that are the same for all values that are equal, under the collation if there is one. */
 import { countCpuWork } from "../../base/work-meter.ts";
+import { mapStrings } from "../../bson/map-strings.ts";
 import {
   orderedKeyOfField,
   missingValueKey,
   orderedKeyOfContainer,
   encodeOrderedKey,
 } from "../../bson/ordered-key.ts";
-import { isArray, isDocument } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import { checkCombiningMarkLimit } from "../collation-limits.ts";
 import { FOLD_CHUNK_CHARACTERS } from "../collation-chunks.ts";
@@ -74,11 +74,8 @@ export function* encodeGroupKeyInSteps(value: BsonValue, collation?: Collation):
 
 /** Returns a copy of the value with every string folded by the collation. */
 function folded(value: BsonValue, collation: Collation): BsonValue {
-  if (typeof value === "string") {
-    checkCombiningMarkLimit(value);
-    return collation.foldText(value);
-  }
-  if (isArray(value)) return value.map((each) => folded(each, collation));
-  if (!isDocument(value)) return value;
-  return new Map([...value].map(([name, each]) => [name, folded(each, collation)]));
+  return mapStrings(value, (text) => {
+    checkCombiningMarkLimit(text);
+    return collation.foldText(text);
+  });
 }
