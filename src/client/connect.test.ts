@@ -12,6 +12,15 @@ test("connect() rejects if no server responds in time", async () => {
   await assert.rejects(connecting, (error) => isCronosError(error, "UNAVAILABLE"));
 });
 
+test("connect() refuses a negative timeoutMs and NaN, but takes a negative retryMs as 0", async (t) => {
+  const { listener } = await serveFakeEvents(t);
+  for (const options of [{ timeoutMs: -1 }, { timeoutMs: Number.NaN }, { retryMs: Number.NaN }]) {
+    const message = new RegExp(Object.keys(options).join());
+    await assert.rejects(connect(listener.address, options), { code: "INVALID_ARGUMENT", message });
+  }
+  await (await connect(listener.address, { timeoutMs: Infinity, retryMs: -1 })).close();
+});
+
 const addresses = ["http://localhost:8080", "localhost", "a b:1", "", ":9000", 9000] as const;
 for (const address of addresses) {
   test(`connect refuses ${JSON.stringify(address)} as an address`, async () => {

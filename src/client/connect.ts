@@ -7,6 +7,7 @@ import type { AsyncTransact } from "../engine/library/async-transaction.ts";
 import { createAsyncTransact } from "../engine/library/async-transaction.ts";
 import { parseCloseTimeoutMs } from "../engine/library/close-options.ts";
 import {
+  amountShape,
   checkShape,
   objectWithFields,
   booleanOrNullShape,
@@ -87,7 +88,8 @@ export interface ConnectOptions extends Credentials {
 }
 
 const connectOptions = objectWithFields<ConnectOptions>({
-  timeoutMs: optional(comparableNumberShape),
+  timeoutMs: optional(amountShape),
+  // A negative time has always meant no retries, which suits the rest of a deadline that has passed.
   retryMs: optional(comparableNumberShape),
   direct: optional(booleanOrNullShape),
   clock: optional(objectShape),
