@@ -358,9 +358,10 @@ function readHint(
   if (isDocument(hint) && hint.size === 0) return { index: undefined };
   if (hint === "_id_" || areEqual(hint, idKey)) return { index: "_id_" };
   const index = bucket.indexes.find(({ name, key }) => name === hint || areEqual(key, hint));
-  if (index !== undefined) {
-    const mayLack = index.isSparse || index.partialFilter !== undefined;
-    const isRebuilt = mayLack && index.isRebuilding === true && !index.isHidden;
+  const mayLack = index?.isSparse === true || index?.partialFilter !== undefined;
+  // A hint of a hidden index reads the whole bucket, which is only right if the index has all of it.
+  if (index !== undefined && !(index.isHidden && mayLack)) {
+    const isRebuilt = mayLack && index.isRebuilding === true;
     const rules = isRebuilt ? compiledRulesOfBucket(bucket).indexes : [];
     return { index: index.name, mayLack, rebuilt: rules.find((each) => each.index === index) };
   }

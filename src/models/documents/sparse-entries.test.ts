@@ -30,3 +30,14 @@ test("empty arrays are no duplicates in a sparse index, and only affected indexe
   for (const index of earlier.get("indexes") as Map<string, never>[]) index.delete("entries");
   assert.deepEqual(staleIn(encodeDocument(earlier)), [true, false, false]);
 });
+
+test("a hint of a hidden sparse index is refused instead of matching documents outside it", async (t) => {
+  const { engine, documents, session, insert, find } = await documentsDatabase();
+  t.after(() => engine.close());
+  const index = { key: documentOf({ a: 1 }), isSparse: true, isHidden: true };
+  await documents.createIndexes(session.context, "b", [index]);
+  await insert({ a: 1 }, {});
+  const request = { bucket: "b", filter: documentOf({}), isMulti: true, hint: "a_1" };
+  await assert.rejects(async () => documents.delete(session.context, request), /hint provided/);
+  assert.equal((await find()).length, 2);
+});
