@@ -5,10 +5,13 @@ import { cpSync, existsSync, mkdirSync, mkdtempSync, renameSync, rmSync } from "
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
+import { documentOf } from "../../test/support/documents-fixture.ts";
 import { runShards } from "../../test/support/linked-shards.ts";
 import { scenarioPause } from "../../test/support/scenario-pause.ts";
+import { removeCollatedIdIndexes } from "../../test/support/stale-indexes.ts";
 import { until } from "../../test/support/until.ts";
 import { must } from "../base/assert.ts";
+import { globalNamespaceId } from "../models/namespaces/rows.ts";
 import { RealClock } from "../ports/real-clock.ts";
 import { RealDisk } from "../ports/real-disk.ts";
 import { RealRandom } from "../ports/real-random.ts";
@@ -112,6 +115,26 @@ test("open() consolidates several shards with all their data, and warns once", a
   assert.ok(!existsSync(join(path, "shards")));
   assert.equal(said.length, 1, String(said));
   assert.match(must(said[0]), /has 3 shards.*`cronosdb serve --processes 3` spreads it again/);
+});
+
+test("open() consolidates a bucket of 0.2.0 whose ids are equal under its collation", async () => {
+  const path = copy();
+  const rows = keys.flatMap((key) => [{ _id: key }, { _id: key.toUpperCase() }]);
+  await runShards(path, async (meta, shards) => {
+    const session = meta.openSession();
+    const collation = documentOf({ locale: "en", strength: 2 });
+    meta.documents.createBucket(session.context, "b", { collation });
+    session.write(removeCollatedIdIndexes);
+    await meta.bucket("b").insertMany(rows);
+    await must(shards.documents.placer).place({ namespaceId: globalNamespaceId, name: "b" }, 1);
+  });
+  const db = await open(path, quiet);
+  try {
+    assert.equal(await db.bucket("b").count({}), rows.length);
+    await assert.rejects(db.bucket("b").insert({ _id: "Key:1" }), { code: "ALREADY_EXISTS" });
+  } finally {
+    await db.close();
+  }
 });
 
 test("open() resumes after kills, and keeps its process alive until it is done", async () => {

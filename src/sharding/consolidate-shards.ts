@@ -25,6 +25,7 @@ import {
   removeDrainedShards,
 } from "../engine/open/shard-directories.ts";
 import { awaitWithTimeout } from "../ports/sleep.ts";
+import { isRemoteBucket } from "./documents/catalog-replicator.ts";
 import { duplicateIdsError, findConfirmedDuplicateIds } from "./documents/confirmed-duplicates.ts";
 import { withShardCount, withoutClusterSettings } from "./placement/plan.ts";
 import {
@@ -133,6 +134,8 @@ class Consolidation {
     await this.#watch(Promise.all(this.#all.map((shards) => shards.start())));
     while (!isLinked()) await this.#poll(new Promise(() => {}));
     while (this.#hasPrepared()) await this.#poll(new Promise(() => {}));
+    // A bucket cannot move during an index build, and an upgrade starts some.
+    while (this.#isBuildingRemoteIndex()) await this.#poll(new Promise(() => {}));
     this.#refuseDuplicateIds();
     warn(
       `Database in ${this.#dataDir} has ${length} shards, but open() needs one: their data moves ` +
@@ -141,6 +144,13 @@ class Consolidation {
     const { balancer } = must(this.#all[META_SHARD]);
     await this.#watch(balancer.change((plan) => withShardCount(withoutClusterSettings(plan), 1)));
     await this.#watch(balancer.whenReached());
+  }
+
+  #isBuildingRemoteIndex(): boolean {
+    const { buckets, shard } = this.#meta.documents.shardParts.parts;
+    return [...buckets.catalog.list(shard.tip)].some((bucket) => {
+      return isRemoteBucket(bucket) && bucket.indexes.some(({ state }) => state === "building");
+    });
   }
 
   #hasPrepared(): boolean {

@@ -48,6 +48,7 @@ export async function waitForIdle(turns = ticksUntilIdle): Promise<void> {
 
 export class EngineFixture {
   readonly log: MemoryLog;
+  readonly warnings: string[] = [];
   clock: SimulatedClock;
   readonly #newClock: (start: number) => SimulatedClock;
   readonly #settings: EngineSettings;
@@ -174,7 +175,7 @@ export class EngineFixture {
       random: new SeededRandom(++this.#starts),
       settings: this.#settings,
       metrics: noMetrics,
-      warn: () => {},
+      warn: (message) => void this.warnings.push(message),
       release: async () => {},
       freeBytes: async () => 0,
     });

@@ -4,6 +4,11 @@ import { readDocument } from "../../src/bson/read.ts";
 import type { BsonDocument, BsonValue } from "../../src/bson/types.ts";
 import { encodeDocument } from "../../src/bson/write.ts";
 import type { Session } from "../../src/engine/sessions/session.ts";
+import { BucketCatalog, dropIndexEntries } from "../../src/models/documents/catalog.ts";
+import {
+  explicitIndexesOf,
+  isCollatedIdIndex,
+} from "../../src/models/documents/collated-id-index.ts";
 import {
   bucketDefinitionRange,
   indexEntryPrefix,
@@ -32,6 +37,15 @@ export async function makeIndexesStale(
     }
   });
   await session.settled();
+}
+
+/** Removes the index on collated ids from every bucket, as release 0.2.0 created them. */
+export function removeCollatedIdIndexes(tx: Transaction): void {
+  const catalog = new BucketCatalog();
+  for (const bucket of Array.from(catalog.list(tx))) {
+    for (const { id } of bucket.indexes.filter(isCollatedIdIndex)) dropIndexEntries(tx, id);
+    catalog.save(tx, { ...bucket, indexes: explicitIndexesOf(bucket) });
+  }
 }
 
 /** Alters the keys of an index's entries so that string lookups no longer find them. */

@@ -55,7 +55,9 @@ for (const name of ["closed", "killed", "closed.backup"]) {
   test(`format 2 opens with all data, and its collations are rebuilt: ${name}`, async (t) => {
     const { path } = unpack(t, name);
     const warnings = await checkDirectory(name.endsWith(".backup") ? await restored(path) : path);
-    const [rebuilding = "", searches = "", duplicates = "", ...others] = warnings;
+    const [ids = "", rebuilding = "", searches = "", duplicates = "", ...others] =
+      warnings.toSorted();
+    assert.match(ids, /^Indexing the ids of buckets with a collation .*: 1$/);
     assert.match(rebuilding, /^Rebuilding indexes with a collation .*: 22$/);
     assert.match(searches, /^Rebuilding text and geo indexes .*: 3$/);
     assert.match(duplicates, /^Unique index 'name' of global.members has documents .*se" \}$/);

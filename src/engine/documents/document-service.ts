@@ -129,7 +129,10 @@ export class DocumentService extends BucketDefinitionService {
       sampler,
       use,
       isDiskFull,
-      onChanged: (definitionKey) => this.#maintenance.defined(definitionKey),
+      onChanged: (definitionKey) => {
+        this.#maintenance.defined(definitionKey);
+        this.#rebuilds.defined(definitionKey);
+      },
       onWritten: (bucket, documents) => this.#maintenance.written(bucket, documents),
     });
     super(buckets, given);

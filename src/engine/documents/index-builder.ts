@@ -64,6 +64,7 @@ const HAS_DUPLICATES =
 export interface IndexBuilderDependencies extends DocumentWriteDependencies {
   readonly settings?: MemoryBudgetSetting | undefined;
   readonly namespaceName: (id: number) => string | undefined;
+  readonly olderNode?: (() => string | undefined) | undefined;
   readonly warn: (message: string) => void;
 }
 

@@ -13,7 +13,7 @@ import { checkDocumentRows } from "../../../test/support/document-rows.ts";
 import { hasMongoCode, numberedDocuments } from "../../../test/support/documents-database.ts";
 import { documentOf, encodeObject } from "../../../test/support/documents-fixture.ts";
 import { EngineFixture, waitForIdle } from "../../../test/support/engine-fixture.ts";
-import { makeIndexesStale } from "../../../test/support/stale-indexes.ts";
+import { makeIndexesStale, removeCollatedIdIndexes } from "../../../test/support/stale-indexes.ts";
 import { TickingClock } from "../../../test/support/ticking-clock.ts";
 import { Engine } from "../engine.ts";
 import { noMetrics } from "../common/metrics.ts";
@@ -242,4 +242,27 @@ test("a follower neither uses nor rebuilds a stale index: its leader does", asyn
   await catchUp(check);
   checkDocumentRows(follower.openSession().view());
   await follower.close();
+});
+
+test("a bucket of 0.2.0 gets its index on ids at a full quota, and keeps its duplicates", async (t) => {
+  const fixture = await EngineFixture.start(t, { clock: (start) => new TickingClock(start) });
+  const rows = () => fixture.engine.bucket(bucket);
+  const session = fixture.engine.openSession();
+  fixture.engine.documents.createBucket(session.context, bucket, { collation: byName.collation });
+  session.write(removeCollatedIdIndexes);
+  const ids = ["ann", "ANN", ...Array.from({ length: LARGE }, (_, at) => `id ${at}`)];
+  await rows().insertMany(ids.map((_id) => ({ _id })));
+  const quota = { kind: "namespaces", name: "global" } as const;
+  await fixture.engine.limits.set(quota, { storageBytes: 100 });
+  await fixture.restart();
+  await fixture.engine.limits.remove(quota);
+  await assert.rejects(rows().insert({ _id: `ID ${LARGE - 1}` }), hasMongoCode(11_000));
+  do await waitForIdle();
+  while (fixture.engine.documents.counts().indexBuilds > 0);
+  await waitForIdle();
+  assert.match(fixture.warnings.join(), /Unique index '_id_' of global\.b has documents/);
+  assert.deepEqual([await rows().count({}), await rows().count({ _id: "Ann" })], [ids.length, 2]);
+  await rows().deleteMany({ _id: "ANN" }, { collation: { locale: "simple" } });
+  assert.deepEqual(await rows().findOne({ _id: "Ann" }), { _id: "ann" });
+  checkDocumentRows(fixture.engine.openSession().view());
 });

@@ -1,17 +1,26 @@
 /**
  * Rebuilds indexes that another software version wrote, when the database is opened or a node
- * becomes the leader. index-builder.ts performs the builds.
+ * becomes the leader. index-builder.ts performs the builds. It also adds the index on collated ids
+ * to the buckets of earlier releases.
  *
  * A unique index cannot detect duplicates until it has all its entries again. Writes that can wait
  * do so here, and BucketWriter rejects all other writes.
  */
 import { CronosError, isCronosError, toCronosError } from "../../base/errors.ts";
+import type { Key } from "../../base/key.ts";
 import type { Bucket, Index } from "../../models/documents/bucket.ts";
 import {
+  isCollatedIdIndex,
+  lacksCollatedIdIndex,
+} from "../../models/documents/collated-id-index.ts";
+import {
+  addCollatedIdIndex,
   dropStaleIndexEntries,
   rebuildFoundDuplicateKeys,
   isIncompleteUniqueIndex,
 } from "../../models/documents/rebuilt-index.ts";
+import { parseBucketDefinitionKey } from "../../models/documents/rows.ts";
+import type { Timer } from "../../ports/clock.ts";
 import { awaitWithTimeout } from "../../ports/sleep.ts";
 import type { SessionCallContext } from "../sessions/call-context.ts";
 import type { MaybePromise } from "./documents-api.ts";
@@ -25,6 +34,8 @@ import { isPerDocumentError } from "./insert-documents.ts";
 const RUNNING_MAX = 2;
 /** The maximum number of writes that wait for a rebuild. Further writes are rejected. */
 const WAITING_MAX = 10_000;
+/** The interval between attempts to add the index on collated ids to a bucket. */
+const ID_INDEX_RETRY_MS = 60_000;
 
 interface RebuildTarget {
   readonly bucket: Bucket;
@@ -46,6 +57,7 @@ export class IndexRebuildScheduler {
   /** The number of running rebuild loops. It is usually 0, and then writes skip all checks. */
   #running = 0;
   #waiting = 0;
+  #idIndexTimer: Timer | undefined;
   #isClosed = false;
 
   constructor(deps: IndexBuilderDependencies, builder: IndexBuilder) {
@@ -79,10 +91,25 @@ export class IndexRebuildScheduler {
     targets.sort((a, b) => Number(a.index.isUnique) - Number(b.index.isUnique));
     const queues = Math.min(RUNNING_MAX, targets.length);
     for (let queue = 0; queue < queues; queue++) void this.#run(targets);
+    if (buckets.shard === 0) void this.#addIdIndexes();
+  }
+
+  /**
+   * Called when a definition was stored. A shard that receives a new index on collated ids builds it
+   * at once, so that its writes wait instead of failing.
+   */
+  defined(definitionKey: Key): void {
+    const { buckets, shard } = this.#deps;
+    if (buckets.shard === 0) return;
+    const { namespaceId, name } = parseBucketDefinitionKey(definitionKey);
+    const bucket = buckets.catalog.find(shard.tip, namespaceId, name);
+    const index = bucket?.indexes.find(isCollatedIdIndex);
+    if (bucket !== undefined && index?.isRebuilding === true) void this.#run([{ bucket, index }]);
   }
 
   close(): void {
     this.#isClosed = true;
+    this.#idIndexTimer?.cancel();
   }
 
   /** Runs a document write, and delays it if a unique index of its bucket is being rebuilt. */
@@ -107,6 +134,42 @@ export class IndexRebuildScheduler {
       return result instanceof Promise ? result.catch(retry) : result;
     } catch (error) {
       return retry(error);
+    }
+  }
+
+  async #addIdIndexes(): Promise<void> {
+    const { buckets, shard, clock, warn } = this.#deps;
+    const lacking = Array.from(buckets.catalog.list(shard.tip)).filter(lacksCollatedIdIndex);
+    if (lacking.length === 0) return;
+    this.#running++;
+    const added = await Promise.all(lacking.map((bucket) => this.#addIdIndex(bucket)));
+    this.#running--;
+    if (this.#isClosed) return;
+    const targets = added.filter((target) => target !== undefined);
+    if (targets.length < lacking.length)
+      this.#idIndexTimer = clock.after(ID_INDEX_RETRY_MS, () => void this.#addIdIndexes());
+    if (targets.length === 0) return;
+    warn(`Indexing the ids of buckets with a collation in the background: ${targets.length}`);
+    await this.#run(targets);
+  }
+
+  /** Returns undefined if the index cannot be added now. */
+  async #addIdIndex({ namespaceId, name }: Bucket): Promise<RebuildTarget | undefined> {
+    const { buckets, shard, olderNode, warn } = this.#deps;
+    // An earlier release would take the index for an explicit one, and reject it in a divided bucket.
+    if (olderNode?.() !== undefined) return undefined;
+    try {
+      return await shard.execute((tx) => {
+        const bucket = buckets.catalog.find(tx, namespaceId, name);
+        if (bucket === undefined || !lacksCollatedIdIndex(bucket)) return undefined;
+        // A new index would make a move start again.
+        if (bucket.placement?.move !== undefined) return undefined;
+        return { bucket, index: addCollatedIdIndex(tx, buckets.catalog, bucket) };
+      });
+    } catch (error) {
+      const { message } = toCronosError(error);
+      if (!this.#isClosed) warn(`The ids of ${name} cannot be indexed now: ${message}`);
+      return undefined;
     }
   }
 

@@ -26,6 +26,7 @@ import {
   bucketAndIndexIds,
   bucketSettingsBytes,
   countsBucketDefinitions,
+  explicitBucketAndIndexIds,
   kindOfRow,
 } from "./row-owners.ts";
 import type { QuotaRowKind, QuotaOwnerCache } from "./row-owners.ts";
@@ -333,7 +334,10 @@ class WrittenRowCollector<Owner> implements WriteSink {
     if (ids.every((id) => known.includes(id))) return;
     // Mark the size change as incomplete, because the bucket may have been moved here from another
     // namespace, together with its documents.
-    for (const change of this.#incomplete(this.#owners.ofRow(key, "bucket"))) change.defines = true;
+    const changes = this.#incomplete(this.#owners.ofRow(key, "bucket"));
+    // The index on collated ids is added by an upgrade, which a quota must not prevent.
+    if (explicitBucketAndIndexIds(key, value).every((id) => known.includes(id))) return;
+    for (const change of changes) change.defines = true;
   }
 
   #incomplete(owners: readonly Owner[]): readonly StorageUsageDelta[] {

@@ -7,6 +7,7 @@ import { readKeyU32 } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import { decodeBucket, encodeBucket } from "../../models/documents/bucket.ts";
+import { explicitIndexesOf } from "../../models/documents/collated-id-index.ts";
 import {
   bindingRowPrefix,
   bucketDefinitionRange,
@@ -98,6 +99,13 @@ export function bucketAndIndexIds(key: Key, value: Uint8Array): readonly number[
   const { namespaceId, name } = parseBucketDefinitionKey(key);
   const { id, indexes } = decodeBucket(asBuffer(value), namespaceId, name);
   return [id, ...indexes.map((index) => index.id)];
+}
+
+/** Works like bucketAndIndexIds(), but omits the index on collated ids. */
+export function explicitBucketAndIndexIds(key: Key, value: Uint8Array): readonly number[] {
+  const { namespaceId, name } = parseBucketDefinitionKey(key);
+  const bucket = decodeBucket(asBuffer(value), namespaceId, name);
+  return [bucket.id, ...explicitIndexesOf(bucket).map((index) => index.id)];
 }
 
 /** The size of a bucket's definition without the indexes and the state that the server maintains. */

@@ -32,7 +32,7 @@ import {
   removedIndexEntryPrefix,
   vectorRowPrefix,
 } from "./rows.ts";
-import { collatedIdIndex } from "./collated-id-index.ts";
+import { collatedIdIndex, idCollationOf } from "./collated-id-index.ts";
 
 const FIRST_ID = 1;
 const UUID_BYTES = 16;
@@ -103,7 +103,7 @@ export class BucketCatalog {
   ): Bucket {
     checkName(identity.name);
     const id = allocateCatalogId(tx);
-    const collation = settings.others?.has("viewOn") === true ? undefined : settings.collation;
+    const collation = idCollationOf(settings);
     const indexes = collation ? [collatedIdIndex(allocateCatalogId(tx), collation)] : [];
     const bucket = { id, ...identity, settings, indexes, isRemoved: false, hasLongIds: false };
     this.save(tx, bucket);

@@ -6,7 +6,7 @@
 import { bsonDocumentFromFields, bsonTypes } from "../../bson/types.ts";
 import type { BsonDocument } from "../../bson/types.ts";
 import { indexFieldsOf } from "./bucket.ts";
-import type { Bucket, Index } from "./bucket.ts";
+import type { Bucket, BucketSettings, Index } from "./bucket.ts";
 
 const NAME = "_id_";
 
@@ -36,7 +36,21 @@ export function collatedIdIndex(id: number, collation: BsonDocument): Index {
   };
 }
 
+export function isCollatedIdIndex({ name }: Index): boolean {
+  return name === NAME;
+}
+
+/** Returns the collation under which a bucket's ids are unique. A view has no ids of its own. */
+export function idCollationOf({ collation, others }: BucketSettings): BsonDocument | undefined {
+  return others?.has("viewOn") === true ? undefined : collation;
+}
+
+/** Whether the bucket needs the index, but was created by a release that did not have it. */
+export function lacksCollatedIdIndex({ settings, indexes, isRemoved }: Bucket): boolean {
+  return !isRemoved && idCollationOf(settings) !== undefined && !indexes.some(isCollatedIdIndex);
+}
+
 /** Returns the indexes of a bucket without the one on collated ids. */
 export function explicitIndexesOf({ indexes }: Bucket): readonly Index[] {
-  return indexes.filter(({ name }) => name !== NAME);
+  return indexes.filter((index) => !isCollatedIdIndex(index));
 }

@@ -5,14 +5,18 @@
  *
  *   stale ──▶ rebuilding ──▶ ready
  *                        └─▶ ready, with duplicates: `error` names one. New ones are rejected.
+ *
+ * The index on collated ids starts as "rebuilding" in a bucket that an earlier release created.
  */
 import { asBuffer } from "../../base/as-buffer.ts";
+import { must } from "../../base/assert.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import { withIndex } from "./bucket.ts";
 import type { Bucket, Index } from "./bucket.ts";
-import { dropIndexEntries } from "./catalog.ts";
+import { allocateCatalogId, dropIndexEntries } from "./catalog.ts";
 import type { BucketCatalog } from "./catalog.ts";
+import { collatedIdIndex } from "./collated-id-index.ts";
 import { indexBuildPositionKey, UNIQUE_CHECK_POSITION_PREFIX } from "./rows.ts";
 
 /** Deletes the stale entries of a bucket's indexes, whose builds then start from the beginning. */
@@ -28,6 +32,14 @@ export function dropStaleIndexEntries(
     now = withIndex(now, { ...index, hasStaleEntries: false, error: undefined });
   }
   if (now !== bucket) catalog.save(tx, now);
+}
+
+/** Defines the index on collated ids for a bucket that lacks it. The caller must build it. */
+export function addCollatedIdIndex(tx: Transaction, catalog: BucketCatalog, bucket: Bucket): Index {
+  const ready = collatedIdIndex(allocateCatalogId(tx), must(bucket.settings.collation));
+  const index: Index = { ...ready, state: "building", isRebuilding: true };
+  catalog.save(tx, withIndex(bucket, index));
+  return index;
 }
 
 /** Whether an index must refuse duplicates, but does not have the entries of all documents yet. */

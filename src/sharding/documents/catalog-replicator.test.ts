@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { encodeObject } from "../../../test/support/documents-fixture.ts";
 import { BucketShards, keyedDocuments } from "../../../test/support/sharded-buckets.ts";
+import { removeCollatedIdIndexes } from "../../../test/support/stale-indexes.ts";
 import { hashedKeyPattern, shardOfDocument } from "../../models/documents/placement.ts";
 
 test("a definition applies on all shards when it is acknowledged", async (t) => {
@@ -25,6 +26,21 @@ test("a shard that was down drops its part of a bucket that was dropped meanwhil
   await db.run({ drop: "b" });
   await db.all.restart(2);
   assert.deepEqual(db.stored(), [0, 0, 0]);
+});
+
+test("a divided bucket of 0.2.0 gets its index on collated ids on all shards", async (t) => {
+  const db = await BucketShards.start(t);
+  await db.run({ create: "b", collation: { locale: "en", strength: 2 } });
+  await db.divide("b", "k");
+  await db.all.until(db.all.engine(0).shardParts.shard.execute(removeCollatedIdIndexes));
+  const named = (name: string) => keyedDocuments(10).map(({ k }) => ({ _id: `${name}${k}`, k }));
+  await db.run({ insert: "b", documents: [...named("ann"), ...named("ANN")] });
+  await db.all.restart(0);
+  await db.all.time.advance(2_000);
+  const refused = await db.ask({ insert: "b", documents: named("Ann"), ordered: false });
+  assert.equal(refused["n"], 0);
+  await db.move("b", 1);
+  assert.deepEqual(db.stored(), [0, 20, 0]);
 });
 
 test("a TTL index deletes on all shards", async (t) => {
