@@ -16,6 +16,7 @@ test("at a quota, BullMQ cannot add jobs, but finishes and retries those that it
       return { name: "job", data: n, opts: { attempts: 2, delay: n % 2, priority: n % 3 } };
     });
     await queue.addBulk(jobs);
+    await queue.add("later", 0, { delay: 3_600_000 });
     const { limits } = database.engine;
     await limits.set({ kind: "namespaces", name: "global" }, { storageBytes: 1_000 });
     await assert.rejects(queue.add("more", {}), /OOM/);
@@ -32,6 +33,9 @@ test("at a quota, BullMQ cannot add jobs, but finishes and retries those that it
     ).on("error", (error) => errors.push(error));
     await untilEqual(async () => [await queue.getCompletedCount(), errors], [200, []]);
     await assert.rejects(queue.add("more", {}), /OOM/);
+    await queue.drain(true);
+    assert.equal(await queue.getDelayedCount(), 0);
+    assert.equal((await queue.clean(0, 10)).length, 10);
   } finally {
     await Promise.all([worker?.close(true), queue.close()]);
     await database.close();
