@@ -53,6 +53,8 @@ export interface BucketManagerDependencies {
   readonly use: QueryResourceTracker;
   /** Called when a definition was created or changed. */
   readonly onChanged: (definitionKey: Key) => void;
+  /** Called when a bucket was dropped or renamed. */
+  readonly onRemoved?: () => void;
   /** Called when document writes have become durable. Deletes are not counted. */
   readonly onWritten?: (bucket: Bucket, documents: number) => void;
   /** Returns true while only writes that free disk space are accepted. */
@@ -75,7 +77,7 @@ export class BucketManager {
 
   constructor(deps: BucketManagerDependencies) {
     this.#deps = deps;
-    this.catalog = new BucketCatalog(deps.onChanged);
+    this.catalog = new BucketCatalog(deps.onChanged, deps.onRemoved);
     this.locks = new DocumentLocks(deps.clock);
     this.#ids = new ObjectIdGenerator(deps);
   }

@@ -107,7 +107,7 @@ export class BucketChangeFeed implements ChangeFeed {
   #next: number;
   /**
    * The change number at which the scope's stored history began when the feed was opened. If the
-   * change log later reports a higher number, changes were lost in between.
+   * change log later reports a higher number that the feed has not reached, changes were lost.
    */
   readonly #since: number;
   #token: string;
@@ -163,6 +163,10 @@ export class BucketChangeFeed implements ChangeFeed {
     return this.#next;
   }
 
+  get scope(): WatchedScope {
+    return this.#scope;
+  }
+
   get isEnded(): boolean {
     return this.#isEnded;
   }
@@ -213,7 +217,8 @@ export class BucketChangeFeed implements ChangeFeed {
     const view = this.#deps.shard.current;
     const since =
       this.#deps.changes.retainedHistory(this.#scope)?.since ?? Number.POSITIVE_INFINITY;
-    if (since > this.#since || this.#next < oldestChangeNumber(view)) throw historyLost();
+    if (since > Math.max(this.#since, this.#next) || this.#next < oldestChangeNumber(view))
+      throw historyLost();
     let steps = 0;
     let bytes = 0;
     for (const change of readChangesFrom(view, this.#next)) {

@@ -18,6 +18,8 @@ import {
 } from "../../models/documents/rows.ts";
 import type { Timer } from "../../ports/clock.ts";
 import { UpkeepBacklog } from "../../ports/upkeep-backlog.ts";
+import { DROPPED_HISTORY_MS, eraseDroppedHistory } from "./dropped-history.ts";
+import type { DroppedHistoryDependencies } from "./dropped-history.ts";
 import { deleteExpiredDocuments, isTtlIndex, nextExpiryTime } from "./ttl-expiry.ts";
 import type { TtlExpiryDependencies } from "./ttl-expiry.ts";
 import type { RetryableWriteStore } from "./write-receipts.ts";
@@ -37,7 +39,8 @@ const RECEIPTS_MS = 300_000;
 const LISTED_BUCKETS = 200;
 const AT_ONCE = Number.NEGATIVE_INFINITY;
 
-export interface DocumentMaintenanceDependencies extends TtlExpiryDependencies {
+export interface DocumentMaintenanceDependencies
+  extends TtlExpiryDependencies, Pick<DroppedHistoryDependencies, "storageQuotas" | "namespaceId"> {
   readonly changes: ChangeLog;
   readonly receipts: RetryableWriteStore;
   readonly isDiskFull: () => boolean;
@@ -60,6 +63,7 @@ export class DocumentMaintenance {
     listBuckets: () => this.#listBuckets(),
     freeSpace: () => this.#freeSpace(),
     pruneChanges: () => this.#pruneChanges(),
+    eraseHistory: () => this.#eraseHistory(),
     pruneReceipts: () => this.#pruneReceipts(),
   };
   #problem: string | undefined;
@@ -88,7 +92,17 @@ export class DocumentMaintenance {
 
   /** Called when any rows may have changed. */
   checkAll(): void {
-    for (const task of Object.values(this.#tasks)) this.#plan(task, AT_ONCE);
+    const { eraseHistory: _, ...others } = this.#tasks;
+    for (const task of Object.values(others)) this.#plan(task, AT_ONCE);
+    // This task waits, so that clients can reopen their feeds after a restart.
+    this.checkDroppedHistory();
+  }
+
+  /** Called when a bucket was dropped or a quota has changed. */
+  checkDroppedHistory(): void {
+    if (!this.#isStarted || !this.#prunesChanges) return;
+    if (this.#deps.storageQuotas?.exist() !== true) return;
+    this.#plan(this.#tasks.eraseHistory, this.#deps.clock.now() + DROPPED_HISTORY_MS);
   }
 
   /** Called when a bucket's definition was created or changed. */
@@ -257,6 +271,10 @@ export class DocumentMaintenance {
     if (this.#isClosed) return;
     const at = Math.max(changes.nextPruneAt(shard.tip), clock.now() + PRUNE_MS);
     this.#due.add(this.#tasks.pruneChanges, at);
+  }
+
+  async *#eraseHistory(): Steps {
+    if (yield* eraseDroppedHistory(this.#deps, this.#backlog)) this.checkDroppedHistory();
   }
 
   async *#pruneReceipts(): Steps {

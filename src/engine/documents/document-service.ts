@@ -71,6 +71,7 @@ import type {
 import { QueryResourceTracker } from "./query-resource-tracker.ts";
 import { DocumentMaintenance } from "./document-maintenance.ts";
 import { DocumentSampler } from "./document-sampler.ts";
+import type { DroppedHistoryDependencies } from "./dropped-history.ts";
 import { IndexBuilder } from "./index-builder.ts";
 import type { CreateIndexesRequest, CreateIndexesResult } from "./index-definitions.ts";
 import { IndexRebuildScheduler } from "./index-rebuild-scheduler.ts";
@@ -92,7 +93,10 @@ import { RetryableWriteStore } from "./write-receipts.ts";
 import type { ReadSpooler } from "../common/read-spooler.ts";
 import { dropUnfinishedOutBuckets } from "./write-results.ts";
 
-export interface DocumentServiceDependencies extends QueryResourceTrackerDependencies {
+export interface DocumentServiceDependencies
+  extends
+    QueryResourceTrackerDependencies,
+    Pick<DroppedHistoryDependencies, "storageQuotas" | "namespaceId"> {
   readonly shard: Shard;
   readonly log: { readonly headTime: number };
   readonly random: Random;
@@ -133,6 +137,7 @@ export class DocumentService extends BucketDefinitionService {
         this.#maintenance.defined(definitionKey);
         this.#rebuilds.defined(definitionKey);
       },
+      onRemoved: () => this.#maintenance.checkDroppedHistory(),
       onWritten: (bucket, documents) => this.#maintenance.written(bucket, documents),
     });
     super(buckets, given);
@@ -192,6 +197,10 @@ export class DocumentService extends BucketDefinitionService {
   /** Sets the calls that a follower uses to serve reads. */
   readThrough(calls: RoutableDocumentOperations): void {
     this.#calls = calls;
+  }
+
+  quotasChanged(): void {
+    this.#maintenance.checkDroppedHistory();
   }
 
   /** Starts the background work. */

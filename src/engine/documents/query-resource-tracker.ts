@@ -52,7 +52,7 @@ export class QueryResourceTracker {
   readonly examined: ExaminedCounts = { keys: 0, documents: 0 };
   readonly metrics: EngineMetrics;
   /** The open change feeds. */
-  readonly watches = new Set<{ readonly nextNumber: number }>();
+  readonly watches = new Set<{ readonly nextNumber: number; readonly scope: string }>();
   readonly #clock: Clock;
   readonly #memory: QueryResourceTrackerDependencies["memory"];
   readonly #spillFiles: SpillFileManager | undefined;

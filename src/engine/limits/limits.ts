@@ -133,6 +133,16 @@ export class LimitEnforcer {
     return limitSubjectKindNames.flatMap((kind) => [...this.#subjects.of(kind).values()]);
   }
 
+  get hasStorageQuotas(): boolean {
+    return this.#quotas.hasStorageQuotas;
+  }
+
+  /** Returns the lowest storage quota of a namespace and its ancestors, or Infinity. */
+  storageQuotaOf(namespace: string): number {
+    const subjects = this.#subjects.forNamespace(namespace);
+    return Math.min(...subjects.map(({ max }) => max.storageBytes ?? Infinity));
+  }
+
   /** Returns the number of pending events on this shard that count towards the subject's quota. */
   pendingHere(subject: LimitSubject): number {
     return this.#quotas.pendingHere(subject);

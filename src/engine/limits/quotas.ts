@@ -155,7 +155,7 @@ export class QuotaEnforcer {
     this.#owners = owners.length === 0 ? undefined : this.#newOwners();
     // Install the write check even without storage quotas, because it also detects new namespaces.
     shard.guard = owners.length === 0 ? undefined : (...write) => this.#checkRows(...write);
-    shard.admittedGuard = this.#hasStorageQuotas ? (it) => this.#countAdmitted(it) : undefined;
+    shard.admittedGuard = this.hasStorageQuotas ? (it) => this.#countAdmitted(it) : undefined;
     shard.stager.inspect = owners.length === 0 ? undefined : (it) => this.#measureStaged(it);
     model.onStored = namespaces.length === 0 ? undefined : (events) => this.#checkEvents(events);
     const databases = [...this.#limited("databases").values()];
@@ -229,11 +229,11 @@ export class QuotaEnforcer {
   #newOwners(): QuotaOwnerCache<Owner> {
     const { active } = this.#caches;
     const owners = new QuotaOwnerCache<Owner>(this.#deps, (path) => this.#usesAt(path), active);
-    owners.hasStorageQuotas = this.#hasStorageQuotas;
+    owners.hasStorageQuotas = this.hasStorageQuotas;
     return owners;
   }
 
-  get #hasStorageQuotas(): boolean {
+  get hasStorageQuotas(): boolean {
     return [...this.#uses.values()].some(({ rows }) => rows !== undefined);
   }
 

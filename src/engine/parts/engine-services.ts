@@ -121,6 +121,11 @@ export class EngineServices {
       memory: this.queryMemory,
       shard: this.keysShard,
       namespaceName: (id) => this.namespaces.pathOf(id),
+      namespaceId: (path) => this.namespaces.findNewest(path)?.id,
+      storageQuotas: {
+        exist: () => this.limits.hasStorageQuotas,
+        bytesOf: (namespace) => this.limits.storageQuotaOf(namespace),
+      },
       olderNode: deps.leading?.olderNode,
     });
     this.zmapWatches = new ZMapWatchRegistry(this.keysShard);
@@ -183,6 +188,7 @@ export class EngineServices {
     this.monitors = new MonitorService(this.#eventDependencies(running, host));
     this.webhooks = new WebhookManager(this.#eventDependencies(running, host));
     this.limits = this.#openLimits();
+    this.limits.onChange(() => this.documents.quotasChanged());
     this.admin = new AdminService({
       ...deps,
       shard: this.keysShard,

@@ -56,9 +56,14 @@ interface CachedDefinition {
 export class BucketCatalog {
   readonly #cache = new Map<Key, CachedDefinition>();
   readonly #onChanged: (definitionKey: Key) => void;
+  readonly #onRemoved: () => void;
 
-  /** `onChanged` is called when a definition was created or changed. */
-  constructor(onChanged: (definitionKey: Key) => void = () => {}) {
+  /**
+   * `onChanged` is called when a definition was created or changed, and `onRemoved` when a bucket was
+   * dropped or renamed.
+   */
+  constructor(onChanged: (definitionKey: Key) => void = () => {}, onRemoved = (): void => {}) {
+    this.#onRemoved = onRemoved;
     this.#onChanged = onChanged;
   }
 
@@ -142,6 +147,7 @@ export class BucketCatalog {
     tx.checkRow?.(bucketDefinitionKey(bucket.namespaceId, bucket.name));
     tx.delete(bucketDefinitionKey(bucket.namespaceId, bucket.name));
     this.save(tx, { ...bucket, ...to });
+    tx.onApplied(this.#onRemoved);
   }
 
   /** Deletes a bucket with its documents and indexes. */
@@ -154,6 +160,7 @@ export class BucketCatalog {
     for (const head of [cappedOrderPrefix, cappedPositionPrefix]) deleteAll(tx, head(bucket.id));
     for (const { id } of bucket.indexes) dropIndexEntries(tx, id);
     tx.useReserve();
+    tx.onApplied(this.#onRemoved);
   }
 }
 

@@ -28,7 +28,7 @@ export function packChanges(changes: readonly PreparedChange[]): PreparedChange[
   const endRun = (): void => {
     const [first] = run;
     if (first !== undefined)
-      packed.push(run.length === 1 ? first : { ...first, row: chunkOf(run) });
+      packed.push(run.length === 1 ? first : { ...first, row: chunkOf(run.map(({ row }) => row)) });
     run = [];
     bytes = 0;
   };
@@ -43,11 +43,11 @@ export function packChanges(changes: readonly PreparedChange[]): PreparedChange[
   return packed;
 }
 
-function chunkOf(changes: readonly PreparedChange[]): Buffer {
+function chunkOf(changes: readonly Buffer[], time: BsonValue = new BsonDate(0)): Buffer {
   const fields = new Map<string, BsonValue>([
-    ["t", new BsonDate(0)],
+    ["t", time],
     ["q", changes.length],
-    ["z", new Binary(0, Buffer.concat(changes.map(({ row }) => row)))],
+    ["z", new Binary(0, Buffer.concat(changes))],
   ]);
   return encodeDocument(fields);
 }
@@ -79,6 +79,11 @@ export function changesInRow(row: Buffer): Buffer[] {
   for (let at = 0; at < bytes.length;)
     changes.push(bytes.subarray(at, (at += bytes.readInt32LE(at))));
   return changes;
+}
+
+/** Returns a stored row with its changes replaced by the same number of others. */
+export function withChangesInRow(row: Buffer, changes: readonly Buffer[]): Buffer {
+  return isChunk(row) ? chunkOf(changes, readField(row, "t")) : Buffer.concat(changes);
 }
 
 /** Collects the changes of consecutive statements, and packs them whenever they fill a chunk. */

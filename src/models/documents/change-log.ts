@@ -39,6 +39,7 @@ import {
 } from "./changes.ts";
 import type { ChangedBucket, StoredChange } from "./changes.ts";
 import { LastChangeTimes, fallbackLastChangeTime } from "./change-times.ts";
+import type { BucketHistory } from "./erased-changes.ts";
 import { decodeUnwatchedWrites, encodeUnwatchedWrites } from "./prepared-changes.ts";
 import { RecentChangeBuffer } from "./recent-changes.ts";
 import type { UnwatchedWriteCollector } from "./recent-changes.ts";
@@ -206,6 +207,20 @@ export class ChangeLog {
   forgetPast(tx: Transaction, scope: WatchedScope): void {
     const watched = new Map(readWatched(tx));
     shorten(watched, changedIn(scope), tx.now);
+    this.#save(tx, watched);
+  }
+
+  /** Makes the feeds that include a bucket fail unless they start after these histories. */
+  markErased(tx: Transaction, histories: Iterable<BucketHistory>): void {
+    const watched = new Map(readWatched(tx));
+    for (const { namespace, bucket, lastNumber, lastAt } of histories) {
+      const changed = encodeWatchedScope(namespace, bucket);
+      shorten(watched, changed, lastAt);
+      for (const scope of enclosingScopes(changed)) {
+        const old = watched.get(scope);
+        if (old) watched.set(scope, { ...old, since: Math.max(old.since, lastNumber + 1) });
+      }
+    }
     this.#save(tx, watched);
   }
 

@@ -55,7 +55,10 @@ export type StoredChangeKind =
   | "dropDatabase";
 
 export interface StoredChange {
-  /** "watch" is only a marker. It separates resume tokens from before and after a watch starts. */
+  /**
+   * "watch" is only a marker. It separates resume tokens from before and after a watch starts, or
+   * takes the place of an erased change (erased-changes.ts).
+   */
   readonly kind: StoredChangeKind | "watch";
   readonly namespace: string;
   readonly bucket: string;
