@@ -34,8 +34,8 @@ export function* pathValuesWithDedupKeys(
       countCpuWork(ENTRY_WORK);
       if (value === undefined || shouldYieldToEventLoop()) yield undefined;
       if (value === undefined) continue;
-      const own = typeof value === "string" ? collation : undefined;
-      const key = encodeGroupKeyIfSmall(value, own) ?? (yield* encodeGroupKeyInSteps(value, own));
+      const key =
+        encodeGroupKeyIfSmall(value, collation) ?? (yield* encodeGroupKeyInSteps(value, collation));
       yield { key, value };
     }
   }

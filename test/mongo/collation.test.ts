@@ -106,3 +106,11 @@ test("$merge matches under the collation of the target", async () => {
   await plain.aggregate([{ $match: { _id: "ann" } }, merge]).toArray();
   assert.deepEqual(await collated.find().toArray(), [{ _id: "ANN", name: "second" }]);
 });
+
+test("distinct applies the collation inside documents and nested arrays", async () => {
+  const values = await freshDatabase(client).createCollection("values", { collation });
+  await values.insertMany(
+    [{ k: "x" }, { k: "X" }, { K: "x" }, [["q"]], [["Q"]]].map((v) => ({ v })),
+  );
+  assert.deepEqual(await values.distinct("v"), [{ K: "x" }, { k: "x" }, ["q"]]);
+});
