@@ -184,7 +184,9 @@ export class ConnectedClient implements RespClient {
       // are still in flight.
       this.server.clients.remove(this);
       this.subscriptions.clear();
-      this.connection.closeAfterReplies();
+      // A blocked command gets no reply, because an empty one would say that it has timed out.
+      if (this.lastCommand?.flags.includes("blocking") && this.isBlocked(false)) this.end();
+      else this.connection.closeAfterReplies();
     } else {
       abortIfPermissionsLost(this.transaction, change);
     }

@@ -114,6 +114,15 @@ scenario(
   },
 );
 
+scenario("ACL DELUSER ends a blocked command without a reply", async (admin, connect) => {
+  await admin.check("ACL SETUSER bob on nopass +@all ~*", "+OK\r\n");
+  const bob = await connect();
+  bob.ask("AUTH bob any", "BLPOP list 0");
+  await bob.expect("+OK\r\n");
+  await admin.check("ACL DELUSER bob", ":1\r\n");
+  await bob.expectEnd();
+});
+
 scenario(
   "ACL SETUSER disconnects subscribers of a channel that is no longer allowed",
   async (admin, connect) => {
