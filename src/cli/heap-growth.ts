@@ -11,7 +11,6 @@
 import { constants, PerformanceObserver } from "node:perf_hooks";
 import type { PerformanceEntry } from "node:perf_hooks";
 import { getHeapSpaceStatistics, getHeapStatistics, setFlagsFromString } from "node:v8";
-import { runInNewContext } from "node:vm";
 import { processMemory } from "../ports/memory-gauge.ts";
 
 const GROWTH_BYTES_MAX = 96 * 1024 * 1024;
@@ -30,8 +29,7 @@ const PERCENT_MAX = 150;
 export function startHeapGrowthTuning(): void {
   const adjustOld = isGiven(/heap[-_]growing[-_]percent/) ? () => {} : adjustOldGeneration;
   const adjustYoung = isGiven(/semi[-_]space/) ? () => {} : youngGenerationAdjuster();
-  let collect: (() => void) | undefined;
-  processMemory.collectWith(() => (collect ??= exposeCollector())());
+  processMemory.ownProcess();
   adjustOld();
   adjustYoung();
   new PerformanceObserver((list) => {
@@ -62,11 +60,6 @@ function youngGenerationAdjuster(): () => void {
     mayGrow = isSmall;
     setFlagsFromString(`--semi-space-growth-factor=${mayGrow ? 2 : 1}`);
   };
-}
-
-function exposeCollector(): () => void {
-  setFlagsFromString("--expose-gc");
-  return runInNewContext("gc") as () => void;
 }
 
 function isFullCollection(entry: PerformanceEntry): boolean {

@@ -5,10 +5,21 @@ import { MemoryGauge } from "./memory-gauge.ts";
 const MiB = 2 ** 20;
 
 /** Returns a gauge with a budget of 256 MiB, on a system with 1,024 MiB. */
-function simulatedGauge({ collects }: { readonly collects: boolean }) {
+function simulatedGauge({
+  collects,
+  ownsProcess = collects,
+}: {
+  collects: boolean;
+  ownsProcess?: boolean;
+}) {
   const memory = { heap: 50, buffers: 0, garbage: 0, freed: 0, collections: 0 };
   let now = 0;
+  const collect = (): void => {
+    memory.garbage = 0;
+    memory.collections++;
+  };
   const gauge = new MemoryGauge({
+    collect: collects ? collect : undefined,
     monotonic: () => (now += 1_000),
     systemBytes: () => 1024 * MiB,
     anonymousBytes: () => (40 + memory.heap + memory.buffers + memory.garbage + memory.freed) * MiB,
@@ -19,11 +30,7 @@ function simulatedGauge({ collects }: { readonly collects: boolean }) {
     }),
   });
   gauge.limitTo(256 * MiB);
-  const collect = (): void => {
-    memory.garbage = 0;
-    memory.collections++;
-  };
-  if (collects) gauge.collectWith(collect);
+  if (ownsProcess) gauge.ownProcess();
   return { gauge, memory };
 }
 
@@ -84,4 +91,15 @@ test("MemoryGauge counts freed memory and other processes toward the system's li
   assert.equal(gauge.isExhausted, true);
   Object.assign(memory, { buffers: 0, freed: 600 });
   assert.deepEqual([gauge.isHigh, gauge.isExhausted], [false, false]);
+});
+
+test("in an application, MemoryGauge collects only before it reports exhaustion", () => {
+  const { gauge, memory } = simulatedGauge({ collects: true, ownsProcess: false });
+  memory.garbage = 700;
+  assert.deepEqual([gauge.isHigh, gauge.isShort, gauge.isExhausted], [true, false, false]);
+  assert.equal(memory.collections, 0);
+  memory.garbage = 900;
+  assert.deepEqual([gauge.isExhausted, memory.collections], [false, 1]);
+  memory.buffers = 750;
+  assert.deepEqual([gauge.isExhausted, gauge.wouldExhaust(64 * MiB, "bufferBytes")], [false, true]);
 });

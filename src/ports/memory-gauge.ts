@@ -6,7 +6,12 @@
  * The system's limit applies to the resident memory of all of the server's processes.
  */
 import { monotonicTime } from "./machine-time.ts";
-import { readAnonymousBytes, readManagedMemory, systemMemoryBytes } from "./system-memory.ts";
+import {
+  garbageCollector,
+  readAnonymousBytes,
+  readManagedMemory,
+  systemMemoryBytes,
+} from "./system-memory.ts";
 import type { ManagedMemory } from "./system-memory.ts";
 
 type AllocationPlace = "heapBytes" | "bufferBytes";
@@ -27,6 +32,8 @@ export interface MemoryGaugeSources {
   readonly systemBytes: () => number;
   /** Returns the resident memory of the process without pages of files, if it is known. */
   readonly anonymousBytes?: () => number | undefined;
+  /** Runs a full garbage collection. It is undefined if the runtime cannot do that. */
+  readonly collect?: (() => void) | undefined;
 }
 
 const SAMPLE_INTERVAL_MS = 5;
@@ -49,7 +56,7 @@ const GARBAGE_PART = 1 / 12;
 export class MemoryGauge implements MemoryPressure {
   readonly #sources: MemoryGaugeSources;
   #budgetBytes: number | undefined;
-  #collect: (() => void) | undefined;
+  #ownsProcess = false;
   #sampledAt = Number.NEGATIVE_INFINITY;
   /** The lowest use since the last forced collection. Buffers are freed a little after it. */
   #lowestBytes = 0;
@@ -93,7 +100,7 @@ export class MemoryGauge implements MemoryPressure {
       this.#sampleUnmanaged(now);
       return this.#systemPart({ ...now, [place]: now[place] + bytes }) > EXHAUSTED_PART;
     };
-    if (this.#collect === undefined || !isTooMuch()) return false;
+    if (this.#sources.collect === undefined || !isTooMuch()) return false;
     this.#collectGarbage();
     return isTooMuch();
   }
@@ -107,9 +114,12 @@ export class MemoryGauge implements MemoryPressure {
     this.#othersBytes = othersBytes;
   }
 
-  /** Lets the gauge force a full garbage collection. Only a server, which owns its process, does. */
-  collectWith(collect: () => void): void {
-    this.#collect = collect;
+  /**
+   * Lets the gauge collect garbage to stay within the budget, as a server does. In an application, it
+   * collects only before it refuses work because the process is about to be killed.
+   */
+  ownProcess(): void {
+    this.#ownsProcess = true;
   }
 
   /** Measures the memory, unless that was just done. */
@@ -119,13 +129,12 @@ export class MemoryGauge implements MemoryPressure {
     const usedBytes = this.#judge(read());
     this.#lowestBytes = Math.min(this.#lowestBytes, usedBytes);
     const hasGrown = usedBytes - this.#lowestBytes > this.budgetBytes * GARBAGE_PART;
-    if ((this.#isHigh || this.#isShort) && hasGrown) this.#collectGarbage();
+    if (this.#ownsProcess && (this.#isHigh || this.#isShort) && hasGrown) this.#collectGarbage();
     this.#sampledAt = monotonic();
   }
 
   #collectGarbage(): void {
-    if (this.#collect === undefined) return;
-    this.#collect();
+    this.#sources.collect?.();
     this.#unmanaged.sampledAt = Number.NEGATIVE_INFINITY;
     this.#lowestBytes = this.#judge(this.#sources.read());
   }
@@ -159,8 +168,8 @@ export class MemoryGauge implements MemoryPressure {
     const systemPart = this.#systemPart(memory);
     this.#isHigh = Math.max(systemPart, usedBytes / this.budgetBytes) > PRESSURE_PART;
     // Without forced collections the memory may be mostly garbage, which is no reason to refuse.
-    this.#isExhausted = this.#collect !== undefined && systemPart > EXHAUSTED_PART;
-    this.#isShort = this.#collect !== undefined && systemPart > SHORT_PART;
+    this.#isExhausted = this.#sources.collect !== undefined && systemPart > EXHAUSTED_PART;
+    this.#isShort = this.#ownsProcess && systemPart > SHORT_PART;
     return usedBytes;
   }
 }
@@ -175,4 +184,5 @@ export const processMemory = new MemoryGauge({
   read: readManagedMemory,
   systemBytes: systemMemoryBytes,
   anonymousBytes: readAnonymousBytes,
+  collect: garbageCollector(),
 });

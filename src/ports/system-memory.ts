@@ -1,7 +1,8 @@
 /** Reads how much memory this process may use, and how much it uses. */
 import { readFileSync } from "node:fs";
 import { totalmem } from "node:os";
-import { getHeapStatistics } from "node:v8";
+import { getHeapStatistics, setFlagsFromString } from "node:v8";
+import { runInNewContext } from "node:vm";
 import { tryOrUndefined } from "../base/or-undefined.ts";
 
 /** The memory that the garbage collector manages, including garbage. */
@@ -29,6 +30,18 @@ export function readManagedMemory(): ManagedMemory {
     bufferBytes: heap.external_memory,
     heapBytesMax: heap.heap_size_limit,
   };
+}
+
+/** Returns a function that runs a full collection. Bun and Deno cannot change V8's flags later. */
+export function garbageCollector(): (() => void) | undefined {
+  if ("bun" in process.versions || "deno" in process.versions) return undefined;
+  let collect: (() => void) | undefined;
+  return () => (collect ??= exposeCollector())();
+}
+
+function exposeCollector(): () => void {
+  setFlagsFromString("--expose-gc");
+  return runInNewContext("gc") as () => void;
 }
 
 /** Returns the resident memory without pages of files, or undefined if the system is not Linux. */

@@ -89,7 +89,7 @@ export class TransactionSizeTracker {
 }
 
 export function memoryExhaustedError(bytes: number): CronosError {
-  const state = `it has ${bytes} bytes, and the server is about to run out of memory`;
+  const state = `it has ${bytes} bytes, and the database is about to run out of memory`;
   const advice = "run fewer large transactions at a time";
   const details = { reason: "memory" };
   return new CronosError("OVERLOADED", `Transaction was rolled back: ${state}; ${advice}`, {

@@ -309,7 +309,7 @@ function limitError({ limit }: ScriptLimitExceeded, limits: ScriptBudget): Crono
     memoryBytes: `it needed more than ${limits.memoryBytes} bytes (--script-max-memory)`,
     depth: `it nested more than ${limits.depth} calls (--script-max-depth)`,
     timeMs: `it used more than ${limits.totalMs} ms of processor time (--script-timeout)`,
-    system: "the server is about to run out of memory",
+    system: "the database is about to run out of memory",
     stack: "its calls, patterns or data are nested too deeply for the stack",
   };
   const message = `Script was stopped and rolled back: ${reasons[limit]}`;
