@@ -80,3 +80,26 @@ test("PointDeleter leaves points that are written after it began", async () => {
   check();
   await close();
 });
+
+test("a waiting delete is not undone by a merge of its points with later points", async () => {
+  const { shard, clock } = await openTestShard();
+  const storage = new SeriesStorage({ shard, clock, onError: assert.ifError });
+  const write = (time: bigint): void => {
+    const batch = seriesBatch([{ seriesId: 1, time, fields: { 1: time } }]);
+    shard.run((tx) => storage.write(tx, batch));
+  };
+  for (const time of [1n, 2n]) {
+    write(time);
+    await shard.tipDurable();
+    await storage.seal();
+  }
+  const jobs = [storage.merge(), storage.deletePoints({ policyId: 1, seriesIds: [1], ...all })];
+  write(3n);
+  await Promise.all([...jobs, storage.seal()]);
+  const view = storage.view();
+  const batches = view.scan({ policyId: 1, measurementId: 1, seriesId: 1 }, [1], all);
+  assert.equal(pointsOf(batches, [1]).length, 1);
+  view.release();
+  await storage.close();
+  await shard.close();
+});

@@ -24,7 +24,7 @@ import {
   windowStatsPrefix,
   policyWindowsKeyRange,
 } from "../catalog/rows.ts";
-import { HeadBufferSealer } from "./sealer.ts";
+import { HeadBufferSealer, readSealedHeadWatermark } from "./sealer.ts";
 import { readWindowsWithStats } from "./window-stats.ts";
 import type { TimeWindowWithStats } from "./window-stats.ts";
 import { nextUpkeepSlice } from "../../../ports/scheduler.ts";
@@ -66,6 +66,8 @@ export class StorageMaintenance {
   #work: Promise<unknown> = Promise.resolve();
   /** The durability promises of the running job's latest operations, oldest first. */
   readonly #pendingCommits: Promise<void>[] = [];
+  /** For each unfinished delete, oldest first, the sequence number of the last head it affects. */
+  readonly #deletedHeads: number[] = [];
   #isSealRequested = false;
   #isClosed = false;
   #timer: Timer | undefined;
@@ -163,6 +165,12 @@ export class StorageMaintenance {
     return result;
   }
 
+  /** Like run(), for a job that deletes points of the heads up to the sequence number `head`. */
+  runDelete<T>(head: number, job: () => Promise<T>): Promise<T> {
+    this.#deletedHeads.push(head);
+    return this.run(() => job().finally(() => this.#deletedHeads.shift()));
+  }
+
   /**
    * Runs one operation of a job and yields to the event loop. The result may not be durable yet.
    */
@@ -228,10 +236,21 @@ export class StorageMaintenance {
         // Finish sealing before each step. A block merged from a partly sealed series would have
         // the same sequence number as the remainder, and neither would take precedence.
         await this.sealFrozen();
+        if (this.#mustDeleteFirst()) return this.requestSeal();
         await this.step((tx) => merger.step(tx));
       }
       await this.sealFrozen();
     }
+  }
+
+  /**
+   * Returns true if there are blocks of points that were written after a waiting delete began. A
+   * merge would give older points the sequence number of those blocks, which the delete skips.
+   */
+  #mustDeleteFirst(): boolean {
+    const [head] = this.#deletedHeads;
+    if (head === undefined) return false;
+    return readSealedHeadWatermark(this.#options.shard.tip).nextHead > head + 1;
   }
 
   async #removeDropped(): Promise<void> {

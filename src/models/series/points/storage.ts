@@ -252,7 +252,7 @@ export class SeriesStorage implements DerivedState {
     this.#heads.freeze();
     const head = this.#heads.active.sequence - 1;
     const seriesIds = Uint32Array.from(what.seriesIds).sort();
-    return await this.#background.run(async () => {
+    return await this.#background.runDelete(head, async () => {
       await this.#background.sealFrozen();
       let removed = 0;
       for (const window of readWindowsWithStats(
