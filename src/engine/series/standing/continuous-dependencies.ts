@@ -4,6 +4,7 @@ import type { SeriesChunk } from "../../../influxql/result.ts";
 import type { Catalog } from "../../../models/series/catalog/catalog.ts";
 import type { WriteReport } from "../../../models/series/lines/write-report.ts";
 import type { StandingSelectRunner } from "./select-runner.ts";
+import type { IntoTargetLock } from "./target-lock.ts";
 
 /** Identifies points of one series by its tags and their timestamps. */
 export interface SeriesTimestamps {
@@ -25,10 +26,13 @@ export interface ContinuousQueryDependencies {
     readonly database: string;
     readonly policy: string;
     readonly lines: Uint8Array;
+    readonly replacesPoints?: boolean;
   }) => Promise<WriteReport>;
+  /** The lock that a query must hold while it changes its target. */
+  readonly lock: IntoTargetLock;
   /** Returns the given points that exist. */
   readonly find: (points: IntoTargetPointSelector) => Promise<readonly SeriesTimestamps[]>;
-  /** Deletes points. Points that are written after the call are not affected. */
+  /** Deletes points. It may also delete what is written to them before it resolves. */
   readonly remove: (points: IntoTargetPointSelector) => Promise<void>;
   /** Returns the current time in Unix nanoseconds. */
   readonly now: () => bigint;

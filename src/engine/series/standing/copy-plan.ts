@@ -14,7 +14,7 @@ import { StaleCopiedPointCollector } from "./stale-copies.ts";
 import { sourceFieldPredicate } from "./statement-fields.ts";
 import { restrictToTimeSpan } from "./statement-span.ts";
 import { withoutFieldConditions } from "./unfiltered-statements.ts";
-import { writeSelectInto } from "../results/into.ts";
+import { writeResults } from "./write-results.ts";
 import type { SeriesFeedPoints } from "../results/series-feed.ts";
 import { createReadsMeasurementPredicate } from "../results/statement-sources.ts";
 import type { DefaultDatabaseAndPolicy } from "../results/statement-sources.ts";
@@ -49,7 +49,7 @@ export function planPointCopyQuery(
     },
     copySpan: async (span) => {
       const rows = deps.runner.stored(restrictToTimeSpan(select, span), defaults);
-      return withHint((await writeSelectInto(rows, select, deps.write)).message);
+      return withHint(await writeResults(rows, select, deps));
     },
     async *past() {
       if (backfill === undefined) return;
@@ -89,7 +89,7 @@ async function copyWrites(
     await replaced.keepStored(parts);
   }
   const rows = candidates.excludeCopied(runner.batches(select, place, batches));
-  const { message } = await writeSelectInto(rows, select, parts.write);
+  const message = await writeResults(rows, select, parts);
   for (const removal of removals) {
     const groups = await runner.groupsOf(points, place, [removal]);
     for (const group of groups) candidates.add(group, [removal.time]);

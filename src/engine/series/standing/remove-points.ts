@@ -32,8 +32,8 @@ export async function findIntoTargetPoints(
 }
 
 /**
- * Deletes points, and resolves when that is durable. Points written after the call are not
- * affected. The log records the deleted points for downstream queries.
+ * Deletes points, and resolves when that is durable. The log records the deleted points for
+ * downstream queries.
  */
 export async function deleteIntoTargetPoints(
   points: IntoTargetPointSelector,

@@ -20,6 +20,7 @@ import type { Transaction } from "../../../shard/transaction.ts";
 import type { SeriesTaskKind, SeriesTaskPermissions } from "../results/task-owners.ts";
 import type { WriteFeedTaskOptions } from "./feed-consumer.ts";
 import type { StandingSelectRunnerOptions } from "./select-runner.ts";
+import { IntoTargetLock } from "./target-lock.ts";
 import { SeriesBindingManager } from "./series-binding-manager.ts";
 import type { TopicToSeriesBinding } from "./series-binding-manager.ts";
 import { PointCopyQueryRunner } from "./point-copy-query-runner.ts";
@@ -68,6 +69,7 @@ export class SeriesTaskManager {
   readonly #options: SeriesTaskManagerOptions;
   readonly #feed: SeriesWriteFeed;
   readonly #runner: StandingSelectRunner;
+  readonly #targetLock = new IntoTargetLock();
   readonly #continuous: ContinuousQueryRunner;
   readonly #copier: PointCopyQueryRunner;
   readonly #subscriptions: SubscriptionSender | undefined;
@@ -246,6 +248,7 @@ export class SeriesTaskManager {
         checkRoom(request.database);
         return writes.write(request);
       },
+      lock: this.#targetLock,
       find: (points) => findIntoTargetPoints(points, this.#options),
       remove: (points) => deleteIntoTargetPoints(points, this.#options),
       now: () => this.#now(),

@@ -83,6 +83,14 @@ export class StaleCopiedPointCollector {
   ): Promise<string | undefined> {
     await this.keepStored(parts);
     if (this.#series.size === 0) return undefined;
+    return parts.lock.exclusive(this.#target, () => this.#rewrite(select, place, parts));
+  }
+
+  async #rewrite(
+    select: SelectStatement,
+    place: DefaultDatabaseAndPolicy,
+    parts: ContinuousQueryDependencies,
+  ): Promise<string | undefined> {
     const owners = [...this.#series.values()];
     const span = enclosingTimeSpan(owners.flatMap(({ times }) => [...times]));
     const results = new StaleResultRemover(

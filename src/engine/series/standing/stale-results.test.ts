@@ -50,7 +50,8 @@ test("StaleResultRemover.removeStale() deletes results that were not rewritten, 
             return undefined;
           },
         },
-        write: async ({ lines }) => {
+        write: async ({ lines, replacesPoints }) => {
+          assert.equal(replacesPoints, true);
           done.push(Buffer.from(lines).toString());
           return { message: undefined } as never;
         },
@@ -60,5 +61,5 @@ test("StaleResultRemover.removeStale() deletes results that were not rewritten, 
       },
     },
   );
-  assert.deepEqual(done, ["remove t host,a 10,20", "t,host=a y=2 10"]);
+  assert.deepEqual(done, ["remove t host,a 20", "t,host=a y=2 10"]);
 });

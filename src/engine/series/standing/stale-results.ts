@@ -6,7 +6,8 @@
  *   target ──▶ points of the same groups that were not rewritten ──▶ deleted
  *
  * Only values that this query can have written are considered: at its timestamps, in its columns,
- * and in groups that have source points or have just lost some. Other columns of a point are kept.
+ * and in groups that have source points or have just lost some. A point that has other values is
+ * replaced by those values in one write, so that neither a reader nor a crash finds it missing.
  */
 import type { IntoTarget } from "../../../influxql/ast.ts";
 import { histogramBinColumn } from "../../../influxql/functions/histogram.ts";
@@ -82,6 +83,7 @@ export class StaleResultRemover {
     }
   }
 
+  /** The caller must hold the target's lock exclusively. */
   async removeStale(
     owners: readonly IntoTargetSeries[],
     span: TimeSpan,
@@ -116,17 +118,19 @@ export class StaleResultRemover {
             return isOurs && !this.#values.has(`${key} ${time} ${column}`) ? null : value;
           });
           if (rest.every((value, at) => value === row[at])) continue;
+          const [line] = chunkToIntoLineProtocol({ ...chunk, rows: [rest] }, target, noTags);
+          if (line !== undefined) {
+            kept.push(line);
+            continue;
+          }
           if (!stale.has(key)) stale.set(key, { tags: chunk.tags, times: new Set() });
           stale.get(key)?.times.add(time);
-          kept.push(...chunkToIntoLineProtocol({ ...chunk, rows: [rest] }, target, noTags));
         }
       }
-      if (stale.size === 0) continue;
-      const removed = parts.remove({ target, name, series: [...stale.values()] });
-      // remove() deletes whole points, so write back the columns that must survive. Do not await
-      // the removal first, or a crash between the two would lose them.
+      if (stale.size > 0) await parts.remove({ target, name, series: [...stale.values()] });
+      if (kept.length === 0) continue;
       const lines = Buffer.from(kept.join("\n"));
-      await Promise.all([removed, kept.length > 0 && parts.write({ database, policy, lines })]);
+      await parts.write({ database, policy, lines, replacesPoints: true });
     }
   }
 }

@@ -22,7 +22,7 @@ test("withoutFieldConditions() leaves out conditions on values, and keeps those 
   };
   for (const [select, expected] of Object.entries(cases)) assert.equal(wide(select), expected);
   const nested = "SELECT max(x) FROM (SELECT v AS x, host FROM cpu WHERE v > 1) WHERE x > 2";
-  assert.equal(wide(nested), "(SELECT v AS x, host FROM cpu) GROUP BY host");
+  assert.equal(wide(nested), "(SELECT * FROM cpu) GROUP BY host");
   const rates = "SELECT sum(x) FROM (SELECT non_negative_difference(v) AS x FROM cpu GROUP BY *)";
   assert.equal(wide(rates), "(SELECT * FROM cpu GROUP BY *) GROUP BY host");
 });

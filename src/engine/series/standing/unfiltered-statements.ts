@@ -5,7 +5,6 @@
 import type { BinaryOperator, Expression, SelectStatement, Source } from "../../../influxql/ast.ts";
 import { functionTraitsOf } from "../../../influxql/functions/function-traits.ts";
 import { histogramBinColumn } from "../../../influxql/functions/histogram.ts";
-import { crossWindowDependenceOf } from "../../../influxql/window-dependencies.ts";
 import { columnNames } from "../../../influxql/select/compile/column-names.ts";
 import { someSubexpression } from "../../../influxql/walk.ts";
 import { columnsWrittenAsTags } from "../results/into.ts";
@@ -78,10 +77,9 @@ function stripFieldConditions(select: SelectStatement, isField: IsField): Stripp
     if (source.kind !== "subquery") return source;
     const part = stripFieldConditions(source.statement, isField);
     isSame &&= part.isSame;
-    // Functions such as difference() may return no row for a span that has points, so select the
-    // points instead.
-    const hasSeams = crossWindowDependenceOf(source.statement) !== undefined;
-    return { ...source, statement: hasSeams ? pointsOf(part.statement) : part.statement };
+    // A subquery may return no row for a span that has points, because it uses a function such as
+    // difference(), or because the points have lost its fields. So select the points instead.
+    return { ...source, statement: pointsOf(part.statement) };
   });
   return { statement: { ...select, sources, condition: rest, having: undefined }, isSame };
 }

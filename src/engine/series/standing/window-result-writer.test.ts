@@ -5,6 +5,7 @@ import { parseQuery } from "../../../influxql/parse.ts";
 import type { SeriesChunk } from "../../../influxql/result.ts";
 import type { ContinuousQueryDependencies } from "./continuous-dependencies.ts";
 import type { TimeSpan } from "./continuous-schedule.ts";
+import { IntoTargetLock } from "./target-lock.ts";
 import { createWindowResultWriter } from "./window-result-writer.ts";
 
 test("createWindowResultWriter() takes more groups at once as long as they have few values", async () => {
@@ -14,7 +15,7 @@ test("createWindowResultWriter() takes more groups at once as long as they have 
     place: { database: "db", policy: "" },
     interval: { ns: 10n, months: 0, offsetNs: 0n, zone: undefined },
     // Without rows and groups to check, nothing is written or read.
-    parts: {} as ContinuousQueryDependencies,
+    parts: { lock: new IntoTargetLock() } as ContinuousQueryDependencies,
   });
   const spans: string[] = [];
   async function* rowsOf({ from, to }: TimeSpan): AsyncGenerator<SeriesChunk> {

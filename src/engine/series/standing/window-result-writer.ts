@@ -9,11 +9,12 @@ import { hasUniformWindows, windowContaining } from "../../../influxql/select/co
 import type { GroupByInterval } from "../../../influxql/select/compile/windows.ts";
 import { someSubexpression } from "../../../influxql/walk.ts";
 import type { DefaultDatabaseAndPolicy } from "../results/statement-sources.ts";
-import { targetMeasurementName, columnsWrittenAsTags, writeSelectInto } from "../results/into.ts";
+import { targetMeasurementName, columnsWrittenAsTags } from "../results/into.ts";
 import type { ContinuousQueryDependencies } from "./continuous-dependencies.ts";
 import type { TimeSpan } from "./continuous-schedule.ts";
 import { expandedFieldsWrittenBy } from "./statement-fields.ts";
 import { StaleResultRemover } from "./stale-results.ts";
+import { writeResults } from "./write-results.ts";
 
 /** The approximate number of values that are compared with the target in one batch. */
 const VALUES_AT_ONCE = 50_000;
@@ -55,7 +56,7 @@ export function createWindowResultWriter(
   return async (groups, { rowsOf, ownersOf }) => {
     const { into } = select;
     if (ownersOf === undefined || into === undefined) {
-      return (await writeSelectInto(rowsOf(groups), select, parts.write)).message;
+      return writeResults(rowsOf(groups), select, parts);
     }
     const columns = new Set(expandedFieldsWrittenBy(select, { place, parts }));
     let refused: string | undefined;
@@ -64,13 +65,15 @@ export function createWindowResultWriter(
       const most = hasUniformWindows(interval) ? from + count * interval.ns : groups.to;
       const part = { from, to: most < groups.to ? most : groups.to };
       const results = new StaleResultRemover(into, columns, tagColumns);
-      const { message } = await writeSelectInto(results.track(rowsOf(part)), select, parts.write);
+      const message = await writeResults(results.track(rowsOf(part)), select, parts);
       refused ??= message;
       const owners = (await ownersOf(part)).map((each) => ({
         ...each,
         name: targetMeasurementName(each, into),
       }));
-      await results.removeStale(owners, part, { place, isOwnTime, parts });
+      await parts.lock.exclusive(into, () => {
+        return results.removeStale(owners, part, { place, isOwnTime, parts });
+      });
       if (results.count * 2 < VALUES_AT_ONCE) count *= 2n;
       else if (count > 1n) count /= 2n;
       from = part.to;
