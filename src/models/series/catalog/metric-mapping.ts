@@ -9,6 +9,8 @@ export const namelessMeasurement = "prom_metric_not_specified";
 export const staleField = "stale";
 /** The prefix of fields that describe an OTLP data point, and are not metrics themselves. */
 export const otlpFieldPrefix = "otel.";
+/** The tag of series whose points are OTLP deltas. */
+export const deltaTag = ["otel.temporality", "delta"] as const;
 
 const nonFiniteSuffix = "_nonfinite";
 const nonFiniteValues: ReadonlyMap<unknown, number> = new Map([
@@ -73,6 +75,12 @@ function metricOf(measurement: string, field: string, hasCount: boolean): Stored
   }
   const label = { name, value: bound.replace(/^inf/, "+Inf").replace("inf", "Inf") };
   return { name: name === "le" ? `${measurement}_bucket` : measurement, field, label };
+}
+
+/** Returns the function that combines a field of two deltas, or undefined if it has none. */
+export function deltaCombinerOf(field: string): ((a: number, b: number) => number) | undefined {
+  if (field === "min" || field === "max") return Math[field];
+  return /^(?:value|count|sum|zero_count|le_.+)$/.test(field) ? (a, b) => a + b : undefined;
 }
 
 /** Yields the names of the measurements that can hold a metric, longest first. */

@@ -3,7 +3,7 @@
  * scope, metric or data point drops only its own points; a malformed container refuses the request.
  */
 import { isCronosError } from "../../../../base/errors.ts";
-import { formatSampleField } from "../../../../models/series/catalog/metric-mapping.ts";
+import { deltaTag, formatSampleField } from "../../../../models/series/catalog/metric-mapping.ts";
 import { SERIES_FIELD_KEY_BYTES_MAX } from "../../../../models/series/lines/line-scan.ts";
 import { formatSeriesKey } from "../../../../models/series/lines/series-key.ts";
 import { LINE_PROTOCOL_BYTES_MAX, linesTooLargeError } from "../convert-lines.ts";
@@ -106,7 +106,7 @@ export class OtlpLineConverter {
       if (header.name === "name") return { ...outer, metric: asString(value, "name") };
       if (header.name === "aggregationTemporality") {
         const isDelta = deltaTemporalities.includes(value);
-        return isDelta ? withTags({ ...outer, isDelta }, [["otel.temporality", "delta"]]) : outer;
+        return isDelta ? withTags({ ...outer, isDelta }, [deltaTag]) : outer;
       }
       const message = asMessage(value, header.name);
       const names = (header.name === "scope" ? ["name", "version"] : []).map((name) => {

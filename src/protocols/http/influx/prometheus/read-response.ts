@@ -6,14 +6,18 @@ import { CronosError } from "../../../../base/errors.ts";
 import { encodeBytesField, ProtobufReader } from "../../../../base/protobuf.ts";
 import type { ResultSeries } from "../../../../engine/series/results/query-result.ts";
 import { compareNamesByUtf8 } from "../../../../engine/series/state/statement-context.ts";
-import { parseNonFinite } from "../../../../models/series/catalog/metric-mapping.ts";
+import {
+  deltaCombinerOf,
+  deltaTag,
+  parseNonFinite,
+} from "../../../../models/series/catalog/metric-mapping.ts";
 import type { StoredMetric } from "../../../../models/series/catalog/metric-mapping.ts";
 import { MILLISECOND_NS } from "../../../../models/series/catalog/series-time.ts";
 import { nameLabel } from "./label-tags.ts";
 import type { Label, Sample } from "./messages.ts";
 import { timeSeriesCodec } from "./messages.ts";
 import type { NameScheme } from "./name-scheme.ts";
-import { encodeStaleMarker } from "./stale-marker.ts";
+import { encodeStaleMarker, isStaleMarker } from "./stale-marker.ts";
 
 /** The maximum size of a response before compression. */
 const RESPONSE_BYTES_MAX = 100_000_000;
@@ -24,6 +28,8 @@ interface EncodedSeries {
   timestamp: number;
   /** Whether a timestamp repeats or goes back, as when several stored series have these labels. */
   isUnordered: boolean;
+  /** Combines two values of one millisecond. If undefined, the later value is returned. */
+  combine?: ReturnType<typeof deltaCombinerOf>;
 }
 
 export class ReadResponseBuilder {
@@ -32,8 +38,10 @@ export class ReadResponseBuilder {
   #length = 0;
 
   /** Adds a chunk with the columns time, value, non-finite value and stale. Throws TOO_LARGE. */
-  add(labels: readonly Label[], chunk: ResultSeries): void {
+  add(labels: readonly Label[], chunk: ResultSeries, field: string): void {
     const series = this.#seriesOf(labels);
+    const isDelta = chunk.tags.some(([key, value]) => key === deltaTag[0] && value === deltaTag[1]);
+    if (isDelta) series.combine = deltaCombinerOf(field);
     const piece = Buffer.concat(samplesOf(chunk, series));
     series.samples.push(piece);
     this.#length += piece.length;
@@ -43,8 +51,8 @@ export class ReadResponseBuilder {
   }
 
   finish(): Buffer {
-    const all = Array.from(this.#series, ([labels, { samples, isUnordered }]) => {
-      const ordered = isUnordered ? sortSamples(Buffer.concat(samples)) : samples;
+    const all = Array.from(this.#series, ([labels, { samples, isUnordered, combine }]) => {
+      const ordered = isUnordered ? sortSamples(Buffer.concat(samples), combine) : samples;
       return encodeBytesField(1, Buffer.concat([Buffer.from(labels, "latin1"), ...ordered]));
     });
     return encodeBytesField(1, Buffer.concat(all));
@@ -90,7 +98,7 @@ function samplesOf({ rows }: ResultSeries, series: EncodedSeries): Buffer[] {
   };
   for (const [time, finite, nonFinite, isStale] of rows) {
     if (typeof time !== "bigint") continue;
-    const timestamp = Number(time / MILLISECOND_NS);
+    const timestamp = Number((time < 0n ? time - MILLISECOND_NS + 1n : time) / MILLISECOND_NS);
     series.isUnordered ||= timestamp <= series.timestamp;
     series.timestamp = timestamp;
     const value = typeof finite === "number" ? finite : parseNonFinite(nonFinite);
@@ -105,19 +113,27 @@ function samplesOf({ rows }: ResultSeries, series: EncodedSeries): Buffer[] {
 }
 
 /**
- * Sorts encoded samples by time, and keeps the last one of each millisecond. They are not encoded
- * again, which could change a marker's bits.
+ * Sorts encoded samples by time, and returns one for each millisecond: the combination of its
+ * values, or else its last sample. Staleness markers are not encoded again, which could change
+ * their bits.
  */
-function sortSamples(bytes: Buffer): Buffer[] {
-  const { samples } = timeSeriesCodec.decode(bytes);
+function sortSamples(bytes: Buffer, combine: EncodedSeries["combine"]): Buffer[] {
   const reader = new ProtobufReader(bytes);
-  const encoded = samples.map(({ timestamp }) => {
+  const byTime = new Map<number, { readonly field: Buffer; readonly total?: number }>();
+  for (const { timestamp, value } of timeSeriesCodec.decode(bytes).samples) {
     const start = reader.at;
     reader.skip(reader.tag());
-    return { timestamp, field: bytes.subarray(start, reader.at) };
-  });
-  return encoded
-    .toSorted((a, b) => a.timestamp - b.timestamp)
-    .filter(({ timestamp }, at, all) => timestamp !== all[at + 1]?.timestamp)
-    .map(({ field }) => field);
+    const field = bytes.subarray(start, reader.at);
+    const earlier = byTime.get(timestamp)?.total;
+    if (combine !== undefined && !isStaleMarker(field)) {
+      const total = earlier === undefined ? value : combine(earlier, value);
+      byTime.set(timestamp, { field, total });
+    } else if (earlier === undefined) byTime.set(timestamp, { field });
+  }
+  return [...byTime]
+    .toSorted(([a], [b]) => a - b)
+    .map(([timestamp, { field, total }]) => {
+      if (total === undefined) return field;
+      return timeSeriesCodec.encode({ labels: [], samples: [{ value: total, timestamp }] });
+    });
 }

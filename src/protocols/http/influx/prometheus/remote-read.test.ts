@@ -116,3 +116,26 @@ test("a sample of remote write replaces the one with the same time", async (t) =
     assert.match(rows, Number.isFinite(value) ? /\[\[1,\d,null\]\]/ : /\[\[1,null,"/);
   }
 });
+
+test("remote read adds up the deltas of one millisecond, also of the last one", async (t) => {
+  const { read, post } = await reader(t, ["other value=1"]);
+  const lines = [
+    "d value=1,otel.start_time=1u 1000000",
+    "d value=2 1000001",
+    "d value=4 1000002",
+    "d stale=true 1000003",
+    "d value=1 2000000",
+    'd value_nonfinite="+Inf" 2000001',
+    "d value=8 9000000",
+    "d value=16 9000001",
+    "h count=1u,sum=2,le_inf=1u,min=2,max=9,scale=3i 1000000",
+    "h count=2u,sum=8,le_inf=2u,min=3,max=5,scale=1i 1000001",
+  ].map((line) => line.replace(" ", ",otel.temporality=delta "));
+  assert.equal(await post("/write?db=db", lines.join("\n")), "204 ");
+  assert.deepEqual(await read(["__name__=d"]), ["d,delta 7,Infinity,24"]);
+  const expected = { count: 3, sum: 10, min: 2, max: 9, scale: 1 };
+  for (const [field, value] of Object.entries(expected)) {
+    assert.deepEqual(await read([`__name__=h_${field}`]), [`h_${field},delta ${value}`]);
+  }
+  assert.deepEqual(await read(["__name__=h_bucket"]), ["h_bucket,+Inf,delta 3"]);
+});

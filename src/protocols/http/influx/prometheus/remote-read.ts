@@ -45,11 +45,12 @@ export async function answerReadQuery(
   backend.access.authorizeQuery(request.caller, select.statements, { ...request, database });
   const response = new ReadResponseBuilder();
   for await (const { statementId, series } of readSeries(select, target)) {
-    const labels = labelsOf(metrics[statementId] as SelectedMetric, series, scheme);
+    const metric = metrics[statementId] as SelectedMetric;
+    const labels = labelsOf(metric, series, scheme);
     const valueOf = (label: string) => labels.find(({ name }) => name === label)?.value ?? "";
     // The SELECT has no condition for a label that is made of several tags.
     const isMatch = query.matchers.every((each) => matches(each, valueOf(each.name)));
-    if (isMatch) response.add(labels, series);
+    if (isMatch) response.add(labels, series, metric.field);
   }
   return response.finish();
 }
@@ -158,7 +159,10 @@ function selectOf(metric: SelectedMetric, query: Selection, literal: Literal): s
         ? stored.map((name) => conditionOn({ ...each, name }, literal))
         : [];
     });
-  const where = [`time >= ${query.from}ms`, `time <= ${query.to}ms`, ...conditions].join(" AND ");
+  // The range includes all of its last millisecond, in which deltas may follow each other.
+  const where = [`time >= ${query.from}ms`, `time < ${query.to + 1}ms`, ...conditions].join(
+    " AND ",
+  );
   const source = literal("identifier", metric.measurement);
   return `SELECT ${columns.join(", ")} FROM ${source} WHERE ${where} GROUP BY *`;
 }
