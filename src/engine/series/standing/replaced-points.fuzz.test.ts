@@ -18,8 +18,8 @@ const queries = [
   "* INTO again FROM whole GROUP BY *",
   "v, w INTO shared FROM p GROUP BY *",
   "v AS x, w AS y INTO shared FROM q WHERE v > 3 GROUP BY *",
-  "sum(v) AS v, sum(w) AS w INTO sums FROM p GROUP BY time(1s), *",
-  "sum(v) AS x INTO nested FROM (SELECT v FROM shared GROUP BY *) GROUP BY time(1s), *",
+  "sum(v) AS v, sum(w) AS w INTO sums FROM p GROUP BY time(10s), *",
+  "sum(v) AS x INTO nested FROM (SELECT v FROM shared GROUP BY *) GROUP BY time(10s), *",
 ];
 
 /** The expected point of each target, given the points of a host in `p` and `q`. */
@@ -59,7 +59,8 @@ async function run(series: SeriesShards, random: SeededRandom): Promise<void> {
     const text = `CREATE CONTINUOUS QUERY q${at} ON db BEGIN SELECT ${select} END`;
     assert.deepEqual(await series.ask(text), []);
   }
-  await time.advance(2000);
+  // After the first scheduled run, all points of the test are late.
+  await time.advance(11_000);
   const model = new Map<string, Fields>();
   for (let round = 0; round < rounds(3, 20); round++) {
     const writes: Promise<unknown>[] = [];
