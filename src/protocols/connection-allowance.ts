@@ -1,13 +1,19 @@
 /** The use of the message allowance by a connection that runs one request at a time. */
 import { SMALL_MESSAGE_BYTES } from "./message-allowance.ts";
-import type { LargeRequest, MessageAllowance, RequestSender } from "./message-allowance.ts";
+import type {
+  LargeRequest,
+  MessageAllowance,
+  ReplyReader,
+  RequestSender,
+} from "./message-allowance.ts";
+import type { ReplyReservation } from "./reply-queue.ts";
 
 /** A connection is not read while a command waits and more than this many bytes are pending. */
 export const INPUT_WAITING_BYTES = 1024 * 1024;
 /** No further command runs while the client has more than this many bytes of unread replies. */
 const OUTPUT_WAITING_BYTES = 4 * 1024 * 1024;
 
-interface AllowanceClient extends RequestSender {
+interface AllowanceClient extends RequestSender, ReplyReader {
   /** Whether the client may be unable to finish sending, because its socket is not being read. */
   isBackedUp(): boolean;
 }
@@ -16,6 +22,7 @@ export class ConnectionAllowance {
   readonly #allowance: MessageAllowance;
   readonly #client: AllowanceClient;
   #request: LargeRequest | undefined;
+  #reservation: ReplyReservation | undefined;
   #unreadBytes = 0;
   #isClosed = false;
 
@@ -60,8 +67,25 @@ export class ConnectionAllowance {
     return this.#allowance.isUsedUp && !this.#client.isBackedUp();
   }
 
+  /**
+   * Returns a promise if a read must drop its reply of `bytes`. When the promise resolves, the read
+   * runs again, and endRepeat() must follow.
+   */
+  postponeReply(bytes: number): Promise<void> | undefined {
+    if (this.#isClosed) return undefined;
+    this.#reservation = this.#allowance.reserveReply(bytes);
+    return this.#reservation?.ready;
+  }
+
+  /** Replaces the reservation of a repeated read with the unread replies, which include its own. */
+  endRepeat(unreadBytes: number): void {
+    this.setUnread(unreadBytes);
+    this.#reservation?.release();
+    this.#reservation = undefined;
+  }
+
   close(): void {
-    this.setUnread(0);
+    this.endRepeat(0);
     this.#release();
     this.#isClosed = true;
   }

@@ -146,3 +146,61 @@ test("MessageAllowance gives the pass to the request with the oldest place", asy
   await clock.advance(1);
   assert.deepEqual(log, ["second of the first"]);
 });
+
+test("MessageAllowance keeps a client that reads one large reply slowly", async () => {
+  const { clock, gauge, allowance, log, client } = smallAllowance();
+  Object.assign(gauge, { isExhausted: true, wouldExhaust: () => true });
+  const sentBytes = () => Math.floor(clock.monotonic() / 3_000) * MiB;
+  allowance.setUnread({ ...client("slow"), sentBytes }, 20 * MiB);
+  await clock.advance(20_000);
+  assert.deepEqual(log, []);
+  allowance.setUnread({ ...client("stalled"), sentBytes: () => MiB }, 20 * MiB);
+  await clock.advance(5_500);
+  assert.deepEqual(log, ["disconnect stalled"]);
+});
+
+/** Returns an allowance with a share of 64 MiB for replies, and logs the reads that it resumes. */
+function replyAllowance() {
+  const fixture = smallAllowance();
+  const read = (name: string, mebibytes: number) => {
+    const reservation = fixture.allowance.reserveReply(mebibytes * MiB);
+    void reservation?.ready.then(() => fixture.log.push(name));
+    return reservation;
+  };
+  return { ...fixture, read };
+}
+
+test("MessageAllowance resumes as many reads as fit in the share of replies", async () => {
+  const { clock, allowance, log, client, read } = replyAllowance();
+  assert.equal(read("larger than the share", 100), undefined);
+  const reader = client("reader");
+  allowance.setUnread(reader, 60 * MiB);
+  const [first] = ["a", "b", "c"].map((name) => read(name, 30));
+  assert.equal(read("fits", 4), undefined);
+  await clock.advance(1_000);
+  assert.deepEqual(log, []);
+  allowance.setUnread(reader, 0);
+  await clock.advance(1_000);
+  assert.deepEqual(log, ["a", "b"]);
+  first?.release();
+  await clock.advance(1);
+  assert.deepEqual(log, ["a", "b", "c"]);
+});
+
+test("no client blocks large replies forever, and none is disconnected for the budget", async () => {
+  for (const [isReading, resumed] of [
+    [false, ["a", "b"]],
+    [true, ["a"]],
+  ] as const) {
+    const { clock, allowance, log, client, read } = replyAllowance();
+    const sentBytes = () => (isReading ? clock.monotonic() : 0);
+    allowance.setUnread({ ...client("reader"), sentBytes }, 100 * MiB);
+    for (const name of "ab") read(name, 10);
+    await clock.advance(4_500);
+    assert.deepEqual(log, []);
+    await clock.advance(1_500);
+    assert.deepEqual(log, resumed);
+    await clock.advance(60_000);
+    assert.deepEqual(log, ["a", "b"]);
+  }
+});

@@ -17,6 +17,8 @@
 import type { Clock, Timer } from "../ports/clock.ts";
 import type { MemoryPressure } from "../ports/memory-gauge.ts";
 import { schedulerOf } from "../ports/scheduler.ts";
+import { ReplyQueue } from "./reply-queue.ts";
+import type { ReplyReservation } from "./reply-queue.ts";
 
 /** Requests and unread replies up to this size are not counted, and never wait. */
 export const SMALL_MESSAGE_BYTES = 256 * 1024;
@@ -25,16 +27,19 @@ const ALLOWANCE_BYTES_MAX = 256 * 1024 * 1024;
 const PART_OF_BUDGET = 1 / 16;
 /** Requests that jobs may be waiting for are read on until waiting ones hold this many allowances. */
 const URGENT_ALLOWANCES = 2;
+/** The share of unread replies, in allowances. Unlike a request, a reply is not copied again. */
+const REPLY_ALLOWANCES = 4;
 /** The memory that is kept free for the replies of commands that have already started. */
 const REPLY_BYTES = 48 * 1024 * 1024;
 const CHECK_MS = 500;
 const PASS_MS = 2_000;
 /** After this time, a running request is a stream or a blocked command, and is not counted. */
 const RUNNING_MS_MAX = 10_000;
-/** A client that has sent or read nothing for this long may be disconnected to save the process. */
+/**
+ * A client that has sent or read nothing for this long may be disconnected to save the process.
+ * The system reports a reader's progress in steps of megabytes, so a second would be too short.
+ */
 const STALLED_MS = 5_000;
-/** The same for a reader that all other requests are waiting for. */
-const SHORTAGE_STALLED_MS = 1_000;
 
 export interface AllowanceGauge extends MemoryPressure {
   readonly budgetBytes: number;
@@ -49,7 +54,10 @@ export interface RequestSender {
   disconnect(): void;
 }
 
-export type ReplyReader = Pick<RequestSender, "disconnect">;
+export interface ReplyReader extends Pick<RequestSender, "disconnect"> {
+  /** Returns a count that grows while the client reads, even in the middle of one reply. */
+  sentBytes?(): number;
+}
 
 /** One large request, from its first counted bytes until it is answered. */
 export interface LargeRequest {
@@ -70,6 +78,10 @@ interface Usage {
   changedAt: number;
 }
 
+interface ReplyUsage extends Usage {
+  sentBytes?: number | undefined;
+}
+
 interface RequestUsage extends Usage {
   readonly sender: RequestSender;
   readonly place: number;
@@ -82,7 +94,8 @@ export class MessageAllowance {
   readonly #clock: Clock;
   readonly #gauge: AllowanceGauge | undefined;
   readonly #requests = new Set<RequestUsage>();
-  readonly #replies = new Map<ReplyReader, Usage>();
+  readonly #replies = new Map<ReplyReader, ReplyUsage>();
+  readonly #replyQueue: ReplyQueue;
   #bytes = 0;
   #lastPlace = 0;
   #pass: { readonly request: RequestUsage; readonly since: number } | undefined;
@@ -94,6 +107,10 @@ export class MessageAllowance {
   constructor(clock: Clock, gauge?: AllowanceGauge) {
     this.#clock = clock;
     this.#gauge = gauge;
+    this.#replyQueue = new ReplyQueue(clock, {
+      bytesMax: () => REPLY_ALLOWANCES * this.#bytesMax,
+      usedBytes: () => this.#movingReplyBytes(),
+    });
   }
 
   get bytes(): number {
@@ -141,7 +158,32 @@ export class MessageAllowance {
     const hasGrown = bytes > usage.bytes;
     this.#resize(usage, isLarge ? bytes : 0);
     if (hasGrown || !isLarge) this.#updateShortage();
+    if (!hasGrown) this.#replyQueue.admit();
     this.#admit();
+  }
+
+  /** Returns undefined if a large reply may be sent now. Otherwise the caller must drop it. */
+  reserveReply(bytes: number): ReplyReservation | undefined {
+    const reservation = this.#replyQueue.reserve(bytes);
+    this.#checkLater();
+    return reservation;
+  }
+
+  /** Stalled clients are left out, because they may never free their memory. */
+  #movingReplyBytes(): number {
+    const now = this.#clock.monotonic();
+    let sum = 0;
+    for (const { bytes, changedAt } of this.#replies.values()) {
+      if (now - changedAt < STALLED_MS) sum += bytes;
+    }
+    return sum;
+  }
+
+  #recordProgress(now: number): void {
+    for (const [reader, usage] of this.#replies) {
+      const sentBytes = reader.sentBytes?.();
+      if (sentBytes !== usage.sentBytes) Object.assign(usage, { sentBytes, changedAt: now });
+    }
   }
 
   get #bytesMax(): number {
@@ -209,7 +251,7 @@ export class MessageAllowance {
   }
 
   #checkLater(): void {
-    if (this.#timer !== undefined || !this.isUsedUp) return;
+    if (this.#timer !== undefined || (!this.isUsedUp && this.#replyQueue.isEmpty)) return;
     this.#timer = this.#clock.after(CHECK_MS, () => this.#check());
   }
 
@@ -220,6 +262,7 @@ export class MessageAllowance {
       const isOld = request.state === "running" && now - request.changedAt >= RUNNING_MS_MAX;
       if (isOld) this.#release(request);
     }
+    this.#recordProgress(now);
     this.#updateShortage();
     const isExhausted = this.#isShort || this.#gauge?.isExhausted === true;
     if (isExhausted) this.#disconnectStalled(now);
@@ -230,6 +273,7 @@ export class MessageAllowance {
       if (isOver) this.#pass = undefined;
     }
     this.#admit();
+    this.#replyQueue.admit();
     this.#checkLater();
   }
 
@@ -240,9 +284,8 @@ export class MessageAllowance {
       const isRead = state === "reading" || state === "passed";
       if (isRead && now - changedAt >= STALLED_MS) stalled.push(sender);
     }
-    const unreadMsMax = this.#isShort ? SHORTAGE_STALLED_MS : STALLED_MS;
     for (const [reader, { changedAt }] of this.#replies) {
-      if (now - changedAt >= unreadMsMax) stalled.push(reader);
+      if (now - changedAt >= STALLED_MS) stalled.push(reader);
     }
     if (this.#gauge?.isExhausted === true) stalled.push(...this.#newestGrowing());
     for (const client of stalled) client.disconnect();

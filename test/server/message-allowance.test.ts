@@ -183,3 +183,64 @@ test("an open transaction does not keep the arguments of an answered request", a
     assert.ok(grown < bytes / 2, `the heap has grown by ${grown} bytes`);
   });
 });
+
+/** Fills the share of unread replies until `free` is called. */
+function fillReplyShare(t: TestContext, { allowance }: ClientRegistry) {
+  const reader = { disconnect() {} };
+  allowance.setUnread(reader, 2 ** 30);
+  const reserve = t.mock.method(allowance, "reserveReply");
+  return {
+    dropped: () => reserve.mock.calls.filter(({ result }) => result !== undefined).length,
+    free: () => allowance.setUnread(reader, 0),
+  };
+}
+
+test("a large RESP read waits for unread replies, while other commands continue", async (t) => {
+  const options = await listenerOptions(t);
+  const listener = await listenResp({ ...options, table: commandTable, nodeName: "a" });
+  t.after(() => listener.close());
+  const open = () => RespConnection.open(listener.port);
+  const [other, getter, ranger] = await Promise.all([open(), open(), open()]);
+  const value = "x".repeat(LARGE_BYTES);
+  const bulk = `$${LARGE_BYTES}\r\n${value}\r\n`;
+  const items = Array.from({ length: 20_000 }, () => "y".repeat(20));
+  await other.check(["MSET", "k", value, "once", value], "+OK\r\n");
+  await other.check(["RPUSH", "list", ...items], ":20000\r\n");
+  const { dropped, free } = fillReplyShare(t, options.clients);
+  getter.ask("INCR n", "GET k", "INCR n");
+  ranger.ask("PING", "LRANGE list 0 -1", "PING");
+  await getter.expect(":1\r\n");
+  await ranger.expect("+PONG\r\n");
+  await until(() => dropped() === 2);
+  await other.check("GET n", "$1\r\n1\r\n");
+  await other.check("GETDEL once", bulk);
+  other.ask("BEGIN", "GET k", "COMMIT");
+  await other.expect(`+OK\r\n${bulk}+OK\r\n`);
+  assert.equal(getter.received + ranger.received, "");
+  free();
+  await getter.expect(`${bulk}:2\r\n`);
+  await ranger.expect(`*20000\r\n${items.map((item) => `$20\r\n${item}\r\n`).join("")}+PONG\r\n`);
+  assert.equal(dropped(), 2);
+  for (const client of [other, getter, ranger]) client.close();
+});
+
+test("a large MongoDB read waits for unread replies, and leaves no cursor behind", async (t) => {
+  const options = await listenerOptions(t);
+  const listener = await listenMongo({ ...options, commands: mongoCommands });
+  const client = new MongoClient(`mongodb://127.0.0.1:${listener.port}/?directConnection=true`);
+  t.after(() => client.close().then(() => listener.close()));
+  const collection = client.db("a").collection("b");
+  await collection.insertMany([1, 2].map((n) => ({ n, text: "x".repeat(LARGE_BYTES) })));
+  const { dropped, free } = fillReplyShare(t, options.clients);
+  const add = t.mock.method(listener.server.cursors, "add");
+  const found = collection.find({}, { batchSize: 1 }).toArray();
+  await until(() => dropped() === 1);
+  const id = add.mock.calls[0]?.result?.id;
+  assert.ok(id !== undefined && !listener.server.cursors.end(id), "the cursor is closed");
+  assert.equal((await collection.findOneAndUpdate({ n: 1 }, { $inc: { n: 2 } }))?.["n"], 1);
+  free();
+  assert.deepEqual(
+    (await found).map(({ n }) => n),
+    [3, 2],
+  );
+});

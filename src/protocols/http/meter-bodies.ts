@@ -4,6 +4,7 @@ import type { FastifyInstance } from "fastify";
 import { isBytes } from "../../base/any-realm.ts";
 import { SMALL_MESSAGE_BYTES } from "../message-allowance.ts";
 import type { LargeRequest, MessageAllowance } from "../message-allowance.ts";
+import { sentBytesOf } from "../sent-bytes.ts";
 import { isBodyStreamedToRoute } from "./read-body.ts";
 import type { RouteBodyConfig } from "./read-body.ts";
 
@@ -28,7 +29,7 @@ export function meterBodies(server: FastifyInstance, allowance: MessageAllowance
 
 function countUnread(response: ServerResponse, bytes: number, allowance: MessageAllowance): void {
   const { socket } = response.req;
-  const reader = { disconnect: () => socket.destroy() };
+  const reader = { disconnect: () => socket.destroy(), sentBytes: () => sentBytesOf(socket) };
   const release = (): void => {
     socket.off("close", release);
     allowance.setUnread(reader, 0);

@@ -78,6 +78,8 @@ export class MongoClient implements Client {
   isProxied = false;
   /** Whether the last command waited for new documents. */
   hasWaited = false;
+  /** Whether a read runs again after its reply was dropped. The limits count it only once. */
+  isRepeating = false;
   /** The topology version in the reply to an awaited hello, until that reply is sent. */
   awaitedVersion: TopologyVersion | undefined;
   /** The topology version in the last reply to a streaming (exhaust) hello. */

@@ -17,9 +17,11 @@
 import type { Timer } from "../../ports/clock.ts";
 import { isTracing } from "../../ports/tracing.ts";
 import { ConnectionAllowance, INPUT_WAITING_BYTES } from "../connection-allowance.ts";
+import { SMALL_MESSAGE_BYTES } from "../message-allowance.ts";
 import type { SuspendedConnectionStore, ClientSocket } from "../open-port.ts";
 import { OutputQueue } from "../resp/output-queue.ts";
 import type { OutputFlushScheduler } from "../resp/output-queue.ts";
+import { sentBytesOf } from "../sent-bytes.ts";
 import { SuspendableSocket } from "../suspendable-socket.ts";
 import { restoreClientState, saveClientState } from "./client-state.ts";
 import type { SavedClientState } from "./client-state.ts";
@@ -30,6 +32,7 @@ import type { CommandLookup } from "./command.ts";
 import { dispatchMongoCommand } from "./dispatch.ts";
 import type { PendingReply } from "./dispatch.ts";
 import type { MongoServer } from "./mongo-server.ts";
+import { closeCursorOfReply } from "./repeatable-read.ts";
 import { encodeReply } from "./request/reply.ts";
 import { errorReply } from "./request/failure.ts";
 import {
@@ -113,6 +116,7 @@ export class MongoConnection implements ClientConnection {
     this.#allowance = new ConnectionAllowance(server.clients.allowance, {
       resume: () => this.#work(),
       disconnect: () => this.destroy(),
+      sentBytes: () => sentBytesOf(socket),
       isBackedUp: () => socket.isPaused() || this.#reader.waitingBytes > INPUT_WAITING_BYTES,
     });
     this.#output = new OutputQueue(socket, turn, {
@@ -304,10 +308,36 @@ export class MongoConnection implements ClientConnection {
     );
     const send = (made: PendingReply): Promise<void> | undefined => {
       this.client.running = undefined;
+      const postponed = this.#dropIfNoRoom(made);
+      if (postponed !== undefined) return this.#repeatRead(message, isCompressed, postponed);
       if (!this.client.hasWaited) this.#reportLatency(requestedAt, made.settled);
       return this.#send(message, made, isCompressed);
     };
     return reply instanceof Promise ? reply.then(send) : send(reply);
+  }
+
+  /** Returns a promise if the reply was dropped. It resolves when the read may run again. */
+  #dropIfNoRoom({ document, isRepeatable, isCut }: PendingReply): Promise<void> | undefined {
+    if (document.length <= SMALL_MESSAGE_BYTES || this.client.isRepeating) return undefined;
+    if (isRepeatable !== true || isCut === true) return undefined;
+    const postponed = this.#allowance.postponeReply(document.length);
+    if (postponed !== undefined) closeCursorOfReply(this.#server, document);
+    return postponed;
+  }
+
+  async #repeatRead(
+    message: RequestMessage,
+    isCompressed: boolean,
+    postponed: Promise<void>,
+  ): Promise<void> {
+    await postponed;
+    this.client.isRepeating = true;
+    try {
+      if (!this.#isDisconnected) await this.#answer(message, isCompressed);
+    } finally {
+      this.client.isRepeating = false;
+      this.#allowance.endRepeat(this.#output.bytes);
+    }
   }
 
   #reportLatency(requestedAt: number, settled: Promise<void> | undefined): void {

@@ -23,6 +23,7 @@ import type { CommandCall, CommandLookup, MongoCommand } from "./command.ts";
 import type { InjectedFailure, RetryableWriteSummary } from "./fail-points.ts";
 import type { MongoServer } from "./mongo-server.ts";
 import { MongoCommandRelay, commandRelayOfServer } from "./relay.ts";
+import { repeatableCommands } from "./repeatable-read.ts";
 import { encodeReply, appendReplyField } from "./request/reply.ts";
 import type { CommandReply } from "./request/reply.ts";
 import { targetCollectionName, CommandArguments } from "./request/arguments.ts";
@@ -50,6 +51,8 @@ export interface PendingReply {
   readonly instead: (error: unknown) => Buffer;
   /** Whether a fail point requires closing the connection without a reply. */
   readonly isCut?: boolean | undefined;
+  /** Whether the reply may be dropped and the command run again. See repeatable-read.ts. */
+  readonly isRepeatable?: boolean | undefined;
 }
 
 /** Runs a command. It never throws; errors become error replies. */
@@ -87,8 +90,8 @@ export function dispatchMongoCommand(
       );
     }
     const done = begin(unboundCall, command);
-    const reply = andThen(done, ({ document, context, isCut }) => {
-      return { document, settled: context.settled(), instead: failed, isCut };
+    const reply = andThen(done, ({ document, context, isCut, isRepeatable }) => {
+      return { document, settled: context.settled(), instead: failed, isCut, isRepeatable };
     });
     return reply instanceof Promise ? reply.catch(fail) : reply;
   } catch (error) {
@@ -116,6 +119,7 @@ interface CommandOutcome {
   /** The context that tracks the command's reads and writes. */
   readonly context: SessionCallContext;
   readonly isCut?: boolean | undefined;
+  readonly isRepeatable?: boolean | undefined;
 }
 
 const noErrorContext: ErrorLabelContext = {};
@@ -337,7 +341,8 @@ function perform(call: CommandCall, command: MongoCommand): MaybePromise<Command
   const collection = targetCollectionName(args);
   client.running = { name, database, collection, writes, since: server.clock.monotonic() };
   const { limits } = server.engine;
-  if (limits?.isOn === true) enforceCommandLimits(call, { command, operations }, limits);
+  if (limits?.isOn === true && !client.isRepeating)
+    enforceCommandLimits(call, { command, operations }, limits);
   const admitted = server.clients.pause.holds(writes) ?? (writes ? context.room() : undefined);
   const isWrite = writes || command.endsTransaction === true;
   let begunAt: number | undefined;
@@ -358,7 +363,8 @@ function perform(call: CommandCall, command: MongoCommand): MaybePromise<Command
       unmet === undefined ? fields : appendReplyField(fields, ["writeConcernError", unmet]);
     const unseenSince = popOldestMissedChangeTime(context);
     const at = isWrite ? begunAt : begunAt && Math.min(begunAt, unseenSince);
-    return { document: encodeReply(answer, server.time.fields(at)), context };
+    const isRepeatable = !writes && transaction === undefined && repeatableCommands.has(name);
+    return { document: encodeReply(answer, server.time.fields(at)), context, isRepeatable };
   });
 }
 

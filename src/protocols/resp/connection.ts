@@ -19,7 +19,9 @@
 import { nextSlice } from "../../ports/scheduler.ts";
 import { isTracing } from "../../ports/tracing.ts";
 import { ConnectionAllowance, INPUT_WAITING_BYTES } from "../connection-allowance.ts";
+import { SMALL_MESSAGE_BYTES } from "../message-allowance.ts";
 import type { SuspendedConnectionStore, ClientSocket } from "../open-port.ts";
+import { sentBytesOf } from "../sent-bytes.ts";
 import { SuspendableSocket } from "../suspendable-socket.ts";
 import { useSharedReadBuffer } from "../shared-read-buffer.ts";
 import { restoreClientState, saveClientState } from "./client-state.ts";
@@ -42,6 +44,7 @@ import {
   defaultRequestLimits,
   unauthenticatedRequestLimits,
 } from "./parser.ts";
+import { isRepeatableRead } from "./repeatable-read.ts";
 import { errorReplyText } from "./reply-error.ts";
 import { ReplyWriter } from "./reply-writer.ts";
 import type { SharedReplyBuffer } from "./reply-writer.ts";
@@ -93,6 +96,8 @@ export class RespServerConnection implements ClientConnection {
   #delaysPushes = false;
   /** Whether the next command is delayed by a pause, an exclusive transaction or backpressure. */
   #held = false;
+  /** Resolves when the command that has just dropped its reply may run again. */
+  #postponed: Promise<void> | undefined;
   /** The last command name, cached together with the result of its lookup. */
   #lastName: Buffer | undefined;
   #lastSpec: CommandSpec | undefined;
@@ -130,6 +135,7 @@ export class RespServerConnection implements ClientConnection {
     this.#allowance = new ConnectionAllowance(server.clients.allowance, {
       resume: () => this.#work(),
       disconnect: () => this.destroy(),
+      sentBytes: () => sentBytesOf(socket),
       isBackedUp: () => socket.isPaused() || this.#parser.waitingBytes > INPUT_WAITING_BYTES,
     });
     this.#output = new OutputQueue(socket, turn, {
@@ -387,11 +393,30 @@ export class RespServerConnection implements ClientConnection {
     const done = this.#dispatch(request);
     if (done === undefined) {
       if (since !== undefined) this.#timer.stop(this.client, request, since);
-      return undefined;
+      return this.#postponed && this.#repeat(request);
     }
     if (this.#blocked) return done;
     const begunAt = since ?? this.#server.clock.monotonic();
-    return done.then(() => this.#timer.stop(this.client, request, begunAt));
+    return done.then(() => {
+      this.#timer.stop(this.client, request, begunAt);
+      return this.#postponed && this.#repeat(request);
+    });
+  }
+
+  /** Runs a read again, once there is memory for the reply that it has dropped. */
+  async #repeat({ name, spec, args }: RespRequest): Promise<void> {
+    const postponed = this.#postponed;
+    this.#postponed = undefined;
+    this.#writePushes();
+    this.#flush();
+    this.#held = true;
+    await postponed;
+    await (spec && admissionOf(this.client, { spec, args }));
+    await this.#turns.admit(spec, -1);
+    this.#held = false;
+    if (this.#isClosed) return;
+    await this.#runTimed({ name, spec, args, isRepeat: true }, this.#server.clock.monotonic());
+    this.#allowance.endRepeat(this.#output.bytes + this.#reply.length);
   }
 
   /** Dispatches one command, and does the bookkeeping for its reply. */
@@ -409,7 +434,7 @@ export class RespServerConnection implements ClientConnection {
     if (done === undefined) {
       const forwarded = this.#forwarder?.afterLocalCommand(request, before, errors);
       if (forwarded !== undefined) return forwarded;
-      this.#replied(this.#flushes === flushes ? before : 0);
+      this.#keepOrDropReply(request, this.#flushes === flushes ? before : 0);
       return undefined;
     }
     this.#blocked = request.spec?.flags.includes("blocking") === true;
@@ -418,9 +443,18 @@ export class RespServerConnection implements ClientConnection {
     return done.then(() => {
       const forwarded = this.#forwarder?.afterLocalCommand(request, 0, errors);
       if (forwarded !== undefined) return forwarded;
-      this.#replied(0);
+      this.#keepOrDropReply(request, 0);
       return undefined;
     });
+  }
+
+  #keepOrDropReply(request: RespRequest, before: number): void {
+    const bytes = this.#reply.length - before;
+    if (bytes > SMALL_MESSAGE_BYTES && isRepeatableRead(this.client, request)) {
+      this.#postponed = this.#allowance.postponeReply(bytes);
+    }
+    if (this.#postponed === undefined) this.#replied(before);
+    else this.#reply.truncate(before);
   }
 
   /**

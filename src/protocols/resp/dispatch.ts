@@ -35,6 +35,8 @@ export interface RespRequest {
   counts?: PerCommandCounters | undefined;
   /** The thrown error, if the request failed. */
   failure?: unknown;
+  /** Whether the request runs again after its reply was dropped. The limits count it only once. */
+  readonly isRepeat?: boolean;
 }
 
 /** The maximum length of an unknown command's name in an error message. */
@@ -136,7 +138,8 @@ function writesRemotely({ group, name }: CommandSpec): boolean {
   return group === "document" || runWriteCommands.has(name) || name === "EVENT.BATCH";
 }
 
-function checkRequest(client: RespClient, { name, spec, args }: RespRequest): CommandSpec {
+function checkRequest(client: RespClient, request: RespRequest): CommandSpec {
+  const { name, spec, args, isRepeat } = request;
   const refusal = refusalOf(client, spec, args.length + 1);
   try {
     if (refusal !== undefined || spec === undefined) throw refusal ?? unknownCommand(name);
@@ -146,7 +149,8 @@ function checkRequest(client: RespClient, { name, spec, args }: RespRequest): Co
     checkAllowedInTransaction(client, spec, args);
     if (client.queue !== undefined) client.router?.checkQueued?.({ name, spec, args });
     const { limits } = client.server;
-    if (limits?.isOn === true) enforceCommandLimits(client, limits, { name, spec, args });
+    if (limits?.isOn === true && isRepeat !== true)
+      enforceCommandLimits(client, limits, { name, spec, args });
     return spec;
   } catch (error) {
     client.queue?.markFailed();

@@ -97,6 +97,13 @@ export class ReplyWriter {
     if (this.pushedAt >= length) this.pushedAt = -1;
   }
 
+  /** Like rewind(), but moves the remaining bytes so that they do not keep a large buffer alive. */
+  truncate(length: number): void {
+    this.rewind(length);
+    const kept = this.take();
+    if (kept !== undefined) this.raw(kept);
+  }
+
   /** Returns the bytes written since the last call, or undefined if there are none. */
   take(): Buffer | undefined {
     const { length } = this;

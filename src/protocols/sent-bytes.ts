@@ -1,0 +1,18 @@
+/**
+ * Measures the progress of a socket in the middle of a large write, which Node reports only when it
+ * is complete. This reads the private fields that Node's own socket timeout uses.
+ */
+
+interface Handle {
+  /** The TCP handle below a TLS handle. */
+  readonly _parent?: Handle | null;
+  readonly bytesWritten?: number;
+  readonly writeQueueSize?: number;
+}
+
+/** Returns how many bytes the system has accepted so far, or 0 for a relayed or closed socket. */
+export function sentBytesOf(socket: object): number {
+  const outer = Reflect.get(socket, "_handle") as Handle | null | undefined;
+  const handle = outer?._parent ?? outer;
+  return (handle?.bytesWritten ?? 0) - (handle?.writeQueueSize ?? 0);
+}
