@@ -132,3 +132,16 @@ test("while memory is short, long requests run in the order of their start", asy
   await Promise.all([...long, late]);
   assert.equal(log.join(""), "abcdabaabb-cccddd");
 });
+
+test("while the budget is nearly used, only seven long requests share the slices", async () => {
+  const { scheduler, log, request } = setUp();
+  scheduler.watchMemory({ isShort: false, isHigh: true });
+  const long: Promise<void>[] = [];
+  for (const name of "abcdefghi") {
+    long.push(request(workOf(name), 4));
+    await Promise.resolve();
+  }
+  await Promise.all(long);
+  assert.match(log.join(""), /^aaaabbbb/);
+  assert.ok(log.indexOf("e") < log.lastIndexOf("d"), "the last seven rotate");
+});

@@ -31,6 +31,13 @@ const YOUNG_SLICES = 20;
 const FREE_TURNS = { count: 4, ms: 1 };
 /** While memory is short, no request begins if this many long ones are waiting. */
 const WAITING_IN_SHORTAGE_MAX = 3;
+/** While only the budget is nearly used, this many long requests still share the slices. */
+const ROTATING_UNDER_PRESSURE_MAX = 7;
+
+interface MemoryState {
+  readonly isShort: boolean;
+  readonly isHigh?: boolean;
+}
 
 /** What is running, for fairness and for reports. */
 export interface Work {
@@ -74,7 +81,7 @@ export class Scheduler {
   readonly #upkeep = new RotatingQueue<Waiter>();
   /** Takes the waiters of #young and #long while memory is short. */
   readonly #serial = new OldestFirstQueue<Waiter>(({ task }) => task.number ?? 0);
-  #memory: { readonly isShort: boolean } | undefined;
+  #memory: MemoryState | undefined;
   #requestCount = 0;
   /** The order in which the queues get slices. An empty queue passes its slice to the next. */
   readonly #shares = [this.#young, this.#upkeep, this.#young, this.#long, this.#upkeep];
@@ -125,7 +132,7 @@ export class Scheduler {
     this.#areRequestsHeld = isHeld;
   }
 
-  watchMemory(memory: { readonly isShort: boolean }): void {
+  watchMemory(memory: MemoryState): void {
     this.#memory = memory;
   }
 
@@ -252,7 +259,9 @@ export class Scheduler {
 
   /** Moves the waiting long requests to the queues that the state of the memory calls for. */
   #sortWaiters(): void {
-    const isShort = this.#longRequests > 0 && this.#memory?.isShort === true;
+    const count = this.#longRequests;
+    const isCrowded = count > ROTATING_UNDER_PRESSURE_MAX && this.#memory?.isHigh === true;
+    const isShort = isCrowded || (count > 0 && this.#memory?.isShort === true);
     for (const queue of isShort ? [this.#young, this.#long] : [this.#serial]) {
       for (let waiter = queue.shift(); waiter !== undefined; waiter = queue.shift()) {
         if (isShort) this.#serial.push(waiter);
