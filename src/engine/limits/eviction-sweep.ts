@@ -4,6 +4,9 @@
  * fifth of the previous round. That reads about five keys per eviction, as Redis does with its
  * default `maxmemory-samples`.
  *
+ * The fifth is measured in the bytes that the sweep reads. If it were a fifth of the keys, a round
+ * could read many large new values only to evict a few small old ones.
+ *
  * Redis compares random keys, which an ordered tree cannot pick. Comparing neighbours instead would
  * evict from a prefix whose keys are all in use.
  */
@@ -41,49 +44,52 @@ export class EvictionSweep {
   readonly #space: Keyspace;
   #next: Key;
   #rankMax = 0;
-  /** The rank of every `#stride`th key that this round has kept. */
+  /** The rank of every `#stride`th byte that this round has kept. */
   #samples: number[] = [];
   #stride = 1;
-  #kept = 0;
+  #bytesToSample = 0;
 
   constructor(space: Keyspace) {
     this.#space = space;
     this.#next = space.headers;
   }
 
-  /** Visits the next few keys, and returns the number of bytes that it has read. */
-  step(view: ReadView, visitor: SweepVisitor): number {
+  /** Visits the next few keys. */
+  step(view: ReadView, visitor: SweepVisitor): void {
     const { headers, headersEnd } = this.#space;
     const rankMax = this.emptyRounds > EMPTY_ROUNDS_MAX ? Infinity : this.#rankMax;
     let rows = 0;
     let bytes = 0;
     for (const [name, row] of view.range(this.#next, headersEnd)) {
       this.#next = `${name}\0`;
-      bytes += name.length + row.length;
+      const rowBytes = name.length + row.length;
+      bytes += rowBytes;
       const key = { key: keyNameFromHeader(name.slice(headers.length), row), row };
       const rank = visitor.rank(key);
-      if (rank !== undefined && rank > rankMax) this.#sample(rank);
-      else if (rank !== undefined && !visitor.choose(key)) return bytes;
-      if (++rows >= STEP.rows || bytes >= STEP.bytes) return bytes;
+      if (rank !== undefined && rank > rankMax) this.#sample(rank, rowBytes);
+      else if (rank !== undefined && !visitor.choose(key)) return;
+      if (++rows >= STEP.rows || bytes >= STEP.bytes) return;
     }
     this.#endRound(Math.min(visitor.keysPerEviction, KEYS_PER_EVICTION_MAX));
-    return bytes;
   }
 
-  #sample(rank: number): void {
-    if (this.#kept++ % this.#stride !== 0 || this.#samples.push(rank) < SAMPLES_MAX) return;
-    this.#samples = this.#samples.filter((_, at) => at % 2 === 0);
-    this.#stride *= 2;
+  #sample(rank: number, bytes: number): void {
+    this.#bytesToSample -= bytes;
+    while (this.#bytesToSample < 0) {
+      this.#bytesToSample += this.#stride;
+      if (this.#samples.push(rank) < SAMPLES_MAX) continue;
+      this.#samples = this.#samples.filter((_, at) => at % 2 === 0);
+      this.#stride *= 2;
+    }
   }
 
   #endRound(keysPerEviction: number): void {
     const sorted = this.#samples.sort((a, b) => a - b);
-    const at = Math.min(Math.floor(sorted.length / keysPerEviction), sorted.length - 1);
-    this.#rankMax = sorted[at] ?? 0;
+    this.#rankMax = sorted[Math.floor((sorted.length - 1) / keysPerEviction)] ?? 0;
     this.#next = this.#space.headers;
     this.#samples = [];
     this.#stride = 1;
-    this.#kept = 0;
+    this.#bytesToSample = 0;
     this.emptyRounds++;
   }
 }
