@@ -67,6 +67,13 @@ type WriteGuard = (
   prepared?: PreparedWrite,
 ) => WriteOutcomeListener | void;
 
+/** Delays writers while the eviction of a cache is behind. */
+export interface CacheWriters {
+  /** Implements Shard.room(). */
+  admit(namespace: string | undefined): Promise<void> | undefined;
+  isCache(namespace: string): boolean;
+}
+
 export class Shard {
   /** Decides which of several conflicting transactions goes first. */
   readonly retryPriorities: RetryPriorityRegistry;
@@ -77,6 +84,7 @@ export class Shard {
   readonly watched = new RowWatchRegistry();
   /** The cleanups that writers of keys and documents must not outrun. See room(). */
   readonly backlogs: UpkeepBacklog[] = [];
+  cacheWriters: CacheWriters | undefined;
   /** A final check of each operation before its writes are applied. */
   guard: WriteGuard | undefined;
   /** Replaces `guard` for writes that have already passed it, possibly on another shard. */
@@ -354,6 +362,11 @@ export class Shard {
     return this.#executeAfter(this.room(), operation);
   }
 
+  /** Works like execute() for a caller that has just waited for room(). */
+  executeNow<T>(operation: (tx: Transaction) => T): Promise<T> {
+    return this.#executeAfter(undefined, operation);
+  }
+
   /** Works like execute() for a step of a cleanup. One that is behind does not wait for the disk. */
   executeUpkeep<T>(backlog: UpkeepBacklog, operation: (tx: Transaction) => T): Promise<T> {
     return this.#executeAfter(this.backpressure(), operation, !backlog.isBehind);
@@ -391,9 +404,16 @@ export class Shard {
   /**
    * Works like backpressure(), and also waits for cleanups that are behind. Firing, delivering and
    * acknowledging events do not use it, so that they stay on time.
+   *
+   * A writer of keys passes their `namespace`, and then also waits for its eviction. Writers of
+   * other namespaces can overtake it, so it must delay the later calls of its own client.
    */
-  room(): Promise<void> | undefined {
+  room(namespace?: string): Promise<void> | undefined {
     if (this.#operation.running) return this.#failNestedWait();
+    return this.cacheWriters ? this.cacheWriters.admit(namespace) : this.roomWithoutCaches();
+  }
+
+  roomWithoutCaches(): Promise<void> | undefined {
     // All writers wait for the same promise, which keeps them in order.
     if (this.#held === undefined && this.backlogs.some((backlog) => backlog.room())) {
       const all = Promise.all(this.backlogs.map((backlog) => backlog.room()));

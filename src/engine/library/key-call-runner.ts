@@ -5,7 +5,8 @@ import type { CallGate } from "../common/call-gate.ts";
 import type { Session } from "../sessions/session.ts";
 
 export interface KeyCallRunner {
-  execute<T>(operation: (tx: Transaction) => T): Promise<T>;
+  /** A write of keys passes `gate`, and holds it while it waits for an eviction. */
+  execute<T>(operation: (tx: Transaction) => T, gate?: CallGate): Promise<T>;
   /**
    * Runs a call that may take several time slices, with a session in the call's namespace. It holds
    * `gate` until it has taken effect.
@@ -25,8 +26,13 @@ export class AutocommitKeyCallRunner implements KeyCallRunner {
     this.#namespace = namespace;
   }
 
-  execute<T>(operation: (tx: Transaction) => T): Promise<T> {
-    return this.#shard.executeWhenRoom(operation);
+  execute<T>(operation: (tx: Transaction) => T, gate?: CallGate): Promise<T> {
+    const shard = this.#shard;
+    if (gate !== undefined && shard.cacheWriters?.isCache(this.#namespace) === true) {
+      const room = shard.room(this.#namespace);
+      if (room !== undefined) return gate.after(room, () => shard.executeNow(operation));
+    }
+    return shard.executeWhenRoom(operation);
   }
 
   inSession<T>(run: (session: Session) => T | Promise<T>, gate?: CallGate): Promise<T> {
@@ -40,7 +46,7 @@ export class AutocommitKeyCallRunner implements KeyCallRunner {
       await session.settled();
       return result;
     };
-    const room = this.#shard.room();
+    const room = this.#shard.room(gate && this.#namespace);
     if (room === undefined) return start();
     return gate === undefined ? room.then(start) : gate.after(room, start);
   }

@@ -62,7 +62,12 @@ export const createNamespaceKeysApi = createApiFromOperations<KeysApi, Target, K
       // A call with invalid arguments takes the usual path, which rejects it.
       const stepped = tryOrUndefined(() => findSteppedKeyCall(name, args));
       if (stepped !== undefined) return runStepped(target, stepped);
-      return execute(target, (tx, keys) => call(createTransactionKeysApi(tx, keys), args));
+      const writeGate = operation.writes(args) ? target.gate?.() : undefined;
+      return execute(
+        target,
+        (tx, keys) => call(createTransactionKeysApi(tx, keys), args),
+        writeGate,
+      );
     };
     return withBlockingRetry(name, run);
   },
@@ -123,9 +128,10 @@ async function* scan(target: Target, options: KeyScanOptions): AsyncGenerator<Bu
 function execute<T>(
   target: Target,
   run: (tx: Transaction, keys: KeyOperationContext) => T,
+  gate?: CallGate,
 ): Promise<T> {
   const { runner, namespace } = target;
-  return runner.execute((tx) => run(tx, resolveKeyContext(tx, target, namespace)));
+  return runner.execute((tx) => run(tx, resolveKeyContext(tx, target, namespace)), gate);
 }
 
 /**

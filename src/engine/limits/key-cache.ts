@@ -30,6 +30,8 @@ const SIZE_SAMPLES = 64;
 /** After this many rounds without an eviction, the remaining keys are all locked. */
 const EMPTY_ROUNDS_MAX = 6;
 const LARGE_KEYS_MAX = 64;
+/** Writers wait once they have exceeded the size by this much. docs/guides/cache.md states it. */
+const DEBT_MAX = { share: 1 / 32, leastBytes: 64 * 1024 };
 
 export interface KeyCacheDependencies {
   readonly shard: Shard;
@@ -63,6 +65,11 @@ export class KeyCache {
   #sweep: EvictionSweep;
   /** The header rows of recently written keys that may be larger than the whole cache. */
   readonly #large = new Set<Key>();
+  /**
+   * The part of the excess that writers have caused. They do not wait for all of the rest, which
+   * can be very large after the size was lowered.
+   */
+  #debtBytes = 0;
 
   constructor(deps: KeyCacheDependencies, namespaceId: number, settings: CacheSettings) {
     this.#deps = deps;
@@ -123,6 +130,21 @@ export class KeyCache {
     return Math.max(maxBytes - others, maxBytes / shards);
   }
 
+  get excessBytes(): number {
+    return Math.max(0, this.rows.bytes - this.ownBytesMax);
+  }
+
+  /** Whether writers must wait for the eviction. */
+  get isBehind(): boolean {
+    const debtMax = Math.max(DEBT_MAX.leastBytes, this.ownBytesMax * DEBT_MAX.share);
+    return Math.min(this.#debtBytes, this.excessBytes) > debtMax;
+  }
+
+  /** Must be called after `rows` has counted the change. */
+  addDebt(bytes: number): void {
+    this.#debtBytes = Math.max(0, Math.min(this.#debtBytes + bytes, this.excessBytes));
+  }
+
   get mustEvict(): boolean {
     return this.ownBytes > this.ownBytesMax && this.#hasEvictableKeys;
   }
@@ -142,9 +164,10 @@ export class KeyCache {
     const { maxBytes: max, policy } = this.#settings;
     const usedBytes = this.usage.bytes + unreported;
     if (usedBytes <= max) return;
-    // An empty shard has nothing to evict, but the other shards make room.
-    const othersEvict = policy === "allkeys-lru" && this.ownBytes <= this.ownBytesMax;
-    if (othersEvict || (this.#hasEvictableKeys && !this.hasFailed)) return;
+    // Other shards make room for an empty one, and the keys of unfinished writes can be evicted soon.
+    const evictsAll = policy === "allkeys-lru";
+    if (evictsAll && this.ownBytes <= this.ownBytesMax) return;
+    if ((evictsAll || this.#hasEvictableKeys) && !this.hasFailed) return;
     let overdraftBytes = this.overdraft.bytes;
     for (const other of this.elsewhere.values()) overdraftBytes += other.overdraftBytes ?? 0;
     if (mayOverdraw(growth, { max, usedBytes, overdraftBytes })) return;
@@ -163,21 +186,24 @@ export class KeyCache {
     if (largest !== undefined) this.#large.add(largest[0]);
   }
 
-  /** Reads the next few keys and evicts the chosen ones. Throws what Shard.run() throws. */
-  evictSome(): { readonly readBytes: number; readonly freedBytes: number } {
+  /**
+   * Reads the next few keys, evicts the chosen ones, and returns their number. Throws what
+   * Shard.run() throws.
+   */
+  evictSome(): number {
     const { shard, keys: watcher } = this.#deps;
     // At time 0 no key has expired, so each one is measured.
     const keys: KeyOperationContext = { space: this.space, now: 0, watcher };
     const oversized = this.#takeOversized(keys);
     if (oversized !== undefined) {
       this.#evict(keys, [oversized]);
-      return { readBytes: 0, freedBytes: oversized.bytes };
+      return 1;
     }
     const wanted = Math.min(BATCH.bytes, this.ownBytes - this.ownBytesMax);
     const victims: Victim[] = [];
     let freedBytes = 0;
     let elements = 0;
-    const readBytes = this.#sweep.step(shard.tip, {
+    this.#sweep.step(shard.tip, {
       keysPerEviction: this.#deps.keysPerEviction(),
       rank: (key) => this.#rankOf(key),
       choose: ({ key, row }) => {
@@ -190,7 +216,7 @@ export class KeyCache {
       },
     });
     if (victims.length > 0) this.#evict(keys, victims);
-    return { readBytes, freedBytes };
+    return victims.length;
   }
 
   /** A key that cannot fit goes first. In its turn, it would go only after all the others. */
@@ -231,6 +257,8 @@ export class KeyCache {
     const uncounted = victims.reduce((sum, { bytes }) => sum + bytes, this.rows.bytes - before);
     if (lastRows !== undefined && this.rows.isDue && uncounted > 0)
       this.rows.estimate(lastRows, -uncounted);
+    // Only half of it pays the debt, so that the rest of the excess shrinks under any load.
+    this.addDebt((this.rows.bytes - before) / 2);
   }
 
   get #hasEvictableKeys(): boolean {

@@ -19,8 +19,9 @@ import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { WarningThrottle } from "../common/warning-throttle.ts";
 import type { CacheSettings, CacheStatus } from "../keys/namespaces-api.ts";
-import type { NamespaceCaches } from "../keys/namespaces-service.ts";
+import type { NamespaceCaches, NamespacesService } from "../keys/namespaces-service.ts";
 import type { SharedKeyspaceServices } from "../keys/shared-keyspace-services.ts";
+import { CacheWriterQueue } from "./cache-writer-queue.ts";
 import { DEFAULT_KEYS_PER_EVICTION } from "./eviction-sweep.ts";
 import { KeyCache } from "./key-cache.ts";
 import { KeyRecency } from "./key-recency.ts";
@@ -29,19 +30,13 @@ import { limitsPrefix } from "./limit-subject-store.ts";
 const prefix: Key = `${limitsPrefix}caches:`;
 export const CACHES_MAX = 10_000;
 const noCache: CacheSettings = { maxBytes: 0, policy: "noeviction" };
-/** The number of bytes that count as one item of the backlog. */
-const ITEM_BYTES = 256;
-/**
- * Reading this many bytes counts as evicting one, so that writers continue while the sweep passes
- * keys that are in use. In one round, the cache then grows by at most a 32nd.
- */
-const READ_BYTES_PER_BYTE = 16;
 const RETRY_MS = 100;
 
 export interface KeyCachesDependencies {
   readonly shard: Shard;
   readonly clock: Clock;
   readonly keys: SharedKeyspaceServices;
+  readonly namespaces: NamespacesService;
   readonly warnings: WarningThrottle;
   /** Returns the name of a node that runs an earlier release, if any. */
   readonly olderNode?: (() => string | undefined) | undefined;
@@ -52,8 +47,10 @@ export class KeyCaches implements NamespaceCaches {
   readonly active = new Map<number, KeyCache>();
   /** Redis' `maxmemory-samples`. It applies to all caches, and is not stored. */
   keysPerEviction = DEFAULT_KEYS_PER_EVICTION;
+  readonly writers: CacheWriterQueue;
   readonly #deps: KeyCachesDependencies;
   readonly #onChange: () => void;
+  /** Only rotates the caches. Writers wait in `writers`, for their own cache. */
   readonly #backlog: UpkeepBacklog;
   /** The stored text of each setting. A policy can be set without a size. */
   #stored = new Map<number, string>();
@@ -69,7 +66,13 @@ export class KeyCaches implements NamespaceCaches {
     this.#deps = deps;
     this.#onChange = onChange;
     this.#backlog = new UpkeepBacklog(deps.clock, "eviction of keys");
-    deps.shard.backlogs.push(this.#backlog);
+    this.writers = deps.shard.cacheWriters = new CacheWriterQueue({
+      shard: deps.shard,
+      clock: deps.clock,
+      hasCaches: () => this.#isRunning && this.active.size > 0,
+      cacheOf: (namespace) => this.#cacheOf(namespace),
+      evicting: this.#evicting,
+    });
     this.#load(deps.shard.tip);
     deps.shard.attach({ rebuild: (view) => this.reload(view) });
   }
@@ -83,6 +86,9 @@ export class KeyCaches implements NamespaceCaches {
   close(): void {
     this.#isRunning = false;
     this.#retry?.cancel();
+    // An eviction may be waiting for the end of a pause.
+    this.#evicting.clear();
+    this.writers.resume();
   }
 
   reload(view: ReadView): void {
@@ -120,9 +126,8 @@ export class KeyCaches implements NamespaceCaches {
 
   /** Called for each write that makes a cache larger, before it is applied. */
   grown(cache: KeyCache, bytes: number): void {
-    if (cache.rows.bytes <= cache.ownBytesMax || cache.settings.policy === "noeviction") return;
-    this.#backlog.added(bytes / ITEM_BYTES);
-    this.#wake(cache);
+    cache.addDebt(bytes);
+    if (cache.excessBytes > 0 && cache.settings.policy !== "noeviction") this.#wake(cache);
   }
 
   /** Starts evicting wherever a measurement, a setting or another shard has made it necessary. */
@@ -136,6 +141,12 @@ export class KeyCaches implements NamespaceCaches {
       rows.restart();
       for (const [shard, usage] of elsewhere) elsewhere.set(shard, { ...usage, bytes: 0 });
     }
+  }
+
+  #cacheOf(namespace: string): KeyCache | undefined {
+    if (this.active.size === 0) return undefined;
+    const found = this.#deps.namespaces.findNewest(namespace);
+    return found && this.active.get(found.id);
   }
 
   #checkNodes(): void {
@@ -209,7 +220,9 @@ export class KeyCaches implements NamespaceCaches {
         if (wait !== undefined) await wait;
         if (!isActive() || !cache.mustEvict) return;
         if (cache.takeIsBlocked()) return this.#retryLater();
-        yield evictUnlessLocked(cache);
+        const evicted = evictUnlessLocked(cache);
+        this.writers.resume();
+        yield evicted;
       }
     } catch (error) {
       const { kind, message } = toCronosError(error);
@@ -218,6 +231,7 @@ export class KeyCaches implements NamespaceCaches {
       this.#retryLater();
     } finally {
       this.#evicting.delete(cache);
+      this.writers.resume();
     }
   }
 
@@ -230,11 +244,10 @@ export class KeyCaches implements NamespaceCaches {
   }
 }
 
-/** Returns the progress in items of the backlog. Locked keys are left for the next round. */
+/** Returns the number of evicted keys. Locked keys are left for the next round. */
 function evictUnlessLocked(cache: KeyCache): number {
   try {
-    const { readBytes, freedBytes } = cache.evictSome();
-    return Math.max(freedBytes, readBytes / READ_BYTES_PER_BYTE) / ITEM_BYTES;
+    return cache.evictSome();
   } catch (error) {
     if (error instanceof RowsLockedError) return 0;
     throw error;

@@ -331,6 +331,7 @@ export class QuotaEnforcer {
     const { overdraft } = isCache ? owner : owner.subject;
     const isFull = isCache ? owner.isFull : isOverQuota(owner, change.bytes);
     overdraft.note(ownBytes, { isFull });
+    if (isCache && change.adds) this.#caches.writers.noteWrite(owner);
     const listener = owner.rows?.add(change);
     if (isCache && change.adds) {
       owner.noteWrite(change);

@@ -217,8 +217,8 @@ export class SessionCallContext {
   }
 
   /** Returns a promise to await before the next write() if the shard is applying backpressure. */
-  room(): Promise<void> | undefined {
-    return this.transaction === undefined ? this.#state.shard.room() : undefined;
+  room(keysNamespace?: string): Promise<void> | undefined {
+    return this.transaction === undefined ? this.#state.shard.room(keysNamespace) : undefined;
   }
 
   /** Like room(), for a write of events, which does not wait for the expiry of other data. */

@@ -383,8 +383,9 @@ export class Session {
     this.#watches.clear();
   }
 
-  room(): Promise<void> | undefined {
-    return this.#context.room();
+  /** Returns a promise to await before a write of keys. See Shard.room(). */
+  room(namespace = this.namespaceName): Promise<void> | undefined {
+    return this.#context.room(namespace);
   }
 
   settled(): Promise<void> | undefined {

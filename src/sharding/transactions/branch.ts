@@ -440,6 +440,8 @@ export class TransactionBranch {
       const position = await this.session.commit(transaction, token, async (operation) => {
         // An exclusive transaction may have begun while the writes were staged.
         if (waitsForCapacity && open.isLong) await shard.backpressure();
+        const room = waitsForCapacity && open.purpose !== "move" ? this.#roomInCache() : undefined;
+        if (room !== undefined) await room;
         this.#stillOpen(open);
         assert(locks.isHeld(lock), "A branch must hold its lock when it prepares or commits");
         let result: ReturnType<typeof operation> | undefined;
@@ -454,6 +456,13 @@ export class TransactionBranch {
       this.#failedRows = transaction.failed && open.rows;
       if (this.#open === open) this.rollback();
     }
+  }
+
+  /** Waiting with locks cannot deadlock, because writers continue if only locked keys are left. */
+  #roomInCache(): Promise<void> | undefined {
+    const { shard } = this.#host;
+    const { namespaceName } = this.session;
+    return shard.cacheWriters?.isCache(namespaceName) ? shard.room(namespaceName) : undefined;
   }
 
   /**

@@ -212,7 +212,7 @@ async function operate(
   const { session } = branch;
   const { namespace, name, args } = request;
   const ready =
-    routes.whenVersion(request.version) ?? (request.isWrite ? session.room() : undefined);
+    routes.whenVersion(request.version) ?? (request.isWrite ? session.room(namespace) : undefined);
   if (ready !== undefined) await ready;
   if (session.namespaceName !== namespace) session.enterNamespace(namespace);
   session.assumed = request.assumed;
@@ -228,12 +228,12 @@ async function operate(
 /** A transaction does not wait, because it may hold locks that the sliced write needs. */
 function waitForSlicedWrite(
   session: Session,
-  { keys = [], isWrite, transaction }: KeyOperationRequest,
+  { keys = [], isWrite, transaction, namespace }: KeyOperationRequest,
 ): Promise<void> | undefined {
   if (session.slicedWriter.isIdle || transaction !== undefined) return undefined;
   const { space } = session.keys();
   const names = keys.map((key) => space.header(key));
-  return session.slicedWriter.whenFree(names, { isWrite })?.then(() => session.room());
+  return session.slicedWriter.whenFree(names, { isWrite })?.then(() => session.room(namespace));
 }
 
 function assume(
