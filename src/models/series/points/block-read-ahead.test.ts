@@ -7,12 +7,15 @@ import { fieldTypeCodes } from "../columns/field-type.ts";
 import { blockKeyInWindow, windowBlocksPrefix } from "../catalog/rows.ts";
 
 const at = { policyId: 1, startHour: 0 };
-const bytes = encodeBlock({
-  offsets: Float64Array.of(5),
-  columns: [[1, { type: fieldTypeCodes.float, values: Float64Array.of(2), present: undefined }]],
-  start: 0,
-  end: 1,
-});
+// encodeBlock() reuses its buffer, and other test files may share this process.
+const bytes = Buffer.from(
+  encodeBlock({
+    offsets: Float64Array.of(5),
+    columns: [[1, { type: fieldTypeCodes.float, values: Float64Array.of(2), present: undefined }]],
+    start: 0,
+    end: 1,
+  }),
+);
 
 /** Creates a store with the given number of blocks per series, which counts its lookups. */
 function storeOf(blocks: ReadonlyMap<number, number>): ReadView & { looks: number } {
