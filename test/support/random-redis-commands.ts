@@ -134,15 +134,15 @@ export class RandomArguments {
   some = (...words: readonly (readonly string[])[]): string[] => {
     return words.filter(() => this.below(3) === 0).flat();
   };
-  /**
-   * Returns an expiry time that is long past or long after the test. Relative times never repeat,
-   * because comparing two equal ones would depend on the exact millisecond.
-   */
-  seconds = (): string => this.of([this.#later(1_000), "4102444800", "0", "-5", this.of(oddTimes)]);
-  ms = (): string => this.of([this.#later(1_000_000), "4102444800000", "0", this.of(oddTimes)]);
+  /** Returns an expiry time that is long past or long after the test. */
+  atSeconds = (): string => this.of(["10000", "4102444800", "0", "-5", this.of(oddTimes)]);
+  atMs = (): string => this.of(["10000000", "4102444800000", "0", this.of(oddTimes)]);
+  /** Relative times never repeat, because comparing two equal ones depends on the exact millisecond. */
+  seconds = (): string => this.#unique(this.atSeconds(), 100n);
+  ms = (): string => this.#unique(this.atMs(), 100_000n);
 
-  #later(unit: number): string {
-    return String(10 * unit + ++this.#times * (unit / 10));
+  #unique(time: string, step: bigint): string {
+    return /^[1-9]\d*$/.test(time) ? String(BigInt(time) + BigInt(++this.#times) * step) : time;
   }
 }
 
@@ -234,8 +234,8 @@ const makers: Readonly<Record<string, Make>> = {
   TYPE: (from) => [from.key()],
   EXPIRE: (from) => [from.key(), from.seconds(), ...condition(from)],
   PEXPIRE: (from) => [from.key(), from.ms(), ...condition(from)],
-  EXPIREAT: (from) => [from.key(), from.seconds(), ...condition(from)],
-  PEXPIREAT: (from) => [from.key(), from.ms(), ...condition(from)],
+  EXPIREAT: (from) => [from.key(), from.atSeconds(), ...condition(from)],
+  PEXPIREAT: (from) => [from.key(), from.atMs(), ...condition(from)],
   TTL: (from) => [from.key()],
   PTTL: (from) => [from.key()],
   EXPIRETIME: (from) => [from.key()],
