@@ -57,6 +57,7 @@ export class OperationTransaction implements Transaction {
   /** An error that fails the operation even if its function returns normally. */
   #failure: unknown;
   #reserveBytes = 0;
+  #mayFillRecord = false;
 
   /**
    * Operations read from `tip` (the newest state) and may write `bytesMax` encoded bytes. `stamp`
@@ -82,6 +83,7 @@ export class OperationTransaction implements Transaction {
     this.#startBytes = arena.byteLength;
     this.#now = now;
     this.#reserveBytes = 0;
+    this.#mayFillRecord = false;
     this.consumedBytes = undefined;
     this.preparedUsage = undefined;
   }
@@ -281,6 +283,10 @@ export class OperationTransaction implements Transaction {
     this.#reserveBytes += bytes;
   }
 
+  useWholeRecord(): void {
+    this.#mayFillRecord = true;
+  }
+
   consume(bytes: number): void {
     this.consumedBytes = (this.consumedBytes ?? 0) + bytes;
   }
@@ -322,8 +328,9 @@ export class OperationTransaction implements Transaction {
     const after = arena.byteLength - this.#startBytes + bytes + MUTATION_OVERHEAD_BYTES_MAX;
     if (after <= this.#bytesMax) return arena;
     // A record holds twice the usual limit, including the earlier operations of its batch.
+    const factor = this.#mayFillRecord ? 2 : (this.#observed?.observer.factor ?? 1);
     const bytesMax = Math.min(
-      Math.floor(this.#bytesMax * (this.#observed?.observer.factor ?? 1)),
+      Math.floor(this.#bytesMax * factor),
       Math.max(this.#bytesMax, 2 * this.#bytesMax - this.#startBytes),
     );
     // Use `!(a <= b)` rather than `a > b` to reject NaN too. A value without a length produces NaN,

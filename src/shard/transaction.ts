@@ -158,6 +158,8 @@ export interface Transaction extends ConflictCheckedView {
    * to space being freed, such as the acknowledgement of an event.
    */
   useReserve(bytes?: number): void;
+  /** Raises the size limit to what the log record has left, for work that cannot be refused or split. */
+  useWholeRecord?(): void;
   /**
    * Declares that the operation takes work from a queue, for which it adds up to `bytes`. It may
    * then add those and BOOKKEEPING_BYTES more at a quota, in a full cache and on a full disk, each

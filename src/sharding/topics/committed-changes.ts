@@ -87,6 +87,8 @@ export class CommittedChangeApplier {
       await (shard.backpressure() ?? model.reads.pause());
       shard.run((tx) => {
         tx.useReserve();
+        // The commit is decided, so a step that fails would keep its locks forever.
+        tx.useWholeRecord?.();
         const result = selected ?? host.held.unchecked(() => this.#apply(tx, change));
         tx.put(stepKey(id, at), encodeJsonRowValue(result));
       });

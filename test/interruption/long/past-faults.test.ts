@@ -11,6 +11,7 @@ for (const selector of [
   "resp BEGIN on many documents/divided/disconnect",
   "resp MULTI*/*/size limit",
   "resp * on documents/three shards/revocation",
+  "grpc events.forkRun in a transaction/*/size limit",
   "grpc ack/divided/revocation",
   "http run a schedule/three shards/kill",
   "grpc bucket.updateMany/*/takeover",
