@@ -39,6 +39,8 @@ interface OwningSession {
   useTransaction(transaction: InteractiveTransaction | undefined): void;
 }
 
+const receipts = new WeakMap<InteractiveTransaction, Uint8Array>();
+
 export class SessionTransactionManager {
   readonly #deps: SessionTransactionsDependencies;
   readonly #session: OwningSession;
@@ -114,7 +116,9 @@ export class SessionTransactionManager {
     this.#session.useTransaction(undefined);
     try {
       if (token !== undefined && transaction.hasWrites) {
-        transaction.atCommit((tx) => void recordTokenCommitted(tx, token), TOKEN_OVERHEAD_BYTES);
+        const receipt = receipts.get(transaction);
+        const bytes = TOKEN_OVERHEAD_BYTES + (receipt?.length ?? 0);
+        transaction.atCommit((tx) => void recordTokenCommitted(tx, token, receipt), bytes);
       }
       return await transaction.commit(through);
     } catch (error) {
@@ -135,6 +139,11 @@ export class SessionTransactionManager {
         details: { ...error.details, name, isOnlyRead: transaction.hasReadConflict },
       });
     }
+  }
+
+  /** Makes the commit store these bytes with its token. outcomeOf() returns them. */
+  keepWithToken(transaction: InteractiveTransaction, receipt: Uint8Array): void {
+    receipts.set(transaction, receipt);
   }
 
   /**

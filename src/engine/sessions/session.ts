@@ -329,6 +329,11 @@ export class Session {
     return this.#transactions.commit(transaction, token, through);
   }
 
+  /** See SessionTransactionManager.keepWithToken(). */
+  keepWithToken(transaction: InteractiveTransaction, receipt: Uint8Array): void {
+    this.#transactions.keepWithToken(transaction, receipt);
+  }
+
   outcomeOf(token: Key): Promise<CommitOutcome> {
     return this.#transactions.outcomeOf(token);
   }

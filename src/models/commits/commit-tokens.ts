@@ -10,6 +10,7 @@
  *   outcome   0   1   1 committed, 2 aborted: it was looked up before it committed
  *             1   6   shard time when this row was written, little-endian
  *             7   10  committed only: the versionstamp of the commit
+ *             17  n   optional: the receipt, which has the results of an atomic() call
  *
  * Recording an abort makes the lookup's reply final. Otherwise a COMMIT that is still in flight
  * could run after the server reported that it had not, and after the client has repeated the
@@ -34,16 +35,20 @@ const REMOVED_AT_ONCE = 4;
 
 const outcomeKind: Key = `T${encodeKeyU8(0)}`;
 const ageKind: Key = `T${encodeKeyU8(1)}`;
+const noBytes = new Uint8Array(0);
 const COMMITTED = 1;
 const ABORTED = 2;
 const STAMP_AT = 7;
-const OUTCOME_BYTES_MAX = 17;
+const RECEIPT_AT = 17;
+/** How much of an outcome may use the disk reserve. It covers the results of a few writes. */
+const RESERVED_BYTES_MAX = 1024;
 
 /**
  * A transaction's outcome. `stamp` is the commit's versionstamp, or undefined if it was aborted.
  */
 export interface CommitOutcome {
   readonly stamp: Uint8Array | undefined;
+  readonly receipt?: Uint8Array;
 }
 
 /**
@@ -55,20 +60,30 @@ export function findCommitOutcome(
   token: Key,
   now: number,
 ): CommitOutcome | undefined {
-  const row = view.get(outcomeKind + token);
+  return outcomeIn(view.get(outcomeKind + token), now);
+}
+
+function outcomeIn(row: Uint8Array | undefined, now: number): CommitOutcome | undefined {
   if (row === undefined || timeOf(row) + TOKEN_RETENTION_MS <= now) return undefined;
-  return { stamp: row[0] === COMMITTED ? row.slice(STAMP_AT) : undefined };
+  if (row[0] !== COMMITTED) return { stamp: undefined };
+  const stamp = row.slice(STAMP_AT, RECEIPT_AT);
+  return row.length > RECEIPT_AT ? { stamp, receipt: row.slice(RECEIPT_AT) } : { stamp };
 }
 
 /**
  * Records the token as committed within `tx`, and returns the versionstamp. Throws ALREADY_EXISTS
  * if the token was already committed, or CONFLICT if a lookup has aborted it.
  */
-export function recordTokenCommitted(tx: Transaction, token: Key): Uint8Array {
+export function recordTokenCommitted(
+  tx: Transaction,
+  token: Key,
+  receipt: Uint8Array = noBytes,
+): Uint8Array {
   const known = findCommitOutcome(tx, token, tx.now);
   if (known !== undefined)
     throw known.stamp === undefined ? abortedError() : alreadyCommittedError();
-  write(tx, token, (stamp) => Buffer.concat([head(COMMITTED, tx.now), stamp()]));
+  write(tx, token, (stamp) => Buffer.concat([head(COMMITTED, tx.now), stamp(), receipt]));
+  tx.useReserve(Math.min(receipt.length, RESERVED_BYTES_MAX));
   const stamp = findCommitOutcome(tx, token, tx.now)?.stamp;
   assert(stamp !== undefined, "An outcome that was written must be there");
   return stamp;
@@ -104,10 +119,10 @@ function write(tx: Transaction, token: Key, value: (stamp: () => Uint8Array) => 
   if (old !== undefined) tx.delete(ageKey(timeOf(old), token));
   tx.modify(row, (_before, stamp) => value(stamp));
   const age = ageKey(tx.now, token);
-  tx.put(age, new Uint8Array(0));
+  tx.put(age, noBytes);
   // Token rows use the disk reserve, so that they never cause a full disk to reject the
   // transaction.
-  tx.useReserve(row.length + OUTCOME_BYTES_MAX + age.length);
+  tx.useReserve(row.length + RECEIPT_AT + age.length);
 }
 
 function removeOld(tx: Transaction): void {
