@@ -441,7 +441,9 @@ export class InteractiveTransaction implements Transaction {
       return await (prepared === undefined ? stage() : stager.after(prepared, stage));
     } catch (error) {
       if (isCronosError(error, "CONFLICT")) {
-        this.#failed = { reads: this.#reads.toKeySet(), writes: this.#written() };
+        const reads = this.#reads.toKeySet();
+        const dependencies = this.#reads.withAssumedKeys(reads);
+        this.#failed = { reads, dependencies, writes: this.#written() };
         const { key } = error.details;
         this.hasReadConflict = typeof key === "string" && !this.#rows.isWritten(key);
       }

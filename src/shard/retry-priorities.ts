@@ -12,7 +12,8 @@
  * earlier priorities, and nothing waits for a transaction without one, so there are no deadlocks.
  * Priorities are advisory: the read set is always checked at commit.
  *
- * Plain operations ignore priorities, except for an exclusive priority, which blocks all writes.
+ * Plain operations ignore priorities, except for an exclusive priority, which blocks all writes, and
+ * one that has reserved its rows (row-reservations.ts).
  */
 import type { Key } from "../base/key.ts";
 import type { Clock, Timer } from "../ports/clock.ts";
@@ -99,6 +100,11 @@ export class KeyRangeSet implements WriteSink {
     for (const key of other.#keys) this.#keys.delete(key);
   }
 
+  has(key: Key): boolean {
+    if (this.#keys.has(key)) return true;
+    return this.#ranges.some(({ start, end }) => key >= start && isBefore(key, end));
+  }
+
   overlaps(other: KeyRangeSet): boolean {
     const [few, many] = this.#keys.size < other.#keys.size ? [this, other] : [other, this];
     for (const key of few.#keys) if (many.#keys.has(key)) return true;
@@ -118,6 +124,8 @@ export class KeyRangeSet implements WriteSink {
 export interface ReadWriteSet {
   readonly reads: KeyRangeSet;
   readonly writes: KeyRangeSet;
+  /** Like `reads`, with the rows of which only a part matters, such as the header of a hash. */
+  readonly dependencies?: KeyRangeSet;
 }
 
 /**
@@ -159,6 +167,12 @@ export class RetryPriority {
   end(): void {
     this.#priorities.remove(this);
     this.#resolve();
+  }
+
+  /** Ends the priority because its transaction has taken too long. */
+  expire(heldMs: number): void {
+    this.end();
+    this.onOverdue?.(heldMs);
   }
 }
 
@@ -248,10 +262,8 @@ export class RetryPriorityRegistry {
     if (state === undefined) return;
     const now = this.#clock.monotonic();
     const left = Math.min(state.usedAt + state.idleMsMax, begunAt + PRIORITY_MS_MAX) - now;
-    if (left <= 0) {
-      priority.end();
-      priority.onOverdue?.(now - begunAt);
-    } else state.timer = this.#clock.after(left, () => this.#watch(priority, begunAt));
+    if (left <= 0) priority.expire(now - begunAt);
+    else state.timer = this.#clock.after(left, () => this.#watch(priority, begunAt));
   }
 }
 

@@ -50,6 +50,7 @@ import { CommitStager } from "./staged-commits.ts";
 import { CommitStampGenerator } from "./stamps.ts";
 import type { Transaction } from "./transaction.ts";
 import { RetryPriorityRegistry } from "./retry-priorities.ts";
+import { RowReservations } from "./row-reservations.ts";
 import { RowWatchRegistry } from "./row-watch-registry.ts";
 import { DraftRegistry } from "./write-draft.ts";
 import type { DiskPart, PreparedWrite, UsageByShard, WriteOutcomeListener } from "./write-usage.ts";
@@ -77,6 +78,7 @@ export interface CacheWriters {
 export class Shard {
   /** Decides which of several conflicting transactions goes first. */
   readonly retryPriorities: RetryPriorityRegistry;
+  readonly reservations: RowReservations;
   readonly longWrites: LongWriteTracker;
   readonly stager: CommitStager;
   readonly drafts: DraftRegistry;
@@ -110,6 +112,7 @@ export class Shard {
     this.#leadership = options.leadership;
     this.#clock = clock;
     this.retryPriorities = new RetryPriorityRegistry(clock);
+    this.reservations = new RowReservations(clock);
     this.longWrites = new LongWriteTracker(clock);
     this.stager = new CommitStager({
       clock,
@@ -310,6 +313,14 @@ export class Shard {
     for (const hook of applied) hook();
     if (!wrote) this.#whenTipDurable(durable);
     return result;
+  }
+
+  /**
+   * Throws RowsLockedError if the running operation has written reserved rows. An operation calls
+   * this at its end if its caller can wait.
+   */
+  respectReservations(): void {
+    if (!this.reservations.isEmpty) this.reservations.check((sink) => this.#operation.peek(sink));
   }
 
   /** Whether a full disk accepts the operation's writes. */

@@ -244,6 +244,13 @@ export class TransactionReadTracker implements ReadSet {
     return area;
   }
 
+  /** Returns a copy of `reads` with the keys that were passed to assume(). */
+  withAssumedKeys(reads: KeyRangeSet): KeyRangeSet {
+    const all = new KeyRangeSet(reads.toJSON());
+    for (const entry of this.#assumptions) all.put(entry[0]);
+    return all;
+  }
+
   /** Sends every key and range that the transaction depends on to `sink`, as deletions. */
   *reportTo(sink: WriteSink): Steps<void> {
     const meter = new StepMeter();

@@ -30,6 +30,7 @@ import type {
 import { UnwatchedWriteCollector } from "../../models/documents/recent-changes.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Random } from "../../ports/random.ts";
+import type { Shard } from "../../shard/shard.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { VectorChange } from "../../models/documents/vector/vector-row-writer.ts";
@@ -49,6 +50,7 @@ export interface BucketManagerDependencies {
   readonly random: Random;
   readonly changes: ChangeLog;
   readonly images: VectorIndexCache;
+  readonly shard: Shard;
   readonly sampler: DocumentSampler;
   readonly use: QueryResourceTracker;
   /** Called when a definition was created or changed. */
@@ -78,7 +80,7 @@ export class BucketManager {
   constructor(deps: BucketManagerDependencies) {
     this.#deps = deps;
     this.catalog = new BucketCatalog(deps.onChanged, deps.onRemoved);
-    this.locks = new DocumentLocks(deps.clock);
+    this.locks = new DocumentLocks(deps.clock, deps.shard);
     this.#ids = new ObjectIdGenerator(deps);
   }
 

@@ -18,6 +18,7 @@ import { mqlError } from "../../mql/mql-error.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { InteractiveTransaction } from "../../shard/interactive.ts";
 import { RowsLockedError } from "../../shard/cross-shard-hooks.ts";
+import type { Shard } from "../../shard/shard.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { SessionCallContext } from "../sessions/call-context.ts";
 import type { MaybePromise } from "./documents-api.ts";
@@ -42,14 +43,16 @@ export class DocumentLockedError extends Error {
 
 export class DocumentLocks {
   readonly #clock: Clock;
+  readonly #shard: Shard;
   /** The held locks. The size limit of transactions bounds their number. */
   readonly #locks = new Map<Key, Lock>();
   readonly #locking = new WeakMap<Transaction, InteractiveTransaction>();
   /** Whether the running operation can wait for a lock. */
   #canWait = false;
 
-  constructor(clock: Clock) {
+  constructor(clock: Clock, shard: Shard) {
     this.#clock = clock;
+    this.#shard = shard;
   }
 
   /** Enables snapshot isolation. Must be called before the transaction reads or writes. */
@@ -64,7 +67,7 @@ export class DocumentLocks {
 
   /**
    * Like context.write(), but outside a transaction it throws `DocumentLockedError` and writes
-   * nothing if a document is locked.
+   * nothing if a document is locked or reserved.
    */
   write<T>(context: SessionCallContext, operation: (tx: Transaction) => T): T {
     if (!context.isAutocommit) return context.write(operation);
@@ -76,11 +79,13 @@ export class DocumentLocks {
   }
 
   #writeAlone<T>(context: SessionCallContext, operation: (tx: Transaction) => T): T {
-    if (this.#locks.size === 0) return context.write(operation);
+    if (this.#locks.size === 0 && this.#shard.reservations.isEmpty) return context.write(operation);
     return context.write((tx) => {
       this.#canWait = true;
       try {
-        return operation(tx);
+        const result = operation(tx);
+        this.#shard.respectReservations();
+        return result;
       } finally {
         this.#canWait = false;
       }

@@ -79,14 +79,17 @@ export class SlicedKeyWriter {
   }
 
   get isIdle(): boolean {
-    return this.#running.size === 0;
+    return this.#running.size === 0 && this.#options.shard.reservations.isEmpty;
   }
 
-  /** Returns a promise if a sliced write uses one of these header rows. Ask again afterwards. */
+  /**
+   * Returns a promise if a sliced write uses one of these header rows, or a transaction has reserved
+   * it. Ask again afterwards.
+   */
   whenFree(names: readonly Key[], { isWrite } = { isWrite: true }): Promise<void> | undefined {
     for (const [used, { ended, delaysReads }] of this.#running)
       if ((isWrite || delaysReads) && names.some((it) => used.has(it))) return ended;
-    return undefined;
+    return isWrite ? this.#options.shard.reservations.whenFree(names) : undefined;
   }
 
   /** Returns a promise only if the write needs more than one slice. */

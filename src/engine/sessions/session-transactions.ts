@@ -17,6 +17,7 @@ import type { InteractiveTransaction } from "../../shard/interactive.ts";
 import type { Shard } from "../../shard/shard.ts";
 import { allKeysReadWriteSet } from "../../shard/retry-priorities.ts";
 import type { ReadWriteSet, RetryPriority } from "../../shard/retry-priorities.ts";
+import { CONFLICTS_BEFORE_RESERVING } from "../../shard/row-reservations.ts";
 import type { EngineMetrics } from "../common/metrics.ts";
 import type { NamespacesService } from "../keys/namespaces-service.ts";
 import type { WarningThrottle } from "../common/warning-throttle.ts";
@@ -47,6 +48,10 @@ export class SessionTransactionManager {
   readonly #state: SessionState;
   /** The read and write sets of the last transaction, if it failed with a conflict. */
   #conflictedReadWriteSet: ReadWriteSet | undefined;
+  /** The number of conflicts since a transaction last began without one before it. */
+  #conflicts = 0;
+  /** Whether a reservation has expired since then. Another one would delay writers in vain. */
+  #hasOverrun = false;
 
   constructor(deps: SessionTransactionsDependencies, session: OwningSession, state: SessionState) {
     this.#deps = deps;
@@ -62,6 +67,8 @@ export class SessionTransactionManager {
   begin(isExclusive: boolean): Promise<void> | undefined {
     this.#state.namespaceNames.clear();
     const failed = isExclusive ? allKeysReadWriteSet : this.#conflictedReadWriteSet;
+    this.#conflicts = isExclusive || failed === undefined ? 0 : this.#conflicts + 1;
+    this.#hasOverrun &&= this.#conflicts > 0;
     this.#conflictedReadWriteSet = undefined;
     const priority =
       failed === undefined ? undefined : this.#deps.shard.retryPriorities.take(failed);
@@ -92,11 +99,12 @@ export class SessionTransactionManager {
     await new Promise<void>((resolve) => this.#deps.clock.soon(resolve));
     try {
       // Do not begin if the client has disconnected meanwhile, or its transaction would stay open.
-      if (context.isAbandoned) priority.end();
-      else
-        this.#session.useTransaction(
-          this.#deps.shard.begin({ turn: priority, onTimeout: this.#reportTimeout }),
-        );
+      if (context.isAbandoned) return priority.end();
+      const { shard } = this.#deps;
+      this.#session.useTransaction(shard.begin({ turn: priority, onTimeout: this.#reportTimeout }));
+      if (this.#conflicts < CONFLICTS_BEFORE_RESERVING || this.#hasOverrun) return;
+      priority.onOverdue = () => (this.#hasOverrun = true);
+      shard.reservations.add(priority);
     } catch (error) {
       priority.end();
       throw error;

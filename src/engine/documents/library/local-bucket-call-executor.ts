@@ -77,7 +77,13 @@ export class LocalBucketCallExecutor implements BucketCallExecutor {
   #runAtOnce(call: BucketCall<BucketCallName>): MaybePromise<Buffer | undefined> {
     const run = (): MaybePromise<Buffer | undefined> => {
       checkNamespace(this.#deps);
-      return runBucketCall(this.#deps, call);
+      const { reservations } = this.#deps.documents.shardParts.parts.shard;
+      const { refusals } = reservations;
+      const answer = runBucketCall(this.#deps, call);
+      // Later calls must not overtake a write that waits for a reservation.
+      if (reservations.refusals > refusals && answer instanceof Promise)
+        this.#deps.gate?.hold(answer);
+      return answer;
     };
     const room = this.#deps.writes(call) ? this.#deps.context.room() : undefined;
     return room === undefined ? run() : room.then(run);

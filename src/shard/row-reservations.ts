@@ -1,0 +1,73 @@
+/**
+ * Protects a transaction that plain writes keep aborting. Its next attempt reserves what the last
+ * one read, and writers that can wait do so until its retry priority ends (retry-priorities.ts).
+ * Writes to other rows continue. Reservations are advisory: the read set is still checked at commit.
+ */
+import type { Key } from "../base/key.ts";
+import type { Clock } from "../ports/clock.ts";
+import { RealClock } from "../ports/real-clock.ts";
+import { RowsLockedError } from "./cross-shard-hooks.ts";
+import { KeyRangeSet } from "./retry-priorities.ts";
+import type { RetryPriority } from "./retry-priorities.ts";
+import type { WriteSink } from "./write-overlay.ts";
+
+/** Most conflicts are rare accidents, which a retry resolves without delaying anyone. */
+export const CONFLICTS_BEFORE_RESERVING = 3;
+const STANDSTILL_MS = 1_000;
+
+const realClock = new RealClock();
+
+export class RowReservations {
+  /** How many operations check() has refused. Callers compare it to detect that they must wait. */
+  refusals = 0;
+  readonly #clock: Clock;
+  readonly #active = new Set<RetryPriority>();
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  get isEmpty(): boolean {
+    return this.#active.size === 0;
+  }
+
+  /** Reserves the rows of a priority until it ends. */
+  add(priority: RetryPriority): void {
+    this.#active.add(priority);
+    // The transaction may be awaiting a write that it blocks. Its priority then expires, but not on
+    // a simulated clock that nobody moves.
+    const since = this.#clock.monotonic();
+    const timer = realClock.after(STANDSTILL_MS, () => {
+      if (this.#clock.monotonic() - since < STANDSTILL_MS / 2) priority.expire(STANDSTILL_MS);
+    });
+    void priority.ended.then(() => {
+      timer.cancel();
+      this.#active.delete(priority);
+    });
+  }
+
+  /** Returns a promise if a reservation depends on one of these rows, even only in part. */
+  whenFree(rows: readonly Key[]): Promise<void> | undefined {
+    for (const priority of this.#active) {
+      const { reads, dependencies = reads } = priority.footprint;
+      if (rows.some((row) => dependencies.has(row))) return this.#wait(priority);
+    }
+    return undefined;
+  }
+
+  /** Throws RowsLockedError if the writes that `peek` reports would abort a reserving transaction. */
+  check(peek: (sink: WriteSink) => void): void {
+    const writes = new KeyRangeSet();
+    peek(writes);
+    for (const priority of this.#active) {
+      if (!priority.footprint.reads.overlaps(writes)) continue;
+      this.refusals++;
+      throw new RowsLockedError((run) => this.#wait(priority).then(run));
+    }
+  }
+
+  #wait(priority: RetryPriority): Promise<void> {
+    const alive = realClock.keepAlive();
+    return priority.ended.then(() => alive.cancel());
+  }
+}

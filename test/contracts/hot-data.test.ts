@@ -1,0 +1,66 @@
+/** Tests that plain writes cannot starve a transaction, embedded and over the network. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { setImmediate } from "node:timers/promises";
+import type { Database, RemoteTransaction } from "../../src/index.ts";
+import { createLibraryDatabase } from "../../src/jobs/with-jobs.ts";
+import { serveDatabase } from "../support/grpc-database.ts";
+
+interface Counter {
+  add(db: Database, name: string): Promise<unknown>;
+  read(source: Database | RemoteTransaction): Promise<unknown>;
+}
+
+const keysOf = (source: Database | RemoteTransaction) =>
+  typeof source.keys === "function" ? source.keys() : source.keys;
+
+const counters: Record<string, Counter> = {
+  "a document": {
+    add: (db, _id) => db.bucket("b").updateOne({ _id }, { $inc: { n: 1 } }, { upsert: true }),
+    read: async (source) => (await source.bucket("b").findOne({ _id: "hot" }))?.["n"],
+  },
+  "a key": {
+    add: (db, name) => db.keys.increment(name),
+    read: (source) => keysOf(source).get("hot"),
+  },
+  "a field of a hash": {
+    add: (db, name) => db.keys.hash.increment(name, "n"),
+    read: (source) => keysOf(source).hash.get("hot", "n"),
+  },
+};
+
+for (const [kind, { add, read }] of Object.entries(counters)) {
+  for (const access of ["open()", "connect()"]) {
+    test(`${access}: a transaction gets its turn on ${kind} that is written all the time`, async (t) => {
+      const { database, remote } = await serveDatabase(t);
+      const db: Database = access === "open()" ? createLibraryDatabase(database) : remote;
+      const [hot, other] = [createLibraryDatabase(database), createLibraryDatabase(database)];
+      await Promise.all([add(hot, "hot"), add(hot, "cold")]);
+      const writes: Promise<unknown>[] = [];
+      const readsAfterWrites: Promise<unknown>[] = [];
+      await db.transact(async (tx: RemoteTransaction) => {
+        await tx.keys().set("copy", String(await read(tx)));
+        writes.push(add(hot, "hot"));
+        readsAfterWrites.push(read(hot));
+        await add(other, "cold");
+        await setImmediate();
+      });
+      await Promise.all(writes);
+      assert.equal(String(await db.keys.get("copy")), "4");
+      // The write that has waited was not lost, and no later call of its client has overtaken it.
+      assert.deepEqual((await Promise.all(readsAfterWrites)).map(Number), [2, 3, 4, 5]);
+    });
+  }
+}
+
+test("a function that awaits a write outside of its tx still fails, on a simulated clock", async (t) => {
+  const { remote } = await serveDatabase(t);
+  const own = remote.transact(
+    async (tx) => {
+      await tx.keys().increment("n");
+      await remote.keys.increment("n");
+    },
+    { tries: 5 },
+  );
+  await assert.rejects(own, /its own function writes outside of its tx/);
+});
