@@ -20,76 +20,87 @@ type Encoders = {
 };
 
 export const bucketCallEncoders: Encoders = {
-  insert: (document) => encoded("insert", { document }, ({ ids }) => (ids as unknown[])[0]),
+  insert: (document) => encoded("insert", { document }),
   insertOne: (document) => bucketCallEncoders.insert(document),
-  insertMany: (documents) => encoded("insertMany", { documents }, field("ids")),
-  findOne: (filter, options) => encodedFind("findOne", { filter, options }),
-  count: (filter, options) => encoded("count", { filter, options }, field("count")),
+  insertMany: (documents) => encoded("insertMany", { documents }),
+  findOne: (filter, options) => encoded("findOne", { filter, options }),
+  count: (filter, options) => encoded("count", { filter, options }),
   countDocuments: (filter, options) => bucketCallEncoders.count(filter, options),
   distinct: (path, filter, options) => {
-    return encoded("distinct", { field: path, filter, options }, field("values"));
+    return encoded("distinct", { field: path, filter, options });
   },
   updateOne: (filter, update, options) => {
     checkOperators("updateOne", update);
-    return encoded("updateOne", { filter, update, options }, outcomeOf);
+    return encoded("updateOne", { filter, update, options });
   },
   updateMany: (filter, update, options) => {
     checkOperators("updateMany", update);
-    return encoded("updateMany", { filter, update, options }, outcomeOf);
+    return encoded("updateMany", { filter, update, options });
   },
   replaceOne: (filter, document, options) => {
     checkReplacement("replaceOne", document);
-    return encoded("replaceOne", { filter, document, options }, outcomeOf);
+    return encoded("replaceOne", { filter, document, options });
   },
-  deleteOne: (filter, options) => encoded("deleteOne", { filter, options }, field("deleted")),
-  deleteMany: (filter, options) => encoded("deleteMany", { filter, options }, field("deleted")),
+  deleteOne: (filter, options) => encoded("deleteOne", { filter, options }),
+  deleteMany: (filter, options) => encoded("deleteMany", { filter, options }),
   findOneAndUpdate: (filter, update, options) => {
     checkOperators("findOneAndUpdate", update);
-    return encodedFind("findOneAndUpdate", { filter, update, options });
+    return encoded("findOneAndUpdate", { filter, update, options });
   },
   findOneAndReplace: (filter, document, options) => {
     checkReplacement("findOneAndReplace", document);
-    return encodedFind("findOneAndReplace", { filter, document, options });
+    return encoded("findOneAndReplace", { filter, document, options });
   },
-  findOneAndDelete: (filter, options) => encodedFind("findOneAndDelete", { filter, options }),
+  findOneAndDelete: (filter, options) => encoded("findOneAndDelete", { filter, options }),
   searchVectors: (path, vector, options) => {
     const args = { field: path, vector: Array.from(vector), options };
-    return encoded("searchVectors", args, field("matches"));
+    return encoded("searchVectors", args);
   },
-  createIndex: (key, options) => encoded("createIndex", { key, options }, field("name")),
-  listIndexes: () => encoded("listIndexes", {}, field("indexes")),
-  dropIndex: (index) => encoded("dropIndex", { index }, () => undefined),
-  drop: () => encoded("drop", {}, field("existed")),
+  createIndex: (key, options) => encoded("createIndex", { key, options }),
+  listIndexes: () => encoded("listIndexes", {}),
+  dropIndex: (index) => encoded("dropIndex", { index }),
+  drop: () => encoded("drop", {}),
 };
 
-function encoded<Answer>(
-  operation: BucketCallName,
-  args: object,
-  read: (answer: AnyDocument) => Answer,
-): EncodedCall<Answer> {
-  const bytes = encodeArgumentsAsBson(`bucket.${operation}()`, args);
-  const readAnswer = (given: Buffer | undefined): Answer => {
-    return read(given === undefined ? {} : decodeBsonToPlainObject(given));
-  };
-  return { operation, args: bytes, read: readAnswer };
+type ReadReply = (reply: AnyDocument) => unknown;
+
+const whole: ReadReply = (document) => document;
+const field =
+  (name: string): ReadReply =>
+  (reply) =>
+    reply[name];
+
+/** The fields of the replies are listed in bucket-call-executor.ts. */
+const replyReaders: Readonly<Record<BucketCallName, ReadReply>> = {
+  insert: ({ ids }) => (ids as unknown[])[0],
+  insertMany: field("ids"),
+  findOne: whole,
+  count: field("count"),
+  distinct: field("values"),
+  updateOne: outcomeOf,
+  updateMany: outcomeOf,
+  replaceOne: outcomeOf,
+  deleteOne: field("deleted"),
+  deleteMany: field("deleted"),
+  findOneAndUpdate: whole,
+  findOneAndReplace: whole,
+  findOneAndDelete: whole,
+  searchVectors: field("matches"),
+  createIndex: field("name"),
+  listIndexes: field("indexes"),
+  dropIndex: () => undefined,
+  drop: field("existed"),
+};
+
+/** Returns the result that the library's caller gets for a reply. */
+export function decodeBucketReply(operation: BucketCallName, reply: Buffer | undefined): unknown {
+  return reply && replyReaders[operation](decodeBsonToPlainObject(reply));
 }
 
-/** Encodes a call whose reply is one document or nothing. */
-function encodedFind<Row>(operation: BucketCallName, args: object): EncodedCall<Row | undefined> {
+function encoded<Answer>(operation: BucketCallName, args: object): EncodedCall<Answer> {
   const bytes = encodeArgumentsAsBson(`bucket.${operation}()`, args);
-  const read = (given: Buffer | undefined): Row | undefined => {
-    // The caller's `Row` type is not checked at run time.
-    return given === undefined ? undefined : (decodeBsonToPlainObject(given) as Row);
-  };
-  return { operation, args: bytes, read };
-}
-
-/**
- * Returns a function that reads one field of a reply. The fields are listed in
- * bucket-call-executor.ts.
- */
-function field<Answer>(name: string): (answer: AnyDocument) => Answer {
-  return (answer) => answer[name] as Answer;
+  // The caller's document type is not checked at run time.
+  return { operation, args: bytes, read: (reply) => decodeBucketReply(operation, reply) as Answer };
 }
 
 function outcomeOf({ matched, modified, upsertedId }: AnyDocument) {
