@@ -6,13 +6,14 @@
 import { types } from "node:util";
 import { CronosError } from "../../base/errors.ts";
 import { invalidArgumentError } from "../../base/invalid-argument.ts";
+import { Decimal128, ObjectId } from "../../engine/documents/library/values.ts";
 import type { Json } from "../../engine/library/jobs-api.ts";
 import { checkTextSize, RESULT_BYTES_MAX } from "../../models/events/results/result-row.ts";
 import { fromJson, toSizeLimitedJson } from "../json-values.ts";
 
 const ENVELOPE = '{"$cronos":';
 const DEPTH_MAX = 200;
-const EXPECTED = "a JSON value, Date, Map, Set, bigint, Buffer or Uint8Array";
+const EXPECTED = "a JSON value, Date, Map, Set, bigint, Buffer, Uint8Array, ObjectId or Decimal128";
 
 type Entries = Iterable<readonly [string, unknown]>;
 
@@ -25,6 +26,8 @@ const decoders = new Map<unknown, (value: never) => unknown>([
   ["Set", (items: unknown[]) => new Set(items)],
   ["Buffer", (text: string) => Buffer.from(text, "base64")],
   ["Uint8Array", (text: string) => new Uint8Array(Buffer.from(text, "base64"))],
+  ["ObjectId", (hex: string) => new ObjectId(hex)],
+  ["Decimal128", (text: string) => new Decimal128(text)],
   ["Object", (entries: Entries) => Object.fromEntries(entries)],
 ]);
 
@@ -104,6 +107,8 @@ function tagged(value: unknown, field: string, depth: number): unknown {
       Buffer.from(value).toString("base64"),
     );
   }
+  if (value instanceof ObjectId) return tag("ObjectId", value.toString());
+  if (value instanceof Decimal128) return tag("Decimal128", value.toString());
   if (!isPlainObject(value)) throw invalidArgumentError(field, value, EXPECTED);
   const entries = Object.entries(value).map(([name, part]) => [name, inner(part)] as const);
   return Object.hasOwn(value, "$type") ? tag("Object", entries) : Object.fromEntries(entries);
