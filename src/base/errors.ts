@@ -23,6 +23,7 @@ export const errorCodes = {
   ALREADY_EXISTS: "request",
   TOO_LARGE: "request",
   OUT_OF_RANGE: "request",
+  EXPECTATION_FAILED: "request",
   UNAUTHENTICATED: "request",
   PERMISSION_DENIED: "request",
   CONFLICT: "conflict",

@@ -28,6 +28,7 @@ export const httpStatusByErrorCode: Readonly<Record<ErrorCode, number>> = {
   ALREADY_EXISTS: 409,
   TOO_LARGE: 413,
   OUT_OF_RANGE: 400,
+  EXPECTATION_FAILED: 412,
   UNAUTHENTICATED: 401,
   PERMISSION_DENIED: 403,
   CONFLICT: 409,

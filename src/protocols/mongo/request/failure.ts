@@ -19,6 +19,7 @@ const codesOf: Readonly<Record<ErrorCode, number>> = {
   ALREADY_EXISTS: mongoErrorCodes.NamespaceExists,
   TOO_LARGE: mongoErrorCodes.BSONObjectTooLarge,
   OUT_OF_RANGE: mongoErrorCodes.BadValue,
+  EXPECTATION_FAILED: mongoErrorCodes.BadValue,
   UNAUTHENTICATED: mongoErrorCodes.AuthenticationFailed,
   PERMISSION_DENIED: mongoErrorCodes.Unauthorized,
   CONFLICT: mongoErrorCodes.WriteConflict,
