@@ -109,12 +109,7 @@ export class Scheduler {
   /** Returns a promise if a request must wait for a later turn, and otherwise begins it. */
   admit(work: Work, now = this.#clock.monotonic()): Promise<void> | undefined {
     const task = { work, slices: 0, number: ++this.#requestCount };
-    if (this.#requests.size > 0 || this.areRequestsOver(now)) {
-      return new Promise((resume) => {
-        this.#requests.push({ task, resume });
-        this.#planTurn();
-      });
-    }
+    if (this.#requests.size > 0 || this.areRequestsOver(now)) return this.#queueRequest(task);
     this.#requestsSince ??= now;
     this.#planTurn();
     this.#begin(task, now);
@@ -156,6 +151,22 @@ export class Scheduler {
   join(): () => Promise<void> {
     const task = { work: this.#current?.work, slices: 0, number: this.#current?.number };
     return () => this.#nextSliceOf(task);
+  }
+
+  /**
+   * Returns a function with which the running request queues for a turn, even if the thread is
+   * free. Nothing else then runs until the request waits for I/O or a slice.
+   */
+  joinAlone(): () => Promise<void> {
+    const task = { work: this.#current?.work, slices: 0, number: ++this.#requestCount };
+    return () => this.#queueRequest(task);
+  }
+
+  #queueRequest(task: Task): Promise<void> {
+    return new Promise((resume) => {
+      this.#requests.push({ task, resume });
+      this.#planTurn();
+    });
   }
 
   /** Resolves when background work may use its next slice. */

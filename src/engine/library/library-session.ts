@@ -37,6 +37,7 @@ import { checkIdFormat } from "../events/batch-queries.ts";
 import type { BatchInput } from "../events/results-api.ts";
 import type { EventsModel } from "../../models/events/events-model.ts";
 import { encodeChildNames } from "../../models/events/results/batches.ts";
+import type { Clock } from "../../ports/clock.ts";
 import { runInSlices } from "../../ports/run-slice.ts";
 import { schedulerOf } from "../../ports/scheduler.ts";
 
@@ -102,24 +103,51 @@ export class LibrarySession {
     await this.#transactions.begin(isExclusive);
   }
 
+  get sliceClock(): Clock {
+    return this.#deps.session.sliceClock;
+  }
+
+  /** Resolves when the log has room and no other request is in the middle of its work. */
+  async turnAlone(): Promise<void> {
+    const turn = schedulerOf(this.sliceClock).joinAlone();
+    const room = this.#deps.session.context.room();
+    if (room !== undefined) await room;
+    return turn();
+  }
+
   /**
-   * Commits the open transaction. If none is open, looks up the outcome for `token` instead. Throws
-   * CONFLICT if the transaction was not applied and never will be.
+   * Calls `mark` in the commit, between the changes that are deferred before and after this call.
+   * With several shards it does nothing, because the changes are applied elsewhere.
    */
-  async commit(token?: Key): Promise<void> {
+  markCommit(mark: () => void): void {
+    if (this.#deps.spread === undefined) this.transaction?.atCommit(mark, 0);
+  }
+
+  /**
+   * Commits the open transaction, and stores `receipt` with the token. If none is open, looks up the
+   * outcome for `token` instead, like outcomeOf().
+   */
+  async commit(token?: Key, receipt?: Uint8Array): Promise<void> {
     const { transaction } = this;
-    if (transaction !== undefined) {
-      try {
-        await this.#transactions.commit(transaction, token);
-      } catch (error) {
-        void this.#releaseBatches();
-        throw error;
-      }
-      if (this.#reservers.length > 0) await this.#releaseBatches();
-      return;
+    if (transaction === undefined) return void (await this.outcomeOf(must(token)));
+    try {
+      if (receipt !== undefined) this.#deps.session.keepWithToken(transaction, receipt);
+      await this.#transactions.commit(transaction, token);
+    } catch (error) {
+      void this.#releaseBatches();
+      throw error;
     }
-    const { stamp } = await this.#transactions.outcomeOf(must(token));
-    if (stamp !== undefined) return;
+    if (this.#reservers.length > 0) await this.#releaseBatches();
+  }
+
+  /**
+   * Returns the receipt of the commit with this token, if it has one. Throws CONFLICT if the
+   * transaction was not applied and never will be.
+   */
+  async outcomeOf(token: Key): Promise<Uint8Array | undefined> {
+    const { stamp } = await this.#transactions.outcomeOf(token);
+    // Tokens are stored on the meta shard, which also serves the sessions of remote clients.
+    if (stamp !== undefined) return (await this.#deps.session.outcomeOf(token)).receipt;
     const state = "was not applied, and never will be";
     throw new CronosError("CONFLICT", `Transaction with this token ${state}`);
   }

@@ -34,12 +34,7 @@ export function isLargeDataRequest(request: DataRequest): request is LargeDataRe
 /** Makes the rpcs that take a DataRequest return a LargeDataRequest where that is worthwhile. */
 export function withLargeRequestsEncoded(service: ServiceDefinition): ServiceDefinition {
   const { requestDeserialize: decode } = findRpcMethod("DataService", "Call");
-  const requestDeserialize = (bytes: Buffer): object => {
-    const at = bytes.length < LARGE_REQUEST_BYTES ? undefined : startOfArguments(bytes);
-    const head = at === undefined ? undefined : (decode(bytes.subarray(0, at)) as DataRequest);
-    if (head?.operation.startsWith("keys.") !== true) return decode(bytes);
-    return { ...head, encodedArguments: bytes.subarray(at) };
-  };
+  const requestDeserialize = decodeDataRequest;
   const methods = Object.entries(service).map(([name, method]) => {
     return [
       name,
@@ -47,6 +42,16 @@ export function withLargeRequestsEncoded(service: ServiceDefinition): ServiceDef
     ];
   });
   return Object.fromEntries(methods) as ServiceDefinition;
+}
+
+/** Decodes a DataRequest, or only its head if it is a LargeDataRequest. */
+export function decodeDataRequest(bytes: Buffer): DataRequest {
+  const { requestDeserialize: decode } = findRpcMethod("DataService", "Call");
+  const at = bytes.length < LARGE_REQUEST_BYTES ? undefined : startOfArguments(bytes);
+  const head = at === undefined ? undefined : (decode(bytes.subarray(0, at)) as DataRequest);
+  if (head?.operation.startsWith("keys.") !== true) return decode(bytes) as DataRequest;
+  const large: LargeDataRequest = { ...head, encodedArguments: bytes.subarray(at) };
+  return large;
 }
 
 /** Returns undefined unless the arguments are the last fields, and there is a lot to decode. */

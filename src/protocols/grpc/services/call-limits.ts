@@ -51,6 +51,7 @@ export interface CallLimitContext {
 export interface RequestLimitInputs {
   readonly sender?: RequestSender;
   readonly events?: number;
+  readonly bytes?: number | undefined;
   readonly batch?: object | undefined;
 }
 
@@ -93,7 +94,7 @@ export class CallLimiter {
     if (account === undefined && key === undefined) return;
     const namespace = call.namespaceOf(request);
     const { events = countPublishedEvents(call.method, request), batch } = facts;
-    const bytes = isBytes(request) ? request.length : (sizes.get(request) ?? 0);
+    const bytes = facts.bytes ?? (isBytes(request) ? request.length : (sizes.get(request) ?? 0));
     this.#limits.admit({
       account,
       key,

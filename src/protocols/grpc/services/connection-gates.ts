@@ -89,7 +89,8 @@ class GatedCall extends ServerInterceptingCall {
     if (path.endsWith("/Subscribe")) return !this.#hasMessage;
     if (!path.endsWith("/Transact")) return true;
     // A request that is relayed to the meta shard is not decoded, and may begin a transaction.
-    return Buffer.isBuffer(message) || readUnvalidatedField(message, "operation") === "begin";
+    const operation = readUnvalidatedField(message, "operation");
+    return Buffer.isBuffer(message) || operation === "begin" || operation === "atomic";
   }
 
   #enter(gate: CallGate | undefined, pass: () => void): void {

@@ -1,60 +1,42 @@
 /**
- * Serves DataService.Transact, which runs interactive transactions one after another on a stream.
- * Each request gets its response before the next is read. Ending the stream rolls back the open
- * transaction.
+ * Serves DataService.Transact, which runs transactions one after another on a stream. Each request
+ * gets its response before the next one runs. Ending the stream rolls back the open transaction.
  *
- * Besides begin, commit (with a token) and rollback, the operations are defined in
- * data-operations.ts, transaction-documents.ts, transaction-events.ts and transaction-series.ts.
+ *   operation   arguments                     result
+ *   begin       optionally "exclusive"        { defersEvents }
+ *   commit      token, encoded request …      nothing
+ *   rollback
+ *   atomic      a whole transaction           see transaction-batches.ts
+ *
+ * transaction-request.ts has the other operations. The requests inside a commit run first, and if
+ * one fails, the transaction is rolled back. `defersEvents` promises that no valid event operation
+ * will be refused for permissions or limits, so that a client can send them in this way. Without an
+ * open transaction, a commit looks up the outcome of its token.
  */
-import type { ServerDuplexStream } from "@grpc/grpc-js";
 import { status } from "@grpc/grpc-js";
-import { isCronosError, toCronosError } from "../../../base/errors.ts";
-import { keyFromBytes } from "../../../base/key.ts";
+import { toCronosError } from "../../../base/errors.ts";
 import {
   beginAccessRequest,
   beginExclusiveAccessRequest,
 } from "../../../engine/auth/exclusive-request.ts";
 import { requireAccess } from "../../../engine/auth/request-auth.ts";
 import type { Account } from "../../../engine/auth/user-store.ts";
-import type { LibrarySession } from "../../../engine/library/library-session.ts";
-import type { EncodedEventsApi } from "../../../engine/events/encoded-events.ts";
-import { bytesOf } from "../../../engine/keys/zmap-scope.ts";
-import { checkCommitToken } from "../../../models/commits/commit-tokens.ts";
-import { DataCallArgumentReader } from "../messages/data-call-argument-reader.ts";
-import { enforceRequestLimits, countPublishedEvents } from "./call-limits.ts";
-import { findOperation, namespaceOfRequest } from "./data-operations.ts";
-import { runInSlices } from "../../../ports/run-slice.ts";
 import type { SchedulerClock } from "../../../ports/scheduler.ts";
+import { DataCallArgumentReader } from "../messages/data-call-argument-reader.ts";
 import { encodeTransactReply } from "../messages/data-replies.ts";
 import type { DataReply } from "../messages/data-replies.ts";
 import { decodeDataValue, encodeDataValue } from "../messages/data-values.ts";
 import type { DataValue } from "../messages/data-values.ts";
-import { decodeArguments, isLargeDataRequest } from "../messages/large-requests.ts";
 import type { DataRequest } from "../messages/messages.ts";
+import { linkCallToSession, turnOfCall } from "./call-tracking.ts";
 import type { GrpcEngine } from "./grpc-engine.ts";
 import { failCall } from "./long-lived-call-registry.ts";
 import type { LongLivedCallRegistry } from "./long-lived-call-registry.ts";
 import { authenticateCaller } from "./namespace-handlers.ts";
-import { linkCallToSession, turnOfCall } from "./call-tracking.ts";
+import { commitWithRequests, runAtomicRequest } from "./transaction-batches.ts";
 import { TransactionCursorRegistry } from "./transaction-documents.ts";
-import { runEventOperation } from "./transaction-events.ts";
-import { writePointsInTransaction } from "./transaction-series.ts";
-import { tryOrUndefined } from "../../../base/or-undefined.ts";
-import { eventsOfRunOperation } from "../../../engine/operations/run-operations.ts";
-import { readUnvalidatedField } from "../../../engine/operations/operation.ts";
-import { operationsByName } from "../../../engine/operations/table.ts";
-
-type TransactCall = ServerDuplexStream<DataRequest, DataReply>;
-
-/** The operations that neither count toward limits nor wait for their turn at the thread. */
-const unlimited: ReadonlySet<string> = new Set([
-  "begin",
-  "commit",
-  "rollback",
-  "events.ack",
-  "events.nack",
-  "events.postpone",
-]);
+import { runTransactionRequest, unlimitedOperations } from "./transaction-request.ts";
+import type { TransactCall, TransactStream } from "./transaction-request.ts";
 
 export function transactHandler(
   engine: GrpcEngine,
@@ -83,127 +65,87 @@ export function transactHandler(
       failCall(call, { code: status.UNAVAILABLE, details: reason });
     });
     const topicOfDelivery = engine.encoded.topicOfDelivery?.bind(engine.encoded);
-    let last = Promise.resolve();
-    call.on("data", (request: DataRequest) => {
-      call.pause();
-      const step = { call, conversation, cursors, request, topicOfDelivery, clock };
-      last = respondTo(engine, step).then((answer) => {
-        if (!call.cancelled && !call.writableEnded) call.write(answer);
-        call.resume();
-      });
-    });
-    call.once("end", () => void last.then(() => call.end()));
+    serveRequests({ engine, call, conversation, cursors, topicOfDelivery, clock });
     call.once("cancelled", end);
     call.once("close", end);
   };
 }
 
-interface Step {
-  readonly call: TransactCall;
-  readonly conversation: LibrarySession;
-  readonly cursors: TransactionCursorRegistry;
-  readonly request: DataRequest;
-  readonly clock: SchedulerClock;
-  readonly topicOfDelivery: EncodedEventsApi["topicOfDelivery"];
+/**
+ * Takes the next request as soon as the previous one is answered. Requests that have arrived
+ * together are thus answered together, which resuming a paused stream would not achieve.
+ */
+function serveRequests(stream: TransactStream): void {
+  const { call } = stream;
+  let serving: Promise<void> | undefined;
+  const next = (): DataRequest | null => (call.cancelled ? null : (call.read() as DataRequest));
+  const serve = async (first: DataRequest): Promise<void> => {
+    for (let request: DataRequest | null = first; request !== null; request = next()) {
+      const answer = await respondTo(stream, request);
+      if (!call.cancelled && !call.writableEnded) call.write(answer);
+    }
+    serving = undefined;
+  };
+  call.on("readable", () => {
+    const first = serving === undefined ? next() : null;
+    if (first !== null) serving = serve(first);
+  });
+  call.once("end", () => void Promise.resolve(serving).then(() => call.end()));
 }
 
 /**
  * Runs a request and returns { value }, or { code, message } on an error. The transaction stays
  * open.
  */
-async function respondTo(engine: GrpcEngine, step: Step): Promise<DataReply> {
+async function respondTo(stream: TransactStream, request: DataRequest): Promise<DataReply> {
+  const { engine, call, clock } = stream;
+  const { operation } = request;
   // A client that does not await its operations sends thousands at once.
-  const turn = unlimited.has(step.request.operation) ? undefined : turnOfCall(step.call.metadata);
+  const needsTurn = !unlimitedOperations.has(operation) && operation !== "atomic";
+  const turn = needsTurn ? turnOfCall(call.metadata) : undefined;
   if (turn !== undefined) await turn;
   try {
-    const account = authenticateCaller(engine, step.call);
-    if (engine.limits?.isOn === true) admit(step);
-    return await encodeTransactReply((await run(engine, step, account)) ?? undefined, step.clock);
+    if (operation === "atomic") return await runAtomicRequest(stream, request);
+    const account = authenticateCaller(engine, call);
+    return await encodeTransactReply((await run(stream, request, account)) ?? undefined, clock);
   } catch (thrown) {
     const { code, message } = toCronosError(thrown);
     return encodeDataValue({ code, message });
   }
 }
 
-/**
- * Applies limits to a request. A transaction counts as one batch, so exceeding a limit aborts it.
- */
-function admit({ call, conversation: { transaction }, request }: Step): void {
-  if (unlimited.has(request.operation)) return;
-  const onRun = runOperationOf(request);
-  if (onRun !== undefined && operationsByName.get(`events.${onRun}`)?.isUnlimited === true) return;
-  const events = publishedBy(request) + eventsOfRunOperation(onRun);
-  try {
-    enforceRequestLimits(call.metadata, request, { events, batch: transaction });
-  } catch (error) {
-    if (isCronosError(error)) transaction?.end(error);
-    throw error;
-  }
-}
-
-function runOperationOf({ operation, arguments: [command] }: DataRequest): string | undefined {
-  if (operation !== "events.changeRun") return undefined;
-  const parsed = tryOrUndefined((): unknown =>
-    JSON.parse(String(command && decodeDataValue(command))),
-  );
-  const name = readUnvalidatedField(parsed, "operation");
-  return typeof name === "string" ? name : undefined;
-}
-
-function publishedBy({ operation, arguments: args }: DataRequest): number {
-  if (operation === "events.publish") return 1;
-  if (operation !== "events.startBatch") return 0;
-  const { bytes, text = "" } = args[1] ?? {};
-  return 1 + countPublishedEvents("PublishBatch", bytes ?? Buffer.from(text));
-}
-
-async function run(
-  engine: GrpcEngine,
-  { call, conversation, cursors, request, topicOfDelivery, clock }: Step,
+function run(
+  stream: TransactStream,
+  request: DataRequest,
   account: Account | undefined,
 ): Promise<DataValue | void> {
-  const values = isLargeDataRequest(request)
-    ? await runInSlices(decodeArguments(request), clock)
-    : request.arguments.map((each) => decodeDataValue(each));
-  const args = new DataCallArgumentReader(request.operation, values);
-  const namespace = namespaceOfRequest(request, account);
   switch (request.operation) {
     case "begin":
-      if (values.length > 0) args.word(0, ["exclusive"]);
-      if (account !== undefined) {
-        requireAccess(account, beginAccessRequest);
-        if (values.length > 0) requireAccess(account, beginExclusiveAccessRequest);
-      }
-      cursors.close();
-      return conversation.begin(values.length > 0);
+      return begin(stream, request, account);
     case "rollback":
-      cursors.close();
-      return conversation.rollback();
-    case "commit": {
-      const token = keyFromBytes(bytesOf(args.bytes(0)));
-      checkCommitToken(token);
-      cursors.close();
-      return conversation.commit(token);
-    }
-    case "series.write":
-      if (account !== undefined) requireAccess(account, beginAccessRequest);
-      return writePointsInTransaction(engine, { call, conversation, args });
+      stream.cursors.close();
+      return stream.conversation.rollback();
+    case "commit":
+      return commitWithRequests(stream, request);
     default:
+      return runTransactionRequest(stream, { request, account });
   }
-  if (request.operation.startsWith("events.")) {
-    return runEventOperation(conversation, {
-      account,
-      namespace,
-      args,
-      operation: request.operation,
-      topicOfDelivery,
-    });
+}
+
+async function begin(
+  { engine, conversation, cursors }: TransactStream,
+  request: DataRequest,
+  account: Account | undefined,
+): Promise<DataValue> {
+  const values = request.arguments.map((each) => decodeDataValue(each));
+  const isExclusive = values.length > 0;
+  if (isExclusive) new DataCallArgumentReader("begin", values).word(0, ["exclusive"]);
+  if (account !== undefined) {
+    requireAccess(account, beginAccessRequest);
+    if (isExclusive) requireAccess(account, beginExclusiveAccessRequest);
   }
-  if (TransactionCursorRegistry.has(request.operation)) {
-    return cursors.run({ account, namespace, args, operation: request.operation });
-  }
-  const operation = findOperation(request.operation);
-  const itemsMax = engine.commandItemsMax;
-  const caller = { database: conversation, account, namespace, itemsMax, clock };
-  return (await operation.run(caller, values)) as DataValue;
+  cursors.close();
+  await conversation.begin(isExclusive);
+  const isUnrestricted = account === undefined || account.access.isUnrestricted;
+  return { defersEvents: isUnrestricted && engine.limits?.isOn !== true };
 }
