@@ -3,8 +3,8 @@
  * like the result of open(), except that transaction functions run in the client and therefore must
  * await each operation.
  */
-import type { AsyncTransact } from "../engine/library/async-transaction.ts";
-import { createAsyncTransact } from "../engine/library/async-transaction.ts";
+import type { AsyncTransactionForms } from "../engine/library/async-transaction.ts";
+import { createAsyncTransactionForms } from "../engine/library/async-transaction.ts";
 import { parseCloseTimeoutMs } from "../engine/library/close-options.ts";
 import {
   amountShape,
@@ -48,7 +48,10 @@ import { createRemoteEventsApi } from "./remote-events.ts";
 import type { RemoteConsumerOperations } from "./remote-events.ts";
 import { createRemoteSeriesSource } from "./remote-series.ts";
 import { RemoteSubscription } from "./remote-subscription.ts";
-import { RemoteTransactionStream } from "./remote-transaction.ts";
+import { RemoteAtomicProviders } from "./remote-atomic.ts";
+import { openRemoteTransactionProvider } from "./remote-transaction.ts";
+import type { RemoteTransactionDependencies } from "./remote-transaction.ts";
+import { TransactionStreamPool } from "./transaction-stream-pool.ts";
 import type { RemoteTransaction } from "../engine/library/async-transaction-api.ts";
 import { tlsOptionShape } from "./tls-credentials.ts";
 import type { ConnectTls } from "./connect-tls.ts";
@@ -191,17 +194,11 @@ class Consumers {
   }
 }
 
-function transactOver(calls: RpcClient, consumers: Consumers, clock: Clock): AsyncTransact {
-  const onAnswered = (deliveryIds: readonly string[]): void => consumers.markSettled(deliveryIds);
-  return createAsyncTransact(() => {
-    let stream: RemoteTransactionStream | undefined;
-    const connected = async (): Promise<RemoteTransactionStream> => {
-      if (stream === undefined || stream.isLost) {
-        stream = new RemoteTransactionStream(calls, onAnswered, clock);
-      }
-      return stream;
-    };
-    return { connected, close: () => stream?.close() };
+function transactOver(deps: RemoteTransactionDependencies): AsyncTransactionForms {
+  const atomic = new RemoteAtomicProviders(deps);
+  return createAsyncTransactionForms({
+    interactive: () => openRemoteTransactionProvider(deps),
+    atomic: () => atomic.open(),
   });
 }
 
@@ -223,6 +220,7 @@ export async function connect(
   const eventsOver = (scoped: RpcClient): EventsApi => {
     return createRemoteEventsApi(scoped, consumers.forNamespace(scoped), clock);
   };
+  const streams = new TransactionStreamPool(calls);
   const watches: OpenChangeStreamSet = new Set();
   const bucketsOver = (name: string) => {
     const source = new RemoteDocumentSource(calls, name, watches);
@@ -235,6 +233,7 @@ export async function connect(
   });
   const close = async (how?: CloseOptions): Promise<void> => {
     for (const watch of watches) void watch.return();
+    streams.close();
     if (await consumers.close(parseCloseTimeoutMs(how))) return calls.close();
     const lost = "calls in progress fail, and unacknowledged events will be delivered again";
     warn(`Closed without an answer from ${calls.address}: ${lost}`);
@@ -263,7 +262,11 @@ export async function connect(
     close,
     [Symbol.asyncDispose]: close,
   });
-  const transact = { async: transactOver(calls, consumers, clock) };
+  const transact = transactOver({
+    streams,
+    clock,
+    onAnswered: (ids) => consumers.markSettled(ids),
+  });
   const home = new RemoteHomeNamespace(calls);
   return withJobAndWorkflowApis(members, transact, { home, nextSlice: () => nextSlice(clock) });
 }

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { serveDatabase } from "../../test/support/grpc-database.ts";
 import { TcpRelay } from "../../test/support/tcp-relay.ts";
+import { recordTransactRequests } from "../../test/support/transact-requests.ts";
 import { until } from "../../test/support/until.ts";
 import { CronosError } from "../base/errors.ts";
 import type { Database } from "../engine/library/database-api.ts";
@@ -284,3 +285,67 @@ for (const mode of ["database", "remote"] as const) {
     assert.equal(String(await db.keys.get("commits")), "4");
   });
 }
+
+const later = (id: string) => ({ topic: "mail", id, in: 60_000, payload: "p" });
+const aclNames = { isCommand: () => true, isCategory: () => true };
+
+test("remote transact() sends begin with the first call, and events with the commit", async (t) => {
+  const { remote } = await serveDatabase(t);
+  const roundTrips = recordTransactRequests(t);
+  await remote.transact(async (tx) => {
+    await tx.bucket("stock").updateOne({ _id: 1 }, { $inc: { left: -1 } });
+    await Promise.all([tx.bucket("orders").insert({}), tx.keys().increment("orders")]);
+    await tx.events.publish(later("1"));
+  });
+  assert.deepEqual(roundTrips, [
+    "begin bucket.updateOne",
+    "bucket.insert keys.increment",
+    "commit",
+  ]);
+  assert.equal((await remote.events.get("mail", "1"))?.id, "1");
+});
+
+test("remote transact() keeps the order of event operations, however they travel", async (t) => {
+  const { remote } = await serveDatabase(t);
+  await remote.transact(async (tx) => {
+    await tx.keys().get("a");
+    await tx.events.publish(later("cancelled"));
+    await tx.events.cancel({ topic: "mail", prefix: "" });
+    for (let n = 0; n < 100; n++) await tx.events.publish(later(String(n)));
+  });
+  const { items } = await remote.events.listPending({ topic: "mail", limit: 1_000 });
+  const byOffset = items.toSorted((a, b) => a.partition - b.partition || a.offset - b.offset);
+  assert.deepEqual(new Set(items.map(({ id }) => Number(id))), new Set(Array(100).keys()));
+  for (const [at, { id, partition }] of byOffset.entries()) {
+    const before = byOffset[at - 1];
+    if (before?.partition === partition) assert.ok(Number(before.id) < Number(id));
+  }
+});
+
+test("an event operation that the server refuses rejects at its await, not at commit", async (t) => {
+  const { remote, database } = await serveDatabase(t);
+  const catching = (refused: (tx: RemoteTransaction) => Promise<void>, code: string) => {
+    return remote.transact(async (tx) => {
+      await tx.keys().increment("done");
+      await assert.rejects(refused(tx), { code });
+    });
+  };
+  await catching((tx) => tx.eventsIn("none").publish(later("1")), "NOT_FOUND");
+  await catching((tx) => tx.events.ack("1", { result: "x".repeat(5_000_000) }), "TOO_LARGE");
+  await database.users.change("default", ["-event.publish"], aclNames);
+  await catching((tx) => tx.events.publish(later("1")), "PERMISSION_DENIED");
+  assert.equal(String(await remote.keys.get("done")), "3");
+});
+
+test("remote transact() applies nothing of an attempt whose early begin was refused", async (t) => {
+  const { remote, database } = await serveDatabase(t);
+  await database.users.change("default", ["-begin"], aclNames);
+  const ignoring = remote.transact((tx) =>
+    tx
+      .keys()
+      .set("a", "1")
+      .catch(() => {}),
+  );
+  await assert.rejects(ignoring, { code: "PERMISSION_DENIED" });
+  assert.equal(await remote.keys.get("a"), undefined);
+});

@@ -98,6 +98,12 @@ export class RpcClient {
     return this.#connection.channel.address;
   }
 
+  /** Whether the connection to that server is established. */
+  get isConnected(): boolean {
+    const { channel } = this.#connection;
+    return !channel.isClosed && multiplexingChannelOf(channel.current).isReady;
+  }
+
   /** Resolves once connected. Rejects with UNAVAILABLE if there is no connection by `deadline`. */
   ready(deadline: number, tls: boolean | ConnectTls = false): Promise<void> {
     return waitUntilConnected(this.#connection, deadline, tls);
@@ -156,6 +162,11 @@ export class RpcClient {
   /** Defers `call` until this tick's microtasks have run or another call begins. */
   hold(call: () => Promise<void>): void {
     this.#connection.pending.hold(call);
+  }
+
+  /** Starts the calls that hold() has deferred. */
+  releaseHeld(): void {
+    this.#connection.pending.release();
   }
 
   /** Resolves when no unary call is in progress, except calls that may block. */

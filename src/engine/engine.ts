@@ -16,7 +16,7 @@ import type { QueuedPublish } from "./library/local-publishes.ts";
 import { AtomicEventChange } from "./events/atomic-event-change.ts";
 import type { AtomicEventChangeRequest } from "./events/atomic-event-change.ts";
 import type { NamespaceEventsApi } from "./events/events-service.ts";
-import type { AsyncTransact } from "./library/async-transaction.ts";
+import type { AsyncTransact, AtomicTransact } from "./library/async-transaction.ts";
 import type { SliceableDatabase } from "./library/ordered-database.ts";
 import { CallGate } from "./common/call-gate.ts";
 import { AsyncTransactionRunner } from "./library/async-transaction-runner.ts";
@@ -395,7 +395,12 @@ export class Engine implements SliceableDatabase, StatsSource {
 
   readonly transactAsync: AsyncTransact = (operation, options) => {
     this.#transactor.checkOutside();
-    return this.#transactions.run(operation, options);
+    return this.#transactions.forms.async(operation, options);
+  };
+
+  readonly transactAtomic: AtomicTransact = (bind, options) => {
+    this.#transactor.checkOutside();
+    return this.#transactions.forms.atomic(bind, options);
   };
 
   /** The internals that sharding/ needs to run this engine as one of several shards. */

@@ -5,18 +5,18 @@
 import type { Clock } from "../../ports/clock.ts";
 import { RealClock } from "../../ports/real-clock.ts";
 import { awaitWithTimeout } from "../../ports/sleep.ts";
-import type { AsyncTransact } from "./async-transaction.ts";
-import { createLocalTransact } from "./local-transaction.ts";
+import type { AsyncTransactionForms } from "./async-transaction.ts";
+import { createLocalTransactionForms } from "./local-transaction.ts";
 import type { LibrarySessionFactory } from "./local-transaction.ts";
 
 export class AsyncTransactionRunner {
   readonly #running = new Set<Promise<unknown>>();
   readonly #clock: Clock;
-  readonly run: AsyncTransact;
+  readonly forms: AsyncTransactionForms;
 
   constructor(clock: Clock, db: LibrarySessionFactory) {
     this.#clock = clock;
-    this.run = createLocalTransact(db, clock, (transact) => this.#track(transact));
+    this.forms = createLocalTransactionForms(db, clock, (transact) => this.#track(transact));
   }
 
   #track<T>(transact: () => Promise<T>): Promise<T> {

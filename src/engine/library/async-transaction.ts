@@ -16,6 +16,7 @@ import type {
   AsyncTransactionWithoutJobs,
   RemoteTransactionEvents,
 } from "./async-transaction-api.ts";
+import type { AtomicAttempt, BoundCall } from "./atomic/bound-call.ts";
 import type { TransactionCallTracker } from "./transaction-call-tracker.ts";
 import type { ConnectionProvider, TransactOptions } from "./run-transaction.ts";
 import { runTransaction } from "./run-transaction.ts";
@@ -57,32 +58,69 @@ export type AsyncTransact = <T>(
 /** Wraps a transaction, so that the caller can observe its start and end. */
 export type TransactionTracker = <T>(transact: () => Promise<T>) => Promise<T>;
 
-/**
- * Builds an async transact(). `openProvider` is called once per transaction, and its result
- * supplies the connection for every attempt.
- */
-export function createAsyncTransact(
-  openProvider: () => ConnectionProvider<AsyncTransactionWithoutJobs> & { close(): void },
+/** Runs the calls that `bind` returns for each attempt, and resolves with their results. */
+export type AtomicTransact = (
+  bind: (tx: AsyncTransactionWithoutJobs) => readonly BoundCall[],
+  options: TransactOptions,
+) => Promise<unknown[]>;
+
+export interface AsyncTransactionForms {
+  readonly async: AsyncTransact;
+  readonly atomic: AtomicTransact;
+}
+
+/** Supplies the connection for every attempt of one transaction. */
+export interface TransactionProvider<Tx> extends ConnectionProvider<Tx> {
+  close(hasCommitted: boolean): void;
+}
+
+export interface TransactionProviders {
+  readonly interactive: () => TransactionProvider<AsyncTransactionWithoutJobs>;
+  readonly atomic: () => TransactionProvider<AtomicAttempt>;
+}
+
+/** Builds the async transact() and atomic(), which share the limit on concurrent transactions. */
+export function createAsyncTransactionForms(
+  providers: TransactionProviders,
   track: TransactionTracker = (transact) => transact(),
-): AsyncTransact {
+): AsyncTransactionForms {
   const slots = new TransactionLimiter(TRANSACTIONS_MAX);
-  const transact: AsyncTransact = async (operation, options = {}) => {
-    const provider = openProvider();
-    try {
-      return await runTransaction(provider, (tx) => slots.call(() => operation(tx)), options);
-    } finally {
-      provider.close();
-    }
+  const limited = <T>(run: () => Promise<T>): Promise<T> => {
+    return slots.refuseNested() ?? track(() => slots.use(run));
   };
-  return (operation, options) => {
-    return slots.refuseNested() ?? track(() => slots.use(() => transact(operation, options)));
+  return {
+    async: (operation, options = {}) => {
+      const run = (tx: AsyncTransactionWithoutJobs) => slots.call(() => operation(tx));
+      return limited(() => runAndClose(providers.interactive(), run, options));
+    },
+    atomic: (bind, options) => {
+      const run = (attempt: AtomicAttempt) => attempt.run(bind(attempt.tx));
+      return limited(async () => (await runAndClose(providers.atomic(), run, options))());
+    },
   };
 }
+
+async function runAndClose<Tx, Result>(
+  provider: TransactionProvider<Tx>,
+  run: (tx: Tx) => Promise<Result>,
+  options: TransactOptions,
+): Promise<Result> {
+  let hasCommitted = false;
+  try {
+    const result = await runTransaction(provider, run, options);
+    hasCommitted = true;
+    return result;
+  } finally {
+    provider.close(hasCommitted);
+  }
+}
+
+const untracked = { watched: <Api>(api: Api): Api => api };
 
 /** Builds the `tx` object, which validates arguments and registers every call in `calls`. */
 export function createArgumentCheckedTransaction(
   data: UncheckedTransactionApi,
-  calls: TransactionCallTracker,
+  calls: Pick<TransactionCallTracker, "watched"> = untracked,
 ): AsyncTransactionWithoutJobs {
   const eventsIn = (namespace?: string): RemoteTransactionEvents => {
     return calls.watched(checkedEventChanges(data.events(namespace)), "events.");

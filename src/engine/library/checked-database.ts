@@ -11,7 +11,7 @@ import {
   defineCallSignature,
 } from "../operations/check-calls.ts";
 import type { AsyncTransactionWithoutJobs } from "./async-transaction-api.ts";
-import type { AsyncTransact } from "./async-transaction.ts";
+import type { AsyncTransact, AtomicTransact } from "./async-transaction.ts";
 import { parseCloseTimeoutMs } from "./close-options.ts";
 import {
   withKeysArgumentChecks,
@@ -83,16 +83,23 @@ const checkedFunctions = createArgumentCheckWrapper<Functions>("db", {
 
 export interface EmbeddedDatabase extends DatabaseWithoutJobs, CommandItemLimitOptions {
   readonly transactAsync: AsyncTransact;
+  readonly transactAtomic: AtomicTransact;
   nextSlice(): Promise<void>;
 }
 
-export function createArgumentCheckedTransact(
-  db: EmbeddedDatabase,
-): SyncAndAsyncTransact<SyncTransactionWithoutJobs, AsyncTransactionWithoutJobs> {
+export interface TransactionFormsWithoutJobs extends SyncAndAsyncTransact<
+  SyncTransactionWithoutJobs,
+  AsyncTransactionWithoutJobs
+> {
+  readonly atomic: AtomicTransact;
+}
+
+export function createArgumentCheckedTransact(db: EmbeddedDatabase): TransactionFormsWithoutJobs {
   return {
     sync: (operation) =>
       db.transact((tx) => operation(withTransactionArgumentChecks(tx, db.commandItemsMax))),
     async: db.transactAsync,
+    atomic: db.transactAtomic,
   };
 }
 

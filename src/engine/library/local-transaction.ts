@@ -17,15 +17,18 @@ import type {
   RemoteTransactionEvents,
 } from "./async-transaction-api.ts";
 import type {
-  AsyncTransact,
+  AsyncTransactionForms,
+  TransactionProvider,
   TransactionTracker,
   UncheckedTransactionApi,
 } from "./async-transaction.ts";
 import {
-  createAsyncTransact,
+  createAsyncTransactionForms,
   createArgumentCheckedTransaction,
   transactionEndedError,
 } from "./async-transaction.ts";
+import { AtomicCallSequence } from "./atomic/call-sequence.ts";
+import { StepwiseAtomicConnection } from "./atomic/stepwise-connection.ts";
 import { copyArguments } from "./copy-arguments.ts";
 import { TransactionCallTracker } from "./transaction-call-tracker.ts";
 import type { LibrarySession } from "./library-session.ts";
@@ -42,17 +45,26 @@ export interface LibrarySessionFactory extends CommandItemLimitOptions {
   converse(): LibrarySession;
 }
 
-export function createLocalTransact(
+export function createLocalTransactionForms(
   db: LibrarySessionFactory,
   clock: Clock,
   track: TransactionTracker,
-): AsyncTransact {
-  const openProvider = () => {
-    const session = db.converse();
-    const connection = new LocalConnection(session, clock, db);
-    return { connected: async () => connection, close: () => session.close() };
+): AsyncTransactionForms {
+  const open = <Tx>(connect: (session: LibrarySession) => TransactionConnection<Tx>) => {
+    return (): TransactionProvider<Tx> => {
+      const session = db.converse();
+      const connection = connect(session);
+      return { connected: async () => connection, close: () => session.close() };
+    };
   };
-  return createAsyncTransact(openProvider, track);
+  const interactive = (session: LibrarySession) => new LocalConnection(session, clock, db);
+  const atomic = (session: LibrarySession) => {
+    return new StepwiseAtomicConnection(interactive(session), new AtomicCallSequence(session));
+  };
+  return createAsyncTransactionForms(
+    { interactive: open(interactive), atomic: open(atomic) },
+    track,
+  );
 }
 
 class LocalConnection implements TransactionConnection<AsyncTransactionWithoutJobs> {
@@ -68,8 +80,8 @@ class LocalConnection implements TransactionConnection<AsyncTransactionWithoutJo
     this.#limit = limit;
   }
 
-  lend(): TransactionAttempt<AsyncTransactionWithoutJobs> {
-    const calls = new TransactionCallTracker();
+  lend(tracksCalls = true): TransactionAttempt<AsyncTransactionWithoutJobs> {
+    const calls = tracksCalls ? new TransactionCallTracker() : undefined;
     let isOver = false;
     const enqueue: Target["enqueue"] = (name, call) => {
       return isOver ? Promise.reject(transactionEndedError(name)) : this.#enqueue(call);
@@ -90,7 +102,7 @@ class LocalConnection implements TransactionConnection<AsyncTransactionWithoutJo
     };
     return {
       lent: createArgumentCheckedTransaction(data, calls),
-      allDone: () => calls.allDone(),
+      allDone: async () => calls?.allDone(),
       end: () => void (isOver = true),
     };
   }

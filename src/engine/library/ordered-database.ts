@@ -143,6 +143,7 @@ export function withCallOrder(db: SliceableDatabase): EmbeddedDatabase {
     series: (name) => orderedSeries({ gate, api: db.series(name) }),
     transact: (operation) => gate.pass(() => db.transact(operation)),
     transactAsync: (operation, options) => gate.pass(() => db.transactAsync(operation, options)),
+    transactAtomic: (bind, options) => gate.pass(() => db.transactAtomic(bind, options)),
     compact: (options) => gate.pass(() => db.compact(options)),
     nextSlice: () => db.nextSlice(),
     close,

@@ -12,6 +12,7 @@
  * protocols are in redis-connection.ts and remote-transaction.ts.
  */
 import { isError } from "../../base/any-realm.ts";
+import { must } from "../../base/assert.ts";
 import { CronosError, isCronosError } from "../../base/errors.ts";
 import { backoffMs } from "../../ports/backoff.ts";
 import type { Clock } from "../../ports/clock.ts";
@@ -75,7 +76,8 @@ export interface TransactionAttempt<Tx> {
 export interface TransactionConnection<Tx> {
   /** True once the connection has closed or stopped responding. */
   readonly isLost: boolean;
-  lend(): TransactionAttempt<Tx>;
+  /** A caller that awaits each call can pass false, so that allDone() has nothing to track. */
+  lend(tracksCalls?: boolean): TransactionAttempt<Tx>;
   begin(isExclusive: boolean): Promise<void>;
   /**
    * Commits the open transaction. If none is open, queries the outcome for `token` instead. If the
@@ -90,6 +92,11 @@ export interface TransactionConnection<Tx> {
 export interface ConnectionProvider<Tx> {
   /** Returns a live connection. Rejects if the server is unreachable. */
   connected(): Promise<TransactionConnection<Tx>>;
+  /**
+   * Returns a connection on which calls may follow begin() before its reply, if a server is likely
+   * to respond. That saves a round trip.
+   */
+  pipelining?(): TransactionConnection<Tx> | undefined;
   /** The clock for backoff and timeouts. Defaults to the system clock. */
   readonly clock?: Clock;
 }
@@ -108,24 +115,35 @@ export async function runTransaction<Tx, Result>(
   if (!(retryMs >= 0)) {
     throw new CronosError("INVALID_ARGUMENT", `Option retryMs must be 0 or more: ${retryMs}`);
   }
+  // A function may rely on running only once, or on other writers being blocked when it starts.
+  const eager = exclusive || tries === 1 ? undefined : provider.pipelining?.();
+  let done = eager && (await tryOnce(eager, eager.begin(false)));
   for (let count = 1; ; count++) {
-    const done = await tryOnce(await beginOn(provider, exclusive, retryMs), run);
+    done ??= must(await tryOnce(await beginOn(provider, exclusive, retryMs)));
     if ("result" in done) return done.result;
-    if (count === tries) throw exhaustedTriesError(tries, done.failure);
+    if (count >= tries && !isUncounted(done.failure))
+      throw exhaustedTriesError(tries, done.failure);
+    done = undefined;
     await pause(provider, count);
   }
 
+  /** Returns undefined if `beginning` fails. Nothing that the function has done counts then. */
   async function tryOnce(
     connection: TransactionConnection<Tx>,
-    call: (tx: Tx) => Promise<Result>,
-  ): Promise<Try<Result>> {
+    beginning?: Promise<void>,
+  ): Promise<Try<Result> | undefined> {
+    const hasBegun = beginning?.then(
+      () => true,
+      () => false,
+    );
     const transactionAttempt = connection.lend();
     let result: Result;
     try {
-      result = await call(transactionAttempt.lent);
+      result = await run(transactionAttempt.lent);
       await transactionAttempt.allDone();
     } catch (error) {
       transactionAttempt.end();
+      if ((await hasBegun) === false) return undefined;
       // Use the rollback to detect a lost connection, because a client library may reject calls
       // before it reports the loss.
       const wasLost = !(await connection.rollback());
@@ -133,6 +151,7 @@ export async function runTransaction<Tx, Result>(
       throw error;
     }
     transactionAttempt.end();
+    if (hasBegun !== undefined && !(await hasBegun)) return undefined;
     const failure = await commit(provider, connection, retryMs);
     if (failure !== undefined) return { failure };
     transactionAttempt.onCommitted?.();
@@ -192,15 +211,24 @@ async function commit<Tx>(
   connection: TransactionConnection<Tx>,
   retryMs: number,
 ): Promise<unknown> {
-  const token = Buffer.from(random.bytes(16)).toString("hex");
+  const token = newToken();
   try {
     await connection.commit(token);
     return undefined;
   } catch (error) {
-    if (isNotCommitted(error)) return error;
+    if (isNotCommitted(error) || hasNotBegun(error)) return error;
     if (connection.isLost) return outcomeOf(token, provider, retryMs);
     throw error;
   }
+}
+
+/**
+ * Tokens begin with the time, so that the server stores recent ones next to each other. Random keys
+ * would make each flush rewrite pages all over the tree.
+ */
+function newToken(): string {
+  const time = realClock.now().toString(16).padStart(12, "0");
+  return time + Buffer.from(random.bytes(14)).toString("hex");
 }
 
 /** Polls for the outcome of a commit whose reply was lost. */
@@ -219,6 +247,7 @@ async function outcomeOf<Tx>(
       return undefined;
     } catch (error) {
       if (isNotCommitted(error)) return error;
+      if (isCronosError(error) && error.details["outcome"] === "applied") throw error;
       cause = error;
     }
   }
@@ -235,6 +264,25 @@ async function outcomeOf<Tx>(
 function isNotCommitted(error: unknown): boolean {
   if (isCronosError(error, "CONFLICT")) return true;
   return isError(error) && error.message.startsWith("NOT_COMMITTED ");
+}
+
+/** Marks the error of a commit() that also begins its transaction, and has failed to do so. */
+export function notBegunError({ code, message, details, cause }: CronosError): CronosError {
+  return new CronosError(code, message, { cause, details: { ...details, hasBegun: false } });
+}
+
+/** An attempt that only finds out that the calls must be sent in another form is not a try. */
+function isUncounted(error: unknown): boolean {
+  return isCronosError(error) && error.details["needsOtherForm"] === true;
+}
+
+export function needsOtherFormError(): CronosError {
+  const details = { needsOtherForm: true };
+  return new CronosError("CONFLICT", "Calls cannot be sent in one request", { details });
+}
+
+function hasNotBegun(error: unknown): boolean {
+  return isCronosError(error) && error.details["hasBegun"] === false;
 }
 
 /** Returns true if retrying cannot fix the error. */

@@ -245,7 +245,7 @@ const vectorOptions = objectWithFields<VectorSearchOptions<Doc>>({
 });
 
 /** The bucket operations that are available inside a transaction. */
-const transactionalOperations = {
+export const transactionalOperations = {
   insert: inserting(defineCallSignature({ document })),
   insertOne: inserting(defineCallSignature({ document })),
   insertMany: inserting(defineCallSignature({ documents })),
