@@ -20,6 +20,17 @@ export type {
   RemoteTransactionEvents,
   RemoteTransactionSeries,
 } from "./engine/library/async-transaction-api.ts";
+export type {
+  AtomicBucket,
+  AtomicCall,
+  AtomicJobs,
+  AtomicOptions,
+  AtomicResults,
+  AtomicTransaction,
+  AtomicWorkflows,
+  CheckableCall,
+  Expected,
+} from "./engine/library/atomic/atomic-api.ts";
 export { transact } from "./client/redis-transact.ts";
 export type { RedisTransactOptions, TransactOptions } from "./engine/library/run-transaction.ts";
 export type { IoredisClient, NodeRedisClient, RedisClient } from "./client/redis-connection.ts";
@@ -180,6 +191,7 @@ export type {
 } from "./engine/library/workflows-api.ts";
 export { defineWorkflow } from "./jobs/workflows/define-workflow.ts";
 export type {
+  AtomicStepResults,
   Flow,
   SelectOptions,
   StepOptions,

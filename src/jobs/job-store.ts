@@ -7,6 +7,7 @@ import type {
 } from "../engine/library/async-transaction-api.ts";
 import type { DatabaseClock, Namespace } from "../engine/library/database-api.ts";
 import { isThenable } from "../engine/library/transact.ts";
+import type { DescribeCalls } from "./atomic/described-calls.ts";
 
 export type Awaitable<T> = T | Promise<T>;
 
@@ -16,6 +17,8 @@ export interface HomeNamespace {
   /** Returns a promise if `name` must first be read from a server. */
   load?(): Promise<void> | undefined;
 }
+
+export type SaveResults = (writer: JobTransaction, results: readonly unknown[]) => Promise<void>;
 
 export interface JobStore {
   /** Workers load it before their first handler, because the names below depend on it. */
@@ -38,6 +41,11 @@ export interface JobStore {
    * otherwise.
    */
   write<T>(run: (writer: JobTransaction) => Awaitable<T>): Promise<T>;
+  /**
+   * Runs atomic() in this namespace. `save` is a last call, which gets the others' results. A store
+   * that runs no workers needs none.
+   */
+  readonly atomic?: (describe: DescribeCalls, save: SaveResults) => Promise<unknown[]>;
   /** The callbacks to run when the database begins to close. */
   readonly onClosing: Set<() => void>;
 }

@@ -1,5 +1,8 @@
 /** Adds the job and workflow APIs to a database, its namespaces and its transactions. */
-import type { DatabaseWithoutTransact } from "../engine/library/checked-database.ts";
+import type {
+  DatabaseWithoutTransact,
+  TransactionFormsWithoutJobs,
+} from "../engine/library/checked-database.ts";
 import { withCallOrder } from "../engine/library/ordered-database.ts";
 import type { SliceableDatabase } from "../engine/library/ordered-database.ts";
 import { forwardMissingMembers } from "../engine/common/forward-members.ts";
@@ -21,9 +24,13 @@ import type {
 } from "../engine/library/database-api.ts";
 import type { SyncAndAsyncTransact } from "../engine/library/transact-dispatcher.ts";
 import { createTransactDispatcher } from "../engine/library/transact-dispatcher.ts";
-import { checkNamespace } from "../engine/library/transact-arguments.ts";
+import type { AtomicOptions } from "../engine/library/atomic/atomic-api.ts";
+import type { BoundCall } from "../engine/library/atomic/bound-call.ts";
+import { checkAtomicArguments, checkNamespace } from "../engine/library/transact-arguments.ts";
 import { isInAsyncTransaction } from "../engine/library/transaction-limiter.ts";
 import { addJobBatch, addJob } from "./add-job.ts";
+import { DescribedCalls } from "./atomic/described-calls.ts";
+import type { DescribeCalls } from "./atomic/described-calls.ts";
 import type { JobStore, JobTransaction } from "./job-store.ts";
 import { createJobsApi } from "./jobs.ts";
 import { transactionInNamespace } from "./transaction-in-namespace.ts";
@@ -36,6 +43,12 @@ import { globalNamespace } from "../engine/common/session-namespace.ts";
  * run can conflict with each other, although one of them always commits.
  */
 const INTERNAL_TRANSACTION_TRIES = 1000;
+
+/** The caller has no function that a retry would repeat, so atomic() tries more often. */
+const ATOMIC_TRIES_DEFAULT = 100;
+
+/** The code that runs the calls of atomic() awaits each of them. */
+const untracked = { watch: <T>(_name: string, outcome: Promise<T>): Promise<T> => outcome };
 
 /** Builds the database object that open() returns. */
 export function createLibraryDatabase(engine: SliceableDatabase): Database {
@@ -52,7 +65,7 @@ export function createLibraryDatabase(engine: SliceableDatabase): Database {
 
 export function withJobAndWorkflowApis(
   db: DatabaseWithoutTransact,
-  core: SyncAndAsyncTransact<SyncTransactionWithoutJobs, AsyncTransactionWithoutJobs>,
+  core: TransactionFormsWithoutJobs,
   { home, nextSlice }: Required<Pick<JobStore, "home" | "nextSlice">>,
 ): Database {
   const { clock, namespace: coreNamespace, close: closeCore } = db;
@@ -75,6 +88,15 @@ export function withJobAndWorkflowApis(
         tries: INTERNAL_TRANSACTION_TRIES,
       });
     },
+    atomic: (describe, save) => {
+      const calls = new DescribedCalls(describe, namespace);
+      const last = (tx: AsyncTransactionWithoutJobs): BoundCall => ({
+        isDeferred: true,
+        storesResults: true,
+        run: (results) => save(writerOf(tx, { clock, namespace, isSync: false }), results),
+      });
+      return runCalls(calls, { tries: INTERNAL_TRANSACTION_TRIES }, last);
+    },
     write: async (run) => {
       // Inside an asynchronous transaction, avoid the synchronous path, so that a nested
       // transaction fails in an embedded database as it does over the network.
@@ -87,6 +109,17 @@ export function withJobAndWorkflowApis(
     },
   });
   const forms = transactWithJobs(core, storeOf);
+  const runCalls = (
+    calls: DescribedCalls,
+    options: AtomicOptions,
+    last?: (tx: AsyncTransactionWithoutJobs) => BoundCall,
+  ): Promise<unknown[]> => {
+    const bind = (tx: AsyncTransactionWithoutJobs): BoundCall[] => {
+      const bound = calls.bind(extend(tx, storeOf, untracked) as RemoteTransaction);
+      return last === undefined ? bound : [...bound, last(tx)];
+    };
+    return explained(core.atomic(bind, options), calls);
+  };
   const apisOf = (store: JobStore) => ({
     jobs: createJobsApi(store),
     workflows: createWorkflowsApi(store),
@@ -98,12 +131,42 @@ export function withJobAndWorkflowApis(
   return Object.assign(db as Omit<DatabaseWithoutTransact, "namespace">, apisOf(storeOf()), {
     namespace: (name: string) => {
       const transact = createTransactDispatcher(transactIn(name, forms));
-      return Object.assign(coreNamespace(name), apisOf(storeOf(name)), { transact });
+      return Object.assign(coreNamespace(name), apisOf(storeOf(name)), {
+        transact,
+        atomic: createAtomic(runCalls, name),
+      });
     },
     transact: createTransactDispatcher(forms),
+    atomic: createAtomic(runCalls),
     close,
     [Symbol.asyncDispose]: close,
   });
+}
+
+function createAtomic(
+  run: (calls: DescribedCalls, options: AtomicOptions) => Promise<unknown[]>,
+  namespace?: string,
+): Database["atomic"] {
+  // Like transact(), this is not async: a nested call must throw, since it may never be awaited.
+  const atomic = (describe: DescribeCalls, options?: AtomicOptions): Promise<unknown[]> => {
+    let calls: DescribedCalls;
+    try {
+      checkAtomicArguments(describe, options);
+      calls = new DescribedCalls(describe, namespace);
+    } catch (error) {
+      return Promise.reject(error);
+    }
+    return run(calls, { ...options, tries: options?.tries ?? ATOMIC_TRIES_DEFAULT });
+  };
+  // The cast is safe because each call returns what the function of the same name does.
+  return atomic as Database["atomic"];
+}
+
+function explained(done: Promise<unknown[]>, calls: DescribedCalls): Promise<unknown[]> {
+  const named = done.catch((error: unknown) => Promise.reject(calls.explain(error)));
+  // The enclosing transaction reports a nested one.
+  if (isInAsyncTransaction()) named.catch(() => {});
+  return named;
 }
 
 function transactIn(name: string, { sync, async }: SyncAndAsyncTransact): SyncAndAsyncTransact {
@@ -140,7 +203,7 @@ function transactWithJobs(
 function extend(
   tx: SyncTransactionWithoutJobs | AsyncTransactionWithoutJobs,
   storeOf: StoreOf,
-  calls?: TransactionCallTracker,
+  calls?: Pick<TransactionCallTracker, "watch">,
 ): unknown {
   const bind = <Args extends unknown[]>(
     name: string,

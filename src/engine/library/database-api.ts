@@ -11,6 +11,12 @@ import type { NamespacesApi } from "../keys/namespaces-api.ts";
 import type { SeriesApi, SeriesScope } from "../series/statements/series-api.ts";
 import type { ZMapApi, ZMapScope } from "../keys/zmap-api.ts";
 import type { JobApiMemberNames, RemoteTransaction } from "./async-transaction-api.ts";
+import type {
+  AtomicCall,
+  AtomicOptions,
+  AtomicResults,
+  AtomicTransaction,
+} from "./atomic/atomic-api.ts";
 import type { JobsApi, JobsScope } from "./jobs-api.ts";
 import type { TransactOptions } from "./run-transaction.ts";
 import type { WorkflowsApi, WorkflowsScope } from "./workflows-api.ts";
@@ -63,6 +69,8 @@ export interface Namespace {
   bucket<T extends object = AnyDocument>(name: string): BucketApi<T>;
   /** Like Database.transact(), with this namespace as the default of `tx`. */
   readonly transact: Database["transact"];
+  /** Like Database.atomic(), with this namespace as the default of `tx`. */
+  readonly atomic: Database["atomic"];
 }
 
 /** An open database, as open() and connect() return it. */
@@ -101,6 +109,15 @@ export interface Database {
     options?: TransactOptions,
   ): Promise<T>;
   /**
+   * Runs a list of calls in order as one transaction, and resolves with their results once that is
+   * durable. The function only describes the calls, so a server gets them in one request. If a call
+   * or its expect() fails, nothing is stored, and `details.call` of the error is its position.
+   */
+  atomic<const Calls extends readonly AtomicCall[]>(
+    describe: (tx: AtomicTransaction) => Calls,
+    options?: AtomicOptions,
+  ): Promise<AtomicResults<Calls>>;
+  /**
    * Shrinks the database's files after much data was deleted, while other calls continue. Rejects
    * with DISK_FULL, and changes nothing, if a second copy of the remaining data does not fit.
    */
@@ -114,7 +131,7 @@ export interface Database {
 }
 
 export type SyncTransactionWithoutJobs = Omit<TransactionScope, JobApiMemberNames | "namespace">;
-export type NamespaceWithoutJobs = Omit<Namespace, JobApiMemberNames | "transact">;
+export type NamespaceWithoutJobs = Omit<Namespace, JobApiMemberNames | "transact" | "atomic">;
 
 /**
  * The part of Database that the engine implements. It has no jobs and only synchronous
@@ -122,7 +139,7 @@ export type NamespaceWithoutJobs = Omit<Namespace, JobApiMemberNames | "transact
  */
 export interface DatabaseWithoutJobs extends Omit<
   Database,
-  JobApiMemberNames | "namespace" | "transact"
+  JobApiMemberNames | "namespace" | "transact" | "atomic"
 > {
   namespace(name: string): NamespaceWithoutJobs;
   transact<T>(operation: (tx: SyncTransactionWithoutJobs) => T): Promise<T>;

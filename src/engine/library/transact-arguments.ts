@@ -15,6 +15,7 @@ import {
 } from "../common/shape.ts";
 import type { KeysApi } from "../keys/keys-api.ts";
 import type { ZMapApi } from "../keys/zmap-api.ts";
+import type { AtomicOptions } from "./atomic/atomic-api.ts";
 import type { RedisTransactOptions, TransactOptions } from "./run-transaction.ts";
 
 const transactRows = {
@@ -33,6 +34,15 @@ const redisTransactOptionsShape = optional(
 export function checkTransactArguments(operation: unknown, options: unknown): void {
   checkShape(functionShape, operation, "transact() operation");
   checkShape(transactOptionsShape, options, "transact() options");
+}
+
+const atomicOptionsShape = optional(
+  objectWithFields<AtomicOptions>({ tries: transactRows.tries, retryMs: transactRows.retryMs }),
+);
+
+export function checkAtomicArguments(describe: unknown, options: unknown): void {
+  checkShape(functionShape, describe, "atomic() function");
+  checkShape(atomicOptionsShape, options, "atomic() options");
 }
 
 /** Like checkTransactArguments(), but also accepts the options for a Redis client. */

@@ -1,6 +1,7 @@
 /** The public types of the `flow` argument that a workflow's function receives. */
 import type { RemoteTransaction } from "../../engine/library/async-transaction-api.ts";
-import type { CallOptions, Job, Run } from "../../engine/library/jobs-api.ts";
+import type { AtomicCall, AtomicTransaction } from "../../engine/library/atomic/atomic-api.ts";
+import type { CallOptions, Handle, Job, Run } from "../../engine/library/jobs-api.ts";
 import type {
   SchemaOutput,
   SignalSchemas,
@@ -22,6 +23,15 @@ export interface StepOptions<T, Context = StepRun> extends StepDefaults {
   /** Reverses the finished step if the run fails, times out or is cancelled. */
   readonly undo?: (result: T, context: Context) => unknown;
 }
+
+/** The results of flow.atomic(). They are stored, so a handle is reduced to its id. */
+export type AtomicStepResults<Calls extends readonly AtomicCall[]> = {
+  -readonly [At in keyof Calls]: Calls[At] extends AtomicCall<infer Result>
+    ? Result extends Handle<unknown>
+      ? Pick<Result, "id">
+      : Result
+    : never;
+};
 
 /** What select() waits for. */
 export interface SelectOptions<Name extends string = string> {
@@ -68,6 +78,15 @@ export interface Flow<Signals extends SignalSchemas = SignalSchemas> {
     run: (tx: RemoteTransaction) => Promise<T>,
     options?: StepOptions<NoInfer<T>, RemoteTransaction>,
   ): Promise<T>;
+  /**
+   * Like transact(), with the calls of db.atomic(), so the step takes one request. The default
+   * namespace of `tx` is that of the run.
+   */
+  atomic<const Calls extends readonly AtomicCall[]>(
+    name: string,
+    describe: (tx: AtomicTransaction) => Calls,
+    options?: StepOptions<NoInfer<AtomicStepResults<Calls>>, RemoteTransaction>,
+  ): Promise<AtomicStepResults<Calls>>;
   /** Waits for a number of ms, or until a date. */
   sleep(name: string, ms: number | Date): Promise<void>;
   /** Waits for a signal that has a schema, and returns the schema's output. */

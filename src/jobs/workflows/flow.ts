@@ -25,6 +25,8 @@ export interface FunctionPlan {
   readonly name: string;
   readonly kind: "step" | "transact" | "undo";
   readonly isTransaction: boolean;
+  /** Whether `run` only describes the calls of the transaction. */
+  readonly isAtomic?: boolean;
   readonly options: StepOptions<never, never>;
   readonly undoes?: string;
   readonly run: (context: never) => unknown;
@@ -55,14 +57,22 @@ export interface FlowDependencies extends Pick<Flow, "id" | "namespace" | "versi
 
 export function createFlowApi({ workflow, request, ...run }: FlowDependencies): Flow {
   const defaults = { keepTypes: workflow.keepTypes ?? false, ...workflow.step };
-  const callOf = (kind: "step" | "transact") => {
+  const callOf = (method: "step" | "transact" | "atomic") => {
+    const kind = method === "step" ? "step" : "transact";
     return <T>(name: string, call: FunctionPlan["run"], given?: FunctionPlan["options"]) => {
       return request<T>(() => {
-        checkShape(functionShape, call, `flow.${kind}() run`);
-        if (given !== undefined) checkStepOptions(given, `flow.${kind}()`);
+        checkShape(functionShape, call, `flow.${method}() run`);
+        if (given !== undefined) checkStepOptions(given, `flow.${method}()`);
         const options =
           given === undefined ? defaults : { ...defaults, ...withoutUndefined(given) };
-        return { kind, name, run: call, options, isTransaction: kind === "transact" };
+        return {
+          kind,
+          name,
+          run: call,
+          options,
+          isTransaction: kind === "transact",
+          isAtomic: method === "atomic",
+        };
       });
     };
   };
@@ -92,6 +102,7 @@ export function createFlowApi({ workflow, request, ...run }: FlowDependencies): 
     ...run,
     step,
     transact: callOf("transact"),
+    atomic: callOf("atomic"),
     sleep: (name, time) => request(() => sleepPlan(name, time)),
     waitFor: (signal: string, options: WaitOptions = {}) => {
       return receive<never>(

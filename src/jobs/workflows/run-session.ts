@@ -17,8 +17,10 @@ import type {
   StepChange,
 } from "../../models/events/run-data/run-requests.ts";
 import type { RunStop } from "../../models/events/run-data/run-types.ts";
+import type { DescribeCalls } from "../atomic/described-calls.ts";
 import type { JobStore, JobTransaction } from "../job-store.ts";
 import { retryUntilAvailable } from "../until-available.ts";
+import { encodeAtomicResults } from "./atomic-step.ts";
 import type { RunHistory } from "./run-history.ts";
 import type { AnyWorkflow } from "./run-inputs.ts";
 import { fitIntoId, refOfRun, stepIdempotencyKey } from "./run-names.ts";
@@ -141,6 +143,20 @@ export class RunSession {
     });
     history.revision++;
     history.saved([must(change)]);
+  }
+
+  /** Runs the calls of an atomic step, and stores `change` with their results. */
+  async atomic(describe: DescribeCalls, change: StepChange): Promise<void> {
+    const { history } = this;
+    if (history.takeUnsaved().length < history.unsavedCount) await this.save();
+    const withResults = (results: readonly unknown[]): StepChange => {
+      return { ...change, result: encodeAtomicResults(change.name, results) };
+    };
+    const all = await must(this.worker.store.atomic)(describe, (writer, results) => {
+      return this.saveIn(writer, { steps: [withResults(results)], isUndoing: false });
+    });
+    history.revision++;
+    history.saved([withResults(all.slice(0, -1))]);
   }
 
   /** Returns the change that starts a step's child. */

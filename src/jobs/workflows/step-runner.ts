@@ -5,6 +5,7 @@
 import { CronosError, isCronosError } from "../../base/errors.ts";
 import type { ErrorCode } from "../../base/errors.ts";
 import type { StepChange } from "../../models/events/run-data/run-requests.ts";
+import type { DescribeCalls } from "../atomic/described-calls.ts";
 import type { ChildPlan, FunctionPlan, StepPlan } from "./flow.ts";
 import type { RunSession } from "./run-session.ts";
 import { changeOf, StepAttempt } from "./step-attempt.ts";
@@ -194,7 +195,9 @@ export class StepRunner {
     const session = this.#session;
     const attempt = (this.transaction = new StepAttempt(session, plan));
     try {
-      await session.transact((tx) => attempt.run(tx));
+      if (plan.isAtomic === true)
+        await session.atomic(plan.run as DescribeCalls, changeOf(plan, "done"));
+      else await session.transact((tx) => attempt.run(tx));
     } catch (error) {
       session.event.signal.throwIfAborted();
       // This throws if the transaction has committed after all, or if the run is lost.
