@@ -44,6 +44,10 @@ const selector: Cases = [
 const moved: Cases = [...selector, [[{ topic: "t", ids: ["a"] }, "now"], 'at "now": expected a']];
 const delivery: Cases = [[[{}], "delivery {}: expected an event of a subscription"]];
 const transact: Cases = [[[], "operation undefined: expected a function"]];
+const atomic: Cases = [
+  [[], "function undefined: expected a function"],
+  [[() => [], { exclusive: true }], "options.exclusive true: expected one of tries, retryMs"],
+];
 
 const events: Readonly<Record<string, Cases>> = {
   publish,
@@ -347,6 +351,7 @@ const database: Table = {
   zmap: [[[5], "namespace 5: expected the name of a namespace"]],
   series: [[[], "database undefined: expected text"]],
   transact,
+  atomic,
   compact: [[[{ onProgress: 5 }], "options.onProgress 5: expected a function"]],
   close: nothing,
 };
@@ -466,6 +471,7 @@ test("the database from open() rejects invalid arguments with a clear message", 
     jobs,
     workflows,
     transact,
+    atomic,
     keys,
     zmap: { ...zmap, watch },
     bucket: bucketName,

@@ -1,6 +1,10 @@
 /** Generates the cases of the library: each call alone and in transactions, embedded and remote. */
 import type { EventDelivery } from "../../../src/engine/events/events-api.ts";
 import type { RemoteTransaction } from "../../../src/engine/library/async-transaction-api.ts";
+import type {
+  AtomicCall,
+  AtomicTransaction,
+} from "../../../src/engine/library/atomic/atomic-api.ts";
 import type { Database } from "../../../src/engine/library/database-api.ts";
 import { createMethodInvoker } from "../../../src/engine/operations/operation.ts";
 import type { Case, Traits } from "../case.ts";
@@ -29,7 +33,7 @@ function rowOf({ name }: RowCall): string {
   return name.replace(/ .*/, "");
 }
 
-function invoke(call: RowCall, target: Database | RemoteTransaction): unknown {
+function invoke(call: RowCall, target: Database | RemoteTransaction | AtomicTransaction): unknown {
   const models = {
     keys: typeof target.keys === "function" ? target.keys() : target.keys,
     zmap: target.zmap(),
@@ -84,7 +88,20 @@ function casesOf(call: RowCall): Case[] {
     data,
     ...form("library", async (db) => inSyncTransaction(db, statements)),
   };
-  return [...single, ...interactive, synchronous];
+  return [...single, ...interactive, synchronous, ...accesses.map((it) => atomicCase(call, it))];
+}
+
+function atomicCase(call: RowCall, access: Access): Case {
+  const describe = (tx: AtomicTransaction): AtomicCall[] => [
+    tx.keys().list.push("{b}first", padding),
+    invoke(call, tx) as AtomicCall,
+    tx.keys().list.push("{c}last", padding, padding),
+  ];
+  return {
+    name: `${call.name} in atomic()`,
+    data: [...new Set([call.dataset, keys])],
+    ...form(access, async (db) => alone(() => db.atomic(describe))),
+  };
 }
 
 function deliveryCases(access: Access): Case[] {
