@@ -8,6 +8,7 @@
  */
 import { callWithList, variadic } from "../../base/argument-lists.ts";
 import { CronosError } from "../../base/errors.ts";
+import { LazyCopy } from "../../base/lazy-copy.ts";
 import { runAfterMicrotasks } from "../../ports/machine-time.ts";
 
 /** The promise of one call, which records whether it has been awaited. */
@@ -56,13 +57,6 @@ class AwaitTrackingPromise<T> extends Promise<T> {
   }
 }
 
-/** Returns the object's enumerable property names, including inherited ones. */
-function namesOf(api: object): string[] {
-  const names: string[] = [];
-  for (const name in api) names.push(name);
-  return names;
-}
-
 export class TransactionCallTracker {
   readonly #open = new Set<AwaitTrackingPromise<unknown>>();
   /** The operations that failed before they were awaited. They may still be awaited later. */
@@ -92,17 +86,17 @@ export class TransactionCallTracker {
 
   /**
    * Returns a copy of `api` in which every function is tracked, including those of nested objects.
+   * Its members are made on demand, because a transaction uses only a few of them.
    */
   watched<Api extends object>(api: Api, path = ""): Api {
-    const entries = namesOf(api).map((name): [string, unknown] => {
-      const value: unknown = Reflect.get(api, name);
-      if (typeof value === "object" && value !== null) {
-        return [name, this.watched(value as object, `${path}${name}.`)];
-      }
-      if (typeof value !== "function") return [name, value];
-      return [name, this.#watchedCall(`${path}${name}`, value as (...args: unknown[]) => unknown)];
-    });
-    return Object.fromEntries(entries) as Api;
+    return new Proxy({}, new LazyCopy(api, (name) => this.#watchedMember(api, name, path))) as Api;
+  }
+
+  #watchedMember(api: object, name: string, path: string): unknown {
+    const value: unknown = Reflect.get(api, name);
+    if (typeof value === "object" && value !== null) return this.watched(value, `${path}${name}.`);
+    if (typeof value !== "function") return value;
+    return this.#watchedCall(`${path}${name}`, value as (...args: unknown[]) => unknown);
   }
 
   #watchedCall(
