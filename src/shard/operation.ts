@@ -118,6 +118,10 @@ export class OperationTransaction implements Transaction {
     return this.#overlay.size > 0 || this.#staged !== undefined;
   }
 
+  get writtenBytes(): number {
+    return this.#running().byteLength - this.#startBytes;
+  }
+
   get staged(): StagedWrites | undefined {
     return this.#staged?.writes;
   }

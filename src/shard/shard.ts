@@ -213,6 +213,11 @@ export class Shard {
     return this.#storage.durableIndex;
   }
 
+  /** The maximum number of encoded bytes that one operation may write. */
+  get operationBytesMax(): number {
+    return this.#commits.operationBytesMax;
+  }
+
   /** The index of the record that the next write will be part of. */
   get nextIndex(): LogIndex {
     return this.#commits.nextIndex;

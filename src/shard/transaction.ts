@@ -158,6 +158,8 @@ export interface Transaction extends ConflictCheckedView {
    * to space being freed, such as the acknowledgement of an event.
    */
   useReserve(bytes?: number): void;
+  /** The encoded size of the writes so far. Only operations have this property. */
+  readonly writtenBytes?: number;
   /** Raises the size limit to what the log record has left, for work that cannot be refused or split. */
   useWholeRecord?(): void;
   /**

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { TopicShards } from "../../../test/support/sharded-topics.ts";
 import { must } from "../../base/assert.ts";
+import type { CronosError } from "../../base/errors.ts";
 
 for (const isKilled of [false, true]) {
   test(`a change of more events than fit into one operation completes, killed: ${isKilled}`, async (t) => {
@@ -45,6 +46,43 @@ test("a group that replaces more events than fit into one operation completes", 
   assert.equal((await world.done(world.all.engine(0).stats())).eventsPending, ids.length);
   assert.equal(await world.done(world.events.cancel({ topic: "t", ids })), ids.length);
 });
+
+for (const kind of ["a group of replacements", "a run command"]) {
+  test(`${kind} that is too large for one step is refused as on the meta shard`, async (t) => {
+    const topic = "workflow.w";
+    const messages: string[] = [];
+    for (const shard of [0, 1]) {
+      const world = await TopicShards.start(t, { count: 2 });
+      await world.create(topic, shard);
+      await world.create("u", 0);
+      const event = { topic, id: "a", payload: "1", in: 1e7 };
+      await world.done(world.events.startRun({ topic, id: "a", input: "1", in: 1e7 }));
+      // Cancelling the events with this id rewrites each of these blocks.
+      for (let n = 0; n < 12; n++) {
+        const large = Array.from({ length: 3 }, (_, k) => {
+          return { ...event, id: `${n}-${k}`, payload: Buffer.alloc(1_000_000) };
+        });
+        await world.done(world.events.publishBatch([event, ...large], { allowDuplicate: true }));
+      }
+      const committed = world.transact(async (events) => {
+        await events.publish({ topic: "u", id: "u", payload: "x" });
+        if (kind === "a run command")
+          return events.changeRun({ operation: "cancelRun", request: { topic, id: "a" } });
+        await events.publish({ ...event, id: "b" }, { replace: true });
+        return events.publish(event, { replace: true });
+      });
+      await assert.rejects(world.done(committed), (error: CronosError) => {
+        messages.push(error.message.replace(/writes \d+/, "writes more"));
+        return error.code === "TOO_LARGE";
+      });
+      assert.equal(await world.done(world.events.get("u", "u")), undefined);
+      assert.equal(await world.done(world.events.get(topic, "b")), undefined);
+      assert.equal((await world.done(world.all.engine(0).stats())).eventsPending, 49);
+      assert.equal(await world.done(world.events.cancel({ topic, ids: ["0-0"] })), 1);
+    }
+    assert.equal(messages[1], messages[0]);
+  });
+}
 
 test("a prepared acknowledgement of several events counts after a restart", async (t) => {
   const world = await TopicShards.start(t);

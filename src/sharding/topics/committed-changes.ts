@@ -22,7 +22,7 @@ import type { ApplyDraft, DraftedTopicChanges } from "./drafted-changes.ts";
 import { singleChunksOf } from "./grouped-publishes.ts";
 import type { PreparedTopicChange, PreparedTopicChangeSet } from "./stored-changes.ts";
 import { applyTopicChange } from "./topic-change.ts";
-import type { TopicChangeResult } from "./topic-change.ts";
+import type { ShardTopicChange, TopicChangeResult } from "./topic-change.ts";
 import type { TopicRoutingDependencies } from "./topic-dependencies.ts";
 import { must } from "../../base/assert.ts";
 
@@ -87,7 +87,8 @@ export class CommittedChangeApplier {
       await (shard.backpressure() ?? model.reads.pause());
       shard.run((tx) => {
         tx.useReserve();
-        // The commit is decided, so a step that fails would keep its locks forever.
+        // The prepare has checked the step's size, but it may have grown since, and the commit is
+        // decided.
         tx.useWholeRecord?.();
         const result = selected ?? host.held.unchecked(() => this.#apply(tx, change));
         tx.put(stepKey(id, at), encodeJsonRowValue(result));
@@ -188,8 +189,8 @@ export class CommittedChangeApplier {
   }
 }
 
-/** One event fits into an operation, but a group and the blocks that it rewrites may not. */
-function stepsOf(change: PreparedTopicChange): PreparedTopicChange[] {
+/** Splits a group into its events, because together they may rewrite too many blocks. */
+export function stepsOf<Change extends ShardTopicChange>(change: Change): Change[] {
   if (change.kind !== "publishes") return [change];
   return singleChunksOf(change).map((chunk) => ({ ...change, chunks: [chunk] }));
 }

@@ -15,6 +15,7 @@ import { decodeUnverifiedTopicPartition } from "../../models/events/groups/deliv
 import { topicRef } from "../../models/events/messages/topic-ref.ts";
 import type { TopicRef } from "../../models/events/messages/topic-ref.ts";
 import type { Topic } from "../../models/events/topics/topic.ts";
+import { invalidWriteSizeError } from "../../shard/operation.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { StoredKeyRangeSet } from "../../shard/retry-priorities.ts";
 import {
@@ -26,7 +27,7 @@ import type { TransactionBranch } from "../transactions/branch.ts";
 import type { CoordinatorDependencies } from "../transactions/coordinator.ts";
 import { DryRunExecutor } from "../transactions/prepared-writes.ts";
 import type { PreparedTransactionStore } from "../transactions/prepared.ts";
-import { CommittedChangeApplier } from "./committed-changes.ts";
+import { CommittedChangeApplier, stepsOf } from "./committed-changes.ts";
 import { DraftedTopicChanges } from "./drafted-changes.ts";
 import type { ApplyDraft } from "./drafted-changes.ts";
 import { eventLockName, offsetsLockName, topicLockRange } from "./topic-locks.ts";
@@ -145,11 +146,9 @@ export class EventTransactionParticipant {
     const busy = branch.tryClaim();
     if (busy !== undefined) return { id, busy };
     let result: TopicChangeResult | undefined;
-    this.#trials.run(
-      shard.now,
-      shard.tip,
-      (tx) => (result = this.#try(tx, request.changes).at(-1)),
-    );
+    this.#trials.run(shard.now, shard.tip, (tx) => {
+      result = tryAndUndo(tx, () => this.#applyAll(tx, request.changes)).at(-1);
+    });
     return { id, busy, result };
   }
 
@@ -195,7 +194,9 @@ export class EventTransactionParticipant {
     if (tx.atFinish === undefined)
       return this.#report(tx, all, this.#applyAll(tx, all.changes, drafts));
     const { open } = this.#deps.model.dispatcher;
-    const results = this.#try(tx, all.changes, drafts);
+    const results = tryAndUndo(tx, () =>
+      all.changes.map((change, at) => this.#applyIfItFits(tx, change, () => drafts.apply(tx, at))),
+    );
     const changes = all.changes.map((change, at): PreparedTopicChange => {
       const isBatchDelivery =
         change.kind === "settle" && open.decodeId(change.deliveryId) === undefined;
@@ -233,21 +234,34 @@ export class EventTransactionParticipant {
     return changes.map((change, at) => this.#apply(tx, change, () => drafts?.apply(tx, at)));
   }
 
-  #try(
+  /**
+   * Applies a change in the dry run of a prepare, which has no size limit. Throws TOO_LARGE if the
+   * commit could not apply it even in steps, because it could then never release its locks.
+   */
+  #applyIfItFits(
     tx: Transaction,
-    changes: readonly ShardTopicChange[],
-    drafts?: DraftedTopicChanges,
-  ): TopicChangeResult[] {
-    let results: TopicChangeResult[] = [];
+    change: ShardTopicChange,
+    applyDraft: ApplyDraft,
+  ): TopicChangeResult {
+    // A cancel or reschedule takes as many operations as it needs.
+    if ("selector" in change) return this.#apply(tx, change, applyDraft);
+    // A refused message would block its outbox, so it may use the whole record of its step.
+    const bytesMax = this.#deps.shard.operationBytesMax * (change.kind === "message" ? 2 : 1);
+    const applyLimited = (step: ShardTopicChange, draft: ApplyDraft = () => undefined) => {
+      const before = must(tx.writtenBytes);
+      const result = this.#apply(tx, step, draft);
+      const bytes = must(tx.writtenBytes) - before;
+      if (bytes > bytesMax) throw invalidWriteSizeError(bytes, bytesMax);
+      return result;
+    };
     try {
-      tx.savepoint(() => {
-        results = this.#applyAll(tx, changes, drafts);
-        throw endOfTrial;
-      });
+      return tx.savepoint(() => applyLimited(change, applyDraft));
     } catch (error) {
-      if (error !== endOfTrial) throw error;
+      if (change.kind !== "publishes" || !isCronosError(error, "TOO_LARGE")) throw error;
     }
-    return results;
+    // Undoing each step keeps a block that they all rewrite from filling the memory.
+    for (const step of stepsOf(change)) tryAndUndo(tx, () => applyLimited(step));
+    return this.#apply(tx, change, applyDraft);
   }
 
   /**
@@ -293,6 +307,19 @@ export class EventTransactionParticipant {
       }
     });
   }
+}
+
+function tryAndUndo<T>(tx: Transaction, run: () => T): T {
+  let result: T | undefined;
+  try {
+    tx.savepoint(() => {
+      result = run();
+      throw endOfTrial;
+    });
+  } catch (error) {
+    if (error !== endOfTrial) throw error;
+  }
+  return must(result);
 }
 
 /**
