@@ -88,6 +88,22 @@ test("a draft is invalid after a failed append, which may undo what it has read"
 });
 
 for (const count of [2, STAGED_WRITES_MIN]) {
+  test(`a range deletion in a draft of ${count} rows drops only the parts in it`, async (t) => {
+    const shard = await openShard(t);
+    const drafted = await shard.drafts.build(function* (draft) {
+      draft.beginPart();
+      for (const name of ["x1", "z"]) draft.put(row(name), value);
+      draft.beginPart();
+      for (let n = 0; n < count; n++) draft.put(row(n), value);
+      yield;
+      return true;
+    });
+    await shard.execute((tx) => tx.deleteRange(row("x"), row("y")));
+    assert.ok(await shard.execute((tx) => must(drafted).draft.applyTo(tx)));
+    const stored = ["x1", "z", 1].map((name) => shard.tip.get(row(name)));
+    assert.deepEqual(stored, [undefined, undefined, value]);
+  });
+
   test(`a write to a part of a draft of ${count} rows drops only that part`, async (t) => {
     const shard = await openShard(t);
     const [earlier, other] = [Buffer.from("earlier"), Buffer.from("other")];

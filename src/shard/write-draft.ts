@@ -19,7 +19,6 @@ import type { LongWriteTracker } from "./long-writes.ts";
 import { isInternalError, OperationTransaction } from "./operation.ts";
 import { STAGED_WRITES_MIN } from "./staged-commits.ts";
 import type { CommitStager } from "./staged-commits.ts";
-import { StagedHistoryPart } from "./staged-history-part.ts";
 import { stageWrites } from "./staged-writes.ts";
 import type { StagedWrites } from "./staged-writes.ts";
 import type { Transaction } from "./transaction.ts";
@@ -30,6 +29,8 @@ import type { WriteSink } from "./write-overlay.ts";
 const ATTEMPTS_MAX = 3;
 /** Each draft holds its rows in memory, so further ones wait. */
 const BUILDING_MAX = 2;
+/** If a deleted range has more rows of a draft, a new draft is cheaper than dropping their parts. */
+const RANGE_ROWS_MAX = 16_384;
 
 export interface DraftDependencies {
   readonly clock: Clock;
@@ -133,6 +134,11 @@ export class WriteDraft implements ReadView {
     return this.#part;
   }
 
+  /** Works like beginPart() for an earlier part. */
+  resumePart(part: DraftPart): void {
+    this.#part = part as Part;
+  }
+
   /** Makes applyTo() leave out the part's writes. */
   drop(dropped: DraftPart): void {
     const part = dropped as Part;
@@ -158,15 +164,25 @@ export class WriteDraft implements ReadView {
    */
   applyTo(tx: Transaction): boolean {
     if (!(tx instanceof OperationTransaction) || !this.isValidAfter(tx)) return false;
-    // Staged writes cannot be changed, so the rows of dropped parts are written back afterwards.
-    const kept = this.#dropped
-      .flatMap(({ writes }) => writes)
-      .map(([key, earlier]) => ({ key, value: earlier === undefined ? tx.get(key) : earlier }));
-    if (this.#staged === undefined || tx.staged !== undefined) this.#overlay.replayInto(tx);
-    else tx.applyStaged(this.#staged);
-    for (const { key, value } of kept.toReversed()) {
-      if (value === undefined || value === null) tx.delete(key);
-      else tx.put(key, value);
+    const kept = new Map<Key, Uint8Array | null | undefined>();
+    for (const { writes } of this.#dropped) {
+      for (const [key, earlier] of writes) if (!kept.has(key)) kept.set(key, earlier);
+    }
+    if (this.#staged === undefined || tx.staged !== undefined) {
+      this.#overlay.replayInto({
+        put: (key, value) => kept.has(key) || tx.put(key, value),
+        delete: (key) => kept.has(key) || tx.delete(key),
+        deleteRange: (start, end) => tx.deleteRange(start, end),
+      });
+    } else {
+      // Staged writes cannot be changed, so the rows of dropped parts are written back afterwards.
+      for (const [key, earlier] of kept)
+        if (earlier === undefined) kept.set(key, tx.get(key) ?? null);
+      tx.applyStaged(this.#staged);
+    }
+    for (const [key, value] of kept) {
+      if (value === null) tx.delete(key);
+      else if (value !== undefined) tx.put(key, value);
     }
     this.release();
     tx.onUndone(() => this.#valid.add(this));
@@ -206,8 +222,17 @@ export class WriteDraft implements ReadView {
   }
 
   #rangeDeleted(start: Key, end: Key | undefined): void {
+    let count = 0;
     for (const rows of [this.#overlay, this.#checked]) {
-      if (new StagedHistoryPart(rows.image(), 0).mayBeWrittenIn({ start, end }, 0)) this.release();
+      const cursor = rows.image().openCursor(false);
+      for (
+        cursor.seek({ start, end });
+        cursor.key !== undefined && this.isValid;
+        cursor.advance()
+      ) {
+        if (++count > RANGE_ROWS_MAX) this.release();
+        else this.#written(cursor.key);
+      }
     }
   }
 }

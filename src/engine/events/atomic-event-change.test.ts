@@ -70,7 +70,7 @@ const meanwhile: Record<string, [keepsDraft: boolean, Meanwhile]> = {
     },
   ],
   "a selected event is cancelled": [
-    false,
+    true,
     ({ db }) => db.events.cancel({ topic: "t", ids: ["e11"] }),
   ],
   "the topic is replaced": [

@@ -4,6 +4,7 @@ import type { PreparedChange } from "../../models/events/changes/prepared-change
 import type { EventsModel } from "../../models/events/events-model.ts";
 import { topicRef } from "../../models/events/messages/topic-ref.ts";
 import type { DraftedPredecessors } from "../../models/events/publish/debounce.ts";
+import { DraftedPredecessorIndex } from "../../models/events/publish/drafted-predecessors.ts";
 import type { CommitPreparation } from "../../shard/commit-preparation.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import { createRescheduleChange } from "./event-lookup-and-change.ts";
@@ -24,6 +25,7 @@ export class AtomicEventChange implements CommitPreparation {
   readonly #request: AtomicEventChangeRequest;
   readonly #now: () => number;
   #prepared: PreparedChange | undefined;
+  #predecessors: DraftedPredecessorIndex | undefined;
 
   constructor(model: EventsModel, request: AtomicEventChangeRequest, now: () => number) {
     this.#model = model;
@@ -37,7 +39,7 @@ export class AtomicEventChange implements CommitPreparation {
   }
 
   get predecessors(): DraftedPredecessors | undefined {
-    return this.#prepared?.result.predecessors;
+    return this.#predecessors;
   }
 
   async prepare(): Promise<void> {
@@ -46,8 +48,12 @@ export class AtomicEventChange implements CommitPreparation {
       at === undefined
         ? ({ kind: "cancel" } as const)
         : tryOrUndefined(() => createRescheduleChange(at, this.#now()));
+    const newCollector =
+      isForDebounce === true
+        ? () => (this.#predecessors = new DraftedPredecessorIndex())
+        : undefined;
     this.#prepared =
-      change && (await this.#model.changes.preparer.prepare(this.#selector, change, isForDebounce));
+      change && (await this.#model.changes.preparer.prepare(this.#selector, change, newCollector));
   }
 
   /** Changes the events in the running operation, and returns their number. */
@@ -68,7 +74,7 @@ export class AtomicEventChange implements CommitPreparation {
 
   release(): void {
     this.#prepared?.draft.release();
-    this.#prepared = undefined;
+    this.#prepared = this.#predecessors = undefined;
   }
 
   get #selector() {

@@ -107,8 +107,8 @@ for (const [what, [selector, delayMs]] of Object.entries(changes)) {
         outcomes.push(await outcomeOf(lives, (tx) => change.apply(tx)));
         change.release();
         if (isPrepared) assert.ok(lookups.mock.callCount() < 10, name);
-        // The operation counts the 500 children of one dropped block itself.
-        if (isPrepared) assert.ok(children.mock.callCount() < 600, name);
+        // The operation reports only the children whose links a worker has deleted.
+        if (isPrepared) assert.ok(children.mock.callCount() <= 40, name);
         t.mock.restoreAll();
       }
       assert.deepEqual(outcomes[1], outcomes[0], name);

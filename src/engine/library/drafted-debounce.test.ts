@@ -43,7 +43,7 @@ for (const [options, isDisturbed] of [
     await db.events.publishBatch(eventsOf("u", 90_000), options);
     assert.deepEqual(
       apply.mock.calls.map(({ result }) => result),
-      [isDisturbed ? undefined : 1400],
+      [1401],
     );
     const stateOf = async (topic: string) => {
       const times: (number | undefined)[] = [];

@@ -66,7 +66,7 @@ for (const isDisturbed of [false, true]) {
     });
     assert.deepEqual(
       apply.mock.calls.map(({ result }) => result),
-      [isDisturbed ? undefined : 1502],
+      [isDisturbed ? 1501 : 1502],
     );
     assert.equal((await engine.stats()).eventsPending, ids.length);
     assert.equal((await engine.events.publish(event(700))).duplicate, true);

@@ -6,6 +6,7 @@ import { TopicShards } from "../../../test/support/sharded-topics.ts";
 import { must } from "../../base/assert.ts";
 import { CronosError } from "../../base/errors.ts";
 import { ChangePreparer } from "../../models/events/changes/prepared-change.ts";
+import { sleep } from "../../ports/sleep.ts";
 
 /** The children are in topic "t". Topic "u" makes the meta shard decide. */
 async function start(t: TestContext, shard: number) {
@@ -96,3 +97,40 @@ for (const [shard, isRefused] of [
     assert.deepEqual(drafted(), shard === 0 || isRefused ? [COUNT] : [COUNT, COUNT]);
   });
 }
+
+test("a prepared cancel keeps its drafts if its children fire during them", async (t) => {
+  const { world, cancel, outcome, drafted } = await start(t, 1);
+  const batch = largeBatch("b");
+  const at = world.all.time.now() + 2_000;
+  const children = batch.children.map((child, n) => ({ ...child, at: at + (n % 3) * 100 }));
+  await world.done(world.transact((it) => it.startBatch({ ...batch, children })));
+  await world.rest(at - 50 - world.all.time.now());
+  const { drafts } = world.all.engine(1).shardParts.shard;
+  const build = drafts.build.bind(drafts);
+  t.mock.method(drafts, "build", async (...args: Parameters<typeof build>) => {
+    const result = await build(...args);
+    await sleep(world.all.time, 100);
+    return result;
+  });
+  await world.done(cancel());
+  assert.deepEqual(drafted(), [COUNT, COUNT]);
+  await world.all.restart(1);
+  assert.deepEqual(await outcome(), [COUNT, "ready"]);
+  assert.equal(await world.done(world.events.cancel({ topic: "t", prefix: "" })), 0);
+});
+
+test("a cancel keeps its draft if a large batch is committed meanwhile", async (t) => {
+  const { world, startBatch, outcome } = await start(t, 0);
+  await world.done(world.transact((it) => it.startBatch(largeBatch("a"))));
+  const engine = world.all.engine(0);
+  const change = engine.atomicEventChange({ namespaceId: 0, selector: { topic: "t", prefix: "" } });
+  await world.done(change.prepare());
+  const { backlog } = world.model(0).largeBatches;
+  t.mock.method(backlog, "wake", () => {});
+  t.mock.method(backlog, "whenPublished", () => undefined);
+  await startBatch();
+  assert.equal(world.model(0).catalog.get("t").backlog.length, 1);
+  const count = engine.shardParts.shard.run((tx) => change.applyPrepared(tx));
+  change.release();
+  assert.deepEqual([count, await outcome()], [2 * COUNT, [COUNT, "ready"]]);
+});

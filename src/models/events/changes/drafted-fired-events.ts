@@ -6,6 +6,7 @@
  * block if one of its events has finished, and changes the block's other events itself.
  */
 import { encodeKeyU48 } from "../../../base/key.ts";
+import { pushToMapList } from "../../../base/maps.ts";
 import { forEachInSteps, StepMeter } from "../../../base/steps.ts";
 import type { Steps } from "../../../base/steps.ts";
 import type { Clock } from "../../../ports/clock.ts";
@@ -22,20 +23,14 @@ import type { FiredSpan } from "../topics/due-span.ts";
 import { countRewrittenBlocks, writeEditedBlock } from "../topics/edited-block.ts";
 import { findFiredSpan, findFiredSpanNear } from "../topics/fired-search.ts";
 import { findBlock, RecentBlocks } from "../topics/lookup.ts";
-import { OffsetSet } from "../topics/offset-set.ts";
+import type { OffsetSet } from "../topics/offset-set.ts";
 import type { Partition } from "../topics/partition.ts";
+import type { CheckedEnds, DraftedEnd, DraftEnd } from "./drafted-children.ts";
 import type { FiredEventEditorHooks, KnownFiredEvent } from "./fired-event-editor.ts";
 import { FiredEventStateReader } from "./fired-states.ts";
+import type { FiredEvent } from "./fired-states.ts";
 import type { EventChange } from "./pending-event-editor.ts";
 
-/**
- * A cancelled event that something waits for. It is the number of the batch for which the draft has
- * recorded its end, or the link that the draft has deleted if the batch is on another shard, or the
- * event's id if the operation must report the end.
- */
-export type DraftedChild = number | readonly [number: number, index: number] | string;
-
-type DraftChild = (event: Uint8Array) => DraftedChild | undefined;
 type Dependencies = Pick<FiredEventEditorHooks, "open" | "onCancelled"> & { readonly clock: Clock };
 
 interface DraftedEvent extends KnownFiredEvent {
@@ -43,8 +38,10 @@ interface DraftedEvent extends KnownFiredEvent {
   readonly hasFired: true;
   /** It is false if the event was finished. A seek may still make it unfinished. */
   isDrafted: boolean;
+  /** It stays true if the block is dropped, because `end` is a part of its own. */
+  isEndDrafted: boolean;
   copy: ListedEvent | undefined;
-  child: DraftedChild | undefined;
+  end: DraftedEnd | undefined;
 }
 
 interface DraftedBlock {
@@ -59,7 +56,8 @@ export interface CheckedFiredEvents {
   readonly known: ReadonlyMap<Partition, readonly DraftedEvent[]>;
   /** The events that the operation must look up again. */
   readonly rest: EventLocation[];
-  readonly children: readonly DraftedChild[];
+  /** Adds an event that was drafted as pending, but no longer is. */
+  addLate(location: EventLocation, end: DraftedEnd | undefined): void;
   /** Must be called after the draft was added to the operation. */
   onApplied(): void;
 }
@@ -83,21 +81,19 @@ export class DraftedFiredEvents {
     this.#change = change;
   }
 
-  /** Adds a selected event. If it has not fired, it is left to the operation. */
-  add({ partition, offset }: EventLocation): void {
-    let offsets = this.#added.get(partition);
-    if (offsets === undefined) this.#added.set(partition, (offsets = new OffsetSet()));
-    offsets.add(offset, 1);
+  /** Adds a partition's selected events. Those that have not fired are left to the operation. */
+  add(partition: Partition, offsets: OffsetSet): void {
+    this.#added.set(partition, offsets);
   }
 
   /** Removes the added events from their blocks. The draft must not write afterwards. */
-  *write(draftChild: DraftChild): Steps<void> {
+  *write(draftEnd: DraftEnd): Steps<void> {
     for (const [partition, offsets] of this.#added) {
       this.#lastSpan = undefined;
       for (let offset = offsets.next(0); offset >= 0;) {
         const block = findBlock(this.#draft, partition, offset);
         if (block === undefined) this.#rest.push({ partition, offset });
-        else yield* this.#writeBlock({ partition, block, offsets }, draftChild);
+        else yield* this.#writeBlock({ partition, block, offsets }, draftEnd);
         offset = offsets.next(block?.endOffset ?? offset + 1);
         if (this.#meter.add(block?.bytes.length ?? 0)) yield this.#endStep();
       }
@@ -107,12 +103,10 @@ export class DraftedFiredEvents {
   }
 
   /** Drops the blocks that are outdated. The draft must have seen the operation's earlier writes. */
-  check(tx: Transaction): CheckedFiredEvents {
-    const states = new FiredEventStateReader(tx, this.#deps.open);
+  check(tx: Transaction, states: FiredEventStateReader, ends: CheckedEnds): CheckedFiredEvents {
     const blocks = new RecentBlocks();
     const known = new Map<Partition, DraftedEvent[]>();
     const rest = [...this.#rest];
-    const children: DraftedChild[] = [];
     const added = new Map<Partition, number>();
     for (const [partition, offsets] of this.#added) {
       for (let offset = offsets.next(0); offset >= 0; offset = offsets.next(offset + 1))
@@ -123,30 +117,45 @@ export class DraftedFiredEvents {
         this.#draft.drop(part);
       const unfinished = known.get(partition) ?? [];
       for (const event of events) {
-        if (!part.isDropped) {
-          if (event.isDrafted) unfinished.push(event);
-          if (event.child !== undefined) children.push(event.child);
-        } else if (states.isUnfinished(event)) {
+        let isKnown = event.isDrafted && !part.isDropped;
+        if (part.isDropped && states.isUnfinished(event)) {
           // Another change or retention may have removed the event from its block.
           const block = blocks.find(tx, partition, event.offset);
-          const isStored = block?.isGone(event.offset - block.firstOffset) === false;
+          isKnown = block?.isGone(event.offset - block.firstOffset) === false;
           event.isDrafted = false;
-          (isStored ? unfinished : rest).push(event);
+          if (!isKnown) rest.push(event);
         }
+        if (isKnown) unfinished.push(event);
+        if (isKnown) ends.keep(event.end);
+        else ends.drop(event.end);
       }
       if (unfinished.length > 0) known.set(partition, unfinished);
       if (!part.isDropped) added.set(partition, (added.get(partition) ?? 0) + addedBytes);
     }
+    const unsorted = new Set<Partition>();
+    const addLate: CheckedFiredEvents["addLate"] = (location, end) => {
+      const found = states.find(location);
+      const { partition, offset, block, span } = found;
+      if (block === undefined || span === undefined || !states.isUnfinished(found)) {
+        ends.drop(end);
+        rest.push(location);
+        return;
+      }
+      ends.keep(end);
+      unsorted.add(partition);
+      pushToMapList(known, partition, firedEvent({ partition, offset, block, span }, true));
+    };
     const onApplied = (): void => {
+      for (const partition of unsorted) known.get(partition)?.sort((a, b) => a.offset - b.offset);
       for (const [partition, bytes] of added) countRewrittenBlocks(tx, partition, bytes);
       tx.onDurable(() => void runInSlices(this.#forgetIds(known), this.#deps.clock));
     };
-    return { known, rest, children, onApplied };
+    return { known, rest, addLate, onApplied };
   }
 
   *#writeBlock(
     { partition, block, offsets }: { partition: Partition; block: EventBlock; offsets: OffsetSet },
-    draftChild: DraftChild,
+    draftEnd: DraftEnd,
   ): Steps<void> {
     const draft = this.#draft;
     const change = this.#change;
@@ -164,8 +173,8 @@ export class DraftedFiredEvents {
       if (event !== undefined && states.isUnfinished(event)) {
         const bytes = block.event(offset - block.firstOffset);
         isChanged[offset - block.firstOffset] = 1;
-        event.isDrafted = true;
-        event.child = draftChild(bytes);
+        event.isDrafted = event.isEndDrafted = true;
+        event.end = draftEnd(bytes);
         if (change.kind === "reschedule")
           event.copy = this.#list(withScheduleTime(bytes, change.at));
       }
@@ -173,6 +182,7 @@ export class DraftedFiredEvents {
       yield this.#endStep();
       states = new FiredEventStateReader(draft, this.#deps.open);
     }
+    draft.resumePart(part);
     const edit = { block, isChanged, change: { kind: "cancel" } } as const;
     const addedBytes = isChanged.includes(1) ? writeEditedBlock(draft, partition, edit) : 0;
     this.#blocks.push({ partition, part, events, addedBytes });
@@ -199,16 +209,7 @@ export class DraftedFiredEvents {
       span = findFiredSpan(draft, partition, key);
     if (span === undefined) return undefined;
     this.#lastSpan = span;
-    return {
-      partition,
-      offset,
-      block,
-      span,
-      hasFired: true,
-      isDrafted: false,
-      copy: undefined,
-      child: undefined,
-    };
+    return firedEvent({ partition, offset, block, span }, false);
   }
 
   /** This may come late, because an entry of the dedup index is only a hint. */
@@ -220,4 +221,21 @@ export class DraftedFiredEvents {
       });
     }
   }
+}
+
+function firedEvent(
+  { partition, offset, block, span }: Pick<DraftedEvent, keyof FiredEvent>,
+  isEndDrafted: boolean,
+): DraftedEvent {
+  return {
+    partition,
+    offset,
+    block,
+    span,
+    hasFired: true,
+    isDrafted: false,
+    isEndDrafted,
+    copy: undefined,
+    end: undefined,
+  };
 }

@@ -63,7 +63,7 @@ interface ChangeRun {
 export interface ChangedEvent extends EventLocation {
   readonly hasFired: boolean;
   /** Whether a draft has dealt with the event's link to a batch. */
-  readonly isDrafted?: boolean | undefined;
+  readonly isEndDrafted?: boolean | undefined;
 }
 
 interface StepHooks extends PendingEventEditorHooks, FiredEventEditorHooks {
@@ -458,9 +458,10 @@ class ChangeStep {
     this.#events += offsets.length + LOOKUP_EVENTS;
     for (const offset of offsets) {
       const location = { partition, offset };
+      if (this.#fired.has(location)) continue;
       const isPending = !this.#fired.isKnownAsFired(location) && this.#pending.add(location);
       if (isPending) this.#changed.push({ partition, offset, hasFired: false });
-      if (isPending || this.#fired.has(location)) continue;
+      if (isPending) continue;
       this.#events += LOOKUP_EVENTS;
       const state = this.#fired.add(location);
       this.#counts.add(state);

@@ -45,7 +45,7 @@ export interface FiredEventEditorHooks {
 
 /** A fired event that a draft has looked up. See drafted-fired-events.ts. */
 export interface KnownFiredEvent extends FiredEvent {
-  /** Whether the draft has removed the event from its block, and dealt with its link to a batch. */
+  /** Whether the draft has removed the event from its block. */
   readonly isDrafted?: boolean;
   /** The event with its new schedule time. */
   readonly copy?: ListedEvent | undefined;

@@ -20,7 +20,7 @@ import type { DueSpan, FiredSpan } from "../topics/due-span.ts";
 import type { HistoryRecorder } from "../topics/history-entry.ts";
 import { createCancelOrRescheduleEntry } from "../topics/history-entry.ts";
 import { PendingEventSet, spansOfOffsets, spansWithout } from "./pending-event-set.ts";
-import type { PartitionEdits } from "./pending-event-set.ts";
+import type { BlockEdit, PartitionEdits } from "./pending-event-set.ts";
 
 export type EventChange =
   | { readonly kind: "cancel" }
@@ -40,6 +40,11 @@ export interface PendingEventEditorHooks {
   /** Called when the cancellation is durable. `block` is the block from before the change. */
   onCancelled(place: EventLocation, block: EventBlock): void;
   readonly history: HistoryRecorder;
+}
+
+interface EditedBlocks {
+  readonly partition: Partition;
+  readonly blocks: { values(): Iterable<BlockEdit> };
 }
 
 export class PendingEventEditor {
@@ -115,7 +120,7 @@ export function blockChangeOf(change: EventChange, dueMin: number): BlockChange 
 
 export function recordChangeHistory(
   tx: Transaction,
-  { partition: { topic }, blocks }: PartitionEdits,
+  { partition: { topic }, blocks }: EditedBlocks,
   { change, history }: { readonly change: EventChange; readonly history: HistoryRecorder },
 ): void {
   const at = change.kind === "cancel" ? undefined : change.at;
@@ -135,7 +140,7 @@ export function countCancelled(tx: Transaction, partition: Partition, count: num
 }
 
 export function reportCancelled(
-  { partition, blocks }: PartitionEdits,
+  { partition, blocks }: EditedBlocks,
   hooks: PendingEventEditorHooks,
 ): void {
   for (const { block, isChanged } of blocks.values()) {

@@ -12,7 +12,7 @@ import { findBlock } from "../topics/lookup.ts";
 import type { Partition } from "../topics/partition.ts";
 
 /** An unmodified block, and which of its events are to be changed. */
-interface Edit {
+export interface BlockEdit {
   readonly block: EventBlock;
   /** One flag for each event of the block: 1 if the event is to be changed. */
   readonly isChanged: Uint8Array;
@@ -21,13 +21,13 @@ interface Edit {
 /** The changes collected for one partition. */
 export class PartitionEdits {
   readonly partition: Partition;
-  readonly blocks = new Map<number, Edit>();
+  readonly blocks = new Map<number, BlockEdit>();
   /** The entries of the due index (ranges of offsets) that contain changed events. */
   readonly spans = new Map<Key, DueSpan>();
   /** The offsets of the changed events. */
   readonly offsets: number[] = [];
   /** The result of the previous block lookup, cached because events mostly come in offset order. */
-  lastEdit: Edit | undefined;
+  lastEdit: BlockEdit | undefined;
   lastSpan: DueSpan | undefined;
 
   constructor(partition: Partition) {
@@ -37,14 +37,11 @@ export class PartitionEdits {
 
 export class PendingEventSet {
   readonly #view: ReadView;
-  readonly #dueMin: number;
   readonly #partitions = new Map<Partition, PartitionEdits>();
   #bytes = 0;
 
-  /** Events that are due before `dueMin` are treated as if they had fired. */
-  constructor(view: ReadView, dueMin = 0) {
+  constructor(view: ReadView) {
     this.#view = view;
-    this.#dueMin = dueMin;
   }
 
   /** The total size of the blocks that will be rewritten. */
@@ -64,7 +61,7 @@ export class PendingEventSet {
     const { block, isChanged } = edit;
     const position = offset - block.firstOffset;
     if (isChanged[position] === 1) return true;
-    if (block.isGone(position) || block.due(position) < this.#dueMin) return false;
+    if (block.isGone(position)) return false;
     if (!this.#findSpan(edits, { due: block.due(position), offset })) return false;
     if (!edits.blocks.has(block.firstOffset)) {
       edits.blocks.set(block.firstOffset, edit);
@@ -80,7 +77,7 @@ export class PendingEventSet {
     return [...this.#partitions.values()].filter(({ offsets }) => offsets.length > 0);
   }
 
-  #findEdit(edits: PartitionEdits, offset: number): Edit | undefined {
+  #findEdit(edits: PartitionEdits, offset: number): BlockEdit | undefined {
     const last = edits.lastEdit;
     if (last !== undefined && offset >= last.block.firstOffset && offset < last.block.endOffset) {
       return last;
@@ -104,16 +101,23 @@ export class PendingEventSet {
     const last = edits.lastSpan;
     const skipped = offset - (last?.offset ?? 0);
     if (last?.due === due && skipped >= 0 && skipped < last.count) return true;
-    const { partition } = edits;
-    // After an event with a due time of its own, the next probably has one too. That saves a search.
-    const span =
-      (last?.count === 1 ? findDueSpanStartingAt(this.#view, partition, event) : undefined) ??
-      findDueSpan(this.#view, partition, event);
+    const span = findSpanAfter(this.#view, edits.partition, { due, offset, last });
     if (span === undefined) return false;
     edits.lastSpan = span;
     edits.spans.set(dueSpanKey(edits.partition, span.due, span.offset), span);
     return true;
   }
+}
+
+/** Works like findDueSpan(). `last` is the span of the previous event. */
+export function findSpanAfter(
+  view: ReadView,
+  partition: Partition,
+  event: { readonly due: number; readonly offset: number; readonly last: DueSpan | undefined },
+): DueSpan | undefined {
+  // After an event with a due time of its own, the next probably has one too. That saves a search.
+  const own = event.last?.count === 1 ? findDueSpanStartingAt(view, partition, event) : undefined;
+  return own ?? findDueSpan(view, partition, event);
 }
 
 /** Splits a span around the ascending `offsets`, and returns the parts that remain. */

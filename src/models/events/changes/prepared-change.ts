@@ -1,11 +1,12 @@
 /**
  * Prepares an atomic cancel or reschedule of many events in time slices, so that the operation that
  * applies it is short. The rows of the events are rewritten in a draft (shard/write-draft.ts): first
- * for the pending events, then for those that have fired (drafted-fired-events.ts).
+ * for the pending events (drafted-pending-events.ts), then for those that have fired
+ * (drafted-fired-events.ts). All rows are in small parts, so concurrent writes do not end the draft.
  *
  * The operation selects the same events as it would without preparation. It adds to the draft:
  *
- *   events that fire soon, or have fired meanwhile
+ *   the parts that concurrent writes have dropped
  *   the events of workflow runs            their change also changes the run
  *   events that were published meanwhile   found in the blocks after the partition's former end
  *
@@ -13,9 +14,7 @@
  * finds the other events itself, because it may have to spare them.
  */
 import { isCronosError } from "../../../base/errors.ts";
-import { must } from "../../../base/assert.ts";
 import { encodeKeyU48 } from "../../../base/key.ts";
-import { pushToMapList } from "../../../base/maps.ts";
 import type { Steps } from "../../../base/steps.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import { runInSlices } from "../../../ports/run-slice.ts";
@@ -27,22 +26,26 @@ import type { DedupIndex } from "../dedup/dedup.ts";
 import type { EventLocation } from "../dedup/find-event.ts";
 import type { TopicRef, WithTopicRef } from "../messages/topic-ref.ts";
 import { WORKFLOW_TOPIC_PREFIX } from "../messages/run-event-tag.ts";
-import { eventIdOf } from "../messages/stored-event.ts";
-import { storedEventIn } from "../topics/lookup.ts";
-import type { StoredEventBytes } from "../topics/lookup.ts";
 import type { Delivery } from "../groups/group.ts";
 import { EventBlock } from "../topics/block.ts";
 import type { TopicCatalog } from "../topics/catalog.ts";
-import { writeDueSpanRow } from "../topics/due-index.ts";
-import type { DueSpan } from "../topics/due-span.ts";
-import { countRewrittenBlocks, writeEditedBlock } from "../topics/edited-block.ts";
+import { countRewrittenBlocks } from "../topics/edited-block.ts";
 import type { BlockChange } from "../topics/edited-block.ts";
+import { OffsetSet } from "../topics/offset-set.ts";
 import { putPartitionCheckpoint } from "../topics/partition-checkpoint.ts";
 import type { Partition } from "../topics/partition.ts";
 import { firstOffsetFromBlockKey } from "../topics/rows.ts";
 import type { Topic } from "../topics/topic.ts";
+import { CheckedEnds, endDrafter } from "./drafted-children.ts";
+import type { DraftedChild, DraftEnd } from "./drafted-children.ts";
 import { DraftedFiredEvents } from "./drafted-fired-events.ts";
-import type { CheckedFiredEvents, DraftedChild } from "./drafted-fired-events.ts";
+import type { CheckedFiredEvents } from "./drafted-fired-events.ts";
+import { DraftedPendingEvents } from "./drafted-pending-events.ts";
+import type {
+  PendingCheck,
+  PredecessorCollector,
+  WrittenPendingEvents,
+} from "./drafted-pending-events.ts";
 import {
   lookUpIds,
   scanFired,
@@ -51,6 +54,7 @@ import {
   unsettledRange,
 } from "./event-search.ts";
 import type { EventSearchGenerator, FiredRange } from "./event-search.ts";
+import { FiredEventStateReader } from "./fired-states.ts";
 import {
   blockChangeOf,
   countCancelled,
@@ -59,25 +63,23 @@ import {
   reportCancelled,
 } from "./pending-event-editor.ts";
 import type { EventChange, PendingEventEditorHooks } from "./pending-event-editor.ts";
-import { PendingEventSet, spansOfOffsets, spansWithout } from "./pending-event-set.ts";
-import type { PartitionEdits } from "./pending-event-set.ts";
+import { spansOfOffsets } from "./pending-event-set.ts";
 import { scanPendingEvents } from "./pending-scan.ts";
-import type { MatchingOffsets } from "./pending-scan.ts";
 import { compileEventSelector, idMatcher } from "./select.ts";
 import type { EventSelection, EventSelectorInput } from "./select.ts";
 
 /** Fewer events are changed within about 20 ms. */
 const PREPARED_EVENTS_MIN = 1500;
-/** An event that is due sooner is left to the operation, because its firing would end the draft. */
-const DUE_MARGIN_MS = 5000;
-const STEP_EVENTS = 256;
 
 export interface ChangePreparerDependencies extends PendingEventEditorHooks {
   readonly shard: Shard;
   readonly clock: Clock;
   readonly catalog: TopicCatalog;
   readonly dedup: DedupIndex;
-  readonly backlog: { whenPublished(topic: TopicRef): Promise<void> | undefined };
+  readonly backlog: {
+    publishNow(tx: Transaction, topic: Topic, id: string | undefined): void;
+    whenPublished(topic: TopicRef): Promise<void> | undefined;
+  };
   readonly open: Iterable<Delivery>;
   results(): {
     readonly waiters: { has(partition: Partition): boolean; wakeAll(): void };
@@ -95,19 +97,6 @@ export interface ChangePreparerDependencies extends PendingEventEditorHooks {
   ): number;
 }
 
-/** The pending events of one partition that one step has rewritten. */
-interface DraftedEdits {
-  readonly edits: PartitionEdits;
-  readonly addedBytes: number;
-  /** The events that the operation must add to the fired log. */
-  readonly firing: readonly DueSpan[] | undefined;
-}
-
-/** A pending event as it was before the draft cancelled it. */
-export interface DraftedPredecessor extends EventLocation {
-  readonly stored: StoredEventBytes;
-}
-
 interface ChangePlan {
   readonly topic: Topic;
   readonly selection: EventSelection;
@@ -118,23 +107,21 @@ interface ChangePlan {
   readonly reportsEnds: boolean;
   /** The `nextOffset` of each partition when the search began. */
   readonly ends: ReadonlyMap<Partition, number>;
-  readonly drafted: DraftedEdits[];
-  /** The cancelled pending events that a batch or a run waits for. */
-  readonly children: DraftedChild[];
+  readonly pending: DraftedPendingEvents[];
   /** The other selected events. */
   readonly fired: DraftedFiredEvents;
   /** The parts of the fired logs that were searched for a prefix or tags. */
   readonly scanned: Map<Partition, FiredRange>;
   /** The ids that the dedup index does not list completely. */
   readonly often: Set<string>;
-  /** The drafted events by id, if the change is the cancel for a debounced publish. */
-  readonly predecessors: Map<string, DraftedPredecessor[]> | undefined;
+  /** It is set if the change is the cancel for a debounced publish. */
+  readonly predecessors: PredecessorCollector | undefined;
 }
 
 interface ChangeToPrepare {
   readonly selector: WithTopicRef<EventSelectorInput>;
   readonly change: EventChange;
-  readonly isForDebounce: boolean;
+  readonly predecessors: PredecessorCollector | undefined;
 }
 
 export type PreparedChange = Drafted<ChangePlan>;
@@ -162,16 +149,21 @@ export class ChangePreparer {
     return count >= PREPARED_EVENTS_MIN;
   }
 
-  /** The caller must release the result's draft. */
+  /**
+   * The caller must release the result's draft. For a debounced publish, it passes `newCollector`,
+   * which is called for each attempt.
+   */
   async prepare(
     selector: WithTopicRef<EventSelectorInput>,
     change: EventChange,
-    isForDebounce = false,
+    newCollector?: () => PredecessorCollector,
   ): Promise<PreparedChange | undefined> {
     const { shard, backlog } = this.#deps;
     // The operation reports the failure, if it lasts.
     await backlog.whenPublished(selector.topic)?.catch(() => {});
-    return shard.drafts.build((draft) => this.#plan(draft, { selector, change, isForDebounce }));
+    return shard.drafts.build((draft) =>
+      this.#plan(draft, { selector, change, predecessors: newCollector?.() }),
+    );
   }
 
   /**
@@ -183,22 +175,11 @@ export class ChangePreparer {
    */
   apply(tx: Transaction, prepared: PreparedChange, omitsRows = false): number | undefined {
     const { draft, result: plan } = prepared;
-    if (this.#isRefusing || !this.#isCurrent(plan) || !draft.isValidAfter(tx)) return undefined;
-    const fired = plan.fired.check(tx);
-    // Search first, so that events that the draft makes due are not found again.
-    const rest = plan.predecessors === undefined ? findRest(tx, plan, fired.rest) : [];
-    if (rest === undefined) return undefined;
+    if (this.#isRefusing || !this.#isCurrent(plan)) return undefined;
+    this.#publishSelectedChildren(tx, plan);
+    if (!draft.isValidAfter(tx)) return undefined;
     try {
-      return tx.savepoint(() => {
-        if (!omitsRows && !draft.applyTo(tx)) return undefined;
-        const count = this.#applyDrafted(tx, plan);
-        fired.onApplied();
-        const others = this.#deps.finish(tx, { known: fired.known, rest }, plan.change);
-        // The last child releases the join, so this must follow a change of the join itself.
-        const { batches } = this.#deps.results();
-        batches.countDrafted(tx, plan.topic.id, plan.children.concat(fired.children));
-        return count + others;
-      });
+      return tx.savepoint(() => this.#applyValid(tx, prepared, omitsRows));
     } catch (error) {
       // A draft may write a row twice, so the change may still fit without it.
       if (isCronosError(error, "TOO_LARGE")) return undefined;
@@ -206,9 +187,39 @@ export class ChangePreparer {
     }
   }
 
+  /** Publishes the children of a large batch that was committed during the draft. */
+  #publishSelectedChildren(tx: Transaction, { topic, selection }: ChangePlan): void {
+    if (topic.backlog.length === 0) return;
+    for (const id of selection.kind === "ids" ? selection.ids : [undefined])
+      this.#deps.backlog.publishNow(tx, topic, id);
+  }
+
+  #applyValid(tx: Transaction, prepared: PreparedChange, omitsRows: boolean): number | undefined {
+    const { draft, result: plan } = prepared;
+    const states = new FiredEventStateReader(tx, this.#deps.open);
+    const ends = new CheckedEnds(draft);
+    const fired = plan.fired.check(tx, states, ends);
+    const { predecessors } = plan;
+    predecessors?.beginOperation();
+    const onLeft: PendingCheck["onLeft"] = predecessors
+      ? (_, end) => ends.drop(end)
+      : fired.addLate;
+    const pending = plan.pending.map((events) => events.check(tx, { states, ends, onLeft }));
+    // Search first, so that events that the draft makes due are not found again.
+    const rest = predecessors === undefined ? findRest(tx, plan, fired.rest) : [];
+    if (rest === undefined || (!omitsRows && !draft.applyTo(tx))) return undefined;
+    const written = pending.map((writeDropped) => writeDropped());
+    const count = this.#applyPending(tx, plan, written);
+    fired.onApplied();
+    const others = this.#deps.finish(tx, { known: fired.known, rest }, plan.change);
+    // The last child releases the join, so this must follow a change of the join itself.
+    this.#deps.results().batches.countDrafted(tx, plan.topic.id, ends.children);
+    return count + others;
+  }
+
   *#plan(
     draft: WriteDraft,
-    { selector, change, isForDebounce }: ChangeToPrepare,
+    { selector, change, predecessors }: ChangeToPrepare,
   ): Steps<ChangePlan | undefined> {
     const { shard, catalog } = this.#deps;
     const selection = compileEventSelector(selector);
@@ -223,13 +234,26 @@ export class ChangePreparer {
       isDue,
       reportsEnds: this.#reportsEnds(topic),
       ends: new Map(topic.partitions.map((partition) => [partition, partition.nextOffset])),
-      drafted: [],
-      children: [],
+      pending: [],
       fired: new DraftedFiredEvents(this.#deps, draft, change),
       scanned: new Map(),
       often: new Set(),
-      predecessors: isForDebounce ? new Map() : undefined,
+      predecessors,
     };
+    const draftEnd = this.#endDrafter(draft, plan);
+    const options = { ...plan, tip: shard.tip, draft, draftEnd };
+    for (const [partition, selected] of yield* this.#select(plan)) {
+      const pending = new DraftedPendingEvents(options, partition);
+      const others = mayDraft(plan) ? yield* pending.write(selected) : selected;
+      if (!pending.isEmpty) plan.pending.push(pending);
+      if (predecessors === undefined) plan.fired.add(partition, others);
+    }
+    if (!isOfRuns(plan)) yield* plan.fired.write(draftEnd);
+    return plan;
+  }
+
+  *#select(plan: ChangePlan): Steps<Map<Partition, OffsetSet>> {
+    const selected = new Map<Partition, OffsetSet>();
     for (const found of this.#search(plan)) {
       if (found === undefined) {
         yield;
@@ -237,14 +261,11 @@ export class ChangePreparer {
       }
       const { partition } = found;
       const end = plan.ends.get(partition) ?? 0;
-      const offsets = found.offsets.filter((offset) => offset < end);
-      for (let at = 0; at < offsets.length; at += STEP_EVENTS) {
-        this.#draft(draft, plan, { partition, offsets: offsets.slice(at, at + STEP_EVENTS) });
-        yield;
-      }
+      const offsets = selected.get(partition) ?? new OffsetSet();
+      selected.set(partition, offsets);
+      for (const offset of found.offsets) if (offset < end) offsets.add(offset, 1);
     }
-    if (!isOfRuns(plan)) yield* plan.fired.write((event) => this.#draftChild(draft, plan, event));
-    return plan;
+    return selected;
   }
 
   *#search({ topic, selection, often, ends, scanned }: ChangePlan): EventSearchGenerator {
@@ -265,48 +286,16 @@ export class ChangePreparer {
     }
   }
 
-  #draft(draft: WriteDraft, plan: ChangePlan, { partition, offsets }: MatchingOffsets): void {
-    const { change, isDue, predecessors } = plan;
-    const events = new PendingEventSet(draft, this.#deps.wallNow() + DUE_MARGIN_MS);
-    for (const offset of offsets) {
-      const location = { partition, offset };
-      const isDrafted = mayDraft(plan) && events.add(location);
-      if (!isDrafted && predecessors === undefined) plan.fired.add(location);
-    }
-    for (const edits of events.partitions()) {
-      const changed = Float64Array.from(edits.offsets).sort();
-      for (const [key, span] of edits.spans) {
-        draft.delete(key);
-        for (const rest of spansWithout(span, changed)) writeDueSpanRow(draft, partition, rest);
-      }
-      edits.spans.clear();
-      let addedBytes = 0;
-      for (const { block, isChanged } of edits.blocks.values()) {
-        addedBytes += writeEditedBlock(draft, partition, { block, isChanged, change });
-        for (let k = isChanged.indexOf(1); k >= 0; k = isChanged.indexOf(1, k + 1)) {
-          const child = this.#draftChild(draft, plan, block.event(k));
-          if (child !== undefined) plan.children.push(child);
-          if (predecessors === undefined) continue;
-          const offset = block.firstOffset + k;
-          const event = { partition, offset, stored: must(storedEventIn(block, offset)) };
-          pushToMapList(predecessors, eventIdOf(block.event(k)), event);
-        }
-      }
-      const moved = change.kind === "cancel" ? [] : spansOfOffsets(changed, change.due);
-      if (!isDue) for (const span of moved) writeDueSpanRow(draft, partition, span);
-      plan.drafted.push({ edits, addedBytes, firing: isDue ? moved : undefined });
-    }
-  }
-
   /** A full disk accepts a change by the size of its writes, and a draft may have more of them. */
   get #isRefusing(): boolean {
     return this.#deps.shard.cause !== undefined;
   }
 
   /** A batch does not notice that a child is rescheduled. */
-  #draftChild(draft: WriteDraft, plan: ChangePlan, event: Uint8Array): DraftedChild | undefined {
-    if (!plan.reportsEnds || plan.change.kind !== "cancel") return undefined;
-    return this.#deps.results().batches.draftCancelled(draft, plan.topic.id, eventIdOf(event));
+  #endDrafter(draft: WriteDraft, { topic, reportsEnds, change }: ChangePlan): DraftEnd {
+    if (!reportsEnds || change.kind !== "cancel") return () => undefined;
+    const { batches } = this.#deps.results();
+    return endDrafter(draft, (id) => batches.draftCancelled(draft, topic.id, id));
   }
 
   #reportsEnds(topic: Topic): boolean {
@@ -314,37 +303,43 @@ export class ChangePreparer {
   }
 
   #isCurrent(plan: ChangePlan): boolean {
-    const { topic, ends, drafted, isDue, change } = plan;
+    const { topic, ends, pending, isDue, change } = plan;
     if (this.#deps.catalog.find(topic.ref) !== topic || topic.away !== undefined) return false;
-    if (topic.backlog.length > 0 || this.#reportsEnds(topic) !== plan.reportsEnds) return false;
+    if (this.#reportsEnds(topic) !== plan.reportsEnds) return false;
     // The clock may have been set back.
     if (isDue && change.kind === "reschedule" && change.at > this.#deps.wallNow()) return false;
-    if (drafted.length > 0 && !mayDraft(plan)) return false;
+    if (pending.length > 0 && !mayDraft(plan)) return false;
     return [...ends.keys()].every((partition) => topic.partitionAt(partition.number) === partition);
   }
 
   /** Does for the drafted events what PendingEventEditor does besides writing their rows. */
-  #applyDrafted(tx: Transaction, { topic, drafted, change }: ChangePlan): number {
+  #applyPending(
+    tx: Transaction,
+    { topic, change, isDue }: ChangePlan,
+    written: readonly WrittenPendingEvents[],
+  ): number {
     const hooks = this.#deps;
-    const partitions = new Set<Partition>();
+    const { waiters } = hooks.results();
     let count = 0;
-    for (const { edits, addedBytes, firing } of drafted) {
-      const { partition, offsets } = edits;
-      partitions.add(partition);
+    for (const events of written) {
+      const { partition, offsets, addedBytes } = events;
+      if (offsets.length === 0) continue;
       count += offsets.length;
       countRewrittenBlocks(tx, partition, addedBytes);
-      recordChangeHistory(tx, edits, { change, history: hooks.history });
+      recordChangeHistory(tx, events, { change, history: hooks.history });
       if (change.kind === "cancel") countCancelled(tx, partition, offsets.length);
-      else if (firing === undefined) tx.onApplied(() => hooks.onScheduled(partition, change.due));
-      else fireRescheduled(tx, partition, { spans: firing, at: change.at, hooks });
+      else if (isDue) {
+        const spans = spansOfOffsets(offsets, change.due);
+        fireRescheduled(tx, partition, { spans, at: change.at, hooks });
+      } else tx.onApplied(() => hooks.onScheduled(partition, change.due));
+      putPartitionCheckpoint(tx, partition);
     }
-    const { waiters } = hooks.results();
-    for (const partition of partitions) putPartitionCheckpoint(tx, partition);
     // The partitions share one histogram, which the next request of a monitor builds again.
     if (count > 0) tx.onApplied(() => topic.partitions.forEach((it) => (it.dueTally = undefined)));
-    if ([...partitions].some((each) => waiters.has(each))) tx.onApplied(() => waiters.wakeAll());
+    if (written.some(({ partition }) => waiters.has(partition)))
+      tx.onApplied(() => waiters.wakeAll());
     if (change.kind === "cancel")
-      tx.onDurable(() => void runInSlices(forgetIds(drafted, hooks), hooks.clock));
+      tx.onDurable(() => void runInSlices(forgetIds(written, hooks), hooks.clock));
     return count;
   }
 }
@@ -360,10 +355,15 @@ function mayDraft(plan: ChangePlan): boolean {
 }
 
 /** This may come late, because an entry of the dedup index is only a hint. */
-function* forgetIds(drafted: readonly DraftedEdits[], hooks: PendingEventEditorHooks): Steps<void> {
-  for (const { edits } of drafted) {
-    reportCancelled(edits, hooks);
-    yield;
+function* forgetIds(
+  written: readonly WrittenPendingEvents[],
+  hooks: PendingEventEditorHooks,
+): Steps<void> {
+  for (const { partition, blocks } of written) {
+    for (const edit of blocks) {
+      reportCancelled({ partition, blocks: [edit] }, hooks);
+      yield;
+    }
   }
 }
 

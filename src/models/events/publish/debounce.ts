@@ -12,7 +12,6 @@ import { encodeVarintField } from "../../../base/protobuf.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import { isUnfinished } from "../changes/event-state.ts";
 import { FiredEventStateReader } from "../changes/fired-states.ts";
-import type { DraftedPredecessor } from "../changes/prepared-change.ts";
 import type { EventLocation } from "../dedup/find-event.ts";
 import type { Delivery } from "../groups/group.ts";
 import { ProtobufFieldReader } from "../messages/field-reader.ts";
@@ -57,7 +56,9 @@ export interface UnfinishedSameIdEvent extends EventLocation {
 }
 
 /** The pending events that a draft has cancelled ahead of a debounced publish, by id. */
-export type DraftedPredecessors = ReadonlyMap<string, readonly DraftedPredecessor[]>;
+export interface DraftedPredecessors {
+  get(id: string): UnfinishedSameIdEvent[];
+}
 
 export function isDebounced({ replace, maxWaitMs, keepTime }: DebounceOptions): boolean {
   return replace === "unless-running" || maxWaitMs !== undefined || keepTime === true;

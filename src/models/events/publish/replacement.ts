@@ -14,7 +14,7 @@ import { EventList } from "../messages/event-list.ts";
 import type { EventCountsByState } from "../changes/event-state.ts";
 import type { EventLocation } from "../dedup/find-event.ts";
 import type { DebounceOptions, DraftedPredecessors } from "./debounce.ts";
-import { applyDebounce, isDebounced, predecessorOf, SameIdEventReader } from "./debounce.ts";
+import { applyDebounce, isDebounced, SameIdEventReader } from "./debounce.ts";
 import type { PublisherOptions, PublishOutcome } from "./publish.ts";
 import { withScheduleTime } from "../messages/schedule-time.ts";
 import { topicRef } from "../messages/topic-ref.ts";
@@ -134,7 +134,7 @@ function withDebounce(tx: Transaction, deps: ReplacementDependencies, events: Lo
     const { topic: ref, id, items } = listedId;
     const topic = deps.catalog.ensure(tx, ref);
     const found = reader.readUnfinished(events.found.get(listedId) ?? []);
-    const drafted = events.drafted?.get(id)?.map((each) => predecessorOf(each, each.stored));
+    const drafted = events.drafted?.get(id);
     const predecessors = drafted?.concat(found) ?? found;
     // An event keeps the time of an earlier one of the list too.
     let keptAt: number | undefined;

@@ -16,7 +16,7 @@ import type { Steps } from "../../../base/steps.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { WriteDraft } from "../../../shard/write-draft.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
-import type { DraftedChild } from "../changes/drafted-fired-events.ts";
+import type { DraftedChild } from "../changes/drafted-children.ts";
 import type { DelayedEventFields, EventFields } from "../messages/event-encoder.ts";
 import { withAbsoluteDueTime } from "../messages/event-encoder.ts";
 import { eventErrorNumber } from "../messages/event-error.ts";

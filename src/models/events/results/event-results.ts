@@ -182,7 +182,7 @@ export class EventResultStore {
     const blocks = new RecentBlocks();
     const children: EndedEvent[] = [];
     for (const event of events) {
-      const child = event.isDrafted === true ? undefined : this.#childAt(tx, event, blocks);
+      const child = event.isEndDrafted === true ? undefined : this.#childAt(tx, event, blocks);
       if (child !== undefined) children.push(child);
     }
     return () => {
