@@ -24,7 +24,12 @@ import type { EventSearchGenerator, EventSearchRequest } from "./event-search.ts
 import { EventCountsByState, isUnfinished } from "./event-state.ts";
 import type { EventState } from "./event-state.ts";
 import { eventStateAt } from "./fired-states.ts";
-import { findEventsById, dedupHashesOf, newestEventLocation } from "../dedup/find-event.ts";
+import {
+  findEventsById,
+  dedupHashesOf,
+  hasUnindexedEvents,
+  newestEventLocation,
+} from "../dedup/find-event.ts";
 import { wasEventStoredBefore, isIdInDedupWindow } from "../dedup/known-id.ts";
 import type { EventCreationOrder } from "../dedup/known-id.ts";
 import type { EventLocation } from "../dedup/find-event.ts";
@@ -207,10 +212,14 @@ export class CancelRescheduleService {
     return findEventsById({ tip, view: tip }, this.#dedup, { topic, id }).places;
   }
 
-  /** Returns a faster locationsOf() for many ids, which is valid until a block is written. */
-  locator(tip: ReadView): (topic: Topic, id: string) => readonly EventLocation[] {
+  /**
+   * Returns a faster locationsOf() for many ids, which is valid until a block is written. It does not
+   * read the events that are known to be `cancelled`.
+   */
+  locator(tip: ReadView) {
     const views = { tip, view: tip, blocks: new RecentBlocks() };
-    return (topic, id) => findEventsById(views, this.#dedup, { topic, id }).places;
+    return (topic: Topic, id: string, cancelled?: readonly EventLocation[]) =>
+      findEventsById(views, this.#dedup, { topic, id, cancelled }).places;
   }
 
   /**
@@ -291,10 +300,9 @@ export class CancelRescheduleService {
    */
   findRepeated(topic: Topic, ids: Iterable<string>): Promise<EventLocation[]> | undefined {
     const { tip } = this.#shard;
-    const views = { tip, view: tip, blocks: new RecentBlocks() };
-    const often = [...new Set(ids)].filter((id) => {
-      return findEventsById(views, this.#dedup, { topic, id }).hasMore;
-    });
+    const often = [...new Set(ids)].filter((id) =>
+      hasUnindexedEvents(tip, this.#dedup, { topic, id }),
+    );
     if (often.length === 0) return undefined;
     return this.#reads.run(async (view, pause) => {
       const locations: EventLocation[] = [];

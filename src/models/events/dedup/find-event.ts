@@ -36,9 +36,14 @@ export interface IdLookupResult {
 export function findEventsById(
   views: { readonly tip: ReadView; readonly view: ReadView; readonly blocks?: RecentBlocks },
   index: DedupIndex,
-  event: { readonly topic: Topic; readonly id: string },
+  event: {
+    readonly topic: Topic;
+    readonly id: string;
+    /** Locations that need not be read, because their events are gone. */
+    readonly cancelled?: readonly EventLocation[] | undefined;
+  },
 ): IdLookupResult {
-  const { topic } = event;
+  const { topic, cancelled } = event;
   const id = Buffer.from(event.id, "utf8");
   const [hash1, hash2] = dedupHashesOf(topic, id);
   const locations: EventLocation[] = [];
@@ -49,8 +54,8 @@ export function findEventsById(
     if (partition === undefined) return false;
     // Skip a location that was already found. A publish that was undone and then repeated leaves
     // two index entries for it.
-    if (locations.some((each) => each.partition === partition && each.offset === offset))
-      return false;
+    const isSame = (each: EventLocation) => each.partition === partition && each.offset === offset;
+    if (locations.some(isSame) || cancelled?.some(isSame) === true) return false;
     const { view, blocks } = views;
     const stored = blocks
       ? storedEventIn(blocks.find(view, partition, offset), offset)
@@ -64,6 +69,17 @@ export function findEventsById(
   repeats = 0;
   index.repeats([hash1, hash2], views.tip, visit);
   return { places: locations, hasMore: repeats >= INDEXED_REPEATS_PER_ID_MAX };
+}
+
+/** Returns the `hasMore` of findEventsById(), without reading a block. */
+export function hasUnindexedEvents(
+  tip: ReadView,
+  index: DedupIndex,
+  { topic, id }: { readonly topic: Topic; readonly id: string },
+): boolean {
+  let repeats = 0;
+  const hashes = dedupHashesOf(topic, Buffer.from(id, "utf8"));
+  return index.repeats(hashes, tip, () => ++repeats >= INDEXED_REPEATS_PER_ID_MAX);
 }
 
 /** Returns the two hashes under which the dedup index stores an event id of this topic. */

@@ -6,7 +6,7 @@
 import { encodeVarintField } from "../../../base/protobuf.ts";
 import { ProtobufFieldReader } from "./field-reader.ts";
 
-const SCHEDULE_TS = 2;
+export const SCHEDULE_TS = 2;
 
 const reader = new ProtobufFieldReader();
 /** The last encoded field, because many events usually get the same time. */

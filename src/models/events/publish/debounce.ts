@@ -8,18 +8,15 @@
  *   100  the time at which the first event of this series of replacements was published
  *   101  the real due time of a successor (waiting-replacement-tracker.ts), which is stored as due at WAITING_REPLACEMENT_DUE_TIME
  */
-import { encodeVarintField } from "../../../base/protobuf.ts";
+import { writeVarint } from "../../../base/protobuf.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import { isUnfinished } from "../changes/event-state.ts";
 import { FiredEventStateReader } from "../changes/fired-states.ts";
 import type { EventLocation } from "../dedup/find-event.ts";
 import type { Delivery } from "../groups/group.ts";
+import type { EventList } from "../messages/event-list.ts";
 import { ProtobufFieldReader } from "../messages/field-reader.ts";
-import {
-  INDEFINITE_DUE_TIME,
-  readScheduleTime,
-  withScheduleTime,
-} from "../messages/schedule-time.ts";
+import { INDEFINITE_DUE_TIME, SCHEDULE_TS } from "../messages/schedule-time.ts";
 import { findDueSpan, findDueSpanStartingAt } from "../topics/due-index.ts";
 import type { DueSpan } from "../topics/due-span.ts";
 import type { StoredEventBytes } from "../topics/lookup.ts";
@@ -28,6 +25,10 @@ import type { Partition } from "../topics/partition.ts";
 
 const SINCE = 100;
 const INTENDED_AT = 101;
+/** The tag of an event in a PublishBatchRequest. */
+const EVENT_TAG = 0x0a;
+/** An upper bound for that tag, the event's length and three fields with times. */
+const ADDED_BYTES_MAX = 48;
 
 const fieldReader = new ProtobufFieldReader();
 
@@ -119,31 +120,64 @@ export function predecessorOf(
   return { partition, offset, since, at, isSuccessor, holder };
 }
 
-/**
- * Applies the debounce options. Returns the Event message to store and its intended due time, `at`.
- * If the event must wait for a running one (`isSuccessor`), the message has a placeholder time
- * instead.
- */
-export function applyDebounce(
-  event: Uint8Array,
+export interface DebouncedTimes {
+  readonly since: number;
+  /** The intended due time. */
+  readonly at: number;
+  /** Whether the event must wait for a running one, and so is stored with a placeholder time. */
+  readonly isSuccessor: boolean;
+}
+
+/** Applies the debounce options to an event whose own schedule time is `at`. */
+export function debouncedTimes(
+  at: number,
   predecessors: readonly UnfinishedSameIdEvent[],
   { replace, maxWaitMs = Infinity, keepTime, now }: DebounceOptions & { readonly now: number },
-): { readonly bytes: Buffer; readonly at: number; readonly isSuccessor: boolean } {
-  const waiting = predecessors.filter(({ holder }) => holder === undefined);
-  const since = Math.min(now, ...waiting.map((each) => each.since));
-  const kept = keepTime === true ? waiting[0]?.at : undefined;
-  const at = Math.min(kept ?? readScheduleTime(event, 0, event.length), since + maxWaitMs);
-  const isSuccessor = replace === "unless-running" && waiting.length < predecessors.length;
-  const marked = Buffer.concat([
-    event,
-    encodeVarintField(SINCE, since),
-    encodeVarintField(INTENDED_AT, at),
-  ]);
-  return {
-    bytes: withScheduleTime(marked, isSuccessor ? WAITING_REPLACEMENT_DUE_TIME : at),
-    at,
-    isSuccessor,
-  };
+): DebouncedTimes {
+  let since = now;
+  let kept: number | undefined;
+  let isHeld = false;
+  for (const each of predecessors) {
+    if (each.holder !== undefined) {
+      isHeld = true;
+      continue;
+    }
+    since = Math.min(since, each.since);
+    if (keepTime === true) kept ??= each.at;
+  }
+  const isSuccessor = isHeld && replace === "unless-running";
+  return { since, at: Math.min(kept ?? at, since + maxWaitMs), isSuccessor };
+}
+
+/** Encodes the events with their times as a PublishBatchRequest. One without times stays empty. */
+export function encodeDebouncedBatch(
+  list: EventList,
+  times: readonly (DebouncedTimes | undefined)[],
+): Buffer {
+  const lengthOf = (item: number) => (list.end[item] as number) - (list.start[item] as number);
+  let bytesMax = 0;
+  for (let item = 0; item < list.count; item++) bytesMax += lengthOf(item) + ADDED_BYTES_MAX;
+  const out = Buffer.allocUnsafe(bytesMax);
+  const fields = Buffer.allocUnsafe(ADDED_BYTES_MAX);
+  let end = 0;
+  for (let item = 0; item < list.count; item++) {
+    const own = times[item];
+    const length = own === undefined ? 0 : lengthOf(item);
+    const added = own === undefined ? 0 : writeTimes(fields, own);
+    end = writeVarint(out, writeVarint(out, end, EVENT_TAG), length + added);
+    const start = list.start[item] as number;
+    end += list.bytes.copy(out, end, start, start + length);
+    for (let at = 0; at < added; at++) out[end++] = fields[at] as number;
+  }
+  return out.subarray(0, end);
+}
+
+/** Returns the number of written bytes. The last value of a field counts. */
+function writeTimes(into: Buffer, { since, at, isSuccessor }: DebouncedTimes): number {
+  let end = writeVarint(into, writeVarint(into, 0, SINCE << 3), since);
+  end = writeVarint(into, writeVarint(into, end, INTENDED_AT << 3), at);
+  const due = isSuccessor ? WAITING_REPLACEMENT_DUE_TIME : at;
+  return writeVarint(into, writeVarint(into, end, SCHEDULE_TS << 3), due);
 }
 
 function timesOf({ bytes, start, end, createdAt, due }: StoredEventBytes) {

@@ -467,11 +467,11 @@ export class Publisher {
   }
 }
 
-function topicName(list: EventList, i: number): string {
+export function topicName(list: EventList, i: number): string {
   return list.bytes.toString("utf8", list.topicStart[i], list.topicEnd[i]);
 }
 
-function sameTopic(list: EventList, i: number, j: number): boolean {
+export function sameTopic(list: EventList, i: number, j: number): boolean {
   const a = list.topicStart[i] as number;
   const b = list.topicStart[j] as number;
   const length = (list.topicEnd[i] as number) - a;

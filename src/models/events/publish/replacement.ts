@@ -4,7 +4,6 @@
  */
 import type { Key } from "../../../base/key.ts";
 import { encodeKeyU48 } from "../../../base/key.ts";
-import { encodeBytesField } from "../../../base/protobuf.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { Delivery } from "../groups/group.ts";
 import type { TopicCatalog } from "../topics/catalog.ts";
@@ -13,13 +12,26 @@ import { eventErrorNumber } from "../messages/event-error.ts";
 import { EventList } from "../messages/event-list.ts";
 import type { EventCountsByState } from "../changes/event-state.ts";
 import type { EventLocation } from "../dedup/find-event.ts";
-import type { DebounceOptions, DraftedPredecessors } from "./debounce.ts";
-import { applyDebounce, isDebounced, SameIdEventReader } from "./debounce.ts";
+import type {
+  DebouncedTimes,
+  DebounceOptions,
+  DraftedPredecessors,
+  UnfinishedSameIdEvent,
+} from "./debounce.ts";
+import {
+  debouncedTimes,
+  encodeDebouncedBatch,
+  isDebounced,
+  SameIdEventReader,
+} from "./debounce.ts";
+import { sameTopic, topicName } from "./publish.ts";
 import type { PublisherOptions, PublishOutcome } from "./publish.ts";
-import { withScheduleTime } from "../messages/schedule-time.ts";
+import { readScheduleTime } from "../messages/schedule-time.ts";
 import { topicRef } from "../messages/topic-ref.ts";
 import type { TopicRef } from "../messages/topic-ref.ts";
 import type { WaitingReplacementTracker } from "./waiting-replacement-tracker.ts";
+
+const none: readonly never[] = [];
 
 export interface ReplacementDependencies {
   readonly catalog: TopicCatalog;
@@ -50,8 +62,6 @@ export interface ReplacementRequest {
 
 interface LocatedReplacement extends ReplacementRequest {
   readonly listed: readonly ListedId[];
-  /** The stored events with each id. */
-  readonly found: ReadonlyMap<ListedId, readonly EventLocation[]>;
 }
 
 /** An id in a topic, and the indexes of its events in the list. Each id is looked up only once. */
@@ -59,6 +69,10 @@ interface ListedId {
   readonly topic: TopicRef;
   readonly id: string;
   readonly items: number[];
+  /** The events with this id that a draft has cancelled. */
+  drafted: readonly UnfinishedSameIdEvent[];
+  /** The other stored events with this id. */
+  found: readonly EventLocation[];
 }
 
 /**
@@ -86,24 +100,26 @@ export function publishReplacingSameIds(
   const { list, namespaceId, unindexed } = events;
   const locations = [...unindexed];
   const locate = changes.locator(tx);
-  const found = new Map<ListedId, readonly EventLocation[]>();
   const listed = [...idsByTopic(list, namespaceId).values()].flatMap(({ ids }) => [
     ...ids.values(),
   ]);
   for (const each of listed) {
     const topic = catalog.find(each.topic);
     if (topic === undefined) continue;
-    const own = locate(topic, each.id);
-    found.set(each, own);
-    changes.dropReplaced(tx, topic, { id: each.id, places: own });
-    locations.push(...own);
+    each.drafted = events.drafted?.get(each.id) ?? none;
+    each.found = locate(topic, each.id, each.drafted);
+    if (each.found.length === 0) continue;
+    changes.dropReplaced(tx, topic, { id: each.id, places: each.found });
+    locations.push(...each.found);
   }
-  const { stored, spared } = withDebounce(tx, deps, { ...events, listed, found });
+  const { stored, spared } = withDebounce(tx, deps, { ...events, listed });
   const replaced = changes.cancel(
     tx,
     spared.size === 0 ? locations : locations.filter((it) => !spared.has(locationKey(it))),
   );
-  const outcome = publish(tx, stored, { namespaceId, knownIds: "replace" });
+  // If no event with these ids is left, the publish need not look them up again.
+  const knownIds = replaced.changed === locations.length ? "moved" : "replace";
+  const outcome = publish(tx, stored, { namespaceId, knownIds });
   const superseded = listed.flatMap(({ topic: ref, items }) => {
     if (items.length === 1) return [];
     const topic = catalog.get(ref);
@@ -129,21 +145,19 @@ function withDebounce(tx: Transaction, deps: ReplacementDependencies, events: Lo
   if (!isDebounced(debounce)) return { stored: list, spared };
   const reader = new SameIdEventReader(tx, deps.open);
   const options = { ...debounce, now: tx.now };
-  const messages = Array.from<Buffer>({ length: list.count }).fill(encodeBytesField(1, ""));
-  for (const listedId of listed) {
-    const { topic: ref, id, items } = listedId;
+  const times = Array.from<DebouncedTimes | undefined>({ length: list.count });
+  for (const { topic: ref, id, items, drafted, found } of listed) {
     const topic = deps.catalog.ensure(tx, ref);
-    const found = reader.readUnfinished(events.found.get(listedId) ?? []);
-    const drafted = events.drafted?.get(id);
-    const predecessors = drafted?.concat(found) ?? found;
+    const predecessors =
+      found.length === 0 ? drafted : drafted.concat(reader.readUnfinished(found));
     // An event keeps the time of an earlier one of the list too.
     let keptAt: number | undefined;
     let mustWait = false;
     for (const item of items) {
-      const own = list.bytes.subarray(list.start[item], list.end[item]);
-      const given = keptAt === undefined ? own : withScheduleTime(own, keptAt);
-      const { bytes, at, isSuccessor } = applyDebounce(given, predecessors, options);
-      messages[item] = encodeBytesField(1, bytes);
+      const given =
+        keptAt ??
+        readScheduleTime(list.bytes, list.start[item] as number, list.end[item] as number);
+      const { at, isSuccessor } = (times[item] = debouncedTimes(given, predecessors, options));
       list.at[item] = at;
       if (debounce.keepTime === true) keptAt = at;
       mustWait = isSuccessor;
@@ -153,9 +167,10 @@ function withDebounce(tx: Transaction, deps: ReplacementDependencies, events: Lo
     tx.onApplied(() => deps.successors.check(topic, id));
   }
   const stored = new EventList();
-  stored.scanBatch(Buffer.concat(messages));
-  for (const item of listed.flatMap(({ items }) => items)) {
-    if (stored.error[item] !== eventErrorNumber.none) throw stored.refusal(item);
+  stored.scanBatch(encodeDebouncedBatch(list, times));
+  for (let item = 0; item < list.count; item++) {
+    if (times[item] !== undefined && stored.error[item] !== eventErrorNumber.none)
+      throw stored.refusal(item);
   }
   return { stored, spared };
 }
@@ -167,16 +182,18 @@ function locationKey({ partition, offset }: EventLocation): Key {
 /** Groups the valid events of the list by the name of their topic, and then by id. */
 function idsByTopic(list: EventList, namespaceId: number) {
   const topics = new Map<string, { readonly ref: TopicRef; readonly ids: Map<string, ListedId> }>();
+  let name = "";
+  let named = -1;
   for (let i = 0; i < list.count; i++) {
     if (list.error[i] !== eventErrorNumber.none) continue;
-    const name = list.bytes.toString("utf8", list.topicStart[i], list.topicEnd[i]);
+    if (named < 0 || !sameTopic(list, named, i)) name = topicName(list, (named = i));
     const id = list.bytes.toString("utf8", list.idStart[i], list.idEnd[i]);
     let topic = topics.get(name);
     if (topic === undefined)
       topics.set(name, (topic = { ref: topicRef(namespaceId, name), ids: new Map() }));
     const known = topic.ids.get(id);
-    if (known === undefined) topic.ids.set(id, { topic: topic.ref, id, items: [i] });
-    else known.items.push(i);
+    if (known !== undefined) known.items.push(i);
+    else topic.ids.set(id, { topic: topic.ref, id, items: [i], drafted: none, found: none });
   }
   return topics;
 }
