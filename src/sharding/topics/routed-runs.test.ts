@@ -110,3 +110,29 @@ for (const [kind, target] of [
     assert.equal(await stateAfter(world.done(events.deleteTopic(target))), "running");
   });
 }
+
+for (const [parentShard, childShard] of [
+  [0, 0],
+  [0, 1],
+  [1, 0],
+] as const) {
+  test(`a drafted save on shard ${parentShard} starts children on shard ${childShard}`, async (t) => {
+    const world = await TopicShards.start(t, { count: 2 });
+    const target = "workflow.child";
+    await world.create(topic, parentShard);
+    await world.create(target, childShard);
+    await world.done(world.events.startRun(start));
+    const steps = Array.from({ length: 300 }, (_, n) => {
+      const child = { topic: target, id: `c${n}`, input: "1", timeoutMs: 3000 };
+      return { name: child.id, kind: "child", state: "waiting", start: child } as const;
+    });
+    const build = t.mock.method(world.all.engine(parentShard).shardParts.shard.drafts, "build");
+    await world.done(world.events.saveRun({ ...(await claim(world)), steps, waits: [], wait: {} }));
+    assert.equal(build.mock.callCount(), 1);
+    if (parentShard === 1) await world.all.restart(1);
+    await world.rest(5000);
+    const counts = await world.done(world.events.countRuns({ topic: target }));
+    assert.deepEqual([counts.running, counts.cancelled], [0, steps.length]);
+    assert.equal((await world.done(world.events.getRun(run)))?.state, "running");
+  });
+}

@@ -84,24 +84,37 @@ export class CrossShardOutbox {
   }
 
   send(tx: Transaction, message: OutboxMessage): void {
-    const { catalog, isMeta, receive } = this.#deps;
-    const startsWork =
-      message.kind === "release" || message.kind === "run" || message.kind === "copy";
-    if (startsWork && areTopicsBeingPurged(tx, message.namespaceId)) return;
-    const ref = "topic" in message ? topicRef(message.namespaceId, message.topic) : undefined;
-    const isHere = ref === undefined || catalog.find(ref)?.isWhole !== false;
-    // Handle a local message immediately only on the meta shard. Other shards queue even messages
-    // to their own topics, because a cross-shard transaction that is prepared but not yet committed
-    // may be using the topic.
-    if (isHere && isMeta() && !this.#wouldOvertake(tx, message)) return receive(tx, message);
+    if (this.#isDiscarded(tx, message)) return;
+    if (this.#isLocal(tx, message)) return this.#deps.receive(tx, message);
     this.#last = (this.#last ?? eventOffsetFromKeySuffix(lastOutboxKey(tx) ?? encodeKeyU48(0))) + 1;
     tx.put(outboxPrefix + encodeKeyU48(this.#last), encodeJsonRowValue(message));
     return tx.onApplied(() => this.onAdded?.());
   }
 
+  /** Returns whether send() would handle the message in the same operation. */
+  isHandledAtOnce(view: ReadView, message: OutboxMessage): boolean {
+    return !this.#isDiscarded(view, message) && this.#isLocal(view, message);
+  }
+
+  #isDiscarded(view: ReadView, message: OutboxMessage): boolean {
+    const startsWork =
+      message.kind === "release" || message.kind === "run" || message.kind === "copy";
+    return startsWork && areTopicsBeingPurged(view, message.namespaceId);
+  }
+
+  #isLocal(view: ReadView, message: OutboxMessage): boolean {
+    const { catalog, isMeta } = this.#deps;
+    const ref = "topic" in message ? topicRef(message.namespaceId, message.topic) : undefined;
+    const isHere = ref === undefined || catalog.find(ref)?.isWhole !== false;
+    // Handle a local message immediately only on the meta shard. Other shards queue even messages
+    // to their own topics, because a cross-shard transaction that is prepared but not yet committed
+    // may be using the topic.
+    return isHere && isMeta() && !this.#wouldOvertake(view, message);
+  }
+
   /** The messages of runs keep their order, also if their target has just moved to this shard. */
-  #wouldOvertake(tx: Transaction, { kind }: OutboxMessage): boolean {
-    return kind === "run" && this.onAdded !== undefined && lastOutboxKey(tx) !== undefined;
+  #wouldOvertake(view: ReadView, { kind }: OutboxMessage): boolean {
+    return kind === "run" && this.onAdded !== undefined && lastOutboxKey(view) !== undefined;
   }
 }
 

@@ -8,7 +8,7 @@ import type { Drafted } from "../../../shard/write-draft.ts";
 import { readJsonRow } from "../results/batch-rows.ts";
 import { encodeJsonRowValue } from "../topics/rows.ts";
 import type { Topic } from "../topics/topic.ts";
-import type { RunAction } from "../results/run-message.ts";
+import type { RunAction, RunMessage } from "../results/run-message.ts";
 import type { RunDependencies } from "./run-dependencies.ts";
 import {
   deleteRows,
@@ -43,6 +43,10 @@ export type DraftedSteps = Drafted<{
   /** The run's row after these steps. */
   readonly row: RunRow;
   readonly count: number;
+  /** The messages that start the children of these steps. */
+  readonly messages: readonly RunMessage[];
+  /** See DraftedChildStarts. */
+  readonly starts: { check(tx: Transaction): number; finish(tx: Transaction): void };
 }>;
 
 export class RunOperation {
@@ -144,8 +148,7 @@ export class OpenRun implements RunAddress {
   }
 
   get retentionMs(): number {
-    const { retentionMs = RUN_RETENTION_MS_DEFAULT, parent } = this.row;
-    return Math.max(retentionMs, parent?.retentionMs ?? 0);
+    return retentionOfRun(this.row);
   }
 
   read<T>(key: Key): T | undefined {
@@ -195,6 +198,10 @@ export class OpenRun implements RunAddress {
     if (after) addTo(counts, after, 1);
     this.write(key, counts);
   }
+}
+
+export function retentionOfRun({ retentionMs = RUN_RETENTION_MS_DEFAULT, parent }: RunRow): number {
+  return Math.max(retentionMs, parent?.retentionMs ?? 0);
 }
 
 /** Whether only workers that are too old have received the run lately. */

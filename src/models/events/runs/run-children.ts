@@ -10,6 +10,7 @@ import type { ChildEnd } from "./run-inbox.ts";
 import type { RunAddress, StartRunRequest, StepChange } from "../run-data/run-requests.ts";
 import { wakeRun } from "./run-scheduling.ts";
 import { findStep, reopenStep, stepNamesIn } from "./run-steps.ts";
+import type { RunWithSteps } from "./run-steps.ts";
 import type { RunStop, StepLink, StepRow } from "../run-data/run-types.ts";
 
 const CANCELS_PER_OPERATION = 100;
@@ -24,6 +25,12 @@ interface EarlierChild {
   readonly link: StepLink;
 }
 
+/** What starting a child needs of a run. Its rows may also be in a draft (drafted-steps.ts). */
+export interface ParentRun extends RunWithSteps, Pick<OpenRun, "topic" | "id" | "retentionMs"> {
+  readonly tx: RunWithSteps["tx"] & Pick<OpenRun["tx"], "delete">;
+  readonly op: Pick<OpenRun["op"], "now" | "deps" | "send">;
+}
+
 export function eventOfRequest(request: StartRunRequest, now: number): EventFields {
   const { topic, id, input: payload, priority = 0 } = request;
   const meta = { ...request.trace, ...request.meta };
@@ -31,7 +38,7 @@ export function eventOfRequest(request: StartRunRequest, now: number): EventFiel
 }
 
 /** Starts the child of a step. If the step has had one `before`, that child is retried. */
-export function startChild(run: OpenRun, change: StepChange, before: StepRow | undefined): void {
+export function startChild(run: ParentRun, change: StepChange, before: StepRow | undefined): void {
   const { op, keys } = run;
   if (change.start === undefined || before?.state === "waiting") return;
   if (run.tx.get(keys.named("childEnd", change.name)) !== undefined) return;
@@ -146,6 +153,6 @@ export function reopenFailedChildren(run: OpenRun, force: boolean): void {
   }
 }
 
-function linkTo({ topic, id, row }: OpenRun, step: string): StepLink {
+function linkTo({ topic, id, row }: ParentRun, step: string): StepLink {
   return { topic, id, historyId: row.historyId, step };
 }

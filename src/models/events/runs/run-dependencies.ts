@@ -27,6 +27,8 @@ export interface RunEvents {
   check(event: EventFields): void;
   /** Publishes an event. Quotas refuse only `isNewWork`. */
   publish(tx: Transaction, topic: Topic, event: EventFields & { isNewWork?: boolean }): void;
+  /** Publishes events whose ids are unused, and that no quota refuses. */
+  publishAll(tx: Transaction, topic: Topic, events: Iterable<EventFields>): void;
   /** Cancels the unfinished events with this id. */
   cancel(tx: Transaction, topic: Topic, id: string): void;
   /** Like cancel() and publish(), but the new event keeps the last progress report. */

@@ -1,6 +1,7 @@
 /** Implements RunEvents with the parts of the events model. */
 import { must } from "../../../base/assert.ts";
 import { CronosError } from "../../../base/errors.ts";
+import { StepMeter } from "../../../base/steps.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import type { CancelRescheduleService } from "../changes/event-changes.ts";
@@ -47,8 +48,30 @@ export class RunEventAdapter implements RunEvents {
   }
 
   check(event: EventFields): void {
-    this.#list.encodeAll([event]);
-    if (this.#list.error[0] !== eventErrorNumber.none) throw this.#list.refusal(0, event);
+    this.#encode([event]);
+  }
+
+  #encode(events: readonly EventFields[]): void {
+    const list = this.#list;
+    list.encodeAll(events);
+    for (const [at, event] of events.entries())
+      if (list.error[at] !== eventErrorNumber.none) throw list.refusal(at, event);
+  }
+
+  publishAll(tx: Transaction, { namespaceId }: Topic, events: Iterable<EventFields>): void {
+    let chunk: EventFields[] = [];
+    const publishChunk = (): void => {
+      this.#encode(chunk);
+      this.#deps.publish(tx, this.#list, { namespaceId, isNewWork: false });
+      chunk = [];
+    };
+    // Chunks are small, because changing one of the events later rewrites its whole block.
+    const meter = new StepMeter();
+    for (const event of events) {
+      chunk.push(event);
+      if (meter.add(typeof event.payload === "string" ? event.payload.length : 0)) publishChunk();
+    }
+    if (chunk.length > 0) publishChunk();
   }
 
   publish(tx: Transaction, { namespaceId }: Topic, event: EventFields & { isNewWork?: boolean }) {

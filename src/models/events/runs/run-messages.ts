@@ -2,6 +2,7 @@
  * Handles the messages between runs, their children and their jobs. A step waits for its child
  * through the same link row as a batch does, so the record that ends the child also sends the reply.
  */
+import type { EventFields } from "../messages/event-encoder.ts";
 import { batchRowKeys, readJsonRow } from "../results/batch-rows.ts";
 import type { BatchChildOutcome } from "../results/batch-rows.ts";
 import { encodeJsonRowValue } from "../topics/rows.ts";
@@ -23,7 +24,7 @@ import {
 } from "./run-children.ts";
 import type { RunAction, RunMessage } from "../results/run-message.ts";
 import { needsForceError } from "./run-errors.ts";
-import { scheduleRun } from "./run-scheduling.ts";
+import { nextEventOfRun, scheduleRun } from "./run-scheduling.ts";
 import { acceptsCancel, isRunUnfinished } from "../run-data/run-types.ts";
 import type { StepLink } from "../run-data/run-types.ts";
 import { createRun, firstDueTime } from "./start-run.ts";
@@ -68,7 +69,27 @@ export function receiveRunMessage(op: RunOperation, { id, action }: RunMessage):
   }
 }
 
-function startChildRun(op: RunOperation, { link, request, retentionMs }: Action<"startChild">) {
+/** Whether the action starts a child or a job that needs no slot of a key, and replaces none. */
+export function isPlainStart(action: RunAction): action is Action<"startChild" | "startJob"> {
+  if (action.kind === "startJob") return !action.isRetry && !action.hasDied;
+  return action.kind === "startChild" && action.request.key === undefined;
+}
+
+/** Handles a plain start with an unused id, except that the caller must publish the returned event. */
+export function storePlainStart(
+  op: RunOperation,
+  action: Action<"startChild" | "startJob">,
+): EventFields {
+  if (action.kind === "startChild") {
+    const run = createChildRun(op, action);
+    return nextEventOfRun(run, firstDueTime(run));
+  }
+  putLink(op, action.request.id, action.link);
+  return eventOfRequest(action.request, op.now);
+}
+
+function startChildRun(op: RunOperation, action: Action<"startChild">) {
+  const { link, request } = action;
   const old = op.find(request.id);
   if (old !== undefined) {
     const { parent } = old.row;
@@ -77,12 +98,17 @@ function startChildRun(op: RunOperation, { link, request, retentionMs }: Action<
     // The new child starts afterwards, so that its step does not receive this cancellation.
     if (isRunUnfinished(old.row)) cancelRun(old, { state: "cancelled", skipsUndo: true }, true);
     deleteRun(old);
-    return op.send(request, { kind: "startChild", link, request, retentionMs });
+    return op.send(request, action);
   }
+  const run = createChildRun(op, action);
+  return scheduleRun(run, firstDueTime(run));
+}
+
+function createChildRun(op: RunOperation, { link, request, retentionMs }: Action<"startChild">) {
   const run = createRun(op, request);
   run.row.parent = { topic: link.topic, id: link.id, historyId: link.historyId, retentionMs };
   putLink(op, run.id, link);
-  return scheduleRun(run, firstDueTime(run));
+  return run;
 }
 
 function retryChildRun(op: RunOperation, id: string, { link, force }: Action<"retryChild">): void {

@@ -44,10 +44,17 @@ export function settleDelivery(run: OpenRun, outcome: RunDeliveryOutcome = {}): 
 
 /** Replaces the run's event with one that is due at `at`, which may be Infinity. */
 export function scheduleRun(run: OpenRun, at: number): void {
-  const { tx, topic, deps, now } = run.op;
-  run.row.state = at > now ? "waiting" : "running";
+  const { tx, topic, deps } = run.op;
+  const event = nextEventOfRun(run, at);
   settleDelivery(run);
-  deps.events.replace(tx, topic, eventOfRun(run, Math.max(at, now)));
+  deps.events.replace(tx, topic, event);
+}
+
+/** Sets the run's state for an event that is due at `at`, and returns that event. */
+export function nextEventOfRun(run: OpenRun, at: number): EventFields {
+  const { now } = run.op;
+  run.row.state = at > now ? "waiting" : "running";
+  return eventOfRun(run, Math.max(at, now));
 }
 
 /** Resumes a suspended run. One that is executing sees its inbox when it next saves. */

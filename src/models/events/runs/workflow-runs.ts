@@ -16,6 +16,7 @@ import type { Topic } from "../topics/topic.ts";
 import { claimRun, eventOfRunEnded } from "./claim-run.ts";
 import { cancelRun, retryRun } from "./end-run.ts";
 import { forkRun } from "./fork-run.ts";
+import type { ChildStartDependencies } from "./drafted-child-starts.ts";
 import { writeSteps } from "./drafted-steps.ts";
 import type { DraftRegistry } from "../../../shard/write-draft.ts";
 import type { DraftedSteps } from "./open-run.ts";
@@ -73,6 +74,7 @@ export class WorkflowRuns {
   readonly #quota: NewRunWorkQuota;
   readonly #backlog: LargeBatches["backlog"];
   readonly #drafts: DraftRegistry;
+  readonly #childStarts: ChildStartDependencies;
   #isReplacing = false;
 
   constructor(deps: WorkflowRunsDependencies) {
@@ -89,6 +91,17 @@ export class WorkflowRuns {
       send: (tx, message) => results.outbox.send(tx, message),
       reportEnd: (tx, event, end) => results.batches.count(tx, event, end),
       wakeAt: (topic, at) => this.timers.wakeAt(topic.id, at),
+    };
+    this.#childStarts = {
+      runs: this.#deps,
+      catalog,
+      isLocal: (view, message) => {
+        // An unpublished child of a batch may have the message's id.
+        const { backlog = [] } = catalog.find(topicRef(message.namespaceId, message.topic)) ?? {};
+        return backlog.length === 0 && results.outbox.isHandledAtOnce(view, message);
+      },
+      hasEvents: (view, topic, id) => deps.changes.locationsOf(topic, id, view).length > 0,
+      openTopic: (tx, message) => void this.#openTopicFor(tx, message),
     };
   }
 
@@ -123,12 +136,12 @@ export class WorkflowRuns {
 
   /** Writes the steps of a large save in time slices. The caller must release the result's draft. */
   draftSteps(namespaceId: number, request: SaveRunRequest): Promise<DraftedSteps | undefined> {
-    const { events, clock } = this.#deps;
+    const { events } = this.#deps;
     const topic = this.#catalog.find(topicRef(namespaceId, request.topic));
     const id = topic && (request.id ?? events.delivered(topic, request.deliveryId)?.id);
     if (topic === undefined || id === undefined) return Promise.resolve(undefined);
     return this.#drafts.build((draft) =>
-      writeSteps(draft, request, { topic, id, now: clock.now() }),
+      writeSteps(draft, request, { topic, id, deps: this.#childStarts }),
     );
   }
 
@@ -158,16 +171,25 @@ export class WorkflowRuns {
       const failed = { kind: "childEnded", link, end, at: tx.now } as const;
       return this.#deps.send(tx, { ...message, topic: link.topic, id: link.id, action: failed });
     }
-    const topic = addsLink ? this.#catalog.ensureWhole(tx, ref) : this.#catalog.findWhole(ref);
+    const topic = this.#openTopicFor(tx, message);
     if (topic === undefined) {
       if (action.kind !== "checkParent") return;
       const ended = { kind: "parentEnded", at: 0 } as const;
       return this.#deps.send(tx, { ...message, ...action.child, action: ended });
     }
+    return this.#operate(tx, topic, (op) => receiveRunMessage(op, message));
+  }
+
+  #openTopicFor(tx: Transaction, message: RunMessage): Topic | undefined {
+    const { action } = message;
+    const ref = topicRef(message.namespaceId, message.topic);
+    const addsLink = linkAddedBy(action) !== undefined;
+    const topic = addsLink ? this.#catalog.ensureWhole(tx, ref) : this.#catalog.findWhole(ref);
+    if (topic === undefined) return undefined;
     this.#backlog.publishNow(tx, topic, message.id);
     if (addsLink) this.#catalog.changeJobs(tx, topic, { hasBatches: true });
     if (action.kind === "startChild") this.#allowRunRows(tx, topic);
-    return this.#operate(tx, topic, (op) => receiveRunMessage(op, message));
+    return topic;
   }
 
   /** Returns whether the event belongs to an unfinished run, which reports its end itself. */

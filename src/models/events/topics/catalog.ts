@@ -273,6 +273,16 @@ export class TopicCatalog {
     return readCounters(view).nextTopicId - 1;
   }
 
+  /**
+   * Returns the topic as it would be if it were created after `earlier` others, without creating it.
+   * Returns undefined if there would be too many topics.
+   */
+  forecast(view: ReadView, ref: TopicRef, earlier: number): Topic | undefined {
+    if (this.size + earlier >= TOPICS_MAX) return undefined;
+    const id = readCounters(view).nextTopicId + earlier;
+    return new Topic(ref, { ...this.defaults, id, createdAt: 0 });
+  }
+
   /** Allocates a group id. Ids are never reused. */
   nextGroupId(tx: Transaction): number {
     const counters = readCounters(tx);
