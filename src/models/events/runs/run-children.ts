@@ -138,11 +138,7 @@ export function repeatChildCancellation(run: OpenRun, link: StepLink): void {
 
 /** Makes a retry include the children that failed after their parent had, or are being undone. */
 export function reopenFailedChildren(run: OpenRun, force: boolean): void {
-  for (const name of stepNamesIn(run, "openChild")) {
-    const { kind, child } = must(findStep(run.tx, run.keys, name));
-    if (kind === "child")
-      run.op.send(must(child), { kind: "resumeChild", link: linkTo(run, name), force });
-  }
+  resumeChildren(run, force);
   for (const name of stepNamesIn(run, "childEnd")) {
     const key = run.keys.named("childEnd", name);
     const { state } = must(run.read<ChildEnd>(key));
@@ -151,6 +147,27 @@ export function reopenFailedChildren(run: OpenRun, force: boolean): void {
     const step = must(findStep(run.tx, run.keys, name));
     reopenStep(run, { ...step, hasChildDied: state === "dead" || undefined });
   }
+}
+
+/** Only a child that is being undone needs a message, so the steps of the others are not read. */
+function resumeChildren(run: OpenRun, force: boolean): void {
+  const { tx, keys, op } = run;
+  const { namespaceId } = op.topic;
+  const prefix = keys.part("openChild");
+  const children = Array.from(rowsUnder(tx, prefix), ([key, value]) => {
+    const { topic, id } = decodeJsonRowValue<RunAddress>(value);
+    const link = linkTo(run, readKeyText(key, prefix.length).text);
+    const action = { kind: "resumeChild", link, force } as const;
+    return { kind: "run", namespaceId, topic, id, action } as const;
+  });
+  // An earlier message of this operation may still stop a child.
+  op.afterwards(() => {
+    for (const message of children) {
+      if (!op.deps.mayReachStoppedRun(tx, message)) continue;
+      const { kind, child } = must(findStep(tx, keys, message.action.link.step));
+      if (kind === "child") op.deps.send(tx, { ...message, ...must(child) });
+    }
+  });
 }
 
 function linkTo({ topic, id, row }: ParentRun, step: string): StepLink {

@@ -28,7 +28,7 @@ import { formatRunLabel, unknownRunError } from "./run-errors.ts";
 import { RunEventAdapter } from "./run-event-adapter.ts";
 import type { RunEventAdapterDependencies } from "./run-event-adapter.ts";
 import { addSignal, checkInboxSpace, isSignalKnown } from "./run-inbox.ts";
-import { runRowKey } from "./run-keys.ts";
+import { readTextRow, runRowKey } from "./run-keys.ts";
 import { receiveRunMessage } from "./run-messages.ts";
 import { noRuns, RunReader } from "./run-reader.ts";
 import type { RunReads } from "./run-reader.ts";
@@ -89,6 +89,13 @@ export class WorkflowRuns {
       clock,
       events: new RunEventAdapter(deps),
       send: (tx, message) => results.outbox.send(tx, message),
+      mayReachStoppedRun: (view, message) => {
+        if (!results.outbox.isHandledAtOnce(view, message)) return true;
+        const topic = catalog.find(topicRef(message.namespaceId, message.topic));
+        const row = topic && readTextRow(view, runRowKey(topic.id, message.id));
+        // Searching the text is much faster than parsing it, and a false match does no harm.
+        return row?.includes('"stop":') === true;
+      },
       reportEnd: (tx, event, end) => results.batches.count(tx, event, end),
       wakeAt: (topic, at) => this.timers.wakeAt(topic.id, at),
     };
