@@ -11,8 +11,10 @@ import { connectionClosedError } from "../../engine/sessions/call-context.ts";
 import { readKeysInSlices } from "../../engine/sessions/sliced-read.ts";
 import type { KeyRead } from "../../engine/sessions/sliced-read.ts";
 import { writeKeysAtOnce, writeKeysInSlices } from "../../engine/sessions/sliced-write.ts";
+import type { KeyOperationContext } from "../../models/keys/keys.ts";
 import { schedulerOf } from "../../ports/scheduler.ts";
 import type { KeyStepRunner } from "../../sharding/keys/deferred-steps.ts";
+import type { ReadView } from "../../store/base-tree.ts";
 import { keyArgumentAt } from "./commands/arguments.ts";
 import { commandKeys } from "./command-keys.ts";
 import {
@@ -20,7 +22,7 @@ import {
   waitUntilCommandMayStart,
   waitUntilWritesAllowed,
 } from "./command-writes.ts";
-import type { ParsedCommand, RespClient } from "./command.ts";
+import type { CommandHandler, ParsedCommand, RespClient } from "./command.ts";
 import { ReplyWriter } from "./reply-writer.ts";
 import type { ReplyMap, ReplyValue } from "./reply-writer.ts";
 
@@ -38,6 +40,18 @@ export function readInSlices(
   read: KeyRead<SteppedReply>,
 ): void | Promise<void> {
   return writeReply(client.session, reply, runSlicedRead(client, read));
+}
+
+/**
+ * Returns the handler of a read. The generator function is created only once here, while one that
+ * is created inside a handler costs microseconds per command (see base/steps.ts).
+ */
+export function slicedReadHandler(
+  read: (view: ReadView, keys: KeyOperationContext, args: readonly Buffer[]) => Steps<SteppedReply>,
+): CommandHandler {
+  return (client, args, reply) => {
+    return readInSlices(client, reply, (view, keys) => read(view, keys, args));
+  };
 }
 
 /** Returns a promise only if the read needs more than one slice. */

@@ -4,6 +4,7 @@
  */
 import { keyFromBytes } from "../../../base/key.ts";
 import { forEachInSteps } from "../../../base/steps.ts";
+import type { Steps } from "../../../base/steps.ts";
 import {
   deleteKeys,
   redisObjectEncodingOf,
@@ -14,6 +15,8 @@ import {
   typeOfKey,
 } from "../../../models/keys/generic.ts";
 import { keyTypeInfo } from "../../../models/keys/key-types.ts";
+import type { KeyOperationContext } from "../../../models/keys/keys.ts";
+import type { ReadView } from "../../../store/base-tree.ts";
 import type { CommandHandler, KeyPositions, RespClient } from "../command.ts";
 import { ReplyError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
@@ -32,7 +35,8 @@ import {
 } from "./arguments.ts";
 import { parseExpireCondition, expiryToUnixMs } from "./expiry-options.ts";
 import type { ExpiryFormat } from "./expiry-options.ts";
-import { keyArguments, readInSlices, writeInSlices } from "../sliced-commands.ts";
+import { keyArguments, writeInSlices, slicedReadHandler } from "../sliced-commands.ts";
+import type { SteppedReply } from "../sliced-commands.ts";
 
 const objectKeys: KeyPositions = { first: 2, last: 2, step: 1 };
 const objectWords = [
@@ -67,7 +71,7 @@ export const genericKeyCommands = defineCommands(
       since: "1.0.0",
       summary: "Counts the keys that exist",
       keys: allKeyPositions,
-      run: exists,
+      run: slicedReadHandler(exists),
     },
     touch: {
       arity: -2,
@@ -75,7 +79,7 @@ export const genericKeyCommands = defineCommands(
       since: "3.2.1",
       summary: "Counts the keys that exist",
       keys: allKeyPositions,
-      run: exists,
+      run: slicedReadHandler(exists),
     },
     type: {
       arity: 2,
@@ -190,19 +194,17 @@ function del(
   );
 }
 
-function exists(
-  client: RespClient,
+function* exists(
+  view: ReadView,
+  keys: KeyOperationContext,
   args: readonly Buffer[],
-  reply: ReplyWriter,
-): void | Promise<void> {
-  return readInSlices(client, reply, function* (view, keys) {
-    let count = 0;
-    yield* forEachInSteps(args, (key) => {
-      if (typeOfKey(view, keys, keyFromBytes(key)) !== undefined) count++;
-      return key.length;
-    });
-    return (out) => out.integer(count);
+): Steps<SteppedReply> {
+  let count = 0;
+  yield* forEachInSteps(args, (key) => {
+    if (typeOfKey(view, keys, keyFromBytes(key)) !== undefined) count++;
+    return key.length;
   });
+  return (out) => out.integer(count);
 }
 
 function type({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {

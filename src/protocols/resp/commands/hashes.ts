@@ -17,8 +17,10 @@ import {
 } from "../../../models/keys/hashes.ts";
 import type { HashField } from "../../../models/keys/hashes.ts";
 import { nonFiniteValueMessage } from "../../../models/keys/key-error.ts";
+import type { KeyOperationContext } from "../../../models/keys/keys.ts";
 import { parseLongDouble } from "../../../models/keys/long-double.ts";
 import { randomSample } from "../../../models/keys/members.ts";
+import type { ReadView } from "../../../store/base-tree.ts";
 import type { CommandHandler, RespClient } from "../command.ts";
 import { arityError, ReplyError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
@@ -38,7 +40,8 @@ import {
 import { changeMembers } from "./change-members.ts";
 import { validateRandomMemberCount, parseRandomMemberCount } from "./member-arguments.ts";
 import { handleHscanCommand } from "./scan.ts";
-import { bulksReply, readInSlices, writeInSlices } from "../sliced-commands.ts";
+import { bulksReply, readInSlices, writeInSlices, slicedReadHandler } from "../sliced-commands.ts";
+import type { SteppedReply } from "../sliced-commands.ts";
 
 export const hashCommands = defineCommands(
   { group: "hash", keys: firstKeyPositions },
@@ -78,7 +81,7 @@ export const hashCommands = defineCommands(
       flags: fastReadFlags,
       since: "2.0.0",
       summary: "Returns several fields",
-      run: hmget,
+      run: slicedReadHandler(hmget),
     },
     hgetall: {
       arity: 2,
@@ -221,32 +224,28 @@ function hget({ session }: RespClient, args: readonly Buffer[], reply: ReplyWrit
   reply.bulkOrNull(fieldOf(session, args));
 }
 
-function hmget(
-  client: RespClient,
+function* hmget(
+  view: ReadView,
+  keys: KeyOperationContext,
   args: readonly Buffer[],
-  reply: ReplyWriter,
-): void | Promise<void> {
-  return readInSlices(client, reply, function* (view, keys) {
-    const request = { key: keyArgumentAt(args, 0), names: keyArgumentsFrom(args, 1) };
-    return bulksReply(yield* getHashFields(view, keys, request));
-  });
+): Steps<SteppedReply> {
+  const request = { key: keyArgumentAt(args, 0), names: keyArgumentsFrom(args, 1) };
+  return bulksReply(yield* getHashFields(view, keys, request));
 }
 
 function listing(parts: { readonly names: boolean; readonly values: boolean }): CommandHandler {
-  return (client, args, reply) => {
-    return readInSlices(client, reply, function* (view, keys) {
-      const fields = yield* readHashFields(view, keys, keyArgumentAt(args, 0));
-      return (out) => {
-        if (parts.names && parts.values) out.map(fields.length);
-        else out.array(fields.length);
-        return forEachInSteps(fields, ([name, value]) => {
-          if (parts.names) out.binary(name);
-          if (parts.values) out.bulk(value);
-          return name.length + value.length;
-        });
-      };
-    });
-  };
+  return slicedReadHandler(function* (view, keys, args) {
+    const fields = yield* readHashFields(view, keys, keyArgumentAt(args, 0));
+    return (out) => {
+      if (parts.names && parts.values) out.map(fields.length);
+      else out.array(fields.length);
+      return forEachInSteps(fields, ([name, value]) => {
+        if (parts.names) out.binary(name);
+        if (parts.values) out.bulk(value);
+        return name.length + value.length;
+      });
+    };
+  });
 }
 
 function hincrby({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {

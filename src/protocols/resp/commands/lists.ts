@@ -32,7 +32,13 @@ import {
   fastWriteFlags,
   slowWriteFlags,
 } from "./arguments.ts";
-import { arrayReply, bulksReply, readInSlices, writeInSlices } from "../sliced-commands.ts";
+import {
+  arrayReply,
+  bulksReply,
+  readInSlices,
+  writeInSlices,
+  slicedReadHandler,
+} from "../sliced-commands.ts";
 
 export const listCommands = defineCommands(
   { group: "list", keys: firstKeyPositions, since: "1.0.0" },
@@ -79,11 +85,9 @@ export const listCommands = defineCommands(
       arity: 4,
       flags: slowReadFlags,
       summary: "Returns the elements in a range of indexes",
-      run: (client, args, reply) => {
-        return readInSlices(client, reply, function* (view, keys) {
-          return bulksReply(yield* getElements(view, keys, rangeOf(args)));
-        });
-      },
+      run: slicedReadHandler(function* (view, keys, args) {
+        return bulksReply(yield* getElements(view, keys, rangeOf(args)));
+      }),
     },
     lpos: {
       arity: -3,

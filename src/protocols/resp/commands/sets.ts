@@ -51,9 +51,12 @@ import {
   writeAndReplyInSlices,
   writeBinaries,
   writeInSlices,
+  slicedReadHandler,
 } from "../sliced-commands.ts";
 import type { SteppedReply } from "../sliced-commands.ts";
 import type { SlicedKeyWrite } from "../../../engine/keys/sliced-key-writer.ts";
+import type { KeyOperationContext } from "../../../models/keys/keys.ts";
+import type { ReadView } from "../../../store/base-tree.ts";
 
 export const setCommands = defineCommands(
   { group: "set", keys: firstKeyPositions },
@@ -91,7 +94,7 @@ export const setCommands = defineCommands(
       flags: fastReadFlags,
       since: "6.2.0",
       summary: "Returns for each member whether a set has it",
-      run: smismember,
+      run: slicedReadHandler(smismember),
     },
     smembers: {
       arity: 2,
@@ -197,16 +200,14 @@ function sismember(client: RespClient, args: readonly Buffer[], reply: ReplyWrit
   reply.integer(setAt(client, args)?.has(keyArgumentAt(args, 1)) === true ? 1 : 0);
 }
 
-function smismember(
-  client: RespClient,
+function* smismember(
+  view: ReadView,
+  keys: KeyOperationContext,
   args: readonly Buffer[],
-  reply: ReplyWriter,
-): void | Promise<void> {
-  return readInSlices(client, reply, function* (view, keys) {
-    const set = readSet(view, keys, keyArgumentAt(args, 0));
-    const found = yield* mapInSteps(args.slice(1), (member) => set?.has(keyFromBytes(member)));
-    return arrayReply(found, (out, has) => out.integer(has === true ? 1 : 0));
-  });
+): Steps<SteppedReply> {
+  const set = readSet(view, keys, keyArgumentAt(args, 0));
+  const found = yield* mapInSteps(args.slice(1), (member) => set?.has(keyFromBytes(member)));
+  return arrayReply(found, (out, has) => out.integer(has === true ? 1 : 0));
 }
 
 function smove({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {

@@ -1,4 +1,5 @@
 /** Implements the string commands of Redis 7. The bitmap commands are in bits.ts. */
+import type { Steps } from "../../../base/steps.ts";
 import { KeyCommandError, decrementOverflowMessage } from "../../../models/keys/key-error.ts";
 import { headerBodyOffset } from "../../../models/keys/header.ts";
 import { ResultSizeLimiter } from "../../../models/keys/result-limit.ts";
@@ -19,8 +20,9 @@ import {
   substring,
 } from "../../../models/keys/strings.ts";
 import type { StringPairs } from "../../../models/keys/strings.ts";
-import type { ExpiryUpdate } from "../../../models/keys/keys.ts";
+import type { ExpiryUpdate, KeyOperationContext } from "../../../models/keys/keys.ts";
 import type { SetStringResult } from "../../../models/keys/strings.ts";
+import type { ReadView } from "../../../store/base-tree.ts";
 import type { RespClient } from "../command.ts";
 import { arityError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
@@ -44,7 +46,8 @@ import {
 import { parsePositiveExpiry, parseSetOptions } from "./expiry-options.ts";
 import type { ParsedSetOptions, ExpiryFormat } from "./expiry-options.ts";
 import { handleLcsCommand } from "./lcs.ts";
-import { bulksReply, keyArguments, readInSlices, writeInSlices } from "../sliced-commands.ts";
+import { bulksReply, keyArguments, writeInSlices, slicedReadHandler } from "../sliced-commands.ts";
+import type { SteppedReply } from "../sliced-commands.ts";
 
 const MGET_STEP_KEYS = 256;
 
@@ -114,7 +117,7 @@ export const stringCommands = defineCommands(
       since: "1.0.0",
       summary: "Returns the strings of several keys",
       keys: allKeyPositions,
-      run: mget,
+      run: slicedReadHandler(mget),
     },
     mset: {
       arity: -3,
@@ -307,24 +310,22 @@ function getset({ session }: RespClient, args: readonly Buffer[], reply: ReplyWr
   reply.bulkOrNull(old);
 }
 
-function mget(
-  client: RespClient,
+function* mget(
+  view: ReadView,
+  keys: KeyOperationContext,
   args: readonly Buffer[],
-  reply: ReplyWriter,
-): void | Promise<void> {
-  return readInSlices(client, reply, function* (view, keys) {
-    const values: (Buffer | undefined)[] = [];
-    const limit = new ResultSizeLimiter(Infinity);
-    for (let at = 0; at < args.length; at += MGET_STEP_KEYS) {
-      if (at > 0) yield;
-      const names = keyArgumentsFrom(args.slice(at, at + MGET_STEP_KEYS), 0);
-      for (const value of getStrings(view, keys, names)) {
-        limit.add(value?.length ?? 0);
-        values.push(value);
-      }
+): Steps<SteppedReply> {
+  const values: (Buffer | undefined)[] = [];
+  const limit = new ResultSizeLimiter(Infinity);
+  for (let at = 0; at < args.length; at += MGET_STEP_KEYS) {
+    if (at > 0) yield;
+    const names = keyArgumentsFrom(args.slice(at, at + MGET_STEP_KEYS), 0);
+    for (const value of getStrings(view, keys, names)) {
+      limit.add(value?.length ?? 0);
+      values.push(value);
     }
-    return bulksReply(values);
-  });
+  }
+  return bulksReply(values);
 }
 
 function pairsOf(args: readonly Buffer[], name: string): StringPairs {

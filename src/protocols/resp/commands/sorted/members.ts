@@ -1,9 +1,11 @@
 /** Implements the commands on individual members of sorted sets. */
 import { keyFromBytes } from "../../../../base/key.ts";
 import { mapInSteps } from "../../../../base/steps.ts";
+import type { Steps } from "../../../../base/steps.ts";
 import { addManyToSortedSet, FEW_ITEMS_MAX } from "../../../../models/keys/bulk-adds.ts";
 import { removeManyFromSortedSet } from "../../../../models/keys/bulk-removals.ts";
 import { notFloatMessage } from "../../../../models/keys/key-error.ts";
+import type { KeyOperationContext } from "../../../../models/keys/keys.ts";
 import { parseScore, formatScore } from "../../../../models/keys/sorted/scores.ts";
 import type { ScoredMember } from "../../../../models/keys/sorted/sorted-set.ts";
 import {
@@ -15,10 +17,17 @@ import type {
   SortedSetAddRequest,
   SortedSetAddResult,
 } from "../../../../models/keys/sorted/sorted-sets.ts";
+import type { ReadView } from "../../../../store/base-tree.ts";
 import type { CommandHandler, RespClient } from "../../command.ts";
 import { arityError, ReplyError, syntaxError } from "../../reply-error.ts";
 import type { ReplyWriter } from "../../reply-writer.ts";
-import { arrayReply, readInSlices, writeAndReplyInSlices } from "../../sliced-commands.ts";
+import {
+  arrayReply,
+  readInSlices,
+  writeAndReplyInSlices,
+  slicedReadHandler,
+} from "../../sliced-commands.ts";
+import type { SteppedReply } from "../../sliced-commands.ts";
 import {
   defineCommands,
   firstKeyPositions,
@@ -83,7 +92,7 @@ export const sortedSetMemberCommands = defineCommands(
       flags: fastReadFlags,
       since: "6.2.0",
       summary: "Returns the scores of several members",
-      run: zmscore,
+      run: slicedReadHandler(zmscore),
     },
     zrank: {
       arity: -3,
@@ -186,16 +195,14 @@ function zscore(client: RespClient, args: readonly Buffer[], reply: ReplyWriter)
   writeScore(reply, readSortedSetArgument(client, args)?.scoreOf(keyArgumentAt(args, 1)));
 }
 
-function zmscore(
-  client: RespClient,
+function* zmscore(
+  view: ReadView,
+  keys: KeyOperationContext,
   args: readonly Buffer[],
-  reply: ReplyWriter,
-): void | Promise<void> {
-  return readInSlices(client, reply, function* (view, keys) {
-    const set = readSortedSet(view, keys, keyArgumentAt(args, 0));
-    const scores = yield* mapInSteps(args.slice(1), (member) => set?.scoreOf(keyFromBytes(member)));
-    return arrayReply(scores, writeScore);
-  });
+): Steps<SteppedReply> {
+  const set = readSortedSet(view, keys, keyArgumentAt(args, 0));
+  const scores = yield* mapInSteps(args.slice(1), (member) => set?.scoreOf(keyFromBytes(member)));
+  return arrayReply(scores, writeScore);
 }
 
 /** Returns the handler of ZRANK or ZREVRANK, which supports the WITHSCORE option of Redis 7.2. */

@@ -1,4 +1,5 @@
 /** Implements the commands on ranges of sorted sets. */
+import type { Steps } from "../../../../base/steps.ts";
 import { sortKeyRangeOf } from "../../../../models/keys/sorted/ranges.ts";
 import type {
   RangeBound,
@@ -31,7 +32,10 @@ import {
 } from "../arguments.ts";
 import { readSortedSetArgument, writeScoredMembersInSteps } from "./replies.ts";
 import { readInSlices, writeInSlices } from "../../sliced-commands.ts";
+import type { SteppedReply } from "../../sliced-commands.ts";
 import type { SlicedKeyWrite } from "../../../../engine/keys/sliced-key-writer.ts";
+import type { KeyOperationContext } from "../../../../models/keys/keys.ts";
+import type { ReadView } from "../../../../store/base-tree.ts";
 
 export const sortedSetRangeCommands = defineCommands(
   { group: "sorted-set", keys: firstKeyPositions },
@@ -133,13 +137,18 @@ interface Form {
 
 function reading(form: Form): CommandHandler {
   return (client, args, reply) => {
-    const query = queryOf(args, form);
-    return readInSlices(client, reply, function* (view, keys) {
-      const set = readSortedSet(view, keys, keyArgumentAt(args, 0));
-      const entries = yield* readSortedSetRange(set, query);
-      return (out) => writeScoredMembersInSteps(out, entries, query.withScores);
-    });
+    const request = { query: queryOf(args, form), key: keyArgumentAt(args, 0) };
+    return readInSlices(client, reply, (view, keys) => readRange(view, keys, request));
   };
+}
+
+function* readRange(
+  view: ReadView,
+  keys: KeyOperationContext,
+  { key, query }: { readonly key: string; readonly query: ReturnType<typeof queryOf> },
+): Steps<SteppedReply> {
+  const entries = yield* readSortedSetRange(readSortedSet(view, keys, key), query);
+  return (out) => writeScoredMembersInSteps(out, entries, query.withScores);
 }
 
 function zrangestore(
