@@ -84,6 +84,9 @@ const scriptOptions = {
   supported: { "dynamic-import": false },
 } satisfies BuildOptions;
 
+/** The global `Buffer` is a getter, which V8 calls at each use. A constant of that name is free. */
+const localBuffer = '"use strict"; const { Buffer } = globalThis;';
+
 /** Writes the bundle below `root`/dist. */
 export async function bundle(root: string): Promise<void> {
   const common = { ...commonOptions, absWorkingDir: root };
@@ -103,6 +106,7 @@ export async function bundle(root: string): Promise<void> {
       ...scriptOptions,
       entryPoints: ["src/cli/program.ts"],
       outfile: program,
+      banner: { js: localBuffer },
       plugins: [searchPackages, optimizer],
     }),
     build({ ...common, entryPoints: ["src/cli/main.ts"], outfile: launcher, format: "esm" }),

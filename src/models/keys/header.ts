@@ -4,6 +4,7 @@
 import { asBuffer } from "../../base/as-buffer.ts";
 import { decodeLatin1 } from "../../base/buffer-view.ts";
 import type { Key } from "../../base/key.ts";
+import { readU32, readU48, writeU48 } from "../../base/little-endian.ts";
 import { needsNameShortening } from "./rows.ts";
 
 export const keyTypeCodes = { string: 1, hash: 2, list: 3, set: 4, zset: 5, stream: 6 } as const;
@@ -54,11 +55,11 @@ export function stringValueFromHeader(row: Uint8Array): Buffer {
 
 /** Returns the number of fields from a hash's header. */
 export function hashFieldCountFromHeader(row: Uint8Array): number {
-  return asBuffer(row).readUInt32LE(headerBodyOffset(row));
+  return readU32(row, headerBodyOffset(row));
 }
 
 export function elementCountFromHeader(row: Uint8Array): number {
-  return asBuffer(row).readUIntLE(headerBodyOffset(row), COUNT_BYTES);
+  return readU48(row, headerBodyOffset(row));
 }
 
 export function collectionIdFromHeader(row: Uint8Array): Key {
@@ -71,7 +72,8 @@ export function collectionIdFromHeader(row: Uint8Array): Key {
  * first.
  */
 export function writeCollectionCountAndId(row: Buffer, count: number, id: Key): void {
-  const at = row.writeUIntLE(count, headerBodyOffset(row), COUNT_BYTES);
+  const at = headerBodyOffset(row) + COUNT_BYTES;
+  writeU48(row, count, at - COUNT_BYTES);
   for (let i = 0; i < COLLECTION_ID_BYTES; i++) row[at + i] = id.charCodeAt(i);
 }
 
@@ -109,7 +111,7 @@ export function writeCommonHeaderFields(
   const long = needsNameShortening(key);
   const hasId = type === keyTypeCodes.hash && into.length > headerSize(key, FIELD_COUNT_BYTES);
   into[0] = type | (long ? LONG : 0) | (hasId ? HASH_WITH_ID : 0);
-  into.writeUIntLE(expiry, 1, 6);
+  writeU48(into, expiry, 1);
   if (!long) return FIXED_BYTES;
   into.writeUInt32LE(key.length, FIXED_BYTES);
   into.write(key, FIXED_BYTES + 4, "latin1");

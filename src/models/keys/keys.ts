@@ -4,10 +4,10 @@
  *
  * For readers an expired key does not exist; a writer that finds one removes it first.
  */
-import { asBuffer } from "../../base/as-buffer.ts";
 import { isCronosError } from "../../base/errors.ts";
 import type { Key } from "../../base/key.ts";
 import { keyAfterPrefix } from "../../base/key.ts";
+import { readU48, writeU48 } from "../../base/little-endian.ts";
 import type {
   RowMergeFunction,
   RowPrecondition,
@@ -461,15 +461,14 @@ export function putKeyCounts(tx: Transaction, space: Keyspace, counts: KeyCounts
 
 export function decodeKeyCounts(row: Uint8Array | undefined): KeyCounts {
   if (row === undefined) return { keys: 0, timed: 0 };
-  const bytes = asBuffer(row);
-  return { keys: bytes.readUIntLE(0, 6), timed: bytes.readUIntLE(6, 6) };
+  return { keys: readU48(row, 0), timed: readU48(row, 6) };
 }
 
 function countsRow({ keys, timed }: KeyCounts): Uint8Array {
   const row = Buffer.allocUnsafe(COUNT_BYTES);
   // A count can go negative if the same transaction deleted the count row, so clamp it at zero.
-  row.writeUIntLE(Math.max(0, keys), 0, 6);
-  row.writeUIntLE(Math.max(0, timed), 6, 6);
+  writeU48(row, Math.max(0, keys), 0);
+  writeU48(row, Math.max(0, timed), 6);
   return row;
 }
 

@@ -13,6 +13,7 @@ import { asBuffer } from "../../../base/as-buffer.ts";
 import { CronosError } from "../../../base/errors.ts";
 import { encodeKeyU48 } from "../../../base/key.ts";
 import type { Key } from "../../../base/key.ts";
+import { readU48, writeU48 } from "../../../base/little-endian.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 
@@ -58,7 +59,7 @@ export class ListRunTree {
     this.#view = view;
     this.#prefix = prefix;
     this.#height = state[0] ?? 0;
-    this.#nextId = state.length === 0 ? 0 : state.readUIntLE(1, 6);
+    this.#nextId = state.length === 0 ? 0 : readU48(state, 1);
     this.#root = decode(state, ROOT_AT);
   }
 
@@ -118,7 +119,7 @@ export class ListRunTree {
     this.#changed = undefined;
     const state = encode(this.#root, ROOT_AT);
     state[0] = this.#height;
-    state.writeUIntLE(this.#nextId, 1, 6);
+    writeU48(state, this.#nextId, 1);
     return state;
   }
 
@@ -218,8 +219,8 @@ function append(pieces: ListElementRun[], piece: ListElementRun): void {
 function decode(bytes: Buffer, from: number): Entries {
   const entries: ListElementRun[] = [];
   for (let at = from; at < bytes.length; at += ENTRY_BYTES) {
-    const count = bytes.readUIntLE(at, 6);
-    entries.push({ count, id: bytes.readUIntLE(at + 6, 6), start: bytes.readInt32LE(at + 12) });
+    const count = readU48(bytes, at);
+    entries.push({ count, id: readU48(bytes, at + 6), start: bytes.readInt32LE(at + 12) });
   }
   return entries;
 }
@@ -228,8 +229,8 @@ function encode(entries: Entries, from: number): Buffer {
   const bytes = Buffer.allocUnsafe(from + entries.length * ENTRY_BYTES);
   let at = from;
   for (const { count, id, start } of entries) {
-    bytes.writeUIntLE(count, at, 6);
-    bytes.writeUIntLE(id, at + 6, 6);
+    writeU48(bytes, count, at);
+    writeU48(bytes, id, at + 6);
     at = bytes.writeInt32LE(start, at + 12);
   }
   return bytes;

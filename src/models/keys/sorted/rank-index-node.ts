@@ -11,6 +11,7 @@
  */
 import { decodeLatin1 } from "../../../base/buffer-view.ts";
 import type { Key } from "../../../base/key.ts";
+import { readU32 } from "../../../base/little-endian.ts";
 
 const COUNT_BYTES = 4;
 const SLOT_BYTES = 8;
@@ -39,11 +40,11 @@ export class RankIndexNode {
   }
 
   countAt(at: number): number {
-    return this.counts.readUInt32LE(COUNT_BYTES * at);
+    return readU32(this.counts, COUNT_BYTES * at);
   }
 
   childAt(at: number): number {
-    return this.shape.readUInt32LE(SLOT_BYTES * at);
+    return readU32(this.shape, SLOT_BYTES * at);
   }
 
   startAt(at: number): Key {
@@ -95,7 +96,7 @@ export class RankIndexNode {
   }
 
   #startOffset(at: number): number {
-    return at === 0 ? SLOT_BYTES * this.length : this.shape.readUInt32LE(SLOT_BYTES * at - 4);
+    return at === 0 ? SLOT_BYTES * this.length : readU32(this.shape, SLOT_BYTES * at - 4);
   }
 
   #isBefore(sortKey: Key, at: number): boolean {

@@ -2,6 +2,7 @@
 import { asBuffer } from "../../../base/as-buffer.ts";
 import { decodeLatin1 } from "../../../base/buffer-view.ts";
 import type { Key } from "../../../base/key.ts";
+import { readU48, writeU48 } from "../../../base/little-endian.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView, Row } from "../../../store/base-tree.ts";
 import type { StreamIdRange, StreamId } from "./stream-id.ts";
@@ -74,7 +75,7 @@ export function decodeStreamState(state: Buffer): StreamState {
     openCount: bytes.readUInt16LE(66),
     openAdded: bytes.readUInt16LE(68),
     entriesAdded: bytes.readDoubleLE(70),
-    nextNumber: bytes.readUIntLE(78, 6),
+    nextNumber: readU48(bytes, 78),
     openBytes: bytes.readUInt16LE(84),
   };
 }
@@ -86,7 +87,7 @@ export function encodeStreamState(state: StreamState): Buffer {
   bytes.writeUInt16LE(state.openCount, 66);
   bytes.writeUInt16LE(state.openAdded, 68);
   bytes.writeDoubleLE(state.entriesAdded, 70);
-  bytes.writeUIntLE(state.nextNumber, 78, 6);
+  writeU48(bytes, state.nextNumber, 78);
   bytes.writeUInt16LE(state.openBytes, 84);
   return bytes;
 }
@@ -118,21 +119,21 @@ export function decodeGroup(row: Uint8Array): GroupState {
   const bytes = asBuffer(row);
   return {
     name: decodeLatin1(bytes, 42, bytes.length),
-    number: bytes.readUIntLE(0, 6),
+    number: readU48(bytes, 0),
     lastId: decodeLatin1(bytes, 6, 22),
     entriesRead: bytes.readDoubleLE(22),
-    pending: bytes.readUIntLE(30, 6),
-    consumers: bytes.readUIntLE(36, 6),
+    pending: readU48(bytes, 30),
+    consumers: readU48(bytes, 36),
   };
 }
 
 export function encodeGroup(group: GroupState): Buffer {
   const bytes = withName(42, group.name);
-  bytes.writeUIntLE(group.number, 0, 6);
+  writeU48(bytes, group.number, 0);
   bytes.write(group.lastId, 6, "latin1");
   bytes.writeDoubleLE(group.entriesRead, 22);
-  bytes.writeUIntLE(group.pending, 30, 6);
-  bytes.writeUIntLE(group.consumers, 36, 6);
+  writeU48(bytes, group.pending, 30);
+  writeU48(bytes, group.consumers, 36);
   return bytes;
 }
 
@@ -140,29 +141,29 @@ export function decodeConsumer(row: Uint8Array): Consumer {
   const bytes = asBuffer(row);
   return {
     name: decodeLatin1(bytes, 18, bytes.length),
-    number: bytes.readUIntLE(0, 6),
-    seenAt: bytes.readUIntLE(6, 6),
-    pending: bytes.readUIntLE(12, 6),
+    number: readU48(bytes, 0),
+    seenAt: readU48(bytes, 6),
+    pending: readU48(bytes, 12),
   };
 }
 
 export function encodeConsumer(consumer: Consumer): Buffer {
   const bytes = withName(18, consumer.name);
-  bytes.writeUIntLE(consumer.number, 0, 6);
-  bytes.writeUIntLE(consumer.seenAt, 6, 6);
-  bytes.writeUIntLE(consumer.pending, 12, 6);
+  writeU48(bytes, consumer.number, 0);
+  writeU48(bytes, consumer.seenAt, 6);
+  writeU48(bytes, consumer.pending, 12);
   return bytes;
 }
 
 export function decodePendingEntry(id: StreamId, row: Uint8Array): PendingEntry {
   const bytes = asBuffer(row);
   const consumer = decodeLatin1(bytes, 14, bytes.length);
-  return { id, consumer, deliveredAt: bytes.readUIntLE(0, 6), deliveries: bytes.readDoubleLE(6) };
+  return { id, consumer, deliveredAt: readU48(bytes, 0), deliveries: bytes.readDoubleLE(6) };
 }
 
 export function encodePendingEntry(entry: PendingEntry): Buffer {
   const bytes = withName(14, entry.consumer);
-  bytes.writeUIntLE(entry.deliveredAt, 0, 6);
+  writeU48(bytes, entry.deliveredAt, 0);
   bytes.writeDoubleLE(entry.deliveries, 6);
   return bytes;
 }
