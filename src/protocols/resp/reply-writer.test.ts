@@ -66,6 +66,19 @@ test("ReplyWriter continues in a new buffer when it outgrows its slab", () => {
   assert.equal(reply.take(), undefined);
 });
 
+test("ReplyWriter.lend() shows each reply once, also after a large reply or an error", () => {
+  const reply = new ReplyWriter();
+  const text = (bytes: Buffer, start: number, end: number) => bytes.toString("latin1", start, end);
+  for (const size of [1, 200_000, 2, 3]) {
+    reply.bulk(Buffer.alloc(size, "x"));
+    assert.equal(reply.lend(text), `$${size}\r\n${"x".repeat(size)}\r\n`);
+  }
+  reply.ok();
+  assert.throws(() => reply.lend(() => assert.fail("The reader failed")), /The reader failed/);
+  reply.integer(1);
+  assert.equal(reply.lend(text), ":1\r\n");
+});
+
 test("ReplyWriter.rewind() forgets what a failed command wrote", () => {
   const reply = new ReplyWriter();
   reply.integer(1);

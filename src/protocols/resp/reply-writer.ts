@@ -118,6 +118,16 @@ export class ReplyWriter {
     return bytes;
   }
 
+  /** Works like take(), but lends the bytes to `read`, so that their memory is used again. */
+  lend<T>(read: (bytes: Buffer, start: number, end: number) => T): T {
+    const buffer = this.#buffer;
+    const start = this.#start;
+    const end = this.#at;
+    this.rewind(0);
+    if (buffer.length > SLAB_BYTES) this.take();
+    return read(buffer, start, end);
+  }
+
   ok(): void {
     this.#constant(okBytes);
   }

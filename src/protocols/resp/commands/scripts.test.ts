@@ -96,6 +96,22 @@ test("the commands of a script need permissions, and count for rates", async (t)
   assert.match(await run("redis.pcall('get', 'a')"), /^-BUSY/);
 });
 
+test("a command that scripts have called before is checked and counted again", async (t) => {
+  const { ask, run } = await start(t);
+  assert.equal(await run("return redis.call('pubsub', 'numpat')"), "0");
+  assert.match(await run("return redis.call('pubsub', 'other')"), /Unknown Redis command/);
+  assert.match(await run("return redis.call('pubsub', 'numpat', 'a')"), /Wrong number of args/);
+  const increment = "return redis.call('incr', 'a')";
+  assert.equal(await run(increment), "1");
+  await ask("CONFIG RESETSTAT");
+  assert.equal(await run(increment), "2");
+  assert.match(await run(increment, "EVAL_RO"), /Write commands are not allowed/);
+  assert.match(await ask("INFO commandstats"), /cmdstat_incr:calls=1,.*rejected_calls=1,/);
+  await ask("ACL SETUSER app on nopass ~* +@scripting");
+  await ask("AUTH app x");
+  assert.match(await run(increment), /^-NOPERM .*'incr'/);
+});
+
 test("MONITOR and client tracking see the commands of a script", async (t) => {
   const { connect, ask } = await start(t);
   const monitor = await connect();

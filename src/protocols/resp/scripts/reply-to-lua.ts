@@ -2,6 +2,7 @@
  * Converts the reply of a command to a Lua value, by Redis' rules. The reply is not validated,
  * because this server wrote it.
  */
+import { assert } from "../../../base/assert.ts";
 import { decodeLatin1 } from "../../../base/buffer-view.ts";
 import { skipErrorStatsFieldName } from "../../../engine/scripts/redis-library.ts";
 import { chargeAllocation } from "../../../lua/runtime/meter.ts";
@@ -17,9 +18,10 @@ interface Input {
   at: number;
 }
 
-export function replyToLua(bytes: Buffer): Value {
-  chargeAllocation(bytes.length);
-  return read({ bytes, at: 0 });
+export function replyToLua(bytes: Buffer, start = 0, end = bytes.length): Value {
+  assert(end > start, "A command must write a reply");
+  chargeAllocation(end - start);
+  return read({ bytes, at: start });
 }
 
 function read(input: Input): Value {

@@ -2,7 +2,6 @@
  * Runs the commands that a script calls. They pass the same checks as a client's commands, and
  * their handlers write RESP as usual.
  */
-import { must } from "../../../base/assert.ts";
 import { bufferView } from "../../../base/buffer-view.ts";
 import { findTooManyItemsError } from "../../../engine/operations/item-limit.ts";
 import type { ScriptCommandExecutor } from "../../../engine/scripts/redis-library.ts";
@@ -10,6 +9,7 @@ import type { Value } from "../../../lua/runtime/values.ts";
 import { findClientCommandDenial, denyAccess } from "../access.ts";
 import { enforceScriptCommandLimits } from "../enforce-limits.ts";
 import { countRepeatedArguments } from "../command-keys.ts";
+import type { PerCommandCounters } from "../command-stats.ts";
 import { mayWriteOrPublish } from "../command-writes.ts";
 import type { CommandSpec, CommandWithStats, RespClient } from "../command.ts";
 import { indexOfXreadOption } from "../commands/streams/reads.ts";
@@ -43,18 +43,37 @@ const allowedByName = new Map<string, boolean>();
 let writer = new ReplyWriter();
 /** The buffer from which short arguments are allocated. */
 const slab = { memory: new ArrayBuffer(SLAB_BYTES), used: 0 };
-/** A cache of encoded command names, keyed by their spelling in scripts. */
-const names = new Map<string, Buffer>();
+/** For each server, the commands that its scripts have called, by the spelling of their names. */
+const calledCommands = new WeakMap<RespClient["server"], Map<string, CalledCommand>>();
+
+/** What is the same for all calls of a command or subcommand. */
+interface CalledCommand {
+  readonly name: Buffer;
+  readonly spec: CommandSpec;
+  readonly counts: PerCommandCounters;
+  readonly arity: number;
+  readonly hasSubcommands: boolean;
+  readonly isAllowed: boolean;
+  readonly isStreamRead: boolean;
+  readonly isWrite: boolean;
+}
+
+interface ScriptCommand extends CommandWithStats {
+  readonly called: CalledCommand;
+}
 
 export class ScriptCommandRunner implements ScriptCommandExecutor {
   readonly #client: RespClient;
   readonly #declared: ScriptDeclaredKeys;
   readonly #isReadOnly: boolean;
+  readonly #called: Map<string, CalledCommand>;
 
   constructor(client: RespClient, keys: readonly string[], isReadOnly: boolean) {
     this.#client = client;
     this.#declared = { keys, namespace: client.session.namespaceName };
     this.#isReadOnly = isReadOnly;
+    this.#called = calledCommands.get(client.server) ?? new Map();
+    if (this.#called.size === 0) calledCommands.set(client.server, this.#called);
   }
 
   call(words: readonly string[], version: RespVersion): Value {
@@ -67,7 +86,7 @@ export class ScriptCommandRunner implements ScriptCommandExecutor {
       if (isFatalToTransaction(error)) throw error;
       writer.error(errorReplyText(error));
     }
-    return replyToLua(must(writer.take()));
+    return writer.lend(replyToLua);
   }
 
   mayCall(words: readonly string[]): boolean | undefined {
@@ -80,15 +99,14 @@ export class ScriptCommandRunner implements ScriptCommandExecutor {
   permitted(words: readonly string[]): CommandWithStats | undefined {
     const command = this.#parse(words);
     if (command === undefined) return undefined;
-    const { spec, args } = command;
-    const named = resolveSubcommand(spec, args);
-    if (!hasArity(named, words.length) || !isAllowedInScripts(named)) return undefined;
+    const { spec, args, called } = command;
+    if (!hasArity(called, words.length) || !called.isAllowed) return undefined;
     return findClientCommandDenial(this.#client, spec, args) === undefined ? command : undefined;
   }
 
-  #execute(command: CommandWithStats, reply: ReplyWriter): void {
+  #execute(command: ScriptCommand, reply: ReplyWriter): void {
     checkScriptCommandIsLocal(this.#client, command, this.#declared);
-    declareWorkerCommand(this.#client, command.spec);
+    if (command.called.isWrite) declareWorkerCommand(this.#client, command.spec);
     const done = runCommand(this.#client, command, reply);
     if (done === undefined) return;
     // The command is asynchronous, which scripts do not support. Replace the shared writer, so that
@@ -98,25 +116,48 @@ export class ScriptCommandRunner implements ScriptCommandExecutor {
     throw new TransactionAbortError(`ERR ${command.spec.name} must not wait inside a script`);
   }
 
-  #parse(words: readonly string[]): CommandWithStats | undefined {
-    const { table, clients } = this.#client.server;
+  #parse(words: readonly string[]): ScriptCommand | undefined {
     const word = words[0] as string;
-    const known = names.get(word);
-    const name = known ?? Buffer.alloc(word.length, word, "latin1");
-    const spec = table.find(name);
-    if (spec === undefined) return undefined;
-    if (known === undefined && names.size < NAMES_MAX) names.set(name.toString("latin1"), name);
+    let called = this.#called.get(word) ?? this.#lookUp(word);
+    if (called === undefined) return undefined;
+    const { name, spec } = called;
     const args = new Array<Buffer>(words.length - 1);
     for (let at = 1; at < words.length; at++) args[at - 1] = bytesOf(words[at] as string);
-    const named = resolveSubcommand(spec, args);
-    if (named.subcommands !== undefined && args.length > 0) return undefined;
-    return { name, spec, args, counts: clients.stats.countsFor(named.name), isOfScript: true };
+    if (called.hasSubcommands && args.length > 0) {
+      called = this.#describe(name, spec, resolveSubcommand(spec, args));
+      if (called.hasSubcommands) return undefined;
+    }
+    return { name, spec, args, counts: called.counts, isOfScript: true, called };
+  }
+
+  #lookUp(word: string): CalledCommand | undefined {
+    const name = Buffer.alloc(word.length, word, "latin1");
+    const spec = this.#client.server.table.find(name);
+    if (spec === undefined) return undefined;
+    const called = this.#describe(name, spec, spec);
+    // The word may be a slice of a long string, which the cache must not keep alive.
+    if (this.#called.size < NAMES_MAX) this.#called.set(name.toString("latin1"), called);
+    return called;
+  }
+
+  /** `named` is the subcommand, or else the command itself. */
+  #describe(name: Buffer, spec: CommandSpec, named: CommandSpec): CalledCommand {
+    return {
+      name,
+      spec,
+      counts: this.#client.server.clients.stats.countsFor(named.name),
+      arity: named.arity,
+      hasSubcommands: named.subcommands !== undefined,
+      isAllowed: isAllowedInScripts(named),
+      isStreamRead: spec.name.startsWith("xread"),
+      isWrite: spec.flags.includes("write"),
+    };
   }
 
   /**
    * Parses a command and counts it against the limits. Throws its error reply if it may not run.
    */
-  checked(words: readonly string[]): CommandWithStats {
+  checked(words: readonly string[]): ScriptCommand {
     const command = this.#parse(words);
     if (command === undefined) throw new ReplyError("ERR Unknown Redis command called from script");
     try {
@@ -128,14 +169,13 @@ export class ScriptCommandRunner implements ScriptCommandExecutor {
     return command;
   }
 
-  #check(command: CommandWithStats): void {
+  #check(command: ScriptCommand): void {
     const client = this.#client;
-    const { spec, args } = command;
-    const named = resolveSubcommand(spec, args);
-    if (!hasArity(named, args.length + 1)) {
+    const { spec, args, called } = command;
+    if (!hasArity(called, args.length + 1)) {
       throw new ReplyError("ERR Wrong number of args calling Redis command from script");
     }
-    if (!isAllowedInScripts(named)) {
+    if (!called.isAllowed) {
       throw new ReplyError("ERR This Redis command is not allowed from script");
     }
     const denial = findClientCommandDenial(client, spec, args);
@@ -143,7 +183,7 @@ export class ScriptCommandRunner implements ScriptCommandExecutor {
     if (this.#isReadOnly && mayWriteOrPublish(command)) {
       throw new ReplyError("ERR Write commands are not allowed from read-only scripts.");
     }
-    if (spec.name.startsWith("xread") && indexOfXreadOption(args, "BLOCK") !== undefined) {
+    if (called.isStreamRead && indexOfXreadOption(args, "BLOCK") !== undefined) {
       const name = String(command.name);
       throw new ReplyError(`ERR ${name} command is not allowed with BLOCK option from scripts`);
     }
@@ -156,7 +196,7 @@ export class ScriptCommandRunner implements ScriptCommandExecutor {
   }
 }
 
-function hasArity({ arity }: CommandSpec, count: number): boolean {
+function hasArity({ arity }: Pick<CommandSpec, "arity">, count: number): boolean {
   return arity >= 0 ? count === arity : count >= -arity;
 }
 

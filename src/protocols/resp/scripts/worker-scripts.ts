@@ -17,7 +17,7 @@ const finishing: ReadonlySet<string> = new Set(["lrem", "srem", "zrem", "xack", 
 const RESULT_BYTES_MAX = 16 * 1024 * 1024;
 
 /**
- * Call this before each command of a script. Scripts that take or finish a job get the higher
+ * Call this before each write of a script. Scripts that take or finish a job get the higher
  * ceiling, so a queue still drains after a producer on the same connection has reached the lower one.
  */
 export function declareWorkerCommand(client: RespClient, { name, flags }: CommandSpec): void {
