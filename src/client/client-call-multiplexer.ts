@@ -1,26 +1,23 @@
 /**
- * The client's end of EnvelopeService.Exchange: many calls on one stream.
+ * The client's end of an exchange: many calls on one gRPC stream or plain socket.
  *
  *   open ──(idle, or the server or the channel closes)──▶ retired ──(no calls left)──▶ ended
  *
- * An open stream keeps the process alive, and a node that shuts down waits for it. So an exchange
- * without calls ends soon, and the next call opens another one.
+ * An open gRPC stream keeps the process alive, and a node that shuts down waits for it. So such an
+ * exchange ends soon after its last call, and the next call opens another one. An idle socket stays
+ * open, but no longer keeps the process alive.
  */
 import { Metadata, status } from "@grpc/grpc-js";
 import type { StatusObject } from "@grpc/grpc-js";
 import { toCronosError } from "../base/errors.ts";
 import type { Clock, Timer } from "../ports/clock.ts";
-import {
-  EnvelopeReader,
-  exchangeRpcPath,
-  envelopeKinds,
-} from "../protocols/grpc/envelopes/envelope.ts";
+import { EnvelopeReader, envelopeKinds } from "../protocols/grpc/envelopes/envelope.ts";
 import type { Envelope } from "../protocols/grpc/envelopes/envelope.ts";
 import { EnvelopeOutbox } from "../protocols/grpc/envelopes/outbox.ts";
 import { MultiplexedCall } from "./multiplexed-call.ts";
-import type { GrpcCallStream, SharedCallStream } from "./multiplexed-call.ts";
+import type { GrpcCallStream, OuterCall, SharedCallStream } from "./multiplexed-call.ts";
 
-/** The interval of the idle check. An exchange ends after one to two intervals without calls. */
+/** The interval of the idle check. An exchange is idle after one to two intervals without calls. */
 export const MULTIPLEXER_IDLE_TIMEOUT_MS = 250;
 
 export interface ClientCallMultiplexerOptions {
@@ -33,18 +30,18 @@ export interface ClientCallMultiplexerOptions {
 }
 
 export class ClientCallMultiplexer implements SharedCallStream {
-  readonly outer: GrpcCallStream;
+  readonly outer: OuterCall;
   readonly outbox: EnvelopeOutbox;
   isAccepted = false;
+  isIdle = false;
   readonly #options: ClientCallMultiplexerOptions;
   readonly #calls = new Map<number, MultiplexedCall>();
   #lastId = 0;
   #idle: Timer | undefined;
   #state: "open" | "retired" | "ended" = "open";
 
-  constructor(options: ClientCallMultiplexerOptions) {
+  constructor(outer: OuterCall, options: ClientCallMultiplexerOptions) {
     this.#options = options;
-    const outer = options.plainCall(exchangeRpcPath);
     this.outer = outer;
     this.outbox = new EnvelopeOutbox({
       write: (message, callback) => outer.sendMessageWithContext({ callback }, message),
@@ -65,6 +62,10 @@ export class ClientCallMultiplexer implements SharedCallStream {
 
   /** Creates a call, which the caller must start immediately. */
   createCall(path: string): GrpcCallStream {
+    if (this.isIdle) {
+      this.isIdle = false;
+      this.outer.setIdle?.(false);
+    }
     const call = new MultiplexedCall(++this.#lastId, path, this);
     this.#calls.set(this.#lastId, call);
     return call;
@@ -74,7 +75,14 @@ export class ClientCallMultiplexer implements SharedCallStream {
   retire(): void {
     if (this.#state === "open") this.#state = "retired";
     this.#idle?.cancel();
+    this.outer.retire?.();
     this.#endIfDone();
+  }
+
+  /** Lets the process exit. The exchange must have no calls in progress. */
+  becomeIdle(): void {
+    this.isIdle = true;
+    if (this.outer.setIdle?.(true) !== true) this.retire();
   }
 
   /** Ends the exchange and all its calls. */
@@ -91,19 +99,19 @@ export class ClientCallMultiplexer implements SharedCallStream {
     this.#calls.delete(call);
     if (this.#calls.size > 0) return;
     if (this.#state !== "open") this.#endIfDone();
-    else if (this.#idle === undefined) this.#retireIfIdle();
+    else if (this.#idle === undefined) this.#watchIdleness();
   }
 
   /**
    * Starts the idle timer. New calls do not restart the timer, because restarting it would cost
    * more than a call does.
    */
-  #retireIfIdle(): void {
+  #watchIdleness(): void {
     const lastId = this.#lastId;
     this.#idle = this.#options.clock.after(MULTIPLEXER_IDLE_TIMEOUT_MS, () => {
       this.#idle = undefined;
-      if (this.#lastId === lastId) this.retire();
-      else if (this.#calls.size === 0) this.#retireIfIdle();
+      if (this.#lastId === lastId) this.becomeIdle();
+      else if (this.#calls.size === 0) this.#watchIdleness();
     });
   }
 

@@ -79,12 +79,16 @@ export function openClientConnection(
   const exchanges = new Set<ClientCallMultiplexer>();
   const secured = new Map(addresses.map((address) => [address, createChannelTls(address, tls)]));
   const clock = new RealClock();
+  const grpcOnly = new Set<string>();
+  const everyMs = isOne ? keepaliveMs : clusterKeepaliveMs;
+  const keepalive = { everyMs, timeoutMs: keepaliveTimeoutMs };
   const open = (address: string): Client => {
-    const { credentials, servername } = secured.get(address) ?? createChannelTls(address, tls);
+    const security = secured.get(address) ?? createChannelTls(address, tls);
+    const { credentials, servername, socket } = security;
     const settings = {
       "grpc.max_receive_message_length": -1,
       "grpc.max_send_message_length": -1,
-      "grpc.keepalive_time_ms": isOne ? keepaliveMs : clusterKeepaliveMs,
+      "grpc.keepalive_time_ms": everyMs,
       "grpc.keepalive_timeout_ms": keepaliveTimeoutMs,
       // With several addresses, ping idle connections too. Otherwise the first call after a
       // failover might go to the failed node.
@@ -98,7 +102,7 @@ export function openClientConnection(
       "grpc-node.flow_control_window": receiveWindowBytes,
       ...(servername === undefined ? {} : { "grpc.ssl_target_name_override": servername }),
     };
-    const parts = { credentials, settings, clock, exchanges };
+    const parts = { credentials, settings, clock, exchanges, grpcOnly, keepalive, tls: socket };
     const channelOverride = new MultiplexingChannel(address, parts);
     return new Client(address, credentials, { channelOverride });
   };

@@ -9,7 +9,7 @@ import {
 /**
  * The library's error message for queued calls when FailoverChannel abandons a connection attempt.
  */
-const abandonedConnectMessage = "Channel closed before call started";
+export const abandonedConnectMessage = "Channel closed before call started";
 
 /** Adds the address to the message of a connection failure. Database errors are left unchanged. */
 export function addAddressToConnectionError(failure: StatusObject, address: string): void {

@@ -18,7 +18,7 @@ import type { EnvelopeOutbox } from "../protocols/grpc/envelopes/outbox.ts";
 
 export type GrpcCallStream = experimental.CallStream;
 export type CallListener = Parameters<GrpcCallStream["start"]>[1];
-type SendContext = Parameters<GrpcCallStream["sendMessageWithContext"]>[0];
+export type SendContext = Parameters<GrpcCallStream["sendMessageWithContext"]>[0];
 
 /** The maximum message size. A larger message would make the server end the whole exchange. */
 const MESSAGE_BYTES_MAX = requestBytesMax - 1024;
@@ -29,13 +29,21 @@ export function oversizedRequestMessage({ length }: Buffer): string | undefined 
   return `Request of ${length} bytes is larger than maximum size ${MESSAGE_BYTES_MAX}: split it`;
 }
 
+/** What carries an exchange: the Exchange call, or a plain socket. */
+export interface OuterCall extends Pick<
+  GrpcCallStream,
+  "start" | "startRead" | "sendMessageWithContext" | "cancelWithStatus" | "getPeer"
+> {
+  /** Sets whether the process may exit although the carrier is open. Returns false if it cannot. */
+  setIdle?(isIdle: boolean): boolean;
+  /** Called when the exchange takes no more calls. */
+  retire?(): void;
+}
+
 /** The exchange (a stream shared by many calls) that carries a call. */
 export interface SharedCallStream {
   readonly outbox: Pick<EnvelopeOutbox, "add">;
-  /**
-   * The underlying gRPC call of the exchange, which provides the peer and authentication context.
-   */
-  readonly outer: GrpcCallStream;
+  readonly outer: OuterCall;
   /** Whether the server has confirmed that it supports envelopes. */
   readonly isAccepted: boolean;
   /** Creates an ordinary gRPC call, with its own HTTP/2 stream. */
@@ -124,8 +132,8 @@ export class MultiplexedCall implements GrpcCallStream {
   /** Does nothing, because credentials are sent as metadata. */
   setCredentials(): void {}
 
-  getAuthContext(): ReturnType<GrpcCallStream["getAuthContext"]> {
-    return this.#sharedStream.outer.getAuthContext();
+  getAuthContext(): null {
+    return null;
   }
 
   /**

@@ -4,12 +4,15 @@ import type { TestContext } from "node:test";
 import { Channel, connectivityState, Server } from "@grpc/grpc-js";
 import { startLeaderAndFollower } from "../../test/support/following-server.ts";
 import { serveDatabase } from "../../test/support/grpc-database.ts";
+import { serveOnlyHttp2, testOnEachTransport } from "../../test/support/transports.ts";
 import { until } from "../../test/support/until.ts";
 import { must } from "../base/assert.ts";
 import { exchangeRpcPath } from "../protocols/grpc/envelopes/envelope.ts";
 import { connect } from "./connect.ts";
 import type { RemoteDatabase } from "./connect.ts";
 import type { RemoteTransaction } from "../engine/library/async-transaction-api.ts";
+
+const expectedStreams = { "a socket": [], gRPC: ["Exchange"] };
 
 /** Records the rpcs that open an HTTP/2 stream from now on. */
 function watchStreams(t: TestContext): () => string[] {
@@ -34,14 +37,18 @@ async function useEverything(db: RemoteDatabase): Promise<void> {
   assert.equal(await db.events.eventState("t", "a"), "acknowledged");
 }
 
-test("calls, transactions, queries and workers share one stream", async (t) => {
-  const { remote } = await serveDatabase(t);
-  const streams = watchStreams(t);
-  await useEverything(remote);
-  assert.deepEqual(streams(), ["Exchange"]);
-});
+testOnEachTransport(
+  "calls, transactions, queries and workers share one stream",
+  async (t, transport) => {
+    const { remote } = await serveDatabase(t);
+    const streams = watchStreams(t);
+    await useEverything(remote);
+    assert.deepEqual(streams(), expectedStreams[transport]);
+  },
+);
 
 test("with a server of an earlier release each call has its own stream", async (t) => {
+  serveOnlyHttp2(t);
   const { register } = Server.prototype;
   t.mock.method(Server.prototype, "register", function (this: Server, ...args: unknown[]) {
     return args[0] === exchangeRpcPath || Reflect.apply(register, this, args);
@@ -55,7 +62,7 @@ test("with a server of an earlier release each call has its own stream", async (
   }
 });
 
-test("a query that is not read does not hold up other calls", async (t) => {
+testOnEachTransport("a query that is not read does not hold up other calls", async (t) => {
   const { remote } = await serveDatabase(t);
   const text = "x".repeat(200_000);
   const large = remote.bucket("large");
@@ -67,29 +74,32 @@ test("a query that is not read does not hold up other calls", async (t) => {
   assert.equal(count, 40);
 });
 
-test("a message that is too large for the server fails its call only", async (t) => {
-  const { address } = await serveDatabase(t);
-  const db = await connect(address);
-  t.after(() => db.close());
-  const streams = watchStreams(t);
-  const changed = db.zmap().watch("key");
-  const huge = Buffer.alloc(64 * 1024 * 1024);
-  const tooLarge = { code: "TOO_LARGE", message: /larger than max/ };
-  const write = t.mock.fn(async (tx: RemoteTransaction) => tx.keys().set("key", huge));
-  await assert.rejects(db.transact(write), tooLarge);
-  assert.equal(write.mock.callCount(), 1);
-  await db.transact(async (tx) => {
-    await assert.rejects(write(tx), tooLarge);
-    await tx.keys().set("key", "small");
-  });
-  await assert.rejects(db.keys.set("key", huge), tooLarge);
-  assert.equal(String(await db.keys.get("key")), "small");
-  await db.zmap().set("key", "value");
-  await changed;
-  assert.deepEqual(streams(), ["Exchange"]);
-});
+testOnEachTransport(
+  "a message that is too large for the server fails its call only",
+  async (t, transport) => {
+    const { address } = await serveDatabase(t);
+    const db = await connect(address);
+    t.after(() => db.close());
+    const streams = watchStreams(t);
+    const changed = db.zmap().watch("key");
+    const huge = Buffer.alloc(64 * 1024 * 1024);
+    const tooLarge = { code: "TOO_LARGE", message: /larger than max/ };
+    const write = t.mock.fn(async (tx: RemoteTransaction) => tx.keys().set("key", huge));
+    await assert.rejects(db.transact(write), tooLarge);
+    assert.equal(write.mock.callCount(), 1);
+    await db.transact(async (tx) => {
+      await assert.rejects(write(tx), tooLarge);
+      await tx.keys().set("key", "small");
+    });
+    await assert.rejects(db.keys.set("key", huge), tooLarge);
+    assert.equal(String(await db.keys.get("key")), "small");
+    await db.zmap().set("key", "value");
+    await changed;
+    assert.deepEqual(streams(), expectedStreams[transport]);
+  },
+);
 
-test("a large request is not overtaken by later calls", async (t) => {
+testOnEachTransport("a large request is not overtaken by later calls", async (t, transport) => {
   const { remote, events } = await serveDatabase(t);
   const streams = watchStreams(t);
   const large = Buffer.alloc(3 * 1024 * 1024);
@@ -108,7 +118,7 @@ test("a large request is not overtaken by later calls", async (t) => {
   assert.equal((await events.get("t", "y"))?.payload.length, "newest".length);
   const tooLarge = remote.keys.set("key", Buffer.alloc(64 * 1024 * 1024));
   await Promise.all([assert.rejects(tooLarge, /larger than max/), remote.keys.set("key", "x")]);
-  assert.deepEqual(streams(), ["Exchange"]);
+  assert.deepEqual(streams(), expectedStreams[transport]);
 });
 
 test("a stream that waits for a leader takes no calls after its connection began to close", async (t) => {

@@ -1,31 +1,29 @@
 /**
- * A gRPC channel that multiplexes its calls over one stream, called an exchange
- * (client-call-multiplexer.ts). If the server's version is too old for that, each call gets its own
- * stream.
+ * A gRPC channel that multiplexes its calls over one exchange (client-call-multiplexer.ts), on a
+ * plain socket or a gRPC stream (server-link.ts). If the server's version is too old for that, each
+ * call gets its own stream.
  */
-import { Channel, connectivityState, Metadata, status } from "@grpc/grpc-js";
-import type { ChannelCredentials, ChannelOptions, Client } from "@grpc/grpc-js";
-import type { Clock } from "../ports/clock.ts";
-import { exchangeRpcPath } from "../protocols/grpc/envelopes/envelope.ts";
+import { connectivityState, status } from "@grpc/grpc-js";
+import type { ChannelInterface, Client } from "@grpc/grpc-js";
 import { servingProcessTokenHeader } from "../protocols/grpc/messages/direct-calls.ts";
 import type { GrpcCallStream } from "./multiplexed-call.ts";
 import { ClientCallMultiplexer } from "./client-call-multiplexer.ts";
+import { ServerLink } from "./server-link.ts";
+import type { ServerLinkOptions } from "./server-link.ts";
 
-/** Bulk rpcs get their own streams: sharing would delay small calls and gain nothing. */
+/** With gRPC, bulk rpcs get their own streams: sharing would delay small calls and gain nothing. */
 const bulkRpcPattern = /\/(?:Replay|QuerySeries|StreamSeries)$/;
 
-export interface MultiplexingChannelOptions {
-  readonly credentials: ChannelCredentials;
-  readonly settings: ChannelOptions;
-  readonly clock: Clock;
+export interface MultiplexingChannelOptions extends ServerLinkOptions {
   /** The set in which the channel registers each exchange until the exchange ends. */
   readonly exchanges: Set<ClientCallMultiplexer>;
 }
 
-export class MultiplexingChannel extends Channel {
+export class MultiplexingChannel implements ChannelInterface {
   /** The token that identifies which process of a sharded server this channel last connected to. */
   token: string | undefined;
   readonly #options: MultiplexingChannelOptions;
+  readonly #link: ServerLink;
   #exchange: ClientCallMultiplexer | undefined;
   /**
    * Whether the server cannot multiplex calls. Reset on reconnecting, as it may have been upgraded.
@@ -33,8 +31,8 @@ export class MultiplexingChannel extends Channel {
   #isUnsupported = false;
 
   constructor(address: string, options: MultiplexingChannelOptions) {
-    super(address, options.credentials, options.settings);
     this.#options = options;
+    this.#link = new ServerLink(address, options);
   }
 
   get isReady(): boolean {
@@ -43,25 +41,16 @@ export class MultiplexingChannel extends Channel {
 
   /** Whether the channel has calls in progress, or had some very recently. */
   get isInUse(): boolean {
-    return this.#exchange !== undefined && this.#options.exchanges.has(this.#exchange);
+    return this.#exchange?.isIdle === false && this.#options.exchanges.has(this.#exchange);
   }
 
   /** Connects and sets `token`, without sending a password. Resolves even if connecting fails. */
-  identify(signal: AbortSignal): Promise<void> {
-    const call = this.#plainCall(exchangeRpcPath);
-    const end = (): void => call.cancelWithStatus(status.CANCELLED, "Cancelled on client");
-    signal.addEventListener("abort", end);
-    return new Promise((resolve) => {
-      call.start(new Metadata(), {
-        onReceiveMetadata: (headers) => {
-          this.#accepted(headers);
-          end();
-        },
-        onReceiveMessage: () => {},
-        onReceiveStatus: () => resolve(),
-      });
-      call.startRead();
-    });
+  async identify(signal: AbortSignal): Promise<void> {
+    const abort = (): void => this.#exchange?.cancel();
+    signal.addEventListener("abort", abort);
+    await new Promise<void>((resolve) => this.#openExchange(resolve));
+    signal.removeEventListener("abort", abort);
+    this.#exchange?.becomeIdle();
   }
 
   /** Fails the calls of the current exchange as if the connection had been lost. */
@@ -73,40 +62,63 @@ export class MultiplexingChannel extends Channel {
    * Ignores the other parameters of Channel.createCall(): the client uses no deadlines or parent
    * calls.
    */
-  override createCall(path: string): GrpcCallStream {
+  createCall(path: string): GrpcCallStream {
+    const link = this.#link;
     if (!this.isReady) {
       this.#isUnsupported = false;
       // Stop adding calls to the current exchange: the server wants no new calls on its connection.
       // That includes an exchange that still waits for a leader, but not one that is still unsent.
-      if (this.#exchange?.outer.getPeer() !== this.getTarget()) this.#exchange?.retire();
+      if (this.#exchange?.outer.getPeer() !== link.target) this.#exchange?.retire();
     }
-    if (this.#isUnsupported || bulkRpcPattern.test(path)) return this.#plainCall(path);
-    if (this.#exchange?.isOpen !== true) {
-      const { clock, exchanges } = this.#options;
-      this.#exchange = new ClientCallMultiplexer({
-        clock,
-        onAccepted: (headers) => this.#accepted(headers),
-        onEnded: (ended) => exchanges.delete(ended),
-        plainCall: (each) => this.#plainCall(each),
-        onUnsupported: () => (this.#isUnsupported = true),
-      });
-      exchanges.add(this.#exchange);
-    }
-    return this.#exchange.createCall(path);
+    const isBulk = !link.prefersSocket && bulkRpcPattern.test(path);
+    if (this.#isUnsupported || isBulk) return link.plainCall(path);
+    const exchange = this.#exchange?.isOpen === true ? this.#exchange : this.#openExchange();
+    return exchange.createCall(path);
   }
 
-  #accepted(headers: Metadata): void {
-    this.token = headers.get(servingProcessTokenHeader)[0]?.toString();
+  getTarget(): string {
+    return this.#link.target;
   }
 
-  /** Creates an ordinary gRPC call, with its own HTTP/2 stream. */
-  #plainCall(path: string): GrpcCallStream {
-    return super.createCall(path, Infinity, undefined, null, undefined);
+  getConnectivityState(shouldConnect: boolean): connectivityState {
+    return this.#link.state(shouldConnect);
   }
 
-  override close(): void {
+  watchConnectivityState(
+    state: connectivityState,
+    deadline: Date | number,
+    callback: (late?: Error) => void,
+  ): void {
+    this.#link.watch(state, Number(deadline), callback);
+  }
+
+  getChannelzRef(): ReturnType<ChannelInterface["getChannelzRef"]> {
+    return this.#link.grpc.getChannelzRef();
+  }
+
+  close(): void {
     this.#exchange?.retire();
-    super.close();
+    this.#link.close();
+  }
+
+  /** `onAnswer` is called when the server accepts the exchange, and when the exchange ends. */
+  #openExchange(onAnswer?: () => void): ClientCallMultiplexer {
+    const { clock, exchanges } = this.#options;
+    const exchange = new ClientCallMultiplexer(this.#link.openOuterCall(), {
+      clock,
+      onAccepted: (headers) => {
+        this.token = headers.get(servingProcessTokenHeader)[0]?.toString();
+        onAnswer?.();
+      },
+      onEnded: (ended) => {
+        exchanges.delete(ended);
+        onAnswer?.();
+      },
+      plainCall: (path) => this.#link.plainCall(path),
+      onUnsupported: () => (this.#isUnsupported = true),
+    });
+    exchanges.add(exchange);
+    return (this.#exchange = exchange);
   }
 }
 

@@ -2,7 +2,7 @@
 import { isIP } from "node:net";
 import { checkServerIdentity, createSecureContext } from "node:tls";
 import { credentials } from "@grpc/grpc-js";
-import type { SecureContext } from "node:tls";
+import type { ConnectionOptions, SecureContext } from "node:tls";
 import type { ChannelCredentials } from "@grpc/grpc-js";
 import { isError } from "../base/any-realm.ts";
 import { CronosError } from "../base/errors.ts";
@@ -34,6 +34,8 @@ interface ChannelTls {
   readonly credentials: ChannelCredentials;
   /** The server name (SNI) to send, if it differs from the host in the address. */
   readonly servername?: string | undefined;
+  /** The same settings for a plain socket. Undefined without TLS. */
+  readonly socket?: ConnectionOptions;
 }
 
 /**
@@ -46,13 +48,15 @@ export function createChannelTls(address: string, tls: boolean | ConnectTls): Ch
   const host = servername ?? hostOf(address);
   const context = secureContext(tls);
   if (isIP(host) === 0) {
-    return { credentials: credentials.createFromSecureContext(context), servername };
+    const socket = { secureContext: context, servername: host };
+    return { credentials: credentials.createFromSecureContext(context), servername, socket };
   }
   // SNI does not allow IP addresses, but the certificate must still be checked against the address.
   const identity: typeof checkServerIdentity = (_name, cert) => checkServerIdentity(host, cert);
   const options = { checkServerIdentity: identity };
   const own = credentials.createFromSecureContext(context, options);
-  return { credentials: own, servername: "localhost" };
+  const socket = { ...options, secureContext: context, servername: "localhost" };
+  return { credentials: own, servername: "localhost", socket };
 }
 
 /** Returns the host in "host:port", "[::1]:port" or "ipv4:host:port". */

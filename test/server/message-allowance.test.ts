@@ -7,6 +7,7 @@ import { GrpcCaller } from "../support/grpc-caller.ts";
 import { liveMemory } from "../support/live-memory.ts";
 import { memoryEngine } from "../support/memory-engine.ts";
 import { RespConnection } from "../support/resp-connection.ts";
+import { testOnEachTransport } from "../support/transports.ts";
 import { until } from "../support/until.ts";
 import { assertLargeRequestWaits, LARGE_BYTES } from "../support/used-up-allowance.ts";
 import { connect } from "../../src/client/connect.ts";
@@ -65,7 +66,7 @@ test("the commands from MULTI to EXEC wait for the allowance as one request", as
   });
 });
 
-test("a large gRPC reply counts until it is sent", async (t) => {
+testOnEachTransport("a large gRPC reply counts until it is sent", async (t) => {
   const options = await listenerOptions(t);
   const { allowance } = options.clients;
   const listener = await listenGrpc({ ...options, address: "127.0.0.1:0" });
@@ -88,32 +89,38 @@ test("a large MongoDB message waits for the allowance", async (t) => {
   await assertLargeRequestWaits(options.clients.allowance, insert).finally(() => client.close());
 });
 
-test("a large gRPC message waits for the allowance, in a call and in an exchange", async (t) => {
-  const options = await listenerOptions(t);
-  const { allowance } = options.clients;
-  const listener = await listenGrpc({ ...options, address: "127.0.0.1:0" });
-  const caller = new GrpcCaller(listener.address);
-  const [small, large] = await Promise.all([connect(listener.address), connect(listener.address)]);
-  t.after(async () => {
-    caller.close();
-    await Promise.all([small.close(), large.close()]);
-    await listener.close();
-  });
-  await assertLargeRequestWaits(allowance, (bytes) => {
-    const event = {
-      topic: "t",
-      messageId: `id${bytes}`,
-      payload: Buffer.alloc(bytes),
-      scheduleTs: 1,
-    };
-    return caller.call("EventService", "Publish", { event });
-  });
-  await assertLargeRequestWaits(allowance, (bytes) =>
-    (bytes === LARGE_BYTES ? large : small).keys.set("k", "x".repeat(bytes)),
-  );
-});
+testOnEachTransport(
+  "a large gRPC message waits for the allowance, in a call and in an exchange",
+  async (t) => {
+    const options = await listenerOptions(t);
+    const { allowance } = options.clients;
+    const listener = await listenGrpc({ ...options, address: "127.0.0.1:0" });
+    const caller = new GrpcCaller(listener.address);
+    const [small, large] = await Promise.all([
+      connect(listener.address),
+      connect(listener.address),
+    ]);
+    t.after(async () => {
+      caller.close();
+      await Promise.all([small.close(), large.close()]);
+      await listener.close();
+    });
+    await assertLargeRequestWaits(allowance, (bytes) => {
+      const event = {
+        topic: "t",
+        messageId: `id${bytes}`,
+        payload: Buffer.alloc(bytes),
+        scheduleTs: 1,
+      };
+      return caller.call("EventService", "Publish", { event });
+    });
+    await assertLargeRequestWaits(allowance, (bytes) =>
+      (bytes === LARGE_BYTES ? large : small).keys.set("k", "x".repeat(bytes)),
+    );
+  },
+);
 
-test("the large messages of a transaction wait while memory is short", async (t) => {
+testOnEachTransport("the large messages of a transaction wait while memory is short", async (t) => {
   const options = await listenerOptions(t);
   const { allowance } = options.clients;
   t.mock.getter(allowance, "mustUrgentWait", () => true);
@@ -126,48 +133,54 @@ test("the large messages of a transaction wait while memory is short", async (t)
   });
 });
 
-test("a client with a transaction or a worker never waits, and an answered step is released", async (t) => {
-  const options = await listenerOptions(t);
-  const { allowance } = options.clients;
-  const listener = await listenGrpc({ ...options, address: "127.0.0.1:0" });
-  const db = await connect(listener.address);
-  t.after(() => db.close().then(() => listener.close()));
-  const heldBytes = 2 ** 30;
-  allowance.begin({ resume() {}, disconnect() {} }).receive(heldBytes);
-  const large = "x".repeat(LARGE_BYTES);
-  await db.transact(async (tx) => {
-    await tx.keys().set("a", large);
-    assert.equal((await tx.keys().get("a"))?.length, LARGE_BYTES);
-    assert.equal(allowance.bytes, heldBytes);
-  });
-  const handled: string[] = [];
-  db.events.work({ topic: "t", from: "earliest" }, ({ id }) => void handled.push(id));
-  await db.events.publish({ topic: "t", id: "e", in: 0, payload: "x" });
-  await until(() => handled.length > 0);
-  await db.keys.set("b", large);
-});
-
-test("the large messages of a transaction share one place, until it ends", async (t) => {
-  const options = await listenerOptions(t);
-  const begin = t.mock.method(options.clients.allowance, "begin");
-  const listener = await listenGrpc({ ...options, address: "127.0.0.1:0" });
-  const db = await connect(listener.address);
-  t.after(() => db.close().then(() => listener.close()));
-  const write = (error?: Error) =>
-    db.transact(async (tx) => {
-      await tx.keys().set("a", "x".repeat(LARGE_BYTES));
-      await tx.keys().get("small");
-      await tx.keys().set("b", "x".repeat(LARGE_BYTES));
-      if (error !== undefined) throw error;
+testOnEachTransport(
+  "a client with a transaction or a worker never waits, and an answered step is released",
+  async (t) => {
+    const options = await listenerOptions(t);
+    const { allowance } = options.clients;
+    const listener = await listenGrpc({ ...options, address: "127.0.0.1:0" });
+    const db = await connect(listener.address);
+    t.after(() => db.close().then(() => listener.close()));
+    const heldBytes = 2 ** 30;
+    allowance.begin({ resume() {}, disconnect() {} }).receive(heldBytes);
+    const large = "x".repeat(LARGE_BYTES);
+    await db.transact(async (tx) => {
+      await tx.keys().set("a", large);
+      assert.equal((await tx.keys().get("a"))?.length, LARGE_BYTES);
+      assert.equal(allowance.bytes, heldBytes);
     });
-  await write();
-  await assert.rejects(write(new Error("rolled back")), /rolled back/);
-  await write();
-  assert.deepEqual(
-    begin.mock.calls.map(({ result }) => result?.place),
-    [1, 1, 2, 2, 3, 3],
-  );
-});
+    const handled: string[] = [];
+    db.events.work({ topic: "t", from: "earliest" }, ({ id }) => void handled.push(id));
+    await db.events.publish({ topic: "t", id: "e", in: 0, payload: "x" });
+    await until(() => handled.length > 0);
+    await db.keys.set("b", large);
+  },
+);
+
+testOnEachTransport(
+  "the large messages of a transaction share one place, until it ends",
+  async (t) => {
+    const options = await listenerOptions(t);
+    const begin = t.mock.method(options.clients.allowance, "begin");
+    const listener = await listenGrpc({ ...options, address: "127.0.0.1:0" });
+    const db = await connect(listener.address);
+    t.after(() => db.close().then(() => listener.close()));
+    const write = (error?: Error) =>
+      db.transact(async (tx) => {
+        await tx.keys().set("a", "x".repeat(LARGE_BYTES));
+        await tx.keys().get("small");
+        await tx.keys().set("b", "x".repeat(LARGE_BYTES));
+        if (error !== undefined) throw error;
+      });
+    await write();
+    await assert.rejects(write(new Error("rolled back")), /rolled back/);
+    await write();
+    assert.deepEqual(
+      begin.mock.calls.map(({ result }) => result?.place),
+      [1, 1, 2, 2, 3, 3],
+    );
+  },
+);
 
 test("an open transaction does not keep the arguments of an answered request", async (t) => {
   const options = await listenerOptions(t);

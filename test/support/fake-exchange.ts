@@ -29,7 +29,7 @@ export function fakeExchange() {
     };
     return call as GrpcCallStream;
   };
-  const exchange = new ClientCallMultiplexer({
+  const exchange = new ClientCallMultiplexer(plainCall("/Exchange"), {
     clock,
     plainCall,
     onUnsupported: () => {},

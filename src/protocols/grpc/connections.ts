@@ -14,47 +14,57 @@ import { openPort } from "../open-port.ts";
 import type { ClientSocket, ListeningPort, PortOpener } from "../open-port.ts";
 import { TlsDetectingPort } from "../tls-detecting-port.ts";
 import type { ListenerTlsSettings } from "../tls-detecting-port.ts";
+import { GreetingDetector } from "./envelopes/greeting-detector.ts";
 import { LeaderCallForwarder } from "./forward-calls.ts";
 import { createPlaintextRejecter } from "./refuse-plain.ts";
+
+interface AcceptorParts {
+  readonly address: string;
+  readonly port: ListeningPort;
+  readonly sockets: ReadonlySet<ClientSocket>;
+  /** The sockets that carry an exchange instead of HTTP/2. */
+  readonly exchangeSockets: ReadonlySet<ClientSocket>;
+  readonly detector: GreetingDetector | undefined;
+  readonly forwarded: LeaderCallForwarder | undefined;
+}
 
 export class GrpcConnectionAcceptor {
   /** The bound address, as "host:port". */
   readonly address: string;
-  readonly #port: ListeningPort;
-  readonly #sockets: ReadonlySet<ClientSocket>;
-  readonly #forwarded: LeaderCallForwarder | undefined;
+  readonly #parts: AcceptorParts;
   #closed: Promise<void> | undefined;
 
-  constructor(parts: {
-    readonly address: string;
-    readonly port: ListeningPort;
-    readonly sockets: ReadonlySet<ClientSocket>;
-    readonly forwarded: LeaderCallForwarder | undefined;
-  }) {
+  constructor(parts: AcceptorParts) {
     this.address = parts.address;
-    this.#port = parts.port;
-    this.#sockets = parts.sockets;
-    this.#forwarded = parts.forwarded;
+    this.#parts = parts;
   }
 
   get size(): number {
-    return this.#sockets.size;
+    return this.#parts.sockets.size;
   }
 
   /** Stops accepting connections. */
   stop(): void {
-    this.#closed ??= this.#port.close();
+    this.#parts.detector?.stop();
+    this.#closed ??= this.#parts.port.close();
   }
 
-  /** Resolves when all calls that were forwarded to another node have finished. */
+  /**
+   * Resolves when the calls that the gRPC library does not know have finished: those that were
+   * forwarded to another node, and those on plain sockets.
+   */
   async drain(): Promise<void> {
-    await this.#forwarded?.drain();
+    const { forwarded, exchangeSockets } = this.#parts;
+    const closing = Array.from(exchangeSockets, (socket) => {
+      return new Promise((resolve) => socket.once("close", resolve));
+    });
+    await Promise.all([forwarded?.drain(), ...closing]);
   }
 
   /** Drops all connections, and resolves when the port is free. */
   async close(): Promise<void> {
     this.stop();
-    for (const socket of this.#sockets) socket.destroy();
+    for (const socket of this.#parts.sockets) socket.destroy();
     await this.#closed;
   }
 }
@@ -70,6 +80,8 @@ export interface GrpcAcceptOptions {
   /** The route to the leader. It is set only on a follower. */
   readonly leader?: LeaderConnector | undefined;
   readonly onConnection?: (socket: ClientSocket) => void;
+  /** Serves an exchange on a plain socket. If omitted, all connections use HTTP/2. */
+  readonly serveExchange?: (socket: ClientSocket) => void;
 }
 
 /** Accepts connections for the server. */
@@ -107,11 +119,20 @@ async function listenAt(
     socket.once("close", () => sockets.delete(socket));
   };
   const serveHere = (socket: Duplex): void => injector.injectConnection(socket);
-  const { leader } = options;
+  const { leader, serveExchange } = options;
   const forwarded = leader && new LeaderCallForwarder({ leader, serveHere });
+  const exchangeSockets = new Set<ClientSocket>();
+  const envelopes = (socket: ClientSocket): void => {
+    exchangeSockets.add(socket);
+    socket.once("close", () => exchangeSockets.delete(socket));
+    serveExchange?.(socket);
+  };
+  const detector = serveExchange && new GreetingDetector({ clock, envelopes, http2: serveHere });
   const serve = (socket: ClientSocket): void => {
-    if (forwarded === undefined) serveHere(socket);
-    else forwarded.take(socket);
+    // A follower forwards HTTP/2 streams, so it answers a greeting as a proxy does.
+    if (forwarded !== undefined) forwarded.take(socket);
+    else if (detector !== undefined) detector.take(socket);
+    else serveHere(socket);
   };
   const plain = tls?.isOnly === true ? createPlaintextRejecter() : serve;
   const gate = tls && new TlsDetectingPort({ tls, clock, protocols: ["h2"], secure: serve, plain });
@@ -127,5 +148,6 @@ async function listenAt(
   const open = options.openPort ?? openPort;
   const opened = await open({ host, port: Number(port) }, { accept, acceptRelayed });
   const bound = address.replace(/:\d+$/, `:${opened.port}`);
-  return new GrpcConnectionAcceptor({ address: bound, port: opened, sockets, forwarded });
+  const parts = { sockets, exchangeSockets, detector, forwarded };
+  return new GrpcConnectionAcceptor({ ...parts, address: bound, port: opened });
 }

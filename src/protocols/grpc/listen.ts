@@ -1,6 +1,6 @@
 /**
  * The gRPC listener. It serves our services, server reflection (v1 and v1alpha) and the standard
- * health service over HTTP/2, with or without TLS.
+ * health service over HTTP/2, and exchanges of envelopes also on plain sockets, with or without TLS.
  *
  *   serving ──drain()──▶ draining ──close()──▶ closed
  *
@@ -19,6 +19,7 @@ import type {
 import { must } from "../../base/assert.ts";
 import { withoutUndefined } from "../../base/without-undefined.ts";
 import type { Clock } from "../../ports/clock.ts";
+import { RealClock } from "../../ports/real-clock.ts";
 import { isTracing } from "../../ports/tracing.ts";
 import { callTracingInterceptor } from "./call-spans.ts";
 import { acceptGrpcConnections } from "./connections.ts";
@@ -132,7 +133,11 @@ export async function listenGrpc(options: GrpcListenOptions): Promise<GrpcListen
   health.addTo(server);
   addReflection(server, [...services, "grpc.health.v1.Health"]);
   const onConnection = (socket: ClientSocket): void => relayed?.connected(socket);
-  const connections = await acceptGrpcConnections(server, { ...options, onConnection });
+  // Like the gRPC library's pings, those of sockets use real time even if the database does not.
+  const socketOptions = { clock: new RealClock(), keepalive: { everyMs, timeoutMs } };
+  const serveExchange = (socket: ClientSocket): void => server.serveSocket(socket, socketOptions);
+  const accepting = { ...options, onConnection, serveExchange };
+  const connections = await acceptGrpcConnections(server, accepting);
   let drained: Promise<void> | undefined;
   const drain = (): Promise<void> => {
     drained ??= new Promise((resolve) => {
@@ -140,9 +145,9 @@ export async function listenGrpc(options: GrpcListenOptions): Promise<GrpcListen
       live.drain("Server is shutting down");
       connections.stop();
       const timeout = clock.after(drainMsMax, resolve);
-      const forwarded = connections.drain();
+      const others = connections.drain();
       server.tryShutdown(() => {
-        void forwarded.then(() => {
+        void others.then(() => {
           timeout.cancel();
           resolve();
         });

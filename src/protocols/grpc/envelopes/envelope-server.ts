@@ -1,13 +1,17 @@
-/** A gRPC server whose rpcs can also be multiplexed over one stream (see envelope.ts). */
+/** A gRPC server whose rpcs can also be multiplexed over one stream or socket (see envelope.ts). */
 import { Server, ServerInterceptingCall } from "@grpc/grpc-js";
 import type { ServerInterceptor, ServerOptions } from "@grpc/grpc-js";
 import type { MessageAllowance } from "../../message-allowance.ts";
-import { isUrgentRpc, MessageMeter } from "./message-meter.ts";
+import type { ClientSocket } from "../../open-port.ts";
+import { isUrgentRpc } from "./message-meter.ts";
+import { meterGrpcCall } from "./meter-grpc-call.ts";
 import type { MultiplexedStreamOptions } from "./serve-multiplexed-stream.ts";
 import { exchangeRpcPath } from "./envelope.ts";
 import type { RegisteredRpc } from "./run-handler.ts";
 import { serveMultiplexedStream } from "./serve-multiplexed-stream.ts";
 import type { InterceptedCall } from "./served-call.ts";
+import { ServedSocket } from "./served-socket.ts";
+import type { ServedSocketOptions } from "./served-socket.ts";
 
 interface EnvelopeServerDependencies extends Pick<
   MultiplexedStreamOptions,
@@ -18,16 +22,19 @@ interface EnvelopeServerDependencies extends Pick<
 
 export class EnvelopeServer extends Server {
   readonly #rpcs: Map<string, RegisteredRpc>;
+  readonly #exchangeOptions: MultiplexedStreamOptions;
+  readonly #allowance: MessageAllowance | undefined;
 
   constructor(options: ServerOptions, { allowance, ...shared }: EnvelopeServerDependencies) {
     const { interceptors = [] } = options;
     const rpcs = new Map<string, RegisteredRpc>();
+    const exchangeOptions = { rpcs, interceptors, ...shared };
     // Interceptors apply to each call inside an exchange, but not to the exchange itself.
     const intercept: ServerInterceptor = (method, outer) => {
       const isUrgent = isUrgentRpc(method.path);
-      const meter = allowance && !isUrgent ? new MessageMeter(outer, allowance) : undefined;
+      const meter = allowance && !isUrgent ? meterGrpcCall(outer, allowance) : undefined;
       if (method.path === exchangeRpcPath) {
-        const parts = { rpcs, interceptors, meter, ...shared };
+        const parts = { ...exchangeOptions, meter };
         return new ExchangeCall(outer, () => serveMultiplexedStream(outer, parts));
       }
       const call = interceptors.reduce<InterceptedCall>(
@@ -38,8 +45,16 @@ export class EnvelopeServer extends Server {
     };
     super({ ...options, interceptors: [intercept] });
     this.#rpcs = rpcs;
+    this.#exchangeOptions = exchangeOptions;
+    this.#allowance = allowance;
     const asIs = (bytes: Buffer): Buffer => bytes;
     super.register(exchangeRpcPath, () => {}, asIs, asIs, "bidi");
+  }
+
+  /** Serves an exchange on a plain socket, whose greeting has been consumed. */
+  serveSocket(socket: ClientSocket, options: Omit<ServedSocketOptions, "allowance">): void {
+    const outer = new ServedSocket(socket, { ...options, allowance: this.#allowance });
+    serveMultiplexedStream(outer, { ...this.#exchangeOptions, meter: outer.meter });
   }
 
   override register<Request, Response>(

@@ -1,11 +1,7 @@
 /**
- * Counts the large messages of a gRPC call in the message allowance, and pauses its HTTP/2 stream
- * while the allowance is used up. The other streams of the connection continue.
- *
- * The library reports only whole messages, so this reads two private fields of its call. A test
- * fails if a new version renames them.
+ * Counts the large messages of a gRPC call or a plain socket in the message allowance, and pauses
+ * their source while the allowance is used up.
  */
-import type { ServerHttp2Stream } from "node:http2";
 import { SMALL_MESSAGE_BYTES } from "../../message-allowance.ts";
 import type { LargeRequest, MessageAllowance } from "../../message-allowance.ts";
 import { TransactionPlaces } from "./transaction-places.ts";
@@ -19,29 +15,33 @@ export function isTransactRpc(path: string): boolean {
   return path.endsWith("/Transact");
 }
 
-interface LibraryCall {
-  readonly stream: ServerHttp2Stream;
-  readonly decoder: { readonly readMessageSize: number; readonly readMessageRemaining: number };
+/** The source of the messages: an HTTP/2 stream or a plain socket. */
+export interface MeteredStream {
+  readonly isDestroyed: boolean;
+  /** See RequestSender. */
+  readonly growsWhileWaiting: boolean;
+  pause(): void;
+  resume(): void;
+  /** `isSending` is whether the client is in the middle of a large message. */
+  disconnect(isSending: boolean): void;
+  onceClosed(run: () => void): void;
 }
 
 export class MessageMeter {
   /** While this is false, the stream is paused only if even urgent messages must wait. */
   mayPause = true;
   readonly transactions = new TransactionPlaces();
-  readonly #call: LibraryCall;
+  readonly #stream: MeteredStream;
   readonly #allowance: MessageAllowance;
   #arriving: LargeRequest | undefined;
-  #arrivedBytes = 0;
   /** The latest complete message, until it is taken, the next one is large, or the call ends. */
   #complete: LargeRequest | undefined;
   #unreadBytes = 0;
   #watchesClose = false;
 
-  constructor(call: object, allowance: MessageAllowance) {
-    this.#call = call as LibraryCall;
+  constructor(stream: MeteredStream, allowance: MessageAllowance) {
+    this.#stream = stream;
     this.#allowance = allowance;
-    // The library's listener is the first, and it has paused the stream.
-    this.#call.stream.on("data", () => this.#count());
   }
 
   /** Returns the large message that has just arrived, if any. The caller must release it. */
@@ -54,39 +54,36 @@ export class MessageMeter {
   /** Records how many bytes of replies the client has not received yet. */
   setUnread(bytes: number): void {
     if (Math.max(bytes, this.#unreadBytes) <= SMALL_MESSAGE_BYTES) return;
-    this.#unreadBytes = this.#call.stream.destroyed ? 0 : bytes;
+    this.#unreadBytes = this.#stream.isDestroyed ? 0 : bytes;
     this.#watchClose();
     this.#allowance.setUnread(this, this.#unreadBytes);
   }
 
-  /** A client that is still sending does not notice a reset stream, so it loses its connection. */
   disconnect(): void {
-    const { stream } = this.#call;
-    if (this.#arriving === undefined) stream.destroy(new Error("Memory is about to run out"));
-    else stream.session?.destroy();
+    this.#stream.disconnect(this.#arriving !== undefined);
   }
 
-  #count(): void {
-    const { stream, decoder } = this.#call;
-    const { readMessageSize: size, readMessageRemaining: remaining } = decoder;
-    const bytes = remaining > 0 ? size - remaining : 0;
-    if (this.#arriving !== undefined && bytes < this.#arrivedBytes) {
-      this.#arriving.complete();
-      this.#complete = this.#arriving;
-      this.#arriving = undefined;
-    }
-    this.#arrivedBytes = bytes;
-    if (bytes <= SMALL_MESSAGE_BYTES || stream.destroyed) return;
+  /** Records how many bytes of an incomplete message have arrived. */
+  onPartial(bytes: number): void {
+    if (bytes <= SMALL_MESSAGE_BYTES || this.#stream.isDestroyed) return;
     const mustWait = !(this.#arriving ??= this.#begin()).receive(bytes);
-    if (mustWait && (this.mayPause || this.#allowance.mustUrgentWait)) stream.pause();
+    if (mustWait && (this.mayPause || this.#allowance.mustUrgentWait)) this.#stream.pause();
+  }
+
+  /** Records that a message has arrived completely. */
+  onComplete(): void {
+    if (this.#arriving === undefined) return;
+    this.#arriving.complete();
+    this.#complete = this.#arriving;
+    this.#arriving = undefined;
   }
 
   #begin(): LargeRequest {
-    const { stream } = this.#call;
+    const stream = this.#stream;
     this.take()?.release();
     this.#watchClose();
     const sender = {
-      growsWhileWaiting: true,
+      growsWhileWaiting: stream.growsWhileWaiting,
       resume: () => this.#arriving !== undefined && stream.resume(),
       disconnect: () => this.disconnect(),
     };
@@ -96,7 +93,7 @@ export class MessageMeter {
   #watchClose(): void {
     if (this.#watchesClose) return;
     this.#watchesClose = true;
-    this.#call.stream.once("close", () => {
+    this.#stream.onceClosed(() => {
       this.take()?.release();
       this.#arriving?.release();
       this.setUnread(0);

@@ -1,5 +1,5 @@
 /**
- * Serves EnvelopeService.Exchange, which multiplexes a client's calls over one stream.
+ * Serves an exchange, which multiplexes a client's calls over one gRPC stream or plain socket.
  *
  *   open ──(the client ends its side, or shutdown)──▶ closing ──(no calls left)──▶ ended with OK
  *
@@ -22,7 +22,12 @@ import { EnvelopeOutbox } from "./outbox.ts";
 import { runHandler } from "./run-handler.ts";
 import type { RegisteredRpc } from "./run-handler.ts";
 import { EnvelopedServerCall, createStatusEnvelope } from "./served-call.ts";
-import type { ParentMultiplexedStream, InterceptedCall, SentStatus } from "./served-call.ts";
+import type {
+  InterceptedCall,
+  OuterCall,
+  ParentMultiplexedStream,
+  SentStatus,
+} from "./served-call.ts";
 import type { Scheduler, Work } from "../../../ports/scheduler.ts";
 
 /** The number of calls in progress at which the server stops reading envelopes. */
@@ -31,6 +36,8 @@ export const MULTIPLEXED_CALLS_MAX = 100_000;
 const OUTBOX_BYTES_MAX = 4 * 1024 * 1024;
 /** The number of envelopes to read before yielding to the event loop. */
 const ENVELOPES_PER_TICK = 3_000;
+/** An envelope counts once more for each so many bytes, as it may hold a batch of events. */
+const BYTES_PER_COUNT = 256;
 const dataServicePath = Buffer.from(".DataService/");
 
 export interface MultiplexedStreamOptions {
@@ -46,18 +53,12 @@ export interface MultiplexedStreamOptions {
   readonly token?: string | undefined;
 }
 
-/**
- * Serves an exchange. `outer` is the Exchange call itself, with its messages as raw bytes.
- */
-export function serveMultiplexedStream(
-  outer: InterceptedCall,
-  options: MultiplexedStreamOptions,
-): void {
+export function serveMultiplexedStream(outer: OuterCall, options: MultiplexedStreamOptions): void {
   outer.start(new MultiplexedStream(outer, options));
 }
 
 class MultiplexedStream implements ParentMultiplexedStream {
-  readonly outer: InterceptedCall;
+  readonly outer: OuterCall;
   readonly outbox: EnvelopeOutbox;
   readonly peer: string;
   readonly #options: MultiplexedStreamOptions;
@@ -70,11 +71,13 @@ class MultiplexedStream implements ParentMultiplexedStream {
   readonly #work: Work;
   /** The message that is being read. */
   #reader: EnvelopeReader | undefined;
+  /** The envelopes read since the last yield. Many messages can arrive in one tick. */
+  #readCount = 0;
   /** Whether reading is paused by backpressure. */
   #isPaused = false;
   #state: "open" | "closing" | "ended";
 
-  constructor(outer: InterceptedCall, options: MultiplexedStreamOptions) {
+  constructor(outer: OuterCall, options: MultiplexedStreamOptions) {
     this.outer = outer;
     this.peer = outer.getPeer();
     this.#options = options;
@@ -145,7 +148,7 @@ class MultiplexedStream implements ParentMultiplexedStream {
   }
 
   #read(): void {
-    for (let count = 0; count < ENVELOPES_PER_TICK; count++) {
+    while (this.#readCount < ENVELOPES_PER_TICK) {
       if (this.#state === "ended") return;
       if (this.#isFull) return void (this.#isPaused = true);
       let next: Envelope | undefined;
@@ -159,12 +162,14 @@ class MultiplexedStream implements ParentMultiplexedStream {
         this.#options.meter?.take()?.release();
         return this.outer.startRead();
       }
+      this.#readCount += 1 + Math.floor(next.bytes.length / BYTES_PER_COUNT);
       if (next.bytes.length > SMALL_MESSAGE_BYTES) this.#keepLarge(next.call);
       else this.#options.meter?.transactions.observe(next);
       // Envelopes of unknown calls are ignored: the call may have ended while they were in flight.
       if (next.kind !== envelopeKinds.open) this.#calls.get(next.call)?.receive(next);
       else if (!this.#openInTurn(next)) return;
     }
+    this.#readCount = 0;
     return runOnNextLoopTick(() => this.#read());
   }
 

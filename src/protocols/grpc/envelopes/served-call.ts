@@ -4,6 +4,7 @@
  */
 import { status } from "@grpc/grpc-js";
 import type { Metadata, ServerInterceptor, ServerMethodDefinition } from "@grpc/grpc-js";
+import { CronosError } from "../../../base/errors.ts";
 import { runAfterMicrotasks } from "../../../ports/machine-time.ts";
 import { CallFlowControl } from "./call-flow.ts";
 import { encodeMetadata, createEnvelope, envelopeKinds, noBytes } from "./envelope.ts";
@@ -16,11 +17,22 @@ export type SentStatus = Parameters<InterceptedCall["sendStatus"]>[0];
 export type AnyMethodDefinition = ServerMethodDefinition<unknown, unknown>;
 type Listener = Parameters<InterceptedCall["start"]>[0];
 
+/** What carries an exchange: the Exchange call with its messages as bytes, or a plain socket. */
+export type OuterCall = Pick<
+  InterceptedCall,
+  | "start"
+  | "startRead"
+  | "sendMetadata"
+  | "sendMessage"
+  | "sendStatus"
+  | "getPeer"
+  | "getConnectionInfo"
+>;
+
 /** The exchange (a stream shared by many calls) that carries a call. */
 export interface ParentMultiplexedStream {
   readonly outbox: Pick<EnvelopeOutbox, "add">;
-  /** The underlying gRPC call of the exchange, which provides the connection's details. */
-  readonly outer: InterceptedCall;
+  readonly outer: OuterCall;
   readonly peer: string;
   onReplied(call: number): void;
   onEnded(call: number): void;
@@ -151,23 +163,24 @@ export class EnvelopedServerCall implements InterceptedCall {
     return this.#carrier.peer;
   }
 
-  getDeadline(): ReturnType<InterceptedCall["getDeadline"]> {
-    return this.#carrier.outer.getDeadline();
-  }
-
-  getHost(): string {
-    return this.#carrier.outer.getHost();
-  }
-
-  getAuthContext(): ReturnType<InterceptedCall["getAuthContext"]> {
-    return this.#carrier.outer.getAuthContext();
-  }
-
   getConnectionInfo(): ReturnType<InterceptedCall["getConnectionInfo"]> {
     return this.#carrier.outer.getConnectionInfo();
   }
 
-  getMetricsRecorder(): ReturnType<InterceptedCall["getMetricsRecorder"]> {
-    return this.#carrier.outer.getMetricsRecorder();
+  /** An envelope has no deadline, host, authentication context or load report. */
+  getDeadline(): number {
+    return Infinity;
+  }
+
+  getHost(): string {
+    return "";
+  }
+
+  getAuthContext(): ReturnType<InterceptedCall["getAuthContext"]> {
+    return {};
+  }
+
+  getMetricsRecorder(): never {
+    throw new CronosError("INTERNAL", "A call in an exchange cannot report load metrics");
   }
 }
