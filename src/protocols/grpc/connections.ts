@@ -3,10 +3,11 @@
  * library, because the library's forced shutdown waits until a client has read everything, which a
  * frozen client never does.
  */
+import type { Http2Server } from "node:http2";
 import type { Socket } from "node:net";
 import type { Duplex } from "node:stream";
 import { ServerCredentials } from "@grpc/grpc-js";
-import type { Server } from "@grpc/grpc-js";
+import type { ConnectionInjector, Server } from "@grpc/grpc-js";
 import { CronosError } from "../../base/errors.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { LeaderConnector } from "../leader-connector.ts";
@@ -16,6 +17,7 @@ import { TlsDetectingPort } from "../tls-detecting-port.ts";
 import type { ListenerTlsSettings } from "../tls-detecting-port.ts";
 import { GreetingDetector } from "./envelopes/greeting-detector.ts";
 import { LeaderCallForwarder } from "./forward-calls.ts";
+import { raiseReceiveWindows } from "./receive-windows.ts";
 import { createPlaintextRejecter } from "./refuse-plain.ts";
 
 interface AcceptorParts {
@@ -104,13 +106,24 @@ export async function acceptGrpcConnections(
   });
 }
 
+/**
+ * The library has no option for a server's windows, so this reads its private list of HTTP/2
+ * servers. A test fails if a new version renames it.
+ */
+function createInjector(server: Server): ConnectionInjector {
+  const injector = server.createConnectionInjector(ServerCredentials.createInsecure());
+  const http2Servers = Reflect.get(server, "http2Servers") as Map<Http2Server, unknown>;
+  [...http2Servers.keys()].at(-1)?.on("session", raiseReceiveWindows);
+  return injector;
+}
+
 async function listenAt(
   server: Server,
   options: GrpcAcceptOptions,
 ): Promise<GrpcConnectionAcceptor> {
   const { address, tls, clock } = options;
   const [, host = "", port = ""] = /^\[?(.*?)\]?:(\d+)$/.exec(address) ?? [];
-  const injector = server.createConnectionInjector(ServerCredentials.createInsecure());
+  const injector = createInjector(server);
   const sockets = new Set<ClientSocket>();
   const add = (socket: ClientSocket): void => {
     socket.allowHalfOpen = false;

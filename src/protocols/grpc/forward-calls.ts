@@ -21,6 +21,7 @@ import { status } from "@grpc/grpc-js";
 import { toCronosError } from "../../base/errors.ts";
 import type { LeaderConnector } from "../leader-connector.ts";
 import type { ClientSocket } from "../open-port.ts";
+import { raiseReceiveWindows } from "./receive-windows.ts";
 
 const localServicePattern = /^\/grpc\.(?:health|reflection)\./;
 const staleHeader = "cronos-stale";
@@ -30,9 +31,7 @@ const staleHeader = "cronos-stale";
 export const callNotExecutedTrailers: OutgoingHttpHeaders = { "cronos-not-run": "1" };
 /** The attempt limit for a call whose upstream session closes before the call is sent. */
 const ATTEMPTS_MAX = 3;
-/** Bytes that a stream may send before the other end has read them. */
-const WINDOW_BYTES = 1024 * 1024;
-export const http2Settings = { initialWindowSize: WINDOW_BYTES, maxConcurrentStreams: 100_000 };
+export const http2Settings = { maxConcurrentStreams: 100_000 };
 
 export interface LeaderCallForwarderOptions {
   readonly leader: LeaderConnector;
@@ -66,6 +65,7 @@ export class LeaderCallForwarder {
   #opened(session: ServerHttp2Session): void {
     const { leader, serveHere } = this.#options;
     this.#sessions.add(session);
+    raiseReceiveWindows(session);
     session.on("error", () => {});
     session.once("close", () => this.#sessions.delete(session));
     const upstream = new Upstream(session, async (isHere) => {
@@ -140,9 +140,7 @@ class Upstream {
     });
     const forget = (): void => void this.#sessions.delete(isHere);
     session.on("error", forget).once("close", forget).once("goaway", forget);
-    session.once("connect", () => {
-      if (!session.destroyed) session.setLocalWindowSize(16 * WINDOW_BYTES);
-    });
+    raiseReceiveWindows(session);
     return session;
   }
 }

@@ -13,6 +13,7 @@ import type { MetaShardConnector } from "../leader-connector.ts";
 import type { ClientSocket } from "../open-port.ts";
 import { callNotExecutedTrailers, http2Settings, unavailableTrailers } from "./forward-calls.ts";
 import { directShardCallPath } from "./messages/direct-calls.ts";
+import { raiseReceiveWindows } from "./receive-windows.ts";
 import { failCall } from "./services/long-lived-call-registry.ts";
 import type { LongLivedCallRegistry } from "./services/long-lived-call-registry.ts";
 
@@ -102,6 +103,7 @@ export class MetaShardCallRelay {
         createConnection: () => connection,
         settings: http2Settings,
       });
+      raiseReceiveWindows(session);
       return session.on("error", forget).once("close", forget).once("goaway", forget);
     }));
     opening.catch(forget);
