@@ -4,6 +4,7 @@
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { seeds } from "../../../test/support/torture.ts";
 import { epoch, logIndex } from "../../base/ids.ts";
 import { SeededRandom } from "../../ports/seeded-random.ts";
 import { SimulatedClock } from "../../ports/simulated-clock.ts";
@@ -18,8 +19,8 @@ async function openOn(disk: SimulatedDisk) {
 
 type Log = Awaited<ReturnType<typeof openOn>>;
 
-async function append(log: Log, count: number): Promise<void> {
-  const chunks = [Buffer.alloc(MiB / 4)];
+async function append(log: Log, count: number, bytes = MiB / 4): Promise<void> {
+  const chunks = [Buffer.alloc(bytes, 1)];
   for (let added = 0; added < count; added++) {
     const index = logIndex(log.head + 1);
     await log.append({ index, time: index, epoch: epoch(1), chunks });
@@ -56,13 +57,45 @@ test("SegmentLog.trim() within the current segment closes it, so that the next t
 test("SegmentLog preallocates little space, and none in completed segments", async () => {
   const disk = new SimulatedDisk(new SeededRandom(1));
   const log = await openOn(disk);
-  await append(log, 20);
+  await append(log, 320, MiB / 64);
   await log.trim(logIndex(10));
-  await append(log, 1);
-  assert.ok(disk.usedBytes < 5.7 * MiB, `${disk.usedBytes} bytes for 5.25 MiB`);
+  await append(log, 16, MiB / 64);
+  assert.ok(disk.usedBytes < 6.2 * MiB, `${disk.usedBytes} bytes for 5.25 MiB`);
   disk.setCapacity(disk.usedBytes + 4 * MiB);
-  await append(log, 8);
+  await append(log, 128, MiB / 64);
   assert.ok((await disk.freeBytes("/log")) > 1.7 * MiB, "half of it is written, a little is room");
+});
+
+test("SegmentLog preallocates only while its writes are small", async () => {
+  const disk = new SimulatedDisk(new SeededRandom(1));
+  const log = await openOn(disk);
+  await append(log, 8);
+  assert.ok(disk.usedBytes < 2.01 * MiB, `${disk.usedBytes} bytes for 2 MiB`);
+  await append(log, 30, 100);
+  assert.ok(disk.usedBytes > 2.2 * MiB, `${disk.usedBytes} bytes for 2 MiB and zeros`);
+});
+
+test("SegmentLog keeps acknowledged records when the power fails among writes of mixed sizes", async () => {
+  for (const seed of seeds(20)) {
+    const random = new SeededRandom(seed);
+    const disk = new SimulatedDisk(random);
+    const log = await openOn(disk);
+    disk.powerOffAfter(1 + random.below(30));
+    const sizes: number[] = [];
+    const appendUntilFailure = async (): Promise<never> => {
+      for (;;) {
+        sizes.push(random.below(3) === 0 ? 150_000 : 100);
+        await append(log, 1, sizes.at(-1));
+      }
+    };
+    await assert.rejects(appendUntilFailure());
+    const again = await openOn(disk.crash());
+    assert.ok([sizes.length - 1, sizes.length].includes(again.head), `seed ${seed}`);
+    await append(again, 1, 150_000);
+    let count = 0;
+    for await (const { index } of again.read(logIndex(1))) assert.equal(index, ++count);
+    assert.equal(count, again.head);
+  }
 });
 
 test("SegmentLog keeps working when there is no space for a new segment", async () => {

@@ -9,6 +9,9 @@
  * to commit. A write waits for a step that it would overlap, and a step never touches written
  * bytes, so zeros cannot overwrite data.
  *
+ * While writes are large, nothing is preallocated and they extend the file: zeros would double the
+ * bytes written, to save a commit of metadata that is small beside such a write.
+ *
  * After a failed write, the contents after `offset` are unknown. Nothing may be written until cut()
  * has removed them.
  */
@@ -38,8 +41,8 @@ const probeBytes = 64 * 1024;
  */
 const zeros = Buffer.alloc(1024 * 1024);
 /**
- * While log writes average less than this, zeros are written in pieces of similar size (see
- * `WriteHint`).
+ * Space is preallocated only while log writes average less than this. The zeros are written in
+ * pieces of similar size (see `WriteHint`).
  */
 const smallWriteBytes = 32 * 1024;
 const pageBytes = 4096;
@@ -191,6 +194,7 @@ export class SegmentWriter {
   /** Preallocates more space in the background when less than half of one increment is left. */
   #preallocate(): void {
     if (this.#step !== undefined || this.#stepFailed) return;
+    if (this.#writeBytes >= smallWriteBytes) return;
     if (this.#allocatedEnd - this.#offset >= this.#stepBytes / 2) return;
     const start = this.#allocatedEnd;
     const end = Math.min(start + this.#stepBytes, this.options.segmentBytes);
