@@ -7,6 +7,8 @@ import { runHandler } from "./run-handler.ts";
 import type { RegisteredRpc } from "./run-handler.ts";
 import type { InterceptedCall } from "./served-call.ts";
 
+const fillsWindow = "a response that the client has not read yet";
+
 /** Runs a handler for one request; `sent` has its messages and its status. */
 function run(responseStream: boolean, handler: RegisteredRpc["handler"]) {
   const sent: unknown[] = [];
@@ -16,7 +18,7 @@ function run(responseStream: boolean, handler: RegisteredRpc["handler"]) {
     startRead: () => {},
     sendMessage: (message, done) => {
       sent.push(message);
-      done();
+      if (message !== fillsWindow) done();
     },
     sendStatus: ({ code, details }) => sent.push(`${status[code]}: ${details}`),
   };
@@ -34,6 +36,11 @@ function run(responseStream: boolean, handler: RegisteredRpc["handler"]) {
 test("a handler's response is followed by OK", () => {
   const { sent } = run(false, (call, respond) => respond(null, `${call.request} answered`));
   assert.deepEqual(sent, ["request answered", "OK: OK"]);
+});
+
+test("OK does not wait until the client has read a large response", () => {
+  const { sent } = run(false, (_call, respond) => respond(null, fillsWindow));
+  assert.deepEqual(sent, [fillsWindow, "OK: OK"]);
 });
 
 test("a handler's exception is hidden from the client", () => {

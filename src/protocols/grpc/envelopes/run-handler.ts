@@ -74,8 +74,9 @@ class HandlerRun {
     this.#given = new Given(call, this.#metadata as Metadata, this.#requests[0]);
     try {
       this.#rpc.handler(this.#given, (failure, answer) => {
-        if (failure === null) call.sendMessage(answer, () => call.sendStatus(ok));
-        else call.sendStatus(statusOfFailure(failure));
+        // The status does not wait for the call's window, which would cost a round trip.
+        if (failure === null) call.sendMessage(answer, () => {});
+        call.sendStatus(failure === null ? ok : statusOfFailure(failure));
       });
     } catch {
       call.sendStatus(statusOfFailure({}));
