@@ -135,6 +135,10 @@ export class InteractiveTransaction implements Transaction {
     return Math.floor(this.#host.clock.monotonic() - this.#begunAt);
   }
 
+  get priority(): RetryPriority | undefined {
+    return this.#priority;
+  }
+
   /** Whether the transaction is exclusive, which blocks all other writes. */
   get holdsWrites(): boolean {
     return this.#priority !== undefined && this.#host.turns.exclusive === this.#priority;

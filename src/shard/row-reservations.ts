@@ -46,11 +46,25 @@ export class RowReservations {
     });
   }
 
-  /** Returns a promise if a reservation depends on one of these rows, even only in part. */
+  isHeldBy(priority: RetryPriority | undefined): boolean {
+    return priority !== undefined && this.#active.has(priority);
+  }
+
+  /** Returns whether a reservation depends on one of these rows, even only in part. */
+  covers(rows: readonly Key[]): boolean {
+    return this.#holderOf(rows) !== undefined;
+  }
+
+  /** Returns a promise if covers() is true. */
   whenFree(rows: readonly Key[]): Promise<void> | undefined {
+    const holder = this.#holderOf(rows);
+    return holder && this.#wait(holder);
+  }
+
+  #holderOf(rows: readonly Key[]): RetryPriority | undefined {
     for (const priority of this.#active) {
       const { reads, dependencies = reads } = priority.footprint;
-      if (rows.some((row) => dependencies.has(row))) return this.#wait(priority);
+      if (rows.some((row) => dependencies.has(row))) return priority;
     }
     return undefined;
   }

@@ -111,5 +111,6 @@ export const abortReasonProcessDown = "a process of the database has ended or do
 export const abortReasonSlotsMoved = "slots were reassigned to other shards";
 export const abortReasonNamespacesChanged = "namespaces were changed meanwhile";
 export const abortReasonLocksNeeded = "it needs keys that it has not locked";
+export const abortReasonKeysReserved = "another transaction has reserved its keys";
 export const abortReasonBucketMoved = "one of its buckets has moved";
 export const abortReasonTopicsChanged = "its topics were changed or moved meanwhile";

@@ -14,6 +14,8 @@ export interface BranchBeginRequest {
   /** The version of the slot map that the transaction uses. */
   readonly version: number;
   readonly lock?: KeyLockRequest | undefined;
+  /** Whether to abort if a transaction has reserved a key of `lock` (row-reservations.ts). */
+  readonly respectsReservations?: boolean;
   readonly isExclusive?: boolean;
   /**
    * Whether to lock all documents and events along with `lock`, because the transaction may use

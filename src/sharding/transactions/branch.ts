@@ -45,6 +45,7 @@ import type { RequiredKeyLocks } from "./lock-names.ts";
 import { LONG_LOCK_MS_MAX } from "./long-commits.ts";
 import {
   abortReasonAlreadyEnded,
+  abortReasonKeysReserved,
   transactionAbortedError,
   withoutQuotas,
 } from "../links/local-shard.ts";
@@ -174,6 +175,8 @@ export class TransactionBranch {
     const collected = wanted?.names && this.#inSlices(open, collectLockNames(wanted.names));
     const nameSet = collected instanceof Promise ? await collected : collected;
     this.#stillOpen(open);
+    if (request.respectsReservations === true && shard.reservations.covers(wanted?.names ?? []))
+      throw transactionAbortedError(abortReasonKeysReserved);
     open.lock = wanted && locks.take(wanted, nameSet);
     await open.lock?.granted;
     this.#stillOpen(open);
@@ -208,9 +211,20 @@ export class TransactionBranch {
     if (this.#open === undefined && transaction !== undefined) this.session.rollback(transaction);
     this.#stillOpen(open);
     transaction?.checkAtCommit(() => this.admission.checkSlotMap(open.version, open));
+    if (shard.reservations.isHeldBy(transaction?.priority)) await this.#awaitKeyWriters(open);
     if (open.isExclusive !== true) return this.#awaitPredecessor(open);
     // An exclusive transaction that times out loses its lock, and continues optimistically.
     void shard.retryPriorities.exclusive?.ended.then(() => open.isEnding || this.#unlock(open));
+  }
+
+  /** A reservation holds back only later writers, so those that already have locks must end first. */
+  async #awaitKeyWriters(open: OpenTransaction): Promise<void> {
+    const lock = this.#host.locks.take({ names: undefined, isWrite: false });
+    const { granted } = lock;
+    await granted;
+    lock.release();
+    this.#stillOpen(open);
+    if (granted !== undefined) this.renewSnapshot();
   }
 
   /**

@@ -57,6 +57,8 @@ export interface TransactionBranchAddress {
  */
 export interface TransactionBranchCalls {
   begin(client: number, request: BranchBeginRequest): boolean;
+  /** Returns when the reservation that has aborted a begin() with these lock names has ended. */
+  whenUnreserved(names: readonly Key[]): void;
   keepAlive(client: number, isLong?: boolean): void;
   operate(client: number, request: KeyOperationRequest): unknown;
   /** Returns when an entry of an ordered map has changed, or the client has disconnected. */
@@ -113,6 +115,7 @@ export class TransactionBranchServer {
     this.#all = createPerShardArray(() => new Map());
     this.service = links.offer<TransactionBranchCalls>("branch", {
       begin: (from, client, request) => this.of(from, client).begin(request),
+      whenUnreserved: (_from, names) => host.shard.reservations.whenFree(names),
       keepAlive: (from, client, isLong) => {
         const branch = this.find(from, client);
         return isLong === true ? branch?.prolong() : branch?.keepAlive();

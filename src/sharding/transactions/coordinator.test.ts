@@ -36,3 +36,21 @@ test("COMMIT succeeds although a shard that it has not used loses a write", asyn
   assert.equal(await all.until(committing), "OK");
   assert.deepEqual(await all.connect(0).call(`MGET ${a} ${c}`), ["1", "1"]);
 });
+
+test("writes that span shards wait for a transaction that they have aborted three times", async (t) => {
+  const all = await SimulatedShards.start(t, { count: 3 });
+  const [, b, c] = all.keys();
+  const [client, writer] = [all.connect(0), all.connect(1)];
+  for (let attempt = 1; attempt <= 3; attempt++) {
+    await client.pipeline("BEGIN", `INCR ${b}`, `SET ${c} 0`);
+    assert.equal(await writer.call(`MSET ${b} ${attempt} ${c} ${attempt}`), "OK");
+    assert.match(String(await client.call("COMMIT")), /^-NOT_COMMITTED/);
+  }
+  await client.pipeline("BEGIN", `INCR ${b}`, `SET ${c} 0`);
+  // It locks the key on shard 2 first, which the transaction needs in order to commit.
+  const waiting = writer.call(`MSET ${b} 9 ${c} 9`);
+  assert.equal(await all.isPending(waiting), true);
+  assert.equal(await client.call("COMMIT"), "OK");
+  assert.equal(await all.until(waiting), "OK");
+  assert.deepEqual(await client.call(`MGET ${b} ${c}`), ["9", "9"]);
+});

@@ -4,7 +4,7 @@
  * cross-shard-transaction.ts has the commit protocol.
  */
 import { hashSlotOfLatin1 } from "../../base/crc16.ts";
-import { toCronosError } from "../../base/errors.ts";
+import { isCronosError, toCronosError } from "../../base/errors.ts";
 import type { Key } from "../../base/key.ts";
 import { tryOrUndefined } from "../../base/or-undefined.ts";
 import type { Steps } from "../../base/steps.ts";
@@ -15,6 +15,7 @@ import { nextSlice } from "../../ports/scheduler.ts";
 import type { CommitPosition } from "../../shard/interactive-host.ts";
 import type { InteractiveTransaction } from "../../shard/interactive.ts";
 import type { Transaction } from "../../shard/transaction.ts";
+import { RETRY_PRIORITY_WAITS_MAX } from "../../shard/retry-priorities.ts";
 import type { StoredKeyRangeSet } from "../../shard/retry-priorities.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import { allSettledOrThrow } from "../../engine/common/all-settled-or-throw.ts";
@@ -35,6 +36,7 @@ import type {
 } from "./key-operations.ts";
 import type { OrderedMapEntryKeys } from "./lock-names.ts";
 import {
+  abortReasonKeysReserved,
   abortReasonLocksNeeded,
   convertUnknownOutcomeToAbort,
   convertAbortToNotRunError,
@@ -303,10 +305,28 @@ export class CrossShardCoordinator implements TransactionControl {
    * Begins a transaction whose keys are known, and locks them shard by shard. For an EXEC, it
    * returns whether a watched key has changed. Keys of moving hash slots must already have been
    * fetched.
+   *
+   * It waits for a reservation without its locks, which the reserving transaction may need.
    */
-  async lock(
+  async lock(locks: ReadonlyMap<number, KeyLockRequest>, options: LockOptions): Promise<boolean> {
+    for (let waits = options.purpose === "move" ? 0 : RETRY_PRIORITY_WAITS_MAX; ; waits--) {
+      try {
+        return await this.#lock(locks, options, waits > 0);
+      } catch (error) {
+        if (!isCronosError(error) || error.details["why"] !== abortReasonKeysReserved) throw error;
+      }
+      const waiting = Array.from(locks, ([shard, { names = [] }]) => {
+        return this.#service.call(shard, "whenUnreserved", names);
+      });
+      // The next attempt reports a shard that cannot be reached.
+      await Promise.allSettled(waiting);
+    }
+  }
+
+  async #lock(
     locks: ReadonlyMap<number, KeyLockRequest>,
     { map, purpose, holdsMeta = false, claimed = [], names }: LockOptions,
+    mayWait: boolean,
   ): Promise<boolean> {
     const open = this.#start(map, true);
     open.hasWriteLocks = [...locks.values()].some(({ isWrite }) => isWrite);
@@ -318,7 +338,12 @@ export class CrossShardCoordinator implements TransactionControl {
         const claimsAll = shard !== META_SHARD && claimed.includes(shard);
         const isExclusive = holdsMeta && (shard === META_SHARD || claimsAll);
         const how = { lock: locks.get(shard), purpose, isExclusive, names: names?.get(shard) };
-        hasChanged ||= await this.#beginOn(open, shard, { ...how, claimsAll });
+        const respectsReservations = mayWait && !isExclusive && how.lock?.isWrite === true;
+        hasChanged ||= await this.#beginOn(open, shard, {
+          ...how,
+          claimsAll,
+          respectsReservations,
+        });
         if (hasChanged) return;
         open.used.add(shard);
       }
