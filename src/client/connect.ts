@@ -194,12 +194,17 @@ class Consumers {
   }
 }
 
-function transactOver(deps: RemoteTransactionDependencies): AsyncTransactionForms {
+function transactOver(
+  calls: RpcClient,
+  deps: RemoteTransactionDependencies,
+): AsyncTransactionForms {
   const atomic = new RemoteAtomicProviders(deps);
-  return createAsyncTransactionForms({
+  const forms = createAsyncTransactionForms({
     interactive: () => openRemoteTransactionProvider(deps),
     atomic: () => atomic.open(),
   });
+  // Unlike a function of the user, a list of calls ends by itself, so close() can wait for it.
+  return { ...forms, atomic: (bind, options) => calls.inProgress(forms.atomic(bind, options)) };
 }
 
 /**
@@ -233,8 +238,9 @@ export async function connect(
   });
   const close = async (how?: CloseOptions): Promise<void> => {
     for (const watch of watches) void watch.return();
+    const isAnswered = await consumers.close(parseCloseTimeoutMs(how));
     streams.close();
-    if (await consumers.close(parseCloseTimeoutMs(how))) return calls.close();
+    if (isAnswered) return calls.close();
     const lost = "calls in progress fail, and unacknowledged events will be delivered again";
     warn(`Closed without an answer from ${calls.address}: ${lost}`);
     return calls.drop();
@@ -262,7 +268,7 @@ export async function connect(
     close,
     [Symbol.asyncDispose]: close,
   });
-  const transact = transactOver({
+  const transact = transactOver(calls, {
     streams,
     clock,
     onAnswered: (ids) => consumers.markSettled(ids),

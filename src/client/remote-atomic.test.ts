@@ -96,3 +96,10 @@ test("remote atomic() fails with a known outcome if no server can be reached", a
   const failed = remote.atomic((tx) => [tx.keys().set("a", "1")], { retryMs: 0 });
   await assert.rejects(failed, { code: "UNAVAILABLE", message: /^(?!.*not known)/ });
 });
+
+test("close() waits for remote atomic() calls, also for those that have not been sent", async (t) => {
+  const { database, remote } = await serveDatabase(t);
+  for (let n = 0; n < 100; n++) void remote.atomic((tx) => [tx.keys().increment("n")]);
+  await remote.close();
+  assert.equal(String(await database.keys.get("n")), "100");
+});

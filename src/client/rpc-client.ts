@@ -164,6 +164,15 @@ export class RpcClient {
     this.#connection.pending.hold(call);
   }
 
+  /** Makes settled() wait for this work too, and returns it. */
+  inProgress<T>(work: Promise<T>): Promise<T> {
+    const { pending } = this.#connection;
+    const end = (): void => pending.end();
+    pending.begin();
+    work.then(end, end);
+    return work;
+  }
+
   /** Starts the calls that hold() has deferred. */
   releaseHeld(): void {
     this.#connection.pending.release();
