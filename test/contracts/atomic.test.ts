@@ -177,7 +177,7 @@ for (const access of ["open()", "connect()"]) {
       );
       seen.push(results);
       await it.waitFor("go");
-      await it.atomic("more", (tx) => order(tx, "coffee"), { attempts: 1 });
+      await it.atomic("more", (tx) => order(tx, "coffee"));
     });
     const first = db.workflows.work(flow, { onFailure: () => {} });
     const handle = await db.workflows.start(flow, "1", undefined);
@@ -207,7 +207,8 @@ for (const access of ["open()", "connect()"]) {
       [(tx) => void set(tx), /expected an array/],
       [set, /put the call in an array/],
       [(tx) => Array(2).fill(set(tx)), /item 1/],
-      [(tx) => [set(tx), db.keys.get("a")], /item 1/],
+      [(tx) => [set(tx), db.keys.get("a")], /item 1 .* is a promise: call tx, not db/],
+      [(tx) => [tx.bucket("b").insert({ ...set(tx) })], /no result yet/],
       [(tx) => [Reflect.get(set(tx), "stored")], /has no result yet/],
       [(tx) => [set(tx)].flatMap((it) => [it, tx.bucket("b").insert({ it })]), /no result yet/],
       [(tx) => [Reflect.get(tx.events.ack("1"), "expect").call(tx.events.ack("1"))], /at commit/],

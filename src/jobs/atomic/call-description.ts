@@ -18,6 +18,14 @@ export interface CallParts {
   readonly run: (tx: RemoteTransaction) => Promise<unknown>;
 }
 
+/** An own property, so that spreading a call throws instead of adding nothing. */
+const missingResult: PropertyDescriptor = {
+  enumerable: true,
+  get(this: CallDescription): never {
+    return this[Symbol.toPrimitive]();
+  },
+};
+
 export class CallDescription {
   readonly #list: CallList;
   readonly #parts: CallParts;
@@ -28,6 +36,7 @@ export class CallDescription {
     this.#parts = parts;
     this.#checkOpen();
     list.calls.push(this);
+    Object.defineProperty(this, "result", missingResult);
   }
 
   /** These are static, so that a user who mistakes the object for a result finds no fields. */

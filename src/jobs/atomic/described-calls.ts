@@ -82,6 +82,10 @@ function checkedList(returned: unknown, { calls }: CallList): readonly CallDescr
   const omitted = new Set<unknown>(calls);
   for (const [at, each] of returned.entries()) {
     if (omitted.delete(each)) continue;
+    if (each instanceof Promise) {
+      const text = `Invalid item ${at} of the ${field}, which is a promise: call tx, not db`;
+      throw new CronosError("INVALID_ARGUMENT", `${text}. A call on db commits by itself`);
+    }
     const shown: unknown = each instanceof CallDescription ? CallDescription.nameOf(each) : each;
     const expected = "a call on this tx that is not in the array yet";
     throw invalidArgumentError(`item ${at} of the ${field}`, shown, expected);

@@ -1,5 +1,6 @@
 /** One call of a step's function. After a timeout it has failed, even if the function never returns. */
-import { CronosError, toCronosError } from "../../base/errors.ts";
+import { CronosError, isCronosError, toCronosError } from "../../base/errors.ts";
+import type { ErrorCode } from "../../base/errors.ts";
 import { isPermanentError, PermanentError } from "../../base/permanent-error.ts";
 import type { RemoteTransaction } from "../../engine/library/async-transaction-api.ts";
 import { computeBackoffMs } from "../../models/events/messages/retry-policy.ts";
@@ -16,6 +17,13 @@ import { encodeValue } from "./stored-values.ts";
 
 const ATTEMPTS_DEFAULT = 6;
 const BACKOFF_MS_DEFAULT = 1000;
+
+const finalErrorsOfAtomicSteps = new Set<ErrorCode>([
+  "EXPECTATION_FAILED",
+  "ALREADY_EXISTS",
+  "INVALID_ARGUMENT",
+  "TOO_LARGE",
+]);
 
 const random = new RealRandom();
 
@@ -85,11 +93,18 @@ export class StepAttempt {
   /** Returns the change that stores a failure. */
   failed(error: unknown): StepChange {
     const failure = toStepFailure(error);
-    if (isPermanentError(error) || this.#isLast)
+    if (isPermanentError(error) || this.#isLast || this.#isRefusal(error))
       return { ...changeOf(this.plan, "failed"), failure };
     const failures = { failures: this.#number, defaultMs: BACKOFF_MS_DEFAULT };
     const until = this.#session.now() + computeBackoffMs(this.plan.options, failures, random);
     return { ...changeOf(this.plan, "waiting"), failure, until };
+  }
+
+  /** An atomic step cannot throw a PermanentError, so these errors count as one by default. */
+  #isRefusal(error: unknown): boolean {
+    const { isAtomic = false, options } = this.plan;
+    if (!isAtomic || options.attempts !== undefined) return false;
+    return isCronosError(error) && finalErrorsOfAtomicSteps.has(error.code);
   }
 
   /** Asks the function to stop. */

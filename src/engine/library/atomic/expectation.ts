@@ -2,10 +2,9 @@
  * Implements expect() of a call in atomic(). The expected value is always encoded as BSON and
  * decoded again, so that the comparison is the same in the client and on a server.
  */
-import { isDeepStrictEqual } from "node:util";
+import { inspect, isDeepStrictEqual } from "node:util";
 import { isBytes } from "../../../base/any-realm.ts";
 import { CronosError } from "../../../base/errors.ts";
-import { abbreviateValue } from "../../../base/invalid-argument.ts";
 import { decodeBsonToPlainObject } from "../../documents/library/read-plain.ts";
 import { encodeArgumentsAsBson } from "../../documents/library/write-plain.ts";
 
@@ -41,13 +40,17 @@ export class Expectation {
 
 export function unmetExpectationError(expectation: Expectation, actual: unknown): CronosError {
   const expected = expectation.value;
-  const shown = (value: unknown) => abbreviateValue(isBytes(value) ? textOf(value) : value);
   const text = `Result is ${shown(actual)}: expected ${shown(expected)}`;
   return new CronosError("EXPECTATION_FAILED", text, { details: { expected, actual } });
 }
 
-function textOf(bytes: Uint8Array): string {
-  return Buffer.from(bytes.subarray(0, 256)).toString();
+const SHOWN_CHARS_MAX = 300;
+const shownParts = { depth: 2, maxArrayLength: 10, maxStringLength: 100, breakLength: Infinity };
+
+function shown(value: unknown): string {
+  const readable = isBytes(value) ? Buffer.from(value.subarray(0, 100)).toString() : value;
+  const text = inspect(readable, { ...shownParts, compact: true });
+  return text.length > SHOWN_CHARS_MAX ? `${text.slice(0, SHOWN_CHARS_MAX)}…` : text;
 }
 
 /** Text equals its UTF-8 bytes and a number its bigint, because arguments take either form too. */
