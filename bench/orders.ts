@@ -57,6 +57,7 @@ export interface Options {
   readonly count: number;
   readonly warmUp: number;
   readonly runs: number;
+  readonly onRow?: (cells: readonly string[]) => void;
 }
 
 type Server = Pick<OrderLoad, "target" | "serverPid">;
@@ -95,6 +96,7 @@ async function compare(options: Options, ours: Server, rival: Server | undefined
       if (rival) other.push(await measure("postgres", { ...load, ...rival, form: rivalForm }));
     }
     table.push([label, ...cellsOf(medianMeasurements(own), medianMeasurements(other))]);
+    options.onRow?.(must(table.at(-1)));
   }
   return markdownTable(table);
 }
@@ -123,5 +125,6 @@ if (process.argv[1] === import.meta.filename) {
   console.log(`${formatMachine(describeMachine())}; medians of ${runs}`);
   console.log("CPU time is per transaction: server + client.\n");
   const sizes = { count: Number(values.count), warmUp: Math.max(1, Number(values["warm-up"])) };
-  console.log(await benchOrders({ ...sizes, runs, only: values.only.split(",") }));
+  const onRow = (cells: readonly string[]): void => console.error(cells.join("; "));
+  console.log(await benchOrders({ ...sizes, runs, onRow, only: values.only.split(",") }));
 }
