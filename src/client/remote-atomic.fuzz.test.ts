@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import { serveDatabase } from "../../../../test/support/grpc-database.ts";
-import { RpcClient } from "../../../client/rpc-client.ts";
-import { requestOf } from "../../../client/transaction-requests.ts";
-import { encodeTransactionRequest, TransactionStream } from "../../../client/transaction-stream.ts";
-import { Expectation } from "../../../engine/library/atomic/expectation.ts";
-import type { DataValue } from "../messages/data-values.ts";
+import { serveDatabase } from "../../test/support/grpc-database.ts";
+import { RpcClient } from "./rpc-client.ts";
+import { requestOf } from "./transaction-requests.ts";
+import { encodeTransactionRequest, TransactionStream } from "./transaction-stream.ts";
+import { Expectation } from "../engine/library/atomic/expectation.ts";
+import type { DataValue } from "../protocols/grpc/messages/data-values.ts";
 
 const operations = (
   "keys.get keys.set keys.scan keys.list.take bucket.insert bucket.findOne bucket.find events.ack " +
