@@ -43,7 +43,8 @@ export function isFatalToTransaction(error: unknown): boolean {
   if (isReplyError(error))
     return error instanceof TransactionAbortError || error instanceof KeyCommandLimitError;
   if (!isCronosError(error) || error.kind !== "request" || error.code === "TOO_LARGE") return true;
-  if (error.details["failsTransaction"] === true) return true;
+  if (error.code === "EXPECTATION_FAILED" || error.details["failsTransaction"] === true)
+    return true;
   return error.details["isLimit"] === true || documentLimits.has(mongoCodeOf(error));
 }
 

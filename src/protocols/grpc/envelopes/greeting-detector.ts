@@ -1,7 +1,7 @@
 /**
- * Tells exchanges on plain sockets from HTTP/2 connections by their first bytes, after TLS if there
- * is any. HTTP/2 gets every connection that differs from the greeting or stays silent, with its
- * input unread.
+ * Distinguishes exchanges on plain sockets from HTTP/2 connections by their first bytes, after TLS
+ * if there is any. HTTP/2 gets every connection that differs from the greeting or stays silent, with
+ * its input unread.
  */
 import type { Clock } from "../../../ports/clock.ts";
 import type { ClientSocket } from "../../open-port.ts";
