@@ -66,13 +66,15 @@ test("SegmentLog preallocates little space, and none in completed segments", asy
   assert.ok((await disk.freeBytes("/log")) > 1.7 * MiB, "half of it is written, a little is room");
 });
 
-test("SegmentLog preallocates only while its writes are small", async () => {
+test("SegmentLog preallocates unless its writes stay large", async () => {
   const disk = new SimulatedDisk(new SeededRandom(1));
   const log = await openOn(disk);
-  await append(log, 8);
-  assert.ok(disk.usedBytes < 2.01 * MiB, `${disk.usedBytes} bytes for 2 MiB`);
+  await append(log, 2);
+  assert.ok(disk.usedBytes > 0.6 * MiB, `${disk.usedBytes} bytes for 0.5 MiB and zeros`);
+  await append(log, 14);
+  assert.ok(disk.usedBytes < 4.01 * MiB, `${disk.usedBytes} bytes for 4 MiB`);
   await append(log, 30, 100);
-  assert.ok(disk.usedBytes > 2.2 * MiB, `${disk.usedBytes} bytes for 2 MiB and zeros`);
+  assert.ok(disk.usedBytes > 4.2 * MiB, `${disk.usedBytes} bytes for 4 MiB and zeros`);
 });
 
 test("SegmentLog keeps acknowledged records when the power fails among writes of mixed sizes", async () => {
@@ -80,7 +82,7 @@ test("SegmentLog keeps acknowledged records when the power fails among writes of
     const random = new SeededRandom(seed);
     const disk = new SimulatedDisk(random);
     const log = await openOn(disk);
-    disk.powerOffAfter(1 + random.below(30));
+    disk.powerOffAfter(1 + random.below(90));
     const sizes: number[] = [];
     const appendUntilFailure = async (): Promise<never> => {
       for (;;) {

@@ -41,10 +41,15 @@ const probeBytes = 64 * 1024;
  */
 const zeros = Buffer.alloc(1024 * 1024);
 /**
- * Space is preallocated only while log writes average less than this. The zeros are written in
- * pieces of similar size (see `WriteHint`).
+ * While log writes average less than this, zeros are written in pieces of similar size (see
+ * `WriteHint`).
  */
 const smallWriteBytes = 32 * 1024;
+/**
+ * Preallocation stops only after this many writes with a large average. The small writes after a
+ * single batch, such as its acknowledgements, then still have space if the disk fills up.
+ */
+const largeWritesMin = 8;
 const pageBytes = 4096;
 const smallPieceBytes = 256 * 1024;
 
@@ -60,6 +65,8 @@ export class SegmentWriter {
   #step: Promise<void> | undefined;
   /** The average size of recent writes. */
   #writeBytes = 0;
+  /** For how many writes in a row that average has been large. */
+  #largeWrites = 0;
   /** Whether preallocation has failed. It then stays off until cut() succeeds. */
   #stepFailed = false;
 
@@ -129,6 +136,7 @@ export class SegmentWriter {
     await this.#file.write(chunks, this.#offset);
     this.#offset = end;
     this.#writeBytes += (byteLength - this.#writeBytes) / 4;
+    this.#largeWrites = this.#writeBytes >= smallWriteBytes ? this.#largeWrites + 1 : 0;
     this.#allocatedEnd = Math.max(this.#allocatedEnd, end);
     this.#preallocate();
   }
@@ -194,7 +202,7 @@ export class SegmentWriter {
   /** Preallocates more space in the background when less than half of one increment is left. */
   #preallocate(): void {
     if (this.#step !== undefined || this.#stepFailed) return;
-    if (this.#writeBytes >= smallWriteBytes) return;
+    if (this.#largeWrites >= largeWritesMin) return;
     if (this.#allocatedEnd - this.#offset >= this.#stepBytes / 2) return;
     const start = this.#allocatedEnd;
     const end = Math.min(start + this.#stepBytes, this.options.segmentBytes);
