@@ -149,6 +149,11 @@ export class DiskReserve {
     return Math.max(0, left - this.#loggedBytes - space.reserveBytes / 2);
   }
 
+  /** Whether all rows in memory can be flushed without the space that is kept for deleting. */
+  get fitsRowsInMemory(): boolean {
+    return BASE_FACTOR * this.#options.memoryBytes() < this.consumerRoomBytes;
+  }
+
   /**
    * The maximum number of log bytes to keep for readers that lag behind while disk space is low. It
    * is undefined while space is ample.

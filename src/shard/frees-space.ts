@@ -55,6 +55,7 @@ export function isSpaceFreedByWrites(
   before: ReadView,
   allowed: number,
 ): boolean {
+  if (allowed === Infinity) return true;
   let added = -allowed;
   writes({
     put: (key, value) => {
@@ -66,6 +67,7 @@ export function isSpaceFreedByWrites(
   if (added <= 0) return true;
   let removed = 0;
   const remove = (key: Key): void => {
+    if (removed > added) return;
     const value = before.get(key);
     if (value !== undefined) removed += key.length + value.length;
   };

@@ -117,6 +117,11 @@ export class ShardStorage {
     return this.disk?.cause !== undefined;
   }
 
+  /** Stacking freezes the active memtable, which a full disk must then have space for. */
+  get canStack(): boolean {
+    return this.#store.canStack && (!this.isDiskFull || this.disk?.fitsRowsInMemory === true);
+  }
+
   get memtableBytes(): number {
     return this.#store.activeBytes + this.#store.frozenBytes;
   }

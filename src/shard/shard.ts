@@ -306,7 +306,7 @@ export class Shard {
     this.drafts.observe(tx);
     const copy = this.crossShard?.copying(tx);
     if (copy !== undefined) (this.#commits.open.copies ??= new Set()).add(copy);
-    const mayStack = tx.staged !== undefined && !isFull && this.#store.canStack;
+    const mayStack = tx.staged !== undefined && this.#storage.canStack;
     const wrote = tx.finish(this.#store, mayStack ? this.#stack : undefined);
     const applied = tx.takeAppliedHooks();
     const durable = tx.takeDurableHooks();
@@ -326,6 +326,12 @@ export class Shard {
    */
   respectReservations(): void {
     if (!this.reservations.isEmpty) this.reservations.check((sink) => this.#operation.peek(sink));
+  }
+
+  /** Throws DISK_FULL if the disk is full, and would refuse what `tx` has written so far. */
+  checkDiskSpace(tx: Transaction): void {
+    const cause = this.#storage.disk?.cause;
+    if (cause && tx instanceof OperationTransaction && !this.fitsFullDisk(tx)) throw cause;
   }
 
   /** Whether a full disk accepts the operation's writes. */

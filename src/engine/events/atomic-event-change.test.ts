@@ -161,3 +161,32 @@ test("a prepared cancel counts the children of a batch, and rescheduled events f
   await lives.advance(1);
   assert.deepEqual(lives.take().split(" ").toSorted(), ["e0@1", "e1@1", "e2@1"]);
 });
+
+test("a full disk accepts a prepared cancel, but no reschedule that needs space", async (t) => {
+  const lives = await openWithEvents(t);
+  const { db, node } = lives;
+  node.disk.setCapacity(node.disk.usedBytes + 64 * 2 ** 20);
+  const others = await node.disk.open("others", { mode: "write" });
+  await others.truncate((await node.disk.freeBytes("data")) - 6 * 2 ** 20);
+  await lives.advance(2000);
+  await settled(lives, db.keys.set("noticed", "x"));
+  await lives.advance(1000);
+  await assert.rejects(db.keys.set("k", "x"), { code: "DISK_FULL" });
+
+  const all = { topic: "t", prefix: "" };
+  const before = await settled(lives, stateOf(lives));
+  const moved = db.transactAsync(async (tx) => {
+    await tx.events.reschedule(all, node.clock.now() + 9000);
+    await tx.keys().set("k", "x".repeat(200_000));
+  });
+  await assert.rejects(settled(lives, moved), { code: "DISK_FULL" });
+  assert.deepEqual(await settled(lives, stateOf(lives)), before);
+
+  const direct = t.mock.method(db.shardParts.topics.model.changes, "change");
+  const cancelled = db.transactAsync((tx) => tx.events.cancel(all));
+  await settled(lives, cancelled);
+  assert.equal(direct.mock.callCount(), 0);
+  void lives.die();
+  await lives.open();
+  assert.deepEqual((await settled(lives, stateOf(lives))).events, []);
+});

@@ -176,13 +176,19 @@ export class ChangePreparer {
   apply(tx: Transaction, prepared: PreparedChange, omitsRows = false): number | undefined {
     const { draft, result: plan } = prepared;
     if (this.#isRefusing || !this.#isCurrent(plan)) return undefined;
+    // A full disk decides by the rows.
+    omitsRows &&= this.#deps.shard.cause === undefined;
     this.#publishSelectedChildren(tx, plan);
     if (!draft.isValidAfter(tx)) return undefined;
     try {
-      return tx.savepoint(() => this.#applyValid(tx, prepared, omitsRows));
+      return tx.savepoint(() => {
+        const count = this.#applyValid(tx, prepared, omitsRows);
+        this.#deps.shard.checkDiskSpace(tx);
+        return count;
+      });
     } catch (error) {
       // A draft may write a row twice, so the change may still fit without it.
-      if (isCronosError(error, "TOO_LARGE")) return undefined;
+      if (isCronosError(error, "TOO_LARGE") || isCronosError(error, "DISK_FULL")) return undefined;
       throw error;
     }
   }
@@ -286,9 +292,10 @@ export class ChangePreparer {
     }
   }
 
-  /** A full disk accepts a change by the size of its writes, and a draft may have more of them. */
+  /** A full disk still accepts a change that frees space. */
   get #isRefusing(): boolean {
-    return this.#deps.shard.cause !== undefined;
+    const { cause } = this.#deps.shard;
+    return cause !== undefined && cause.code !== "DISK_FULL";
   }
 
   /** A batch does not notice that a child is rescheduled. */
