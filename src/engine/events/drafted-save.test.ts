@@ -58,6 +58,7 @@ test("a large save stores nothing if a step is refused, or another save comes fi
   assert.deepEqual(await events.listRunSteps({ ...run, names: ["s0"] }), []);
 });
 
+const limitOf = (n: number) => ({ key: `k${n % 7}`, runsPerKey: 2 });
 const children = Array.from({ length: 330 }, (_, n): StepChange => {
   const [kind, topic] = must(
     (
@@ -68,7 +69,7 @@ const children = Array.from({ length: 330 }, (_, n): StepChange => {
       ] as const
     )[n % 3],
   );
-  const settings = kind === "child" ? { timeoutMs: 60_000 } : {};
+  const settings = kind === "child" ? { timeoutMs: 60_000, ...(n > 100 && limitOf(n)) } : {};
   const start = { topic, id: `c${n}`, input: "1", in: n % 2, meta: { tag: "x" }, ...settings };
   return { name: `s${n}`, kind, state: "waiting", start };
 });
@@ -80,6 +81,10 @@ const meanwhile: Record<string, [keepsStarts: boolean, (events: Events) => Promi
   "the first new topic is created": [true, (events) => events.createGroup("g", "jobs")],
   "another topic is created": [false, (events) => events.createGroup("g", "other")],
   "a child's id is taken": [false, (events) => events.startRun(otherRun(run.topic, "c5"))],
+  "a slot of a key is taken": [
+    false,
+    (events) => events.startRun({ ...otherRun(run.topic, "other"), ...limitOf(0) }),
+  ],
   "a job's id is taken": [
     false,
     (events) => events.publish({ topic: "jobs", id: "c3", payload: "2" }),
@@ -127,4 +132,14 @@ test("a drafted save that is refused starts no child and creates no topic", asyn
   await assert.rejects(events.saveRun({ ...save, steps: children, waits: ["s0"] }), /waits/);
   assert.equal(engine.shardParts.topics.model.catalog.find("jobs"), undefined);
   assert.equal(await events.getRun({ ...run, id: "c2" }), undefined);
+});
+
+test("a drafted save leaves out only the child whose id is in use", async (t) => {
+  const { events, save } = await claimedRun(t);
+  await events.startRun(otherRun(run.topic, "c2"));
+  const publish = t.mock.method(RunEventAdapter.prototype, "publish");
+  await events.saveRun({ ...save, steps: children });
+  assert.equal(publish.mock.callCount(), 0);
+  assert.equal((await events.getRun({ ...run, id: "c2" }))?.parent, undefined);
+  assert.equal((await events.getRun({ ...run, id: "c329" }))?.parent?.id, run.id);
 });

@@ -55,7 +55,8 @@ export class DraftedChildStarts {
   readonly #topics = new Map<string, StartsInTopic>();
   readonly #hooks: (() => void)[] = [];
   readonly #arena = new MutationArena();
-  #count = 0;
+  readonly #undrafted: RunMessage[] = [];
+  #all: readonly RunMessage[] = [];
   #newTopics = 0;
 
   /** All further rows of the draft belong to the starts. */
@@ -65,44 +66,59 @@ export class DraftedChildStarts {
     this.#part = draft.beginPart();
   }
 
-  /** Drafts the messages up to the first that depends on an existing run, event or key limit. */
+  /** Drafts the messages that do not depend on an existing run or event. */
   *write(messages: readonly RunMessage[]): Steps<void> {
-    const draft = this.#draft;
     const meter = new StepMeter();
+    // Messages to one id keep their order, and so do the runs of a key.
+    const leftOut = new Set<string>();
+    this.#all = messages;
     for (const message of messages) {
-      const { id, action } = message;
-      if (!isPlainStart(action) || !this.#deps.isLocal(draft, message)) return;
-      const starts = this.#topics.get(message.topic) ?? this.#startsIn(message);
-      if (starts === undefined) return;
-      const { topic } = starts;
-      if (starts.events.has(id) || this.#deps.hasEvents(draft, topic, id)) return;
-      if (draft.getChecked(runRowKey(topic.id, id)) !== undefined) return;
-      this.#topics.set(message.topic, starts);
-      starts.samples.set(action.kind, message);
-      starts.events.set(
-        id,
-        this.#store(starts, (op) => storePlainStart(op, action)),
-      );
-      this.#count++;
-      if (meter.add(START_BYTES + action.request.input.length)) yield;
+      const { topic, id, action } = message;
+      const request = "request" in action ? action.request : undefined;
+      const names = [`${topic} id ${id}`];
+      if (request?.key !== undefined) names.push(`${topic} key ${request.key}`);
+      if (names.some((name) => leftOut.has(name)) || !this.#writeStart(message)) {
+        for (const name of names) leftOut.add(name);
+        this.#undrafted.push(message);
+      }
+      if (meter.add(START_BYTES + (request?.input.length ?? 0))) yield;
     }
   }
 
+  #writeStart(message: RunMessage): boolean {
+    const draft = this.#draft;
+    const { id, action } = message;
+    if (!isPlainStart(action) || !this.#deps.isLocal(draft, message)) return false;
+    const starts = this.#topics.get(message.topic) ?? this.#startsIn(message);
+    if (starts === undefined) return false;
+    const { topic } = starts;
+    if (starts.events.has(id) || this.#deps.hasEvents(draft, topic, id)) return false;
+    if (draft.get(runRowKey(topic.id, id)) !== undefined) return false;
+    const event = this.#store(starts, (op) => storePlainStart(op, action));
+    if (event === undefined) return false;
+    this.#topics.set(message.topic, starts);
+    starts.samples.set(action.kind, message);
+    starts.events.set(id, event);
+    draft.getChecked(runRowKey(topic.id, id));
+    return true;
+  }
+
   /**
-   * Returns how many of the messages the draft has handled, or else drops their rows and returns 0.
-   * It must be called before the draft is applied.
+   * Returns the messages that the operation must send itself: all of them, if the drafted rows are
+   * outdated. It must be called before the draft is applied.
    */
-  check(tx: Transaction): number {
+  check(tx: Transaction): readonly RunMessage[] {
     if (!this.#part.isDropped && !this.#isCurrent(tx)) this.#draft.drop(this.#part);
-    if (this.#part.isDropped) return 0;
+    if (this.#part.isDropped) return this.#all;
     for (const { samples } of this.#topics.values()) {
       for (const message of samples.values()) this.#deps.openTopic(tx, message);
     }
-    return this.#count;
+    return this.#undrafted;
   }
 
   /** Completes the starts, if check() has kept them. */
   finish(tx: Transaction): void {
+    if (this.#part.isDropped) return;
     for (const { topic, events, addedRuns } of this.#topics.values()) {
       this.#deps.runs.events.publishAll(tx, topic, events.values());
       if (addedRuns.size === 0) continue;
@@ -134,20 +150,29 @@ export class DraftedChildStarts {
     return true;
   }
 
-  /** Runs `start` as an operation, and moves its writes to the draft. */
-  #store<T>({ topic, addedRuns }: StartsInTopic, start: (op: RunOperation) => T): T {
+  /**
+   * Runs `start` as an operation, and moves its writes to the draft. Returns undefined if it would
+   * first have to wake queued runs of its key.
+   */
+  #store<T>({ topic, addedRuns }: StartsInTopic, start: (op: RunOperation) => T): T | undefined {
     const draft = this.#draft;
     const { runs } = this.#deps;
     // Other runs keep changing the counts, so the operation starts from none and yields a difference.
     const countsKey = topicPartPrefix(topic.id, "counts");
+    let hasQueuedRuns = false;
     const view: ReadView = {
       get: (key) => (key === countsKey ? undefined : draft.getChecked(key)),
-      range: () => unexpected("read a range"),
+      // The only range is a key's queue. Whatever adds to it also writes the key's checked row.
+      range: (from, to) => {
+        hasQueuedRuns ||= [...draft.range(from, to, { limit: 1 })].length > 0;
+        return [];
+      },
     };
     const tx = new OperationTransaction(view, Infinity, () => unexpected("use a stamp"));
     tx.begin(this.#arena, shardTimeMs(runs.clock.now()));
     const op = new RunOperation(tx, runs, topic);
     const result = start(op);
+    if (hasQueuedRuns) return void tx.undo();
     op.commit();
     tx.peek({
       put: (key, value) => {

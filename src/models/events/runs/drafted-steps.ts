@@ -77,7 +77,7 @@ export function* writeSteps(
   }
   const starts = new DraftedChildStarts(deps, draft);
   yield* starts.write(messages);
-  return { topic, id, row, count, messages, starts };
+  return { topic, id, row, count, starts };
 }
 
 /** Applies the operation's drafted steps, if they are still valid, and returns their number. */
@@ -86,11 +86,11 @@ export function applyDraftedSteps(run: OpenRun): number {
   if (op.draftedSteps === undefined) return 0;
   const { draft, result } = op.draftedSteps;
   if (result.topic !== op.topic || result.id !== run.id || !draft.isValidAfter(tx)) return 0;
-  const started = result.starts.check(tx);
+  const messages = result.starts.check(tx);
   if (!draft.applyTo(tx)) return 0;
   // The operation may be undone and run again, so it must not change the draft's row.
   Object.assign(run.row, structuredClone(result.row));
-  if (started > 0) op.afterwards(() => result.starts.finish(tx));
-  for (const message of result.messages.slice(started)) op.send(message, message.action);
+  op.afterwards(() => result.starts.finish(tx));
+  for (const message of messages) op.send(message, message.action);
   return result.count;
 }

@@ -43,10 +43,8 @@ export type DraftedSteps = Drafted<{
   /** The run's row after these steps. */
   readonly row: RunRow;
   readonly count: number;
-  /** The messages that start the children of these steps. */
-  readonly messages: readonly RunMessage[];
   /** See DraftedChildStarts. */
-  readonly starts: { check(tx: Transaction): number; finish(tx: Transaction): void };
+  readonly starts: { check(tx: Transaction): readonly RunMessage[]; finish(tx: Transaction): void };
 }>;
 
 export class RunOperation {

@@ -69,10 +69,10 @@ export function receiveRunMessage(op: RunOperation, { id, action }: RunMessage):
   }
 }
 
-/** Whether the action starts a child or a job that needs no slot of a key, and replaces none. */
+/** Whether the action starts a child or a job, and replaces none. */
 export function isPlainStart(action: RunAction): action is Action<"startChild" | "startJob"> {
   if (action.kind === "startJob") return !action.isRetry && !action.hasDied;
-  return action.kind === "startChild" && action.request.key === undefined;
+  return action.kind === "startChild";
 }
 
 /** Handles a plain start with an unused id, except that the caller must publish the returned event. */
