@@ -341,16 +341,20 @@ test("CLIENT PAUSE on the admin port blocks writes of every protocol", async (t)
   t.after(() => grpc.close());
   const client = await server.connect();
   client.ask("SET a 1");
+  const db = await connect(server.grpc);
+  t.after(() => db.close());
+  await db.atomic((tx) => [tx.keys().get("a"), tx.bucket("b").findOne({})]);
   let answered = 0;
   const count = (): number => answered++;
   const writes = [
+    db.atomic((tx) => [tx.keys().get("a"), tx.keys().set("b", "1")]).then(count),
     fetch(`${server.http}/write?db=d`, { method: "POST", body: "m v=1" }).then(count),
     grpc.call("TopicService", "ConfigureTopic", { topic: "u" }).then(count),
   ];
   const read = await fetch(`${server.http}/api/v1/topics`);
   assert.equal(read.status, 200);
   await grpc.call("TopicService", "ListTopics");
-  // Wait until all three writes have arrived.
+  // Wait until the writes have arrived.
   await until(async () => {
     const commands = (await listClients(admin)).map(({ cmd }) => cmd);
     return ["set", "POST:/write", "ConfigureTopic"].every((each) => commands.includes(each));
