@@ -274,7 +274,7 @@ export class Engine implements SliceableDatabase, StatsSource {
       name,
       events: this.eventsOf(name),
       keys: this.#keysOf(name, gate),
-      zmap: this.zmap(name),
+      zmap: this.zmap(name, gate),
       bucket: <T extends object>(bucket: string) => buckets.bucket<T>(name, bucket, gate),
     };
   }
@@ -302,11 +302,14 @@ export class Engine implements SliceableDatabase, StatsSource {
     return this.#globalKeys;
   }
 
-  zmap(name: string = globalNamespace.name): ZMapApi {
+  zmap(name: string = globalNamespace.name, gate?: CallGate): ZMapApi {
     this.#transactor.checkOutside();
     const { keysShard: shard, namespaces, zmapWatches: watches } = this.#services;
     const own = { shard, namespaces, watches, namespace: name, runner: this.#keyCallsIn(name) };
-    return this.shards?.zmapOf(name) ?? createNamespaceZMapApi(own);
+    return (
+      this.shards?.zmapOf(name) ??
+      createNamespaceZMapApi({ ...own, gate: () => (this.#mayHoldGate ? gate : undefined) })
+    );
   }
 
   /** Returns the event operations bound to a running transaction. */
@@ -387,10 +390,10 @@ export class Engine implements SliceableDatabase, StatsSource {
     return this.#shard.cause?.message;
   }
 
-  transact<T>(operation: (tx: SyncTransactionWithoutJobs) => T): Promise<T> {
+  transact<T>(operation: (tx: SyncTransactionWithoutJobs) => T, gate?: CallGate): Promise<T> {
     this.#transactor.checkOutside();
     const { responses } = this.#model;
-    return this.#transactor.run((scope) => responses.strictly(() => operation(scope)));
+    return this.#transactor.run((scope) => responses.strictly(() => operation(scope)), gate);
   }
 
   readonly transactAsync: AsyncTransact = (operation, options) => {

@@ -2,6 +2,10 @@
  * Protects a transaction that plain writes keep aborting. Its next attempt reserves what the last
  * one read, and writers that can wait do so until its retry priority ends (retry-priorities.ts).
  * Writes to other rows continue. Reservations are advisory: the read set is still checked at commit.
+ *
+ * Some writers do not declare their rows, and must not run twice: scripts, synchronous transactions
+ * and writes of ordered maps. If they abort that attempt too, the next one also reserves its
+ * namespaces, and these *undeclared writes* wait before they start.
  */
 import type { Key } from "../base/key.ts";
 import type { Clock } from "../ports/clock.ts";
@@ -13,6 +17,7 @@ import type { WriteSink } from "./write-overlay.ts";
 
 /** Most conflicts are rare accidents, which a retry resolves without delaying anyone. */
 export const CONFLICTS_BEFORE_RESERVING = 3;
+export const CONFLICTS_BEFORE_RESERVING_NAMESPACES = CONFLICTS_BEFORE_RESERVING + 1;
 const STANDSTILL_MS = 1_000;
 
 const realClock = new RealClock();
@@ -21,7 +26,8 @@ export class RowReservations {
   /** How many operations check() has refused. Callers compare it to detect that they must wait. */
   refusals = 0;
   readonly #clock: Clock;
-  readonly #active = new Set<RetryPriority>();
+  /** The reserving priorities, with the ids of the namespaces that each has reserved. */
+  readonly #active = new Map<RetryPriority, readonly number[]>();
 
   constructor(clock: Clock) {
     this.#clock = clock;
@@ -31,9 +37,9 @@ export class RowReservations {
     return this.#active.size === 0;
   }
 
-  /** Reserves the rows of a priority until it ends. */
-  add(priority: RetryPriority): void {
-    this.#active.add(priority);
+  /** Reserves the rows of a priority, and these namespaces, until it ends. */
+  add(priority: RetryPriority, namespaceIds: readonly number[]): void {
+    this.#active.set(priority, namespaceIds);
     // The transaction may be awaiting a write that it blocks. Its priority then expires, but not on
     // a simulated clock that nobody moves.
     const since = this.#clock.monotonic();
@@ -61,8 +67,20 @@ export class RowReservations {
     return holder && this.#wait(holder);
   }
 
+  /**
+   * Returns a promise if an undeclared write to this namespace must wait. The write then starts
+   * without asking again, so that overlapping reservations cannot starve it.
+   */
+  whenNamespaceFree(id: number | "all"): Promise<void> | undefined {
+    if (this.isEmpty) return undefined;
+    const waits = [...this.#active]
+      .filter(([, ids]) => (id === "all" ? ids.length > 0 : ids.includes(id)))
+      .map(([priority]) => this.#wait(priority));
+    return waits.length === 0 ? undefined : Promise.all(waits).then(() => {});
+  }
+
   #holderOf(rows: readonly Key[]): RetryPriority | undefined {
-    for (const priority of this.#active) {
+    for (const priority of this.#active.keys()) {
       const { reads, dependencies = reads } = priority.footprint;
       if (rows.some((row) => dependencies.has(row))) return priority;
     }
@@ -73,7 +91,7 @@ export class RowReservations {
   check(peek: (sink: WriteSink) => void): void {
     const writes = new KeyRangeSet();
     peek(writes);
-    for (const priority of this.#active) {
+    for (const priority of this.#active.keys()) {
       if (!priority.footprint.reads.overlaps(writes)) continue;
       this.refusals++;
       throw new RowsLockedError((run) => this.#wait(priority).then(run));

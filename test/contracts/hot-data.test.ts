@@ -9,6 +9,8 @@ import { serveDatabase } from "../support/grpc-database.ts";
 interface Counter {
   add(db: Database, name: string): Promise<unknown>;
   read(source: Database | RemoteTransaction): Promise<unknown>;
+  /** The write does not declare its rows, so it waits only from the fifth attempt on. */
+  readonly isUndeclared?: boolean;
 }
 
 const keysOf = (source: Database | RemoteTransaction) =>
@@ -27,9 +29,22 @@ const counters: Record<string, Counter> = {
     add: (db, name) => db.keys.hash.increment(name, "n"),
     read: (source) => keysOf(source).hash.get("hot", "n"),
   },
+  "an entry of an ordered map": {
+    add: (db, name) => db.zmap().mutate(name, "ADD", Buffer.of(1)),
+    read: async (source) => (await source.zmap().get("hot"))?.[0],
+    isUndeclared: true,
+  },
+  "a key of synchronous transactions": {
+    add: async (db, name) => {
+      let runs = 0;
+      await db.transact((tx) => void tx.keys().increment(name, ++runs));
+    },
+    read: (source) => keysOf(source).get("hot"),
+    isUndeclared: true,
+  },
 };
 
-for (const [kind, { add, read }] of Object.entries(counters)) {
+for (const [kind, { add, read, isUndeclared = false }] of Object.entries(counters)) {
   for (const access of ["open()", "connect()"]) {
     test(`${access}: a transaction gets its turn on ${kind} that is written all the time`, async (t) => {
       const { database, remote } = await serveDatabase(t);
@@ -42,13 +57,16 @@ for (const [kind, { add, read }] of Object.entries(counters)) {
         await tx.keys().set("copy", String(await read(tx)));
         writes.push(add(hot, "hot"));
         readsAfterWrites.push(read(hot));
-        await add(other, "cold");
+        await (isUndeclared ? other.keys.increment("cold") : add(other, "cold"));
         await setImmediate();
       });
       await Promise.all(writes);
-      assert.equal(String(await db.keys.get("copy")), "4");
+      assert.equal(String(await db.keys.get("copy")), isUndeclared ? "5" : "4");
       // The write that has waited was not lost, and no later call of its client has overtaken it.
-      assert.deepEqual((await Promise.all(readsAfterWrites)).map(Number), [2, 3, 4, 5]);
+      assert.deepEqual(
+        (await Promise.all(readsAfterWrites)).map(Number),
+        isUndeclared ? [2, 3, 4, 5, 6] : [2, 3, 4, 5],
+      );
     });
   }
 }

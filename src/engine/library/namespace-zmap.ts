@@ -4,17 +4,20 @@
  */
 import type { Shard } from "../../shard/shard.ts";
 import { ZMapKeyspace } from "../../models/zmap/rows.ts";
+import type { CallGate } from "../common/call-gate.ts";
 import type { NamespacesService } from "../keys/namespaces-service.ts";
 import type { ZMapApi, ZMapRange } from "../keys/zmap-api.ts";
 import { toBinaryKey, createTransactionZMapApi } from "../keys/zmap-scope.ts";
 import type { ZMapWatchRegistry } from "../keys/zmap-watch-registry.ts";
 import { orderedMapOperations } from "../operations/key-operations.ts";
 import { createApiFromOperations, createMethodInvoker } from "../operations/operation.ts";
+import type { OperationArguments } from "../operations/operation.ts";
 import { readZMapInSlices } from "../sessions/sliced-calls.ts";
+import { copyArguments } from "./copy-arguments.ts";
 import type { KeyCallRunner } from "./key-call-runner.ts";
 
 export interface NamespaceZMapOptions {
-  readonly shard: Pick<Shard, "tip" | "tipDurable">;
+  readonly shard: Pick<Shard, "tip" | "tipDurable" | "reservations">;
   readonly namespaces: NamespacesService;
   readonly watches: ZMapWatchRegistry;
 }
@@ -24,18 +27,20 @@ type WatchArguments = Parameters<ZMapApi["watch"]>;
 interface Target extends NamespaceZMapOptions {
   readonly namespace: string;
   readonly runner: KeyCallRunner;
+  /** Returns the gate that a write holds while it waits. Without one, it ignores reservations. */
+  readonly gate?: () => CallGate | undefined;
 }
 
 export const createNamespaceZMapApi = createApiFromOperations<ZMapApi, Target>(
   orderedMapOperations,
-  (name) => {
+  (name, { writes }) => {
     if (name === "watch") return (target, args) => watch(target, ...(args as WatchArguments));
     if (name === "range") {
       return ({ runner }, [range]) =>
         runner.inSession((session) => readZMapInSlices(session, range as ZMapRange));
     }
     const call = createMethodInvoker(name);
-    return ({ runner, namespaces, namespace }, args) => {
+    const run = ({ runner, namespaces, namespace }: Target, args: OperationArguments) => {
       return runner.execute((tx) => {
         return call(
           createTransactionZMapApi(tx, new ZMapKeyspace(namespaces.find(tx, namespace).id)),
@@ -43,8 +48,20 @@ export const createNamespaceZMapApi = createApiFromOperations<ZMapApi, Target>(
         );
       });
     };
+    return (target, args) => {
+      const gate = target.shard.reservations.isEmpty || !writes(args) ? undefined : target.gate?.();
+      const reserved = gate && whenUnreserved(target);
+      if (gate === undefined || reserved === undefined) return run(target, args);
+      const copied = copyArguments(args);
+      return gate.after(reserved, () => run(target, copied));
+    };
   },
 );
+
+function whenUnreserved({ shard, namespaces, namespace }: Target): Promise<void> | undefined {
+  const found = namespaces.findNewest(namespace);
+  return found && shard.reservations.whenNamespaceFree(found.id);
+}
 
 async function watch(target: Target, ...[key, { signal } = {}]: WatchArguments): Promise<void> {
   const { shard, namespaces, watches, namespace } = target;

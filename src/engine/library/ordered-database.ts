@@ -23,7 +23,11 @@ import type { OperationArguments, OperationRunner } from "../operations/operatio
 import type { SeriesApi } from "../series/statements/series-api.ts";
 import type { EmbeddedDatabase } from "./checked-database.ts";
 import { copyArguments } from "./copy-arguments.ts";
-import type { CloseOptions, NamespaceWithoutJobs } from "./database-api.ts";
+import type {
+  CloseOptions,
+  NamespaceWithoutJobs,
+  SyncTransactionWithoutJobs,
+} from "./database-api.ts";
 
 /** A database whose long calls pause only if they are given a gate to hold. */
 export interface SliceableDatabase extends EmbeddedDatabase {
@@ -31,6 +35,8 @@ export interface SliceableDatabase extends EmbeddedDatabase {
   namespace(name: string, gate?: CallGate): NamespaceWithoutJobs;
   namespacesFor: NamespacesService["apiFor"];
   bucket<T extends object>(name: string, gate?: CallGate): BucketApi<T>;
+  zmap(name?: string, gate?: CallGate): ZMapApi;
+  transact<T>(operation: (tx: SyncTransactionWithoutJobs) => T, gate?: CallGate): Promise<T>;
 }
 
 interface Target {
@@ -139,9 +145,9 @@ export function withCallOrder(db: SliceableDatabase): EmbeddedDatabase {
       };
     },
     bucket: (name) => db.bucket(name, gate),
-    zmap: (name) => orderedZMap({ gate, api: db.zmap(name) }),
+    zmap: (name) => orderedZMap({ gate, api: db.zmap(name, gate) }),
     series: (name) => orderedSeries({ gate, api: db.series(name) }),
-    transact: (operation) => gate.pass(() => db.transact(operation)),
+    transact: (operation) => gate.pass(() => db.transact(operation, gate)),
     transactAsync: (operation, options) => gate.pass(() => db.transactAsync(operation, options)),
     transactAtomic: (bind, options) => gate.pass(() => db.transactAtomic(bind, options)),
     compact: (options) => gate.pass(() => db.compact(options)),

@@ -9,6 +9,7 @@ import { CronosError, isCronosError } from "../../base/errors.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { Transaction } from "../../shard/transaction.ts";
+import type { CallGate } from "../common/call-gate.ts";
 import type { SyncTransactionWithoutJobs } from "./database-api.ts";
 import { RevocableTransaction } from "../keys/revocable-transaction.ts";
 
@@ -41,8 +42,15 @@ export class SyncTransactionRunner {
     if (this.#isRunning) throw this.#shard.failNestedCall();
   }
 
-  /** See Database.transact(). */
-  async run<T>(operation: (tx: SyncTransactionWithoutJobs) => T): Promise<T> {
+  /** See Database.transact(). The call holds `gate` while it waits for a reservation. */
+  run<T>(operation: (tx: SyncTransactionWithoutJobs) => T, gate?: CallGate): Promise<T> {
+    // The function can use any namespace, and may rely on running only once.
+    const reserved = gate && this.#shard.reservations.whenNamespaceFree("all");
+    if (gate === undefined || reserved === undefined) return this.#run(operation);
+    return gate.after(reserved, () => this.#run(operation));
+  }
+
+  async #run<T>(operation: (tx: SyncTransactionWithoutJobs) => T): Promise<T> {
     let rejection: Promise<Rejection | undefined> | undefined;
     try {
       return await this.#shard.executeWhenRoom((tx) => {

@@ -39,6 +39,12 @@ export class CachedNamespaceResolver {
 
   /** Throws NOT_FOUND if the namespace does not exist, or was moved or removed. */
   resolve(transaction: InteractiveTransaction | undefined): SessionNamespace {
+    const found = this.#find(transaction);
+    if (transaction !== undefined) this.#state.namespaceNames.set(found.id, found.name);
+    return found;
+  }
+
+  #find(transaction: InteractiveTransaction | undefined): SessionNamespace {
     if (this.#namespace === globalNamespace) return globalNamespace;
     const state = this.#state;
     if (state.assumed?.name === this.#namespace.name) {
@@ -66,9 +72,8 @@ export class CachedNamespaceResolver {
    * namespace would leave orphaned rows.
    */
   #checkExistsAtCommit(transaction: InteractiveTransaction): void {
-    const { namespaces, namespaceNames } = this.#state;
+    const { namespaces } = this.#state;
     const { id, name } = this.#namespace;
-    namespaceNames.set(id, name);
     transaction.checkAtCommit((view) => namespaces.check(view, { id, name }));
     (this.#checking ??= new WeakSet()).add(transaction);
   }

@@ -221,6 +221,12 @@ export class SessionCallContext {
     return this.transaction === undefined ? this.#state.shard.room(keysNamespace) : undefined;
   }
 
+  /** Returns a promise to await before a write that does not declare its rows (row-reservations.ts). */
+  whenNamespaceFree(): Promise<void> | undefined {
+    const { reservations } = this.#state.shard;
+    return this.isAutocommit ? reservations.whenNamespaceFree(this.namespace.id) : undefined;
+  }
+
   /** Like room(), for a write of events, which does not wait for the expiry of other data. */
   roomForEvents(): Promise<void> | undefined {
     return this.transaction === undefined ? this.#state.shard.backpressure() : undefined;

@@ -27,7 +27,7 @@ export class SessionState {
   assumed: ExpectedNamespaceResolution | undefined;
   /** The path of each namespace that the transaction has taken from `assumed`, by namespace id. */
   readonly assumedPaths = new Map<number, string>();
-  /** The names of the namespaces that the transaction has used, for messages about conflicts. */
+  /** The namespaces that the transaction has used, to name and reserve them after a conflict. */
   readonly namespaceNames = new Map<number, string>();
   /** Completes each read of the transaction that is paused between two time slices. */
   pausedReads: Set<() => void> | undefined;

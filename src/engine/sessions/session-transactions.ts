@@ -17,7 +17,10 @@ import type { InteractiveTransaction } from "../../shard/interactive.ts";
 import type { Shard } from "../../shard/shard.ts";
 import { allKeysReadWriteSet } from "../../shard/retry-priorities.ts";
 import type { ReadWriteSet, RetryPriority } from "../../shard/retry-priorities.ts";
-import { CONFLICTS_BEFORE_RESERVING } from "../../shard/row-reservations.ts";
+import {
+  CONFLICTS_BEFORE_RESERVING,
+  CONFLICTS_BEFORE_RESERVING_NAMESPACES,
+} from "../../shard/row-reservations.ts";
 import type { EngineMetrics } from "../common/metrics.ts";
 import type { NamespacesService } from "../keys/namespaces-service.ts";
 import type { WarningThrottle } from "../common/warning-throttle.ts";
@@ -48,6 +51,8 @@ export class SessionTransactionManager {
   readonly #state: SessionState;
   /** The read and write sets of the last transaction, if it failed with a conflict. */
   #conflictedReadWriteSet: ReadWriteSet | undefined;
+  /** The ids of the namespaces that the last transaction with a conflict used. */
+  #conflictedNamespaces: readonly number[] = [];
   /** The number of conflicts since a transaction last began without one before it. */
   #conflicts = 0;
   /** Whether a reservation has expired since then. Another one would delay writers in vain. */
@@ -104,7 +109,8 @@ export class SessionTransactionManager {
       this.#session.useTransaction(shard.begin({ turn: priority, onTimeout: this.#reportTimeout }));
       if (this.#conflicts < CONFLICTS_BEFORE_RESERVING || this.#hasOverrun) return;
       priority.onOverdue = () => (this.#hasOverrun = true);
-      shard.reservations.add(priority);
+      const needsNamespaces = this.#conflicts >= CONFLICTS_BEFORE_RESERVING_NAMESPACES;
+      shard.reservations.add(priority, needsNamespaces ? this.#conflictedNamespaces : []);
     } catch (error) {
       priority.end();
       throw error;
@@ -134,6 +140,7 @@ export class SessionTransactionManager {
       if (!isCronosError(error, "CONFLICT")) throw error;
       this.#deps.metrics.count("transactionConflicts");
       this.#conflictedReadWriteSet = transaction.failed;
+      this.#conflictedNamespaces = [...this.#state.namespaceNames.keys()];
       this.#state.visibility.reveal();
       const { key } = error.details;
       if (typeof key !== "string") throw error;

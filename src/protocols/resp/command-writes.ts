@@ -14,6 +14,17 @@ export function mayWriteOrPublish({ spec, args }: Command): boolean {
 }
 
 /**
+ * Whether the command may write data that its key arguments do not name. A write of documents
+ * checks reservations itself, but cannot wait inside EXEC.
+ */
+export function isUndeclaredWrite(command: Command, isQueued: boolean): boolean {
+  const { group } = command.spec;
+  const isUndeclared =
+    group === "scripting" || group === "zmap" || (isQueued && group === "document");
+  return isUndeclared && mayWriteOrPublish(command);
+}
+
+/**
  * Waits until CLIENT PAUSE has ended and the log has capacity. Returns undefined if the command can
  * start now.
  */

@@ -18,6 +18,7 @@ import type { ReadView } from "../../store/base-tree.ts";
 import { keyArgumentAt } from "./commands/arguments.ts";
 import { commandKeys } from "./command-keys.ts";
 import {
+  isUndeclaredWrite,
   mayWriteOrPublish,
   waitUntilCommandMayStart,
   waitUntilWritesAllowed,
@@ -226,10 +227,13 @@ export function writeInSlices<T>(
 const COMPARED_KEYS_MAX = 2_000;
 /** The commands with more keys that have had their wait. They are not compared a second time. */
 const comparedInSlices = new WeakSet<ParsedCommand>();
+/** The commands that have waited for a reserved namespace, which they do only once. */
+const waitedForNamespace = new WeakSet<ParsedCommand>();
 
 /**
  * Returns a promise if the command may change a key that a sliced write is using, which would make
- * that write start again. A transaction does not wait, because it may hold locks that the write needs.
+ * that write start again, or data that a transaction has reserved. A transaction does not wait,
+ * because it may hold locks that the other one needs.
  */
 export function waitForSlicedWrites(
   client: RespClient,
@@ -240,7 +244,12 @@ export function waitForSlicedWrites(
   if (slicedWriter.isIdle || !context.isAutocommit) return undefined;
   const space = tryOrUndefined(() => session.keys().space);
   if (space === undefined || comparedInSlices.delete(command)) return undefined;
-  const keys = (command.spec.name === "exec" ? (queue?.commands ?? []) : [command])
+  const commands = command.spec.name === "exec" ? (queue?.commands ?? []) : [command];
+  const isUndeclared = commands.some((each) => isUndeclaredWrite(each, each !== command));
+  const reserved =
+    isUndeclared && !waitedForNamespace.has(command) ? context.whenNamespaceFree() : undefined;
+  if (reserved !== undefined) waitedForNamespace.add(command);
+  const keys = commands
     .filter((each) => mayWriteOrPublish(each) || each.spec.group === "scripting")
     .map(({ spec, args }) => commandKeys(spec, args));
   const whenFree = (some: readonly Buffer[]) =>
@@ -254,7 +263,8 @@ export function waitForSlicedWrites(
     }
     comparedInSlices.add(command);
   };
-  return (all.length > COMPARED_KEYS_MAX ? waitInSlices() : whenFree(all))?.then(async () => {
+  const busy = reserved ?? (all.length > COMPARED_KEYS_MAX ? waitInSlices() : whenFree(all));
+  return busy?.then(async () => {
     await waitUntilCommandMayStart(client, command);
     if (context.isAbandoned) throw connectionClosedError();
   });

@@ -53,6 +53,7 @@ import type { PreparedTransactionStore } from "./prepared.ts";
 import { encodeLockNames } from "./prepared-writes.ts";
 import type { EncodedLockNames } from "./prepared-writes.ts";
 import { allDocumentRowsRange, DocumentReadWriteSet } from "./document-read-write-set.ts";
+import { whenLocksUnreserved } from "./reserved-locks.ts";
 
 /**
  * How long a transaction keeps its key lock on this shard without a message from its coordinator.
@@ -175,7 +176,10 @@ export class TransactionBranch {
     const collected = wanted?.names && this.#inSlices(open, collectLockNames(wanted.names));
     const nameSet = collected instanceof Promise ? await collected : collected;
     this.#stillOpen(open);
-    if (request.respectsReservations === true && shard.reservations.covers(wanted?.names ?? []))
+    if (
+      request.respectsReservations === true &&
+      whenLocksUnreserved(shard.reservations, wanted?.names) !== undefined
+    )
       throw transactionAbortedError(abortReasonKeysReserved);
     open.lock = wanted && locks.take(wanted, nameSet);
     await open.lock?.granted;

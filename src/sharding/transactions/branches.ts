@@ -27,6 +27,7 @@ import {
   abortReasonSlotsMoved,
   transactionAbortedError,
 } from "../links/local-shard.ts";
+import { whenLocksUnreserved } from "./reserved-locks.ts";
 
 export interface KeyOperationRequest extends CommandKeyUsage {
   readonly namespace: string;
@@ -58,7 +59,7 @@ export interface TransactionBranchAddress {
 export interface TransactionBranchCalls {
   begin(client: number, request: BranchBeginRequest): boolean;
   /** Returns when the reservation that has aborted a begin() with these lock names has ended. */
-  whenUnreserved(names: readonly Key[]): void;
+  whenUnreserved(names: readonly Key[], isAllKeys?: boolean): void;
   keepAlive(client: number, isLong?: boolean): void;
   operate(client: number, request: KeyOperationRequest): unknown;
   /** Returns when an entry of an ordered map has changed, or the client has disconnected. */
@@ -115,7 +116,8 @@ export class TransactionBranchServer {
     this.#all = createPerShardArray(() => new Map());
     this.service = links.offer<TransactionBranchCalls>("branch", {
       begin: (from, client, request) => this.of(from, client).begin(request),
-      whenUnreserved: (_from, names) => host.shard.reservations.whenFree(names),
+      whenUnreserved: (_from, names, isAllKeys) =>
+        whenLocksUnreserved(host.shard.reservations, isAllKeys === true ? undefined : names),
       keepAlive: (from, client, isLong) => {
         const branch = this.find(from, client);
         return isLong === true ? branch?.prolong() : branch?.keepAlive();
@@ -208,7 +210,7 @@ export class TransactionBranchServer {
 }
 
 async function operate(
-  { routes }: TransactionBranchDependencies,
+  { routes, shard }: TransactionBranchDependencies,
   branch: TransactionBranch,
   request: KeyOperationRequest,
 ): Promise<unknown> {
@@ -219,6 +221,8 @@ async function operate(
   if (ready !== undefined) await ready;
   if (session.namespaceName !== namespace) session.enterNamespace(namespace);
   session.assumed = request.assumed;
+  const reserved = waitForReservedMap(shard, session, request);
+  if (reserved !== undefined) await reserved;
   for (let busy; (busy = waitForSlicedWrite(session, request));) await busy;
   const result: unknown = await branch.admission.admit(request, (): unknown => {
     branch.checkTransaction(request.transaction);
@@ -226,6 +230,26 @@ async function operate(
   });
   await session.settled();
   return result;
+}
+
+/** For each shard and namespace, the wait of the ordered map's writes for a reservation. */
+const mapWaits = new WeakMap<object, Map<string, Promise<void>>>();
+
+/** Reads wait behind a waiting write, because the gate of its client is in another process. */
+function waitForReservedMap(
+  shard: TransactionBranchDependencies["shard"],
+  session: Session,
+  { entries, isWrite, transaction, namespace }: KeyOperationRequest,
+): Promise<void> | undefined {
+  if (entries === undefined || transaction !== undefined) return undefined;
+  const earlier = mapWaits.get(shard)?.get(namespace);
+  if (earlier !== undefined || !isWrite || shard.reservations.isEmpty) return earlier;
+  const reserved = session.context.whenNamespaceFree();
+  if (reserved === undefined) return undefined;
+  const waits = mapWaits.get(shard) ?? new Map<string, Promise<void>>();
+  const wait = reserved.then(() => shard.room()).finally(() => waits.delete(namespace));
+  mapWaits.set(shard, waits.set(namespace, wait));
+  return wait;
 }
 
 /** A transaction does not wait, because it may hold locks that the sliced write needs. */

@@ -200,8 +200,9 @@ export class CommandAdmission {
    * can be added after the slot map has changed, because they may have moved.
    */
   #extend(lock: KeyLock, names: readonly Key[], version: number): void {
-    const { locks, routes } = this.#host;
-    if (version === routes.map.version && locks.extend(lock, names)) return;
+    const { locks, routes, shard } = this.#host;
+    const isReserved = lock.isWrite && shard.reservations.covers(names);
+    if (!isReserved && version === routes.map.version && locks.extend(lock, names)) return;
     if (!lockCovers(lock, { names, isWrite: false }))
       throw transactionAbortedError(abortReasonLocksNeeded);
   }

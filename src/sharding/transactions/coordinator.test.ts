@@ -54,3 +54,48 @@ test("writes that span shards wait for a transaction that they have aborted thre
   assert.equal(await all.until(waiting), "OK");
   assert.deepEqual(await client.call(`MGET ${b} ${c}`), ["9", "9"]);
 });
+
+test("undeclared writes wait for a transaction that they have aborted four times", async (t) => {
+  const all = await SimulatedShards.start(t, { count: 3 });
+  const [a, b, c] = all.keys();
+  const script = "EVAL return(redis.call(ARGV[1],ARGV[2],ARGV[3]))";
+  const cases = [
+    { read: `GET ${b}`, write: [`${script} 1 {${b}}x INCRBY ${b} 1`], conflicts: 4 },
+    // A script that spans shards locks each key when it uses it, which declares the key.
+    { read: `GET ${b}`, write: [`${script} 2 {${b}}x ${c} INCRBY ${b} 1`], conflicts: 3 },
+    { read: `GET ${b}`, write: [`${script} 0 INCRBY ${b} 1`], conflicts: 3 },
+    { read: "ZGET n", write: ["ZINC.I64 n 1"], conflicts: 4 },
+    { read: "ZGET n", write: [`${script} 2 ${b} ${c} ZINC.I64 n 1`], conflicts: 4 },
+    { read: "ZGET n", write: ["MULTI", `DEL ${b} ${c}`, "ZINC.I64 n 1", "EXEC"], conflicts: 4 },
+  ];
+  const [client, writer, other] = [all.connect(0), all.connect(2), all.connect(1)];
+  await other.pipeline("NAMESPACE CREATE other", "NAMESPACE USE other");
+  for (const { read, write, conflicts } of cases) {
+    for (let attempt = 1; attempt <= conflicts; attempt++) {
+      await client.pipeline("BEGIN", read, `SET ${a} 0`);
+      await writer.pipeline(...write);
+      assert.match(String(await client.call("COMMIT")), /^-NOT_COMMITTED/, String(write));
+    }
+    await client.pipeline("BEGIN", read, `SET ${a} 0`);
+    const waiting = writer.pipeline(...write);
+    assert.equal(await all.isPending(waiting), true, String(write));
+    await other.pipeline(...write);
+    assert.equal(await client.call("COMMIT"), "OK", String(write));
+    assert.doesNotMatch(String(await all.until(waiting)), /-[A-Z]/);
+  }
+});
+
+test("a library's read of an ordered map stays behind its write that waits", async (t) => {
+  const all = await SimulatedShards.start(t, { count: 2 });
+  const [client, map] = [all.connect(0), all.engine(0).zmap()];
+  for (let attempt = 1; attempt <= 4; attempt++) {
+    await client.pipeline("BEGIN", "ZGET n", "ZSET copy 0");
+    await all.until(map.set("n", String(attempt)));
+    assert.match(String(await client.call("COMMIT")), /^-NOT_COMMITTED/);
+  }
+  await client.pipeline("BEGIN", "ZGET n", "ZSET copy 0");
+  const calls = Promise.all([map.set("n", "last"), map.get("n")]);
+  assert.equal(await all.isPending(calls), true);
+  assert.equal(await client.call("COMMIT"), "OK");
+  assert.equal(String((await all.until(calls))[1]), "last");
+});

@@ -315,8 +315,8 @@ export class CrossShardCoordinator implements TransactionControl {
       } catch (error) {
         if (!isCronosError(error) || error.details["why"] !== abortReasonKeysReserved) throw error;
       }
-      const waiting = Array.from(locks, ([shard, { names = [] }]) => {
-        return this.#service.call(shard, "whenUnreserved", names);
+      const waiting = Array.from(locks, ([shard, { names }]) => {
+        return this.#service.call(shard, "whenUnreserved", names ?? [], names === undefined);
       });
       // The next attempt reports a shard that cannot be reached.
       await Promise.allSettled(waiting);

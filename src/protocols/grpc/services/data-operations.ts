@@ -84,7 +84,8 @@ type ApiOf = (
 
 const keysOf = ({ database, namespace, gate }: DataCallContext) =>
   database.namespace(namespace, gate).keys;
-const mapOf = ({ database, namespace }: DataCallContext) => database.namespace(namespace).zmap;
+const mapOf = ({ database, namespace, gate }: DataCallContext) =>
+  database.namespace(namespace, gate).zmap;
 const treeOf = (
   caller: DataCallContext,
   operation: OperationDefinition,

@@ -446,3 +446,24 @@ scenario("an EXEC that fails as a whole restores the client's namespace", async 
   await a.match(/^-NOSUCHDELIVERY .*\r\n$/);
   await a.check("NAMESPACE CURRENT", "$6\r\nglobal\r\n");
 });
+
+scenario(
+  "a script waits for a transaction that its undeclared key has aborted four times",
+  async (a, b, database) => {
+    const script = "EVAL return(redis.call(ARGV[1],ARGV[2])) 0 INCR n";
+    const other = await database.connect();
+    for (let attempt = 1; attempt <= 4; attempt++) {
+      await a.check("BEGIN", ok);
+      await a.check("INCR n", `:${attempt}\r\n`);
+      await b.check(script, `:${attempt}\r\n`);
+      a.ask("COMMIT");
+      await a.match(/^-NOT_COMMITTED.*\r\n/);
+    }
+    await a.check("BEGIN", ok);
+    b.ask(script);
+    await a.check("INCR n", ":5\r\n");
+    await other.check("SET cold 1", ok);
+    await a.check("COMMIT", ok);
+    await b.expect(":6\r\n");
+  },
+);
