@@ -51,6 +51,8 @@ export class SessionTransactionManager {
   readonly #state: SessionState;
   /** The read and write sets of the last transaction, if it failed with a conflict. */
   #conflictedReadWriteSet: ReadWriteSet | undefined;
+  /** The rows on which the last transaction had priority. */
+  #retriedReadWriteSet: ReadWriteSet | undefined;
   /** The ids of the namespaces that the last transaction with a conflict used. */
   #conflictedNamespaces: readonly number[] = [];
   /** The number of conflicts since a transaction last began without one before it. */
@@ -68,11 +70,16 @@ export class SessionTransactionManager {
    * Begins a transaction on the newest state, replacing any aborted one. If the previous
    * transaction had a conflict, this one gets retry priority. An exclusive transaction blocks all
    * other writers. In both cases, the returned promise must be awaited.
+   *
+   * With several shards, `conflicts` counts those on all of them. The retry then keeps its priority
+   * here, even if another shard has aborted the last attempt.
    */
-  begin(isExclusive: boolean): Promise<void> | undefined {
+  begin(isExclusive: boolean, conflicts?: number): Promise<void> | undefined {
     this.#state.namespaceNames.clear();
-    const failed = isExclusive ? allKeysReadWriteSet : this.#conflictedReadWriteSet;
-    this.#conflicts = isExclusive || failed === undefined ? 0 : this.#conflicts + 1;
+    const kept = conflicts === undefined ? undefined : this.#retriedReadWriteSet;
+    this.#retriedReadWriteSet = this.#conflictedReadWriteSet ?? kept;
+    const failed = isExclusive ? allKeysReadWriteSet : this.#retriedReadWriteSet;
+    this.#conflicts = isExclusive || failed === undefined ? 0 : (conflicts ?? this.#conflicts + 1);
     this.#hasOverrun &&= this.#conflicts > 0;
     this.#conflictedReadWriteSet = undefined;
     const priority =
@@ -181,6 +188,7 @@ export class SessionTransactionManager {
 
   /** Lets the next transaction begin without retry priority. */
   forgetConflict(): void {
+    this.#retriedReadWriteSet = undefined;
     this.#conflictedReadWriteSet = undefined;
   }
 }

@@ -316,6 +316,11 @@ export class Session {
     return this.#transactions.begin(isExclusive);
   }
 
+  /** Like begin(), for one shard's part of a transaction, with its conflicts on all shards. */
+  beginBranch(isExclusive = false, conflicts?: number): Promise<void> | undefined {
+    return this.#transactions.begin(isExclusive, conflicts);
+  }
+
   /** See Shard.memoryRetryTurn(). */
   memoryRetryTurn(): Promise<void> {
     return this.#shard.memoryRetryTurn();

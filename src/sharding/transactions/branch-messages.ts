@@ -17,6 +17,8 @@ export interface BranchBeginRequest {
   /** Whether to abort if a transaction has reserved a key of `lock` (row-reservations.ts). */
   readonly respectsReservations?: boolean;
   readonly isExclusive?: boolean;
+  /** For a retry with priority on this shard, its conflicts on all shards (conflict-history.ts). */
+  readonly conflicts?: number;
   /**
    * Whether to lock all documents and events along with `lock`, because the transaction may use
    * them on this shard.

@@ -210,7 +210,7 @@ export class TransactionBranch {
     open.mayMiss = routes.map.isMoving;
     open.awaited = this.#host.maps.awaited;
     open.inDoubtReads = new InDoubtReadDetector(this.#host, this.#host.prepared);
-    await this.session.begin(open.isExclusive);
+    await this.session.beginBranch(open.isExclusive, open.conflicts);
     const { transaction } = this.session;
     if (this.#open === undefined && transaction !== undefined) this.session.rollback(transaction);
     this.#stillOpen(open);

@@ -99,3 +99,19 @@ test("a library's read of an ordered map stays behind its write that waits", asy
   assert.equal(await client.call("COMMIT"), "OK");
   assert.equal(String((await all.until(calls))[1]), "last");
 });
+
+test("a transaction gets its turn on hot keys of several shards", async (t) => {
+  const all = await SimulatedShards.start(t, { count: 3 });
+  const keys = all.keys();
+  const client = all.connect(0);
+  const writers = keys.map((key, shard) => ({ key, writer: all.connect(shard) }));
+  let reply: unknown;
+  for (let attempt = 1; attempt <= 6 && reply !== "OK"; attempt++) {
+    await client.pipeline("BEGIN", ...keys.map((key) => `INCR ${key}`));
+    const writes = Promise.all(writers.map(({ key, writer }) => writer.call(`INCR ${key}`)));
+    await all.isPending(writes);
+    reply = await client.call("COMMIT");
+    await all.until(writes);
+  }
+  assert.equal(reply, "OK");
+});

@@ -26,6 +26,7 @@ import type { TransactionBranch } from "./branch.ts";
 import type { BranchBeginRequest, CommitResult } from "./branch-messages.ts";
 import type { TransactionBranchCalls, TransactionBranchServer } from "./branches.ts";
 import type { CrossShardSnapshotService } from "./consistent-snapshots.ts";
+import { ConflictHistory } from "./conflict-history.ts";
 import { CrossShardTransaction } from "./cross-shard-transaction.ts";
 import type { BranchBeginOptions, ChangesDeferredToCommit } from "./cross-shard-transaction.ts";
 import type { KeyLockRequest } from "./key-locks.ts";
@@ -103,7 +104,7 @@ export class CrossShardCoordinator implements TransactionControl {
    * The shards on which the last transaction had a conflict. The next transaction counts as its
    * retry, and begins on them first, waiting for its turn to have priority over other writers.
    */
-  readonly #conflictShards = new Set<number>();
+  readonly #conflicts = new ConflictHistory();
   #isClosed = false;
 
   constructor(host: CoordinatorDependencies, session: Session) {
@@ -288,12 +289,10 @@ export class CrossShardCoordinator implements TransactionControl {
       // Do not lock exclusively while hash slots move, because that would block fetching keys from
       // their former shards.
       const isExclusive = wantsExclusive && !open.map.isMoving;
-      const first = isExclusive
-        ? shards
-        : shards.filter((shard) => this.#conflictShards.has(shard));
-      this.#conflictShards.clear();
+      const { shards: contended, conflicts } = this.#conflicts.nextAttempt();
+      const first = isExclusive ? shards : shards.filter((shard) => contended.has(shard));
       await this.#orRollBack(open, async () => {
-        for (const shard of first) await this.#beginOn(open, shard, { isExclusive });
+        for (const shard of first) await this.#beginOn(open, shard, { isExclusive, conflicts });
         const others = shards.filter((shard) => !first.includes(shard));
         await Promise.all(others.map((shard) => this.#beginOn(open, shard, {})));
         if (aligns && !isExclusive) open.isAligned = await snapshots.align(open.id, shards);
@@ -483,7 +482,7 @@ export class CrossShardCoordinator implements TransactionControl {
       map,
       isLocked,
       client: this.client,
-      conflictShards: this.#conflictShards,
+      conflictShards: this.#conflicts.latest,
     });
     return this.#open;
   }
