@@ -31,10 +31,21 @@ export function encodeDataValue(value: DataValue | void): DataValueMessage {
   if (typeof value === "string") return { text: value };
   if (isBytes(value)) return { bytes: value };
   if (isList(value)) return { list: { values: value.map(encodeDataValue) } };
-  const entries = Object.entries(value).filter(([, each]) => each !== undefined && each !== null);
-  const values = entries.map(([name, each]) => [name, encodeDataValue(each)] as const);
-  return { fields: { values: Object.fromEntries(values) } };
+  const values: Record<string, DataValueMessage> = {};
+  for (const name of Object.keys(value)) {
+    const each = value[name];
+    if (each !== undefined && each !== null) setField(values, name, encodeDataValue(each));
+  }
+  return { fields: { values } };
 }
+
+/** An assignment would treat the name "__proto__" differently. */
+export function setField<T>(fields: Record<string, T>, name: string, value: T): void {
+  if (name === "__proto__") Object.defineProperty(fields, name, { value, ...ordinaryProperty });
+  else fields[name] = value;
+}
+
+const ordinaryProperty = { enumerable: true, writable: true, configurable: true };
 
 /** Converts a DataValue message to its value. Throws INVALID_ARGUMENT if it is malformed. */
 export function decodeDataValue(message: DataValueMessage, depth = 0): DataValue {
@@ -49,10 +60,11 @@ export function decodeDataValue(message: DataValueMessage, depth = 0): DataValue
     return message.list.values.map((each) => decodeDataValue(each, depth + 1));
   }
   if (message.fields === undefined) return undefined;
-  const entries = Object.entries(message.fields.values);
-  return Object.fromEntries(
-    entries.map(([name, each]) => [name, decodeDataValue(each, depth + 1)]),
-  );
+  const { values } = message.fields;
+  const fields: Record<string, DataValue> = {};
+  for (const name of Object.keys(values))
+    setField(fields, name, decodeDataValue(values[name] as DataValueMessage, depth + 1));
+  return fields;
 }
 
 function integerIn(text: string): bigint {

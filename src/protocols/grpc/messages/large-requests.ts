@@ -6,7 +6,7 @@
 import type { ServiceDefinition } from "@grpc/grpc-js";
 import type { Steps } from "../../../base/steps.ts";
 import { ProtobufFieldReader } from "../../../models/events/messages/field-reader.ts";
-import { decodeDataValue, malformedDataValueError, NESTING_MAX } from "./data-values.ts";
+import { decodeDataValue, malformedDataValueError, NESTING_MAX, setField } from "./data-values.ts";
 import type { DataValue } from "./data-values.ts";
 import type { DataRequest, DataValueMessage } from "./messages.ts";
 import { findRpcMethod, messageCodecByName } from "./proto-file.ts";
@@ -104,16 +104,12 @@ function* decodeFields(bytes: Buffer, depth: number): Steps<DataValue> {
   for (const part of partsOf(bytes)) {
     const messages = decodePart("DataFields", part)["values"] as Record<string, DataValueMessage>;
     for (const [name, each] of Object.entries(messages)) {
-      // An assignment would treat the name "__proto__" differently.
-      const value = decodeDataValue(each, depth);
-      Object.defineProperty(fields, name, { value, ...ordinaryProperty });
+      setField(fields, name, decodeDataValue(each, depth));
     }
     yield;
   }
   return fields;
 }
-
-const ordinaryProperty = { enumerable: true, writable: true, configurable: true };
 
 function decodePart(type: string, part: Buffer): Readonly<Record<string, unknown>> {
   try {

@@ -8,6 +8,7 @@ import { CronosError } from "../../../base/errors.ts";
 import { getOrCreate } from "../../../base/maps.ts";
 import { createMessageCodec } from "../../message-codec.ts";
 import type { MessageCodec } from "../../message-codec.ts";
+import { withDataCodec } from "./data-codecs.ts";
 import { definitionsJson } from "./definitions.ts";
 
 const packageName = "cronos_db";
@@ -77,7 +78,7 @@ export function serviceByFullName(fullName: string): RpcService {
 
 /** Returns the codec of a message type such as "Event". */
 export function messageCodecByName(name: string): MessageCodec {
-  return codecOf(`${packageName}.${name}`);
+  return getOrCreate(codecs, name, () => codecOf(`${packageName}.${name}`));
 }
 
 function methodDefinition(
@@ -101,7 +102,8 @@ function codecOf(fullName: string): MessageCodec {
   return getOrCreate(codecs, fullName, () => {
     const type = findProtoDefinition(fullName);
     if (!(type instanceof protobuf.Type)) throw missingDefinitionError("message", fullName);
-    return createMessageCodec(() => type);
+    const general = createMessageCodec(() => type);
+    return withDataCodec(fullName, general);
   });
 }
 
