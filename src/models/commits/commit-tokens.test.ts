@@ -62,3 +62,17 @@ test("checkCommitToken() takes 1 to 64 bytes", () => {
     assert.throws(() => checkCommitToken(token), hasCode("INVALID_ARGUMENT"));
   }
 });
+
+test("expired outcomes that an undone operation has skipped are removed later", async () => {
+  const { shard, clock } = await openTestShard();
+  const record = (token: string) => shard.execute((tx) => recordTokenCommitted(tx, token));
+  for (let n = 0; n < 4; n++) await record(`old-${n}`);
+  await clock.advance(TOKEN_RETENTION_MS);
+  const undone = shard.execute((tx) => assert.fail(String(recordTokenCommitted(tx, "undone"))));
+  await assert.rejects(undone);
+  await record("first");
+  await clock.advance(1000);
+  await record("second");
+  assert.equal([...shard.tip.range("T", "U")].length, 4);
+  await shard.close();
+});

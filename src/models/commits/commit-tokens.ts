@@ -32,6 +32,13 @@ export const TOKEN_BYTES_MAX = 64;
 export const TOKEN_OVERHEAD_BYTES = 256;
 /** The maximum number of expired outcomes that each write removes. */
 const REMOVED_AT_ONCE = 4;
+const SWEEP_PAUSE_MS = 1000;
+
+/**
+ * Where and when removeOld() continues, for each shard's operations. Otherwise every commit would
+ * scan all deletions that are not flushed yet. Rows that it skips are found after the next pause.
+ */
+const sweeps = new WeakMap<Transaction, { readonly from: Key; readonly notBefore: number }>();
 
 const outcomeKind: Key = `T${encodeKeyU8(0)}`;
 const ageKind: Key = `T${encodeKeyU8(1)}`;
@@ -82,11 +89,11 @@ export function recordTokenCommitted(
   const known = findCommitOutcome(tx, token, tx.now);
   if (known !== undefined)
     throw known.stamp === undefined ? abortedError() : alreadyCommittedError();
-  write(tx, token, (stamp) => Buffer.concat([head(COMMITTED, tx.now), stamp(), receipt]));
+  let used: Uint8Array | undefined;
+  write(tx, token, (stamp) => Buffer.concat([head(COMMITTED, tx.now), (used = stamp()), receipt]));
   tx.useReserve(Math.min(receipt.length, RESERVED_BYTES_MAX));
-  const stamp = findCommitOutcome(tx, token, tx.now)?.stamp;
-  assert(stamp !== undefined, "An outcome that was written must be there");
-  return stamp;
+  assert(used !== undefined, "A token must be recorded in an operation");
+  return used;
 }
 
 /**
@@ -113,11 +120,13 @@ export function checkCommitToken(token: Key): void {
 function write(tx: Transaction, token: Key, value: (stamp: () => Uint8Array) => Uint8Array): void {
   removeOld(tx);
   const row = outcomeKind + token;
-  const old = tx.get(row);
-  // If the token has an expired outcome that removeOld() has not reached yet, delete its age index
-  // row.
-  if (old !== undefined) tx.delete(ageKey(timeOf(old), token));
-  tx.modify(row, (_before, stamp) => value(stamp));
+  let expired: Uint8Array | undefined;
+  tx.modify(row, (before, stamp) => {
+    expired = before;
+    return value(stamp);
+  });
+  // The token may have an expired outcome that removeOld() has not reached yet.
+  if (expired !== undefined) tx.delete(ageKey(timeOf(expired), token));
   const age = ageKey(tx.now, token);
   tx.put(age, noBytes);
   // Token rows use the disk reserve, so that they never cause a full disk to reject the
@@ -127,9 +136,12 @@ function write(tx: Transaction, token: Key, value: (stamp: () => Uint8Array) => 
 
 function removeOld(tx: Transaction): void {
   const until = tx.now - TOKEN_RETENTION_MS + 1;
-  if (until <= 0) return;
-  const rows = tx.range(ageKind, ageKind + encodeKeyU48(until), { limit: REMOVED_AT_ONCE });
+  const { from, notBefore } = sweeps.get(tx) ?? { from: ageKind, notBefore: 0 };
+  if (until <= 0 || tx.now < notBefore) return;
+  const rows = tx.range(from, ageKind + encodeKeyU48(until), { limit: REMOVED_AT_ONCE });
   const old = Array.from(rows, ([key]) => key);
+  const last = old[REMOVED_AT_ONCE - 1];
+  sweeps.set(tx, { from: last ?? ageKind, notBefore: last ? 0 : tx.now + SWEEP_PAUSE_MS });
   for (const key of old) {
     assert(readKeyU48(key, ageKind.length) < until, "Only what is old enough is removed");
     tx.delete(key);
@@ -142,7 +154,7 @@ function ageKey(time: number, token: Key): Key {
 }
 
 function head(state: number, time: number): Buffer {
-  const bytes = Buffer.alloc(STAMP_AT);
+  const bytes = Buffer.allocUnsafe(STAMP_AT);
   bytes[0] = state;
   bytes.writeUIntLE(time, 1, 6);
   return bytes;
