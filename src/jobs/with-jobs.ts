@@ -1,4 +1,5 @@
 /** Adds the job and workflow APIs to a database, its namespaces and its transactions. */
+import { memoize } from "../base/maps.ts";
 import type {
   DatabaseWithoutTransact,
   TransactionFormsWithoutJobs,
@@ -43,6 +44,7 @@ import { globalNamespace } from "../engine/common/session-namespace.ts";
  * run can conflict with each other, although one of them always commits.
  */
 const INTERNAL_TRANSACTION_TRIES = 1000;
+const STORES_MAX = 1_000;
 
 /** The caller has no function that a retry would repeat, so atomic() tries more often. */
 const ATOMIC_TRIES_DEFAULT = 100;
@@ -70,7 +72,7 @@ export function withJobAndWorkflowApis(
 ): Database {
   const { clock, namespace: coreNamespace, close: closeCore } = db;
   const onClosing = new Set<() => void>();
-  const storeOf = (namespace?: string): JobStore => ({
+  const newStore = (namespace?: string): JobStore => ({
     clock,
     onClosing,
     home,
@@ -108,6 +110,10 @@ export function withJobAndWorkflowApis(
       });
     },
   });
+  // A literal with getters is slow to create, and each job of a transaction needs a store.
+  const defaultStore = newStore();
+  const storeIn = memoize(STORES_MAX, newStore);
+  const storeOf: StoreOf = (name) => (name === undefined ? defaultStore : storeIn(name));
   const forms = transactWithJobs(core, storeOf);
   const runCalls = (
     calls: DescribedCalls,

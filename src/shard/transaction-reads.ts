@@ -45,7 +45,7 @@ export interface TransactionSnapshot {
    * Whether a flush has happened since the snapshot was taken. The snapshot then keeps replaced
    * disk pages and flushed memtables from being freed.
    */
-  readonly isBehind: boolean;
+  isBehind(): boolean;
   /** Returns a conflict if anything in the read set was written since the snapshot. */
   conflict(reads: ReadSet, isConflict?: ConflictFilter): ReadConflict | undefined;
   /** See CommitHistoryReader.suspend(). */
@@ -215,7 +215,9 @@ export class TransactionReadTracker implements ReadSet {
       return false;
     });
     return all.filter((entry) => {
-      return entry[1].isCheckedIfUnchanged === true || (written.size > 0 && written.has(entry[0]));
+      return (
+        entry[1].isCheckedIfUnchanged?.() === true || (written.size > 0 && written.has(entry[0]))
+      );
     });
   }
 
@@ -298,7 +300,7 @@ export class TransactionReadTracker implements ReadSet {
     const before = this.#snapshot;
     const ageMs = this.#host.clock.monotonic() - before.takenAt;
     if (this.#isPinned || this.scans > 0 || this.#comparison !== undefined) return;
-    if (!before.isBehind || ageMs < leastAgeMs) return;
+    if (!before.isBehind() || ageMs < leastAgeMs) return;
     const after = this.#takeSnapshot();
     const comparison = new ReadSetComparison({
       keys: this.#allKeys(),

@@ -185,9 +185,7 @@ export class TransactionRegistry {
       view: snapshot,
       pending: commits.newest,
       takenAt: clock.monotonic(),
-      get isBehind() {
-        return store.appliedIndex > appliedIndex;
-      },
+      isBehind: () => store.appliedIndex > appliedIndex,
       conflict: (reads, isConflict) => reader.conflict(reads, isConflict),
       suspend: () => reader.suspend(),
       release: () => {

@@ -37,7 +37,7 @@ export interface RowPrecondition {
    */
   readonly correct?: (tx: Transaction, row: Uint8Array | undefined) => void;
   /** Otherwise an unchanged row must meet the condition and need no correction. */
-  readonly isCheckedIfUnchanged?: boolean;
+  isCheckedIfUnchanged?(): boolean;
 }
 
 /** The state that a transaction has read, without its own writes, and the state at its commit. */

@@ -145,9 +145,7 @@ export class ChangeLog {
     tx.get(watchedScopesKey);
     tx.assume(watchedScopesKey, {
       // Each statement adds a condition, and nearly all of them hold for any row.
-      get isCheckedIfUnchanged() {
-        return writes?.fits === false;
-      },
+      isCheckedIfUnchanged: () => writes?.fits === false,
       holds: (row) =>
         writes?.fits !== false || !row || !isWatched(decodeWatched(row), changedBucket),
     });
